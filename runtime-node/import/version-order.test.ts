@@ -7,7 +7,7 @@ import { NO_LEASE } from "../../core/store/command.ts";
 import { VersionRow } from "../../core/store/mvcc/version-row.ts";
 import { writePacked } from "../../core/store/packed-version.ts";
 import { readVersion } from "../../core/store/snapshot/snapshot-rows.ts";
-import { Chance } from "../../test/helpers/chance.ts";
+import { SeededRandom } from "../../test/helpers/seeded-random.ts";
 import { tempDir } from "../../test/helpers/temp-dir.ts";
 import { Element } from "./bolt-file.ts";
 import { OverflowFile } from "./overflow-file.ts";
@@ -41,7 +41,7 @@ test.each([
   ["runs that were written in order", { versions: 100, bytes: 1 << 22, valueBytes: 32_768 }, 10_000, true],
   ["one run that was written in order", { versions: 1_000, bytes: 1 << 22, valueBytes: 32_768 }, 10_000, true],
 ])("versions come in order of key and revision: %s", (_, limits, memoryMax, isOrdered = false) => {
-  const random = new Chance(1, "order");
+  const random = new SeededRandom(1, "order");
   const versions = Array.from({ length: 500 }, (_none, at) => ({
     key: ascii(isOrdered ? `k${1_000 + Math.floor(at / 3)}` : "k".repeat(random.int(0, 3)) + random.int(0, 40)),
     revision: at + 2,

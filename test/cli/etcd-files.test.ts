@@ -4,7 +4,7 @@
  */
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { Chance } from "../helpers/chance.ts";
+import { SeededRandom } from "../helpers/seeded-random.ts";
 import { ETCDCTL } from "../helpers/etcdctl.ts";
 import { freePort } from "../helpers/free-port.ts";
 import { type CommandResult, runCommand } from "../helpers/run-command.ts";
@@ -65,11 +65,11 @@ class Client {
 
 /** Random writes on a few keys, with a compaction in the middle, then users and roles. */
 async function fill(client: Client): Promise<void> {
-  const chance = new Chance(SEED, "etcd files");
-  const key = (): string => base64(chance.pick(["a", "b", "c", "d/1", "d/2", "e\0", "\xff\xff"]));
+  const rng = new SeededRandom(SEED, "etcd files");
+  const key = (): string => base64(rng.pick(["a", "b", "c", "d/1", "d/2", "e\0", "\xff\xff"]));
   const put = (lease?: string): object => ({
     key: key(),
-    value: base64(chance.pick(["", "1", "two", "x".repeat(5_000), "\0\xff"])),
+    value: base64(rng.pick(["", "1", "two", "x".repeat(5_000), "\0\xff"])),
     ...(lease === undefined ? {} : { lease }),
   });
   const leases = [
@@ -82,13 +82,13 @@ async function fill(client: Client): Promise<void> {
       const { header } = await client.call("kv/put", put());
       await client.call("kv/compaction", { revision: Number(header!.revision) - 3, physical: true });
     }
-    if (chance.hit(0.25)) await client.call("kv/deleterange", { key: key(), ...(chance.hit(0.3) ? { range_end: base64("d/9") } : {}) });
-    else if (chance.hit(0.3) && count > WRITES / 2) {
+    if (rng.hit(0.25)) await client.call("kv/deleterange", { key: key(), ...(rng.hit(0.3) ? { range_end: base64("d/9") } : {}) });
+    else if (rng.hit(0.3) && count > WRITES / 2) {
       const first = { key: base64("t1"), value: base64(`${count}`) };
       await client.call("kv/txn", {
         success: [{ request_put: first }, { request_delete_range: { key: base64("a") } }, { request_put: { ...first, key: base64("t0") } }],
       });
-    } else await client.call("kv/put", put(chance.hit(0.2) ? (chance.pick(leases) as string) : undefined));
+    } else await client.call("kv/put", put(rng.hit(0.2) ? (rng.pick(leases) as string) : undefined));
   }
   for (const [name, password] of [
     ["root", "r"],

@@ -9,7 +9,7 @@ import { utf8Decode, utf8Encode } from "../../core/bytes/utf8.ts";
 import { ZERO } from "../../core/bytes/bytes.ts";
 import { deleteOp, oneKey, putOp, readOf, txnOf } from "../../core/recipes/requests.ts";
 import { Program } from "../clients/program.ts";
-import { Chance } from "../helpers/chance.ts";
+import { SeededRandom } from "../helpers/seeded-random.ts";
 import { type CommandResult, runCommand } from "../helpers/run-command.ts";
 import { SEED } from "../helpers/seed.ts";
 import { Cluster } from "../helpers/start-cluster.ts";
@@ -125,7 +125,7 @@ const WAYS = [
 describe.concurrent(`a mirror that is killed, seed ${SEED}`, () => {
   test.each(WAYS)("from $name loses nothing", async ({ from, to, skip, name }) => {
     if (skip) return;
-    const chance = new Chance(SEED, name);
+    const rng = new SeededRandom(SEED, name);
     const [source, dest] = [await running(from), await running(to)];
     await quorate("lease", "grant", "600", "--endpoints", source.urls[0]!);
     const leased = /lease ([0-9a-f]+)/.exec((await quorate("lease", "grant", "300", "--endpoints", source.urls[0]!)).stdout)![1]!;
@@ -134,7 +134,7 @@ describe.concurrent(`a mirror that is killed, seed ${SEED}`, () => {
     const writing = Promise.all(writers.map((writer) => writer.run()));
     for (let kills = 0; kills < 4; kills++) {
       const mirror = new Program(process.execPath, [QUORATE_SCRIPT, ...mirrorArgs(source, dest)]);
-      await new Promise((resolve) => setTimeout(resolve, chance.int(600, 1_800)));
+      await new Promise((resolve) => setTimeout(resolve, rng.int(600, 1_800)));
       await mirror.kill("SIGKILL");
       expect(mirror.stderr).toBe("");
       if (kills === 1) await source.hurt?.();

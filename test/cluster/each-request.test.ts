@@ -9,7 +9,7 @@ import { connectAll } from "../../client/all.ts";
 import { Program } from "../clients/program.ts";
 import { PROJECT_ROOT, startQuorate } from "../helpers/start-quorate.ts";
 import type { ServerProcess } from "../helpers/start-server.ts";
-import { Chance } from "../helpers/chance.ts";
+import { SeededRandom } from "../helpers/seeded-random.ts";
 import { SEED } from "../helpers/seed.ts";
 import { historyOf } from "./history-of.ts";
 import { LONG, SCENARIOS } from "./recipe-scenarios.ts";
@@ -58,7 +58,7 @@ describe("a process that is killed or paused at one of its requests", { timeout:
     return stopped;
   }
 
-  const chance = new Chance(SEED, "each request");
+  const rng = new SeededRandom(SEED, "each request");
 
   if (TRIES_ALL) {
     test.each(Object.keys(SCENARIOS))("%s, at all of its requests", async (scenario) => {
@@ -73,7 +73,7 @@ describe("a process that is killed or paused at one of its requests", { timeout:
     });
     return;
   }
-  test.concurrent.each(Object.keys(SCENARIOS).map((scenario) => [scenario, chance.pick(WAYS), chance.int(1, REQUESTS_USUAL)] as const))(
+  test.concurrent.each(Object.keys(SCENARIOS).map((scenario) => [scenario, rng.pick(WAYS), rng.int(1, REQUESTS_USUAL)] as const))(
     "%s, %j, at request %i",
     async (scenario, way, request) => void (await attempt(scenario, way, request)),
   );

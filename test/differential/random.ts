@@ -19,7 +19,7 @@ export class Random {
   }
 
   /** Returns true with a probability of `percent`. */
-  chance(percent: number): boolean {
+  rng(percent: number): boolean {
     return this.int(100) < percent;
   }
 

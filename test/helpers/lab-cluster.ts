@@ -21,7 +21,7 @@ import type { KeyValue, LeaseId } from "../../core/store/command.ts";
 import type { RevisionRecord } from "../../core/store/version-store-port.ts";
 import { type Revision, STARTED_AT, STORE_OPTIONS, randomBytes } from "../../testing/memory-member.ts";
 import type { VirtualTime } from "../../testing/virtual-time.ts";
-import { Chance } from "./chance.ts";
+import { SeededRandom } from "./seeded-random.ts";
 
 export const IDS = ["1", "2", "3"] as const;
 export type Id = (typeof IDS)[number];
@@ -45,7 +45,7 @@ export class LabCluster {
   readonly differences: string[] = [];
   readonly store: Store;
   readonly #time: VirtualTime;
-  readonly #chance: Chance;
+  readonly #rng: SeededRandom;
   readonly #prng: Xoshiro128;
   readonly #network: MemoryNetwork;
   readonly #disks = new Map<Id, MemoryLogDisk>(IDS.map((id) => [id, new MemoryLogDisk()]));
@@ -60,10 +60,10 @@ export class LabCluster {
   private constructor(time: VirtualTime, seed: number, quotaBytes: number) {
     this.#quotaBytes = quotaBytes;
     this.#time = time;
-    this.#chance = new Chance(seed, "members");
+    this.#rng = new SeededRandom(seed, "members");
     this.#prng = new Xoshiro128(seed, "members' bytes");
     this.#network = new MemoryNetwork((deliver, from, to) => {
-      this.#time.after(this.#chance.int(1, 8), () => {
+      this.#time.after(this.#rng.int(1, 8), () => {
         if (this.#reaches(from as Id, to as Id)) deliver();
         else this.#dropped(from as Id, to as Id);
       });
@@ -94,7 +94,7 @@ export class LabCluster {
         joinIndex: 0,
         bootstrapPeers: [],
       }),
-      seed: this.#chance.int(1, 1_000_000),
+      seed: this.#rng.int(1, 1_000_000),
       onNotice: () => {},
     });
     const replica = new Replica({
@@ -188,10 +188,10 @@ export class LabCluster {
   /** While `isFaulty` returns true, kills or isolates a member every few seconds. Most of the time, a majority stays available. */
   async nemesis(isFaulty: () => boolean): Promise<void> {
     while (isFaulty()) {
-      await this.#time.sleep(this.#chance.exponential(8_000));
-      const id = this.#chance.hit(0.6) ? (this.leader ?? "1") : this.#chance.pick(IDS);
-      const forMs = this.#chance.int(500, 8_000);
-      if (this.#chance.hit(0.5)) this.kill(id, forMs);
+      await this.#time.sleep(this.#rng.exponential(8_000));
+      const id = this.#rng.hit(0.6) ? (this.leader ?? "1") : this.#rng.pick(IDS);
+      const forMs = this.#rng.int(500, 8_000);
+      if (this.#rng.hit(0.5)) this.kill(id, forMs);
       else this.isolate(id, forMs);
     }
   }
@@ -252,7 +252,7 @@ export class LabCluster {
   #any(): Up {
     const all = [...this.#up.values()];
     if (all.length === 0) throw errNoLeader();
-    return this.#chance.pick(all);
+    return this.#rng.pick(all);
   }
 
   #anyStore(): Store {

@@ -6,7 +6,7 @@
  */
 import { membersOf } from "../../core/raft/config-change.ts";
 import type { Config, NodeId } from "../../core/raft/types.ts";
-import type { Chance } from "../helpers/chance.ts";
+import type { SeededRandom } from "../helpers/seeded-random.ts";
 import type { Host } from "./host.ts";
 import type { Simulation } from "./simulation.ts";
 import { TICK } from "./swarm.ts";
@@ -17,11 +17,11 @@ const TAKEOVER = 30;
 
 export class Conduct {
   readonly #simulation: Simulation;
-  readonly #chance: Chance;
+  readonly #rng: SeededRandom;
 
-  constructor(simulation: Simulation, chance: Chance) {
+  constructor(simulation: Simulation, rng: SeededRandom) {
     this.#simulation = simulation;
-    this.#chance = chance;
+    this.#rng = rng;
   }
 
   /** Tries one situation. All members must be running and equal. */
@@ -36,11 +36,11 @@ export class Conduct {
     const others = membersOf(config).filter((id) => id !== leader.id && this.#isSpare(id, config));
     const situations = [
       () => this.#isQuiet(leader),
-      ...(others.length > 0 && simulation.swarm.preVote ? [() => this.#returns(this.#chance.pick(others), leader)] : []),
-      ...(voters.length > 0 ? [() => this.#transfers(this.#chance.pick(voters), leader)] : []),
+      ...(others.length > 0 && simulation.swarm.preVote ? [() => this.#returns(this.#rng.pick(others), leader)] : []),
+      ...(voters.length > 0 ? [() => this.#transfers(this.#rng.pick(voters), leader)] : []),
       ...(this.#isSpare(leader.id, config) ? [() => this.#isCutOff(leader), () => this.#hangs(leader)] : []),
     ];
-    this.#chance.pick(situations)();
+    this.#rng.pick(situations)();
   }
 
   #mayVote(id: NodeId): boolean {
@@ -84,7 +84,7 @@ export class Conduct {
 
   #transfers(to: NodeId, leader: Host): void {
     this.#simulation.count("conduct: transfer");
-    this.#simulation.write(this.#chance); // so that the log of the other one is not complete yet
+    this.#simulation.write(this.#rng); // so that the log of the other one is not complete yet
     leader.input((node) => node.transferLeadership(to));
     leader.pump();
     this.#until(`${to} leads`, 3, () => this.#simulation.leader()?.id === to);

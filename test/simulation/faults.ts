@@ -1,7 +1,7 @@
 /** Injects faults and operator actions at random times. The swarm options of the run determine how often each kind occurs. */
 import { type ConfigChange, isVoter, membersOf } from "../../core/raft/config-change.ts";
 import type { Config, NodeId } from "../../core/raft/types.ts";
-import type { Chance } from "../helpers/chance.ts";
+import type { SeededRandom } from "../helpers/seeded-random.ts";
 import { Disk } from "./disk.ts";
 import type { Host } from "./host.ts";
 import type { Simulation } from "./simulation.ts";
@@ -11,13 +11,13 @@ const MAX_MEMBERS = 7;
 
 export class Faults {
   readonly #simulation: Simulation;
-  readonly #chance: Chance;
-  readonly #hints: Chance;
+  readonly #rng: SeededRandom;
+  readonly #hints: SeededRandom;
   #stopped = false;
 
-  constructor(simulation: Simulation, chance: Chance, hints: Chance) {
+  constructor(simulation: Simulation, rng: SeededRandom, hints: SeededRandom) {
     this.#simulation = simulation;
-    this.#chance = chance;
+    this.#rng = rng;
     this.#hints = hints;
   }
 
@@ -40,10 +40,10 @@ export class Faults {
   }
 
   /** Repeats an action at random intervals with this mean, in ticks. */
-  #every(mean: number, act: () => void, chance = this.#chance): void {
+  #every(mean: number, act: () => void, rng = this.#rng): void {
     if (mean === 0) return;
     const again = (): void => {
-      this.#simulation.queue.push(this.#simulation.now + TICK * chance.exponential(mean), () => {
+      this.#simulation.queue.push(this.#simulation.now + TICK * rng.exponential(mean), () => {
         if (this.#stopped) return;
         if (this.#simulation.faultIsDue()) act();
         again();
@@ -65,7 +65,7 @@ export class Faults {
   #partition(): void {
     const { network, hosts } = this.#simulation;
     // Half of the partitions cut off a leader. It continues for a while, and its entries must be undone later.
-    const leader = this.#chance.hit(0.5) ? this.#leader()?.id : undefined;
+    const leader = this.#rng.hit(0.5) ? this.#leader()?.id : undefined;
     const shape = network.partition([...hosts.keys()], leader);
     this.#simulation.count(`partition ${shape}`);
     this.#simulation.note(`partition ${shape}`);
@@ -73,7 +73,7 @@ export class Faults {
     if (leader !== undefined && this.#simulation.swarm.forgetEvery > 0) {
       this.#later(this.#T(1), () => this.#simulation.hosts.get(leader)?.copyDisk());
     }
-    this.#later(this.#chance.exponential(this.#T(4)), () => {
+    this.#later(this.#rng.exponential(this.#T(4)), () => {
       network.heal();
       // Soon after the first contact, its entries are replaced, and the others count on the new ones.
       if (leader !== undefined && this.#simulation.swarm.forgetEvery > 0)
@@ -85,18 +85,18 @@ export class Faults {
     const alive = [...this.#simulation.hosts.values()].filter((host) => host.alive);
     if (alive.length === 0) return;
     // A few crashes affect all members at once.
-    const all = this.#chance.hit(0.05);
+    const all = this.#rng.hit(0.05);
     // Prefer members with pending writes, because these have the most to lose.
     const busy = alive.filter((host) => host.pending.length > 0);
-    const victim = this.#chance.pick(busy.length > 0 && this.#chance.hit(0.5) ? busy : alive);
+    const victim = this.#rng.pick(busy.length > 0 && this.#rng.hit(0.5) ? busy : alive);
     for (const host of all ? alive : [victim]) {
       let survive = 0;
-      while (survive < host.pending.length && this.#chance.hit(this.#simulation.swarm.survive)) survive++;
+      while (survive < host.pending.length && this.#rng.hit(this.#simulation.swarm.survive)) survive++;
       host.crash(survive);
       this.#simulation.count(all ? "crash of all" : "crash");
       this.#simulation.note(`crash ${host.id}, ${survive} writes survive`);
       const { absence } = this.#simulation.swarm;
-      this.#later(Math.max(1, absence) * this.#chance.exponential(this.#T(1)), () => {
+      this.#later(Math.max(1, absence) * this.#rng.exponential(this.#T(1)), () => {
         if (!host.alive) host.start();
       });
     }
@@ -157,9 +157,9 @@ export class Faults {
 
   #pause(): void {
     const simulation = this.#simulation;
-    const host = simulation.anyAlive(this.#chance);
+    const host = simulation.anyAlive(this.#rng);
     if (host === undefined) return;
-    const ticks = this.#chance.exponential(this.#T(3));
+    const ticks = this.#rng.exponential(this.#T(3));
     host.pausedUntil = simulation.now + TICK * ticks;
     simulation.count("pause");
     simulation.queue.push(host.pausedUntil, () => this.resume(host));
@@ -170,8 +170,8 @@ export class Faults {
     host.pausedUntil = 0;
     const inbox = host.inbox.splice(0);
     // A client's read may be processed before the replies that arrived during the pause.
-    if (this.#chance.hit(0.5)) this.#simulation.read(host);
-    const timerFirst = this.#chance.hit(0.5);
+    if (this.#rng.hit(0.5)) this.#simulation.read(host);
+    const timerFirst = this.#rng.hit(0.5);
     if (timerFirst) host.passTime();
     for (const message of inbox) this.#simulation.hand(host, message);
     if (!timerFirst) host.passTime();
@@ -180,14 +180,14 @@ export class Faults {
 
   #leader(): Host | undefined {
     const leaders = this.#simulation.leaders();
-    return leaders.length === 0 ? undefined : this.#chance.pick(leaders);
+    return leaders.length === 0 ? undefined : this.#rng.pick(leaders);
   }
 
   #transfer(): void {
     const host = this.#leader();
     const state = host?.node?.inspect();
     if (host === undefined || state === undefined || state.peers.length === 0) return;
-    const to = this.#chance.pick(state.peers);
+    const to = this.#rng.pick(state.peers);
     host.input((node) => {
       const result = node.transferLeadership(to);
       this.#simulation.count(result.ok ? "transfer asked" : `transfer refused ${result.why}`);
@@ -196,20 +196,20 @@ export class Faults {
   }
 
   #campaign(): void {
-    const host = this.#simulation.anyAlive(this.#chance);
+    const host = this.#simulation.anyAlive(this.#rng);
     if (host === undefined) return;
     // A manual election does the most harm while the leader is cut off.
     const leader = this.#leader();
-    if (leader !== undefined && leader !== host && this.#chance.hit(0.5)) this.#cutOff(leader);
+    if (leader !== undefined && leader !== host && this.#rng.hit(0.5)) this.#cutOff(leader);
     host.input((node) => node.campaign());
     host.pump();
     // A second candidate at the same time, and a crash that may make a member forget its vote.
-    if (this.#chance.hit(0.5)) {
-      const rival = this.#simulation.anyAlive(this.#chance);
+    if (this.#rng.hit(0.5)) {
+      const rival = this.#simulation.anyAlive(this.#rng);
       rival?.input((node) => node.campaign());
       rival?.pump();
     }
-    if (this.#simulation.swarm.crashEvery > 0 && this.#chance.hit(0.5)) this.#later(this.#chance.exponential(1), () => this.#crash());
+    if (this.#simulation.swarm.crashEvery > 0 && this.#rng.hit(0.5)) this.#later(this.#rng.exponential(1), () => this.#crash());
   }
 
   /** Notifies one member or all of them, usually wrongly, that their leader's process has exited. */
@@ -228,22 +228,22 @@ export class Faults {
   #change(): void {
     const host = this.#leader();
     if (host === undefined) return;
-    const cutFirst = this.#chance.hit(0.3);
+    const cutFirst = this.#rng.hit(0.3);
     if (cutFirst) this.#cutOff(host);
     this.#propose(host);
-    if (!this.#chance.hit(0.5)) return;
-    if (!cutFirst && this.#chance.hit(0.5)) this.#cutOff(host);
+    if (!this.#rng.hit(0.5)) return;
+    if (!cutFirst && this.#rng.hit(0.5)) this.#cutOff(host);
     this.#propose(host);
   }
 
   #cutOff(host: Host): void {
     const { network, hosts } = this.#simulation;
     for (const id of hosts.keys()) {
-      if (id === host.id || this.#chance.hit(0.3)) continue;
+      if (id === host.id || this.#rng.hit(0.3)) continue;
       network.cut(host.id, id);
       network.cut(id, host.id);
     }
-    this.#later(this.#chance.exponential(this.#T(4)), () => network.heal());
+    this.#later(this.#rng.exponential(this.#T(4)), () => network.heal());
   }
 
   #propose(host: Host): void {
@@ -265,30 +265,30 @@ export class Faults {
   }
 
   #draw(config: Config, leader: NodeId): { change: ConfigChange | null; fresh: NodeId | null } {
-    const chance = this.#chance;
+    const rng = this.#rng;
     const members = membersOf(config);
-    const kind = chance.pick(["add", "add", "replace", "promote", "remove", "remove", "demote", "remove-leader"] as const);
+    const kind = rng.pick(["add", "add", "replace", "promote", "remove", "remove", "demote", "remove-leader"] as const);
     const voters = config.voters;
     const learners = config.learners;
     const adds = (kind === "add" && members.length < MAX_MEMBERS) || kind === "replace";
     if (adds) {
       const id = this.#simulation.freshId();
       if (id === undefined) return { change: null, fresh: null };
-      const as = chance.pick(["voter", "learner"] as const);
-      const add = [{ id, meta: `http://${id}`, as, promote: chance.pick(["auto", "manual"] as const) }];
-      return { change: kind === "replace" ? { add, remove: [chance.pick(members)] } : { add }, fresh: id };
+      const as = rng.pick(["voter", "learner"] as const);
+      const add = [{ id, meta: `http://${id}`, as, promote: rng.pick(["auto", "manual"] as const) }];
+      return { change: kind === "replace" ? { add, remove: [rng.pick(members)] } : { add }, fresh: id };
     }
     switch (kind) {
       case "promote":
         return learners.length === 0
           ? { change: null, fresh: null }
-          : { change: { add: [{ id: chance.pick(learners), meta: "http://promoted", as: "voter" }] }, fresh: null };
+          : { change: { add: [{ id: rng.pick(learners), meta: "http://promoted", as: "voter" }] }, fresh: null };
       case "demote":
-        return { change: voters.length > 1 ? { demote: [chance.pick(voters)] } : null, fresh: null };
+        return { change: voters.length > 1 ? { demote: [rng.pick(voters)] } : null, fresh: null };
       case "remove-leader":
         return { change: isVoter(config, leader) && voters.length > 1 ? { remove: [leader] } : null, fresh: null };
       default:
-        return { change: members.length > 1 ? { remove: [chance.pick(members)] } : null, fresh: null };
+        return { change: members.length > 1 ? { remove: [rng.pick(members)] } : null, fresh: null };
     }
   }
 }

@@ -4,7 +4,7 @@
  */
 import { decodeConfig, isVoter, membersOf } from "../../core/raft/config-change.ts";
 import type { Config, Entry, Index, NodeId, Term } from "../../core/raft/types.ts";
-import type { Chance } from "../helpers/chance.ts";
+import type { SeededRandom } from "../helpers/seeded-random.ts";
 import type { Host } from "./host.ts";
 import type { Simulation } from "./simulation.ts";
 import { TICK } from "./swarm.ts";
@@ -51,11 +51,11 @@ function isUpToDate(asker: Standing, voter: Standing): boolean {
 
 export class Liveness {
   readonly #simulation: Simulation;
-  readonly #chance: Chance;
+  readonly #rng: SeededRandom;
 
-  constructor(simulation: Simulation, chance: Chance) {
+  constructor(simulation: Simulation, rng: SeededRandom) {
     this.#simulation = simulation;
-    this.#chance = chance;
+    this.#rng = rng;
   }
 
   run(): void {
@@ -127,12 +127,12 @@ export class Liveness {
     }
     const standings = new Map([...hosts.values()].map((host) => [host.id, standing(host)]));
     const core = new Set(hosts.keys());
-    for (const id of this.#chance.shuffle([...hosts.keys()])) {
+    for (const id of this.#rng.shuffle([...hosts.keys()])) {
       core.delete(id);
       const has = (other: NodeId): boolean => core.has(other) && hosts.get(other)?.isAmnesiac === false;
       // The leader promotes these learners by itself and in any order, so any of them may be needed.
       const enough = configs.every((config) => quorum(config, has) && (config.autoPromote ?? []).every(has));
-      if (!enough || !this.#electable(core, standings) || this.#chance.hit(0.3)) core.add(id);
+      if (!enough || !this.#electable(core, standings) || this.#rng.hit(0.3)) core.add(id);
     }
     return core;
   }
@@ -156,8 +156,8 @@ export class Liveness {
 
   /** Sends a few writes and reads, but not so many that members cannot catch up. */
   #offer(leader: Host): void {
-    if (this.#chance.hit(0.1)) this.#simulation.write(this.#chance);
-    if (this.#chance.hit(0.1)) this.#simulation.read(leader);
+    if (this.#rng.hit(0.1)) this.#simulation.write(this.#rng);
+    if (this.#rng.hit(0.1)) this.#simulation.read(leader);
   }
 
   /** Whether the latest configuration is committed and not joint. */

@@ -1,7 +1,7 @@
 /** The simulated network. It loses, delays, duplicates and replays messages, and can be partitioned in various ways. */
 import type { Message } from "../../core/raft/messages.ts";
 import type { NodeId } from "../../core/raft/types.ts";
-import type { Chance } from "../helpers/chance.ts";
+import type { SeededRandom } from "../helpers/seeded-random.ts";
 import { type Swarm, TICK } from "./swarm.ts";
 
 const DELAY_FLOOR = 2;
@@ -14,7 +14,7 @@ export interface Delivery {
 }
 
 export class Network {
-  readonly #chance: Chance;
+  readonly #rng: SeededRandom;
   /** Directed links that are cut. */
   readonly #cut = new Set<string>();
   readonly #clogged = new Map<string, number>();
@@ -22,8 +22,8 @@ export class Network {
   readonly #past: Message[] = [];
   #pastAt = 0;
 
-  constructor(chance: Chance) {
-    this.#chance = chance;
+  constructor(rng: SeededRandom) {
+    this.#rng = rng;
   }
 
   isCut(from: NodeId, to: NodeId): boolean {
@@ -41,24 +41,24 @@ export class Network {
 
   /** Decides what happens to a message: it is lost, or delivered once or several times. */
   route(message: Message, now: number, swarm: Swarm): Delivery[] {
-    const chance = this.#chance;
+    const rng = this.#rng;
     const link = `${message.from}>${message.to}`;
     this.#past[this.#pastAt] = message;
     this.#pastAt = (this.#pastAt + 1) % PAST;
     const out: Delivery[] = [];
-    if (swarm.replay > 0 && chance.hit(swarm.replay)) {
-      const old = chance.pick(this.#past);
+    if (swarm.replay > 0 && rng.hit(swarm.replay)) {
+      const old = rng.pick(this.#past);
       if (!this.isCut(old.from, old.to)) out.push({ message: old, delay: this.#delay(swarm) });
     }
     if (this.#cut.size > 0 && this.#cut.has(link)) return out;
-    if (chance.hit(swarm.loss)) return out;
+    if (rng.hit(swarm.loss)) return out;
     const load = this.#load.get(link) ?? 0;
     if (load >= swarm.linkCapacity) return out;
     this.#load.set(link, load + 1);
-    if (swarm.clog > 0 && chance.hit(swarm.clog)) this.#clogged.set(link, now + chance.exponential(5 * TICK));
+    if (swarm.clog > 0 && rng.hit(swarm.clog)) this.#clogged.set(link, now + rng.exponential(5 * TICK));
     const clogged = Math.max(0, (this.#clogged.get(link) ?? 0) - now);
     out.push({ message, delay: clogged + this.#delay(swarm) });
-    if (chance.hit(swarm.duplicate)) out.push({ message, delay: clogged + this.#delay(swarm) });
+    if (rng.hit(swarm.duplicate)) out.push({ message, delay: clogged + this.#delay(swarm) });
     return out;
   }
 
@@ -69,7 +69,7 @@ export class Network {
   }
 
   #delay(swarm: Swarm): number {
-    return DELAY_FLOOR + this.#chance.exponential(swarm.delayMean);
+    return DELAY_FLOOR + this.#rng.exponential(swarm.delayMean);
   }
 
   /**
@@ -78,10 +78,10 @@ export class Network {
    * @returns the name of the kind of partition
    */
   partition(ids: readonly NodeId[], target?: NodeId): string {
-    const chance = this.#chance;
-    const others = chance.shuffle(ids.filter((id) => id !== target));
+    const rng = this.#rng;
+    const others = rng.shuffle(ids.filter((id) => id !== target));
     const order = target === undefined ? others : [target, ...others];
-    const shape = chance.pick(["halves", "isolate", "one-way", "bridge", "link", "deaf", "mute"] as const);
+    const shape = rng.pick(["halves", "isolate", "one-way", "bridge", "link", "deaf", "mute"] as const);
     const [first, second] = order as [NodeId, NodeId | undefined];
     if (second === undefined) return "alone";
     const both = (a: NodeId, b: NodeId): void => {
@@ -90,7 +90,7 @@ export class Network {
     };
     switch (shape) {
       case "halves": {
-        const at = chance.int(1, order.length - 1);
+        const at = rng.int(1, order.length - 1);
         for (const a of order.slice(0, at)) for (const b of order.slice(at)) both(a, b);
         break;
       }

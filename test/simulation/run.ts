@@ -200,8 +200,8 @@ async function sdk(): Promise<number> {
 const INTERLEAVED_SECONDS = 60;
 
 async function interleaved(): Promise<number> {
-  const { mainTurns } = await import("./turns.ts"); // only when needed, as above
-  return mainTurns({
+  const { mainInterleaved } = await import("./interleave.ts"); // only when needed, as above
+  return mainInterleaved({
     level: values.level,
     seed: first,
     seconds: Number.isFinite(seconds) ? seconds : INTERLEAVED_SECONDS,

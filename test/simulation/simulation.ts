@@ -13,7 +13,7 @@ import { Xoshiro128 } from "../../core/raft/prng.ts";
 import type { Ready } from "../../core/raft/ready.ts";
 import type { TraceEvent } from "../../core/raft/trace.ts";
 import type { Entry, NodeId, SnapshotMeta } from "../../core/raft/types.ts";
-import { Chance } from "../helpers/chance.ts";
+import { SeededRandom } from "../helpers/seeded-random.ts";
 import { Checker } from "./checker.ts";
 import { Conduct } from "./conduct.ts";
 import { Disk } from "./disk.ts";
@@ -70,9 +70,9 @@ export class Simulation implements HostEvents {
   traceHash = 0;
   #payload = 0;
   readonly #options: RunOptions;
-  readonly #clock: Chance;
-  readonly #diskChance: Chance;
-  readonly #clients: Chance;
+  readonly #clock: SeededRandom;
+  readonly #diskRng: SeededRandom;
+  readonly #clients: SeededRandom;
   readonly #busy = new Set<string>();
   readonly #fetching = new Map<NodeId, string>();
   #ids: NodeId[];
@@ -81,17 +81,17 @@ export class Simulation implements HostEvents {
     this.#options = options;
     this.seed = options.seed;
     this.swarm = withoutOptions(drawSwarm(options.seed), options.without ?? []);
-    this.#clock = new Chance(options.seed, "clock");
-    this.#diskChance = new Chance(options.seed, "disk");
-    this.#clients = new Chance(options.seed, "clients");
-    this.network = new Network(new Chance(options.seed, "network"));
+    this.#clock = new SeededRandom(options.seed, "clock");
+    this.#diskRng = new SeededRandom(options.seed, "disk");
+    this.#clients = new SeededRandom(options.seed, "clients");
+    this.network = new Network(new SeededRandom(options.seed, "network"));
     // Ids are in random order, as those of real members are.
-    this.#ids = new Chance(options.seed, "ids").shuffle(Array.from({ length: 26 }, (_, at) => String.fromCharCode(97 + at)));
+    this.#ids = new SeededRandom(options.seed, "ids").shuffle(Array.from({ length: 26 }, (_, at) => String.fromCharCode(97 + at)));
     const founders = this.#ids.splice(0, this.swarm.members);
     const founding = foundingLog(founders.map((id) => ({ id, meta: `http://${id}` })));
     this.checker = new Checker(this.hosts, founding.entries, options.checkTable ?? true);
     for (const id of founders) this.addHost(id, new Disk(founding.hard, founding.entries, 0));
-    this.faults = new Faults(this, new Chance(options.seed, "faults"), new Chance(options.seed, "hints"));
+    this.faults = new Faults(this, new SeededRandom(options.seed, "faults"), new SeededRandom(options.seed, "hints"));
   }
 
   /** Number of faults so far, including those left out. */
@@ -129,7 +129,7 @@ export class Simulation implements HostEvents {
       this,
     );
     this.hosts.set(id, host);
-    host.keepsLog = swarm.absence > 1 && new Chance(this.seed, `log of ${id}`).hit(0.4);
+    host.keepsLog = swarm.absence > 1 && new SeededRandom(this.seed, `log of ${id}`).hit(0.4);
     host.start();
     const speed = 1 + swarm.drift * (2 * this.#clock.real() - 1);
     const period = TICK * speed;
@@ -156,7 +156,7 @@ export class Simulation implements HostEvents {
     if (missed || !host.alive || host.pausedUntil > this.now) return;
     host.passTime();
     host.pump();
-    if (swarm.compactEvery > 0 && this.#diskChance.hit(1 / swarm.compactEvery / (host.keepsLog ? 20 : 1))) {
+    if (swarm.compactEvery > 0 && this.#diskRng.hit(1 / swarm.compactEvery / (host.keepsLog ? 20 : 1))) {
       host.compact();
       this.count("compaction");
       host.pump();
@@ -227,9 +227,9 @@ export class Simulation implements HostEvents {
     if (this.#busy.has(key)) return;
     this.#busy.add(key);
     const { swarm } = this;
-    let latency = 1 + this.#diskChance.exponential(swarm.diskMean);
-    if (this.#diskChance.hit(swarm.diskStall)) {
-      latency += this.#diskChance.int(1, 4) * swarm.limits.electionTicks * TICK;
+    let latency = 1 + this.#diskRng.exponential(swarm.diskMean);
+    if (this.#diskRng.hit(swarm.diskStall)) {
+      latency += this.#diskRng.int(1, 4) * swarm.limits.electionTicks * TICK;
       this.count("disk stall");
     }
     const { life } = host;
@@ -237,7 +237,7 @@ export class Simulation implements HostEvents {
       this.#busy.delete(key);
       if (host.life !== life) return;
       // One sync may complete several of the queued writes.
-      host.finishWrites(this.#diskChance.int(1, Math.max(1, host.pending.length)));
+      host.finishWrites(this.#diskRng.int(1, Math.max(1, host.pending.length)));
       host.pump();
       if (host.pending.length > 0) this.writeQueued(host);
     });
@@ -252,7 +252,7 @@ export class Simulation implements HostEvents {
     if (running?.startsWith(`${host.life} `)) host.input((node) => node.snapshotInstalled(running.slice(running.indexOf(" ") + 1), false));
     this.count("fetch");
     const { fetchTicks, fetchVaries } = this.swarm;
-    const delay = TICK * (fetchVaries ? this.#diskChance.exponential(fetchTicks) : fetchTicks);
+    const delay = TICK * (fetchVaries ? this.#diskRng.exponential(fetchTicks) : fetchTicks);
     const { life } = host;
     this.queue.push(this.now + delay, () => {
       if (host.life !== life || this.#fetching.get(host.id) !== ticket) return;
@@ -292,33 +292,32 @@ export class Simulation implements HostEvents {
 
   startClients(): void {
     this.queue.push(this.now + TICK, () => this.#clientTick());
-    if (this.swarm.burstTicks > 0) this.#alternate(new Chance(this.seed, "bursts"));
+    if (this.swarm.burstTicks > 0) this.#alternate(new SeededRandom(this.seed, "bursts"));
   }
 
-  #alternate(chance: Chance): void {
-    this.queue.push(this.now + TICK * chance.exponential(this.swarm.burstTicks), () => {
+  #alternate(rng: SeededRandom): void {
+    this.queue.push(this.now + TICK * rng.exponential(this.swarm.burstTicks), () => {
       this.#isSilent = !this.#isSilent;
-      if (this.swarm.burstTicks > 0) this.#alternate(chance);
+      if (this.swarm.burstTicks > 0) this.#alternate(rng);
       else this.#isSilent = false;
     });
   }
 
   #clientTick(): void {
     this.queue.push(this.now + TICK, () => this.#clientTick());
-    const chance = this.#clients;
+    const rng = this.#clients;
     const { swarm } = this;
-    for (let due = this.#isSilent && swarm.burstTicks > 0 ? 0 : swarm.writesPerTick; due > 0; due--)
-      if (chance.hit(due)) this.write(chance);
+    for (let due = this.#isSilent && swarm.burstTicks > 0 ? 0 : swarm.writesPerTick; due > 0; due--) if (rng.hit(due)) this.write(rng);
     for (let due = swarm.readsPerTick; due > 0; due--) {
-      if (!chance.hit(due)) continue;
+      if (!rng.hit(due)) continue;
       const leaders = this.leaders();
-      this.read(leaders.length > 0 && chance.hit(0.5) ? chance.pick(leaders) : this.anyAlive(chance));
+      this.read(leaders.length > 0 && rng.hit(0.5) ? rng.pick(leaders) : this.anyAlive(rng));
     }
   }
 
-  anyAlive(chance: Chance): Host | undefined {
+  anyAlive(rng: SeededRandom): Host | undefined {
     const alive = [...this.hosts.values()].filter((host) => host.alive && host.pausedUntil <= this.now);
-    return alive.length === 0 ? undefined : chance.pick(alive);
+    return alive.length === 0 ? undefined : rng.pick(alive);
   }
 
   /** Members that consider themselves the leader. At times there are several. */
@@ -340,23 +339,23 @@ export class Simulation implements HostEvents {
     return this.#payload;
   }
 
-  newPayload(chance: Chance): Uint8Array {
-    const size = this.swarm.tightLimits && chance.hit(0.3) ? chance.int(4, 80) : 4;
+  newPayload(rng: SeededRandom): Uint8Array {
+    const size = this.swarm.tightLimits && rng.hit(0.3) ? rng.int(4, 80) : 4;
     const data = new Uint8Array(size);
     new DataView(data.buffer).setUint32(0, ++this.#payload);
     return data;
   }
 
-  write(chance: Chance): void {
+  write(rng: SeededRandom): void {
     const leaders = this.leaders();
-    const host = leaders.length > 0 ? chance.pick(leaders) : undefined;
+    const host = leaders.length > 0 ? rng.pick(leaders) : undefined;
     if (host === undefined) return;
-    const batch = Array.from({ length: chance.int(1, 3) }, () => this.newPayload(chance));
+    const batch = Array.from({ length: rng.int(1, 3) }, () => this.newPayload(rng));
     host.input((node) => {
       const proposed = node.propose(batch);
       this.count(proposed.ok ? "proposed" : `refused ${proposed.why}`);
     });
-    if (!chance.hit(this.swarm.lazy)) host.pump();
+    if (!rng.hit(this.swarm.lazy)) host.pump();
   }
 
   read(host: Host | undefined): void {
@@ -381,9 +380,9 @@ export class Simulation implements HostEvents {
     this.run({ steps: this.#options.steps, time: Infinity });
     const safetySteps = this.steps;
     this.swarm = calm(this.swarm);
-    const liveness = new Liveness(this, new Chance(this.seed, "liveness"));
+    const liveness = new Liveness(this, new SeededRandom(this.seed, "liveness"));
     liveness.run();
-    new Conduct(this, new Chance(this.seed, "conduct")).run();
+    new Conduct(this, new SeededRandom(this.seed, "conduct")).run();
     liveness.converge();
     return {
       seed: this.seed,

@@ -5,7 +5,7 @@
  * absence of other faults.
  */
 import type { Limits } from "../../core/raft/limits.ts";
-import { Chance } from "../helpers/chance.ts";
+import { SeededRandom } from "../helpers/seeded-random.ts";
 
 /** Length of a tick in units of virtual time. */
 export const TICK = 100;
@@ -65,64 +65,64 @@ export interface Swarm {
 }
 
 export function drawSwarm(seed: number): Swarm {
-  const chance = new Chance(seed, "swarm");
-  const some = (value: number): number => (chance.hit(0.5) ? value : 0);
-  const electionTicks = chance.int(4, 12);
-  const tightLimits = chance.hit(0.5);
-  const contested = chance.hit(0.3);
-  const crashy = chance.hit(0.5);
-  const configEvery = some(chance.pick([15, 40, 100]));
-  const later = new Chance(seed, "swarm, later options");
+  const rng = new SeededRandom(seed, "swarm");
+  const some = (value: number): number => (rng.hit(0.5) ? value : 0);
+  const electionTicks = rng.int(4, 12);
+  const tightLimits = rng.hit(0.5);
+  const contested = rng.hit(0.3);
+  const crashy = rng.hit(0.5);
+  const configEvery = some(rng.pick([15, 40, 100]));
+  const later = new SeededRandom(seed, "swarm, later options");
   return {
-    members: chance.pick([1, 2, 3, 3, 3, 3, 4, 5, 5, 6]),
-    preVote: chance.hit(0.75),
-    checkQuorum: chance.hit(0.75),
+    members: rng.pick([1, 2, 3, 3, 3, 3, 4, 5, 5, 6]),
+    preVote: rng.hit(0.75),
+    checkQuorum: rng.hit(0.75),
     contested,
     limits: {
       electionTicks,
-      heartbeatTicks: chance.int(1, 2),
-      maxMsgBytes: tightLimits ? chance.pick([0, 100, 300]) : 1 << 20,
-      maxInflightMsgs: tightLimits ? chance.int(1, 4) : 64,
-      maxInflightBytes: tightLimits ? chance.pick([60, 400, 1 << 20]) : 1 << 20,
-      maxUncommittedBytes: tightLimits ? chance.pick([50, 500]) : 1 << 20,
-      maxApplyBytes: tightLimits ? chance.pick([1, 200]) : 1 << 20,
-      maxPendingReads: tightLimits ? chance.int(1, 8) : 100,
-      maxUnpersistedReadys: chance.pick([1, 2, 4, 16]),
-      logCacheBytes: chance.hit(0.5) ? chance.pick([200, 1000]) : 1 << 20,
-      catchUpEntries: chance.pick([0, 0, 5, 50]),
+      heartbeatTicks: rng.int(1, 2),
+      maxMsgBytes: tightLimits ? rng.pick([0, 100, 300]) : 1 << 20,
+      maxInflightMsgs: tightLimits ? rng.int(1, 4) : 64,
+      maxInflightBytes: tightLimits ? rng.pick([60, 400, 1 << 20]) : 1 << 20,
+      maxUncommittedBytes: tightLimits ? rng.pick([50, 500]) : 1 << 20,
+      maxApplyBytes: tightLimits ? rng.pick([1, 200]) : 1 << 20,
+      maxPendingReads: tightLimits ? rng.int(1, 8) : 100,
+      maxUnpersistedReadys: rng.pick([1, 2, 4, 16]),
+      logCacheBytes: rng.hit(0.5) ? rng.pick([200, 1000]) : 1 << 20,
+      catchUpEntries: rng.pick([0, 0, 5, 50]),
       diskStallTicks: 2 * electionTicks,
-      learnerMaxLag: chance.pick([0, 10]),
+      learnerMaxLag: rng.pick([0, 10]),
     },
-    priorities: chance.hit(0.2),
-    delayMean: chance.pick([5, 30, 100, 300]),
-    loss: some(chance.real() * 0.3),
-    duplicate: some(chance.real() * 0.3),
-    replay: some(chance.real() * 0.2),
+    priorities: rng.hit(0.2),
+    delayMean: rng.pick([5, 30, 100, 300]),
+    loss: some(rng.real() * 0.3),
+    duplicate: some(rng.real() * 0.3),
+    replay: some(rng.real() * 0.2),
     clog: some(0.02),
-    linkCapacity: chance.hit(0.5) ? chance.int(2, 20) : 200,
-    partitionEvery: some(chance.pick([20, 60, 150])),
-    crashEvery: crashy ? chance.pick([10, 30, 100]) : 0,
-    pauseEvery: some(chance.pick([30, 100])),
+    linkCapacity: rng.hit(0.5) ? rng.int(2, 20) : 200,
+    partitionEvery: some(rng.pick([20, 60, 150])),
+    crashEvery: crashy ? rng.pick([10, 30, 100]) : 0,
+    pauseEvery: some(rng.pick([30, 100])),
     configEvery,
     // Changes of members could leave a majority that has forgotten something.
     forgetEvery: configEvery === 0 && later.hit(0.5) ? 40 : 0,
     absence: later.pick([1, 8]),
     burstTicks: later.pick([0, 0, 10, 30]),
-    transferEvery: some(chance.pick([20, 80])),
-    compactEvery: some(chance.pick([3, 10, 40])),
-    campaignEvery: contested ? chance.pick([20, 60]) : some(chance.pick([20, 40, 150])),
-    survive: chance.pick([0, 0.5, 0.9]),
-    diskMean: chance.pick([1, 20, 100, 400]),
+    transferEvery: some(rng.pick([20, 80])),
+    compactEvery: some(rng.pick([3, 10, 40])),
+    campaignEvery: contested ? rng.pick([20, 60]) : some(rng.pick([20, 40, 150])),
+    survive: rng.pick([0, 0.5, 0.9]),
+    diskMean: rng.pick([1, 20, 100, 400]),
     diskStall: some(0.002),
-    drift: contested ? some(0.04) : some(chance.pick([0.02, 0.1])),
+    drift: contested ? some(0.04) : some(rng.pick([0.02, 0.1])),
     missedTicks: some(0.1),
     lazy: some(0.3),
-    writesPerTick: chance.pick([0.05, 0.3, 1, 3]),
-    readsPerTick: contested ? 2 : chance.pick([0, 0.2, 1]),
+    writesPerTick: rng.pick([0.05, 0.3, 1, 3]),
+    readsPerTick: contested ? 2 : rng.pick([0, 0.2, 1]),
     tightLimits,
-    fetchTicks: chance.pick([1, 5, 30]),
+    fetchTicks: rng.pick([1, 5, 30]),
     fetchVaries: true,
-    hintEvery: some(chance.pick([5, 20])),
+    hintEvery: some(rng.pick([5, 20])),
   };
 }
 

@@ -16,7 +16,7 @@ import type {
 } from "../../core/store/command.ts";
 import { SESSION_IDLE_MS_MAX } from "../../core/store/sessions.ts";
 import type { StateMachine } from "../../core/store/state-machine.ts";
-import { Chance } from "../helpers/chance.ts";
+import { SeededRandom } from "../helpers/seeded-random.ts";
 
 export interface LogEntry {
   readonly command: OwnCommand;
@@ -50,7 +50,7 @@ const SECURED: readonly AuthChange[] = [
 
 /** Draws one entry after the other. */
 export class RandomLog {
-  readonly #chance: Chance;
+  readonly #rng: SeededRandom;
   readonly #state: Pick<StateMachine, "revision" | "leaseTable" | "auth" | "clockMs">;
   #index = 0;
   #term = 1;
@@ -61,21 +61,21 @@ export class RandomLog {
 
   /** @param state the state so far, so that the log can refer to existing leases, revisions and users */
   constructor(seed: number, state: Pick<StateMachine, "revision" | "leaseTable" | "auth" | "clockMs">) {
-    this.#chance = new Chance(seed, "log");
+    this.#rng = new SeededRandom(seed, "log");
     this.#state = state;
-    this.#first = this.#chance.hit(0.5) ? SECURED.slice() : [];
+    this.#first = this.#rng.hit(0.5) ? SECURED.slice() : [];
   }
 
   next(): LogEntry {
-    const chance = this.#chance;
-    if (chance.hit(0.01)) this.#term++;
+    const rng = this.#rng;
+    if (rng.hit(0.01)) this.#term++;
     // The clock of a new leader may be behind, and now and then nothing happens for longer than sessions last.
-    this.#time += chance.hit(0.01) ? SESSION_IDLE_MS_MAX : chance.int(-20, 2_000);
+    this.#time += rng.hit(0.01) ? SESSION_IDLE_MS_MAX : rng.int(-20, 2_000);
     const first = this.#first.shift();
     const body: StoreCommand = first === undefined ? this.#body() : { kind: "auth", change: first };
-    const session = chance.hit(0.15) ? { session: { client: chance.pick(CLIENTS), sequence: chance.int(1, 4) } } : {};
-    const revision = Math.max(0, this.#state.auth.revision - (chance.hit(0.05) ? 1 : 0));
-    const auth = chance.hit(0.8) ? { auth: { user: chance.hit(0.5) ? "root" : chance.pick(USERS), revision } } : {};
+    const session = rng.hit(0.15) ? { session: { client: rng.pick(CLIENTS), sequence: rng.int(1, 4) } } : {};
+    const revision = Math.max(0, this.#state.auth.revision - (rng.hit(0.05) ? 1 : 0));
+    const auth = rng.hit(0.8) ? { auth: { user: rng.hit(0.5) ? "root" : rng.pick(USERS), revision } } : {};
     return { command: { ...body, time: this.#time, ...session, ...auth } as OwnCommand, index: ++this.#index, term: this.#term };
   }
 
@@ -85,9 +85,9 @@ export class RandomLog {
   }
 
   #body(): StoreCommand {
-    const chance = this.#chance;
-    const term = chance.pick([0, this.#term, this.#term, this.#term - 1]);
-    const kind = chance.pick([
+    const rng = this.#rng;
+    const term = rng.pick([0, this.#term, this.#term, this.#term - 1]);
+    const kind = rng.pick([
       ...["put", "put", "put", "put", "append", "delete", "txn", "txn", "txn", "txn", "v2", "v2", "v2", "v2", "v2", "v2"],
       ...["leaseGrant", "leaseGrant", "leaseRevoke", "leaseCheckpoint", "compact", "auth", "auth", "auth", "alarm", "alarm"],
       ...["hashMark", "hashVerify"],
@@ -98,17 +98,17 @@ export class RandomLog {
       case "append":
         return { kind, ...this.#append() };
       case "delete":
-        return { kind, ...this.#range(), prevKv: chance.hit(0.5) };
+        return { kind, ...this.#range(), prevKv: rng.hit(0.5) };
       case "txn":
         return { kind, ...this.#txn(0) };
       case "compact":
-        return { kind, revision: this.#state.revision - chance.int(-1, 60) };
+        return { kind, revision: this.#state.revision - rng.int(-1, 60) };
       case "leaseGrant":
-        return { kind, id: chance.pick(LEASES), ttlSeconds: chance.pick([1, 60, 900, 9_000_000_001]) };
+        return { kind, id: rng.pick(LEASES), ttlSeconds: rng.pick([1, 60, 900, 9_000_000_001]) };
       case "leaseRevoke":
         return { kind, id: this.#lease(), term };
       case "leaseCheckpoint":
-        return { kind, remainingMs: [1, 2].map(() => [this.#lease(), chance.pick([0, 1_234, 60_000, 900_000])] as const), term };
+        return { kind, remainingMs: [1, 2].map(() => [this.#lease(), rng.pick([0, 1_234, 60_000, 900_000])] as const), term };
       case "hashMark":
         return { kind, term };
       case "hashVerify":
@@ -120,57 +120,57 @@ export class RandomLog {
       case "v2":
         return {
           kind,
-          method: chance.pick(["put", "put", "put", "post", "delete"]),
-          path: chance.pick(PATHS),
-          dir: chance.hit(0.2),
-          recursive: chance.hit(0.3),
-          value: chance.pick(VALUES),
-          ttlSeconds: chance.pick([null, null, -1, 0, 10, 5_000]),
-          refresh: chance.hit(0.1),
-          prevValue: chance.hit(0.1) ? chance.pick(VALUES) : null,
-          prevIndex: chance.hit(0.1) ? this.#state.revision - chance.int(0, 5) : null,
-          prevExist: chance.hit(0.2) ? chance.hit(0.5) : null,
+          method: rng.pick(["put", "put", "put", "post", "delete"]),
+          path: rng.pick(PATHS),
+          dir: rng.hit(0.2),
+          recursive: rng.hit(0.3),
+          value: rng.pick(VALUES),
+          ttlSeconds: rng.pick([null, null, -1, 0, 10, 5_000]),
+          refresh: rng.hit(0.1),
+          prevValue: rng.hit(0.1) ? rng.pick(VALUES) : null,
+          prevIndex: rng.hit(0.1) ? this.#state.revision - rng.int(0, 5) : null,
+          prevExist: rng.hit(0.2) ? rng.hit(0.5) : null,
         };
     }
   }
 
   #alarm(): Pick<Extract<StoreCommand, { kind: "alarm" }>, "action" | "alarm"> {
-    const chance = this.#chance;
-    const memberId = chance.pick(MEMBERS);
-    if (chance.hit(0.7)) return { action: "deactivate", alarm: { memberId, alarm: chance.pick(["nospace", "corrupt"]) } };
+    const rng = this.#rng;
+    const memberId = rng.pick(MEMBERS);
+    if (rng.hit(0.7)) return { action: "deactivate", alarm: { memberId, alarm: rng.pick(["nospace", "corrupt"]) } };
     // Little else is applied while the state is considered corrupt.
-    return { action: "activate", alarm: { memberId, alarm: chance.hit(0.1) ? "corrupt" : "nospace" } };
+    return { action: "activate", alarm: { memberId, alarm: rng.hit(0.1) ? "corrupt" : "nospace" } };
   }
 
   /** A lease that exists if there is one, also that of a v2 node. */
   #lease(): string {
     const all = [...this.#state.leaseTable.all()].map(({ id }) => id);
     const own = all.filter((id) => OWN_LEASES.test(id));
-    return this.#chance.pick(own.length > 0 && this.#chance.hit(0.5) ? own : [...all, ...LEASES]);
+    return this.#rng.pick(own.length > 0 && this.#rng.hit(0.5) ? own : [...all, ...LEASES]);
   }
 
   #range(): { readonly key: Bytes; readonly end: Bytes } {
-    return { key: this.#chance.pick(KEYS), end: this.#chance.pick(ENDS) };
+    return { key: this.#rng.pick(KEYS), end: this.#rng.pick(ENDS) };
   }
 
   #typed(): { readonly contentType?: Bytes } {
-    return this.#chance.hit(0.1) ? { contentType: this.#chance.pick(TYPES) } : {};
+    return this.#rng.hit(0.1) ? { contentType: this.#rng.pick(TYPES) } : {};
   }
 
   #put(): PutRequest {
-    const chance = this.#chance;
-    const flags = { prevKv: chance.hit(0.3), ignoreValue: chance.hit(0.1), ignoreLease: chance.hit(0.1) };
-    return { key: chance.pick(KEYS), value: chance.pick(VALUES), lease: chance.pick(LEASES), ...flags, ...this.#typed() };
+    const rng = this.#rng;
+    const flags = { prevKv: rng.hit(0.3), ignoreValue: rng.hit(0.1), ignoreLease: rng.hit(0.1) };
+    return { key: rng.pick(KEYS), value: rng.pick(VALUES), lease: rng.pick(LEASES), ...flags, ...this.#typed() };
   }
 
   #append(): AppendRequest {
-    const chance = this.#chance;
-    const suffix = chance.pick(["", "~g"]) as Bytes;
-    return { prefix: chance.pick(KEYS), suffix, value: chance.pick(VALUES), lease: chance.pick(LEASES), ...this.#typed() };
+    const rng = this.#rng;
+    const suffix = rng.pick(["", "~g"]) as Bytes;
+    return { prefix: rng.pick(KEYS), suffix, value: rng.pick(VALUES), lease: rng.pick(LEASES), ...this.#typed() };
   }
 
   #txn(depth: number): TxnRequest {
-    const some = <T>(max: number, draw: () => T): T[] => Array.from({ length: this.#chance.int(0, max) }, draw);
+    const some = <T>(max: number, draw: () => T): T[] => Array.from({ length: this.#rng.int(0, max) }, draw);
     return {
       compare: some(2, () => this.#compare()),
       success: some(4, () => this.#operation(depth)),
@@ -179,18 +179,18 @@ export class RandomLog {
   }
 
   #compare(): Compare {
-    const chance = this.#chance;
-    const target = chance.pick(["version", "create", "mod", "value", "lease", null] as const);
-    const value = target === "value" ? chance.pick(VALUES) : target === "lease" ? (chance.pick(LEASES) as Bytes) : chance.int(0, 3);
-    return { ...this.#range(), target, operator: chance.pick(["equal", "greater", "less", "notEqual", null]), value };
+    const rng = this.#rng;
+    const target = rng.pick(["version", "create", "mod", "value", "lease", null] as const);
+    const value = target === "value" ? rng.pick(VALUES) : target === "lease" ? (rng.pick(LEASES) as Bytes) : rng.int(0, 3);
+    return { ...this.#range(), target, operator: rng.pick(["equal", "greater", "less", "notEqual", null]), value };
   }
 
   #operation(depth: number): Operation {
-    switch (this.#chance.pick(["put", "put", "put", "append", "delete", "range", "txn"])) {
+    switch (this.#rng.pick(["put", "put", "put", "append", "delete", "range", "txn"])) {
       case "append":
         return { op: "append", ...this.#append() };
       case "delete":
-        return { op: "delete", ...this.#range(), prevKv: this.#chance.hit(0.5) };
+        return { op: "delete", ...this.#range(), prevKv: this.#rng.hit(0.5) };
       case "range":
         return { op: "range", ...this.#read() };
       case "txn":
@@ -201,16 +201,16 @@ export class RandomLog {
   }
 
   #read(): RangeRequest {
-    const chance = this.#chance;
-    const bound = (): number => (chance.hit(0.1) ? this.#state.revision - chance.int(0, 20) : 0);
+    const rng = this.#rng;
+    const bound = (): number => (rng.hit(0.1) ? this.#state.revision - rng.int(0, 20) : 0);
     return {
       ...this.#range(),
       revision: bound(),
-      limit: chance.pick([0, 0, 1, 2]),
-      sortTarget: chance.pick(["key", "version", "create", "mod", "value"]),
-      sortOrder: chance.pick(["none", "ascend", "descend"]),
-      keysOnly: chance.hit(0.1),
-      countOnly: chance.hit(0.1),
+      limit: rng.pick([0, 0, 1, 2]),
+      sortTarget: rng.pick(["key", "version", "create", "mod", "value"]),
+      sortOrder: rng.pick(["none", "ascend", "descend"]),
+      keysOnly: rng.hit(0.1),
+      countOnly: rng.hit(0.1),
       minModRevision: bound(),
       maxModRevision: bound(),
       minCreateRevision: bound(),
@@ -219,10 +219,10 @@ export class RandomLog {
   }
 
   #authChange(): AuthChange {
-    const chance = this.#chance;
-    const name = chance.pick(USERS);
-    const role = chance.pick(ROLES);
-    switch (chance.int(0, 16)) {
+    const rng = this.#rng;
+    const name = rng.pick(USERS);
+    const role = rng.pick(ROLES);
+    switch (rng.int(0, 16)) {
       case 0:
       case 1:
       case 2:
@@ -231,34 +231,34 @@ export class RandomLog {
         return { op: "disable" };
       case 4:
       case 5:
-        return { op: "userAdd", name, hash: chance.pick([HASH, null]) };
+        return { op: "userAdd", name, hash: rng.pick([HASH, null]) };
       case 6:
-        return { op: chance.hit(0.2) ? "userDelete" : "roleAdd", name };
+        return { op: rng.hit(0.2) ? "userDelete" : "roleAdd", name };
       case 7:
         return { op: "userPassword", name, hash: HASH };
       case 8:
       case 9:
       case 10:
-        return { op: chance.hit(0.8) ? "userGrant" : "userRevoke", name, role };
+        return { op: rng.hit(0.8) ? "userGrant" : "userRevoke", name, role };
       case 11:
-        return { op: chance.hit(0.8) ? "roleAdd" : "roleDelete", name: role };
+        return { op: rng.hit(0.8) ? "roleAdd" : "roleDelete", name: role };
       case 12:
       case 13:
         return {
           op: "roleGrant",
           name: role,
           permission: {
-            type: chance.pick(["read", "write", "readwrite"]),
-            key: chance.pick([...KEYS, "" as Bytes]),
-            end: chance.pick(ENDS),
+            type: rng.pick(["read", "write", "readwrite"]),
+            key: rng.pick([...KEYS, "" as Bytes]),
+            end: rng.pick(ENDS),
           },
         };
       case 14:
         return { op: "roleRevoke", name: role, ...this.#range() };
       case 15:
-        return { op: "token", name, token: `t${chance.int(0, 9)}`, hash: HASH };
+        return { op: "token", name, token: `t${rng.int(0, 9)}`, hash: HASH };
       default:
-        return { op: "tokenKey", key: { id: `k${chance.int(0, 9)}`, secret: "s".repeat(32) as Bytes }, first: chance.hit(0.5) };
+        return { op: "tokenKey", key: { id: `k${rng.int(0, 9)}`, secret: "s".repeat(32) as Bytes }, first: rng.hit(0.5) };
     }
   }
 }

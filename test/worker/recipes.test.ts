@@ -8,7 +8,7 @@ import { connectAll, isUnknown } from "../../client/all.ts";
 import { isQuorateError } from "../../core/errors.ts";
 import { historyOf } from "../cluster/history-of.ts";
 import { SCENARIOS, SHORT, type Scenario, isLoss } from "../cluster/recipe-scenarios.ts";
-import { Chance } from "../helpers/chance.ts";
+import { SeededRandom } from "../helpers/seeded-random.ts";
 import { SEED } from "../helpers/seed.ts";
 import { startQuorateWorker, workerd } from "../helpers/start-quorate-worker.ts";
 import type { ServerProcess } from "../helpers/start-server.ts";
@@ -34,9 +34,9 @@ describe.skipIf(workerd === undefined)(`recipes at a Durable Object, seed ${SEED
   });
 
   async function killAgainAndAgain(): Promise<void> {
-    const chance = new Chance(SEED, "kills");
+    const rng = new SeededRandom(SEED, "kills");
     while (kills < KILLS) {
-      await new Promise((resolve) => setTimeout(resolve, chance.int(...APART_MS)));
+      await new Promise((resolve) => setTimeout(resolve, rng.int(...APART_MS)));
       await server.kill("SIGKILL");
       server = await startQuorateWorker({ entry: ENTRY, directory: server.dataDir, port: server.port });
       kills++;

@@ -8,7 +8,7 @@
 import { isQuorateError } from "../../../core/errors.ts";
 import type { Entry, HardState, Index, SnapshotMeta, Term } from "../../../core/raft/types.ts";
 import type { Recovered } from "../../../core/replica/log-storage-port.ts";
-import { Chance } from "../../helpers/chance.ts";
+import { SeededRandom } from "../../helpers/seeded-random.ts";
 import { SimulatedDisk, hostError } from "../../helpers/simulated-disk.ts";
 import { Engine, quiet } from "../s2/engine.ts";
 import { Life } from "../s2/life.ts";
@@ -46,21 +46,21 @@ interface Mix {
   readonly survive: number;
 }
 
-function drawMix(chance: Chance): Mix {
-  const some = (value: number): number => (chance.hit(0.5) ? value : 0);
+function drawMix(rng: SeededRandom): Mix {
+  const some = (value: number): number => (rng.hit(0.5) ? value : 0);
   return {
-    segmentBytes: chance.pick(SEGMENT_BYTES),
-    valueBytes: chance.pick(VALUE_BYTES),
-    newTerm: chance.pick([0.02, 0.2]),
+    segmentBytes: rng.pick(SEGMENT_BYTES),
+    valueBytes: rng.pick(VALUE_BYTES),
+    newTerm: rng.pick([0.02, 0.2]),
     replace: some(0.3),
-    commit: chance.pick([0.1, 0.5]),
-    snapshot: some(chance.pick([0.05, 0.2])),
-    install: some(chance.pick([0.05, 0.2])),
-    end: chance.pick([0.01, 0.05, 0.2]),
+    commit: rng.pick([0.1, 0.5]),
+    snapshot: some(rng.pick([0.05, 0.2])),
+    install: some(rng.pick([0.05, 0.2])),
+    end: rng.pick([0.01, 0.05, 0.2]),
     failedSync: some(0.01),
     full: some(0.03),
-    wait: chance.pick([0, 0.2, 0.8]),
-    survive: chance.pick([0, 0.5, 0.9]),
+    wait: rng.pick([0, 0.2, 0.8]),
+    survive: rng.pick([0, 0.5, 0.9]),
   };
 }
 
@@ -75,7 +75,7 @@ function chunksOf({ index, term }: SnapshotMeta): Uint8Array[] {
 }
 
 class LogRun {
-  readonly #chance: Chance;
+  readonly #rng: SeededRandom;
   readonly #mix: Mix;
   readonly #record = new LogRecord();
   readonly #engine = new Engine();
@@ -98,8 +98,8 @@ class LogRun {
   #storing: "own" | "installed" | null = null;
 
   constructor(seed: number, trace: (line: string) => void) {
-    this.#chance = new Chance(seed, "log");
-    this.#mix = drawMix(new Chance(seed, "log mix"));
+    this.#rng = new SeededRandom(seed, "log");
+    this.#mix = drawMix(new SeededRandom(seed, "log mix"));
     this.#trace = trace;
     trace(JSON.stringify(this.#mix));
   }
@@ -108,8 +108,8 @@ class LogRun {
     for (let step = 0; step < STEPS; step++) {
       if (!this.#life.alive || this.#log === null) await this.#start();
       else this.#act();
-      if (this.#chance.hit(this.#mix.wait)) await this.#settle();
-      else for (let microtasks = this.#chance.int(0, 12); microtasks > 0; microtasks--) await Promise.resolve();
+      if (this.#rng.hit(this.#mix.wait)) await this.#settle();
+      else for (let microtasks = this.#rng.int(0, 12); microtasks > 0; microtasks--) await Promise.resolve();
       if (this.#failure !== null) throw this.#failure;
     }
     await this.#settle();
@@ -124,7 +124,7 @@ class LogRun {
     this.#retries = [];
     this.#disk.onDeath = () => this.#end();
     this.#disk.capacity = Infinity; // on a full disk it would not start
-    if (this.#chance.hit(0.1)) this.#disk.dieAtStep = this.#disk.steps + this.#chance.int(1, 30);
+    if (this.#rng.hit(0.1)) this.#disk.dieAtStep = this.#disk.steps + this.#rng.int(1, 30);
     const log = new RecordedLog({
       name: `start ${this.#lives}`,
       life,
@@ -189,12 +189,12 @@ class LogRun {
   }
 
   /** Ends the process, and half of the time the machine too. */
-  #end(power = this.#chance.hit(0.5)): void {
+  #end(power = this.#rng.hit(0.5)): void {
     if (!this.#life.alive) return;
     this.#trace(`start ${this.#lives} ends${power ? " with the machine" : ""}`);
     this.#life.die();
     this.#disk.dieAtStep = -1;
-    this.#disk = power ? this.#disk.afterCrash(() => this.#chance.hit(this.#mix.survive)) : this.#disk.afterKill();
+    this.#disk = power ? this.#disk.afterCrash(() => this.#rng.hit(this.#mix.survive)) : this.#disk.afterKill();
     this.#log = null;
   }
 
@@ -212,21 +212,21 @@ class LogRun {
 
   #act(): void {
     const { end, failedSync, full, newTerm, commit, snapshot, install } = this.#mix;
-    const chance = this.#chance;
-    if (chance.hit(end)) {
-      if (chance.hit(0.5)) this.#disk.dieAtStep = this.#disk.steps + chance.int(1, 20);
+    const rng = this.#rng;
+    if (rng.hit(end)) {
+      if (rng.hit(0.5)) this.#disk.dieAtStep = this.#disk.steps + rng.int(1, 20);
       else return this.#end();
     }
-    if (chance.hit(failedSync)) this.#failSync();
-    if (chance.hit(full)) this.#disk.capacity = chance.hit(0.5) ? Infinity : this.#disk.usedBytes() + chance.int(0, 20_000);
-    if (this.#storing === null && chance.hit(snapshot)) this.#keepSnapshot();
-    if (this.#storing === null && chance.hit(install)) this.#install();
+    if (rng.hit(failedSync)) this.#failSync();
+    if (rng.hit(full)) this.#disk.capacity = rng.hit(0.5) ? Infinity : this.#disk.usedBytes() + rng.int(0, 20_000);
+    if (this.#storing === null && rng.hit(snapshot)) this.#keepSnapshot();
+    if (this.#storing === null && rng.hit(install)) this.#install();
     if (!this.#life.alive || this.#pending.length >= PENDING_MAX) return;
-    const next = chance.hit(newTerm);
-    if (next) this.#hard = { ...this.#hard, term: this.#hard.term + 1, vote: chance.pick([null, "22", "44"]) };
-    const advances = chance.hit(commit) && this.#terms.length > this.#hard.commit;
-    if (advances) this.#hard = { ...this.#hard, commit: chance.int(this.#hard.commit + 1, this.#terms.length) };
-    if (this.#storing === "installed" || chance.hit(0.3)) {
+    const next = rng.hit(newTerm);
+    if (next) this.#hard = { ...this.#hard, term: this.#hard.term + 1, vote: rng.pick([null, "22", "44"]) };
+    const advances = rng.hit(commit) && this.#terms.length > this.#hard.commit;
+    if (advances) this.#hard = { ...this.#hard, commit: rng.int(this.#hard.commit + 1, this.#terms.length) };
+    if (this.#storing === "installed" || rng.hit(0.3)) {
       if (next) this.#write([], true);
       else if (advances) this.#write([], false);
     } else this.#append(next || advances);
@@ -235,9 +235,9 @@ class LogRun {
   #append(withHard: boolean): void {
     const { commit, term } = this.#hard;
     const last = this.#terms.length;
-    const first = last > commit && this.#chance.hit(this.#mix.replace) ? this.#chance.int(commit + 1, last) : last + 1;
+    const first = last > commit && this.#rng.hit(this.#mix.replace) ? this.#rng.int(commit + 1, last) : last + 1;
     if (this.#terms[first - 1] === term) return; // a leader of this term has sent it, and never changes it
-    const count = this.#chance.pick([1, 1, 3, 12]);
+    const count = this.#rng.pick([1, 1, 3, 12]);
     this.#terms.length = first - 1;
     const entries = Array.from({ length: count }, (_, n) => entryOf(first + n, term, this.#mix.valueBytes));
     for (const entry of entries) this.#terms.push(entry.term);
@@ -287,18 +287,18 @@ class LogRun {
   #keepSnapshot(): void {
     const applied = Math.min(this.#hard.commit, this.#stable);
     if (applied <= this.#snapshot) return;
-    const index = this.#chance.int(this.#snapshot + 1, applied);
+    const index = this.#rng.int(this.#snapshot + 1, applied);
     this.#store("own", index, this.#terms[index - 1]!);
   }
 
   /** Installs a snapshot of the leader, which begins a new term half of the time. */
   #install(): void {
-    if (this.#chance.hit(0.5)) {
+    if (this.#rng.hit(0.5)) {
       this.#hard = { ...this.#hard, term: this.#hard.term + 1, vote: null };
       this.#write([], true);
     }
     if (!this.#life.alive) return;
-    const index = this.#hard.commit + this.#chance.int(1, 2 * (this.#terms.length - this.#hard.commit) + 3);
+    const index = this.#hard.commit + this.#rng.int(1, 2 * (this.#terms.length - this.#hard.commit) + 3);
     this.#store("installed", index, this.#hard.term);
   }
 
@@ -336,7 +336,7 @@ class LogRun {
       }
       this.#hard = { ...this.#hard, commit: Math.max(this.#hard.commit, index) };
     }
-    if (this.#chance.hit(0.8)) await log.compact(this.#chance.hit(0.7) ? index : this.#chance.int(0, index));
+    if (this.#rng.hit(0.8)) await log.compact(this.#rng.hit(0.7) ? index : this.#rng.int(0, index));
   }
 }
 

@@ -1,7 +1,7 @@
 /** Runs several clients that repeat an operation while they are killed, paused and cut off, and while their calls get lost. */
 import { isQuorateError } from "../../../core/errors.ts";
 import { type LabClient, RecipeLab } from "../../helpers/recipe-lab.ts";
-import { Chance } from "../../helpers/chance.ts";
+import { SeededRandom } from "../../helpers/seeded-random.ts";
 import { faultyClient, nemesis } from "./schedule.ts";
 
 const CLIENTS = 5;
@@ -11,7 +11,7 @@ const HEALING_MS = 60_000;
 
 export interface Actors {
   readonly lab: RecipeLab;
-  readonly chance: Chance;
+  readonly rng: SeededRandom;
   /** Descriptions of violations. Actors may add to them. */
   readonly faults: string[];
   readonly isFaulty: () => boolean;
@@ -37,19 +37,19 @@ export function expected(error: unknown, ...more: string[]): string {
  * @param act what a client does until `isFaulty` returns false; if the client is killed, a new one starts over
  */
 export async function runActors(seed: number, name: string, act: (client: LabClient, actors: Actors) => Promise<void>): Promise<Actors> {
-  const chance = new Chance(seed, name);
+  const rng = new SeededRandom(seed, name);
   const lab = seed < CLUSTER_SEEDS ? await RecipeLab.start(seed) : await RecipeLab.onCluster(seed);
   const isFaulty = (): boolean => lab.time.now < FAULTY_MS;
-  const actors: Actors = { lab, chance, faults: [], isFaulty };
+  const actors: Actors = { lab, rng, faults: [], isFaulty };
   const clients: LabClient[] = [];
   const running: Promise<void>[] = [];
   const renew = (slot: number): void => {
-    const client = faultyClient(lab, chance, isFaulty);
+    const client = faultyClient(lab, rng, isFaulty);
     clients[slot] = client;
     running[slot] = act(client, actors).catch((error: unknown) => void actors.faults.push(String((error as Error).stack ?? error)));
   };
   for (let slot = 0; slot < CLIENTS; slot++) renew(slot);
-  await lab.run(Promise.all([nemesis(lab, chance, clients, renew, isFaulty), lab.cluster?.nemesis(isFaulty)]));
+  await lab.run(Promise.all([nemesis(lab, rng, clients, renew, isFaulty), lab.cluster?.nemesis(isFaulty)]));
   for (const client of clients) {
     client.resume();
     client.reconnect();

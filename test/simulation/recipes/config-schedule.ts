@@ -14,15 +14,15 @@ export async function runConfig(
   let refused = 0;
   let watchers = 0;
   let pairs = 0;
-  const { lab, faults } = await runActors(seed, "config", async ({ context }, { chance, isFaulty }) => {
+  const { lab, faults } = await runActors(seed, "config", async ({ context }, { rng, isFaulty }) => {
     const who = ++watchers;
     void (async () => {
       for await (const step of subscribeConfig(context, "x")) seen.push({ who, step });
     })();
     while (isFaulty()) {
-      await context.host.sleep(chance.exponential(1_000));
+      await context.host.sleep(rng.exponential(1_000));
       try {
-        if (chance.hit(0.5)) {
+        if (rng.hit(0.5)) {
           // Two values that must always be equal.
           const value = ascii(`${++pairs}`);
           await publishConfig(context, "x", [

@@ -12,7 +12,7 @@ const STEPS_MS = 20_000;
 export async function runCounter(seed: number): Promise<{ readonly faults: readonly string[]; readonly calls: readonly CounterCall[] }> {
   const calls: CounterCall[] = [];
   let keys = 0;
-  const { lab, faults } = await runActors(seed, "counter", async ({ context }, { chance, isFaulty, lab: { time } }: Actors) => {
+  const { lab, faults } = await runActors(seed, "counter", async ({ context }, { rng, isFaulty, lab: { time } }: Actors) => {
     const record = async (act: CounterCall["act"], ask: () => Promise<bigint>): Promise<void> => {
       const call: { -readonly [field in keyof CounterCall]: CounterCall[field] } = { act, call: time.now, return: null, response: null };
       calls.push(call);
@@ -26,11 +26,11 @@ export async function runCounter(seed: number): Promise<{ readonly faults: reado
       }
     };
     while (isFaulty()) {
-      await context.host.sleep(chance.exponential(2_500));
-      const n = BigInt(chance.int(1, 9));
-      const idempotencyKey = chance.hit(0.5) ? `${seed}.${++keys}` : undefined;
-      if (chance.hit(0.03)) await record({ kind: "set", value: n }, async () => (await setCounter(context, "c", n)).value);
-      else if (chance.hit(0.2)) await record({ kind: "get" }, async () => (await readCounter(context, "c")).value);
+      await context.host.sleep(rng.exponential(2_500));
+      const n = BigInt(rng.int(1, 9));
+      const idempotencyKey = rng.hit(0.5) ? `${seed}.${++keys}` : undefined;
+      if (rng.hit(0.03)) await record({ kind: "set", value: n }, async () => (await setCounter(context, "c", n)).value);
+      else if (rng.hit(0.2)) await record({ kind: "get" }, async () => (await readCounter(context, "c")).value);
       else
         await record({ kind: "add", n, max: MAX }, async () => (await addToCounter(context, "c", n, { max: MAX, idempotencyKey })).value);
     }

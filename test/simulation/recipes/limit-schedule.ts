@@ -23,12 +23,12 @@ export async function runLimits(seed: number): Promise<{ readonly faults: readon
   const allowed: Allowed[] = [];
   let refused = 0;
   let keys = 0;
-  const { lab, faults } = await runActors(seed, "limits", async ({ context }, { chance, isFaulty }) => {
+  const { lab, faults } = await runActors(seed, "limits", async ({ context }, { rng, isFaulty }) => {
     while (isFaulty()) {
-      await context.host.sleep(chance.exponential(200));
-      const subject = chance.pick(SUBJECTS);
-      const key = chance.hit(0.3) ? `${seed}.${++keys}` : undefined;
-      const options = { rule: RULE, n: chance.int(1, 3), reserve: chance.int(1, 4), idempotencyKey: key };
+      await context.host.sleep(rng.exponential(200));
+      const subject = rng.pick(SUBJECTS);
+      const key = rng.hit(0.3) ? `${seed}.${++keys}` : undefined;
+      const options = { rule: RULE, n: rng.int(1, 3), reserve: rng.int(1, 4), idempotencyKey: key };
       try {
         const answer = await takeFromLimit(context, "x", subject, options);
         if (answer.ok) allowed.push({ subject, ...answer });

@@ -25,17 +25,17 @@ export async function runQueue(seed: number): Promise<{ readonly faults: readonl
   const accepted = new Set<string>();
   const acknowledged: string[] = [];
   let keys = 0;
-  const { lab, faults } = await runActors(seed, "queue", async ({ context }, { chance, isFaulty, faults: wrong }) => {
+  const { lab, faults } = await runActors(seed, "queue", async ({ context }, { rng, isFaulty, faults: wrong }) => {
     const put = async (): Promise<void> => {
-      const idempotencyKey = chance.hit(0.5) ? `${seed}.${++keys}` : undefined;
+      const idempotencyKey = rng.hit(0.5) ? `${seed}.${++keys}` : undefined;
       const options = {
         idempotencyKey,
-        group: chance.pick(GROUPS),
-        priority: chance.int(3, 6),
-        delayMs: chance.hit(0.2) ? chance.int(1, 3_000) : 0,
-        item: chance.hit(0.1) ? "signal" : undefined,
+        group: rng.pick(GROUPS),
+        priority: rng.int(3, 6),
+        delayMs: rng.hit(0.2) ? rng.int(1, 3_000) : 0,
+        item: rng.hit(0.1) ? "signal" : undefined,
       };
-      const bodies = Array.from({ length: chance.int(1, 3) }, (_, n) => ascii(`${keys}.${n}`));
+      const bodies = Array.from({ length: rng.int(1, 3) }, (_, n) => ascii(`${keys}.${n}`));
       const ids = await enqueue(context, "q", bodies, options);
       for (const id of ids) accepted.add(id);
       if (idempotencyKey === undefined) return;
@@ -44,12 +44,12 @@ export async function runQueue(seed: number): Promise<{ readonly faults: readonl
         wrong.push(`the request with key ${idempotencyKey} was stored as ${ids.join()} and again as ${again.join()}`);
     };
     const work = async (): Promise<void> => {
-      const { messages } = await takeMessages(context, "q", { max: chance.int(1, 3), visibilityMs: chance.int(500, 4_000) });
+      const { messages } = await takeMessages(context, "q", { max: rng.int(1, 3), visibilityMs: rng.int(500, 4_000) });
       for (const { id, receipt } of messages) {
-        await context.host.sleep(chance.exponential(400));
+        await context.host.sleep(rng.exponential(400));
         try {
-          const act = chance.pick(["ack", "ack", "ack", "nack", "extend", "forget"] as const);
-          if (act === "nack") await rejectMessage(context, "q", receipt!, { delayMs: chance.int(0, 1_000) });
+          const act = rng.pick(["ack", "ack", "ack", "nack", "extend", "forget"] as const);
+          if (act === "nack") await rejectMessage(context, "q", receipt!, { delayMs: rng.int(0, 1_000) });
           if (act !== "ack" && act !== "extend") continue;
           const last = act === "ack" ? receipt! : await extendMessage(context, "q", receipt!, 2_000);
           await acknowledge(context, "q", last);
@@ -61,14 +61,14 @@ export async function runQueue(seed: number): Promise<{ readonly faults: readonl
     };
     const visit = async (): Promise<void> => {
       await using _ = await Membership.join(context, "crew", null, { ttl: "5s" });
-      await context.host.sleep(chance.exponential(1_000));
+      await context.host.sleep(rng.exponential(1_000));
     };
     while (isFaulty()) {
-      await context.host.sleep(chance.exponential(300));
+      await context.host.sleep(rng.exponential(300));
       try {
-        if (chance.hit(0.02)) await setGate(context, "q", { ...chance.pick(GATES), mode: chance.pick(["latch", "cycle"]), open: false });
-        else if (chance.hit(0.1)) await visit();
-        else await (chance.hit(0.45) ? put() : work());
+        if (rng.hit(0.02)) await setGate(context, "q", { ...rng.pick(GATES), mode: rng.pick(["latch", "cycle"]), open: false });
+        else if (rng.hit(0.1)) await visit();
+        else await (rng.hit(0.45) ? put() : work());
       } catch (error) {
         expected(error);
       }

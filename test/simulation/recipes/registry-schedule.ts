@@ -22,7 +22,7 @@ export async function runRosters(
   let joins = 0;
   let watchers = 0;
   let steady: Promise<Membership> | undefined;
-  const { lab, faults } = await runActors(seed, "rosters", async (client, { lab: place, chance, isFaulty }) => {
+  const { lab, faults } = await runActors(seed, "rosters", async (client, { lab: place, rng, isFaulty }) => {
     const { context } = client;
     steady ??= Membership.join(place.client().context, "x", "here", { id: STEADY, ttl: TTL_MS });
     const who = `watcher ${++watchers}`;
@@ -30,12 +30,12 @@ export async function runRosters(
       for await (const step of watchGroup(context, "x")) seen.push({ who, step });
     })();
     while (isFaulty()) {
-      await context.host.sleep(chance.exponential(1_000));
+      await context.host.sleep(rng.exponential(1_000));
       try {
-        const member = await Membership.join(context, "x", who, { id: chance.pick(IDS), ttl: TTL_MS });
+        const member = await Membership.join(context, "x", who, { id: rng.pick(IDS), ttl: TTL_MS });
         joins++;
-        for (let updates = chance.int(0, 3); updates > 0; updates--) {
-          await context.host.sleep(chance.exponential(2_000));
+        for (let updates = rng.int(0, 3); updates > 0; updates--) {
+          await context.host.sleep(rng.exponential(2_000));
           await member.update(updates).catch((error: unknown) => expected(error, "conflict"));
         }
         asked.add(`${member.id} of ${who}`);

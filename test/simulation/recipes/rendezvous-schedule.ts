@@ -2,7 +2,7 @@
 import { isQuorateError } from "../../../core/errors.ts";
 import { enterRendezvous } from "../../../client/operations/rendezvous.ts";
 import { type LabClient, RecipeLab } from "../../helpers/recipe-lab.ts";
-import { Chance } from "../../helpers/chance.ts";
+import { SeededRandom } from "../../helpers/seeded-random.ts";
 import { checkRounds } from "./invariants.ts";
 import { faultyClient, nemesis } from "./schedule.ts";
 
@@ -15,7 +15,7 @@ const EXPECTED = new Set(["held", "sessionLost", "timeout", "noLeader"]);
 
 /** @returns the violations, and the number of rounds */
 export async function runRendezvous(seed: number): Promise<{ readonly faults: readonly string[]; readonly rounds: number }> {
-  const chance = new Chance(seed, "rendezvous");
+  const rng = new SeededRandom(seed, "rendezvous");
   const lab = await RecipeLab.start(seed);
   const isFaulty = (): boolean => lab.time.now < FAULTY_MS;
   const faults: string[] = [];
@@ -24,15 +24,15 @@ export async function runRendezvous(seed: number): Promise<{ readonly faults: re
   const act = async (client: LabClient): Promise<void> => {
     const { context } = client;
     while (isFaulty()) {
-      await context.host.sleep(chance.exponential(1_000));
+      await context.host.sleep(rng.exponential(1_000));
       try {
         const met = await enterRendezvous(context, "x", PARTIES, {
           ttl: TTL_MS,
-          ...(chance.hit(0.5) ? { wait: chance.int(0, 20_000) } : {}),
+          ...(rng.hit(0.5) ? { wait: rng.int(0, 20_000) } : {}),
         });
         const { generation } = met;
         entered.push({ round: generation, revision: lab.revision });
-        await context.host.sleep(chance.exponential(500));
+        await context.host.sleep(rng.exponential(500));
         await met.leave();
         const inside = lab.keys(`${PREFIX}${generation}/m/`).length;
         if (inside > 0) faults.push(`round ${generation} still had ${inside} members after one had returned from leave()`);
@@ -44,12 +44,12 @@ export async function runRendezvous(seed: number): Promise<{ readonly faults: re
 
   const clients: LabClient[] = [];
   const renew = (slot: number): void => {
-    const client = faultyClient(lab, chance, isFaulty);
+    const client = faultyClient(lab, rng, isFaulty);
     clients[slot] = client;
     act(client).catch((error: unknown) => void faults.push(String((error as Error).stack ?? error)));
   };
   for (let slot = 0; slot < CLIENTS; slot++) renew(slot);
-  await lab.run(nemesis(lab, chance, clients, renew, isFaulty));
+  await lab.run(nemesis(lab, rng, clients, renew, isFaulty));
   for (const client of clients) client.kill();
   await lab.advance(4 * TTL_MS);
   // Without faults, as many clients as needed must now meet. Otherwise the rendezvous is stuck.

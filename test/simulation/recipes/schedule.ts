@@ -6,7 +6,7 @@
  */
 import { isQuorateError } from "../../../core/errors.ts";
 import { type LabClient, type Fault, RecipeLab } from "../../helpers/recipe-lab.ts";
-import { Chance } from "../../helpers/chance.ts";
+import { SeededRandom } from "../../helpers/seeded-random.ts";
 import { search } from "../../history/search.ts";
 import { type Holder, writeGuarded } from "./holders.ts";
 import { type Belief, checkBeliefs } from "./invariants.ts";
@@ -31,27 +31,27 @@ export interface Outcome {
 }
 
 /** Creates a client with a random clock speed, random latency and lost calls. */
-export function faultyClient(lab: RecipeLab, chance: Chance, isFaulty: () => boolean): LabClient {
+export function faultyClient(lab: RecipeLab, rng: SeededRandom, isFaulty: () => boolean): LabClient {
   const client = lab.client();
-  client.clockRate = 0.92 + 0.16 * chance.real();
-  client.latencyMs = () => (chance.hit(0.3) ? chance.int(0, 60) : 0);
-  client.fault = () => (isFaulty() && chance.hit(0.04) ? chance.pick(FAULTS) : "none");
+  client.clockRate = 0.92 + 0.16 * rng.real();
+  client.latencyMs = () => (rng.hit(0.3) ? rng.int(0, 60) : 0);
+  client.fault = () => (isFaulty() && rng.hit(0.04) ? rng.pick(FAULTS) : "none");
   return client;
 }
 
 /** While `isFaulty` returns true, kills, pauses or cuts off a client every few seconds, or compacts the history. */
 export async function nemesis(
   lab: RecipeLab,
-  chance: Chance,
+  rng: SeededRandom,
   clients: LabClient[],
   renew: (slot: number) => void,
   isFaulty: () => boolean,
 ): Promise<void> {
   while (isFaulty()) {
-    await lab.time.sleep(chance.exponential(4_000));
-    const slot = chance.int(0, clients.length - 1);
+    await lab.time.sleep(rng.exponential(4_000));
+    const slot = rng.int(0, clients.length - 1);
     const client = clients[slot]!;
-    const what = chance.pick(["kill", "pause", "pause", "cut", "cut", "compact"] as const);
+    const what = rng.pick(["kill", "pause", "pause", "cut", "cut", "compact"] as const);
     if (what === "compact") await lab.compact();
     if (what === "kill") {
       client.kill();
@@ -59,18 +59,18 @@ export async function nemesis(
     }
     if (what === "pause") {
       client.pause();
-      lab.time.after(chance.int(100, 2.5 * TTL_MS_MAX), () => client.resume());
+      lab.time.after(rng.int(100, 2.5 * TTL_MS_MAX), () => client.resume());
     }
     if (what === "cut") {
       client.cutOff();
-      lab.time.after(chance.int(100, 2.5 * TTL_MS_MAX), () => client.reconnect());
+      lab.time.after(rng.int(100, 2.5 * TTL_MS_MAX), () => client.reconnect());
     }
   }
 }
 
 /** @returns the violations, and how often each outcome occurred */
 export async function runHolders(holder: Holder, seed: number, members: 1 | 3 = 1): Promise<Outcome> {
-  const chance = new Chance(seed, `schedule ${holder.name}`);
+  const rng = new SeededRandom(seed, `schedule ${holder.name}`);
   const lab = members === 1 ? await RecipeLab.start(seed) : await RecipeLab.onCluster(seed);
   const isFaulty = (): boolean => lab.time.now < FAULTY_MS;
   const beliefs: (() => Belief)[] = [];
@@ -103,8 +103,8 @@ export async function runHolders(holder: Holder, seed: number, members: 1 | 3 = 
     ]);
     count.grants++;
     try {
-      for (let writes = chance.int(0, 3); writes > 0; writes--) {
-        await context.host.sleep(chance.exponential(1_500));
+      for (let writes = rng.int(0, 3); writes > 0; writes--) {
+        await context.host.sleep(rng.exponential(1_500));
         if (!(await writeGuarded(context, holder, hold))) count.stale++;
       }
     } catch (error) {
@@ -119,14 +119,14 @@ export async function runHolders(holder: Holder, seed: number, members: 1 | 3 = 
   const act = async (client: LabClient): Promise<void> => {
     const { host } = client.context;
     while (isFaulty()) {
-      await host.sleep(chance.exponential(1_000));
-      const named = chance.hit(0.5);
+      await host.sleep(rng.exponential(1_000));
+      const named = rng.hit(0.5);
       const options = {
-        ttl: chance.pick([2_000, 5_000, TTL_MS_MAX]),
-        ...(chance.hit(0.5) ? { wait: chance.int(0, 20_000) } : {}),
+        ttl: rng.pick([2_000, 5_000, TTL_MS_MAX]),
+        ...(rng.hit(0.5) ? { wait: rng.int(0, 20_000) } : {}),
         ...(named ? { id: (BigInt(seed) * 1_000_000n + BigInt(++names)).toString() } : {}),
       };
-      const choice = chance.real();
+      const choice = rng.real();
       for (let tries = named ? 3 : 1; tries > 0; tries--) {
         try {
           await once(client, options, choice);
@@ -143,12 +143,12 @@ export async function runHolders(holder: Holder, seed: number, members: 1 | 3 = 
   const clients: LabClient[] = [];
   const actors: Promise<void>[] = [];
   const renew = (slot: number): void => {
-    const client = faultyClient(lab, chance, isFaulty);
+    const client = faultyClient(lab, rng, isFaulty);
     clients[slot] = client;
     actors[slot] = act(client).catch((error: unknown) => void faults.push(String((error as Error).stack ?? error)));
   };
   for (let slot = 0; slot < CLIENTS; slot++) renew(slot);
-  await lab.run(Promise.all([nemesis(lab, chance, clients, renew, isFaulty), lab.cluster?.nemesis(isFaulty)]));
+  await lab.run(Promise.all([nemesis(lab, rng, clients, renew, isFaulty), lab.cluster?.nemesis(isFaulty)]));
   for (const client of clients) {
     client.resume();
     client.reconnect();

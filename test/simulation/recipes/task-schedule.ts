@@ -17,14 +17,14 @@ export async function runTask(
   const directed: number[] = [];
   const seen: { readonly revision: number; readonly workers: string }[] = [];
   let [workers, specs, lost] = [0, 0, 0];
-  const { lab, faults } = await runActors(seed, "task", async ({ context }, { chance, isFaulty }) => {
+  const { lab, faults } = await runActors(seed, "task", async ({ context }, { rng, isFaulty }) => {
     const work = async (): Promise<void> => {
       const worker = `worker${++workers}`;
       const session = await Session.open(context, { ttl: TTL_MS });
       try {
         for (let percent = 0; percent < 100; percent += STEP) {
           await reportProgress(context, "t", worker, { state: "running", percent }, session.id);
-          await context.host.sleep(chance.exponential(700));
+          await context.host.sleep(rng.exponential(700));
         }
         await reportProgress(context, "t", worker, { state: "done" }, session.id);
         ended.push(worker);
@@ -41,9 +41,9 @@ export async function runTask(
       directed.push((await directTask(context, "t", ascii(`${++specs}`), modRevision)).revision);
     };
     while (isFaulty()) {
-      await context.host.sleep(chance.exponential(700));
+      await context.host.sleep(rng.exponential(700));
       try {
-        await chance.pick([work, look, direct])();
+        await rng.pick([work, look, direct])();
       } catch (error) {
         expected(error, "conflict", "leaseNotFound");
       }

@@ -9,13 +9,13 @@ const EVERY = { fast: 2_000, slow: 7_000 } as const;
 /** @returns the violations, and the number of ticks */
 export async function runTicks(seed: number): Promise<{ readonly faults: readonly string[]; ticks: number }> {
   let isPut: Promise<unknown> | undefined;
-  const { lab, faults } = await runActors(seed, "ticks", async ({ context }, { lab: place, chance, isFaulty }) => {
+  const { lab, faults } = await runActors(seed, "ticks", async ({ context }, { lab: place, rng, isFaulty }) => {
     const put = (name: keyof typeof EVERY): Promise<unknown> =>
       putSchedule(place.client().context, name, { everyMs: EVERY[name], queue: name, body: name, catchUp: "all" });
     isPut ??= Promise.all([put("fast"), put("slow")]);
     await isPut;
     while (isFaulty()) {
-      await context.host.sleep(chance.exponential(800));
+      await context.host.sleep(rng.exponential(800));
       await fireSchedules(context, nextTick).catch((error: unknown) => expected(error));
     }
   });

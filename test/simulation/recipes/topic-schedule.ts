@@ -24,15 +24,15 @@ export async function runTopic(
   const received: Delivery[] = [];
   const moves: number[] = [];
   let [values, subscribers] = [0, 0];
-  const { lab, faults } = await runActors(seed, "topic", async ({ context }, { chance, isFaulty, faults: wrong }) => {
+  const { lab, faults } = await runActors(seed, "topic", async ({ context }, { rng, isFaulty, faults: wrong }) => {
     const who = ++subscribers;
     void (async () => {
       for await (const step of subscribe(context, "t", { after: 0 })) received.push({ who, ...step });
     })().catch((error: unknown) => void (isQuorateError(error) || wrong.push(String(error))));
     const tell = async (): Promise<void> => {
       const value = `${seed}.${++values}`;
-      const options = chance.hit(0.6) ? { idempotencyKey: value } : {};
-      for (let tries = chance.int(1, 2); tries > 0; tries--) {
+      const options = rng.hit(0.6) ? { idempotencyKey: value } : {};
+      for (let tries = rng.int(1, 2); tries > 0; tries--) {
         const revision = await publish(context, "t", ascii(value), options);
         if ((published.get(value) ?? revision) !== revision)
           wrong.push(`event ${value} was published at revision ${published.get(value)} and again at ${revision}`);
@@ -42,15 +42,15 @@ export async function runTopic(
     };
     const consume = async (): Promise<void> => {
       const cursor = await readCursor(context, "t", "one");
-      const { events } = await readEvents(context, "t", { after: cursor.after, limit: chance.int(1, 3) });
-      await context.host.sleep(chance.exponential(200));
+      const { events } = await readEvents(context, "t", { after: cursor.after, limit: rng.int(1, 3) });
+      await context.host.sleep(rng.exponential(200));
       if (events.length > 0) moves.push((await moveCursor(context, "t", "one", events.at(-1)!.revision, cursor)).modRevision);
     };
     while (isFaulty()) {
-      await context.host.sleep(chance.exponential(500));
+      await context.host.sleep(rng.exponential(500));
       try {
-        if (chance.hit(0.03)) await setRetention(context, "t", { maxAgeMs: 3_600_000, maxCount: chance.pick([null, 10, 50]) });
-        else await (chance.hit(0.6) ? tell() : consume());
+        if (rng.hit(0.03)) await setRetention(context, "t", { maxAgeMs: 3_600_000, maxCount: rng.pick([null, 10, 50]) });
+        else await (rng.hit(0.6) ? tell() : consume());
       } catch (error) {
         expected(error, "conflict");
       }

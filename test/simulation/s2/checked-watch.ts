@@ -9,7 +9,7 @@
 import { ascii } from "../../../core/bytes/bytes.ts";
 import type { StoreView } from "../../../core/store/store-view.ts";
 import type { WatchEvent, Watcher } from "../../../core/store/watch/watcher.ts";
-import type { Chance } from "../../helpers/chance.ts";
+import type { SeededRandom } from "../../helpers/seeded-random.ts";
 import { demand } from "../violation.ts";
 import type { Wanted, Witness } from "./witness.ts";
 
@@ -84,8 +84,8 @@ export class CheckedWatch {
   }
 }
 
-export function drawWanted(chance: Chance): Wanted {
-  const first = chance.int(1, 3);
-  const end = chance.pick(["", `k${first + chance.int(1, 3)}`, "l", "n"]);
-  return { key: ascii(`k${first}`), end: ascii(end), noPut: chance.hit(0.2), noDelete: chance.hit(0.2), prevKv: chance.hit(0.7) };
+export function drawWanted(rng: SeededRandom): Wanted {
+  const first = rng.int(1, 3);
+  const end = rng.pick(["", `k${first + rng.int(1, 3)}`, "l", "n"]);
+  return { key: ascii(`k${first}`), end: ascii(end), noPut: rng.hit(0.2), noDelete: rng.hit(0.2), prevKv: rng.hit(0.7) };
 }

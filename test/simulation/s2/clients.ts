@@ -8,7 +8,7 @@ import { isQuorateError } from "../../../core/errors.ts";
 import { type Bytes, ascii } from "../../../core/bytes/bytes.ts";
 import type { Replica } from "../../../core/replica/replica.ts";
 import type { Applied, CommandBody, KeyValue, Operation, PutRequest, RangeRequest, CommandSession } from "../../../core/store/command.ts";
-import { Chance } from "../../helpers/chance.ts";
+import { SeededRandom } from "../../helpers/seeded-random.ts";
 import { Violation, demand } from "../violation.ts";
 import type { Applied as LedgerEntry } from "./ledger.ts";
 import type { Life } from "./life.ts";
@@ -211,8 +211,8 @@ function valuesOf(command: CommandBody): string[] {
 class Client {
   readonly #simulation: Simulation;
   readonly #clients: Clients;
-  readonly #chance: Chance;
-  readonly #rangeChance: Chance;
+  readonly #rng: SeededRandom;
+  readonly #rangeRng: SeededRandom;
   readonly #name: string;
   readonly #number: number;
   #done = 0;
@@ -232,13 +232,13 @@ class Client {
     this.#clients = clients;
     this.#number = number;
     this.#name = `c${number}`;
-    this.#chance = new Chance(simulation.seed, `client ${number}`);
-    this.#rangeChance = new Chance(simulation.seed, `client ${number} ranges`);
+    this.#rng = new SeededRandom(simulation.seed, `client ${number}`);
+    this.#rangeRng = new SeededRandom(simulation.seed, `client ${number} ranges`);
   }
 
   next(): void {
     const { engine } = this.#simulation;
-    engine.after(this.#chance.exponential(this.#simulation.swarm.thinkMean), () => {
+    engine.after(this.#rng.exponential(this.#simulation.swarm.thinkMean), () => {
       if (this.#clients.stopped) return;
       this.#clients.pending++;
       this.#act().then(
@@ -253,9 +253,9 @@ class Client {
 
   #member(): Member | undefined {
     const { members } = this.#simulation;
-    if (this.#home?.up === true && !this.#chance.hit(0.1)) return this.#home;
+    if (this.#home?.up === true && !this.#rng.hit(0.1)) return this.#home;
     const up = members.filter((member) => member.up);
-    this.#home = up.length === 0 ? null : this.#chance.pick(up);
+    this.#home = up.length === 0 ? null : this.#rng.pick(up);
     return this.#home ?? undefined;
   }
 
@@ -267,7 +267,7 @@ class Client {
     const simulation = this.#simulation;
     const { engine } = simulation;
     const { life, replica } = member.running!;
-    const way = (): number => this.#chance.exponential(simulation.swarm.delayMean / 2);
+    const way = (): number => this.#rng.exponential(simulation.swarm.delayMean / 2);
     let timer = true;
     try {
       return await new Promise<T>((resolve, reject) => {
@@ -300,14 +300,14 @@ class Client {
     const member = this.#member();
     const simulation = this.#simulation;
     if (member === undefined) return;
-    const key = ascii(`k${this.#chance.int(1, simulation.swarm.keys)}`);
-    const dice = simulation.swarm.reads && this.#rangeChance.hit(0.6) ? READ_DICE : this.#chance.real();
+    const key = ascii(`k${this.#rng.int(1, simulation.swarm.keys)}`);
+    const dice = simulation.swarm.reads && this.#rangeRng.hit(0.6) ? READ_DICE : this.#rng.real();
     try {
-      if (simulation.swarm.batches && this.#rangeChance.hit(0.15)) await this.#batch(member);
+      if (simulation.swarm.batches && this.#rangeRng.hit(0.15)) await this.#batch(member);
       else if (simulation.swarm.leases && dice < 0.15 && simulation.engine.now >= (this.#lease?.restUntil ?? 0))
         await this.#useLease(member);
       else if (dice < 0.5) await this.#put(member, key);
-      else if (dice < 0.7) await (this.#rangeChance.hit(0.4) ? this.#range(member) : this.#get(member, key));
+      else if (dice < 0.7) await (this.#rangeRng.hit(0.4) ? this.#range(member) : this.#get(member, key));
       else if (dice < 0.78) await this.#look(member, key);
       else if (dice < 0.85) await this.#delete(member, key);
       else if (dice < 0.97 || !simulation.swarm.compactions) await this.#swap(member, key);
@@ -322,13 +322,13 @@ class Client {
 
   #value(): Bytes {
     const value = `${this.#name}.${++this.#done}`;
-    const length = this.#simulation.swarm.largeValues && this.#chance.hit(0.3) ? this.#chance.int(1000, 30_000) : 0;
+    const length = this.#simulation.swarm.largeValues && this.#rng.hit(0.3) ? this.#rng.int(1000, 30_000) : 0;
     return ascii(value.padEnd(length, "."));
   }
 
   async #write<B extends CommandBody>(member: Member, body: B, value: string | null): Promise<Applied> {
     const { swarm } = this.#simulation;
-    if (swarm.sessions && this.#chance.hit(0.6)) return this.#writeOnce(member, body, value);
+    if (swarm.sessions && this.#rng.hit(0.6)) return this.#writeOnce(member, body, value);
     try {
       return await this.#propose(member, body, value);
     } catch (error) {
@@ -425,8 +425,8 @@ class Client {
 
   async #put(member: Member, key: Bytes): Promise<void> {
     const value = this.#value();
-    const lease = this.#lease !== null && this.#chance.hit(0.3) ? this.#lease.id : "0";
-    const prevKv = this.#chance.hit(0.3);
+    const lease = this.#lease !== null && this.#rng.hit(0.3) ? this.#lease.id : "0";
+    const prevKv = this.#rng.hit(0.3);
     await this.#recorded({ kind: "put", key, value }, async () => {
       const { revision, result } = await this.#write(member, { kind: "put", ...putOf(key, value, lease), prevKv }, value);
       return { revision, ...(prevKv && result.op === "put" ? { found: foundOf(result.prev) } : {}) };
@@ -459,9 +459,9 @@ class Client {
 
   /** Changes several keys in one revision. No other request writes these keys, because the history of single keys cannot describe this. */
   async #batch(member: Member): Promise<void> {
-    const first = this.#rangeChance.int(1, BATCH_KEYS - 1);
+    const first = this.#rangeRng.int(1, BATCH_KEYS - 1);
     const [one, other] = [this.#value(), this.#value()];
-    const lease = this.#lease !== null && this.#rangeChance.hit(0.3) ? this.#lease.id : "0";
+    const lease = this.#lease !== null && this.#rangeRng.hit(0.3) ? this.#lease.id : "0";
     const success = [
       { op: "delete", key: ascii("m1"), end: ascii(`m${first}`), prevKv: true },
       { op: "put", ...putOf(ascii(`m${first}`), one, lease) },
@@ -473,7 +473,7 @@ class Client {
   }
 
   async #compact(member: Member): Promise<void> {
-    const revision = this.#revision - this.#chance.int(0, 20);
+    const revision = this.#revision - this.#rng.int(0, 20);
     if (revision > 1) await this.#write(member, { kind: "compact", revision }, null);
   }
 
@@ -511,16 +511,12 @@ class Client {
   /** A linearizable read of several keys, sometimes at an old revision or with a limit. */
   async #range(member: Member): Promise<void> {
     const { ledger, witness } = this.#simulation;
-    const chance = this.#rangeChance;
-    const first = chance.int(0, 9);
-    const old = this.#revision > 1 && chance.hit(0.4);
+    const rng = this.#rangeRng;
+    const first = rng.int(0, 9);
+    const old = this.#revision > 1 && rng.hit(0.4);
     const request: RangeRequest = {
-      ...rangeOf(
-        ascii(`k${first}`),
-        ascii(chance.pick(["l", "n", `k${first + chance.int(1, 4)}`])),
-        old ? chance.int(1, this.#revision) : 0,
-      ),
-      limit: chance.pick([0, 0, 1, 3]),
+      ...rangeOf(ascii(`k${first}`), ascii(rng.pick(["l", "n", `k${first + rng.int(1, 4)}`])), old ? rng.int(1, this.#revision) : 0),
+      limit: rng.pick([0, 0, 1, 3]),
     };
     const since = ledger.top;
     try {
@@ -569,18 +565,18 @@ class Client {
     if (this.#lease === null) {
       const { timeScale } = this.#simulation.swarm;
       // In long runs, some are renewed so rarely that the leader writes down their remaining time before.
-      const isLong = timeScale > 1 && this.#chance.hit(0.7);
-      const seconds = isLong ? this.#chance.int(11, 20) : this.#chance.int(1, 4);
+      const isLong = timeScale > 1 && this.#rng.hit(0.7);
+      const seconds = isLong ? this.#rng.int(11, 20) : this.#rng.int(1, 4);
       const ttlSeconds = seconds * timeScale;
-      const id = String(this.#chance.int(1, 2 ** 31 - 1));
+      const id = String(this.#rng.int(1, 2 ** 31 - 1));
       await this.#write(member, { kind: "leaseGrant", id, ttlSeconds }, null);
       this.#clients.granted(id, seconds * 1000, since);
       this.#lease = { id, restUntil: isLong ? since + 9000 : 0 };
-      if (this.#rangeChance.hit(0.4)) this.#renewLate(id, seconds * 1000);
+      if (this.#rangeRng.hit(0.4)) this.#renewLate(id, seconds * 1000);
       return;
     }
     const { id } = this.#lease;
-    if (this.#chance.hit(0.1)) {
+    if (this.#rng.hit(0.1)) {
       this.#lease = null;
       this.#clients.givenUp(id);
       await this.#write(member, { kind: "leaseRevoke", id, term: 0 }, null);
@@ -589,7 +585,7 @@ class Client {
     try {
       await this.#renew(member, id);
       // The lease must now last for its whole TTL, although nobody renews it any more.
-      if (this.#chance.hit(0.2)) this.#lease = null;
+      if (this.#rng.hit(0.2)) this.#lease = null;
     } catch (error) {
       if (!UNKNOWN.has(reasonOf(error)) && !REFUSED.has(reasonOf(error))) this.#lease = null;
       throw error;
@@ -607,7 +603,7 @@ class Client {
   #renewLate(id: string, ttlMs: number): void {
     const { engine } = this.#simulation;
     this.#lease = null;
-    engine.after(ttlMs + this.#rangeChance.int(-50, 250), () => {
+    engine.after(ttlMs + this.#rangeRng.int(-50, 250), () => {
       const member = this.#member();
       if (this.#clients.stopped || member === undefined) return;
       this.#clients.pending++;

@@ -1,7 +1,7 @@
 /** Injects faults and operator actions at random times. The swarm options of the run determine how often each kind occurs. */
 import { isVoter, membersOf } from "../../../core/raft/config-change.ts";
 import { type MemberMeta, parseMemberMeta } from "../../../core/replica/consensus-port.ts";
-import type { Chance } from "../../helpers/chance.ts";
+import type { SeededRandom } from "../../helpers/seeded-random.ts";
 import type { Member } from "./member.ts";
 import type { Simulation } from "./simulation.ts";
 import { TICK_MS } from "./swarm.ts";
@@ -17,12 +17,12 @@ const REPLACING_MEAN_MS = 200;
 
 export class Faults {
   readonly #simulation: Simulation;
-  readonly #chance: Chance;
+  readonly #rng: SeededRandom;
   #stopped = false;
 
-  constructor(simulation: Simulation, chance: Chance) {
+  constructor(simulation: Simulation, rng: SeededRandom) {
     this.#simulation = simulation;
-    this.#chance = chance;
+    this.#rng = rng;
   }
 
   start(): void {
@@ -45,7 +45,7 @@ export class Faults {
 
   #every(mean: number, act: () => void): void {
     if (mean === 0) return;
-    this.#simulation.engine.after(this.#chance.exponential(mean), () => {
+    this.#simulation.engine.after(this.#rng.exponential(mean), () => {
       if (this.#stopped) return;
       act();
       this.#every(mean, act);
@@ -69,8 +69,8 @@ export class Faults {
   /** Chooses a random member. Half of the time it is the leader, because a fault there has the most effect. */
   #victim(from: readonly Member[]): Member | undefined {
     const leader = this.#leader();
-    if (leader !== undefined && from.includes(leader) && this.#chance.hit(0.5)) return leader;
-    return from.length === 0 ? undefined : this.#chance.pick(from);
+    if (leader !== undefined && from.includes(leader) && this.#rng.hit(0.5)) return leader;
+    return from.length === 0 ? undefined : this.#rng.pick(from);
   }
 
   #partition(): void {
@@ -78,21 +78,21 @@ export class Faults {
     const present = members.filter((member) => member.id !== null && !member.gone);
     const victim = this.#victim(present);
     if (victim === undefined) return;
-    const order = [victim, ...this.#chance.shuffle(present.filter((member) => member !== victim))];
+    const order = [victim, ...this.#rng.shuffle(present.filter((member) => member !== victim))];
     const shape = network.partition(order.map((member) => member.id!));
     this.#simulation.count(`partition ${shape}`);
     this.#simulation.note(`partition ${shape} of ${order.map(({ name }) => name).join()}`);
-    this.#later(this.#chance.exponential(3 * this.#electionMs), () => {
+    this.#later(this.#rng.exponential(3 * this.#electionMs), () => {
       this.#simulation.note("heal");
       network.heal();
       // A crash soon after the first contact shows whether entries that were replaced in its log stay replaced.
-      if (this.#simulation.swarm.crashEvery === 0 || !this.#chance.hit(0.3)) return;
-      this.#later(this.#chance.exponential(REPLACING_MEAN_MS), () => this.#crashOne(victim));
+      if (this.#simulation.swarm.crashEvery === 0 || !this.#rng.hit(0.3)) return;
+      this.#later(this.#rng.exponential(REPLACING_MEAN_MS), () => this.#crashOne(victim));
     });
   }
 
   #restartLater(member: Member): void {
-    this.#later(this.#chance.exponential(this.#electionMs), () => {
+    this.#later(this.#rng.exponential(this.#electionMs), () => {
       if (member.running === null && !member.gone) member.start();
     });
   }
@@ -108,8 +108,8 @@ export class Faults {
 
   #crashOne(victim: Member): void {
     if (victim.running === null) return;
-    if (this.#chance.hit(this.#simulation.swarm.inStep)) victim.dieInStep();
-    else victim.die(this.#chance.hit(0.5) ? "kill" : "power");
+    if (this.#rng.hit(this.#simulation.swarm.inStep)) victim.dieInStep();
+    else victim.die(this.#rng.hit(0.5) ? "kill" : "power");
     this.#restartLater(victim);
   }
 
@@ -125,7 +125,7 @@ export class Faults {
   #pause(): void {
     const victim = this.#victim(this.#running());
     if (victim === undefined) return;
-    const ms = this.#chance.pick([5, 100, this.#electionMs, 4 * this.#electionMs]);
+    const ms = this.#rng.pick([5, 100, this.#electionMs, 4 * this.#electionMs]);
     this.#simulation.count("pause");
     this.#simulation.note(`${victim.name} is paused for ${ms} ms`);
     victim.running!.life.pause(ms);
@@ -140,14 +140,14 @@ export class Faults {
   #loseDisk(): void {
     const simulation = this.#simulation;
     const holders = simulation.members.filter((member) => member.id !== null && member.lives > 0 && !member.gone && !member.lost);
-    const how = this.#chance.pick(["empty", "copy", "copy", "machine", "rot", "rot"] as const);
+    const how = this.#rng.pick(["empty", "copy", "copy", "machine", "rot", "rot"] as const);
     const isNoticed = (member: Member): boolean => {
       if (how === "empty") return this.#isKnown(member);
       return how === "rot" || (how === "copy" ? member.copiedBoot !== null : this.#isCopyOutdated(member));
     };
     const victim = this.#victim(holders.filter((member) => simulation.isSpare(member) && isNoticed(member)));
     if (victim === undefined) return;
-    victim.die(this.#chance.hit(0.5) ? "kill" : "power");
+    victim.die(this.#rng.hit(0.5) ? "kill" : "power");
     if (how === "empty") victim.empty();
     else if (how !== "rot") victim.restoreCopy(how === "machine");
     else victim.rot();
@@ -210,12 +210,12 @@ export class Faults {
     if (victim === undefined) return;
     simulation.count("disk full");
     simulation.note(`the disk of ${victim.name} is full`);
-    victim.fill(this.#chance.int(0, SEGMENTS_LEFT_MAX * simulation.swarm.segmentBytes));
-    this.#later(this.#chance.exponential(3 * this.#electionMs), () => {
+    victim.fill(this.#rng.int(0, SEGMENTS_LEFT_MAX * simulation.swarm.segmentBytes));
+    this.#later(this.#rng.exponential(3 * this.#electionMs), () => {
       simulation.note(`there is room again on ${victim.name}`);
       victim.clear();
       const up = simulation.members.filter((member) => member.up);
-      if (up.length > 0) simulation.disarm(this.#chance.pick(up));
+      if (up.length > 0) simulation.disarm(this.#rng.pick(up));
     });
   }
 
@@ -228,18 +228,18 @@ export class Faults {
     const simulation = this.#simulation;
     const asked = simulation.members.filter((member) => member.up);
     if (asked.length === 0) return;
-    const through = this.#chance.pick(asked);
+    const through = this.#rng.pick(asked);
     const { config } = through.running!.raft.raftStatus()!;
     const present = membersOf(config);
     const grow = present.length < MEMBERS_MAX && simulation.members.length < MEMBERS_EVER;
     const learners = config.learners;
-    const what = this.#chance.pick(grow ? (["add", "add", "remove", "promote"] as const) : (["remove", "promote"] as const));
-    if (what === "add") this.#add(through, this.#chance.hit(0.3));
+    const what = this.#rng.pick(grow ? (["add", "add", "remove", "promote"] as const) : (["remove", "promote"] as const));
+    if (what === "add") this.#add(through, this.#rng.hit(0.3));
     else if (what === "promote" && learners.length > 0) {
-      simulation.operator("promote", through, (replica) => replica.reconfigure({ op: "promote", id: this.#chance.pick(learners) }));
+      simulation.operator("promote", through, (replica) => replica.reconfigure({ op: "promote", id: this.#rng.pick(learners) }));
     } else if (present.length > 2) {
       const leader = through.running!.raft.status().leader;
-      const id = leader !== null && isVoter(config, leader) && this.#chance.hit(0.3) ? leader : this.#chance.pick(present);
+      const id = leader !== null && isVoter(config, leader) && this.#rng.hit(0.3) ? leader : this.#rng.pick(present);
       simulation.operator("remove", through, (replica) => replica.reconfigure({ op: "remove", id }));
     }
   }
@@ -254,7 +254,7 @@ export class Faults {
   /** Starts the new member once another one lists it. The answer to the request does not matter, because it may have been lost. */
   #awaitAddition(member: Member): void {
     const simulation = this.#simulation;
-    simulation.engine.after(this.#chance.exponential(300), () => {
+    simulation.engine.after(this.#rng.exponential(300), () => {
       if (member.running !== null || member.gone) return;
       for (const other of simulation.members) {
         if (!other.up) continue;
@@ -274,7 +274,7 @@ export class Faults {
     if (leader === undefined) return;
     const others = leader.running!.raft.raftStatus()!.config.voters.filter((id) => id !== leader.id);
     if (others.length === 0) return;
-    const to = this.#chance.pick(others);
+    const to = this.#rng.pick(others);
     this.#simulation.operator("transfer", leader, (replica) => replica.reconfigure({ op: "moveLeader", id: to }));
   }
 }

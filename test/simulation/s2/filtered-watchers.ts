@@ -1,5 +1,5 @@
 /** Clients with a watch of some of the keys. They use one member after another. */
-import { Chance } from "../../helpers/chance.ts";
+import { SeededRandom } from "../../helpers/seeded-random.ts";
 import { CheckedWatch, drawWanted } from "./checked-watch.ts";
 import type { Life } from "./life.ts";
 import type { Simulation } from "./simulation.ts";
@@ -8,15 +8,15 @@ const TAKE_BYTES = 64 << 10;
 
 export class FilteredWatch {
   readonly #simulation: Simulation;
-  readonly #chance: Chance;
+  readonly #rng: SeededRandom;
   readonly #watch: CheckedWatch;
   #life: Life | null = null;
   #connection = 0;
 
   constructor(simulation: Simulation, number: number) {
     this.#simulation = simulation;
-    this.#chance = new Chance(simulation.seed, `filtered watcher ${number}`);
-    this.#watch = new CheckedWatch(simulation.witness, `f${number}`, drawWanted(this.#chance));
+    this.#rng = new SeededRandom(simulation.seed, `filtered watcher ${number}`);
+    this.#watch = new CheckedWatch(simulation.witness, `f${number}`, drawWanted(this.#rng));
   }
 
   /** Opens the watch through a random member, and retries until one is up. */
@@ -27,11 +27,11 @@ export class FilteredWatch {
     const again = (): void => {
       if (connection === this.#connection) this.connect();
     };
-    engine.after(this.#chance.exponential(50), () => {
+    engine.after(this.#rng.exponential(50), () => {
       if (connection !== this.#connection) return;
       const up = members.filter((member) => member.up);
       if (up.length === 0) return this.connect();
-      const { life, replica } = this.#chance.pick(up).running!;
+      const { life, replica } = this.#rng.pick(up).running!;
       this.#life = life;
       life.onDeath.add(again);
       life.run(() => {
@@ -40,7 +40,7 @@ export class FilteredWatch {
         this.#watch.open(replica.store, () => this.#plan(connection));
         this.#plan(connection);
       });
-      if (this.#chance.hit(0.7)) engine.after(this.#chance.exponential(3000), again);
+      if (this.#rng.hit(0.7)) engine.after(this.#rng.exponential(3000), again);
     });
   }
 
@@ -51,7 +51,7 @@ export class FilteredWatch {
   }
 
   #plan(connection: number): void {
-    const lag = this.#chance.hit(0.1) ? this.#chance.exponential(2000) : this.#chance.exponential(5);
+    const lag = this.#rng.hit(0.1) ? this.#rng.exponential(2000) : this.#rng.exponential(5);
     this.#life?.after(lag, () => {
       if (connection === this.#connection) this.#checked(() => this.#take());
     });

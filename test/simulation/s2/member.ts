@@ -15,7 +15,7 @@ import type { Identity } from "../../../core/replica/log-storage-port.ts";
 import type { StateMachine } from "../../../core/store/state-machine.ts";
 import { FIRST_RULES, RULES } from "../../../core/store/state-machine-version.ts";
 import { SimulatedDisk, hostError } from "../../helpers/simulated-disk.ts";
-import { Chance } from "../../helpers/chance.ts";
+import { SeededRandom } from "../../helpers/seeded-random.ts";
 import { Violation, demand } from "../violation.ts";
 import { Life } from "./life.ts";
 import { RecordedConsensus } from "./ledger.ts";
@@ -76,20 +76,20 @@ export class Member {
   rate: number;
   wallOffset: number;
   readonly #simulation: Simulation;
-  readonly #chance: Chance;
-  readonly #builds: Chance;
+  readonly #rng: SeededRandom;
+  readonly #builds: SeededRandom;
 
   constructor(simulation: Simulation, name: string, id: NodeId | null) {
     this.#simulation = simulation;
-    this.#chance = new Chance(simulation.seed, `member ${name}`);
+    this.#rng = new SeededRandom(simulation.seed, `member ${name}`);
     this.name = name;
     this.url = `http://${name}:2380`;
     this.founder = id !== null;
     this.id = id;
     const { drift } = simulation.swarm;
-    this.rate = 1 + drift * (2 * this.#chance.real() - 1);
-    this.wallOffset = drift === 0 ? 0 : this.#chance.int(-60_000, 60_000);
-    this.#builds = new Chance(simulation.seed, `builds of ${name}`);
+    this.rate = 1 + drift * (2 * this.#rng.real() - 1);
+    this.wallOffset = drift === 0 ? 0 : this.#rng.int(-60_000, 60_000);
+    this.#builds = new SeededRandom(simulation.seed, `builds of ${name}`);
     // New members get the newest build, because the cluster may already use its state-machine version.
     this.rules = this.founder && simulation.swarm.oldBuilds ? this.#builds.int(FIRST_RULES, RULES) : RULES;
   }
@@ -139,8 +139,8 @@ export class Member {
     simulation.count(this.lives === 1 ? "start" : "restart");
     // Either the whole machine ends or only the process, whose write is in the cache then.
     this.disk.onDeath = () => this.#died(life, this.#builds.hit(0.5) ? "power" : "kill", "in a step of the disk");
-    if (this.#chance.hit(simulation.swarm.inStep * 0.1)) {
-      this.disk.dieAtStep = this.disk.steps + this.#chance.int(1, 25);
+    if (this.#rng.hit(simulation.swarm.inStep * 0.1)) {
+      this.disk.dieAtStep = this.disk.steps + this.#rng.int(1, 25);
       simulation.count("crash in recovery");
     }
     this.running = this.#wire(life);
@@ -166,11 +166,11 @@ export class Member {
     const announced = this.rules === FIRST_RULES ? {} : { rules: this.rules };
     const latency = (): number => {
       const { diskMean, diskStall } = simulation.swarm;
-      if (this.#chance.hit(diskStall)) {
+      if (this.#rng.hit(diskStall)) {
         simulation.count("disk stall");
-        return this.#chance.exponential(20 * TICK_MS);
+        return this.#rng.exponential(20 * TICK_MS);
       }
-      return this.#chance.exponential(diskMean);
+      return this.#rng.exponential(diskMean);
     };
     const storage = new RecordedLog({
       name: this.name,
@@ -218,7 +218,7 @@ export class Member {
       },
       limits: swarm.limits,
       ...(swarm.defers ? { defer: (task: () => void) => life.after(0, task) } : {}),
-      seed: this.#chance.int(0, 2 ** 31 - 1),
+      seed: this.#rng.int(0, 2 ** 31 - 1),
       onRepairs: () => simulation.count(this.#rotten.size === 0 ? "recovery repaired a torn tail" : "flipped bit: passed over"),
       onNotice: notice,
     });
@@ -247,7 +247,7 @@ export class Member {
     const replica: Replica = new Replica({
       consensus,
       clock: { wallMs: () => this.wallMs(), monotonicMs: () => this.monotonicMs() },
-      randomBytes: (count) => Uint8Array.from({ length: count }, () => this.#chance.int(0, 255)),
+      randomBytes: (count) => Uint8Array.from({ length: count }, () => this.#rng.int(0, 255)),
       pause: () => life.sleep(0.1),
       tickMs: TICK_MS * swarm.timeScale,
       snapshotEntries: swarm.snapshotEntries,
@@ -273,7 +273,7 @@ export class Member {
   async #begin(life: Life, known: Identity | null): Promise<Beginning> {
     const simulation = this.#simulation;
     const clusterId = "77";
-    const diskId = String(this.#chance.int(1, 2 ** 31 - 1));
+    const diskId = String(this.#rng.int(1, 2 ** 31 - 1));
     if (this.founder) {
       const founding = simulation.founders.map((member) => ({
         id: member.id!,
@@ -283,7 +283,7 @@ export class Member {
     }
     for (;;) {
       const answered = simulation.members.filter((member) => member.up && member !== this && !member.gone);
-      const joinResponse = answered.length === 0 ? undefined : this.#chance.pick(answered).running!.transport.greet();
+      const joinResponse = answered.length === 0 ? undefined : this.#rng.pick(answered).running!.transport.greet();
       const members = (joinResponse?.members ?? []) as { id: NodeId; meta: { peerUrls: string[] } }[];
       if (joinResponse !== undefined && members.some(({ id }) => id === this.id)) {
         return {
@@ -302,8 +302,8 @@ export class Member {
     engine.after(TICK_MS / this.rate, () => {
       if (!life.alive) return;
       this.#tick(life);
-      if (this.#chance.hit(swarm.missedTicks)) return;
-      if (this.#chance.hit(swarm.wallJumps)) this.wallOffset += this.#chance.int(-10_000, 10_000);
+      if (this.#rng.hit(swarm.missedTicks)) return;
+      if (this.#rng.hit(swarm.wallJumps)) this.wallOffset += this.#rng.int(-10_000, 10_000);
       life.run(() => {
         this.running!.replica.tick();
         this.#checked(() => this.#bounded());
@@ -437,11 +437,11 @@ export class Member {
     if (holding.length === 0) return; // it had only just started
     // Half of the time at the end of the log, where damage is hardest to distinguish from a torn write.
     const newest = holding.findLast((one) => one.startsWith("/data/log/") && used(one) > SEGMENT_HEADER_BYTES);
-    const atEnd = newest !== undefined && this.#chance.hit(0.5);
-    const path = atEnd ? newest : this.#chance.pick(holding);
+    const atEnd = newest !== undefined && this.#rng.hit(0.5);
+    const path = atEnd ? newest : this.#rng.pick(holding);
     const content = Buffer.from(this.disk.content(path));
-    const at = this.#chance.int(atEnd ? Math.max(SEGMENT_HEADER_BYTES, used(path) - 1024) : 0, used(path) - 1);
-    content[at]! ^= 1 << this.#chance.int(0, 7);
+    const at = this.#rng.int(atEnd ? Math.max(SEGMENT_HEADER_BYTES, used(path) - 1024) : 0, used(path) - 1);
+    content[at]! ^= 1 << this.#rng.int(0, 7);
     this.disk.replaceContent(path, content);
     this.#rotten.add(path);
     this.#simulation.note(`${this.name}: a bit of ${path} flips at byte ${at}`);
@@ -477,7 +477,7 @@ export class Member {
   /** Makes the process die soon, in the middle of a disk operation. */
   dieInStep(): void {
     if (this.running === null) return;
-    this.disk.dieAtStep = this.disk.steps + this.#chance.int(1, 8);
+    this.disk.dieAtStep = this.disk.steps + this.#rng.int(1, 8);
   }
 
   die(how: Death): void {
@@ -497,10 +497,9 @@ export class Member {
     this.running = null;
     const old = this.disk;
     const { survive } = simulation.swarm;
-    this.disk = how === "kill" ? old.afterKill() : old.afterCrash(() => this.#chance.hit(survive));
+    this.disk = how === "kill" ? old.afterKill() : old.afterCrash(() => this.#rng.hit(survive));
     this.#recordedOn = this.disk;
-    if (running.ready && (this.#copy === null || this.#chance.hit(0.2)))
-      this.#copy = { disk: this.disk.afterKill(), boot: running.raft.boot };
+    if (running.ready && (this.#copy === null || this.#rng.hit(0.2))) this.#copy = { disk: this.disk.afterKill(), boot: running.raft.boot };
     simulation.network.detach(running.transport);
     simulation.died(this, running);
   }

@@ -18,7 +18,7 @@ import type {
   TransportHost,
   TransportStats,
 } from "../../../core/replica/transport-port.ts";
-import type { Chance } from "../../helpers/chance.ts";
+import type { SeededRandom } from "../../helpers/seeded-random.ts";
 import { Violation } from "../violation.ts";
 import type { Engine } from "./engine.ts";
 import type { Life } from "./life.ts";
@@ -50,16 +50,16 @@ const errBroken = (peer: NodeId) => new QuorateError("unavailable", "snapshotFai
 
 export class SimulatedNetwork {
   readonly run: NetworkRun;
-  readonly chance: Chance;
+  readonly rng: SeededRandom;
   readonly #attached = new Map<NodeId, SimulatedTransport>();
   readonly #cut = new Set<string>();
   readonly #clogged = new Map<string, number>();
   /** The position at which each snapshot ended when a member had sent all of it. */
   readonly #snapshotEnds = new Map<string, number>();
 
-  constructor(run: NetworkRun, chance: Chance) {
+  constructor(run: NetworkRun, rng: SeededRandom) {
     this.run = run;
-    this.chance = chance;
+    this.rng = rng;
   }
 
   attach(transport: SimulatedTransport): void {
@@ -116,10 +116,10 @@ export class SimulatedNetwork {
     const [first, second] = order;
     if (first === undefined || second === undefined) return "alone";
     const rest = order.slice(1);
-    const shape = this.chance.pick(["halves", "isolate", "isolate", "one-way", "bridge", "deaf", "mute"] as const);
+    const shape = this.rng.pick(["halves", "isolate", "isolate", "one-way", "bridge", "deaf", "mute"] as const);
     switch (shape) {
       case "halves": {
-        const at = this.chance.int(1, order.length - 1);
+        const at = this.rng.int(1, order.length - 1);
         for (const a of order.slice(0, at)) for (const b of order.slice(at)) both(a, b);
         break;
       }
@@ -147,12 +147,12 @@ export class SimulatedNetwork {
   delay(from: NodeId, to: NodeId): number {
     const { swarm, engine } = this.run;
     const link = `${from}>${to}`;
-    if (this.chance.hit(swarm.clog)) {
-      this.#clogged.set(link, engine.now + this.chance.exponential(800));
+    if (this.rng.hit(swarm.clog)) {
+      this.#clogged.set(link, engine.now + this.rng.exponential(800));
       this.run.count("network clog");
     }
     const clogged = Math.max(0, (this.#clogged.get(link) ?? 0) - engine.now);
-    return DELAY_FLOOR_MS + clogged + this.chance.exponential(swarm.delayMean);
+    return DELAY_FLOOR_MS + clogged + this.rng.exponential(swarm.delayMean);
   }
 
   /** Delivers something to a process, unless it is lost on the way. It is lost too if the process ends before. */
@@ -162,7 +162,7 @@ export class SimulatedNetwork {
       this.run.count("network cut off");
       return;
     }
-    if (this.chance.hit(swarm.loss)) {
+    if (this.rng.hit(swarm.loss)) {
       this.run.count("network drop");
       return;
     }
@@ -281,7 +281,7 @@ export class SimulatedTransport implements Transport {
   send(to: NodeId, message: unknown): void {
     if (!this.life.alive) return;
     this.#onSend(message);
-    const { run, chance } = this.#network;
+    const { run, rng } = this.#network;
     const bytes = encode(message, { ignoreUndefined: true });
     const target = this.#connected(to);
     if (target === undefined) {
@@ -295,7 +295,7 @@ export class SimulatedTransport implements Transport {
       target.#host?.message(this.id, decode(bytes));
     };
     this.#network.carry(this.id, target, arrive);
-    if (chance.hit(run.swarm.duplicate)) {
+    if (rng.hit(run.swarm.duplicate)) {
       run.count("network duplicate");
       this.#network.carry(this.id, target, arrive);
     }
@@ -348,11 +348,11 @@ export class SimulatedTransport implements Transport {
 
   /** The process of a peer ended. Half of the calls to it fail immediately, the others time out. */
   lost(peer: NodeId): void {
-    const { chance } = this.#network;
+    const { rng } = this.#network;
     for (const other of this.#shaken) if (other.id === peer) this.#shaken.delete(other);
     for (const [number, call] of this.#calls) {
-      if (call.to !== peer || chance.hit(0.5)) continue;
-      this.life.after(chance.exponential(5), () => this.#end(number)?.reject(errTimeout()));
+      if (call.to !== peer || rng.hit(0.5)) continue;
+      this.life.after(rng.exponential(5), () => this.#end(number)?.reject(errTimeout()));
     }
     for (const stream of this.#streams) if (stream.from === peer) stream.fail();
     this.#unreachable(peer);
@@ -360,7 +360,7 @@ export class SimulatedTransport implements Transport {
   }
 
   async *fetchSnapshot(from: NodeId, id: string, offset: number): AsyncIterable<Uint8Array> {
-    const { run, chance } = this.#network;
+    const { run, rng } = this.#network;
     const source = this.#connected(from);
     if (source === undefined || this.#network.isCut(this.id, from)) throw errNotSent(from);
     let fail = (): void => {};
@@ -374,9 +374,9 @@ export class SimulatedTransport implements Transport {
       const chunks = source.#host!.readSnapshot(id, offset)[Symbol.asyncIterator]();
       for (;;) {
         await this.life.sleep(this.#network.delay(from, this.id));
-        if (this.#network.isCut(from, this.id) || chance.hit(run.swarm.streamBreak)) {
+        if (this.#network.isCut(from, this.id) || rng.hit(run.swarm.streamBreak)) {
           run.count("snapshot stream broken");
-          if (!this.#network.isCut(from, this.id) && chance.hit(0.3)) return; // as if the file of the peer ended here
+          if (!this.#network.isCut(from, this.id) && rng.hit(0.3)) return; // as if the file of the peer ended here
           throw errBroken(from);
         }
         const next = await Promise.race([chunks.next(), broken]);
@@ -387,7 +387,7 @@ export class SimulatedTransport implements Transport {
         for (let at = 0; at < next.value.length; at += CHUNK_BYTES) {
           if (at > 0) {
             await this.life.sleep(this.#network.delay(from, this.id));
-            if (this.#network.isCut(from, this.id) || chance.hit(run.swarm.streamBreak)) throw errBroken(from);
+            if (this.#network.isCut(from, this.id) || rng.hit(run.swarm.streamBreak)) throw errBroken(from);
           }
           yield next.value.slice(at, at + CHUNK_BYTES);
         }

@@ -13,7 +13,7 @@ import type { Config, NodeId } from "../../../core/raft/types.ts";
 import type { Replica } from "../../../core/replica/replica.ts";
 import { ascii } from "../../../core/bytes/bytes.ts";
 import { Recorder, checkHistory } from "../../history/revision-check.ts";
-import { Chance } from "../../helpers/chance.ts";
+import { SeededRandom } from "../../helpers/seeded-random.ts";
 import { Violation, checkOf, demand } from "../violation.ts";
 import { BlackBox } from "./black-box.ts";
 import { Clients, putOf, rangeOf } from "./clients.ts";
@@ -72,7 +72,7 @@ export class Simulation {
   readonly #trace: ((line: string) => void) | undefined;
   readonly #options: S2Options;
   readonly #lastConfigs = new Map<Member, Config>();
-  readonly #chance: Chance;
+  readonly #rng: SeededRandom;
   /** After the faults, only these members are restarted at first. */
   #core: Set<Member> | null = null;
   #everybody = false;
@@ -84,7 +84,7 @@ export class Simulation {
     this.#options = options;
     this.#trace = options.trace;
     this.swarm = { ...drawSwarm(seed), ...options.swarm };
-    this.#chance = new Chance(seed, "s2 phases");
+    this.#rng = new SeededRandom(seed, "s2 phases");
     this.ledger = new Ledger(
       () => this.engine.now,
       (applied) => {
@@ -93,10 +93,10 @@ export class Simulation {
         this.clients.applied(applied);
       },
     );
-    this.network = new SimulatedNetwork(this, new Chance(seed, "s2 network"));
+    this.network = new SimulatedNetwork(this, new SeededRandom(seed, "s2 network"));
     this.clients = new Clients(this);
-    this.faults = new Faults(this, new Chance(seed, "s2 faults"));
-    const ids = new Chance(seed, "s2 ids");
+    this.faults = new Faults(this, new SeededRandom(seed, "s2 faults"));
+    const ids = new SeededRandom(seed, "s2 ids");
     for (let n = 1; n <= this.swarm.members; n++) {
       const member = new Member(this, `m${n}`, String(ids.int(1, 2 ** 31 - 1) * 16 + n));
       this.members.push(member);
@@ -216,7 +216,7 @@ export class Simulation {
     const core = new Set(this.members.filter((member) => member.id !== null && !member.gone && !member.lost));
     const enough = (ids: readonly NodeId[]): boolean =>
       ids.length === 0 || ids.filter((id) => [...core].some((member) => member.id === id && !member.isForgetful)).length * 2 > ids.length;
-    for (const member of this.#chance.shuffle([...core]).sort((a, b) => Number(b.isDoubtful) - Number(a.isDoubtful))) {
+    for (const member of this.#rng.shuffle([...core]).sort((a, b) => Number(b.isDoubtful) - Number(a.isDoubtful))) {
       core.delete(member);
       if (!configs.every(({ voters, outgoing }) => enough(voters) && enough(outgoing))) core.add(member);
     }
@@ -235,7 +235,7 @@ export class Simulation {
     this.note(`quorum healed: ${[...core].map(({ name }) => name).join()}`);
     for (const member of this.members) {
       if (core.has(member)) this.#revive(member);
-      else if (this.#chance.hit(0.5)) member.die("kill");
+      else if (this.#rng.hit(0.5)) member.die("kill");
       else for (const one of core) this.#separate(member, one);
     }
     await this.#answers([...core], "a healed quorum answers");

@@ -1,7 +1,7 @@
 /** The options of a run of whole members, drawn from its seed. Each kind of fault is disabled in half of the runs, as in ../swarm.ts. */
 import type { Limits } from "../../../core/raft/limits.ts";
 import { WATCH_LIMITS, type WatchLimits } from "../../../core/store/watch/watch-group.ts";
-import { Chance } from "../../helpers/chance.ts";
+import { SeededRandom } from "../../helpers/seeded-random.ts";
 
 /** Length of a tick in milliseconds, as in production. */
 export const TICK_MS = 100;
@@ -86,72 +86,72 @@ export interface Swarm {
 }
 
 export function drawSwarm(seed: number): Swarm {
-  const chance = new Chance(seed, "s2 swarm");
-  const some = (value: number): number => (chance.hit(0.5) ? value : 0);
-  const tight = chance.hit(0.5);
-  const electionTicks = chance.int(4, 10);
-  const late = new Chance(seed, "s2 swarm, later options");
-  const load = new Chance(seed, "s2 swarm, load");
+  const rng = new SeededRandom(seed, "s2 swarm");
+  const some = (value: number): number => (rng.hit(0.5) ? value : 0);
+  const tight = rng.hit(0.5);
+  const electionTicks = rng.int(4, 10);
+  const late = new SeededRandom(seed, "s2 swarm, later options");
+  const load = new SeededRandom(seed, "s2 swarm, load");
   const swarm: Omit<Swarm, "diskLossEvery" | "diskFullEvery" | "upgradeHoldMs" | "oldBuilds" | "reads"> = {
-    members: chance.pick([1, 1, 3, 3, 3, 3, 5]), // a single one takes little time
+    members: rng.pick([1, 1, 3, 3, 3, 3, 5]), // a single one takes little time
     limits: {
       electionTicks,
       heartbeatTicks: 1,
       diskStallTicks: 2 * electionTicks,
-      catchUpEntries: chance.pick([0, 3, 20, 5000]),
-      learnerMaxLag: chance.pick([0, 10, 1000]),
+      catchUpEntries: rng.pick([0, 3, 20, 5000]),
+      learnerMaxLag: rng.pick([0, 10, 1000]),
       // Few writes at a time reach the smallest limit, so that what the leader itself proposes is refused too.
       maxUncommittedBytes: load.pick([200, 2000, 1 << 20, 1 << 20]),
       ...(tight
         ? {
-            maxMsgBytes: chance.pick([0, 200, 2000]),
-            maxInflightMsgs: chance.int(1, 4),
-            maxInflightBytes: chance.pick([500, 1 << 20]),
-            maxPendingReads: chance.int(1, 8),
-            logCacheBytes: chance.pick([1000, 1 << 20]),
+            maxMsgBytes: rng.pick([0, 200, 2000]),
+            maxInflightMsgs: rng.int(1, 4),
+            maxInflightBytes: rng.pick([500, 1 << 20]),
+            maxPendingReads: rng.int(1, 8),
+            logCacheBytes: rng.pick([1000, 1 << 20]),
           }
         : {}),
     },
-    snapshotEntries: chance.pick([5, 15, 50, 200, 100_000]),
+    snapshotEntries: rng.pick([5, 15, 50, 200, 100_000]),
     segmentBytes: late.pick([8 << 10, 64 << 10]),
     timeScale: late.pick([1, LONG]),
-    strictReconfigCheck: chance.hit(0.5),
-    defers: chance.hit(0.5),
-    delayMean: chance.pick([1, 5, 20, 60]),
-    loss: some(chance.real() * 0.2),
-    duplicate: some(chance.real() * 0.2),
+    strictReconfigCheck: rng.hit(0.5),
+    defers: rng.hit(0.5),
+    delayMean: rng.pick([1, 5, 20, 60]),
+    loss: some(rng.real() * 0.2),
+    duplicate: some(rng.real() * 0.2),
     clog: some(0.01),
-    breaksShow: chance.hit(0.5),
+    breaksShow: rng.hit(0.5),
     streamBreak: some(0.2),
-    partitionEvery: some(chance.pick([2000, 5000, 10_000])),
-    crashEvery: some(chance.pick([1500, 4000, 10_000])),
-    powerCutEvery: some(chance.pick([5000, 12_000])),
-    pauseEvery: some(chance.pick([3000, 8000])),
-    diskErrorEvery: some(chance.pick([8000, 20_000])),
-    memberEvery: some(chance.pick([3000, 8000])),
-    transferEvery: some(chance.pick([2000, 6000])),
-    survive: chance.pick([0, 0.2, 0.5, 0.9]),
-    inStep: chance.pick([0, 0.5, 1]),
-    diskMean: chance.pick([0.2, 2, 10, 40]),
+    partitionEvery: some(rng.pick([2000, 5000, 10_000])),
+    crashEvery: some(rng.pick([1500, 4000, 10_000])),
+    powerCutEvery: some(rng.pick([5000, 12_000])),
+    pauseEvery: some(rng.pick([3000, 8000])),
+    diskErrorEvery: some(rng.pick([8000, 20_000])),
+    memberEvery: some(rng.pick([3000, 8000])),
+    transferEvery: some(rng.pick([2000, 6000])),
+    survive: rng.pick([0, 0.2, 0.5, 0.9]),
+    inStep: rng.pick([0, 0.5, 1]),
+    diskMean: rng.pick([0.2, 2, 10, 40]),
     diskStall: some(0.002),
-    drift: some(chance.pick([0.01, 0.1])),
+    drift: some(rng.pick([0.01, 0.1])),
     wallJumps: some(0.02),
     missedTicks: some(0.1),
-    clients: chance.int(2, 6),
-    thinkMean: chance.pick([20, 60, 200]),
-    keys: chance.pick([1, 3, 10]),
-    watchers: chance.pick([0, 1, 3]),
+    clients: rng.int(2, 6),
+    thinkMean: rng.pick([20, 60, 200]),
+    keys: rng.pick([1, 3, 10]),
+    watchers: rng.pick([0, 1, 3]),
     watchLimits: late.pick([WATCH_LIMITS, FULL_QUEUES]),
-    leases: chance.hit(0.5),
-    compactions: chance.hit(0.5),
-    sessions: chance.hit(0.5),
+    leases: rng.hit(0.5),
+    compactions: rng.hit(0.5),
+    sessions: rng.hit(0.5),
     batches: late.hit(0.5),
-    largeValues: chance.hit(0.2),
+    largeValues: rng.hit(0.2),
     quotaBytes: 1e9,
   };
   // An operator who replaces machines makes no other membership changes, because together they could cost a majority.
-  const diskLossEvery = swarm.memberEvery === 0 ? some(chance.pick([4000, 8000])) : 0;
-  const diskFullEvery = some(chance.pick([4000, 10_000]));
+  const diskLossEvery = swarm.memberEvery === 0 ? some(rng.pick([4000, 8000])) : 0;
+  const diskFullEvery = some(rng.pick([4000, 10_000]));
   const upgradeHoldMs = diskFullEvery === 0 && late.hit(0.7) ? 0 : Infinity;
   return { ...swarm, diskLossEvery, diskFullEvery, upgradeHoldMs, oldBuilds: upgradeHoldMs === 0 && load.hit(0.5), reads: load.hit(0.3) };
 }

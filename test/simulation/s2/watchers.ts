@@ -6,7 +6,7 @@
 import { ZERO } from "../../../core/bytes/bytes.ts";
 import type { StoreView } from "../../../core/store/store-view.ts";
 import type { Watcher } from "../../../core/store/watch/watcher.ts";
-import { Chance } from "../../helpers/chance.ts";
+import { SeededRandom } from "../../helpers/seeded-random.ts";
 import { demand } from "../violation.ts";
 import type { Life } from "./life.ts";
 import type { Simulation } from "./simulation.ts";
@@ -17,7 +17,7 @@ const TAKE_BYTES = [64 << 10, 1] as const;
 
 export class WatchClient {
   readonly #simulation: Simulation;
-  readonly #chance: Chance;
+  readonly #rng: SeededRandom;
   readonly #truth: Truth;
   readonly #name: string;
   /** The first revision that it has not received yet. An empty store is at revision 1. */
@@ -33,7 +33,7 @@ export class WatchClient {
     this.#truth = truth;
     this.#name = `w${number}`;
     this.#takeBytes = TAKE_BYTES[number % TAKE_BYTES.length]!;
-    this.#chance = new Chance(simulation.seed, `watcher ${number}`);
+    this.#rng = new SeededRandom(simulation.seed, `watcher ${number}`);
   }
 
   /** Opens the watch through a random member, and retries until one is up. */
@@ -42,11 +42,11 @@ export class WatchClient {
     this.#watcher = null;
     const connection = ++this.#connection;
     const { engine, members } = this.#simulation;
-    engine.after(this.#chance.exponential(50), () => {
+    engine.after(this.#rng.exponential(50), () => {
       if (connection !== this.#connection) return;
       const up = members.filter((member) => member.up);
       if (up.length === 0) return this.connect();
-      const { life, replica } = this.#chance.pick(up).running!;
+      const { life, replica } = this.#rng.pick(up).running!;
       this.#life = life;
       this.#store = replica.store;
       life.onDeath.add(() => connection === this.#connection && this.connect());
@@ -59,18 +59,18 @@ export class WatchClient {
           startRevision: this.next,
           noPut: false,
           noDelete: false,
-          prevKv: this.#chance.hit(0.5),
+          prevKv: this.#rng.hit(0.5),
           onReady: () => this.#plan(connection),
         });
         this.#plan(connection);
       });
-      if (this.#chance.hit(0.5)) engine.after(this.#chance.exponential(4000), () => connection === this.#connection && this.connect());
+      if (this.#rng.hit(0.5)) engine.after(this.#rng.exponential(4000), () => connection === this.#connection && this.connect());
     });
   }
 
   #plan(connection: number): void {
     // Sometimes slow while there are faults, so that the client falls behind.
-    const lag = !this.#simulation.clients.stopped && this.#chance.hit(0.1) ? this.#chance.exponential(2000) : this.#chance.exponential(5);
+    const lag = !this.#simulation.clients.stopped && this.#rng.hit(0.1) ? this.#rng.exponential(2000) : this.#rng.exponential(5);
     this.#life?.after(lag, () => {
       if (connection === this.#connection) this.#checked(() => this.#take(connection));
     });

@@ -2,7 +2,7 @@
 import { type ConnectOptions, type FullClient, connectAll } from "../../../client/all.ts";
 import { Xoshiro128 } from "../../../core/raft/prng.ts";
 import { STARTED_AT, randomBytes } from "../../../testing/memory-member.ts";
-import { Chance } from "../../helpers/chance.ts";
+import { SeededRandom } from "../../helpers/seeded-random.ts";
 import type { Lab } from "./lab.ts";
 import { ENDPOINTS, Network } from "./network.ts";
 
@@ -13,7 +13,7 @@ export class ClientProcess {
   readonly name: string;
   readonly q: FullClient;
   readonly network: Network;
-  readonly chance: Chance;
+  readonly rng: SeededRandom;
   readonly #lab: Lab;
   #thawed = Promise.resolve();
 
@@ -21,12 +21,12 @@ export class ClientProcess {
   constructor(lab: Lab, name: string, options: Pick<ConnectOptions, "waitUntil" | "retry"> = {}) {
     this.#lab = lab;
     this.name = name;
-    this.chance = new Chance(lab.seed, name);
+    this.rng = new SeededRandom(lab.seed, name);
     this.network = new Network(lab, name, () => this.#thawed);
     const prng = new Xoshiro128(lab.seed, `${name} bytes`);
     this.q = connectAll({
       ...options,
-      endpoints: this.chance.shuffle(ENDPOINTS),
+      endpoints: this.rng.shuffle(ENDPOINTS),
       fetch: this.network.fetch,
       platform: {
         monotonicMs: () => lab.now,

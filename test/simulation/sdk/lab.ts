@@ -2,7 +2,7 @@
 import { type Outcome, type QuorateError, outcomeOf } from "../../../client/client.ts";
 import type { Answer } from "../../../testing/test-network.ts";
 import type { VirtualTime } from "../../../testing/virtual-time.ts";
-import { Chance } from "../../helpers/chance.ts";
+import { SeededRandom } from "../../helpers/seeded-random.ts";
 import type { Id, LabCluster } from "../../helpers/lab-cluster.ts";
 import { serveV1 } from "./members.ts";
 import { type Fault, Nemesis } from "./nemesis.ts";
@@ -40,7 +40,7 @@ export class Lab {
   readonly report: Report;
   readonly nemesis: Nemesis;
   readonly handlers: Readonly<Record<Id, Answer>>;
-  readonly #chance: Chance;
+  readonly #rng: SeededRandom;
   readonly #tasks: Promise<void>[] = [];
   readonly #observers: Promise<void>[] = [];
   readonly #finished = new AbortController();
@@ -53,7 +53,7 @@ export class Lab {
     this.cluster = cluster;
     this.report = new Report(time);
     this.nemesis = new Nemesis(this, without);
-    this.#chance = new Chance(seed, "pauses");
+    this.#rng = new SeededRandom(seed, "pauses");
     this.handlers = { 1: serveV1(this, "1"), 2: serveV1(this, "2"), 3: serveV1(this, "3") };
   }
 
@@ -81,7 +81,7 @@ export class Lab {
   repeat(pauseMs: readonly [min: number, max: number], step: (iteration: number) => Promise<void>): void {
     this.spawn(async () => {
       for (let iteration = 0; ; iteration++) {
-        await this.time.sleep(this.#chance.int(...pauseMs));
+        await this.time.sleep(this.#rng.int(...pauseMs));
         if (this.now >= this.#stopAt) return;
         await step(iteration).catch(this.onError);
       }

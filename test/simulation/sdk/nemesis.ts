@@ -9,7 +9,7 @@ import { MemberStore } from "../../../core/api/member-store.ts";
 import { deleteOp, keysUnder, putOp, txnOf } from "../../../core/recipes/requests.ts";
 import type { Replica } from "../../../core/replica/replica.ts";
 import { STORE_OPTIONS } from "../../../testing/memory-member.ts";
-import { Chance } from "../../helpers/chance.ts";
+import { SeededRandom } from "../../helpers/seeded-random.ts";
 import { IDS, type Id } from "../../helpers/lab-cluster.ts";
 import type { Lab } from "./lab.ts";
 
@@ -57,23 +57,23 @@ export class Nemesis {
   readonly enabled: ReadonlySet<Fault>;
   readonly episodes: Episode[] = [];
   readonly #lab: Lab;
-  readonly #chance: Chance;
+  readonly #rng: SeededRandom;
   /** From then on the store may be filled again. */
   #fillAt: number;
 
   constructor(lab: Lab, without: readonly Fault[]) {
     this.#lab = lab;
-    this.#chance = new Chance(lab.seed, `${lab.workload} faults`);
-    const drawn = FAULTS.filter((fault) => this.#chance.hit(fault === "quorumLoss" ? 0.4 : 0.75) || lab.seed % 10 === 1);
+    this.#rng = new SeededRandom(lab.seed, `${lab.workload} faults`);
+    const drawn = FAULTS.filter((fault) => this.#rng.hit(fault === "quorumLoss" ? 0.4 : 0.75) || lab.seed % 10 === 1);
     this.enabled = new Set(drawn.filter((fault) => !without.includes(fault)));
-    this.#fillAt = this.#chance.int(10_000, 70_000);
+    this.#fillAt = this.#rng.int(10_000, 70_000);
   }
 
   /** Injects faults until the workload stops. */
   start(): void {
     const lab = this.#lab;
-    const chance = this.#chance;
-    const outages = chance.shuffle(OUTAGES.filter((fault) => this.enabled.has(fault)));
+    const rng = this.#rng;
+    const outages = rng.shuffle(OUTAGES.filter((fault) => this.enabled.has(fault)));
     let count = 0;
     if (outages.length > 0) lab.repeat([8_000, 16_000], () => this.#separate(outages[count++ % outages.length]!));
     lab.repeat([500, 6_000], () => this.compact());
@@ -82,7 +82,7 @@ export class Nemesis {
 
   /** Decides whether to inject a fault now, and counts it. */
   injects(fault: Fault, probability = 1): boolean {
-    const injects = this.enabled.has(fault) && this.#lab.isRunning && this.#chance.hit(probability);
+    const injects = this.enabled.has(fault) && this.#lab.isRunning && this.#rng.hit(probability);
     if (injects) this.#lab.report.count(fault);
     return injects;
   }
@@ -106,7 +106,7 @@ export class Nemesis {
 
   /** Starts the faults that matter most between a request and its copy. Random timing would rarely hit that gap. */
   betweenCopies(): void {
-    if (this.#chance.hit(0.2)) this.#lab.spawn(() => this.compact());
+    if (this.#rng.hit(0.2)) this.#lab.spawn(() => this.compact());
     else this.#lab.spawn(() => this.#fill());
   }
 
@@ -121,8 +121,8 @@ export class Nemesis {
   async #separate(fault: Fault): Promise<void> {
     const { cluster, time } = this.#lab;
     if (!this.injects(fault)) return;
-    const members = fault === "quorumLoss" ? IDS : [this.#chance.pick(IDS)];
-    const forMs = fault === "quorumLoss" ? this.#chance.int(6_000, 16_000) : this.#chance.int(12_000, 40_000);
+    const members = fault === "quorumLoss" ? IDS : [this.#rng.pick(IDS)];
+    const forMs = fault === "quorumLoss" ? this.#rng.int(6_000, 16_000) : this.#rng.int(12_000, 40_000);
     this.#begin(fault, members, forMs);
     for (const id of members) cluster.isolate(id, forMs);
     await time.sleep(forMs);
@@ -138,7 +138,7 @@ export class Nemesis {
     await this.#atLeader(async (replica, store) => {
       while (replica.store.alarms().length === 0) await store.txn(txnOf([], [putOp(ascii(`ballast/${chunks++}`), BALLAST)]));
     });
-    await time.sleep(this.#chance.int(2_000, 8_000));
+    await time.sleep(this.#rng.int(2_000, 8_000));
     await this.#atLeader(async (replica, store) => {
       await store.txn(txnOf([], [deleteOp(keysUnder(ascii("ballast/")))]));
       await this.#lab.cluster.compact();
@@ -147,7 +147,7 @@ export class Nemesis {
     });
     report.trace("FAULT fullStore has ended");
     episode.until = time.now;
-    this.#fillAt = time.now + this.#chance.int(30_000, 60_000);
+    this.#fillAt = time.now + this.#rng.int(30_000, 60_000);
   }
 
   /** Retries an operation until it succeeds at a leader. */

@@ -8,7 +8,7 @@ import type { Fetch } from "../../../client/client.ts";
 import { unlessAborted } from "../../../core/recipes/scope.ts";
 import { whenAborted } from "../../../core/recipes/when-aborted.ts";
 import { STARTED_AT } from "../../../testing/memory-member.ts";
-import { Chance } from "../../helpers/chance.ts";
+import { SeededRandom } from "../../helpers/seeded-random.ts";
 import { IDS, type Id } from "../../helpers/lab-cluster.ts";
 import type { Lab } from "./lab.ts";
 
@@ -35,7 +35,7 @@ export class Network {
   readonly diversions: { readonly member: Id; readonly from: number; until: number }[] = [];
   readonly #lab: Lab;
   readonly #name: string;
-  readonly #chance: Chance;
+  readonly #rng: SeededRandom;
   readonly #untilThawed: () => Promise<void>;
   /** One-way latency to each member. Clients prefer the nearest, so this spreads them over the cluster. */
   readonly #latenciesMs: readonly number[];
@@ -45,10 +45,10 @@ export class Network {
   constructor(lab: Lab, name: string, untilThawed: () => Promise<void>) {
     this.#lab = lab;
     this.#name = name;
-    this.#chance = new Chance(lab.seed, `${name} network`);
+    this.#rng = new SeededRandom(lab.seed, `${name} network`);
     this.#untilThawed = untilThawed;
-    this.#latenciesMs = this.#chance.shuffle([1, 8, 15]);
-    this.#avoidsFaultyMembers = this.#chance.hit(0.6);
+    this.#latenciesMs = this.#rng.shuffle([1, 8, 15]);
+    this.#avoidsFaultyMembers = this.#rng.hit(0.6);
   }
 
   /** `fetch` through the proxy. */
@@ -79,15 +79,15 @@ export class Network {
     const { nemesis, time } = this.#lab;
     const original = this.#exchange(id, sent);
     if ((sent.init.method ?? "GET") === "GET") return original;
-    const other = this.#chance.pick(IDS);
+    const other = this.#rng.pick(IDS);
     if (this.#avoidsFaultyMembers && nemesis.outageOf(other) !== undefined) return original;
     if (nemesis.injects("duplicate", 0.15)) {
       const discarded = discard(original);
       // Otherwise both are in progress at once.
-      if (this.#chance.hit(0.7)) {
+      if (this.#rng.hit(0.7)) {
         await discarded;
         nemesis.betweenCopies();
-        await time.sleep(this.#chance.int(1, 300));
+        await time.sleep(this.#rng.int(1, 300));
       }
       const diversion = { member: other, from: time.now, until: Infinity };
       if (other !== id) this.diversions.push(diversion);
@@ -97,7 +97,7 @@ export class Network {
     }
     const response = await original;
     if (nemesis.outageOf(other) === undefined && nemesis.injects("lateDuplicate", 0.05)) {
-      time.after(this.#chance.int(1, LATE_COPY_MS), () => {
+      time.after(this.#rng.int(1, LATE_COPY_MS), () => {
         const timeout = new AbortController();
         time.after(LATE_COPY_MS, () => timeout.abort());
         void discard(this.#exchange(other, sent, timeout.signal));
@@ -147,7 +147,7 @@ export class Network {
   }
 
   async #travel(id: Id): Promise<void> {
-    await this.#lab.time.sleep(this.#latenciesMs[IDS.indexOf(id)]! + this.#chance.int(0, 2));
+    await this.#lab.time.sleep(this.#latenciesMs[IDS.indexOf(id)]! + this.#rng.int(0, 2));
     await this.#untilReachable(id);
   }
 

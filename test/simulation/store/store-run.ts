@@ -17,7 +17,7 @@ import { MemoryVersionStore } from "../../../core/store/mvcc/memory-version-stor
 import { VersionBlocks } from "../../../core/store/mvcc/version-blocks.ts";
 import type { VersionStore } from "../../../core/store/version-store-port.ts";
 import { StateMachine } from "../../../core/store/state-machine.ts";
-import { Chance } from "../../helpers/chance.ts";
+import { SeededRandom } from "../../helpers/seeded-random.ts";
 import { CheckedWatch, drawWanted } from "../s2/checked-watch.ts";
 import { rangeOf } from "../s2/clients.ts";
 import { FULL_QUEUES } from "../s2/swarm.ts";
@@ -65,20 +65,20 @@ interface Mix {
   readonly sameRange: boolean;
 }
 
-function drawMix(chance: Chance): Mix {
-  const alarms = chance.hit(0.3);
+function drawMix(rng: SeededRandom): Mix {
+  const alarms = rng.hit(0.3);
   return {
-    sessions: chance.hit(0.5),
+    sessions: rng.hit(0.5),
     alarms,
-    rules: !alarms && chance.hit(0.5),
-    restore: chance.pick([0, 0.01, 0.1]),
-    restart: chance.pick([0, 0.01, 0.05]),
-    free: chance.pick([0, 0.1, 0.5]),
-    even: chance.pick([0, 0.05, 0.5]),
-    paceMs: chance.pick([100, 60_000, 1_200_000]),
-    small: chance.hit(0.7),
-    authors: chance.hit(0.5),
-    sameRange: chance.hit(0.3),
+    rules: !alarms && rng.hit(0.5),
+    restore: rng.pick([0, 0.01, 0.1]),
+    restart: rng.pick([0, 0.01, 0.05]),
+    free: rng.pick([0, 0.1, 0.5]),
+    even: rng.pick([0, 0.05, 0.5]),
+    paceMs: rng.pick([100, 60_000, 1_200_000]),
+    small: rng.hit(0.7),
+    authors: rng.hit(0.5),
+    sameRange: rng.hit(0.3),
   };
 }
 
@@ -180,7 +180,7 @@ class StoreRun {
   readonly log: Entry[] = [];
   readonly witness = new Witness();
   readonly truth = new Truth(this.witness, false);
-  readonly #chance: Chance;
+  readonly #rng: SeededRandom;
   readonly #mix: Mix;
   readonly #trace: (line: string) => void;
   readonly #commands: Commands;
@@ -192,13 +192,13 @@ class StoreRun {
   #time = 1_700_000_000_000;
 
   constructor(seed: number, trace: (line: string) => void) {
-    this.#chance = new Chance(seed, "store");
-    this.#mix = drawMix(new Chance(seed, "store mix"));
+    this.#rng = new SeededRandom(seed, "store");
+    this.#mix = drawMix(new SeededRandom(seed, "store mix"));
     this.#trace = trace;
     trace(JSON.stringify(this.#mix));
-    this.#commands = new Commands(new Chance(seed, "store commands"));
+    this.#commands = new Commands(new SeededRandom(seed, "store commands"));
     this.#peers = Array.from({ length: MEMBERS }, (_, n) => new Peer(this, `m${n + 1}`));
-    const wanted = Array.from({ length: WATCHES }, () => drawWanted(this.#chance));
+    const wanted = Array.from({ length: WATCHES }, () => drawWanted(this.#rng));
     const { key, end } = wanted[0]!;
     const range = this.#mix.sameRange ? { key, end } : {};
     this.#watches = wanted.map((one, n) => new CheckedWatch(this.witness, `f${n}`, { ...one, ...range }));
@@ -230,19 +230,19 @@ class StoreRun {
 
   async #step(): Promise<void> {
     const { restore, restart, free, even } = this.#mix;
-    const chance = this.#chance;
+    const rng = this.#rng;
     this.#propose();
-    const peer = chance.pick(this.#peers);
-    if (chance.hit(even)) for (const one of this.#peers) one.apply(this.log.length);
-    else peer.apply(chance.pick([1, 1, 2, 10, 100]));
-    if (chance.hit(free)) peer.store.compactStep(chance.int(1, 20));
-    if (chance.hit(restore)) this.#keepSnapshot(peer);
-    const behind = chance.pick(this.#peers);
-    if (chance.hit(restore) && this.#snapshot !== null && this.#snapshot.index > behind.applied) {
+    const peer = rng.pick(this.#peers);
+    if (rng.hit(even)) for (const one of this.#peers) one.apply(this.log.length);
+    else peer.apply(rng.pick([1, 1, 2, 10, 100]));
+    if (rng.hit(free)) peer.store.compactStep(rng.int(1, 20));
+    if (rng.hit(restore)) this.#keepSnapshot(peer);
+    const behind = rng.pick(this.#peers);
+    if (rng.hit(restore) && this.#snapshot !== null && this.#snapshot.index > behind.applied) {
       this.#trace(`${behind.name} gets the snapshot at ${this.#snapshot.index} after ${behind.applied}`);
       await behind.restore(this.#snapshot);
     }
-    if (chance.hit(restart)) {
+    if (rng.hit(restart)) {
       this.#trace(`${peer.name} restarts`);
       const moved = this.#watches.filter((watch) => watch.isAt(peer.store));
       await peer.restart(this.#snapshot);
@@ -250,24 +250,24 @@ class StoreRun {
       for (const watch of moved) this.#open(watch);
     }
     this.#read(peer);
-    this.#take(chance.pick(this.#watches));
+    this.#take(rng.pick(this.#watches));
   }
 
   #take(watch: CheckedWatch): void {
-    const bytesMax = this.#chance.pick([1, 1000]);
+    const bytesMax = this.#rng.pick([1, 1000]);
     let taken = watch.take(bytesMax);
-    while (taken === "some" && this.#chance.hit(0.5)) taken = watch.take(bytesMax);
-    if (taken === "compacted" || this.#chance.hit(0.05)) this.#open(watch);
+    while (taken === "some" && this.#rng.hit(0.5)) taken = watch.take(bytesMax);
+    if (taken === "compacted" || this.#rng.hit(0.05)) this.#open(watch);
   }
 
   #propose(): void {
     const { sessions, alarms, rules, paceMs, authors } = this.#mix;
-    if (this.#chance.hit(0.02)) this.#term++;
+    if (this.#rng.hit(0.02)) this.#term++;
     const { revision, compacted } = this.witness.model;
     const body = this.#commands.draw({ revision, compacted, term: this.#term, alarms, rules });
-    this.#time += this.#chance.int(-100, paceMs);
-    const session = sessions && this.#chance.hit(0.4) ? { session: this.#commands.session() } : {};
-    const author = authors && this.#chance.hit(0.7) ? { author: this.#chance.pick(AUTHORS) } : {};
+    this.#time += this.#rng.int(-100, paceMs);
+    const session = sessions && this.#rng.hit(0.4) ? { session: this.#commands.session() } : {};
+    const author = authors && this.#rng.hit(0.7) ? { author: this.#rng.pick(AUTHORS) } : {};
     const data = encodeCommand({ ...body, ...session, ...author, time: this.#time } as Command);
     this.log.push({ term: this.#term, data });
     const index = this.log.length;
@@ -281,24 +281,24 @@ class StoreRun {
     const index = peer.applied;
     if (index <= (this.#snapshot?.index ?? 0)) return;
     const frozen = peer.store.freeze({ clusterId: "77", index, term: this.log[index - 1]!.term });
-    if (this.#chance.hit(0.5)) peer.apply(this.#chance.int(1, 30));
-    if (this.#chance.hit(0.5)) peer.store.compactStep(100);
+    if (this.#rng.hit(0.5)) peer.apply(this.#rng.int(1, 30));
+    if (this.#rng.hit(0.5)) peer.store.compactStep(100);
     this.#snapshot = { index, chunks: [...frozen.chunks()] };
     frozen.release();
   }
 
   #read(peer: Peer): void {
     const { store } = peer;
-    const chance = this.#chance;
+    const rng = this.#rng;
     const { revision } = store;
-    const past = chance.hit(0.5) ? chance.int(1, revision) : 0;
+    const past = rng.hit(0.5) ? rng.int(1, revision) : 0;
     const request: RangeRequest = {
-      ...rangeOf(ascii(`k${chance.int(0, 9)}`), ascii(chance.pick(["", "k5", "l"])), past),
-      limit: chance.pick([0, 0, 1, 3]),
+      ...rangeOf(ascii(`k${rng.int(0, 9)}`), ascii(rng.pick(["", "k5", "l"])), past),
+      limit: rng.pick([0, 0, 1, 3]),
     };
     try {
       this.witness.read(request, null, revision, store.range(request));
-      if (chance.hit(0.5)) peer.readOn(request);
+      if (rng.hit(0.5)) peer.readOn(request);
     } catch (error) {
       if (!isQuorateError(error)) throw error;
       this.witness.readRefused(request, error.reason);
@@ -307,7 +307,7 @@ class StoreRun {
 
   /** Opens a watch at a random member. */
   #open(watch: CheckedWatch): void {
-    watch.open(this.#chance.pick(this.#peers).store, () => {});
+    watch.open(this.#rng.pick(this.#peers).store, () => {});
   }
 }
 

@@ -18,7 +18,7 @@ import type { LongRange } from "../../../core/store/mvcc/long-range.ts";
 import type { StateMachine } from "../../../core/store/state-machine.ts";
 import type { VersionStore } from "../../../core/store/version-store-port.ts";
 import type { Watcher } from "../../../core/store/watch/watcher.ts";
-import { Chance } from "../../helpers/chance.ts";
+import { SeededRandom } from "../../helpers/seeded-random.ts";
 import { RandomLog } from "../../upgrade/random-log.ts";
 import { rangeOf as plainRange } from "../s2/clients.ts";
 import { FULL_QUEUES } from "../s2/swarm.ts";
@@ -74,9 +74,9 @@ export function useWholeStore(build: StoreBuild, seed: number): Promise<void> {
 
 class WholeStore {
   readonly #build: StoreBuild;
-  readonly #chance: Chance;
+  readonly #rng: SeededRandom;
   /** For commands that the first state-machine version lacks. */
-  readonly #others: Chance;
+  readonly #others: SeededRandom;
   readonly #log: RandomLog;
   readonly #state: StateMachine;
   readonly #versions: VersionStore;
@@ -88,8 +88,8 @@ class WholeStore {
   constructor(build: StoreBuild, seed: number) {
     build.enableVerify();
     this.#build = build;
-    this.#chance = new Chance(seed, "whole store");
-    this.#others = new Chance(seed, "later rules");
+    this.#rng = new SeededRandom(seed, "whole store");
+    this.#others = new SeededRandom(seed, "later rules");
     const versions = new build.MemoryVersionStore(new build.VersionBlocks(BLOCK_BYTES.min, BLOCK_BYTES.max), KEYS_AT_ONCE);
     this.#versions = versions;
     const storage = Object.assign(new build.MemoryStateStorage(), { versions });
@@ -104,7 +104,7 @@ class WholeStore {
       if (this.#others.hit(0.01)) this.#attempt(() => this.#apply({ kind: "rules", rules: this.#others.pick([1, 4]) }));
       if (step % 100 === 0) this.#permit();
       this.#attempt(() => this.#use());
-      if (step > STEPS / 2 && this.#chance.hit(0.01)) await this.#copy();
+      if (step > STEPS / 2 && this.#rng.hit(0.01)) await this.#copy();
     }
     for (const watcher of this.#watchers) watcher.close();
     this.#reading?.range.release();
@@ -171,8 +171,8 @@ class WholeStore {
       range.release();
     }
     for (let left = 60; left > 0; left--) {
-      const from = this.#chance.int(0, 2 * MANY);
-      this.#apply({ kind: "delete", key: nameOf(from), end: nameOf(from + this.#chance.int(1, 300)), prevKv: left % 10 === 0 });
+      const from = this.#rng.int(0, 2 * MANY);
+      this.#apply({ kind: "delete", key: nameOf(from), end: nameOf(from + this.#rng.int(1, 300)), prevKv: left % 10 === 0 });
       this.#attempt(() => this.#apply({ kind: "compact", revision: this.#state.revision }));
       this.#free(200);
     }
@@ -203,31 +203,31 @@ class WholeStore {
   }
 
   #use(): void {
-    const [chance, state] = [this.#chance, this.#state];
-    if (chance.hit(0.3)) state.flush();
-    if (chance.hit(0.3)) this.#free(chance.int(1, 20));
-    if (chance.hit(0.2)) this.#watch();
+    const [rng, state] = [this.#rng, this.#state];
+    if (rng.hit(0.3)) state.flush();
+    if (rng.hit(0.3)) this.#free(rng.int(1, 20));
+    if (rng.hit(0.2)) this.#watch();
     for (const watcher of this.#watchers) {
-      if (chance.hit(0.3)) while (watcher.take(chance.pick([1, 1_000]))?.kind === "events" && chance.hit(0.8));
-      if (!chance.hit(0.05)) continue;
+      if (rng.hit(0.3)) while (watcher.take(rng.pick([1, 1_000]))?.kind === "events" && rng.hit(0.8));
+      if (!rng.hit(0.05)) continue;
       watcher.close();
       this.#watchers.delete(watcher);
     }
     this.#readOn();
-    const range = chance.pick(RANGES);
-    const past = chance.hit(0.5) ? state.revision - chance.int(0, 20) : 0;
-    const more = { revision: past, limit: chance.pick([0, 1, 3]), countOnly: chance.hit(0.1) };
+    const range = rng.pick(RANGES);
+    const past = rng.hit(0.5) ? state.revision - rng.int(0, 20) : 0;
+    const more = { revision: past, limit: rng.pick([0, 1, 3]), countOnly: rng.hit(0.1) };
     state.range(rangeOf(range.key, range.end, more));
   }
 
   #watch(): void {
-    const [chance, state] = [this.#chance, this.#state];
-    const startRevision = chance.hit(0.5) ? 0 : Math.max(1, state.revision - chance.int(-2, 30));
-    const options = { startRevision, noPut: chance.hit(0.1), noDelete: chance.hit(0.1), prevKv: chance.hit(0.3) };
-    this.#watchers.add(state.watch({ ...chance.pick(RANGES), ...options, onReady: () => {} }));
+    const [rng, state] = [this.#rng, this.#state];
+    const startRevision = rng.hit(0.5) ? 0 : Math.max(1, state.revision - rng.int(-2, 30));
+    const options = { startRevision, noPut: rng.hit(0.1), noDelete: rng.hit(0.1), prevKv: rng.hit(0.3) };
+    this.#watchers.add(state.watch({ ...rng.pick(RANGES), ...options, onReady: () => {} }));
     this.#v2Watch.close();
-    const path = chance.pick(["/", "/d", "/d/x"] as Bytes[]);
-    this.#v2Watch = state.v2.watch({ path, recursive: true, sinceIndex: chance.pick([0, startRevision]), onEvent: () => {} });
+    const path = rng.pick(["/", "/d", "/d/x"] as Bytes[]);
+    this.#v2Watch = state.v2.watch({ path, recursive: true, sinceIndex: rng.pick([0, startRevision]), onEvent: () => {} });
     for (const _ of this.#v2Watch.past ?? []);
     const node = state.v2.node(path);
     if (node !== undefined) state.v2.list(node, true);
@@ -236,7 +236,7 @@ class WholeStore {
   /** Continues a long read between writes. */
   #readOn(): void {
     if (this.#reading === null) {
-      const request = rangeOf("\0", "\0", { limit: this.#chance.pick([0, 5]) });
+      const request = rangeOf("\0", "\0", { limit: this.#rng.pick([0, 5]) });
       const range = new this.#build.LongRange(this.#versions, request, SLICES);
       this.#reading = { range, steps: slicesOf(range) };
     }

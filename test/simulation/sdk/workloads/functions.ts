@@ -27,7 +27,7 @@ export async function functions(lab: Lab): Promise<void> {
   const work: Work = { beliefs: [], orders: [] };
   for (const n of [1, 2, 3, 4]) {
     const instance = new Instance(lab, `locker${n}`, work, { hasWaitUntil: n === 4 });
-    lab.repeat([100, 2_500], () => (instance.client.chance.hit(0.15) ? instance.abandon("/exclusive/stream") : lock(lab, instance)));
+    lab.repeat([100, 2_500], () => (instance.client.rng.hit(0.15) ? instance.abandon("/exclusive/stream") : lock(lab, instance)));
   }
   const shops = [1, 2, 3].map((n) => new Instance(lab, `shop${n}`, work, { hasWaitUntil: n === 3 }));
   lab.repeat([500, 3_000], (n) => order(lab, shops, work, `order${n}`));
@@ -37,9 +37,9 @@ export async function functions(lab: Lab): Promise<void> {
 
 /** Checks that a frozen instance is neither the holder of the lock nor in its wait queue, whatever it has answered. */
 async function lock(lab: Lab, instance: Instance): Promise<void> {
-  const { chance, network, name } = instance.client;
+  const { rng, network, name } = instance.client;
   const from = lab.now;
-  const path = chance.pick(["/exclusive/plain", "/exclusive/stream", "/with-lock"]);
+  const path = rng.pick(["/exclusive/plain", "/exclusive/stream", "/with-lock"]);
   const { status } = await instance.invoke(path);
   const answeredAt = lab.now;
   await lab.time.sleep(500); // members notice closed connections
@@ -53,13 +53,13 @@ async function lock(lab: Lab, instance: Instance): Promise<void> {
 
 /** Sends an order to one instance, repeats it at a second, and lets another user send the same key to a third. */
 async function order(lab: Lab, shops: readonly Instance[], { orders }: Work, key: string): Promise<void> {
-  const { chance } = shops[0]!.client;
-  const [first, second, third] = chance.shuffle(shops) as [Instance, Instance, Instance];
-  const path = `/orders/${chance.pick(["plain", "accepted", "stream"])}`;
+  const { rng } = shops[0]!.client;
+  const [first, second, third] = rng.shuffle(shops) as [Instance, Instance, Instance];
+  const path = `/orders/${rng.pick(["plain", "accepted", "stream"])}`;
   const send = (shop: Instance, cookie: string): Promise<Reply> => shop.invoke(path, { cookie, "idempotency-key": key });
   const from = lab.now;
   const original = await send(first, "user=ann");
-  await lab.time.sleep(chance.int(1, 2_000));
+  await lab.time.sleep(rng.int(1, 2_000));
   const repeated = await send(second, "user=ann");
   const message = `${key} at ${path} from ${from} ms: ${first.client.name} answered ${original.status}, the repeat got ${repeated.status}`;
   if (original.status < 300) {
@@ -115,10 +115,10 @@ class Instance {
 }
 
 function application(lab: Lab, client: ClientProcess, { beliefs, orders }: Work): Hono {
-  const { q, chance, name } = client;
+  const { q, rng, name } = client;
   const criticalSection = async ({ signal }: Hold): Promise<string> => {
     const from = lab.now;
-    await q.host.sleep(chance.int(50, 2_000), signal).catch(() => {}); // it stops when the hold is lost
+    await q.host.sleep(rng.int(50, 2_000), signal).catch(() => {}); // it stops when the hold is lost
     beliefs.push({ client: name, from, until: lab.now, weight: 1 });
     return "done";
   };

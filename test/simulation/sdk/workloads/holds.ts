@@ -76,8 +76,8 @@ interface Contest {
 }
 
 async function holdOnce(lab: Lab, client: ClientProcess, { recipe, beliefs, released }: Contest): Promise<void> {
-  const { q, chance, name } = client;
-  const weight = chance.pick(recipe.weights);
+  const { q, rng, name } = client;
+  const weight = rng.pick(recipe.weights);
   const askedAt = lab.now;
   const acquired = await lab.attempt(recipe.acquire(client, weight), "sessionLost");
   const from = lab.now;
@@ -92,7 +92,7 @@ async function holdOnce(lab: Lab, client: ClientProcess, { recipe, beliefs, rele
   let lostAt = signal.aborted ? from : Infinity;
   signal.addEventListener("abort", () => (lostAt = lab.now));
   const write = async (): Promise<unknown> => q.txn().ifHeld(hold).put(`/data/${recipe.name}`, `${hold.fence}`).commit();
-  await lab.time.sleep(chance.hit(0.25) ? chance.int(10_000, 25_000) : chance.int(10, 1_500));
+  await lab.time.sleep(rng.hit(0.25) ? rng.int(10_000, 25_000) : rng.int(10, 1_500));
   await lab.attempt(write(), "sessionLost");
   beliefs.push({ client: name, from, until: Math.min(lostAt, lab.now), weight });
   if (client.hadQuorum(from)) {
@@ -109,7 +109,7 @@ async function holdOnce(lab: Lab, client: ClientProcess, { recipe, beliefs, rele
 
 /** Holds a lock as `curl` does: from the event `granted` until the stream fails or ends. */
 async function holdConnection(lab: Lab, client: ClientProcess, endpoint: string, beliefs: Belief[]): Promise<void> {
-  const signal = client.timeout(client.chance.int(10_000, 40_000));
+  const signal = client.timeout(client.rng.int(10_000, 40_000));
   let from: number | undefined;
   try {
     const { body } = await client.network.direct(`${endpoint}/v1/locks/connected?hold=connection&ttl=${CONNECTION_TTL_MS}ms`, {

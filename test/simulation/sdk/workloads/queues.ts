@@ -34,7 +34,7 @@ export async function queues(lab: Lab): Promise<void> {
   for (const n of [1, 2, 3]) {
     const worker = new ClientProcess(lab, `worker${n}`);
     lab.repeat([100, 1_500], async () => {
-      const taken = await lab.attempt(worker.q.queue("q", { visibility: "4s" }).take({ max: worker.chance.int(1, 3), wait: "3s" }));
+      const taken = await lab.attempt(worker.q.queue("q", { visibility: "4s" }).take({ max: worker.rng.int(1, 3), wait: "3s" }));
       if (taken.kind === "done") for (const message of taken.value) await handle(lab, worker, ledger, message);
     });
   }
@@ -45,12 +45,12 @@ export async function queues(lab: Lab): Promise<void> {
   checkHistory(lab, ledger);
 }
 
-async function produce(lab: Lab, { q, chance }: ClientProcess, { accepted }: Ledger, body: string): Promise<void> {
+async function produce(lab: Lab, { q, rng }: ClientProcess, { accepted }: Ledger, body: string): Promise<void> {
   const queue = q.queue("q");
   if (lab.nemesis.injects("redeclaration", 0.2)) await lab.attempt(queue.configure(SETTINGS));
-  const placement = chance.hit(0.6) ? { group: chance.pick(["a", "b"]) } : { priority: chance.int(4, 6), delay: chance.pick([0, 1_500]) };
+  const placement = rng.hit(0.6) ? { group: rng.pick(["a", "b"]) } : { priority: rng.int(4, 6), delay: rng.pick([0, 1_500]) };
   const ids = new Set<string>();
-  for (let left = chance.int(1, 2); left > 0; left--) {
+  for (let left = rng.int(1, 2); left > 0; left--) {
     const outcome = await lab.attempt(queue.put(body, { ...placement, idempotencyKey: body }));
     if (outcome.kind === "done") ids.add(outcome.value);
   }
@@ -59,7 +59,7 @@ async function produce(lab: Lab, { q, chance }: ClientProcess, { accepted }: Led
 }
 
 async function handle(lab: Lab, client: ClientProcess, { acks, delivered }: Ledger, message: QueueMessage<string>): Promise<void> {
-  const { q, chance, name } = client;
+  const { q, rng, name } = client;
   const attempt = (call: Promise<unknown>): Promise<Outcome<unknown>> => lab.attempt(call, "receiptExpired");
   const earlier = delivered.get(message.id);
   delivered.set(message.id, message);
@@ -68,14 +68,14 @@ async function handle(lab: Lab, client: ClientProcess, { acks, delivered }: Ledg
     lab.report.check("queue-one-receipt", kind !== "done", `at ${lab.now} ms, ${earlier.receipt} was valid after a later delivery`);
   }
   const thaw = lab.nemesis.injects("freeze", 0.05) ? client.freeze() : undefined;
-  await lab.time.sleep(thaw === undefined ? chance.int(1, 500) : chance.int(3_000, 8_000));
+  await lab.time.sleep(thaw === undefined ? rng.int(1, 500) : rng.int(3_000, 8_000));
   thaw?.();
-  if (chance.hit(0.05)) return;
-  if (chance.hit(0.3)) return void (await attempt(message.nack({ delay: chance.pick([0, 1_000, 3_000]), dead: chance.hit(0.1) })));
-  if (chance.hit(0.2)) await attempt(message.extend("4s"));
+  if (rng.hit(0.05)) return;
+  if (rng.hit(0.3)) return void (await attempt(message.nack({ delay: rng.pick([0, 1_000, 3_000]), dead: rng.hit(0.1) })));
+  if (rng.hit(0.2)) await attempt(message.extend("4s"));
   const outcome = await attempt(message.ack());
   acks.push({ message, outcome });
-  if (outcome.kind !== "done" || !chance.hit(0.3)) return;
+  if (outcome.kind !== "done" || !rng.hit(0.3)) return;
   await lab.nemesis.compact();
   const again = await attempt(acknowledge(q, "q", message.receipt));
   const isSame = again.kind === "done" || isTransient(again.error);

@@ -65,12 +65,12 @@ export async function services(lab: Lab): Promise<void> {
 }
 
 async function live(lab: Lab, client: ClientProcess, lives: Lifecycle[]): Promise<void> {
-  const { q, chance, name } = client;
+  const { q, rng, name } = client;
   const startedAt = lab.now;
   const registered = await lab.attempt(q.services.register("api", name, ADDRESS, { ttl: TTL_MS }), "sessionLost");
   if (registered.kind !== "done") return;
-  await lab.time.sleep(chance.int(100, 3_000));
-  const end = chance.pick(["delete", "expire", "expire", "changed"] as const);
+  await lab.time.sleep(rng.int(100, 3_000));
+  const end = rng.pick(["delete", "expire", "expire", "changed"] as const);
   const instance = registered.value;
   const ending = end === "delete" ? instance.leave() : end === "changed" ? instance.update({ status: "warning" }) : Promise.resolve();
   if ((await lab.attempt(ending, "sessionLost")).kind === "done") lives.push({ client, startedAt, end, endedAt: lab.now });

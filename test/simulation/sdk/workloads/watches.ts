@@ -18,19 +18,19 @@ interface Progress {
 }
 
 export async function watches(lab: Lab): Promise<void> {
-  const { q, chance } = new ClientProcess(lab, "writer");
+  const { q, rng } = new ClientProcess(lab, "writer");
   await setRetention(q, "news", { maxAgeMs: 3_600_000, maxCount: 3 });
   const resume = resumingReader(lab);
   lab.repeat([500, 2_500], async (n) => {
-    const key = KEYS + chance.pick(["a", "b"]);
-    await lab.attempt<unknown>(chance.hit(0.4) ? q.kv.delete(key) : q.kv.put(key, `${n}`));
-    if (chance.hit(0.3)) await lab.nemesis.compact();
-    if (chance.hit(0.7)) await resume();
+    const key = KEYS + rng.pick(["a", "b"]);
+    await lab.attempt<unknown>(rng.hit(0.4) ? q.kv.delete(key) : q.kv.put(key, `${n}`));
+    if (rng.hit(0.3)) await lab.nemesis.compact();
+    if (rng.hit(0.7)) await resume();
   });
   lab.repeat([1_000, 4_000], async (n) => {
     await lab.attempt(q.config("app").set("n", n));
     await lab.attempt(q.topic("news").publish(`${n}`));
-    await lab.attempt(q.kv.put(`${CACHED}n`, chance.hit(0.05) ? "not JSON" : `${n}`));
+    await lab.attempt(q.kv.put(`${CACHED}n`, rng.hit(0.05) ? "not JSON" : `${n}`));
   });
   for (const n of [1, 2]) {
     followKeys(lab, new ClientProcess(lab, `watcher${n}`));
@@ -146,12 +146,12 @@ function checkLag(lab: Lab, client: ClientProcess, writes: readonly Write[], pro
 
 /** Reads a cache from time to time, also as the first thing after a freeze. */
 function sampleCache(lab: Lab, client: ClientProcess): NearCache<unknown> {
-  const { q, chance, name } = client;
+  const { q, rng, name } = client;
   const cache = new NearCache(q, q.keys(CACHED, json()));
   lab.repeat([500, 2_000], async () => {
     const frozenAt = lab.now;
     const thaw = lab.nemesis.injects("freeze", 0.1) ? client.freeze() : undefined;
-    if (thaw !== undefined) await lab.time.sleep(chance.int(2_000, 8_000));
+    if (thaw !== undefined) await lab.time.sleep(rng.int(2_000, 8_000));
     thaw?.();
     const { stale, revision } = cache;
     const missed = lab.writes(CACHED).find((one) => one.revision > revision);

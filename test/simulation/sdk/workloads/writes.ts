@@ -36,9 +36,9 @@ const OPERATIONS: Readonly<Record<string, Operation>> = {
 export async function writes(lab: Lab): Promise<void> {
   const calls: { readonly operation: Operation; readonly tag: string; readonly outcome: Outcome<unknown>; readonly at: number }[] = [];
   for (const n of [1, 2, 3]) {
-    const { q, chance, name } = new ClientProcess(lab, `writer${n}`);
+    const { q, rng, name } = new ClientProcess(lab, `writer${n}`);
     lab.repeat([100, 1_500], async (iteration) => {
-      const [kind, operation] = chance.pick(Object.entries(OPERATIONS));
+      const [kind, operation] = rng.pick(Object.entries(OPERATIONS));
       const tag = `${name}-${iteration}-${kind}`;
       if (operation.deletes && (await lab.attempt(q.kv.put(operation.prefix + tag, "", { idempotencyKey: tag }))).kind !== "done") return;
       calls.push({ operation, tag, at: lab.now, outcome: await lab.attempt(operation.call(q, tag), "conflict") });

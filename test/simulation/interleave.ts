@@ -72,7 +72,7 @@ interface LevelRun {
   runs: number;
 }
 
-export interface TurnsFlags {
+export interface InterleaveFlags {
   /** `all`, or names with commas. */
   readonly level: string;
   readonly seed: number;
@@ -90,7 +90,7 @@ function begin(name: string): LevelRun {
 }
 
 /** @returns the exit code, which is 0 if nothing failed */
-export async function mainTurns({ level, seed: first, seconds, json }: TurnsFlags): Promise<number> {
+export async function mainInterleaved({ level, seed: first, seconds, json }: InterleaveFlags): Promise<number> {
   const names = level === "all" ? Object.keys(LEVELS) : level.split(",").filter((name) => name !== "");
   const levelRuns = names.map(begin);
   const began = processorSeconds();

@@ -1,7 +1,7 @@
 /** Seeded random draws from a named stream. Each kind of fault has its own stream, so disabling one does not change the others. */
 import { Xoshiro128 } from "../../core/raft/prng.ts";
 
-export class Chance {
+export class SeededRandom {
   readonly #prng: Xoshiro128;
 
   constructor(seed: number, name: string) {
