@@ -1,4 +1,4 @@
-/** What goes on while the host has a backlog that never ends. */
+/** Which responses still make progress under permanent backpressure. */
 import { beforeEach, expect, test } from "vitest";
 import { LocalMember } from "../../test/helpers/local-member.ts";
 import { localServices } from "../../test/helpers/local-services.ts";
@@ -23,9 +23,9 @@ async function ask(method: string, target: string, body = "", accept?: string): 
   return handle({ method, path, query, body, header: (name: string) => (name === "accept" ? accept : undefined) } as unknown as ApiRequest);
 }
 
-async function textOf(pieces: AsyncIterable<string>): Promise<string> {
+async function textOf(chunks: AsyncIterable<string>): Promise<string> {
   let text = "";
-  for await (const piece of pieces) text += piece;
+  for await (const chunk of chunks) text += chunk;
   return text;
 }
 

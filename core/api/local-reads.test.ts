@@ -7,7 +7,7 @@ describe("local reads", () => {
   const member = new LocalMember();
   member.barrier = () => Promise.reject(errNoLeader());
 
-  it("need no leader, and tell how long a lease has at most", async () => {
+  it("need no leader, and report an upper bound for a lease's remaining time", async () => {
     await member.propose({ kind: "leaseGrant", id: "7", ttlSeconds: 30 });
     const local = readAsAsked(member, { query: "a=1&serializable" });
     expect(local.readBarrier()).toBeUndefined();
@@ -16,7 +16,7 @@ describe("local reads", () => {
     expect(local.members()).toEqual(member.members());
   });
 
-  it.each(["", "serializable=false", "key=serializable", "serializable2"])("happen only if asked for, not with ?%s", async (query) => {
+  it.each(["", "serializable=false", "key=serializable", "serializable2"])("happen only on request, not with ?%s", async (query) => {
     await expect(readAsAsked(member, { query }).readBarrier()).rejects.toMatchObject({ reason: "noLeader" });
   });
 });

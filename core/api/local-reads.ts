@@ -1,6 +1,6 @@
 /**
- * Local reads. With `?serializable`, a member answers a read from its own data at once, which can be slightly out of date. Without a quorum
- * this is all that the members can still tell, and the web console shows it.
+ * Local reads. With `?serializable`, a member serves a read immediately from its own data, which can be slightly stale. These are the only
+ * reads that work without a quorum, so the web console uses them then.
  */
 import { errLeaseNotFound } from "../errors.ts";
 import { overlay } from "../overlay.ts";
@@ -10,14 +10,14 @@ import type { ApiRequest } from "./http/exchange.ts";
 /** Name of the query parameter. `?serializable` is short for `?serializable=true`. */
 export const SERIALIZABLE = "serializable";
 
-const ASKED = new RegExp(`(?:^|&)${SERIALIZABLE}(?:=(?:1|true)?)?(?:&|$)`);
+const SERIALIZABLE_PARAM = new RegExp(`(?:^|&)${SERIALIZABLE}(?:=(?:1|true)?)?(?:&|$)`);
 
-/** Returns the member as the request wants to read from it: as it is, or without waiting for the other members. Writes are the same. */
+/** Returns the member, without its read barrier if the request has `?serializable`. Writes are unaffected. */
 export function readAsAsked(member: Member, { query }: Pick<ApiRequest, "query">): Member {
-  if (query === "" || !ASKED.test(query)) return member;
+  if (query === "" || !SERIALIZABLE_PARAM.test(query)) return member;
   return overlay(member, {
     readBarrier: () => undefined,
-    // Only the leader counts down. The others know how much time a lease has at most.
+    // Only the leader tracks the remaining time. The TTL is an upper bound.
     leaseRemainingSeconds: async (id) => {
       const lease = member.store.lease(id);
       if (lease === undefined) throw errLeaseNotFound();

@@ -15,25 +15,25 @@ clientContract("on a member", async () => {
   };
 });
 
-test("a watch that reads the past lets others take their turn", async () => {
+test("a watch that replays history yields to other work", async () => {
   const member = new LocalMember();
-  let pauses = 0;
-  const pause = async (): Promise<void> => void pauses++;
+  let yields = 0;
+  const pause = async (): Promise<void> => void yields++;
   const store = new MemberStore(member, { maxTxnOps: 128, minLeaseTtlSeconds: 2, pause });
   for (let at = 0; at < 20; at++) await store.txn(txnOf([], [putOp(ascii("a"), ascii("x".repeat(50_000)), "0")]));
   let seen = 0;
   for await (const { events } of store.watch({ ...oneKey(ascii("a")), startRevision: 2 })) if ((seen += events.length) === 20) break;
-  expect(pauses).toBeGreaterThan(5);
+  expect(yields).toBeGreaterThan(5);
 });
 
-test("long lists for which there is no room together are read one after another", async () => {
-  let pauses = 0;
-  const pause = (): Promise<void> => new Promise((resolve) => setImmediate(() => resolve(void pauses++)));
+test("long lists that do not fit in the memory budget together are read sequentially", async () => {
+  let yields = 0;
+  const pause = (): Promise<void> => new Promise((resolve) => setImmediate(() => resolve(void yields++)));
   const store = new MemberStore(new LocalMember(), { maxTxnOps: 128, minLeaseTtlSeconds: 2, pause, replyMemory: new ReplyMemory(1) });
   for (let at = 0; at < 100; at++) await store.txn(txnOf([], [putOp(ascii(`k${at}`), ascii("x".repeat(50_000)), "0")]));
   const read = async (): Promise<number> => {
     expect((await store.range(readOf(keysUnder(ascii("k"))))).kvs).toHaveLength(100);
-    return pauses;
+    return yields;
   };
   const ends = await Promise.all(Array.from({ length: 10 }, read));
   expect(ends[0]).toBeLessThan(0.75 * ends.at(-1)!);

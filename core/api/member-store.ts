@@ -38,7 +38,7 @@ export interface MemberStoreOptions {
   readonly minLeaseTtlSeconds: number;
   /** Yields to the event loop of the host while a long history is read. */
   readonly pause: Pause;
-  /** Where reads take turns. Default: they never wait. */
+  /** Schedules reads. Default: they run immediately. */
   readonly scheduler?: Scheduler | undefined;
   /** Default: any number of long lists are read at the same time. */
   readonly replyMemory?: ReplyMemory | undefined;
@@ -47,17 +47,17 @@ export interface MemberStoreOptions {
 export interface MemberReadOptions extends ReadOptions {
   /** Size of the keys and values at which the result ends, with `more`. The first one may be larger. */
   readonly bytesMax?: number;
-  /** The client that gets the result of a range, and nobody else: a heavy one waits until it has read its earlier replies. */
+  /** Set if the result of a range goes to this client alone. A heavy read then waits until it has read its earlier replies. */
   readonly asker?: Asker;
 }
 
 /** Options of `txn`. `serializable` applies to reads only: they are answered at once, from local data. */
 export interface MemberTxnOptions extends MemberReadOptions {
-  /** The caller reads long lists of keys in slices itself. Otherwise they are in memory when it gets them. */
+  /** Leaves long key lists lazy, for a caller that reads them in slices. By default, they are loaded into memory. */
   readonly leavesUnread?: boolean;
   /** Makes a repeated command have no second effect (core/store/sessions.ts). */
   readonly session?: CommandSession | undefined;
-  /** The client does not get the previous values in the result, so it needs no right to read them. */
+  /** The previous values in the result are not sent to the client, so it needs no read permission for them. */
   readonly keepsPrevious?: boolean;
 }
 
@@ -78,7 +78,7 @@ export class MemberStore implements Store {
   readonly #isForReader: boolean;
   #hasProposed = false;
 
-  /** @param isForReader whether its request changes nothing, so that its lists may wait behind replies. Those of a write never do */
+  /** @param isForReader whether the request is read-only, so that its lists may queue behind replies. A write's lists never do */
   constructor(member: Member, options: MemberStoreOptions, isForReader = false) {
     this.#member = member;
     this.#isForReader = isForReader;
@@ -117,11 +117,11 @@ export class MemberStore implements Store {
         : { ...found, revision };
     };
     const bytesOf = (found: ReturnType<typeof read>): number => (found instanceof Promise ? BUDGET_BYTES : replyBytes([found.kvs]));
-    const inItsTurn = () => this.#inTurn(request, signal, read, bytesOf, asker) as ReturnType<typeof read>;
-    return asker === undefined ? this.#asList(request, { signal, read: inItsTurn, entriesOf: ({ kvs }) => kvs.length }) : inItsTurn();
+    const scheduled = () => this.#schedule(request, signal, read, bytesOf, asker) as ReturnType<typeof read>;
+    return asker === undefined ? this.#asList(request, { signal, read: scheduled, entriesOf: ({ kvs }) => kvs.length }) : scheduled();
   }
 
-  #inTurn<T>(
+  #schedule<T>(
     request: RangeRequest | TxnRequest,
     signal: AbortSignal | undefined,
     read: () => T,
@@ -133,7 +133,7 @@ export class MemberStore implements Store {
     return scheduleRead(this.#options, { read: unlessGone, isLight, bytesOf, asker, heedsBacklog: asker !== undefined });
   }
 
-  /** Does a read at once, or as one of the few that may read a long list at a time. */
+  /** Runs a read immediately, or within the concurrency limit for a long list. */
   #asList<T>(request: RangeRequest | TxnRequest, read: Omit<ListRead<T>, "key">): T | Promise<T> {
     const list = this.#isForReader ? listIn(request) : undefined;
     return list === undefined || this.#member.store.isLight?.(request) !== false ? read.read() : this.readList({ ...read, key: list.key });
@@ -216,12 +216,12 @@ export class MemberStore implements Store {
       if (!serializable) await unlessAborted(this.#member.readBarrier(), signal);
       const { store } = this.#member;
       const read = (): TxnResult & AsOf => ({ ...store.readTxn(request), revision: store.revision });
-      const inItsTurn = async (): Promise<TxnResult & AsOf> => {
-        const result = await this.#inTurn(request, signal, read, (found) => replyBytes(listsOf(found)));
+      const scheduled = async (): Promise<TxnResult & AsOf> => {
+        const result = await this.#schedule(request, signal, read, (found) => replyBytes(listsOf(found)));
         return leavesUnread || !isKnownToBeLong(listsOf(result)) ? result : this.#withKeys(result, bytesMax, signal);
       };
       try {
-        return await (leavesUnread ? inItsTurn() : this.#asList(request, { signal, read: inItsTurn, entriesOf: entriesIn }));
+        return await (leavesUnread ? scheduled() : this.#asList(request, { signal, read: scheduled, entriesOf: entriesIn }));
       } catch (error) {
         if (!isQuorateError(error) || error.reason !== "tooManyKeys" || unlimitedRanges(request) > 1) throw error;
         return searchInSlices(store, request, this.#options.pause, signal);
@@ -230,7 +230,7 @@ export class MemberStore implements Store {
     if (!keepsPrevious) checkPrevious(this.#member.store, request);
     this.#hasProposed = true;
     const { result, revision } = await unlessAborted(this.#member.propose({ kind: "txn", ...request }, session && { session }), signal);
-    // The caller reads the keys and works with them, which takes as long as a read.
+    // The caller will process these keys, so schedule and charge that as a read.
     if (isUnread(listsOf(result))) {
       await scheduleRead(this.#options, { read: () => {}, bytesOf: () => BUDGET_BYTES, isOfWrite: true });
     }
@@ -302,7 +302,7 @@ export class MemberStore implements Store {
   }
 }
 
-/** Size of a batch after which others get their turn. */
+/** A watch yields after a batch of this size. */
 const LARGE_BYTES = 16 * 1024;
 
 /** Not a generator, because a generator cannot be ended while it waits for an event. */
@@ -312,9 +312,9 @@ class WatchBatches implements AsyncIterator<WatchBatch, undefined> {
   readonly #pause: () => Promise<void>;
   readonly #close = (): void => this.#reader.close();
   readonly #signal: AbortSignal | undefined;
-  /** Whether the last batch was large, or took long to find. There may be many more at once if the watch begins in the past. */
+  /** Whether the last batch was large or slow to find. A watch that replays history may have many more ready. */
   #wasLarge = false;
-  /** Whether it is in the middle of changes that have happened already, and does not wait for new ones. */
+  /** Whether it is scanning past changes, rather than waiting for new ones. */
   isBusy = false;
 
   constructor(member: Member, { signal, ...options }: WatchRequest, pause: () => Promise<void>) {
@@ -341,7 +341,7 @@ class WatchBatches implements AsyncIterator<WatchBatch, undefined> {
       }
       this.#signal?.removeEventListener("abort", this.#close);
       if (step.kind === "lost") {
-        // The view of a client that may no longer read ends the watch in the same way, and refuses a new one with the reason.
+        // A revoked read permission also ends the watch as compacted. Reopening it throws the real error in that case.
         this.#open().close();
         throw errCompacted({ compactRevision: step.compactRevision });
       }
@@ -359,8 +359,8 @@ class WatchBatches implements AsyncIterator<WatchBatch, undefined> {
 const DONE = { done: true, value: undefined } as const;
 
 /** Rejects as soon as the signal fires. The work itself continues. */
-async function unlessAborted<T>(asked: Promise<T> | undefined, signal: AbortSignal | undefined): Promise<T> {
-  if (asked === undefined || signal === undefined) return asked as T;
+async function unlessAborted<T>(work: Promise<T> | undefined, signal: AbortSignal | undefined): Promise<T> {
+  if (work === undefined || signal === undefined) return work as T;
   let stop = (): void => {};
   const aborted = new Promise<never>((_, reject) => {
     stop = () => reject(signal.reason as Error);
@@ -368,7 +368,7 @@ async function unlessAborted<T>(asked: Promise<T> | undefined, signal: AbortSign
     else signal.addEventListener("abort", stop);
   });
   try {
-    return await Promise.race([asked, aborted]);
+    return await Promise.race([work, aborted]);
   } finally {
     signal.removeEventListener("abort", stop);
   }

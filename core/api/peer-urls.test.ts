@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { PEER_URL_CHARS_MAX, readPeerUrls } from "./peer-urls.ts";
 
 /** As accepted by etcd 3.4.23 through `PUT /v2/members/ID`. */
-const TAKEN: readonly (readonly [text: string, kept: string])[] = [
+const ACCEPTED: readonly (readonly [text: string, kept: string])[] = [
   ["http://127.0.0.1:2380", "http://127.0.0.1:2380"],
   [" https://host:2380\n", "https://host:2380"],
   ["HTTP://Host:1", "http://Host:1"],
@@ -39,7 +39,7 @@ const REFUSED: readonly (readonly [text: string, fault: string])[] = [
 ];
 
 describe("readPeerUrls()", () => {
-  test.each(TAKEN)("accepts %j", (text, kept) => expect(readPeerUrls([text])).toEqual({ urls: [kept] }));
+  test.each(ACCEPTED)("accepts %j", (text, stored) => expect(readPeerUrls([text])).toEqual({ urls: [stored] }));
   test.each(REFUSED)("refuses %j", (text, fault) => expect(readPeerUrls(["http://a:1", text])).toEqual({ fault }));
   test("limits the length of all together", () => {
     const url = (chars: number): string => `http://${"a".repeat(chars - 9)}:1`;

@@ -6,7 +6,7 @@
 /** `urls`: trimmed, with a lower-case scheme, and sorted. `fault`: what is wrong with the first invalid URL. */
 export type PeerUrls = { readonly urls: readonly string[] } | { readonly fault: string };
 
-/** Of all URLs of a member. They are in every configuration and every list of members. */
+/** Total length of a member's URLs, which are part of every configuration and member list. */
 export const PEER_URL_CHARS_MAX = 8_192;
 
 export function readPeerUrls(texts: readonly string[]): PeerUrls {

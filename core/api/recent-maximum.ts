@@ -1,11 +1,11 @@
-/** The largest value of the last minute, so that everybody who looks once a minute sees it. */
+/** The maximum over the last minute, so that every scraper that polls once a minute sees it. */
 
 const PERIOD_MS = 10_000;
 const PERIODS = 6;
 
 export class RecentMaximum {
   readonly #nowMs: () => number;
-  /** That of each period, the current one last. */
+  /** The maximum of each period, the current one last. */
   #largest: readonly number[] = [0];
   #periodFrom: number;
 

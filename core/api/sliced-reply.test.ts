@@ -22,12 +22,12 @@ test("shed() aborts responses at every stage", async () => {
   const [ended, waiting, sending, queued] = [0, 1e6, 1e6, 0].map(replyOf) as [SlicedReply, SlicedReply, SlicedReply, SlicedReply];
   ended.end();
   await sending.prepare(() => true);
-  const pieces = sending.pieces([ascii("a"), ascii("b")]);
-  await pieces.next();
+  const chunks = sending.pieces([ascii("a"), ascii("b")]);
+  await chunks.next();
   const prepared = waiting.prepare(() => true);
   await settle();
   expect([replyMemory.shed(), replyMemory.budget.used, released]).toEqual([3, 0, 4]);
-  const outcomes = await Promise.allSettled([pieces.next(), prepared, queued.prepare(() => true)]);
+  const outcomes = await Promise.allSettled([chunks.next(), prepared, queued.prepare(() => true)]);
   expect(outcomes).toMatchObject(Array(3).fill({ reason: { reason: "timeout" } }));
 });
 
@@ -40,6 +40,6 @@ test("a response queues in its client's flow, both to start and for each slice",
   const reply = new SlicedReply({ prepare, release: () => {} }, { pause, every: () => () => {}, replyMemory });
   await reply.prepare(() => true, { from: "10.0.0.1:5000" });
   await reply.pieces([ascii("a")]).next();
-  const line = flowOf({ from: "10.0.0.1:6000" });
-  expect([pause.mock.calls, open.mock.calls]).toEqual([[[line], [line]], [[line]]]);
+  const flow = flowOf({ from: "10.0.0.1:6000" });
+  expect([pause.mock.calls, open.mock.calls]).toEqual([[[flow], [flow]], [[flow]]]);
 });

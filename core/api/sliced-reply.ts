@@ -111,11 +111,11 @@ export class SlicedReply {
   /** Yields the encoded response as fast as the client reads. @throws QuorateError timeout while iterating, if it was aborted */
   pieces(encoded: Iterable<Bytes>): AsyncGenerator<Bytes, void, void> {
     this.#encoded = encoded[Symbol.iterator]();
-    const pieces = this.#chunks();
-    const leave = pieces.return.bind(pieces);
+    const chunks = this.#chunks();
+    const leave = chunks.return.bind(chunks);
     // A generator that has not started would skip its `finally`.
-    pieces.return = () => leave().finally(() => this.end());
-    return pieces;
+    chunks.return = () => leave().finally(() => this.end());
+    return chunks;
   }
 
   async *#chunks(): AsyncGenerator<Bytes, void, void> {

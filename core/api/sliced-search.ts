@@ -1,4 +1,4 @@
-/** Runs a transaction that only reads in slices, if its ranges look at too many keys for that to be done at once, but return few. */
+/** Runs a read-only transaction in time slices, if its ranges return few keys but scan too many for one step. */
 import type { AsOf } from "../recipes/client-port.ts";
 import type { KeyValue, Operation, OperationResult, TxnRequest, TxnResult } from "../store/command.ts";
 import type { LongRange } from "../store/mvcc/long-range.ts";
@@ -30,16 +30,16 @@ export async function searchInSlices(
   const { revision } = store;
   const opened = store.openTxn(request);
   if (opened.op !== "longTxn") return { ...opened, revision };
-  const goOn = async (): Promise<void> => {
+  const yieldOrAbort = async (): Promise<void> => {
     await pause();
     signal?.throwIfAborted();
   };
   const keysOf = async (range: LongRange): Promise<KeyValue[]> => {
     const kvs: KeyValue[] = [];
-    for (const _ of range.prepare(() => 0)) await goOn();
+    for (const _ of range.prepare(() => 0)) await yieldOrAbort();
     for (const slice of range.slices()) {
       kvs.push(...slice);
-      await goOn();
+      await yieldOrAbort();
     }
     return kvs;
   };

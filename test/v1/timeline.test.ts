@@ -106,7 +106,7 @@ test("instances that come, fail, recover and leave", async () => {
     "service reports api-1 as passing",
     "service no longer has api-1, which has left",
     "service has the new instance api-2",
-    "service lost api-2, which did not sign off",
+    "service lost api-2, which did not deregister",
   ]);
 });
 

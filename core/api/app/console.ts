@@ -19,7 +19,7 @@ export interface ConsoleFiles {
 }
 
 /** What the console needs to know about the store. */
-type Listed = Pick<Member, "members">;
+type MemberList = Pick<Member, "members">;
 
 const PAGE = "index.html";
 /** The page grows with each level of its path. */
@@ -28,7 +28,7 @@ const ROOT = "/console/";
 const HASHED_PREFIX = "assets/";
 
 /** @param load called for each request; rejects with a message that helps the user to fix the problem */
-export function consoleRoutes(member: Listed, load: () => Promise<ConsoleFiles>): Route[] {
+export function consoleRoutes(member: MemberList, load: () => Promise<ConsoleFiles>): Route[] {
   const handle = (request: ApiRequest): Promise<ApiReply> => consoleReply(request, member, load);
   return [
     { method: "*", path: "/", kind: "unary", handle: toConsole },
@@ -37,12 +37,12 @@ export function consoleRoutes(member: Listed, load: () => Promise<ConsoleFiles>)
   ];
 }
 
-/** Whether somebody opens the address of the store in a browser. */
+/** Whether the request is a browser navigation. */
 export function isVisit(request: Pick<ApiRequest, "method" | "header">): boolean {
   return (request.method === "GET" || request.method === "HEAD") && request.header("accept")?.includes("text/html") === true;
 }
 
-/** Redirects browsers to the console. Other programs get the same answer as from etcd. */
+/** Redirects browsers to the console. Other clients get the same response as from etcd. */
 export function toConsole(request: Pick<ApiRequest, "method" | "header">): ApiReply {
   const page = isVisit(request) ? textPage(302, "The console is at /console\n", { location: "/console" }) : notFoundPage();
   const reply = { ...page, headers: { ...page.headers, vary: "accept" } };
@@ -52,7 +52,7 @@ export function toConsole(request: Pick<ApiRequest, "method" | "header">): ApiRe
 /** Answers a request for the console. @param load see `consoleRoutes` */
 export async function consoleReply(
   { method, path }: Pick<ApiRequest, "method" | "path">,
-  member: Listed,
+  member: MemberList,
   load: () => Promise<ConsoleFiles>,
 ): Promise<ApiReply> {
   if (method !== "GET" && method !== "HEAD") return textPage(405, "Method Not Allowed\n", { allow: "GET, HEAD" });
@@ -60,13 +60,13 @@ export async function consoleReply(
   return method === "HEAD" ? withoutBody(reply) : reply;
 }
 
-async function fileReply(member: Listed, path: string, load: () => Promise<ConsoleFiles>): Promise<ApiReply> {
+async function fileReply(member: MemberList, path: string, load: () => Promise<ConsoleFiles>): Promise<ApiReply> {
   const name = path.slice(ROOT.length);
   const isAsset = name.startsWith(HASHED_PREFIX);
   if (name.split("/", LEVELS_MAX + 1).length > LEVELS_MAX) return textPage(414, `a path of the console has at most ${LEVELS_MAX} levels\n`);
   let file: ConsoleFile | undefined;
   try {
-    file = await (await load()).get(isAsset ? name : PAGE); // all other paths are places within the page
+    file = await (await load()).get(isAsset ? name : PAGE); // all other paths are client-side routes
   } catch (error) {
     return textPage(503, `the console is not available: ${error instanceof Error ? error.message.replace(/[^\n\x20-\x7e]/g, "?") : "?"}\n`);
   }
@@ -85,21 +85,18 @@ async function fileReply(member: Listed, path: string, load: () => Promise<Conso
       "x-content-type-options": "nosniff",
       "x-frame-options": "DENY",
     },
-    body: placed(file.body, path),
+    body: withAssetPaths(file.body, path),
   };
 }
 
-/**
- * The page names its assets relative to the console, because the store may be mounted at any path. From a place within the page, they are
- * some levels up.
- */
-function placed(page: Bytes, path: string): Bytes {
+/** Rewrites the page's asset URLs for the depth of a client-side route. They are relative, because the store may be mounted at any path. */
+function withAssetPaths(page: Bytes, path: string): Bytes {
   const up = path.startsWith(ROOT) ? "../".repeat(path.slice(ROOT.length).split("/").length - 1) : "console/";
   return page.replaceAll(`"${HASHED_PREFIX}`, `"${up}${HASHED_PREFIX}`) as Bytes;
 }
 
 /** The content security policy. The page may connect to the other members, so that it keeps working when the one that served it stops. */
-function policy(member: Listed): string {
+function policy(member: MemberList): string {
   const origins = member.members().flatMap(({ clientUrls }) => clientUrls.map(originOf));
   // Only for the page's own origin does a source include WebSockets (CSP 3, section 6.7.2.8).
   const all = origins.filter((origin) => origin !== "").flatMap((origin) => [origin, origin.replace("http", "ws")]);

@@ -61,11 +61,11 @@ async function setUp(
     release: options.release,
     ...(options.metrics === undefined ? {} : { metrics: options.metrics }),
   });
-  const ask = async (method: string, path: string, init: RequestInit = {}) => {
+  const send = async (method: string, path: string, init: RequestInit = {}) => {
     const reply = await app.fetch(new Request(`http://host:2379${path}`, { method, ...init }));
     return { status: reply.status, headers: Object.fromEntries(reply.headers), text: await reply.text() };
   };
-  return { app, ask, member, errors, healthCounts };
+  return { app, ask: send, member, errors, healthCounts };
 }
 
 const PLAIN = { "content-type": "text/plain; charset=utf-8", "x-content-type-options": "nosniff" };
@@ -82,8 +82,8 @@ describe("pages, as in etcd 3.4", () => {
     ["GET", "/version/", 404, "404 page not found\n"],
     ["POST", "/v3/kv/nothing", 404, "Not Found\n"],
   ])("%s %s is %i", async (method, path, status, text) => {
-    const { ask } = await setUp();
-    expect(await ask(method, path)).toEqual({ status, text, headers: { ...PLAIN, ...CORS } });
+    const { ask: send } = await setUp();
+    expect(await send(method, path)).toEqual({ status, text, headers: { ...PLAIN, ...CORS } });
   });
 
   test.each([
@@ -91,38 +91,38 @@ describe("pages, as in etcd 3.4", () => {
     ["//v2/keys/a%20b?x=1", "/v2/keys/a%20b?x=1"],
     ["/x//y/", "/x/y/"],
   ])("%s is redirected to its shortest form", async (path, location) => {
-    const { ask } = await setUp();
-    expect(await ask("GET", path)).toMatchObject({ status: 301, headers: { location } });
+    const { ask: send } = await setUp();
+    expect(await send("GET", path)).toMatchObject({ status: 301, headers: { location } });
   });
 
   test.each(["/version", "/health", "/livez", "/readyz/linearizable_read"])("%s takes GET only", async (path) => {
-    const { ask } = await setUp();
+    const { ask: send } = await setUp();
     const refused = { status: 405, headers: { ...PLAIN, ...CORS, allow: "GET" } };
-    expect(await ask("POST", path)).toEqual({ ...refused, text: "Method Not Allowed\n" });
-    expect(await ask("HEAD", path)).toMatchObject({ status: 405, text: "" });
+    expect(await send("POST", path)).toEqual({ ...refused, text: "Method Not Allowed\n" });
+    expect(await send("HEAD", path)).toMatchObject({ status: 405, text: "" });
   });
 
   test("/metrics takes every method", async () => {
-    const { ask } = await setUp({ metrics: { contentType: "text/plain", render: () => Promise.resolve("a 1\n") } });
-    for (const method of ["GET", "POST", "DELETE"]) expect(await ask(method, "/metrics")).toMatchObject({ status: 200, text: "a 1\n" });
-    expect(await ask("HEAD", "/metrics")).toMatchObject({ status: 200, text: "" });
+    const { ask: send } = await setUp({ metrics: { contentType: "text/plain", render: () => Promise.resolve("a 1\n") } });
+    for (const method of ["GET", "POST", "DELETE"]) expect(await send(method, "/metrics")).toMatchObject({ status: 200, text: "a 1\n" });
+    expect(await send("HEAD", "/metrics")).toMatchObject({ status: 200, text: "" });
   });
 
   test("/version returns the etcd release whose API is implemented", async () => {
-    const { ask } = await setUp();
-    const { status, headers, text } = await ask("GET", "/version");
+    const { ask: send } = await setUp();
+    const { status, headers, text } = await send("GET", "/version");
     expect([status, headers["content-type"], text]).toEqual([200, "application/json", '{"etcdserver":"3.7.4","etcdcluster":"3.7.0"}']);
   });
 
   test("/version and /health have the fields of the wanted release", async () => {
-    const { ask } = await setUp({ release: "3.7" });
-    expect((await ask("GET", "/version")).text).toBe('{"etcdserver":"3.7.4","etcdcluster":"3.7.0","storage":"3.7.0"}');
-    expect((await ask("GET", "/health")).text).toBe('{"health":"true","reason":""}');
+    const { ask: send } = await setUp({ release: "3.7" });
+    expect((await send("GET", "/version")).text).toBe('{"etcdserver":"3.7.4","etcdcluster":"3.7.0","storage":"3.7.0"}');
+    expect((await send("GET", "/health")).text).toBe('{"health":"true","reason":""}');
   });
 
   test("/metrics returns the page of the metrics port, in UTF-8", async () => {
-    const { ask } = await setUp({ metrics: { contentType: "text/plain; version=0.0.4", render: () => Promise.resolve("µ 1\n") } });
-    expect(await ask("GET", "/metrics")).toMatchObject({
+    const { ask: send } = await setUp({ metrics: { contentType: "text/plain; version=0.0.4", render: () => Promise.resolve("µ 1\n") } });
+    expect(await send("GET", "/metrics")).toMatchObject({
       status: 200,
       text: "µ 1\n",
       headers: { "content-type": "text/plain; version=0.0.4" },
@@ -131,90 +131,90 @@ describe("pages, as in etcd 3.4", () => {
 
   test("/ redirects browsers to the console; other programs get etcd's page", async () => {
     const member = await startMember();
-    const { ask } = await setUp({ member, routes: consoleRoutes(member, async () => new Map()) });
-    const asBrowser = await ask("GET", "/", { headers: { accept: "text/html,application/xhtml+xml,*/*;q=0.8" }, redirect: "manual" });
+    const { ask: send } = await setUp({ member, routes: consoleRoutes(member, async () => new Map()) });
+    const asBrowser = await send("GET", "/", { headers: { accept: "text/html,application/xhtml+xml,*/*;q=0.8" }, redirect: "manual" });
     expect(asBrowser).toMatchObject({ status: 302, headers: { location: "/console", vary: "accept" } });
-    const headOnly = await ask("HEAD", "/", { headers: { accept: "text/html" }, redirect: "manual" });
+    const headOnly = await send("HEAD", "/", { headers: { accept: "text/html" }, redirect: "manual" });
     expect(headOnly).toMatchObject({ status: 302, text: "", headers: { location: "/console" } });
-    const asProgram = await ask("GET", "/", { headers: { accept: "*/*" } });
+    const asProgram = await send("GET", "/", { headers: { accept: "*/*" } });
     expect(asProgram).toMatchObject({ status: 404, text: "404 page not found\n", headers: { vary: "accept" } });
-    expect(await ask("POST", "/", { headers: { accept: "text/html" } })).toMatchObject({ status: 404 });
+    expect(await send("POST", "/", { headers: { accept: "text/html" } })).toMatchObject({ status: 404 });
   });
 
-  test("the console has no places that are very deep, for which its page would be large", async () => {
+  test("the console refuses very deep paths, which would inflate its page", async () => {
     const member = await startMember();
     const files = new Map([["index.html", { contentType: "text/html", body: ascii('"assets/a.js"') }]]);
-    const { ask } = await setUp({ member, routes: consoleRoutes(member, async () => files) });
-    expect(await ask("GET", `/console/${"a/".repeat(255)}`)).toMatchObject({ status: 200, text: `"${"../".repeat(255)}assets/a.js"` });
-    expect(await ask("GET", `/console/${"a/".repeat(256)}`)).toMatchObject({ status: 414 });
+    const { ask: send } = await setUp({ member, routes: consoleRoutes(member, async () => files) });
+    expect(await send("GET", `/console/${"a/".repeat(255)}`)).toMatchObject({ status: 200, text: `"${"../".repeat(255)}assets/a.js"` });
+    expect(await send("GET", `/console/${"a/".repeat(256)}`)).toMatchObject({ status: 414 });
   });
 
   test("OPTIONS is answered on every path", async () => {
-    const { ask } = await setUp();
-    expect(await ask("OPTIONS", "/v3/kv/put")).toEqual({ status: 200, text: "", headers: CORS });
+    const { ask: send } = await setUp();
+    expect(await send("OPTIONS", "/v3/kv/put")).toEqual({ status: 200, text: "", headers: CORS });
   });
 });
 
 describe("access", () => {
   test("a host that is not on the list gets 421, whatever the port", async () => {
-    const { ask } = await setUp({ access: { corsOrigins: ["*"], hosts: ["good", "::1"] } });
-    expect((await ask("GET", "/version", { headers: { host: "evil" } })).status).toBe(421);
-    expect((await ask("GET", "/version", { headers: { host: "good:1" } })).status).toBe(200);
-    expect((await ask("GET", "/version", { headers: { host: "[::1]:1" } })).status).toBe(200);
+    const { ask: send } = await setUp({ access: { corsOrigins: ["*"], hosts: ["good", "::1"] } });
+    expect((await send("GET", "/version", { headers: { host: "evil" } })).status).toBe(421);
+    expect((await send("GET", "/version", { headers: { host: "good:1" } })).status).toBe(200);
+    expect((await send("GET", "/version", { headers: { host: "[::1]:1" } })).status).toBe(200);
   });
 
   test("the list of origins replaces CORS headers of a route", async () => {
     const member = await startMember();
     const routes = v2Routes({ member, authenticator: localAuthenticator(member), now: () => 0 });
-    const { ask } = await setUp({ member, routes, access: { corsOrigins: ["http://good"], hosts: ["*"] } });
-    expect((await ask("GET", "/v2/keys/a", { headers: { origin: "http://bad" } })).headers["access-control-allow-origin"]).toBeUndefined();
-    const good = await ask("GET", "/v2/keys/a", { headers: { origin: "http://good" } });
+    const { ask: send } = await setUp({ member, routes, access: { corsOrigins: ["http://good"], hosts: ["*"] } });
+    expect((await send("GET", "/v2/keys/a", { headers: { origin: "http://bad" } })).headers["access-control-allow-origin"]).toBeUndefined();
+    const good = await send("GET", "/v2/keys/a", { headers: { origin: "http://good" } });
     expect(good.headers["access-control-allow-origin"]).toBe("http://good");
   });
 });
 
 describe("health", () => {
   test("/health is true while reads work, and counts requests", async () => {
-    const { ask, healthCounts } = await setUp();
-    expect(await ask("GET", "/health")).toMatchObject({ status: 200, text: '{"health":"true"}' });
+    const { ask: send, healthCounts } = await setUp();
+    expect(await send("GET", "/health")).toMatchObject({ status: 200, text: '{"health":"true"}' });
     expect(healthCounts).toMatchObject({ success: 1, failures: 0 });
   });
 
   test("an alarm makes /health false with its name, unless it is excluded", async () => {
-    const { ask, member, healthCounts } = await setUp();
+    const { ask: send, member, healthCounts } = await setUp();
     await member.propose({ kind: "alarm", action: "activate", alarm: { memberId: "1", alarm: "nospace" } });
-    const health = await ask("GET", "/health");
+    const health = await send("GET", "/health");
     expect([health.status, health.text]).toEqual([503, '{"health":"false","reason":"ALARM NOSPACE"}\n']);
     expect(health.headers["quorate-reason"]).toBe("ALARM NOSPACE");
-    expect((await ask("GET", "/health?exclude=NOSPACE")).status).toBe(200);
+    expect((await send("GET", "/health?exclude=NOSPACE")).status).toBe(200);
     expect(healthCounts).toMatchObject({ success: 1, failures: 1 });
   });
 
   test("/livez and /readyz are ok, with their checks when asked", async () => {
-    const { ask } = await setUp();
-    expect(await ask("GET", "/livez")).toMatchObject({ status: 200, text: "ok\n" });
-    const { text } = await ask("GET", "/readyz?verbose");
+    const { ask: send } = await setUp();
+    expect(await send("GET", "/livez")).toMatchObject({ status: 200, text: "ok\n" });
+    const { text } = await send("GET", "/readyz?verbose");
     expect(text).toBe("[+]data_corruption ok\n[+]serializable_read ok\n[+]linearizable_read ok\n[+]non_learner ok\nok\n");
-    expect((await ask("GET", "/readyz/linearizable_read?verbose")).text).toBe("[+]linearizable_read ok\nok\n");
-    expect((await ask("GET", "/readyz?verbose&exclude=non_learner")).text).not.toContain("learner");
+    expect((await send("GET", "/readyz/linearizable_read?verbose")).text).toBe("[+]linearizable_read ok\nok\n");
+    expect((await send("GET", "/readyz?verbose&exclude=non_learner")).text).not.toContain("learner");
   });
 
   test("/readyz fails and names the check when data is corrupt; /livez is not affected", async () => {
-    const { ask, member, healthCounts } = await setUp();
+    const { ask: send, member, healthCounts } = await setUp();
     await member.propose({ kind: "alarm", action: "activate", alarm: { memberId: "1", alarm: "corrupt" } });
-    const { status, text } = await ask("GET", "/readyz");
+    const { status, text } = await send("GET", "/readyz");
     expect([status, text]).toEqual([503, expect.stringContaining("[-]data_corruption failed: alarm activated: CORRUPT\n")]);
-    expect((await ask("GET", "/livez")).status).toBe(200);
+    expect((await send("GET", "/livez")).status).toBe(200);
     const counted = healthCounts.checks.map(({ type, name, passed, failed, isPassed }) => [type, name, passed, failed, isPassed]);
     expect(counted).toContainEqual(["readyz", "data_corruption", 0, 1, false]);
     expect(counted).toContainEqual(["livez", "serializable_read", 1, 0, true]);
   });
 
   test("a stopped member is not ready", async () => {
-    const { ask, member } = await setUp();
+    const { ask: send, member } = await setUp();
     await member.stop();
-    expect((await ask("GET", "/readyz")).status).toBe(503);
-    expect((await ask("GET", "/health")).status).toBe(503);
+    expect((await send("GET", "/readyz")).status).toBe(503);
+    expect((await send("GET", "/health")).status).toBe(503);
   });
 });
 
@@ -222,7 +222,7 @@ describe("exchanges over Fetch", () => {
   const route = (handle: Route["handle"], kind: Route["kind"] = "unary"): Route[] => [{ method: "*", path: "/x/*", kind, handle }];
 
   test("method, path, query, headers and body arrive as sent, bytes as bytes", async () => {
-    const { ask } = await setUp({
+    const { ask: send } = await setUp({
       routes: route((request) => ({
         status: 201,
         headers: { "x-seen": `${request.method} ${request.path} ${request.query} ${request.header("x-one")} ${request.header("x-two")}` },
@@ -230,7 +230,7 @@ describe("exchanges over Fetch", () => {
       })),
     });
     const sent = new Uint8Array([0, 127, 128, 255]);
-    const reply = await ask("PUT", "/x/a%2Fb?c=%20d#e", { body: sent, headers: { "X-One": "1" } });
+    const reply = await send("PUT", "/x/a%2Fb?c=%20d#e", { body: sent, headers: { "X-One": "1" } });
     expect([reply.status, reply.headers["x-seen"]]).toEqual([201, "PUT /x/a%2Fb c=%20d 1 undefined"]);
     const { app } = await setUp({ routes: route(({ body }) => ({ status: 200, headers: {}, body })) });
     const raw = await app.fetch(new Request("http://host/x/", { method: "POST", body: sent }));
@@ -238,9 +238,9 @@ describe("exchanges over Fetch", () => {
   });
 
   test("a client that disconnects within its body causes no internal error", async () => {
-    const { ask, errors } = await setUp({ routes: route(() => ({ status: 200, headers: {}, body: ascii("") })) });
+    const { ask: send, errors } = await setUp({ routes: route(() => ({ status: 200, headers: {}, body: ascii("") })) });
     const body = new ReadableStream<Uint8Array>({ pull: (controller) => controller.error(new Error("gone")) });
-    expect((await ask("POST", "/x/a", { body, duplex: "half" } as RequestInit)).status).toBe(400);
+    expect((await send("POST", "/x/a", { body, duplex: "half" } as RequestInit)).status).toBe(400);
     expect(errors).toEqual([]);
     const streamed = await setUp({
       routes: route(async ({ chunks }) => {
@@ -258,22 +258,22 @@ describe("exchanges over Fetch", () => {
   });
 
   test("a body above the limit is refused, announced or not", async () => {
-    const { ask } = await setUp({ routes: route(() => ({ status: 200, headers: {}, body: ascii("") })) });
-    expect((await ask("POST", "/x/a", { body: "b".repeat(BODY_MAX) })).status).toBe(200);
-    expect((await ask("POST", "/x/a", { body: "b".repeat(BODY_MAX + 1) })).status).toBe(413);
+    const { ask: send } = await setUp({ routes: route(() => ({ status: 200, headers: {}, body: ascii("") })) });
+    expect((await send("POST", "/x/a", { body: "b".repeat(BODY_MAX) })).status).toBe(200);
+    expect((await send("POST", "/x/a", { body: "b".repeat(BODY_MAX + 1) })).status).toBe(413);
     const stream = new ReadableStream<Uint8Array>({
       pull: (controller) => controller.enqueue(new Uint8Array(BODY_MAX)),
     });
-    expect((await ask("POST", "/x/a", { body: stream, duplex: "half" } as RequestInit)).status).toBe(413);
+    expect((await send("POST", "/x/a", { body: stream, duplex: "half" } as RequestInit)).status).toBe(413);
   });
 
   test("an error in a handler gives 500 and is reported", async () => {
-    const { ask, errors } = await setUp({
+    const { ask: send, errors } = await setUp({
       routes: route(() => {
         throw new Error("planted");
       }),
     });
-    expect(await ask("GET", "/x/a")).toMatchObject({ status: 500, text: "internal error; the log of the server has the details\n" });
+    expect(await send("GET", "/x/a")).toMatchObject({ status: 500, text: "internal error; the log of the server has the details\n" });
     expect(errors.map(String)).toEqual(["Error: planted"]);
   });
 
@@ -306,7 +306,7 @@ describe("exchanges over Fetch", () => {
   });
 
   test("a streaming request passes on its chunks", async () => {
-    const { ask } = await setUp({
+    const { ask: send } = await setUp({
       routes: route(async ({ chunks }) => {
         let text = "";
         for await (const chunk of chunks!) text += `${chunk.length} `;
@@ -320,6 +320,6 @@ describe("exchanges over Fetch", () => {
         controller.close();
       },
     });
-    expect((await ask("POST", "/x/a", { body, duplex: "half" } as RequestInit)).text).toBe(`3 ${BODY_MAX + 1} `);
+    expect((await send("POST", "/x/a", { body, duplex: "half" } as RequestInit)).text).toBe(`3 ${BODY_MAX + 1} `);
   });
 });

@@ -24,15 +24,15 @@ export interface AppDeps extends Pick<PipelineOptions, "bodyBytesMax" | "onError
   readonly metrics?: Metrics;
   readonly access: AccessOptions;
   /**
-   * Where members serve pages that may use this one while authentication is off. Default: the client URLs in the list of members. A host
-   * that learns them from requests must not take the word of a page for it.
+   * URLs of members whose pages may use this one while authentication is off. Default: the client URLs in the member list. A host that
+   * learns them from requests must not trust requests from pages.
    */
   readonly pageUrls?: () => readonly string[];
   /** See `RouteTable`. */
   readonly counting?: RouteTable;
   /** Counters shared with another store. Default: new ones. */
   readonly healthCounts?: HealthCounts;
-  /** Whose JSON `/health` and `/version` have. Default: 3.4. */
+  /** The etcd release whose JSON `/health` and `/version` emulate. Default: 3.4. */
   readonly release?: GatewayRelease | undefined;
 }
 

@@ -59,9 +59,9 @@ export interface HealthCounts {
   readonly checks: CheckCount[];
 }
 
-/** @param release whose JSON `/health` has */
+/** @param release the etcd release whose JSON `/health` emulates */
 export function healthRoutes(member: Member, counts: HealthCounts, release: GatewayRelease = "3.4"): Route[] {
-  // Scripts compare the whole text of a healthy member, so the field that later releases have is left out.
+  // Scripts compare the whole response body, so the field added by later releases is omitted.
   const healthy = ascii(release === "3.4" ? '{"health":"true"}' : '{"health":"true","reason":""}');
   const handle = onlyGet((request) => health(member, request, counts, healthy));
   const routes: Route[] = [{ method: "*", path: "/health", kind: "unary", handle }];
@@ -74,8 +74,8 @@ export function healthRoutes(member: Member, counts: HealthCounts, release: Gate
       if (count === undefined) counts.checks.push((count = { type, name, passed: 0, failed: 0, isPassed: false }));
       return { check, count };
     });
-    const add = (path: string, asked: typeof checks): void => {
-      routes.push({ method: "*", path, kind: "unary", handle: onlyGet((request) => report(member, request, asked)) });
+    const add = (path: string, requested: typeof checks): void => {
+      routes.push({ method: "*", path, kind: "unary", handle: onlyGet((request) => report(member, request, requested)) });
     };
     add(`/${type}`, checks);
     for (const one of checks) add(`/${type}/${one.count.name}`, [one]);
@@ -102,9 +102,9 @@ function parameters(query: string): [name: string, value: string][] {
 }
 
 async function health(member: Member, request: ApiRequest, counts: HealthCounts, healthy: Bytes): Promise<ApiReply> {
-  const asked = parameters(request.query);
-  const excluded = asked.filter(([name]) => name === "exclude").map(([, value]) => value);
-  const serializable = asked.some(([name, value]) => name === "serializable" && value === "true");
+  const requested = parameters(request.query);
+  const excluded = requested.filter(([name]) => name === "exclude").map(([, value]) => value);
+  const serializable = requested.some(([name, value]) => name === "serializable" && value === "true");
   const reason = await unhealthyBecause(member, excluded, serializable);
   const headers = { "content-type": "text/plain; charset=utf-8" };
   if (reason === undefined) {
@@ -140,8 +140,8 @@ async function report(
   request: ApiRequest,
   checks: readonly { readonly check: Check; readonly count: CheckCount }[],
 ): Promise<ApiReply> {
-  const asked = parameters(request.query);
-  const excluded = new Set(asked.filter(([name]) => name === "exclude").map(([, value]) => value));
+  const requested = parameters(request.query);
+  const excluded = new Set(requested.filter(([name]) => name === "exclude").map(([, value]) => value));
   let text = "";
   let failed = false;
   for (const { check, count } of checks) {
@@ -160,6 +160,6 @@ async function report(
     }
   }
   if (failed) return { ...textPage(503, ""), body: utf8Encode(text + "\n") };
-  const verbose = asked.some(([name]) => name === "verbose");
+  const verbose = requested.some(([name]) => name === "verbose");
   return textPage(200, ((verbose ? text : "") + "ok\n") as Bytes);
 }

@@ -12,8 +12,8 @@ import { v1Routes } from "../v1/routes.ts";
 const KEYS = Array.from({ length: 3_000 }, (_, at) => `/d${Math.floor(at / 500)}/${1_000 + at}`);
 const VALUE = "v".repeat(200);
 const member = new LocalMember();
-const pauses: (() => void)[] = [];
-const v1 = localServices(member, { pause: () => new Promise((resolve) => pauses.push(resolve)) });
+const yields: (() => void)[] = [];
+const v1 = localServices(member, { pause: () => new Promise((resolve) => yields.push(resolve)) });
 const table = new RouteTable(storeApis({ v1, every: () => () => {}, sha256: () => expect.unreachable() }).routes);
 
 beforeAll(async () => {
@@ -22,24 +22,24 @@ beforeAll(async () => {
   await member.propose({ kind: "txn", ...txnOf([], [...puts, putOp(ascii("/large"), ascii("x".repeat(200_000)))]) });
 });
 
-async function ask(target: string, message?: object, more: Partial<ApiRequest> = {}): Promise<ApiReply> {
+async function send(target: string, message?: object, more: Partial<ApiRequest> = {}): Promise<ApiReply> {
   const [path = "", query = ""] = target.split("?");
   const [method, body] = message === undefined ? ["GET", ""] : ["POST", JSON.stringify(message)];
   return table.find(method, path)!.handle({ method, path, query, body, header: () => undefined, ...more } as ApiRequest);
 }
 
-/** Gives turns until all is done. */
-async function inTurns<T>(work: Promise<T>): Promise<T> {
+/** Advances the event loop until the work is done. */
+async function drive<T>(work: Promise<T>): Promise<T> {
   let isDone = false;
   void work.finally(() => (isDone = true));
-  for (await settle(); pauses.length > 0 || !(isDone as boolean); await settle()) pauses.shift()?.();
+  for (await settle(); yields.length > 0 || !(isDone as boolean); await settle()) yields.shift()?.();
   return work;
 }
 
-async function piecesOf({ body }: ApiReply): Promise<string[]> {
-  const pieces: string[] = [];
-  for await (const piece of body as AsyncIterable<string>) pieces.push(piece);
-  return pieces;
+async function chunksOf({ body }: ApiReply): Promise<string[]> {
+  const chunks: string[] = [];
+  for await (const chunk of body as AsyncIterable<string>) chunks.push(chunk);
+  return chunks;
 }
 
 const SOME = { key: btoa("/d0/"), range_end: btoa("/d00") };
@@ -56,14 +56,14 @@ test.each([
   ["/v1/txn", { success: [PUT, { op: "get", prefix: "/d0/" }] }],
   ["/v2/keys/d0", undefined],
   ["/v2/keys/large", undefined],
-])("many large replies at once take turns, and small ones pass them: %s %j", async (target, message) => {
+])("concurrent large replies are interleaved, and small ones overtake them: %s %j", async (target, message) => {
   let answered = 0;
-  const all = Array.from({ length: 20 }, () => ask(target, message).finally(() => answered++));
+  const all = Array.from({ length: 20 }, () => send(target, message).finally(() => answered++));
   await settle();
   expect(answered).toBeLessThan(5);
-  for (const small of [ask("/v3/kv/range", { key: btoa(KEYS[0]!) }), ask(`/v2/keys${KEYS[0]}`), ask("/v1/kv/%2Fd0%2F?prefix&limit=3")])
+  for (const small of [send("/v3/kv/range", { key: btoa(KEYS[0]!) }), send(`/v2/keys${KEYS[0]}`), send("/v1/kv/%2Fd0%2F?prefix&limit=3")])
     expect((await small).status).toBe(200);
-  for (const { status, body } of await inTurns(Promise.all(all))) expect([status, (body as string).length > 100_000]).toEqual([200, true]);
+  for (const { status, body } of await drive(Promise.all(all))) expect([status, (body as string).length > 100_000]).toEqual([200, true]);
 });
 
 const SORTED = { op: "get", prefix: "/d", sort: { by: "value", order: "descend" }, keysOnly: true };
@@ -76,23 +76,23 @@ test.each([
   ["/v1/batch", { txns: [{}, { success: [SORTED] }] }, (reply: { results: { results: Got[] }[] }) => keysOf(reply.results[1]!.results[0]!)],
   ["/v1/leases/7", undefined, (reply: { keys: string[] }) => reply.keys],
   ["/v1/watch?prefix=/d&after=1", undefined, (reply: { events: { key: string }[] }) => reply.events.map(({ key }) => key).toReversed()],
-])("a reply of v1 with many keys is made in slices, and not for a client that has left: %s %j", async (target, message, keysIn) => {
-  const pieces = await inTurns(ask(target, message).then(piecesOf));
-  expect(pieces.length).toBeGreaterThan(1);
-  expect(keysIn(JSON.parse(pieces.join("")) as never)).toEqual(KEYS);
+])("a v1 reply with many keys is generated in slices, and not for a disconnected client: %s %j", async (target, message, keysIn) => {
+  const chunks = await drive(send(target, message).then(chunksOf));
+  expect(chunks.length).toBeGreaterThan(1);
+  expect(keysIn(JSON.parse(chunks.join("")) as never)).toEqual(KEYS);
   if (target.startsWith("/v1/watch")) return; // it has nothing to prepare
-  expect((await inTurns(ask(target, message, { hasLeft: () => true }))).body).toContain("wait_canceled");
+  expect((await drive(send(target, message, { hasLeft: () => true }))).body).toContain("wait_canceled");
 });
 
-async function jsonOf<T>(asked: Promise<ApiReply>): Promise<T> {
-  const reply = await inTurns(asked);
-  return JSON.parse(typeof reply.body === "string" ? reply.body : (await inTurns(piecesOf(reply))).join("")) as T;
+async function jsonOf<T>(requested: Promise<ApiReply>): Promise<T> {
+  const reply = await drive(requested);
+  return JSON.parse(typeof reply.body === "string" ? reply.body : (await drive(chunksOf(reply))).join("")) as T;
 }
 
-test("a transaction of a batch that may have to wait for its turn ends before the next one begins", async () => {
-  const others = Array.from({ length: 20 }, () => ask("/v3/kv/range", SOME));
+test("a transaction of a batch that may be queued completes before the next one starts", async () => {
+  const others = Array.from({ length: 20 }, () => send("/v3/kv/range", SOME));
   const txns = [{ success: [{ op: "get", prefix: "/d0/" }] }, { success: [{ op: "put", key: "/d0/later", value: "" }] }];
-  const { results } = await jsonOf<{ results: { results: { count: number }[] }[] }>(ask("/v1/batch", { txns }));
+  const { results } = await jsonOf<{ results: { results: { count: number }[] }[] }>(send("/v1/batch", { txns }));
   expect(results[0]!.results[0]!.count).toBe(500);
   await Promise.all([...others, member.propose({ kind: "delete", key: ascii("/d0/later"), end: ascii(""), prevKv: false })]);
 });
@@ -113,7 +113,7 @@ test("a follower, which cannot know whether a deletion waits at the leader, forw
   expect(steps).toEqual(["forwarded", "applied", "forwarded", "applied"]);
 });
 
-test("a transaction that only reads may search more keys than are looked at without a pause", async () => {
+test("a read-only transaction may scan more keys than fit in one time slice", async () => {
   const search = { op: "get", prefix: "/", limit: 1, maxModRevision: 1 };
   const many = new LocalMember();
   await many.propose({
@@ -135,7 +135,7 @@ test("a transaction that only reads may search more keys than are looked at with
 test.each([
   ["/v3/lease/timetolive", { ID: 8, keys: true }, { ID: "8", TTL: "-1" }],
   ["/v1/leases/8", undefined, { code: "lease_not_found" }],
-])("%s reports a lease as ended that ends before its keys are listed", async (target, message, expected) => {
+])("%s reports a lease as expired if it ends before its keys are listed", async (target, message, expected) => {
   await member.propose({ kind: "leaseGrant", id: "8", ttlSeconds: 60 });
   await member.propose({
     kind: "txn",
@@ -144,8 +144,8 @@ test.each([
       KEYS.map((key) => putOp(ascii(`other${key}`), ascii(""), "8")),
     ),
   });
-  const asked = ask(target, message);
+  const requested = send(target, message);
   await settle();
   await member.propose({ kind: "leaseRevoke", id: "8", term: 0 });
-  expect(await jsonOf(asked)).toMatchObject(expected);
+  expect(await jsonOf(requested)).toMatchObject(expected);
 });

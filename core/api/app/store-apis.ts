@@ -1,4 +1,4 @@
-/** Puts all APIs of one store together from what a runtime provides, so that a runtime has only what it alone knows. */
+/** Assembles all APIs of one store, so that runtimes only contain platform-specific wiring. */
 import type { OnInternalError } from "../http/error-table.ts";
 import { ETCD_VERSION } from "./create-app.ts";
 import type { Route } from "../http/exchange.ts";
@@ -24,7 +24,7 @@ export interface StoreApisOptions extends Pick<ServiceDeps, "every" | "sha256" |
   readonly watchProgressMs?: number;
   /** Whether `/v2` is served. Default: yes. */
   readonly hasV2?: boolean;
-  /** Whose JSON the gateway sends. Default: 3.4. */
+  /** The etcd release whose JSON the gateway emulates. Default: 3.4. */
   readonly release?: GatewayRelease | undefined;
 }
 

@@ -8,7 +8,7 @@ const noBug = (error: unknown): void => {
   throw new Error("taken for a bug", { cause: error });
 };
 
-it("mayHaveHappened() never takes a write that had its effect for one that had none", () => {
+it("mayHaveHappened() never reports an applied write as not applied", () => {
   const lost = [errors.errTimeout(), errors.errLeaderChanged(), errors.errStopped(), errors.errStorageFailed("log", "write", "EIO")];
   expect(lost.map(mayHaveHappened)).toEqual([true, true, true, true]);
   expect(mayHaveHappened(errors.errNoLeader())).toBe(false);
@@ -26,10 +26,10 @@ describe("v3Error()", () => {
   });
 
   it("reports a bug to the host with the request, and hides it from the client", () => {
-    const told: unknown[] = [];
+    const reported: unknown[] = [];
     const bug = new TypeError("secret detail");
-    const reply = v3Error(bug, (...of) => told.push(of), { source: { requestId: "r-1" } });
-    expect(told).toEqual([[bug, { requestId: "r-1" }]]);
+    const reply = v3Error(bug, (...of) => reported.push(of), { source: { requestId: "r-1" } });
+    expect(reported).toEqual([[bug, { requestId: "r-1" }]]);
     expect(reply.status).toBe(500);
     expect(JSON.parse(reply.body as string)).toMatchObject({ code: CODES.internal });
     expect(reply.body).not.toContain("secret");

@@ -6,7 +6,7 @@ import { toResponse } from "./exchange-fetch.ts";
 
 test("a long reply ends when its client disconnects, also where the host does not cancel it", async () => {
   let isOver = false;
-  async function* pieces(): AsyncGenerator<Bytes, void, void> {
+  async function* chunks(): AsyncGenerator<Bytes, void, void> {
     try {
       for (;;) yield "piece" as Bytes;
     } finally {
@@ -16,7 +16,7 @@ test("a long reply ends when its client disconnects, also where the host does no
   const gone = new AbortController();
   const access = new Access({ corsOrigins: [], hosts: ["*"] });
   const request = new Request("http://store.example/", { signal: gone.signal });
-  const reply = toResponse({ status: 200, headers: {}, body: pieces() }, request, access);
+  const reply = toResponse({ status: 200, headers: {}, body: chunks() }, request, access);
   await reply.body!.getReader().read();
   expect(isOver).toBe(false);
   gone.abort();

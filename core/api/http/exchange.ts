@@ -69,15 +69,15 @@ export interface ApiRequest extends Credentials {
   /** The body as it arrives, for streaming routes only. It ends when the client has sent everything; the reply may continue. */
   readonly chunks?: AsyncIterable<Uint8Array>;
   /**
-   * Calls `listener` once if the client disconnects before the reply begins, for handlers that may wait for long, or if the host ends the
-   * request for a reason of its own, which it then passes. Left out if the host cannot detect this.
+   * For handlers that may wait long. Calls `listener` once if the client disconnects before the reply starts, or if the host cancels the
+   * request, in which case it passes the reason. Omitted if the host cannot detect this.
    */
   onHangUp?(listener: (why?: QuorateError) => void): void;
-  /** Whether the connection is closed, so that nobody can get the reply. Left out if the host cannot detect this. */
+  /** Whether the connection is closed, so that the reply cannot be delivered. Omitted if the host cannot detect this. */
   isGone?(): boolean;
-  /** Like `isGone`, but also true if that is only likely. Left out if the host knows no more. */
+  /** Like `isGone`, but also true if a disconnect is only likely. Omitted if the host cannot detect more. */
   hasLeft?(): boolean;
-  /** Lets pipelined requests wait for the reply to a large one whose handler pauses before it acts. Left out if they always wait. */
+  /** Makes later pipelined requests wait for this reply, if the handler yields before it takes effect. Omitted if they always wait. */
   keepOrder?(): void;
   /** See `Asker`. Left out if the connection has one reply at a time. */
   readonly whenReading?: (() => Promise<void> | undefined) | undefined;
@@ -102,11 +102,11 @@ export interface ApiReply {
   /** Names in lower case. */
   readonly headers: Readonly<Record<string, string>>;
   /**
-   * A complete body; or the pieces of one that is too large to be made at once, to be read only as fast as the client reads; or a function
-   * that writes a stream. The function is called once, after the headers have been sent.
+   * A complete body; or the chunks of a large one, to be consumed with backpressure; or a function that writes a stream. The function is
+   * called once, after the headers have been sent.
    */
   readonly body: Bytes | AsyncIterable<Bytes> | ((sink: ReplySink) => void);
-  /** The host may call this when it has no more use for the body, which is gone afterwards. */
+  /** Releases the body. The host may call this once it no longer needs it. */
   readonly sent?: () => void;
   /** With status 101: takes over the WebSocket after the handshake. */
   readonly onSocket?: (socket: TextSocket) => void;

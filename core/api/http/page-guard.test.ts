@@ -38,7 +38,7 @@ describe("without authentication", () => {
     ["a typed address", { method: "GET", "sec-fetch-site": "none", "sec-fetch-mode": "navigate", "sec-fetch-dest": "document" }],
     ["a followed link", { method: "GET", "sec-fetch-site": "cross-site", "sec-fetch-mode": "navigate", "sec-fetch-dest": "document" }],
     ["an image on a page of this machine", { method: "GET", "sec-fetch-site": "cross-site", referer: "http://localhost:5173/" }],
-  ])("%s is welcome", (_, sent) => {
+  ])("%s is allowed", (_, sent) => {
     expect(statusOf(sent)).toBe(200);
   });
 
@@ -70,7 +70,7 @@ describe("without authentication", () => {
   });
 });
 
-test("with authentication, pages are welcome unless a certificate of the browser identifies the user", () => {
+test("with authentication, pages are allowed unless the browser's certificate identifies the user", () => {
   const page = { origin: EVIL, "sec-fetch-site": "cross-site" };
   expect(statusOf(page, { hasUsers: true })).toBe(200);
   expect(statusOf({ ...page, certificateName: "ann" }, { hasUsers: true })).toBe(403);

@@ -64,7 +64,7 @@ export function bodyTooLargeReply(path: string): ApiReply {
   return faultReply(path, { status: 413, code: 3, reason: "requestTooLarge", message: "etcdserver: request is too large" });
 }
 
-/** What all clients have begun to send takes as much memory as it may. */
+/** The memory budget for request bodies is exhausted. */
 export function noRoomReply(path: string): ApiReply {
   return faultReply(path, { status: 429, code: 8, reason: "tooManyRequests", message: "etcdserver: too many requests" });
 }

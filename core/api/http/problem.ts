@@ -67,8 +67,8 @@ export function problemOf(error: QuorateError): Problem {
     detail: error.message,
     code: snakeCase(reason),
     ...(typeof field === "string" ? { field } : {}),
-    // A client that half-closes its connection reads this, and its write may be on its way.
-    // A result that was not kept may have been a success or a refusal.
+    // A client that half-closes its connection reads this, and its write may be in flight. A result that was not retained may have been a
+    // success or a refusal.
     outcome: mayHaveHappened(error) || reason === "waitCanceled" || reason === "resultNotKept" ? "unknown" : "none",
     ...(retryAfterMs === undefined ? {} : { retryAfterMs }),
   } as const;

@@ -50,15 +50,15 @@ test("two routes with the same method and path are refused", () => {
   expect(() => new RouteTable([route("GET", "/a"), route("GET", "/a")])).toThrow(InvariantError);
 });
 
-test("a large body takes room until its handler is done, and small ones pass meanwhile", async () => {
+test("a large body reserves memory until its handler is done, and small ones bypass the budget", async () => {
   const requestBudget = new MemoryBudget(1_000);
   const work = gate();
   const handle = () => work.promise.then(() => ({ status: 200, headers: {}, body: EMPTY }));
   const tables = new RouteTable([{ ...route("PUT", "/a"), handle }, route("PUT", "/throws")]);
-  const ask = async (path: string, bytes: number): Promise<number> =>
+  const send = async (path: string, bytes: number): Promise<number> =>
     (await tables.find("PUT", path)!.handle({ path, body: ascii("x".repeat(bytes)), requestBudget } as unknown as ApiRequest)).status;
-  await expect(ask("/throws", FREE_BYTES + 1_000)).rejects.toThrow("not called");
-  const statuses = [FREE_BYTES + 1_000, FREE_BYTES + 1, FREE_BYTES].map((bytes) => ask("/a", bytes));
+  await expect(send("/throws", FREE_BYTES + 1_000)).rejects.toThrow("not called");
+  const statuses = [FREE_BYTES + 1_000, FREE_BYTES + 1, FREE_BYTES].map((bytes) => send("/a", bytes));
   work.resolve();
   expect([await Promise.all(statuses), requestBudget.used]).toEqual([[200, 429, 200], 0]);
 });

@@ -19,11 +19,11 @@ export interface TableRoute {
   readonly handle: Handler;
   /** Number of replies by status. */
   readonly replies: Map<number, number>;
-  /** Number of errors of the v3 API by their gRPC code, which the status does not always tell. */
+  /** Number of v3 errors by gRPC code, which the status does not always determine. */
   readonly codes: Map<number, number>;
   /** Durations from the complete request to the reply, by method. Streams and requests that wait are not included. */
   readonly seconds: Map<string, Histogram>;
-  /** The durations among them whose requests failed. */
+  /** Durations of failed requests only. */
   readonly failedSeconds: Histogram;
 }
 
@@ -32,7 +32,7 @@ export function isWait({ kind }: Pick<Route, "kind">, { query }: { readonly quer
   return kind === "waiting" || query.includes("wait");
 }
 
-/** In both forms of the gateway's errors. The quotes of a message are escaped. */
+/** Matches both error formats of the gateway. Quotes inside a message are escaped, so they cannot match. */
 const CODE = /"code":(\d+)/;
 
 /** Counts a reply. @param seconds duration of the request; undefined if unknown */

@@ -41,7 +41,7 @@ export class SinkWriter {
     this.end();
   }
 
-  /** Resolves when the client has read what the sink had no room for, or has disconnected. */
+  /** Resolves when the sink has drained, or the client has disconnected. */
   async drained(): Promise<void> {
     await new Promise<void>((resolve) => {
       this.#wake = resolve;

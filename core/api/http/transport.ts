@@ -36,7 +36,7 @@ export abstract class Exchange implements ApiRequest {
 
   /** Sends the reply. The transport adds only framing headers, such as the length. @param headers replace those of `reply` */
   abstract write(reply: ApiReply, headers: HeaderList): void;
-  /** Breaks off a reply that has started, so that the client cannot mistake it for a complete one. */
+  /** Aborts a reply that has started, so that the client cannot mistake it for a complete one. */
   abstract abort(): void;
 
   /** Whether the client asks for a WebSocket and the transport can open one. */

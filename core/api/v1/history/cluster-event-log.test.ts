@@ -65,9 +65,9 @@ test("members that are added, promoted, removed or unreachable are logged", () =
   scene.members = [peer("1", "a"), peer("2", "b"), peer("4", "d")];
   chronicle.look();
   expect(logged(chronicle, 2)).toEqual([
-    "9000 http://4:2380 was added, and learns what the others know",
+    "9000 http://4:2380 was added as a learner",
     "4000 b cannot be reached from a: connection refused",
-    "9000 d votes from now on",
+    "9000 d was promoted to a voter",
     "9000 c was removed from the cluster",
     "5000 b can be reached again from a",
   ]);

@@ -54,7 +54,7 @@ type KeyspaceAlarm = Alarm & Pick<Note, "namespace">;
 
 const ALARMS: Readonly<Record<Alarm["alarm"], string>> = {
   nospace: "is full: the alarm NOSPACE was raised",
-  corrupt: "has other data than the leader: the alarm CORRUPT was raised",
+  corrupt: "has diverged from the leader: the alarm CORRUPT was raised",
 };
 
 /** When the oldest active alarm was raised; undefined if unknown. @param names the members with an active alarm */
@@ -124,8 +124,8 @@ export class Chronicle {
       this.#append({ time, kind: "member", name: name || peerUrls[0] || hexId(id), text });
     for (const one of now) {
       const known = before.find(({ id }) => id === one.id);
-      if (known === undefined) note(one, one.learner ? "was added, and learns what the others know" : "was added");
-      else if (known.learner && !one.learner) note(one, "votes from now on");
+      if (known === undefined) note(one, one.learner ? "was added as a learner" : "was added");
+      else if (known.learner && !one.learner) note(one, "was promoted to a voter");
     }
     for (const one of before) if (!now.some(({ id }) => id === one.id)) note(one, "was removed from the cluster");
   }

@@ -107,7 +107,7 @@ function withoutQuorum({ memberId }: IncidentFacts, members: readonly SeenMember
     works: isCertain ? LOCAL_READS : `If a majority of the members reach each other, everything works through them. If not: ${LOCAL_READS}`,
     next: [
       `${restartAdvice(unreachable)} As long as their disks are intact, nothing is lost.`,
-      "Only if a majority of the disks is lost for good: continue with the rest, as docs/operations.md says under “Nothing can be written”.",
+      "Only if a majority of the disks is lost for good: continue with the remaining members, as docs/operations.md says under “Nothing can be written”.",
     ],
   };
 }
@@ -172,7 +172,7 @@ function brokenStore(
     since,
     works,
     next: [
-      "Delete what nobody needs, for example with `quorate del KEY --prefix`, or run `quorate compact` if the history is kept.",
+      "Delete unused keys, for example with `quorate del KEY --prefix`, or run `quorate compact` if the history is kept.",
       "Run `quorate alarm disarm`.",
     ],
   };

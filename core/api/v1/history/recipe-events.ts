@@ -342,7 +342,7 @@ class ServiceReader implements HappeningReader {
     if (id === LEFT || id.includes("/")) return undefined;
     const name = truncate(nameOfSegment(id));
     const hasLeft = this.#left?.modRevision === modRevision && this.#left.value === id;
-    return hasLeft ? { text: `no longer has ${name}, which has left` } : { text: `lost ${name}, which did not sign off`, tone: "bad" };
+    return hasLeft ? { text: `no longer has ${name}, which has left` } : { text: `lost ${name}, which did not deregister`, tone: "bad" };
   }
 
   async #changed(kv: KeyValue, prefix: Bytes): Promise<Pick<Happening, "text" | "tone"> | undefined> {

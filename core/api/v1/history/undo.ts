@@ -252,7 +252,7 @@ const isExpiredDirectory = ({ key, before, after }: Difference): boolean =>
   after === undefined && before?.value === EMPTY && before.lease !== NO_LEASE && key.startsWith("/") && key.endsWith("/");
 
 const errChangedSince = (revision: number) =>
-  errConflict(`one of the keys has changed since revision ${revision}: look at the changes again`, { revision });
+  errConflict(`one of the keys has changed since revision ${revision}: review the changes again`, { revision });
 
 function actionFor({ key, before, after }: Difference, range: KeyRange): Action {
   if ([before, after].some((kv) => kv !== undefined && kv.lease !== NO_LEASE)) return "keepLeased";

@@ -308,7 +308,7 @@ export class WatchSocket {
   /** Responds to a client message, or disconnects the client if too many responses are unread. */
   #respond(text: string): void {
     const kind = this.#isInParts ? "behind" : "waiting";
-    if (this.#responsesLeft[kind] === 0) return this.#socket.close(POLICY, "too many answers have not been read");
+    if (this.#responsesLeft[kind] === 0) return this.#socket.close(POLICY, "too many unread responses");
     this.#responsesLeft[kind]--;
     void this.#socket.send(text).finally(() => this.#responsesLeft[kind]++);
   }

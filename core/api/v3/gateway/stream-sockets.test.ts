@@ -71,7 +71,7 @@ test("one socket creates several watches, gets their events, and cancels one", a
 });
 
 describe("a method that takes one request", () => {
-  async function ask(v3: LocalV3, path: string, message: object): Promise<FakeSocket> {
+  async function sendRequest(v3: LocalV3, path: string, message: object): Promise<FakeSocket> {
     const socket = new FakeSocket();
     const sockets = new StreamSockets(v3.table, (error) => expect.unreachable(String(error)));
     expect([sockets.isAt(path), sockets.isAt("/v3/kv/other")]).toEqual([true, false]);
@@ -81,7 +81,7 @@ describe("a method that takes one request", () => {
   }
 
   test("gets the first message, and its reply ends the socket", async () => {
-    const socket = await ask(localV3(new LocalMember()), "/v3/kv/put", { key: "YQ==" });
+    const socket = await sendRequest(localV3(new LocalMember()), "/v3/kv/put", { key: "YQ==" });
     socket.say('{"key":"Yg=="}');
     await untilTrue(() => socket.closedWith === 1000, { what: () => "the end" });
     expect(socket.received).toMatchObject([{ header: { revision: "2" } }]);
@@ -91,11 +91,11 @@ describe("a method that takes one request", () => {
     const member = new LocalMember();
     const v3 = localV3(member);
     for (const id of ["1", "2"]) await member.propose({ kind: "leaseGrant", id, ttlSeconds: 60 });
-    const observer = await ask(v3, "/v3/election/observe", { name: "ZQ==" });
-    await ask(v3, "/v3/election/campaign", { name: "ZQ==", lease: "1", value: "YQ==" });
+    const observer = await sendRequest(v3, "/v3/election/observe", { name: "ZQ==" });
+    await sendRequest(v3, "/v3/election/campaign", { name: "ZQ==", lease: "1", value: "YQ==" });
     await untilTrue(() => observer.received.length === 1, { what: () => "the leader" });
     expect(observer.received).toMatchObject([{ result: { kv: { value: "YQ==" } } }]);
-    const second = await ask(v3, "/v3/election/campaign", { name: "ZQ==", lease: "2" });
+    const second = await sendRequest(v3, "/v3/election/campaign", { name: "ZQ==", lease: "2" });
     await untilTrue(() => member.store.revision === 3, { what: () => "the second candidate" });
     second.leave();
     await untilTrue(() => member.store.revision === 4, { what: () => "the end of its candidature" });

@@ -182,7 +182,9 @@ export class MaintenanceService {
     if (format === "quorate") return snapshotMessages(sealed(this.#chunks(asker), hasher), "");
     const users = passwordsOnlyHere(this.#member.store.auth);
     if (users.length > 0)
-      this.#deps.onNotice?.("an etcd cannot verify all passwords in this snapshot: set those of these users anew there", { users });
+      this.#deps.onNotice?.("etcd cannot verify all passwords in this snapshot: after a restore into etcd, reset them for these users", {
+        users,
+      });
     return snapshotMessages(hashed(this.#chunks(asker, whileConnected(writeEtcdSnapshot, asker)), hasher), this.#storageVersion);
   }
 
