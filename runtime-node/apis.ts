@@ -130,7 +130,7 @@ function openStore(local: LocalMember, shared: SharedV1Deps, { member, authentic
     authenticator,
     chronicle: () => (shared.chronicle?.() ?? []).filter((event) => (event.namespace ?? namespace) === namespace),
     onInternalError: (error, source) => onNotice("error", "a request of the v1 API failed", { ...source, error }),
-    onDutyRefused: ({ duty: job, subject, user, error }) => {
+    onDutyRefused: ({ job, subject, user, error }) => {
       measures.dutiesRefused[job]++;
       const what = job === "schedule" ? "schedule" : "health check";
       onNotice("warn", `a ${what} lacks rights`, { name: subject, user, error: error.message });

@@ -216,7 +216,7 @@ export class NamespaceMember {
       wallMs: () => clock.wallMs(),
       monotonicMs: () => clock.monotonicMs(),
       onInternalError: (error) => onError(error, { what: "a request of the v1 API" }),
-      onDutyRefused: ({ duty: job, subject, error }) => onError(error, { what: `${job} ${subject}` }),
+      onDutyRefused: ({ job, subject, error }) => onError(error, { what: `${job} ${subject}` }),
       version,
       nextTick,
     };

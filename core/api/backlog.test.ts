@@ -18,7 +18,7 @@ beforeEach(() => {
   handle = v1Routes(localServices(new LocalMember(), { maxRequestBytes: 1_000_000, replyMemory }))[0]!.handle;
 });
 
-async function ask(method: string, target: string, body = "", accept?: string): Promise<ApiReply> {
+async function callApi(method: string, target: string, body = "", accept?: string): Promise<ApiReply> {
   const [path, query = ""] = target.split("?");
   return handle({ method, path, query, body, header: (name: string) => (name === "accept" ? accept : undefined) } as unknown as ApiRequest);
 }
@@ -30,8 +30,8 @@ async function textOf(chunks: AsyncIterable<string>): Promise<string> {
 }
 
 test("a large message that is taken from a queue arrives", async () => {
-  await ask("POST", "/v1/queues/q", LARGE);
-  const { body } = await ask("POST", "/v1/queues/q/take?ack=auto");
+  await callApi("POST", "/v1/queues/q", LARGE);
+  const { body } = await callApi("POST", "/v1/queues/q/take?ack=auto");
   expect((await textOf(body as AsyncIterable<string>)).length).toBeGreaterThan(LARGE.length);
 });
 
@@ -59,8 +59,8 @@ test("the list of a small group arrives as an event, but not that of a large one
   const got: string[] = [];
   const ends: (() => void)[] = [];
   const follow = async (name: string, data: string): Promise<void> => {
-    await ask("PUT", `/v1/groups/${name}/one?ttl=1h`, data);
-    const { body } = await ask("GET", `/v1/groups/${name}`, "", "text/event-stream");
+    await callApi("PUT", `/v1/groups/${name}/one?ttl=1h`, data);
+    const { body } = await callApi("GET", `/v1/groups/${name}`, "", "text/event-stream");
     await new Promise<void>((resolve) => {
       const write = (): boolean => (got.push(name), resolve(), true);
       if (typeof body === "function") body({ write, onDrain: () => {}, onClose: (end) => ends.push(end), end: () => {} });

@@ -20,7 +20,7 @@ export const errBrokenOff = (): QuorateError =>
   new QuorateError(
     "unavailable",
     "timeout",
-    "etcdserver: the reply was broken off for lack of memory; if it answers a write, that was done",
+    "etcdserver: the reply was aborted for lack of memory; if the request was a write, it was applied",
   );
 
 /** What the host provides for work in slices. */

@@ -16,7 +16,7 @@ test("caches with one budget are emptied together when it is used up, and no oth
   expect([a.get(long), b.get("b"), b.get("c"), b.get("d"), other.get("o")]).toEqual([undefined, undefined, 3, 4, 0]);
 });
 
-test("a text does not keep the request that it is a part of", () => {
+test("a cached key does not retain the request that it is a substring of", () => {
   setFlagsFromString("--expose-gc");
   const collect = runInNewContext("gc") as () => void;
   const used = (): number => (collect(), process.memoryUsage().heapUsed);

@@ -1,10 +1,10 @@
-/** Remembers what was found out about texts of requests, such as tokens, in limited memory. */
+/** A memory-bounded cache keyed by strings from requests, such as tokens. */
 import { type Bytes, standalone } from "../bytes/bytes.ts";
 
-/** What an entry takes besides its text, with a small object as its value. */
+/** Overhead of an entry besides its key, with a small object as its value. */
 const ENTRY_BYTES = 150;
 
-/** The memory for all caches of one kind, of which each namespace may have its own. When it is used up, all are emptied. */
+/** Budget shared by all caches of one kind, across namespaces. When it is exhausted, all are cleared. */
 export class CacheBudget {
   readonly #bytesMax: number;
   readonly #filled = new Set<Map<string, unknown>>();
@@ -26,7 +26,7 @@ export class CacheBudget {
   }
 }
 
-/** Values by text. Any of them may be forgotten at any time. */
+/** Values by string key. Any entry may be evicted at any time. */
 export class TextCache<T> {
   readonly #budget: CacheBudget;
   readonly #entries = new Map<string, T>();
@@ -39,7 +39,7 @@ export class TextCache<T> {
     return this.#entries.get(text);
   }
 
-  /** The text is copied, since the value of a header keeps the whole request. @param valueBytes if the value is not small */
+  /** Copies the key, because a header substring retains the whole request. @param valueBytes size of a large value */
   set(text: string, value: T, valueBytes = 0): void {
     this.#budget.spend(this.#entries, ENTRY_BYTES + text.length + valueBytes);
     this.#entries.set(standalone(text as Bytes), value);

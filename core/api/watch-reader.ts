@@ -42,8 +42,8 @@ export class WatchReader {
   }
 
   /**
-   * Waits for the next step. Wait for it before the next call. After a step without events, yield to other tasks first.
-   * @throws QuorateError userEmpty if authentication has been enabled since the watch began, which nobody was asked for then
+   * Waits for the next step. Calls must not overlap. After a step without events, yield to other tasks first.
+   * @throws QuorateError userEmpty if authentication was enabled after the watch began, so that it has no user
    */
   async next(): Promise<ReaderStep> {
     while (this.#end === null) {

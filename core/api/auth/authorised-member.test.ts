@@ -17,10 +17,10 @@ const DENIED = "permission denied";
 let member: LocalMember;
 let root: AuthorisedMember;
 let user: AuthorisedMember;
-let nobody: AuthorisedMember;
+let anonymous: AuthorisedMember;
 beforeEach(async () => {
   member = new LocalMember();
-  [root, user, nobody] = ["root", "u", ""].map((name) => new AuthorisedMember(member, { user: name })) as [
+  [root, user, anonymous] = ["root", "u", ""].map((name) => new AuthorisedMember(member, { user: name })) as [
     AuthorisedMember,
     AuthorisedMember,
     AuthorisedMember,
@@ -50,13 +50,13 @@ test("users only see the leases and lease keys that they may read", () => {
   expect(user.store.lease(SHARED)!.keys).toEqual(["u/b"]);
   expect(root.store.leaseIds()).toEqual([OWN, SHARED]);
   expect(user.store.leaseIds()).toEqual([OWN]);
-  expect(() => nobody.store.leaseIds()).toThrow("user name is empty");
+  expect(() => anonymous.store.leaseIds()).toThrow("user name is empty");
 });
 
 test("renewing, revoking and attaching keys to a lease require permission for its keys", async () => {
   expect(await user.keepAlive(OWN)).toBe(60);
   await expect(user.keepAlive(SHARED)).rejects.toThrow(DENIED);
-  await expect(nobody.keepAlive(OWN)).rejects.toThrow("user name is empty");
+  await expect(anonymous.keepAlive(OWN)).rejects.toThrow("user name is empty");
   await put(user, "u/c", OWN);
   await expect(put(user, "u/c", SHARED)).rejects.toThrow(DENIED);
   await expect(user.propose({ kind: "leaseRevoke", id: SHARED, term: 0 })).rejects.toThrow(DENIED);
@@ -67,7 +67,7 @@ test("renewing, revoking and attaching keys to a lease require permission for it
 const ALARM: CommandBody = { kind: "alarm", action: "activate", alarm: { memberId: "1", alarm: "corrupt" } };
 
 test.each([[{ kind: "compact", revision: 1 }], [ALARM]] as const)("%j needs the role root", async (command) => {
-  await expect(nobody.propose(command)).rejects.toThrow("user name is empty");
+  await expect(anonymous.propose(command)).rejects.toThrow("user name is empty");
   await expect(user.propose(command)).rejects.toThrow(DENIED);
   expect(member.store.alarms()).toEqual([]);
   await root.propose(command);

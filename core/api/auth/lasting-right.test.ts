@@ -47,8 +47,8 @@ function set(value: string): Promise<unknown> {
 
 function v2Watch(authenticator = localAuthenticator(member), header: ApiRequest["header"] = () => undefined): StreamCall {
   const [route] = v2Routes({ member, authenticator, now: () => member.nowMs });
-  const asked = { method: "GET", path: "/v2/keys/b", query: "wait=true&stream=true&recursive=true", header };
-  return new StreamCall((request) => route!.handle({ ...request, ...asked }));
+  const params = { method: "GET", path: "/v2/keys/b", query: "wait=true&stream=true&recursive=true", header };
+  return new StreamCall((request) => route!.handle({ ...request, ...params }));
 }
 
 describe("watches from before authentication was enabled", () => {
@@ -137,8 +137,8 @@ describe("watches of a scoped token end before the next event", () => {
     await v2.reply;
     const v1 = new WatchReader(authenticator.memberFor(request).store, { range: { key: ascii("/a"), end: EMPTY }, startRevision: 0 });
     const options = { maxTxnOps: 128, minLeaseTtlSeconds: 1, pause: () => Promise.resolve() };
-    const asked = { key: ascii("/a"), end: EMPTY, startRevision: 0 };
-    const waiting = new MemberStore(authenticator.memberFor(request), options).watch(asked)[Symbol.asyncIterator]();
+    const params = { key: ascii("/a"), end: EMPTY, startRevision: 0 };
+    const waiting = new MemberStore(authenticator.memberFor(request), options).watch(params)[Symbol.asyncIterator]();
     await change({ op: "userAdd", name: "somebody else", hash: null });
     await put("open");
     expect(await waiting.next()).toMatchObject({ value: { events: [{ type: "put" }] } });

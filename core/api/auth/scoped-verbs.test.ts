@@ -69,7 +69,7 @@ const fill: Action = async (context) => {
 };
 
 /** Typical uses of each verb. `before` runs with full permissions. */
-const USES: readonly (readonly [entry: string, act: Action, before?: Action])[] = [
+const USES: readonly (readonly [entry: string, action: Action, before?: Action])[] = [
   ["locks:x:acquire", async (context) => (await acquireLock(context, "x")).release()],
   ["rwlocks:x:acquire", async (context) => (await (await acquireWrite(context, "x")).downgrade()).release()],
   ["semaphores:x:acquire", async (context) => (await acquirePermits(context, "x", { limit: 2, permits: 2 })).release()],
@@ -188,7 +188,7 @@ const write =
     context.store.txn(txnOf([], operations));
 
 /** Operations that a verb does not cover, and the verb that does. */
-const BEYOND: readonly (readonly [entry: string, what: string, act: Action, instead: string])[] = [
+const BEYOND: readonly (readonly [entry: string, what: string, action: Action, instead: string])[] = [
   ["queues:x:put", "take", take, "take"],
   ["queues:x:put", "delete messages by their keys", write(deleteOp(keysUnder(ascii("/quorate/queues/x/i/")))), "take"],
   ["queues:x:put", "set limits", (context) => setQueue(context, "x", { maxLength: 1 }), "manage"],

@@ -23,7 +23,7 @@ function setUp() {
     UnaryMethod<Request, Response>,
     ServerStreamMethod<Request, Response>,
   ];
-  return { member, looks: polls, check, watch, look: () => polls.forEach((one) => one()) };
+  return { member, polls, check, watch, poll: () => polls.forEach((one) => one()) };
 }
 
 function loseLeader(member: LocalMember): void {
@@ -49,7 +49,7 @@ describe("Check", () => {
 
 describe("Watch", () => {
   test("returns the current status, and then each change once", async () => {
-    const { member, watch, look: poll, looks: polls } = setUp();
+    const { member, watch, poll, polls } = setUp();
     const cancellation = new Cancellation();
     const reported = watch.call({ service: "" }, call, cancellation)[Symbol.asyncIterator]();
     expect(await reported.next()).toEqual({ done: false, value: { status: SERVING } });

@@ -29,14 +29,14 @@ beforeEach(() => {
     .handle;
 });
 
-async function send<T>(method: string, target: string, sent = ""): Promise<{ readonly json: T; readonly pieces: number }> {
+async function send<T>(method: string, target: string, sent = ""): Promise<{ readonly json: T; readonly chunks: number }> {
   const [path, query = ""] = target.split("?");
   yields = [];
   const { body, status } = await handle({ method, path, query, body: sent, header: () => undefined } as unknown as ApiRequest);
   const chunks: string[] = [];
   for await (const chunk of typeof body === "string" ? [body] : (body as AsyncIterable<string>)) chunks.push(chunk);
   expect(status, chunks[0]).toBeLessThan(300);
-  return { json: JSON.parse(chunks.join("") || "null") as T, pieces: chunks.length };
+  return { json: JSON.parse(chunks.join("") || "null") as T, chunks: chunks.length };
 }
 
 const fill = (prefix: string, value: string) => {
@@ -54,7 +54,7 @@ test.each([
   ["locks/l", "", "/v1/locks/l", "line"],
 ])("the entries of %s arrive in chunks, with yields in between", async (prefix, value, target, field) => {
   await fill(prefix, value);
-  const { json, pieces: chunks } = await send<Record<string, object>>("GET", target);
+  const { json, chunks } = await send<Record<string, object>>("GET", target);
   expect(Object.keys(json[field]!)).toHaveLength(field === "line" ? MANY - 1 : MANY);
   expect(chunks).toBeGreaterThan(1);
   expect(yields.length).toBeGreaterThan(chunks + 10);
@@ -62,7 +62,7 @@ test.each([
 
 test("schedules are read and converted incrementally", async () => {
   await fill("schedules", '{"everyMs":60000,"queue":"q","body":"","catchUp":"one","problem":null}');
-  const { json, pieces: chunks } = await send<object[]>("GET", "/v1/schedules");
+  const { json, chunks } = await send<object[]>("GET", "/v1/schedules");
   expect(json).toHaveLength(MANY);
   expect(chunks).toBeGreaterThan(1);
   // Converting one reads its previous version.
@@ -88,7 +88,7 @@ test("the incident report yields while it scans a topic's cursors", async () => 
 test("a page of large events ends early, and the next one has the rest", async () => {
   await sendLarge("/v1/topics/t");
   type Page = { readonly events: readonly object[]; readonly more: boolean; readonly after: number };
-  const { json: first, pieces: chunks } = await send<Page>("GET", "/v1/topics/t?after=0");
+  const { json: first, chunks } = await send<Page>("GET", "/v1/topics/t?after=0");
   const { json: second } = await send<Page>("GET", `/v1/topics/t?after=${first.after}`);
   expect([first.events.length, first.more, second.events.length, second.more]).toEqual([15, true, 5, false]);
   expect(chunks).toBeGreaterThan(10);

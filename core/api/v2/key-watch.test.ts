@@ -11,8 +11,8 @@ import { schedulerOn } from "../../../test/helpers/manual-loop.ts";
 /** A member whose event loop the test advances manually. */
 function watched() {
   const member = new LocalMember();
-  const pauses: (() => void)[] = [];
-  const pause = (): Promise<void> => new Promise((resolve) => pauses.push(resolve));
+  const yields: (() => void)[] = [];
+  const pause = (): Promise<void> => new Promise((resolve) => yields.push(resolve));
   const host = { pause, every: () => () => {}, scheduler: schedulerOn(pause) };
   const unsent = new UnsentEvents();
   const put = (key: string, bytes: number) => member.propose({ kind: "txn", ...txnOf([], [putOp(ascii(key), ascii("v".repeat(bytes)))]) });
@@ -24,7 +24,7 @@ function watched() {
     return client;
   };
   const idle = async (): Promise<void> => {
-    for (await settle(); pauses.length > 0; await settle()) pauses.shift()!();
+    for (await settle(); yields.length > 0; await settle()) yields.shift()!();
   };
   return { put, watch, idle };
 }

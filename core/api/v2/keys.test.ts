@@ -152,7 +152,7 @@ describe("/v2/keys", () => {
       `{"key":"/d/${at % 2}/${at + 1_000}",${more}"modifiedIndex":${at + 2},"createdIndex":${at + 2}}`;
     for (let at = 0; at < 2_000; at++) await put(`/d/${at % 2}/${at + 1_000}`, `value=${value}`);
     const { body } = await send("GET", "/v2/keys/d?recursive=true");
-    if (typeof body === "string" || typeof body === "function") throw new Error("the listing has only one piece");
+    if (typeof body === "string" || typeof body === "function") throw new Error("the listing has only one chunk");
     const chunks: string[] = [];
     for await (const chunk of body) {
       chunks.push(chunk);

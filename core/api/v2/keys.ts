@@ -45,7 +45,7 @@ export interface KeysDeps {
 /** A read whose reply is generated in time slices. */
 interface LongRead {
   readonly headers: ApiReply["headers"];
-  readonly pieces: Iterable<Bytes>;
+  readonly chunks: Iterable<Bytes>;
   readonly request: ApiRequest;
 }
 
@@ -171,19 +171,19 @@ export class KeysHandler {
     const headers = this.#headers(tree.index);
     if (request.method === "HEAD") return { status: 200, headers, body: EMPTY };
     const listing = tree.list(node, keyRequest.recursive);
-    const pieces = encodeGet(node, listing, this.#member.time().commandMs);
-    if (listing instanceof LongListing) return this.#readLong(listing, { headers, pieces, request });
-    return { status: 200, headers, body: [...pieces].join("") as Bytes };
+    const chunks = encodeGet(node, listing, this.#member.time().commandMs);
+    if (listing instanceof LongListing) return this.#readLong(listing, { headers, chunks, request });
+    return { status: 200, headers, body: [...chunks].join("") as Bytes };
   }
 
-  async #readLong(listing: LongListing, { headers, pieces, request }: LongRead): Promise<ApiReply> {
+  async #readLong(listing: LongListing, { headers, chunks, request }: LongRead): Promise<ApiReply> {
     const reply = new SlicedReply(listing, this.#host);
     try {
       await reply.prepare(() => !hasLeft(request), request.source);
     } catch (error) {
       return refusalReply(error, this.#clusterId);
     }
-    return { status: 200, headers, body: reply.pieces(pieces) };
+    return { status: 200, headers, body: reply.pieces(chunks) };
   }
 
   async #quorumRead(keyRequest: KeyRequest, request: ApiRequest): Promise<ApiReply> {

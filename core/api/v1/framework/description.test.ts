@@ -7,8 +7,8 @@ import { v1Document } from "./description.ts";
 import { v1Routes } from "../routes.ts";
 
 test("the document is generated once, in time slices, for all concurrent and later requests", async () => {
-  const seen = { nowMs: 0, pauses: 0 };
-  const pause = (): Promise<void> => new Promise((resolve) => (seen.pauses++, setImmediate(resolve)));
+  const seen = { nowMs: 0, yields: 0 };
+  const pause = (): Promise<void> => new Promise((resolve) => (seen.yields++, setImmediate(resolve)));
   const monotonicMs = (): number => seen.nowMs++;
   const version = "0.0.0-slices";
   const get = async (): Promise<unknown> => {
@@ -18,7 +18,7 @@ test("the document is generated once, in time slices, for all concurrent and lat
   };
   const whole = utf8Encode(`${JSON.stringify(v1Document(version))}\n`);
   expect((await Promise.all([get(), get()])).map((body) => body === whole)).toEqual([true, true]);
-  expect(seen.pauses).toBeGreaterThan(10);
-  const { pauses: yields } = seen;
-  expect([(await get()) === whole, seen.pauses]).toEqual([true, yields]);
+  expect(seen.yields).toBeGreaterThan(10);
+  const { yields } = seen;
+  expect([(await get()) === whole, seen.yields]).toEqual([true, yields]);
 });

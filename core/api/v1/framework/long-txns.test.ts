@@ -17,8 +17,8 @@ const nested = (levels: number): object => ({ success: levels === 0 ? [GET] : [{
 /** A member whose clock advances by 0.1 ms on each read. */
 function server() {
   const member = new LocalMember();
-  const seen = { nowMs: 0, pauses: 0 };
-  const pause = (): Promise<void> => new Promise((resolve) => (seen.pauses++, setImmediate(resolve)));
+  const seen = { nowMs: 0, yields: 0 };
+  const pause = (): Promise<void> => new Promise((resolve) => (seen.yields++, setImmediate(resolve)));
   const { handle } = v1Routes(localServices(member, { pause, monotonicMs: () => (seen.nowMs += 0.1) }))[0]!;
   const post = async (path: string, sent: object): Promise<Record<string, unknown>> => {
     const request = { method: "POST", path, query: "", body: JSON.stringify(sent), header: () => undefined };
@@ -59,7 +59,7 @@ test.each(["/v1/txn", "/v1/batch"])("%s stores a long value whole, whatever its 
 test("validating many operations yields to other requests, and stops at the first error", async () => {
   const { seen, post } = server();
   expect(await post("/v1/txn", { success: [...many(2_000, GET), {}] })).toMatchObject({ field: "success.2000.op" });
-  expect(seen.pauses).toBeGreaterThan(10);
+  expect(seen.yields).toBeGreaterThan(10);
   seen.nowMs = 0;
   expect(await post("/v1/batch", { txns: [{}, { success: many(2_000, {}) }] })).toMatchObject({ field: "txns.1.success.0.op" });
   expect(seen.nowMs).toBeLessThan(10);

@@ -86,16 +86,16 @@ export function operationIdOf(method: string, path: string): string {
   return [method.toLowerCase(), ...words.map((word) => word[0]!.toUpperCase() + word.slice(1))].join("");
 }
 
-function fieldsOf(schema: z.ZodObject | undefined, place: "path" | "query" | "header", shared: Json): Json[] {
+function fieldsOf(schema: z.ZodObject | undefined, location: "path" | "query" | "header", shared: Json): Json[] {
   return Object.entries(schema?.shape ?? {}).map(([name, field]) => {
     const { description, const: only, ...rest } = schemaOf(field as z.ZodType, "input", shared);
     if (only !== undefined) rest["enum"] = [only]; // openapi-python-client rejects `const` in headers
     const omitted = (field as z.ZodType).safeParse(undefined);
-    const required = place === "path" || !omitted.success;
+    const required = location === "path" || !omitted.success;
     const isFlag = omitted.data === false; // its other spellings would become an enum in generated clients
     return {
       name,
-      in: place,
+      in: location,
       required,
       schema: isFlag ? { type: "boolean" } : rest,
       ...(description === undefined ? {} : { description }),

@@ -18,7 +18,7 @@ import { scheduleSteps } from "../../scheduled-reads.ts";
 
 /** A background job that was denied permission. */
 export interface DutyRefusal {
-  readonly duty: "schedule" | "check";
+  readonly job: "schedule" | "check";
   /** Name of the schedule. */
   readonly subject?: string | undefined;
   /** The user it would have run as. */

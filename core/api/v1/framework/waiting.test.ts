@@ -10,12 +10,12 @@ import { schedulerOn } from "../../../../test/helpers/manual-loop.ts";
 
 test("sends a comment every 15 s on an idle stream, together with other streams, until the client disconnects", async () => {
   let now = 5_300;
-  let due: { readonly ms: number; readonly act: () => void } | null = null;
+  let due: { readonly ms: number; readonly callback: () => void } | null = null;
   const services = {
     member: {},
     scheduler: instantScheduler(),
     after: (ms: number, callback: () => void) => {
-      due = { ms, act: callback };
+      due = { ms, callback };
       return () => (due = null);
     },
     monotonicMs: () => now,
@@ -48,7 +48,7 @@ test("sends a comment every 15 s on an idle stream, together with other streams,
   for (const ms of [14_700, 15_000, 15_000]) {
     expect(due).toMatchObject({ ms });
     now += ms;
-    due!.act();
+    due!.callback();
   }
   hangUp();
   await ended;

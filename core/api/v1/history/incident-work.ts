@@ -159,9 +159,9 @@ class Scan {
       for (const { holds, number: requested, since: reported, stored } of places) {
         if (!holds || this.#isFresh({ since: writtenAt(store, requested) ?? reported ?? 0 })) continue;
         let acquired = before?.get(stored.key);
-        if (acquired?.asked !== requested) {
+        if (acquired?.requested !== requested) {
           const revision = history.gotAt(stored, last);
-          acquired = { asked: requested, revision, since: writtenAt(store, revision) ?? reported };
+          acquired = { requested, revision, since: writtenAt(store, revision) ?? reported };
           await this.#services.pause();
         }
         found.set(stored.key, acquired);
@@ -274,7 +274,7 @@ function unlessForeign(error: unknown): readonly [] {
 
 interface Acquisition {
   /** The revision at which the client requested the lock. */
-  readonly asked: number;
+  readonly requested: number;
   /** The revision at which it acquired the lock. */
   readonly revision: number;
   /** The time of that revision, in milliseconds since 1970; undefined if unknown. */

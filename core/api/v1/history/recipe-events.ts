@@ -43,7 +43,7 @@ export interface HistoryView {
   count(range: KeyRange, revision: number): Promise<number>;
 }
 
-export type Tell = (event: Happening) => void;
+export type Emit = (event: Happening) => void;
 
 /** Reads the changes of one kind. */
 export interface HappeningReader {
@@ -54,7 +54,7 @@ export interface HappeningReader {
 }
 
 /** The readers by the segment of a key after `/quorate/`. */
-export function readersFor(view: HistoryView, emit: Tell): Readonly<Record<string, HappeningReader>> {
+export function readersFor(view: HistoryView, emit: Emit): Readonly<Record<string, HappeningReader>> {
   const rollouts = new RolloutReader(view, emit);
   const config = new ConfigReader(emit);
   return {
@@ -85,12 +85,12 @@ const truncate = (text: string): string => (text.length > NAME_MAX ? `${text.sli
 /** Locks and elections: the head of the wait queue is the holder. */
 class HolderReader implements HappeningReader {
   readonly #view: HistoryView;
-  readonly #emit: Tell;
+  readonly #emit: Emit;
   readonly #kind: "lock" | "election";
   /** The head of each wait queue, by prefix. */
   readonly #first = new Map<Bytes, KeyValue | undefined>();
 
-  constructor(view: HistoryView, emit: Tell, kind: "lock" | "election") {
+  constructor(view: HistoryView, emit: Emit, kind: "lock" | "election") {
     this.#view = view;
     this.#emit = emit;
     this.#kind = kind;
@@ -133,10 +133,10 @@ function holderIn(kv: KeyValue): string {
 
 /** Configuration: values published together form one event. */
 class ConfigReader {
-  readonly #emit: Tell;
+  readonly #emit: Emit;
   #open: { readonly segment: Bytes; readonly revision: number; readonly set: string[]; readonly deleted: string[] } | undefined;
 
-  constructor(emit: Tell) {
+  constructor(emit: Emit) {
     this.#emit = emit;
   }
 
@@ -182,10 +182,10 @@ interface Consumers {
 /** Rollouts: reports when the last consumer reaches the published revision. */
 class RolloutReader implements HappeningReader {
   readonly #view: HistoryView;
-  readonly #emit: Tell;
+  readonly #emit: Emit;
   readonly #rollouts = new Map<Bytes, Consumers>();
 
-  constructor(view: HistoryView, emit: Tell) {
+  constructor(view: HistoryView, emit: Emit) {
     this.#view = view;
     this.#emit = emit;
   }
@@ -242,10 +242,10 @@ type Steps = (readonly [revision: number, by: 1 | -1])[];
 /** Queues: when messages pile up, and when they cannot be processed. */
 class QueueReader implements HappeningReader {
   readonly #view: HistoryView;
-  readonly #emit: Tell;
+  readonly #emit: Emit;
   readonly #queues = new Map<Bytes, { readonly waiting: Steps; readonly dead: Steps }>();
 
-  constructor(view: HistoryView, emit: Tell) {
+  constructor(view: HistoryView, emit: Emit) {
     this.#view = view;
     this.#emit = emit;
   }
@@ -295,9 +295,9 @@ class QueueReader implements HappeningReader {
 
 /** Schedules that stop, because they cannot run. */
 class ScheduleReader implements HappeningReader {
-  readonly #emit: Tell;
+  readonly #emit: Emit;
 
-  constructor(emit: Tell) {
+  constructor(emit: Emit) {
     this.#emit = emit;
   }
 
@@ -320,11 +320,11 @@ class ScheduleReader implements HappeningReader {
 /** Services: instances that register, deregister, or change status. */
 class ServiceReader implements HappeningReader {
   readonly #view: HistoryView;
-  readonly #emit: Tell;
+  readonly #emit: Emit;
   /** The last instance that deregistered itself, and the revision at which it did. */
   #left: Pick<KeyValue, "value" | "modRevision"> | undefined;
 
-  constructor(view: HistoryView, emit: Tell) {
+  constructor(view: HistoryView, emit: Emit) {
     this.#view = view;
     this.#emit = emit;
   }

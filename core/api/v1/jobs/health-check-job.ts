@@ -47,7 +47,7 @@ export class CheckDuty {
     this.#checks.tick((error) => {
       // Without a leader or a quorum, results cannot be written. The member reports that itself.
       if (!isQuorateError(error)) onInternalError(error);
-      else if (error.code === "permissionDenied") onDutyRefused?.({ duty: "check", user: ROOT, error });
+      else if (error.code === "permissionDenied") onDutyRefused?.({ job: "check", user: ROOT, error });
     });
   }
 

@@ -114,7 +114,7 @@ describe("a schedule", () => {
     await run(job, 3);
     expect(messages()).toBe(before);
     expect(messages("other")).toBeGreaterThan(1);
-    expect(refusals).toMatchObject([{ duty: "schedule", subject: "s", user: "u" }]);
+    expect(refusals).toMatchObject([{ job: "schedule", subject: "s", user: "u" }]);
     expect(stored()).toMatchObject({ by: "u", problem: expect.stringContaining("u no longer has the rights") });
 
     await putSchedule(contextAs(services, "root"), "s", EVERY);

@@ -77,7 +77,7 @@ export class ScheduleDuty {
       writtenAtMs: (schedule: ScheduleState) => this.#writtenAtMs(schedule),
       contextOf: (schedule: ScheduleState) => this.#contextOf(schedule),
       onRefused: ({ name, by }: ScheduleState, error: Error) =>
-        this.#services.onDutyRefused?.({ duty: "schedule", subject: name, user: by, error }),
+        this.#services.onDutyRefused?.({ job: "schedule", subject: name, user: by, error }),
     };
     return fireSchedules(this.#context, this.#services.nextTick, options)
       .then(

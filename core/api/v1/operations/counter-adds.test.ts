@@ -27,7 +27,7 @@ test("concurrent additions take few transactions, and each gets its own total", 
 
 test.each([
   ["idempotency keys", (n: number) => ({ idempotencyKey: `key ${n}` })],
-  ["rights of their own", () => ({ isAlone: true })],
+  ["different permissions", () => ({ isAlone: true })],
 ])("additions with %s are sent one by one, and do not fail each other's comparisons", async (_, termsOf) => {
   const { context } = lab.client();
   const [adds, txn] = [new CounterAdds(), vi.spyOn(context.store, "txn")];
@@ -89,7 +89,7 @@ test("an unknown outcome applies to all additions of a batch, and later ones con
 });
 
 test.each([
-  ["is gone before its turn is not made", true, [1n, "gone", 101n]],
+  ["disconnects while it is queued is not applied", true, [1n, "gone", 101n]],
   ["has only closed its side is made", false, [1n, 11n, 111n]],
 ])("an addition whose client %s", async (_, isGone, totals) => {
   const { context } = lab.client();

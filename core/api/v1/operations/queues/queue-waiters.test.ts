@@ -11,7 +11,7 @@ test("a finished request leaves the wait queue, so that the message goes to the 
   const { context } = lab.client();
   const [waiters, services] = [new QueueWaiters(), { after: () => () => {} } as unknown as V1Services];
   const clients = Array.from({ length: 3 }, () => new AbortController());
-  const wait = { line: "q", context, name: "q", options: { pop: true }, waitMs: 60_000 };
+  const wait = { key: "q", context, name: "q", options: { pop: true }, waitMs: 60_000 };
   const got = clients.map(({ signal }) =>
     waiters.take(services, wait, signal).then(
       (taken) => taken?.messages.length,
@@ -35,7 +35,7 @@ test("a message that is removed as it is taken is not lost if the wait ends mean
     void context.host.sleep(ms).then(() => isEnded || call());
     return () => void (isEnded = true);
   };
-  const wait = { line: "q", context, name: "q", options: { pop: true }, waitMs: 5 };
+  const wait = { key: "q", context, name: "q", options: { pop: true }, waitMs: 5 };
   const take = () => lab.run(new QueueWaiters().take({ after } as unknown as V1Services, wait, new AbortController().signal));
   expect([(await take())?.messages.length, await take()]).toEqual([1, undefined]);
 });

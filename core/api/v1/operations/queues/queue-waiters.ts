@@ -27,7 +27,7 @@ interface Waiter {
 
 export interface QueueWait {
   /** Requests with the same key share a watch. They must have the same queue, permissions and options. */
-  readonly line: string;
+  readonly key: string;
   readonly context: RecipeContext;
   readonly name: string;
   readonly options: TakeMessagesOptions;
@@ -42,11 +42,7 @@ export class QueueWaiters {
    * @returns undefined on timeout
    * @throws QuorateError as `takeMessages`; the signal's reason
    */
-  take(
-    services: V1Services,
-    { line: key, context, name, options, waitMs }: QueueWait,
-    signal: AbortSignal,
-  ): Promise<TakenSince | undefined> {
+  take(services: V1Services, { key, context, name, options, waitMs }: QueueWait, signal: AbortSignal): Promise<TakenSince | undefined> {
     let current: Waiter | undefined;
     const wait = (over: AbortSignal): Promise<TakenSince> =>
       new Promise((resolve, reject) => {

@@ -138,7 +138,7 @@ const takeSome = operation({
     const shared = isGuarded ? context : { ...context, store: store.through(anonymous) };
     let taken: Taken = await consumersOf(services).takes.take(permissions, shared, name, { ...options, client: { signal, request } });
     if (taken.messages.length === 0 && query.wait !== undefined) {
-      const wait = { line: JSON.stringify([permissions, name, options]), context: shared, name, options, waitMs: query.wait };
+      const wait = { key: JSON.stringify([permissions, name, options]), context: shared, name, options, waitMs: query.wait };
       taken = (await consumersOf(services).waiters.take(services, wait, signal)) ?? taken;
     }
     const { nextAtMs, revision, sinceMs = arrivedMs } = taken;
