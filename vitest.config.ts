@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { type TestProjectInlineConfiguration, type ViteUserConfig, defineConfig } from "vitest/config";
 import { BaseSequencer, type TestSpecification, parseCLI } from "vitest/node";
-import { PATIENCE_MS } from "./test/helpers/patience.ts";
+import { WAIT_TIMEOUT_MS } from "./test/helpers/wait-timeout.ts";
 import { type Project, SUITES, type Suite, filesOf, projectOf } from "./test/suites.ts";
 
 /** Whether the command line names files or tests. */
@@ -65,9 +65,9 @@ export function configOf(suite: Suite | "all", { native = true } = {}): ViteUser
       setupFiles: [fileURLToPath(new URL("test/helpers/verify.ts", import.meta.url))],
       globalSetup: suite !== "quick" ? [fileURLToPath(new URL("test/helpers/packed-command.ts", import.meta.url))] : [],
       // A test may wait for several things; what never comes is named by whoever waits for it.
-      testTimeout: 3 * PATIENCE_MS,
-      hookTimeout: 3 * PATIENCE_MS,
-      expect: { poll: { timeout: PATIENCE_MS } },
+      testTimeout: 3 * WAIT_TIMEOUT_MS,
+      hookTimeout: 3 * WAIT_TIMEOUT_MS,
+      expect: { poll: { timeout: WAIT_TIMEOUT_MS } },
       reporters: report === undefined ? ["default"] : ["default", "json"],
       ...(report === undefined ? {} : { outputFile: { json: report } }),
     },

@@ -3,7 +3,7 @@
  * result or error.
  */
 import { type QuorateError, isQuorateError } from "../core/errors.ts";
-import { isTransient, isUnknown } from "../core/recipes/repeat.ts";
+import { isTransient, isUnknown } from "../core/recipes/retry.ts";
 
 /** Limit of the server. It rejects larger batches. */
 const BATCH_MAX = 128;

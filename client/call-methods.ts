@@ -1,10 +1,10 @@
 /** Implements the methods of a store on a `Wire` that describes one request per call. */
 import { isReason } from "../core/errors.ts";
 import { unless } from "./operations/operation.ts";
-import type { HttpWire, ActingStore, ClientStore } from "./wire.ts";
+import type { HttpWire, OperationStore, ClientStore } from "./wire.ts";
 
 /** @param store sends the requests */
-export function callMethods(wire: HttpWire, store: ActingStore): Omit<ClientStore, "watch"> {
+export function callMethods(wire: HttpWire, store: OperationStore): Omit<ClientStore, "watch"> {
   return {
     range: async (request, { signal, serializable = false, minRevision = 0 } = {}) => {
       const wanted = serializable ? Math.max(minRevision, store.seen) : minRevision;

@@ -149,7 +149,7 @@ export { type RejectOptions, acknowledgedBy } from "../core/recipes/queues/queue
 export { type QueueSettings, setQueue } from "../core/recipes/queues/queue-settings.ts";
 export * from "./operations/queue-consume.ts";
 export { Delivery } from "./operations/queue-delivery.ts";
-export { purgeDead, queueState, readGate, redriveDead, removeGate, setGate } from "./operations/queue-upkeep.ts";
+export { purgeDead, queueState, readGate, redriveDead, removeGate, setGate } from "./operations/queue-admin.ts";
 export {
   type InFlightMessage,
   type Peeked,

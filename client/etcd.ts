@@ -29,7 +29,7 @@ import {
   txnResultOf,
 } from "./etcd-messages.ts";
 import * as recipes from "./recipes-for-etcd.ts";
-import { refusalIn } from "./v1.ts";
+import { parseProblem } from "./v1.ts";
 import type { Call, StreamStep, Wire } from "./wire.ts";
 
 /** Errors recognized by their text, as in etcd's own clients. */
@@ -140,7 +140,7 @@ export function etcdWire(): Wire {
     authorization: (token) => token,
     errorOf: (status, body, path) => {
       // A server-side operation, which only Quorate supports: see `runOperation`.
-      if (path?.startsWith("/v1/")) return refusalIn(body) ?? (status === 404 ? errNoAppend() : undefined);
+      if (path?.startsWith("/v1/")) return parseProblem(body) ?? (status === 404 ? errNoAppend() : undefined);
       const message = parsed(body);
       return message?.message === undefined || typeof message.code !== "number" ? undefined : errorIn(message);
     },

@@ -26,7 +26,7 @@ export interface HealthChecks {
    * Resolves when another member is known to serve and this one does not.
    * @param signal fires when the request is over @throws the signal's reason
    */
-  untilSilent(endpoint: Endpoint, call: Pick<Call<unknown>, "waitMs" | "checkMs">, signal: AbortSignal): Promise<void>;
+  untilUnresponsive(endpoint: Endpoint, call: Pick<Call<unknown>, "waitMs" | "checkMs">, signal: AbortSignal): Promise<void>;
   /** Probes the suspended endpoints that are due, in the background. */
   recheck(): void;
 }
@@ -55,7 +55,7 @@ export function healthChecks(host: Host, endpoints: Endpoints, probe: Probe): He
   };
 
   return {
-    untilSilent: async (endpoint, { waitMs = 0, checkMs = Infinity }, signal) => {
+    untilUnresponsive: async (endpoint, { waitMs = 0, checkMs = Infinity }, signal) => {
       const sentMs = host.monotonicMs();
       const intervalMs = Math.min(checkMs, CHECK_INTERVAL_MS);
       // A long poll is not urgent, and should not be abandoned because of a GC pause.

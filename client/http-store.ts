@@ -6,9 +6,9 @@
  * unknown, the caller has to decide what to do: the call fails with `connectionLost`, `timeout`, `stopped` or `leaderChanged`.
  * With several endpoints, a write that has a request ID is safe to repeat too, and continues at another member.
  */
-import { type QuorateError, errConnectionLost, errNoAnswer, errUnreachable, isQuorateError, isReason } from "../core/errors.ts";
+import { type QuorateError, errConnectionLost, errNoResponse, errUnreachable, isQuorateError, isReason } from "../core/errors.ts";
 import type { AsOf, Host, WatchRequest } from "../core/recipes/client-port.ts";
-import { isTransient, isUnknown, jittered, requestsFor } from "../core/recipes/repeat.ts";
+import { isTransient, isUnknown, jittered, requestsFor } from "../core/recipes/retry.ts";
 import { openScope, unlessAborted } from "../core/recipes/scope.ts";
 import { callOf } from "./operations/operation.ts";
 import { callMethods } from "./call-methods.ts";
@@ -17,7 +17,7 @@ import { OVERDUE_MS, healthChecks } from "./health-checks.ts";
 import { resumedCall } from "./resumed-call.ts";
 import type { StoreClock } from "./store-clock.ts";
 import { type Watched, watchIterator } from "./watch-iterator.ts";
-import type { Call, HttpRequest, HttpWire, ActingStore, ClientStore } from "./wire.ts";
+import type { Call, HttpRequest, HttpWire, OperationStore, ClientStore } from "./wire.ts";
 
 export interface RetryOptions {
   /**
@@ -59,7 +59,7 @@ const BACKOFF_MS = 50;
 const BACKOFF_MS_MAX = 1_000;
 
 /** A store over HTTP. */
-export interface HttpStore extends ClientStore, ActingStore {
+export interface HttpStore extends ClientStore, OperationStore {
   /** Recipes to run in the client: see `Wire`. True: all; undefined: none. */
   readonly recipes: object | true | undefined;
   /** Makes a call that `Store` does not have, with the same endpoints, retries and token. @throws QuorateError */
@@ -165,7 +165,7 @@ export function httpStore({ wire, endpoints, fetch, host, clock, socketBody, tok
           isAbandoned = mayFailOver && count < attempts;
           if (isAbandoned) scope.close();
         };
-        health?.untilSilent(endpoint, attempt, scope.signal).then(abandon, () => {}); // rejects when the attempt is over
+        health?.untilUnresponsive(endpoint, attempt, scope.signal).then(abandon, () => {}); // rejects when the attempt is over
         try {
           const response = await send(endpoint, attempt, scope.signal);
           const body = await response.text();
@@ -180,7 +180,7 @@ export function httpStore({ wire, endpoints, fetch, host, clock, socketBody, tok
         } catch (thrown) {
           signal?.throwIfAborted();
           const known = isQuorateError(thrown) ? thrown : errConnectionLost(endpoint.url, thrown);
-          const error = scope.timedOut() || isAbandoned ? errNoAnswer({ url: endpoint.url }) : known;
+          const error = scope.timedOut() || isAbandoned ? errNoResponse({ url: endpoint.url }) : known;
           if (!isTransient(error)) throw error;
           endpoints.failed(endpoint);
           // The next call must not risk another slow failure.

@@ -95,7 +95,7 @@ export function incidentLines(incident: Incident): readonly IncidentLine[] {
     ...(still?.first ?? []).map(({ kind, name, consumer, behind, since }) => ({
       what: `${CONSUMED[kind]} ${name}`,
       state: "warning" as const,
-      found: `${stillText(kind, consumer, behind)}${began(since)}`,
+      found: `${stalledText(kind, consumer, behind)}${began(since)}`,
     })),
     ...more(still, "consumers stand still"),
   ];
@@ -113,7 +113,7 @@ const more = (list: Listed<unknown> | undefined, what: string): readonly Inciden
     : [{ what: "more", state: "warning", found: `${list.count - list.first.length} other ${what}` }];
 
 /** Describes a stalled consumer. */
-export function stillText(kind: "queues" | "topics" | "config", consumer: string | undefined, behind = 0): string {
+export function stalledText(kind: "queues" | "topics" | "config", consumer: string | undefined, behind = 0): string {
   if (kind === "config") return `${consumer} uses an old revision`;
   const left = `${behind.toLocaleString("en")} ${kind === "queues" ? "message" : "event"}${behind === 1 ? "" : "s"}`;
   return kind === "queues" ? `nobody takes its ${left}` : `${consumer} has ${left} left, and does not go on`;
@@ -133,13 +133,13 @@ function memberText(member: IncidentMember): string {
     `${mebibytes(diskBytes)} of data`,
     ...(freeBytes === undefined ? [] : [`${mebibytes(freeBytes)} free`]),
     `writes took up to ${slowestWriteMs} ms`,
-    `clock ${aheadText(aheadMs)}`,
+    `clock ${clockSkewText(aheadMs)}`,
   ];
   return `${details.join(", ")}${wrong}`;
 }
 
 /** Describes clock skew. Harmless skew is omitted: members log warnings only from 1 s on. */
-export function aheadText(aheadMs: number): string {
+export function clockSkewText(aheadMs: number): string {
   if (Math.abs(aheadMs) <= 1_000) return "agrees";
   return `${(Math.abs(aheadMs) / 1_000).toFixed(1)} s ${aheadMs > 0 ? "ahead" : "behind"}`;
 }

@@ -7,15 +7,15 @@ import { utf8Decode, utf8Encode } from "../core/bytes/utf8.ts";
 import { type QuorateError, errBadField, errConflict, isReason } from "../core/errors.ts";
 import type { AsOf, CallOptions, ReadOptions, RecipeContext, WatchRequest } from "../core/recipes/client-port.ts";
 import { type Duration, milliseconds } from "../core/recipes/durations.ts";
-import { isCompacted, isTransient, jittered } from "../core/recipes/repeat.ts";
+import { isCompacted, isTransient, jittered } from "../core/recipes/retry.ts";
 import { deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, txnOf } from "../core/recipes/requests.ts";
 import { randomLease } from "../core/recipes/session/session.ts";
 import type { KeyRange, KeyValue, LeaseId, Operation } from "../core/store/command.ts";
 import type { WatchEvent } from "../core/store/watch/watcher.ts";
-import { actingStore, callOf } from "./operations/operation.ts";
+import { operationStore, callOf } from "./operations/operation.ts";
 import { keyOrRequestId } from "./operations/request-id.ts";
 import type { Codec } from "./values.ts";
-import type { ActingStore, TxnOptions, ClientStore } from "./wire.ts";
+import type { OperationStore, TxnOptions, ClientStore } from "./wire.ts";
 
 /** A key with its value. */
 export interface Entry<T> {
@@ -129,7 +129,7 @@ export class Keys<T, In = T> {
       if (id !== undefined) throw errBadField("ttl", "ttl must not be combined with lease");
       const seconds = Math.ceil(milliseconds(ttl, "ttl") / 1_000);
       const name = encodeURIComponent(utf8Decode(this.#one(key).key));
-      const store = NOT_IN_URL.test(name) ? undefined : actingStore(this.#context);
+      const store = NOT_IN_URL.test(name) ? undefined : operationStore(this.#context);
       if (store !== undefined) return this.#putAt(store, `/v1/kv/${name}?ttl=${seconds}s`, key, encoded, options);
       id = randomLease(this.#context);
       await this.#context.store.grant(id, seconds, { signal: options.signal });
@@ -241,7 +241,7 @@ export class Keys<T, In = T> {
   }
 
   /** Writes a key through its own URL, which grants the lease in the same request. */
-  async #putAt(store: ActingStore, path: string, key: string, value: Bytes, options: PutOptions): Promise<number> {
+  async #putAt(store: OperationStore, path: string, key: string, value: Bytes, options: PutOptions): Promise<number> {
     const { ifRevision, signal } = options;
     // A conditional write is also retried after an unknown outcome.
     const once = { ...keyOrRequestId(this.#context.host, options.idempotencyKey), ...(ifRevision !== undefined && { repeatable: true }) };

@@ -9,7 +9,7 @@
  */
 import { errBehind } from "../core/errors.ts";
 import type { RecipeContext } from "../core/recipes/client-port.ts";
-import { type Attempt, Lasting } from "../core/recipes/lasting.ts";
+import { type Attempt, WatchSupervisor } from "../core/recipes/watch-supervisor.ts";
 import type { Change, Entry, Keys, WatchStep } from "./keys.ts";
 import type { Codec } from "./values.ts";
 
@@ -61,7 +61,7 @@ export class NearCache<T> implements AsyncDisposable {
   readonly #keys: Keys<T, never>;
   readonly #host: RecipeContext["host"];
   readonly #options: NearCacheOptions;
-  readonly #watch: Lasting;
+  readonly #watch: WatchSupervisor;
   #entries = new Map<string, Entry<T>>();
   /** Keys whose current value cannot be decoded. They keep their last valid entry. */
   readonly #invalid = new Map<string, { readonly error: unknown }>();
@@ -78,7 +78,7 @@ export class NearCache<T> implements AsyncDisposable {
     this.#keys = keys;
     this.#host = host;
     this.#options = options;
-    this.#watch = new Lasting(host, (attempt) => this.#follow(attempt));
+    this.#watch = new WatchSupervisor(host, (attempt) => this.#follow(attempt));
   }
 
   /**
@@ -86,7 +86,7 @@ export class NearCache<T> implements AsyncDisposable {
    * state. Before the first complete state, rejects if the cache is closed, the store rejects the watch, or a value is invalid.
    */
   get ready(): Promise<void> {
-    const ready = this.#watch.untilShown(() => {
+    const ready = this.#watch.untilAvailable(() => {
       const failure = this.#ended ?? this.#watch.failure ?? this.#invalid.values().next().value;
       if (!this.#hasState && failure !== undefined) throw failure.error;
       return this.#hasState;

@@ -3,7 +3,7 @@
  * happen, or may never happen. Repeat the write if that is safe; otherwise look at the current state.
  */
 import { type QuorateError, isQuorateError } from "../core/errors.ts";
-import { isUnknown } from "../core/recipes/repeat.ts";
+import { isUnknown } from "../core/recipes/retry.ts";
 
 export { isUnknown };
 

@@ -3,13 +3,13 @@
  * too.
  */
 import { type Duration, milliseconds } from "../core/recipes/durations.ts";
-import { errNoAnswer, isQuorateError } from "../core/errors.ts";
+import { errNoResponse, isQuorateError } from "../core/errors.ts";
 import type { CallOptions, ReadOptions, RecipeContext } from "../core/recipes/client-port.ts";
-import { inTime } from "./operations/operation.ts";
+import { withWaitTimeout } from "./operations/operation.ts";
 import { type ConsumeOptions, consumeMessages } from "./operations/queue-consume.ts";
 import { Delivery } from "./operations/queue-delivery.ts";
 import { enqueue, type takeMessages, takeUntil } from "./operations/queue.ts";
-import { purgeDead, queueState, readGate, redriveDead, removeGate, setGate } from "./operations/queue-upkeep.ts";
+import { purgeDead, queueState, readGate, redriveDead, removeGate, setGate } from "./operations/queue-admin.ts";
 import type { EnqueueOptions } from "../core/recipes/queues/queue.ts";
 import type { RejectOptions } from "../core/recipes/queues/queue-flight.ts";
 import type { Gate } from "../core/recipes/queues/queue-gate.ts";
@@ -136,7 +136,7 @@ export class Queue<T, In = T> {
    * @returns an empty array if none arrives within `wait` @throws QuorateError `timeout` if the store does not respond in time
    */
   take(options: TakeOptionsOf = {}): Promise<QueueMessage<T>[]> {
-    return inTime(this.#context, options, (given) => this.#take(given), errNoAnswer);
+    return withWaitTimeout(this.#context, options, (given) => this.#take(given), errNoResponse);
   }
 
   async #take({ max, wait, consumer, ack = [], signal }: TakeOptionsOf): Promise<QueueMessage<T>[]> {

@@ -5,7 +5,7 @@ import { attenuate } from "../core/tokens/scoped-token.ts";
 
 import type { Fetch } from "./http-store.ts";
 import { timeAt } from "./store-clock.ts";
-import { refusalIn } from "./v1.ts";
+import { parseProblem } from "./v1.ts";
 
 export { TOKEN_VERBS } from "../core/tokens/scope.ts";
 export { type AllowedRequest, type Restriction, attenuate, isScopedToken, readToken } from "../core/tokens/scoped-token.ts";
@@ -53,7 +53,7 @@ export async function revokeToken(url: string, token: string, send: Fetch = (inp
     headers: { authorization: `Bearer ${token}` },
     body: JSON.stringify({ token }),
   });
-  const error = refusalIn(await reply.text());
+  const error = parseProblem(await reply.text());
   // An invalid token is already revoked or expired. Only the store's own error proves that, not a proxy's error page.
   if (reply.status === 204 || error?.code === "unauthenticated") return;
   throw error ?? errConnectionLost(store, `unexpected response ${reply.status}`);

@@ -4,15 +4,15 @@
  */
 import { type ErrorCode, QuorateError, isQuorateError } from "../core/errors.ts";
 import type { AsOf, Host, ReadOptions } from "../core/recipes/client-port.ts";
-import { isTransient, isUnknown } from "../core/recipes/repeat.ts";
+import { isTransient, isUnknown } from "../core/recipes/retry.ts";
 import { unlessAborted } from "../core/recipes/scope.ts";
 import type { RangeResult, TxnRequest, TxnResult } from "../core/store/command.ts";
-import { answerIn, callOf, minRevisionOf, pathWith } from "./operations/operation.ts";
+import { parseResponse, callOf, minRevisionOf, pathWith } from "./operations/operation.ts";
 import { keyOrRequestId, requestId } from "./operations/request-id.ts";
 import { batched } from "./batcher.ts";
 import { type TxnMessage, messageJson, txnMessage, txnResultOf } from "./v1-messages.ts";
 import { watchCall } from "./v1-watch.ts";
-import type { Call, HttpWire, ActingStore, TxnOptions } from "./wire.ts";
+import type { Call, HttpWire, OperationStore, TxnOptions } from "./wire.ts";
 
 /** The codes that can be derived from an HTTP status. Callers distinguish errors by their reason. */
 const CODES: Readonly<Record<number, ErrorCode>> = {
@@ -52,11 +52,11 @@ export function v1Wire(): HttpWire {
     watchForms: ["socket", "stream", "poll"],
     watch: (request, form) => watchCall(request, form, errorIn),
     authorization: (token) => `Bearer ${token}`,
-    errorOf: (_status, body) => refusalIn(body),
+    errorOf: (_status, body) => parseProblem(body),
   };
 }
 
-function methodsOf(store: ActingStore, host: Host): ReturnType<NonNullable<HttpWire["methods"]>> {
+function methodsOf(store: OperationStore, host: Host): ReturnType<NonNullable<HttpWire["methods"]>> {
   const together = batched<TxnResult & AsOf>(async (txns, repeatable) => {
     const results: ((TxnResult & AsOf) | QuorateError)[] = [];
     const decode = (body: string): void => {
@@ -120,17 +120,17 @@ interface LeaseMessage {
 
 /** A lease call that returns a number of seconds. */
 function secondsOf(method: string, path: string, field: keyof LeaseMessage, message?: object): Call<number> {
-  return callOf(method, path, undefined, message, { decode: (body) => answerIn<LeaseMessage>(body, field)[field] });
+  return callOf(method, path, undefined, message, { decode: (body) => parseResponse<LeaseMessage>(body, field)[field] });
 }
 
-function doneOf(store: ActingStore, done: Done): TxnResult & AsOf {
+function doneOf(store: OperationStore, done: Done): TxnResult & AsOf {
   const result = txnResultOf(done, done.revision); // throws if the response is not from the store
   store.seen = Math.max(store.seen, done.revision); // a batch has no header for it
   return result;
 }
 
 /** Parses an error response. @returns undefined if it is not a v1 error */
-export function refusalIn(body: string): QuorateError | undefined {
+export function parseProblem(body: string): QuorateError | undefined {
   try {
     return errorIn(JSON.parse(body) as Problem);
   } catch {

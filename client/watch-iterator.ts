@@ -4,7 +4,7 @@
  */
 import { type QuorateError, isQuorateError } from "../core/errors.ts";
 import type { Host, WatchBatch, WatchRequest } from "../core/recipes/client-port.ts";
-import { isTransient, jittered } from "../core/recipes/repeat.ts";
+import { isTransient, jittered } from "../core/recipes/retry.ts";
 import { openScope } from "../core/recipes/scope.ts";
 import type { Endpoint, Endpoints } from "./endpoints.ts";
 import { linesOf } from "./lines.ts";

@@ -100,7 +100,7 @@ export interface WatchCall extends Omit<StreamCall, "read"> {
 }
 
 /** A store that supports server-side operations. */
-export interface ActingStore {
+export interface OperationStore {
   /** Newest revision in any response so far. */
   seen: number;
   call<T>(call: Call<T>, signal?: AbortSignal): Promise<T>;
@@ -123,5 +123,5 @@ export interface ClientStore extends Store {
 export interface HttpWire extends Omit<Wire, "range" | "txn" | "watch">, Partial<Pick<Wire, "range" | "txn">> {
   watch(request: WatchRequest, form: WatchForm): WatchCall;
   /** @param store sends the requests */
-  methods?(store: ActingStore, host: Host): Pick<ClientStore, "range" | "txn">;
+  methods?(store: OperationStore, host: Host): Pick<ClientStore, "range" | "txn">;
 }

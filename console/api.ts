@@ -11,10 +11,10 @@ import { etcdWire } from "../client/etcd.ts";
 import { v1Wire } from "../client/v1.ts";
 import type { Call, HttpWire } from "../client/wire.ts";
 import { type Bytes, EMPTY, ZERO } from "../core/bytes/bytes.ts";
-import { isTransient } from "../core/recipes/repeat.ts";
+import { isTransient } from "../core/recipes/retry.ts";
 import { STORE } from "./base.ts";
 import { percentOf } from "./key-value.ts";
-import { OneForAll } from "./parts/one-for-all.ts";
+import { SharedPoll } from "./parts/shared-poll.ts";
 import { sharedSocketBody } from "./parts/shared-socket.ts";
 import { hasPassword, token, user } from "./state.ts";
 
@@ -125,14 +125,14 @@ export function learnEndpoints(reachable: readonly string[]): void {
 /** A serializable read suffices: it is only briefly stale, and it works without a quorum. */
 export const MEMBER_LIST = v3Read("cluster/member/list?serializable");
 
-export interface Answering {
+export interface ReachableMember {
   readonly urls: readonly string[];
   /** ID of the leader that the member knows. */
   readonly leader?: string | undefined;
 }
 
 /** Updates the endpoints, preferring members that have a leader. If none has one, reads become serializable. */
-export function learnFrom(reachable: readonly Answering[]): void {
+export function updateReachable(reachable: readonly ReachableMember[]): void {
   if (reachable.length === 0) return;
   hasFoundMembers = true;
   const led = reachable.filter(({ leader = "0" }) => leader !== "0");
@@ -152,23 +152,23 @@ export function addressesOf({ clientURLs = [] }: Listed, members: readonly Liste
   return members.length === 1 && endpoints.value.length === 1 ? endpoints.value : clientURLs;
 }
 
-const sharedPoll = new OneForAll<readonly Answering[]>();
+const sharedPoll = new SharedPoll<readonly ReachableMember[]>();
 /** Time and result of the last member poll by a page. `probeMembers` reuses it for `RECENT_MS`. */
-export const pageLook = { ms: -Infinity, count: 0 };
+export const lastMemberPoll = { ms: -Infinity, count: 0 };
 const RECENT_MS = 1_500;
 
 /** Probes the members once for all tabs. @returns the number of reachable members @throws QuorateError if there is none */
-export async function lookForMembers(signal: AbortSignal): Promise<number> {
-  if (performance.now() - pageLook.ms < RECENT_MS) return pageLook.count;
+export async function probeMembers(signal: AbortSignal): Promise<number> {
+  if (performance.now() - lastMemberPoll.ms < RECENT_MS) return lastMemberPoll.count;
   const reachable = await sharedPoll.get(`members ${STORE} ${token.value}`, findReachable, signal);
-  learnFrom(reachable);
+  updateReachable(reachable);
   return reachable.length;
 }
 
 /** The last list of members. */
 let lastListed: readonly Listed[] = [];
 
-async function findReachable(signal: AbortSignal): Promise<readonly Answering[]> {
+async function findReachable(signal: AbortSignal): Promise<readonly ReachableMember[]> {
   let failure: Error | undefined;
   try {
     ({ members: lastListed } = await send<{ readonly members: readonly Listed[] }>(MEMBER_LIST, signal));
@@ -179,7 +179,7 @@ async function findReachable(signal: AbortSignal): Promise<readonly Answering[]>
   }
   const members = lastListed;
   const soon = AbortSignal.any([signal, AbortSignal.timeout(FAILOVER_MS)]);
-  const probes = members.map(async (member): Promise<Answering> => {
+  const probes = members.map(async (member): Promise<ReachableMember> => {
     const urls = addressesOf(member, members);
     if (urls[0] === undefined) throw new Error("not started yet");
     return { urls, leader: (await send<{ readonly leader?: string }>({ ...v3Read("maintenance/status"), at: urls[0] }, soon)).leader };
@@ -191,7 +191,7 @@ async function findReachable(signal: AbortSignal): Promise<readonly Answering[]>
 }
 
 /** The store for watches. */
-export const theStore = () => storeFor({ method: "GET", path: "/v1/watch" }, FAILOVER_MS);
+export const watchStore = () => storeFor({ method: "GET", path: "/v1/watch" }, FAILOVER_MS);
 
 /** Sends a request. @throws QuorateError @throws Error if a condition is not met */
 export async function send<T>(call: ApiCall, signal?: AbortSignal): Promise<T> {

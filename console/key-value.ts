@@ -50,7 +50,7 @@ export function partOf(bytes: Bytes, from: number, to: number): Bytes {
 }
 
 /** Encodes a key as a path segment. Binary data becomes `~` and hex digits, as do `.` and `..`, which browsers remove from paths. */
-export function placeOf(key: Bytes): string {
+export function keySegment(key: Bytes): string {
   const text = textOf(key);
   if (text !== undefined && !/^(?:~.*|\.\.?)$/s.test(text)) return encodeURIComponent(text);
   return `~${[...key].map((char) => char.charCodeAt(0).toString(16).padStart(2, "0")).join("")}`;
@@ -67,7 +67,7 @@ export const percentOf = (bytes: Bytes): string =>
   bytes.replace(/[^\w.-]/g, (char) => `%${char.charCodeAt(0).toString(16).padStart(2, "0")}`);
 
 /** The name of a service, a queue and so on in a URL, in the same form as keys. */
-export const placeNamed = (name: string): string => placeOf(utf8Encode(name));
+export const nameSegment = (name: string): string => keySegment(utf8Encode(name));
 
 /** @param rest decoded path segment */
 export const nameAt = (rest: string): string => utf8Decode(keyAt(rest));

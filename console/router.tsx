@@ -1,7 +1,7 @@
 /** Client-side routing: every view has its own path, so that it can be linked to. */
 import type { ComponentChildren } from "preact";
 import { ROOT } from "./base.ts";
-import { place } from "./state.ts";
+import { currentLocation } from "./state.ts";
 
 /** Time within which the scroll position is restored after going back, if the page gets long enough. */
 const SCROLL_MS = 2_000;
@@ -10,7 +10,7 @@ const shownLocation = (): string => location.pathname + location.search;
 
 history.scrollRestoration = "manual";
 addEventListener("popstate", () => {
-  place.value = shownLocation();
+  currentLocation.value = shownLocation();
   scrollBack(entryNow().scrolled ?? 0);
 });
 
@@ -28,7 +28,7 @@ const entryNow = (): Entry => (history.state as Entry | null) ?? {};
 export function goTo(path: string, entry: Entry = {}): void {
   history.replaceState({ ...entryNow(), scrolled: scrollY }, "");
   history.pushState(entry, "", ROOT + path);
-  place.value = shownLocation();
+  currentLocation.value = shownLocation();
   scrollTo(0, 0);
 }
 
@@ -50,8 +50,8 @@ function scrollBack(to: number): void {
 }
 
 /** Name of the current page, decoded rest of the path, and query. */
-export function placeNow(): { readonly page: string; readonly rest: string; readonly query: URLSearchParams } {
-  const { pathname, searchParams: query } = new URL(place.value, location.origin);
+export function currentRoute(): { readonly page: string; readonly rest: string; readonly query: URLSearchParams } {
+  const { pathname, searchParams: query } = new URL(currentLocation.value, location.origin);
   const path = pathname.startsWith(ROOT) ? pathname.slice(ROOT.length) : "";
   const slash = path.indexOf("/");
   const [page, rest] = slash < 0 ? [path, ""] : [path.slice(0, slash), path.slice(slash + 1)];

@@ -1,7 +1,7 @@
 /** The frame around every page: navigation, connection status, unsaved changes, appearance, read-only mode and sign-in. */
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
-import { isTransient } from "../core/recipes/repeat.ts";
-import { isLeaderless, lookForMembers } from "./api.ts";
+import { isTransient } from "../core/recipes/retry.ts";
+import { isLeaderless, probeMembers } from "./api.ts";
 import { PAGE_GROUPS, pageAt } from "./pages.ts";
 import { DraftLinks } from "./parts/editor/draft-links.tsx";
 import { GoTo } from "./parts/go-to.tsx";
@@ -12,8 +12,8 @@ import { isOffered } from "./parts/offered.ts";
 import { type Polled, usePoll } from "./parts/poll.ts";
 import { SignIn, SignOut } from "./parts/auth/sign-in.tsx";
 import { Toasts } from "./parts/toasts.tsx";
-import { Link, placeNow } from "./router.tsx";
-import { place, readOnly, signingIn, theme, token, user } from "./state.ts";
+import { Link, currentRoute } from "./router.tsx";
+import { currentLocation, readOnly, signingIn, theme, token, user } from "./state.ts";
 
 const MEMBERS_MS = 1_000;
 const THEMES = { system: "System", light: "Light", dark: "Dark" };
@@ -23,7 +23,7 @@ const timeOf = (ms: number): string => new Date(ms).toLocaleTimeString("en-GB");
 export function Shell() {
   /** The open dialog, if it belongs to no page. */
   const [open, setOpen] = useState<"help" | "go to" | undefined>(undefined);
-  const { page, rest } = placeNow();
+  const { page, rest } = currentRoute();
   const entry = pageAt(page);
   useEffect(() => theme.subscribe((now) => void (document.documentElement.dataset["theme"] = now)), []);
   // In a layout effect, so that no keystroke is lost after the first paint.
@@ -37,7 +37,7 @@ export function Shell() {
     // The link that was followed may have been removed. Focus the new page instead of starting again at the top of the document.
     if (!isFirst.current && document.activeElement === document.body) document.getElementById("main")?.focus({ preventScroll: true });
     isFirst.current = false;
-  }, [place.value]);
+  }, [currentLocation.value]);
   // The key discards the page's state on sign-out, but keeps it when a user signs in again after the session expired.
   const View = entry?.view;
   return (
@@ -77,9 +77,9 @@ interface HeaderProps {
 function Header({ current, onGoTo, onHelp }: HeaderProps) {
   /** On small screens, the navigation is behind a button. */
   const [isOpen, setOpen] = useState(false);
-  useEffect(() => setOpen(false), [place.value]);
+  useEffect(() => setOpen(false), [currentLocation.value]);
   // Polled on every page, for the connection status and for the list of endpoints to fail over to.
-  const state = stateOf(usePoll(lookForMembers, MEMBERS_MS));
+  const state = stateOf(usePoll(probeMembers, MEMBERS_MS));
   const answeredMs = useRef(0);
   if (state !== "lost") answeredMs.current = Date.now();
   return (

@@ -22,6 +22,6 @@ export const readOnly = persisted(localStorage, "quorate.readonly", "no");
 /** `no` switches off the shortcuts that are a single key, which speech input can press by accident. */
 export const singleKeys = persisted(localStorage, "quorate.keys", "yes");
 /** Current path and query, still encoded. */
-export const place = signal(location.pathname + location.search);
+export const currentLocation = signal(location.pathname + location.search);
 /** Whether the sign-in dialog is open. */
 export const signingIn = signal(false);

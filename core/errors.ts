@@ -202,7 +202,7 @@ export function errHeld(what: string, details: ErrorDetails = {}): QuorateError 
 }
 
 /** The client's timeout for acquiring a resource expired before the store responded. */
-export function errNoTurn(): QuorateError {
+export function errAcquireTimeout(): QuorateError {
   return new QuorateError("aborted", "held", "the wait is over, and the store has not answered", { answered: false });
 }
 
@@ -246,7 +246,7 @@ export const errNotLeader = make("failedPrecondition", "notLeader", "etcdserver:
 export const errLeaderChanged = make("unavailable", "leaderChanged", "etcdserver: leader changed");
 export const errTimeout = make("unavailable", "timeout", "etcdserver: request timed out");
 /** Client: the timeout expired before the store responded. */
-export const errNoAnswer = make("unavailable", "timeout", "the store has not answered in time");
+export const errNoResponse = make("unavailable", "timeout", "the store has not answered in time");
 /** Client: the connection broke after the request was sent. */
 export function errConnectionLost(url: string, cause: unknown): QuorateError {
   return new QuorateError("unavailable", "connectionLost", `the connection to ${url} was lost: ${textOf(cause)}`, { url }, { cause });
@@ -311,7 +311,7 @@ export const errInvalidAuthManagement = make("invalidArgument", "invalidAuthMana
 export const errAuthFailed = make("invalidArgument", "authFailed", "etcdserver: authentication failed, invalid user ID or password");
 export const errInvalidAuthToken = make("unauthenticated", "invalidAuthToken", "etcdserver: invalid auth token");
 /** The issuer's keys cannot be loaded, so its token cannot be verified. */
-export function errIssuerAway(issuer: string): QuorateError {
+export function errIssuerUnavailable(issuer: string): QuorateError {
   return new QuorateError("unavailable", "issuerAway", `the token cannot be checked, because the keys of ${issuer} cannot be loaded`, {
     issuer,
   });

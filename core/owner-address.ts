@@ -12,4 +12,4 @@ export const isOwnersUrl = (url: string): boolean => url.startsWith(`${OWNER_ADD
  * Whether a network request could reach an object with the owner address. The platform strips a user name from forwarded URLs, so any
  * authority that contains the host counts.
  */
-export const pretendsToBeOwner = (url: string): boolean => url.split("/", 3)[2]?.toLowerCase().includes(OWNER_HOST) === true;
+export const spoofsOwnerAddress = (url: string): boolean => url.split("/", 3)[2]?.toLowerCase().includes(OWNER_HOST) === true;

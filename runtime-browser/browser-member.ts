@@ -6,7 +6,7 @@ import { after, every, randomBytes, randomId } from "../adapters/web-platform/ho
 import { Authenticator } from "../core/api/auth/authenticator.ts";
 import { createApp } from "../core/api/app/create-app.ts";
 import { storeApis } from "../core/api/app/store-apis.ts";
-import { DUTY_LOOK_MS, LATE_TIMER_TOLERANCE_MS, ScheduleDuty } from "../core/api/v1/jobs/schedule-job.ts";
+import { JOB_TICK_MS, LATE_TIMER_TOLERANCE_MS, ScheduleJob } from "../core/api/v1/jobs/schedule-job.ts";
 import { type V1Deps, v1Services } from "../core/api/v1/framework/services.ts";
 import { Replica } from "../core/replica/replica.ts";
 import { Solo } from "../core/replica/solo.ts";
@@ -36,7 +36,7 @@ export interface BrowserMemberOptions {
 export class BrowserMember {
   readonly replica: Replica;
   readonly #answer: (request: Request) => Response | Promise<Response>;
-  readonly #schedules: ScheduleDuty;
+  readonly #schedules: ScheduleJob;
   #ends: readonly (() => void)[] = [];
 
   /** @throws QuorateError `locked` if another page has the database open; `damaged` or `storageFailed` if it cannot be read */
@@ -50,7 +50,7 @@ export class BrowserMember {
     const member = new BrowserMember(options, storage);
     await member.replica.start();
     // Start the timers only now, because there is no member to tick before the storage is open.
-    member.#ends = [every(TICK_MS, () => member.replica.tick()), every(DUTY_LOOK_MS, () => member.#schedules.tick())];
+    member.#ends = [every(TICK_MS, () => member.replica.tick()), every(JOB_TICK_MS, () => member.#schedules.tick())];
     return member;
   }
 
@@ -70,7 +70,7 @@ export class BrowserMember {
       tickMs: TICK_MS,
       snapshotEntries: SNAPSHOT_ENTRIES,
       quotaBytes,
-      autoCompaction: { mode: "off", givesWay: true },
+      autoCompaction: { mode: "off", compactsForSpace: true },
       strictReconfigCheck: true,
       attributes: () => null,
       onFailed,
@@ -107,7 +107,7 @@ export class BrowserMember {
       onError,
     });
     this.#answer = (request) => app.fetch(request);
-    this.#schedules = new ScheduleDuty(v1Services(v1), { toleranceMs: LATE_TIMER_TOLERANCE_MS });
+    this.#schedules = new ScheduleJob(v1Services(v1), { toleranceMs: LATE_TIMER_TOLERANCE_MS });
   }
 
   async fetch(request: Request): Promise<Response> {

@@ -14,9 +14,9 @@ import type { ApiRequest } from "../core/api/http/exchange.ts";
 import type { SocketRoutes } from "../core/api/http/pipeline.ts";
 import type { Metrics } from "../core/api/metrics-port.ts";
 import { type V1Deps, v1Services } from "../core/api/v1/framework/services.ts";
-import { CHRONICLE_LOOK_MS, Chronicle } from "../core/api/v1/history/cluster-event-log.ts";
-import { CheckDuty } from "../core/api/v1/jobs/health-check-job.ts";
-import { ScheduleDuty } from "../core/api/v1/jobs/schedule-job.ts";
+import { CLUSTER_POLL_MS, ClusterEventLog } from "../core/api/v1/history/cluster-event-log.ts";
+import { HealthCheckJob } from "../core/api/v1/jobs/health-check-job.ts";
+import { ScheduleJob } from "../core/api/v1/jobs/schedule-job.ts";
 import type { V1Sockets } from "../core/api/v1/routes.ts";
 import { StreamSockets } from "../core/api/v3/gateway/stream-sockets.ts";
 import { withDnsRecords } from "../core/discovery/dns.ts";
@@ -24,7 +24,7 @@ import { overlay } from "../core/overlay.ts";
 import type { Member } from "../core/replica/member.ts";
 import type { TransportStats } from "../core/replica/transport-port.ts";
 import type { CleanupStack } from "./cleanup-stack.ts";
-import { askFacts } from "./cluster/member-facts.ts";
+import { fetchMemberFacts } from "./cluster/member-facts.ts";
 import { minLeaseTtlSeconds, watchProgressMs } from "./config/config.ts";
 import type { Settings } from "./config/settings.ts";
 import { consoleFiles } from "./console-files.ts";
@@ -34,8 +34,8 @@ import { NotesFile } from "./observability/cluster-event-file.ts";
 import { debugVarsRoute } from "./observability/debug-vars-route.ts";
 import { logLevelRoute } from "./observability/log-level-route.ts";
 import type { LocalMember } from "./open-member.ts";
-import { validateAside } from "./process/schema-thread.ts";
-import { onBeat } from "./process/ticker.ts";
+import { validateOffThread } from "./process/schema-thread.ts";
+import { onTick } from "./process/ticker.ts";
 import { timeBudget } from "./process/time-budget.ts";
 import { serviceProber } from "./service-prober.ts";
 import { after, clock, every, randomBytes } from "./timing.ts";
@@ -128,15 +128,15 @@ function openStore(local: LocalMember, shared: SharedV1Deps, { member, authentic
     ...shared,
     member,
     authenticator,
-    chronicle: () => (shared.chronicle?.() ?? []).filter((event) => (event.namespace ?? namespace) === namespace),
+    clusterLog: () => (shared.clusterLog?.() ?? []).filter((event) => (event.namespace ?? namespace) === namespace),
     onInternalError: (error, source) => onNotice("error", "a request of the v1 API failed", { ...source, error }),
-    onDutyRefused: ({ job, subject, user, error }) => {
-      measures.dutiesRefused[job]++;
+    onJobRefused: ({ job, subject, user, error }) => {
+      measures.jobsRefused[job]++;
       const what = job === "schedule" ? "schedule" : "health check";
       onNotice("warn", `a ${what} lacks rights`, { name: subject, user, error: error.message });
     },
   };
-  const jobs = [new ScheduleDuty(v1Services(v1)), new CheckDuty(v1Services(v1))];
+  const jobs = [new ScheduleJob(v1Services(v1)), new HealthCheckJob(v1Services(v1))];
   const serve = (extra: Pick<AppDeps, "routes" | "metrics" | "counting" | "healthCounts">) => {
     const { routes, services, sockets, watch, v2Counters } = tracing.views(
       storeApis({
@@ -163,24 +163,24 @@ function openStore(local: LocalMember, shared: SharedV1Deps, { member, authentic
   return { tick: () => jobs.forEach((job) => void job.tick()), serve };
 }
 
-type SharedV1Deps = Omit<V1Deps, "member" | "authenticator" | "onInternalError" | "onDutyRefused">;
+type SharedV1Deps = Omit<V1Deps, "member" | "authenticator" | "onInternalError" | "onJobRefused">;
 
 /** Creates the dependencies of the v1 API that all stores share, including the cluster event log. */
 function sharedV1Deps(local: LocalMember, cleanup: CleanupStack): SharedV1Deps {
   const { settings, replica, transport, version, directory } = local;
   const links = (): readonly TransportStats[] => transport.stats();
   const notes = new NotesFile(directory);
-  const eventLog: Chronicle = new Chronicle({
+  const eventLog: ClusterEventLog = new ClusterEventLog({
     member: replica,
     namespaces: () => replica.namespaces(),
     links,
     wallMs: () => clock.wallMs(),
     version,
     earlier: notes.earlier,
-    keep: (note) => notes.keep(note, eventLog.notes),
+    keep: (note) => notes.append(note, eventLog.events),
   });
   cleanup.defer(() => notes.close());
-  cleanup.defer(onBeat(CHRONICLE_LOOK_MS, () => eventLog.look()));
+  cleanup.defer(onTick(CLUSTER_POLL_MS, () => eventLog.poll()));
   return {
     maxTxnOps: settings["max-txn-ops"],
     maxRequestBytes: settings["max-request-bytes"],
@@ -194,11 +194,11 @@ function sharedV1Deps(local: LocalMember, cleanup: CleanupStack): SharedV1Deps {
     version,
     nextTick,
     prober: settings["service-check-hosts"] && serviceProber(settings["service-check-hosts"]),
-    schemas: { timeBudget, validateAside },
+    schemas: { timeBudget, validateOffThread },
     links,
-    chronicle: () => eventLog.notes,
-    factsOf: (id) => askFacts(id, { own: local.facts, ownId: replica.memberId, clock, transport }),
-    replyMemory: local.replyMemory,
+    clusterLog: () => eventLog.events,
+    factsOf: (id) => fetchMemberFacts(id, { own: local.facts, ownId: replica.memberId, clock, transport }),
+    memoryLimits: local.memoryLimits,
   };
 }
 

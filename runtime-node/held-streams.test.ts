@@ -5,7 +5,7 @@ import { connect } from "node:net";
 import type { Readable } from "node:stream";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { tempDir } from "../test/helpers/temp-dir.ts";
-import { deadPeers } from "./connections/dead-peers.ts";
+import { deadPeers } from "../adapters/node-http/connections/dead-peers.ts";
 import { startServer } from "./server.ts";
 
 const PATH = "/v1/locks/a?hold=connection&ttl=1h";

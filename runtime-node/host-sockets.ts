@@ -2,7 +2,7 @@
 import type { Context } from "hono";
 import type { WSContext, WSEvents } from "hono/ws";
 import type { TextSocket } from "../core/api/http/text-socket.ts";
-import { pauseMs } from "./timing.ts";
+import { sleepMs } from "./timing.ts";
 
 /** `upgradeWebSocket` from Hono's adapter for the runtime, such as `@hono/node-server`. */
 export type WebSocketHelper = (createEvents: () => WSEvents) => (context: Context, next: () => Promise<void>) => Promise<Response | void>;
@@ -75,7 +75,7 @@ class HostSocket implements TextSocket {
   }
 
   async #drain(): Promise<void> {
-    do await pauseMs(DRAIN_POLL_MS);
+    do await sleepMs(DRAIN_POLL_MS);
     while (this.#isFull);
     this.#drained = undefined;
   }

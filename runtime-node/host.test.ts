@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { ConfigError } from "./config/config-error.ts";
 import { readSettings } from "./config/config.ts";
-import { type Host, hostOf, lackOf, NOT_ON_DENO, refuseOn, servesGrpc } from "./host.ts";
+import { type Host, hostOf, missingFeatures, NOT_ON_DENO, refuseOn, servesGrpc } from "./host.ts";
 
 const NODE: Host = { name: "Node", version: "24.21.0" };
 const DENO: Host = { name: "Deno", version: "2.9.6" };
@@ -34,6 +34,6 @@ test("refuseOn() refuses TLS on Bun, for clients, metrics and members", () => {
 
 test("only Bun lacks gRPC, which is logged", () => {
   expect([NODE, DENO, BUN].map(servesGrpc)).toEqual([true, true, false]);
-  expect(lackOf(BUN)).toContain("gRPC is not served on Bun 1.4.5");
-  expect(lackOf(DENO)).toBeUndefined();
+  expect(missingFeatures(BUN)).toContain("gRPC is not served on Bun 1.4.5");
+  expect(missingFeatures(DENO)).toBeUndefined();
 });

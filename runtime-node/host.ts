@@ -61,7 +61,7 @@ export function sharesPorts({ name }: Host): boolean {
 export const servesGrpc = sharesPorts;
 
 /** A warning for the log about features that the runtime lacks. Undefined if it has all. */
-export function lackOf(host: Host): string | undefined {
+export function missingFeatures(host: Host): string | undefined {
   if (servesGrpc(host)) return undefined;
   return `gRPC is not served on ${host.name} ${host.version}, because its HTTP server cannot share a port with HTTP/2; the JSON APIs work`;
 }

@@ -8,7 +8,7 @@ import { globalOptions } from "./cli/connection/client-settings.ts";
 import { EXIT } from "./cli/exit-codes.ts";
 import { ConfigError } from "./config/config-error.ts";
 import { packageVersion } from "./package-version.ts";
-import { tell } from "./visible-text.ts";
+import { printError } from "./visible-text.ts";
 
 /** Exit code of `serve` for a wrong command line. The client commands use that of etcdctl. */
 const EXIT_USAGE = 2;
@@ -44,7 +44,7 @@ export async function main(given: readonly string[]): Promise<void> {
     const usage = name === undefined || name === "serve" ? EXIT_USAGE : EXIT.usage;
     if (error instanceof CommanderError) process.exitCode = error.exitCode === 0 ? 0 : usage;
     else if (error instanceof ConfigError) {
-      tell(`quorate: ${error.message}`);
+      printError(`quorate: ${error.message}`);
       process.exitCode = EXIT_USAGE;
     } else throw error;
   }

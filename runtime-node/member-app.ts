@@ -1,11 +1,11 @@
 /** The Hono app of a member. It gets requests from a host program's server and, once it has middleware, from the member's own listeners. */
 import type { MiddlewareHandler } from "hono";
 import { type QuorateApp, hasUserHandlers, mountable } from "../core/api/app/mountable.ts";
-import { type ConnectionFacts, serveFetch } from "../core/api/http/exchange-fetch.ts";
+import { type ConnectionInfo, serveFetch } from "../core/api/http/exchange-fetch.ts";
 import { Pipeline, type PipelineOptions } from "../core/api/http/pipeline.ts";
 import { errStopped } from "../core/errors.ts";
 import { HostSockets, type WebSocketHelper } from "./host-sockets.ts";
-import { fetchBridge } from "./http/fetch-bridge.ts";
+import { fetchBridge } from "../adapters/node-http/fetch-bridge.ts";
 
 export interface AppOptions {
   /** Runs for every HTTP request, in this order. Unlike `server.app.use()`, it is installed before any port opens. gRPC bypasses it. */
@@ -28,9 +28,9 @@ export class MemberApp {
     this.pipeline = this.createPipeline(clientApis);
     this.hono = mountable((request, env, context) => {
       const pipeline = this.#fromListener.get(env as object);
-      if (pipeline !== undefined) return serveFetch(pipeline, request, env as ConnectionFacts);
+      if (pipeline !== undefined) return serveFetch(pipeline, request, env as ConnectionInfo);
       const signal = AbortSignal.any([context.req.raw.signal, this.#closing.signal]);
-      const upgrade: ConnectionFacts["upgrade"] = sockets && ((onSocket) => sockets.upgrade(context, onSocket));
+      const upgrade: ConnectionInfo["upgrade"] = sockets && ((onSocket) => sockets.upgrade(context, onSocket));
       // Field by field, because the built-in constructor cannot copy the request objects of @hono/node-server.
       const { url, method, headers, body } = request;
       return serveFetch(this.pipeline, new Request(url, { method, headers, body, signal, duplex: "half" } as RequestInit), {

@@ -28,7 +28,7 @@ export function resolveLimits(settings: Settings, logger: Logger) {
     calls: shares.calls,
     buffered_bytes: shares.bufferedBytes,
     incomplete_bytes: shares.bufferedBytes,
-    kept_reply_bytes: shares.keptBytes,
+    kept_reply_bytes: shares.retainedBytes,
   };
   return {
     memory,

@@ -5,11 +5,11 @@ import type { FileSystem } from "../adapters/file-storage/file-system.ts";
 import { NodeFileSystem } from "../adapters/file-storage/node-file-system.ts";
 import { MemoryBudget } from "../core/flow/memory-budget.ts";
 import { MeasuredConsensus, MeasuredFileSystem, Measures } from "../adapters/prometheus/measures.ts";
-import { ReplyMemory } from "../core/api/reply-memory.ts";
+import { MemoryLimits } from "../core/api/memory-limits.ts";
 import { parseDuration } from "../core/recipes/durations.ts";
 import type { MemberFacts } from "../core/replica/member-facts.ts";
 import { Replica } from "../core/replica/replica.ts";
-import { RULES } from "../core/store/state-machine-version.ts";
+import { LATEST_STATE_VERSION } from "../core/store/state-machine-version.ts";
 import { WATCH_LIMITS } from "../core/store/watch/watch-group.ts";
 import type { QueueMeters } from "../core/flow/queue-meter.ts";
 import type { CleanupStack } from "./cleanup-stack.ts";
@@ -21,11 +21,11 @@ import { compactionPolicy } from "./config/config.ts";
 import type { Settings } from "./config/settings.ts";
 import { signedTokensOf } from "./config/signed-tokens.ts";
 import { identitiesOf } from "./config/trusted-issuers.ts";
-import { ConnectionBuffers } from "./connections/connection-buffers.ts";
-import { PacedBacklog } from "./connections/paced-backlog.ts";
+import { ConnectionBuffers } from "../adapters/node-http/connections/connection-buffers.ts";
+import { PacedBacklog } from "../adapters/node-http/connections/paced-backlog.ts";
 import type { MemberLimits } from "./member-limits.ts";
 import { AuditLog } from "./observability/audit-log.ts";
-import { type Logger, noticesTo } from "./observability/logger.ts";
+import { type Logger, logCallback } from "./observability/logger.ts";
 import { throttleLog } from "./observability/log-throttle.ts";
 import { PauseMeter, measurePauses } from "./observability/pause-meter.ts";
 import { openTracing } from "./observability/tracing.ts";
@@ -33,7 +33,7 @@ import { packageVersion } from "./package-version.ts";
 import { allStores } from "./process/all-stores.ts";
 import { MemoryGuard } from "./process/memory-guard.ts";
 import { pressureOn } from "./process/memory.ts";
-import { BEAT_MS, onBeat } from "./process/ticker.ts";
+import { TICKER_MS, onTick } from "./process/ticker.ts";
 import { refuseInterrupted } from "./snapshot/directory-swap.ts";
 import { finishNewCluster, forceNewCluster } from "./snapshot/force-new-cluster.ts";
 import { clock, every, randomBytes, nodeScheduler } from "./timing.ts";
@@ -52,7 +52,7 @@ export async function openMember(settings: Settings, limits: MemberLimits, logge
   const fileSystem = new MeasuredFileSystem(new NodeFileSystem(), measures);
   await recoverQuorumLoss(settings, directory, fileSystem, logger);
   refuseInterrupted(directory);
-  const onNotice = noticesTo(logger);
+  const onNotice = logCallback(logger);
   const security = await openSecurity(settings, directory, logger, cleanup);
   const tracing = await openTracing(settings, onNotice);
   cleanup.defer(() => tracing.close());
@@ -81,7 +81,9 @@ export async function openMember(settings: Settings, limits: MemberLimits, logge
     meters: scheduler.meters,
     ...replicaSettings(settings, limits),
     attributes: () =>
-      clientUrls === null ? null : { name: settings.name, clientUrls, peerUrls: settings["initial-advertise-peer-urls"], rules: RULES },
+      clientUrls === null
+        ? null
+        : { name: settings.name, clientUrls, peerUrls: settings["initial-advertise-peer-urls"], rules: LATEST_STATE_VERSION },
     onFailed: (error) => onFailed(error),
     onRemoved: () => onRemoved(),
     onNotice,
@@ -98,8 +100,8 @@ export async function openMember(settings: Settings, limits: MemberLimits, logge
 
   const pauses = new PauseMeter(() => clock.monotonicMs());
   cleanup.defer(measurePauses(pauses));
-  const tickMs = Math.min(BEAT_MS, settings["heartbeat-interval"]);
-  cleanup.defer((tickMs < BEAT_MS ? every : onBeat)(tickMs, () => replica.tick()));
+  const tickMs = Math.min(TICKER_MS, settings["heartbeat-interval"]);
+  cleanup.defer((tickMs < TICKER_MS ? every : onTick)(tickMs, () => replica.tick()));
   const keepAlive = setInterval(() => {}, DAY_MS); // the other timers do not keep the process running
   cleanup.defer(() => clearInterval(keepAlive));
 
@@ -152,7 +154,7 @@ function replicaSettings(settings: Settings, { shares, quota, namespaceQuota, ma
 
 /** Loads certificates and token keys, and opens the audit log. */
 async function openSecurity(settings: Settings, directory: string, logger: Logger, cleanup: CleanupStack) {
-  const tlsHost = { directory, notice: noticesTo(logger), nowMs: () => clock.wallMs() };
+  const tlsHost = { directory, log: logCallback(logger), nowMs: () => clock.wallMs() };
   const tls = await clientTls(settings, tlsHost);
   const peerTls = await memberTls(settings, tlsHost);
   const signedTokens = await signedTokensOf(settings["auth-token"], () => clock.wallMs());
@@ -179,7 +181,7 @@ function guardMemory(
   cleanup: CleanupStack,
 ) {
   const { memory, shares, quota, namespaceQuota, max } = limits;
-  const onNotice = noticesTo(logger);
+  const onNotice = logCallback(logger);
   const requestBudget = new MemoryBudget(max.incomplete_bytes);
   const onFull = throttleLog(
     (reason, connections) => onNotice("warn", "closed client connections", { connections, reason }),
@@ -190,9 +192,9 @@ function guardMemory(
     pressure: () => pressureOn(memory),
     onClosed: () => onFull("unread replies and waiting requests have filled the buffers of connections"),
   });
-  const replyMemory = new ReplyMemory(shares.keptBytes, new PacedBacklog(() => buffers.hasBacklog), meters);
+  const memoryLimits = new MemoryLimits(shares.retainedBytes, new PacedBacklog(() => buffers.hasBacklog), meters);
   /** Components that can drop requests to free memory. Listeners are added when they open. */
-  const shedders: { shed(): number }[] = [replyMemory];
+  const shedders: { shed(): number }[] = [memoryLimits];
   const guard = new MemoryGuard({
     memory,
     shed: () => shedders.reduce((ended, one) => ended + one.shed(), replica.store.shedWatchers?.() ?? 0),
@@ -202,7 +204,7 @@ function guardMemory(
     onNotice,
   });
   cleanup.defer(() => guard.close());
-  return { requestBudget, buffers, replyMemory, shedders };
+  return { requestBudget, buffers, memoryLimits, shedders };
 }
 
 /**

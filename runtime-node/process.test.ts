@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { afterEach, describe, expect, test } from "vitest";
 import { hasOpenssl } from "../test/helpers/authority.ts";
 import { freePort } from "../test/helpers/free-port.ts";
-import { PATIENCE_MS } from "../test/helpers/patience.ts";
+import { WAIT_TIMEOUT_MS } from "../test/helpers/wait-timeout.ts";
 import { PROJECT_ROOT, type QuorateOptions, startQuorate } from "../test/helpers/start-quorate.ts";
 import type { ServerProcess } from "../test/helpers/start-server.ts";
 
@@ -26,7 +26,7 @@ afterEach(async () => {
 function run(...args: string[]) {
   const { status, stdout, stderr } = spawnSync(process.execPath, [join(PROJECT_ROOT, "runtime-node", "quorate.js"), ...args], {
     encoding: "utf8",
-    timeout: PATIENCE_MS,
+    timeout: WAIT_TIMEOUT_MS,
     env: { ...process.env, NO_COLOR: "1" },
   });
   return { status, stdout, stderr };

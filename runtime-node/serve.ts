@@ -7,8 +7,8 @@ import { join } from "node:path";
 import { IDENTITY_NAME } from "../adapters/file-storage/identity-file.ts";
 import { disableErrorStacks, isQuorateError } from "../core/errors.ts";
 import { ConfigError } from "./config/config-error.ts";
-import { etcdVariables, strangeVariables, variableMeant } from "./config/config.ts";
-import { isOfConnection } from "./connections/connection-errors.ts";
+import { etcdVariables, unknownVariables, closestVariable } from "./config/config.ts";
+import { isConnectionError } from "../adapters/node-http/connections/connection-errors.ts";
 import { hostOf } from "./host.ts";
 import { LogOutputs } from "./observability/log-outputs.ts";
 import { type Logger, changeLogLevel, createLogger } from "./observability/logger.ts";
@@ -44,8 +44,8 @@ export async function serve(settings: Settings, reread: () => Settings, warnings
   const logger = createLogger(settings["log-level"], isPlain, settings["log-outputs"].join() === "default" ? undefined : outputs);
   exitOnBugs(logger);
   for (const warning of warnings) logger.warn(warning);
-  for (const name of strangeVariables(process.env)) {
-    const meant = variableMeant(name);
+  for (const name of unknownVariables(process.env)) {
+    const meant = closestVariable(name);
     logger.warn(`${name} is not a setting and is ignored${meant === undefined ? "" : `; did you mean ${meant}?`}`);
   }
   const { taken, ignored } = etcdVariables(process.env);
@@ -186,7 +186,7 @@ function endOnSignals(server: RunningServer, logger: Logger): void {
 function exitOnBugs(logger: Logger): void {
   for (const event of ["uncaughtException", "unhandledRejection"] as const) {
     process.on(event, (error: unknown) => {
-      if (isOfConnection(error)) {
+      if (isConnectionError(error)) {
         logger.error({ error }, `an error of one connection was not handled (${event})`);
         return;
       }

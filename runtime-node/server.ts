@@ -3,7 +3,7 @@
  * handlers or the exit code.
  */
 import type { QuorateApp } from "../core/api/app/mountable.ts";
-import { DUTY_LOOK_MS } from "../core/api/v1/jobs/schedule-job.ts";
+import { JOB_TICK_MS } from "../core/api/v1/jobs/schedule-job.ts";
 import { isQuorateError } from "../core/errors.ts";
 import type { Replica } from "../core/replica/replica.ts";
 import { type Apis, buildApis } from "./apis.ts";
@@ -11,7 +11,7 @@ import { CleanupStack } from "./cleanup-stack.ts";
 import { formatUrl } from "./config/client-url.ts";
 import { readSettings } from "./config/config.ts";
 import type { Settings } from "./config/settings.ts";
-import { hostOf, lackOf, refuseOn } from "./host.ts";
+import { hostOf, missingFeatures, refuseOn } from "./host.ts";
 import { type Listeners, openListeners } from "./listening.ts";
 import { type AppOptions, MemberApp } from "./member-app.ts";
 import { resolveLimits } from "./member-limits.ts";
@@ -20,8 +20,8 @@ import { lazyMetrics, metricsSources } from "./observability/member-metrics.ts";
 import { openWarning } from "./observability/open-addresses.ts";
 import { openMember } from "./open-member.ts";
 import { useFastBytes } from "./process/buffer-copier.ts";
-import { onBeat } from "./process/ticker.ts";
-import { pauseMs } from "./timing.ts";
+import { onTick } from "./process/ticker.ts";
+import { sleepMs } from "./timing.ts";
 
 export type { QuorateApp };
 
@@ -65,7 +65,7 @@ export async function startServer(given: Partial<Settings>, options: ServerOptio
   useFastBytes();
   const host = hostOf(process.versions);
   refuseOn(host, settings);
-  const lack = lackOf(host);
+  const lack = missingFeatures(host);
   if (lack !== undefined) logger.warn(lack);
   const cleanup = new CleanupStack();
   try {
@@ -75,7 +75,7 @@ export async function startServer(given: Partial<Settings>, options: ServerOptio
     const app = new MemberApp({ ...apis.http, store: apis.main.served, namespaces: apis.namespaces }, appOptions);
     const listening: Promise<Listeners> = openListeners(local, apis, app, cleanup);
     const { clientUrls, allUrls } = await listening;
-    cleanup.defer(onBeat(DUTY_LOOK_MS, apis.runJobs));
+    cleanup.defer(onTick(JOB_TICK_MS, apis.runJobs));
     cleanup.defer(() => app.close());
 
     const { replica, tls } = local;
@@ -117,7 +117,7 @@ async function untilServing(replica: Replica): Promise<void> {
       return await replica.readBarrier();
     } catch (error) {
       if (isQuorateError(error) && error.reason === "stopped") return new Promise(() => {});
-      await pauseMs(SERVING_POLL_MS); // no leader yet; the log has the reason
+      await sleepMs(SERVING_POLL_MS); // no leader yet; the log has the reason
     }
   }
 }

@@ -58,7 +58,7 @@ export function randomSeed(): number {
 /**
  * Resolves after a delay, and keeps the process alive until then: a member that waits for others to start may have nothing else that does.
  */
-export function pauseMs(ms: number): Promise<void> {
+export function sleepMs(ms: number): Promise<void> {
   return new Promise((resolve) => void setTimeout(resolve, ms));
 }
 
@@ -66,4 +66,4 @@ export function pauseMs(ms: number): Promise<void> {
 const LOADING_YIELD_MS = 5;
 
 /** Yields between the steps of loading a library. */
-export const restAfterLoading = (): Promise<void> => pauseMs(LOADING_YIELD_MS);
+export const yieldAfterLoading = (): Promise<void> => sleepMs(LOADING_YIELD_MS);

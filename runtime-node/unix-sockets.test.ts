@@ -4,7 +4,7 @@ import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Client, credentials } from "@grpc/grpc-js";
 import { afterEach, expect, test } from "vitest";
-import { PATIENCE_MS } from "../test/helpers/patience.ts";
+import { WAIT_TIMEOUT_MS } from "../test/helpers/wait-timeout.ts";
 import { tempDir } from "../test/helpers/temp-dir.ts";
 import { nodeFetch } from "./cli/connection/node-fetch.ts";
 import { urlOf } from "./cli/connection/client-settings.ts";
@@ -55,7 +55,7 @@ test("a member serves HTTP, gRPC and TLS on one socket, and removes its file at 
 test("only a stale socket file is replaced", async () => {
   const path = join(tempDir("socket"), "a.sock");
   const leave = `require("node:net").createServer().listen(${JSON.stringify(path)}, () => process.kill(process.pid, "SIGKILL"))`;
-  spawnSync(process.execPath, ["--eval", leave], { timeout: PATIENCE_MS });
+  spawnSync(process.execPath, ["--eval", leave], { timeout: WAIT_TIMEOUT_MS });
   expect(existsSync(path)).toBe(true);
   const server = await start([`unix://${path}`]);
   expect(await get(server.urls[0]!, "/health")).toBe('{"health":"true"}');

@@ -15,6 +15,6 @@ function escaped(one: string): string {
 }
 
 /** Prints an escaped line to standard error. */
-export function tell(line: string): void {
+export function printError(line: string): void {
   console.error(process.stderr.isTTY ? visible(line) : line);
 }

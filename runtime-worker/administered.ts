@@ -11,8 +11,8 @@ export interface Administered {
   /** Called when the new state is durable, or has failed to become so. A new instance has to take over. */
   readonly onReplaced: () => void;
   /** Called for each change, and for each copy of all data. */
-  readonly audit: (done: AuditedAct) => void;
+  readonly audit: (done: AuditedOperation) => void;
 }
 
 /** An operation for the audit log. */
-export type AuditedAct = Pick<AuditRecord, "operation" | "subject" | "revision" | "error">;
+export type AuditedOperation = Pick<AuditRecord, "operation" | "subject" | "revision" | "error">;

@@ -24,7 +24,7 @@ export async function administerBackups(request: Request, { member, audit }: Adm
   if (request.method === "GET") return Response.json({ backups: await backups.list() });
   if (request.method !== "POST") return refusal(405, "method_not_allowed", "use GET or POST for backups");
   audit({ operation: "snapshot" });
-  return Response.json(await backups.make(), { status: 201 });
+  return Response.json(await backups.create(), { status: 201 });
 }
 
 /**

@@ -31,11 +31,11 @@ test("the alarm of an earlier instance is known and not set again", async () => 
 test("after it has fired, the alarm is set for the earliest due time, but not immediately", () => {
   const { alarm, set } = setup();
   alarm.notLaterThan(100);
-  alarm.rung();
+  alarm.fired();
   alarm.rearm(1_000, undefined, null);
   expect([set, alarm.at]).toEqual([[100], null]);
   alarm.rearm(1_000, 5_000, 3_000);
-  alarm.rung();
+  alarm.fired();
   alarm.rearm(4_000, 900);
   expect(set).toEqual([100, 5_000, 3_000, 4_100]);
 });

@@ -43,7 +43,7 @@ export class AlarmClock {
   }
 
   /** Call this when the alarm has fired. The platform has removed it. */
-  rung(): void {
+  fired(): void {
     this.#at = null;
   }
 

@@ -51,7 +51,7 @@ function setUp(options: Partial<BackupsOptions> = {}) {
   const nameless = () => new Backups({ bucket, sql, replica, everyMs: HOUR, kept: 2, wallMs: () => now.ms, ...options });
   const open = () => {
     const backups = nameless();
-    backups.nameIs("a");
+    backups.setName("a");
     return backups;
   };
   return { now, files, open, nameless, bucket };
@@ -97,7 +97,7 @@ test("a small backup takes little memory, since many objects can share it", asyn
   const { open, bucket } = setUp();
   let bytes = Infinity;
   bucket.put = async (_, value) => void (bytes = value.buffer.byteLength);
-  await open().make();
+  await open().create();
   expect(bytes).toBeLessThan(MIB / 4);
 });
 
@@ -108,7 +108,7 @@ test("old backups are removed, and nothing else is", async () => {
   for (const other of ["a/notes.txt", "a/20200101T000000Z.snap.old", "ab/20200101T000000Z.snap"]) files.set(other, []);
   for (let hour = 0; hour < 4; hour++) {
     now.ms += HOUR;
-    await backups.make();
+    await backups.create();
   }
   expect((await backups.list()).map(({ name }) => name)).toEqual(["a/20261224T210000Z.snap", "a/20261224T220000Z.snap"]);
   expect(files.size).toBe(5);
@@ -124,7 +124,7 @@ test("a large backup is sent in parts of one size", async () => {
   const { now, files, open } = setUp();
   now.chunk = new Uint8Array(3 * MIB);
   now.chunks = 7;
-  const { name, bytes } = await open().make();
+  const { name, bytes } = await open().create();
   const sizes = files.get(name)!.map(({ length }) => length);
   expect(sizes.slice(0, -1)).toEqual([8 * MIB, 8 * MIB]);
   expect(sizes.reduce((sum, size) => sum + size)).toBe(bytes);

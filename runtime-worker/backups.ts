@@ -3,7 +3,7 @@
  * `orders/20261224T180000Z.snap`. An unchanged namespace is neither backed up nor woken.
  */
 import { createHash } from "node:crypto";
-import { readFact, removeFact, writeFact } from "../adapters/durable-object-storage/facts.ts";
+import { readMetadata, removeMetadata, writeMetadata } from "../adapters/durable-object-storage/metadata.ts";
 import type { SqlDatabase } from "../adapters/durable-object-storage/sql-database.ts";
 import type { Replica } from "../core/replica/replica.ts";
 import { must } from "../core/invariant.ts";
@@ -41,7 +41,7 @@ interface Last {
 }
 
 /** Call this when the state has been replaced, since no backup has the new one. */
-export const forgetLastBackup = (sql: SqlDatabase): void => removeFact(sql, LAST);
+export const forgetLastBackup = (sql: SqlDatabase): void => removeMetadata(sql, LAST);
 
 export class Backups {
   readonly #options: BackupsOptions;
@@ -52,16 +52,16 @@ export class Backups {
 
   constructor(options: BackupsOptions) {
     this.#options = options;
-    this.#namespace = readFact(options.sql, "name");
-    const last = readFact(options.sql, LAST);
+    this.#namespace = readMetadata(options.sql, "name");
+    const last = readMetadata(options.sql, LAST);
     this.#last = last === undefined ? undefined : (JSON.parse(last) as Last);
   }
 
   /** Names the namespace. Before that, no backup can be due. @returns whether the name was not known yet */
-  nameIs(namespace: string): boolean {
+  setName(namespace: string): boolean {
     if (this.#namespace !== undefined) return false;
     this.#namespace = namespace;
-    writeFact(this.#options.sql, "name", namespace);
+    writeMetadata(this.#options.sql, "name", namespace);
     return true;
   }
 
@@ -83,7 +83,7 @@ export class Backups {
 
   #remember(last: Last): void {
     this.#last = last;
-    writeFact(this.#options.sql, LAST, JSON.stringify(last));
+    writeMetadata(this.#options.sql, LAST, JSON.stringify(last));
   }
 
   /** Creates a backup if one is due. */
@@ -93,11 +93,11 @@ export class Backups {
     if (dueMs === null || dueMs > wallMs()) return;
     // Persisted, because the platform terminates an object that runs too long, and the next instance must not retry at once.
     this.#remember({ ...this.#last!, triedMs: wallMs() });
-    await this.make();
+    await this.create();
   }
 
   /** Creates a backup now, or joins the one in progress. */
-  make(): Promise<Backup> {
+  create(): Promise<Backup> {
     this.#running ??= this.#make().finally(() => (this.#running = undefined));
     return this.#running;
   }

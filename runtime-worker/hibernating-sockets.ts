@@ -3,10 +3,10 @@
  * socket and the last revision that was sent. The next instance continues from there with the stored revisions.
  */
 import type { ApiRequest } from "../core/api/http/exchange.ts";
-import { type ConnectionFacts, pathAndQuery } from "../core/api/http/exchange-fetch.ts";
+import { type ConnectionInfo, pathAndQuery } from "../core/api/http/exchange-fetch.ts";
 import { RequestCredentials } from "../core/api/v1/framework/request-credentials.ts";
 import type { V1Sockets } from "../core/api/v1/routes.ts";
-import type { KeptWatch, ResumableSocket } from "../core/api/v1/operations/watch-socket.ts";
+import type { PersistedWatch, ResumableSocket } from "../core/api/v1/operations/watch-socket.ts";
 import { EMPTY } from "../core/bytes/bytes.ts";
 import { errBadField } from "../core/errors.ts";
 
@@ -30,7 +30,7 @@ interface Opener {
 interface Attachment extends Omit<Opener, "user"> {
   /** Left out by earlier releases. */
   readonly user?: string | undefined;
-  readonly watches: readonly KeptWatch[];
+  readonly watches: readonly PersistedWatch[];
 }
 
 interface Listeners {
@@ -52,11 +52,11 @@ export class HibernatingSockets {
   }
 
   /**
-   * Returns `ConnectionFacts.upgrade` for a request.
+   * Returns `ConnectionInfo.upgrade` for a request.
    * @param user overrides the request's credentials
    * @param accept passes the socket to the platform
    */
-  upgradeFor(request: Request, user: string | undefined, accept: (socket: HibernatableWebSocket) => void): ConnectionFacts["upgrade"] {
+  upgradeFor(request: Request, user: string | undefined, accept: (socket: HibernatableWebSocket) => void): ConnectionInfo["upgrade"] {
     return (onSocket) => {
       const opening = requestOf(pathAndQuery(request.url), (name) => request.headers.get(name) ?? undefined, user);
       const { 0: client, 1: server } = new WebSocketPair();

@@ -5,7 +5,7 @@
 import { createHash } from "node:crypto";
 import { nextTick } from "../adapters/cron/next-tick.ts";
 import { ClosableDatabase } from "../adapters/durable-object-storage/closable-database.ts";
-import { readFact, removeFact, writeFact } from "../adapters/durable-object-storage/facts.ts";
+import { readMetadata, removeMetadata, writeMetadata } from "../adapters/durable-object-storage/metadata.ts";
 import { dropRestored } from "../adapters/durable-object-storage/restored-versions.ts";
 import { SqlLeaseDeadlines } from "../adapters/durable-object-storage/sql-lease-deadlines.ts";
 import { SqlStateStorage } from "../adapters/durable-object-storage/sql-state-storage.ts";
@@ -17,7 +17,7 @@ import { withBcrypt } from "../core/api/auth/bcrypt-hashes.ts";
 import { type App, createApp } from "../core/api/app/create-app.ts";
 import { type StoreApis, storeApis } from "../core/api/app/store-apis.ts";
 import type { V1Sockets } from "../core/api/v1/routes.ts";
-import { LATE_TIMER_TOLERANCE_MS, SCHEDULES, ScheduleDuty } from "../core/api/v1/jobs/schedule-job.ts";
+import { LATE_TIMER_TOLERANCE_MS, SCHEDULES, ScheduleJob } from "../core/api/v1/jobs/schedule-job.ts";
 import { type V1Deps, v1Services } from "../core/api/v1/framework/services.ts";
 import { decodeBase64, encodeBase64 } from "../core/bytes/base64.ts";
 import { fromUint8Array, toUint8Array } from "../core/bytes/bytes.ts";
@@ -25,7 +25,7 @@ import type { Identity } from "../core/replica/log-storage-port.ts";
 import { Replica } from "../core/replica/replica.ts";
 import { StoredSolo } from "../core/replica/stored-solo.ts";
 import { isInRange } from "../core/store/mvcc/key-range.ts";
-import { RULES } from "../core/store/state-machine-version.ts";
+import { LATEST_STATE_VERSION } from "../core/store/state-machine-version.ts";
 import type { RevisionRecord } from "../core/store/version-store-port.ts";
 import { AlarmClock } from "./alarm-clock.ts";
 import { Backups } from "./backups.ts";
@@ -78,7 +78,7 @@ export class NamespaceMember {
   readonly sockets: V1Sockets;
   readonly backups: Backups | undefined;
   readonly #consensus: StoredSolo;
-  readonly #schedules: ScheduleDuty;
+  readonly #schedules: ScheduleJob;
   readonly #scheduler = new Scheduler({ monotonicMs: () => clock.monotonicMs(), defer: (call) => after(0, call), after });
   readonly #alarm: AlarmClock;
   /** Whether the directory lists the namespace. */
@@ -103,18 +103,18 @@ export class NamespaceMember {
     const tables = (this.#tables = new ClosableDatabase(storage));
     const state = new SqlStateStorage(tables);
     dropRestored(storage.sql);
-    const known = readFact(storage.sql, "birth");
-    this.#isListed = readFact(storage.sql, "listed") !== undefined;
-    this.#isClosed = readFact(storage.sql, "closed") !== undefined;
+    const known = readMetadata(storage.sql, "birth");
+    this.#isListed = readMetadata(storage.sql, "listed") !== undefined;
+    this.#isClosed = readMetadata(storage.sql, "closed") !== undefined;
     const initial = known === undefined ? this.#create() : (JSON.parse(known) as InitialData);
-    const { autoCompactionRevisions: retentionRevisions, historyGivesWay: givesWay } = settings;
+    const { autoCompactionRevisions: retentionRevisions, historyGivesWay: compactsForSpace } = settings;
     const { appliedIndex } = state.load();
-    const rulesSince = state.rulesSince(clock.wallMs());
+    const rulesSince = state.versionSupportedSince(clock.wallMs());
     this.#consensus = new StoredSolo({
       storage: { transaction: (work) => storage.transactionSync(work), sync: () => this.#sync() },
       identity: initial.identity,
       appliedIndex,
-      meta: { name: "default", peerUrls: [], clientUrls: [], rules: RULES, rulesSince },
+      meta: { name: "default", peerUrls: [], clientUrls: [], rules: LATEST_STATE_VERSION, rulesSince },
       // Requests that have already arrived share one transaction and one sync.
       defer: (task) => void after(0, task),
     });
@@ -127,8 +127,8 @@ export class NamespaceMember {
       pause: () => this.#scheduler.yield("system"),
       tickMs: 100,
       snapshotEntries: Infinity, // there is no log
-      quotaBytes: Number(readFact(storage.sql, "quota") ?? settings.quotaBytes),
-      autoCompaction: retentionRevisions === 0 ? { mode: "off" } : { mode: "revision", retentionRevisions, givesWay },
+      quotaBytes: Number(readMetadata(storage.sql, "quota") ?? settings.quotaBytes),
+      autoCompaction: retentionRevisions === 0 ? { mode: "off" } : { mode: "revision", retentionRevisions, compactsForSpace },
       strictReconfigCheck: true,
       upgradeHoldMs: settings.upgradeHoldMs,
       attributes: () => {
@@ -167,7 +167,7 @@ export class NamespaceMember {
       }),
     });
     const v1 = this.#v1Deps(options, authenticator);
-    this.#schedules = new ScheduleDuty(v1Services(v1), { seen: this.replica.store.revision, toleranceMs: LATE_TIMER_TOLERANCE_MS });
+    this.#schedules = new ScheduleJob(v1Services(v1), { seen: this.replica.store.revision, toleranceMs: LATE_TIMER_TOLERANCE_MS });
     const { routes, sockets } = storeApis({
       v1,
       every,
@@ -183,21 +183,21 @@ export class NamespaceMember {
   #armAlarm(): void {
     // Must come first: schedule times are not in the tables, so an existing alarm covers them, but one set below would not.
     if (this.#alarm.at === null && this.#schedules.hasAny) this.#alarm.notLaterThan(clock.wallMs());
-    this.#alarm.notLaterThan(this.replica.nextDutyMs);
+    this.#alarm.notLaterThan(this.replica.nextTickDueMs);
     this.#alarm.notLaterThan(this.backups?.dueMs);
   }
 
   /** Sets the namespace name, which backups need and the platform does not provide. */
-  nameIs(namespace: string): void {
-    if (this.backups?.nameIs(namespace) === true) this.#alarm.notLaterThan(this.backups.dueMs);
+  setName(namespace: string): void {
+    if (this.backups?.setName(namespace) === true) this.#alarm.notLaterThan(this.backups.dueMs);
   }
 
   #create(): InitialData {
     const identity = { clusterId: randomId(), memberId: randomId(), diskId: randomId() };
     const initial = { identity, tokenKey: encodeBase64(fromUint8Array(randomBytes(TOKEN_KEY_BYTES))) };
-    writeFact(this.#storage.sql, "birth", JSON.stringify(initial));
+    writeMetadata(this.#storage.sql, "birth", JSON.stringify(initial));
     // Namespaces of earlier releases lack this entry, and allow anonymous access.
-    writeFact(this.#storage.sql, "closed", "yes");
+    writeMetadata(this.#storage.sql, "closed", "yes");
     this.#isClosed = true;
     return initial;
   }
@@ -216,7 +216,7 @@ export class NamespaceMember {
       wallMs: () => clock.wallMs(),
       monotonicMs: () => clock.monotonicMs(),
       onInternalError: (error) => onError(error, { what: "a request of the v1 API" }),
-      onDutyRefused: ({ job, subject, error }) => onError(error, { what: `${job} ${subject}` }),
+      onJobRefused: ({ job, subject, error }) => onError(error, { what: `${job} ${subject}` }),
       version,
       nextTick,
     };
@@ -236,7 +236,7 @@ export class NamespaceMember {
 
   /** Sets the alarm in the same event-loop iteration as the transaction, so that both commit atomically. */
   #sync(): Promise<void> {
-    this.#alarm.notLaterThan(this.replica.nextDutyMs);
+    this.#alarm.notLaterThan(this.replica.nextTickDueMs);
     this.#alarm.notLaterThan(this.backups?.dueMs);
     return this.#storage.sync();
   }
@@ -247,23 +247,23 @@ export class NamespaceMember {
   }
 
   /** Runs compaction and other maintenance after a request, because no alarm is set for it. */
-  upkeep(): void {
+  runMaintenance(): void {
     if (this.#commits < MAINTENANCE_REVISIONS) return;
     this.#commits = 0;
     this.replica.tick();
   }
 
   /** Does all due work and sets the alarm for the next time. Failed work is retried then. */
-  async alarmRang(): Promise<void> {
-    this.#alarm.rung();
+  async handleAlarm(): Promise<void> {
+    this.#alarm.fired();
     try {
       this.replica.tick();
-      this.#schedules.lookAgain();
+      this.#schedules.rescan();
       await this.#schedules.tick();
       await this.#backUp();
       while (this.replica.pendingProposals > 0) await this.#scheduler.pause();
     } finally {
-      this.#alarm.rearm(clock.wallMs(), this.replica.nextDutyMs, this.#schedules.nextAtMs, this.backups?.dueMs);
+      this.#alarm.rearm(clock.wallMs(), this.replica.nextTickDueMs, this.#schedules.nextAtMs, this.backups?.dueMs);
     }
   }
 
@@ -290,8 +290,8 @@ export class NamespaceMember {
   /** @param isOpen whether the namespace allows anonymous access while it has no users */
   listed(isOpen: boolean): void {
     this.#isListed = true;
-    writeFact(this.#storage.sql, "listed", "yes");
-    if (isOpen) removeFact(this.#storage.sql, "closed");
+    writeMetadata(this.#storage.sql, "listed", "yes");
+    if (isOpen) removeMetadata(this.#storage.sql, "closed");
     this.#isClosed &&= !isOpen;
   }
 
@@ -310,7 +310,7 @@ export class NamespaceMember {
 
   /** Sets and stores the quota of this namespace. */
   async setQuota(bytes: number): Promise<void> {
-    writeFact(this.#storage.sql, "quota", String(bytes));
+    writeMetadata(this.#storage.sql, "quota", String(bytes));
     this.replica.quotaBytes = bytes;
     await this.#storage.sync();
   }

@@ -10,7 +10,7 @@ import { directoryOf } from "./directory-object.ts";
 import { isOwnersUrl } from "../core/owner-address.ts";
 import { ROOT } from "../core/store/auth/auth-store.ts";
 import { administer, administerBackups, administerSnapshot } from "./administration.ts";
-import { noNamespace, noRightToAdminister, refusal } from "./refusal.ts";
+import { noNamespace, adminRequired, refusal } from "./refusal.ts";
 import { HibernatingSockets } from "./hibernating-sockets.ts";
 import { NamespaceMember } from "./namespace-member.ts";
 import { log, logAudit } from "./log.ts";
@@ -20,7 +20,7 @@ import { ADMIN_PATH, MOUNT, namespaceOf } from "./namespaces.ts";
 import { mayAdminister, ownersRequest } from "./owner.ts";
 import { type Env, type Settings, settingsOf } from "./settings.ts";
 import { VERSION } from "./version.ts";
-import type { AuditedAct } from "./administered.ts";
+import type { AuditedOperation } from "./administered.ts";
 
 const CLOSED =
   "this store has no users yet, so it answers only its owner: send the variable ADMIN_TOKEN as a bearer token, and create users; " +
@@ -109,7 +109,7 @@ export class QuorateNamespace {
     if (this.#isReplaced) return refusal(503, "unavailable", "the state has just been replaced: try again", { "retry-after": "1" });
     const [, administered, part] = ADMIN_PATH.exec(path) ?? [];
     // The Worker checks this too, but a user's own Worker may forward requests unchecked.
-    if (administered !== undefined && !(await mayAdminister(sent, settings))) return noRightToAdminister();
+    if (administered !== undefined && !(await mayAdminister(sent, settings))) return adminRequired();
     const chosen = namespaceOf(sent, settings);
     if (administered === undefined && "why" in chosen) return noNamespace(chosen); // only bindings get here without the check of the Worker
     const request = "name" in chosen && chosen.path !== path ? atPath(sent, chosen.path) : sent;
@@ -121,12 +121,12 @@ export class QuorateNamespace {
     if (isStranger && this.#opened === null && !(await this.#areNewOnesOpen("GET", settings))) return closed(request, accessOf(settings));
     const open = await this.#open();
     const { member } = open;
-    member.nameIs(this.#name);
+    member.setName(this.#name);
     const listing = member.isListed ? undefined : this.#register(open);
     try {
       if (administered !== undefined) {
         const whose = { from: addressIn(request), request: `${request.method} ${path}`, user: ROOT };
-        const audit = (done: AuditedAct): void => open.audit?.({ ...whose, ...done });
+        const audit = (done: AuditedOperation): void => open.audit?.({ ...whose, ...done });
         const { storage } = this.#state;
         const onReplacing = (): void => void (this.#isReplaced = true);
         const target = { member, storage, onReplacing, onReplaced: () => this.#restart(), audit };
@@ -142,7 +142,7 @@ export class QuorateNamespace {
       if (!isOwnersUrl(sent.url)) this.#clientUrl = originOf(sent.url) + (sent.headers.get(MOUNT) ?? "") + base;
       return withBase(await this.#respond(owners ?? request, open, owners && ROOT), base);
     } finally {
-      member.upkeep();
+      member.runMaintenance();
     }
   }
 
@@ -185,7 +185,7 @@ export class QuorateNamespace {
   async alarm(): Promise<void> {
     const { member } = await this.#open();
     if (this.#isReplaced) await this.#state.storage.setAlarm(Date.now() + NEXT_INSTANCE_MS);
-    else await member.alarmRang();
+    else await member.handleAlarm();
   }
 
   async webSocketMessage(socket: HibernatableWebSocket, data: string | ArrayBuffer): Promise<void> {

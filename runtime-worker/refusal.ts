@@ -10,7 +10,7 @@ export function refusal(status: number, reason: string, detail: string, headers:
 }
 
 /** Error response for an `/admin` request that is not from the owner. */
-export function noRightToAdminister(): Response {
+export function adminRequired(): Response {
   return refusal(401, "unauthenticated", "the header Authorization must be: Bearer ADMIN_TOKEN", { "www-authenticate": "Bearer" });
 }
 

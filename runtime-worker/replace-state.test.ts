@@ -77,8 +77,8 @@ test("a backup under way ends with an error, and not with parts of two states", 
 
 test("the next instance takes over when the new state is durable, and backs it up", async () => {
   const { storage, member, replace } = await setUp();
-  member.nameIs("a");
-  await member.backups!.make();
+  member.setName("a");
+  await member.backups!.create();
   expect(member.backups!.dueMs).toBe(null);
   const events: string[] = [];
   storage.sync = async () => {

@@ -10,7 +10,7 @@ import { RestoredVersions, adoptRestored, dropRestored } from "../adapters/durab
 import { SqlLeaseDeadlines } from "../adapters/durable-object-storage/sql-lease-deadlines.ts";
 import { SqlStateStorage } from "../adapters/durable-object-storage/sql-state-storage.ts";
 import { errTooManyRequests, errUnsupported } from "../core/errors.ts";
-import { type SinkMaker, readSnapshotInto } from "../core/store/snapshot/snapshot-reader.ts";
+import { type SinkFactory, readSnapshotInto } from "../core/store/snapshot/snapshot-reader.ts";
 import { unsealing } from "../core/store/snapshot/snapshot-seal.ts";
 import { StateMachine } from "../core/store/state-machine.ts";
 import { forgetLastBackup } from "./backups.ts";
@@ -48,7 +48,7 @@ async function replace(file: AsyncIterable<Uint8Array>, bump: number, administer
   const { member, storage, onReplacing, onReplaced } = administered;
   const { replica } = member;
   let stores = 0;
-  const sinkOf: SinkMaker<ReturnType<RestoredVersions["finish"]>> = (options) => {
+  const sinkOf: SinkFactory<ReturnType<RestoredVersions["finish"]>> = (options) => {
     if (stores++ > 0) throw errUnsupported("the snapshot contains namespaces: save and restore each one alone");
     return new RestoredVersions(storage.sql, options, bump === 0 && replica.store.revision <= options.revision);
   };

@@ -8,10 +8,10 @@ import { QuorateDirectory, directoryOf } from "./directory-object.ts";
 import { log } from "./log.ts";
 import { QuorateNamespace } from "./namespace-object.ts";
 import { mountOf } from "../core/api/app/mountable.ts";
-import { pretendsToBeOwner } from "../core/owner-address.ts";
+import { spoofsOwnerAddress } from "../core/owner-address.ts";
 import { ADMIN_PATH, MOUNT, namedNamespace, namespaceOf } from "./namespaces.ts";
 import { hasAdminToken } from "./owner.ts";
-import { noNamespace, noRightToAdminister, refusal } from "./refusal.ts";
+import { noNamespace, adminRequired, refusal } from "./refusal.ts";
 import { type Env, SettingError, type Settings, settingsOf } from "./settings.ts";
 
 export { QuorateDirectory, QuorateNamespace };
@@ -47,7 +47,7 @@ function settingsIn(env: Env): Settings {
 
 async function answer(request: Request, env: Env, settings: Settings): Promise<Response> {
   if (request.headers.get("content-type")?.startsWith("application/grpc") === true) return noGrpc();
-  if (pretendsToBeOwner(request.url)) return refusal(421, "permission_denied", "this address is only for bindings of the owner's Workers");
+  if (spoofsOwnerAddress(request.url)) return refusal(421, "permission_denied", "this address is only for bindings of the owner's Workers");
   const { path } = pathAndQuery(request.url);
   if (path === "/admin" || path.startsWith("/admin/")) return administer(request, path, { env, settings });
   const chosen = namespaceOf(request, settings);
@@ -107,7 +107,7 @@ function noGrpc(): Response {
 async function administer(request: Request, path: string, deployment: Deployment): Promise<Response> {
   const { adminToken } = deployment.settings;
   if (adminToken === null) return refusal(403, "permission_denied", "administration is disabled because ADMIN_TOKEN is not set");
-  if (!(await hasAdminToken(request, deployment.settings))) return noRightToAdminister();
+  if (!(await hasAdminToken(request, deployment.settings))) return adminRequired();
   const [, name] = ADMIN_PATH.exec(path) ?? [null];
   if (name === null) return refusal(404, "nothing_there", "use /admin/namespaces or /admin/namespaces/NAME");
   if (name === undefined) return list(request, deployment);

@@ -11,7 +11,7 @@ import { readOf } from "../core/recipes/requests.ts";
 import { Replica } from "../core/replica/replica.ts";
 import { Solo } from "../core/replica/solo.ts";
 import type { KeyValue, LeaseId } from "../core/store/command.ts";
-import { RULES } from "../core/store/state-machine-version.ts";
+import { LATEST_STATE_VERSION } from "../core/store/state-machine-version.ts";
 import type { WatchEvent } from "../core/store/watch/watcher.ts";
 import type { VirtualTime } from "./virtual-time.ts";
 
@@ -53,7 +53,7 @@ export class MemoryMember {
       tickMs: TICK_MS,
       snapshotEntries: 1_000_000,
       quotaBytes: 2 ** 30,
-      autoCompaction: { mode: "off", givesWay: true },
+      autoCompaction: { mode: "off", compactsForSpace: true },
       strictReconfigCheck: true,
       attributes: () => null,
       onFailed: (error) => {
@@ -71,7 +71,7 @@ export class MemoryMember {
   static async start(time: VirtualTime, seed: number): Promise<MemoryMember> {
     const member = new MemoryMember(time, seed);
     await member.replica.start();
-    await member.replica.propose({ kind: "rules", rules: RULES }); // as in a new cluster
+    await member.replica.propose({ kind: "rules", rules: LATEST_STATE_VERSION }); // as in a new cluster
     member.#record();
     member.#tick();
     return member;

@@ -31,7 +31,7 @@ export type Fault =
   | "unreachable";
 
 /** The server side. */
-export type Answer = (request: Request) => Response | Promise<Response>;
+export type Handler = (request: Request) => Response | Promise<Response>;
 
 export interface TestRequest {
   /** Number of the request, counted from 1 for each client. */
@@ -69,14 +69,14 @@ export class TestNetwork {
   /** Pass this to any code that needs a `fetch`. */
   readonly fetch: Fetch = (url, init) => this.#fetch(url, init);
   readonly #time: VirtualTime;
-  readonly #handler: Answer;
+  readonly #handler: Handler;
   readonly #headers: () => Record<string, string>;
   #link = new Link();
   #cut: Promise<void> | undefined;
   #heal = (): void => {};
 
   /** @param headers added to every response */
-  constructor(time: VirtualTime, handler: Answer, headers: () => Record<string, string>) {
+  constructor(time: VirtualTime, handler: Handler, headers: () => Record<string, string>) {
     this.#time = time;
     this.#handler = handler;
     this.#headers = headers;

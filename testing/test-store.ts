@@ -7,15 +7,15 @@ import type { ConnectOptions } from "../client/connect.ts";
 import { Authenticator } from "../core/api/auth/authenticator.ts";
 import { createApp } from "../core/api/app/create-app.ts";
 import { nextTick } from "../adapters/cron/next-tick.ts";
-import { CheckDuty } from "../core/api/v1/jobs/health-check-job.ts";
-import { DUTY_LOOK_MS, ScheduleDuty } from "../core/api/v1/jobs/schedule-job.ts";
+import { HealthCheckJob } from "../core/api/v1/jobs/health-check-job.ts";
+import { JOB_TICK_MS, ScheduleJob } from "../core/api/v1/jobs/schedule-job.ts";
 import { type V1Deps, v1Services } from "../core/api/v1/framework/services.ts";
 import { v1Routes } from "../core/api/v1/routes.ts";
 import { utf8Decode } from "../core/bytes/utf8.ts";
 import { Xoshiro128 } from "../core/raft/prng.ts";
 import type { LeaseId } from "../core/store/command.ts";
 import { MemoryMember, STARTED_AT, STORE_OPTIONS, randomBytes } from "./memory-member.ts";
-import { type Answer, TestNetwork } from "./test-network.ts";
+import { type Handler, TestNetwork } from "./test-network.ts";
 import { VirtualTime } from "./virtual-time.ts";
 import { instantScheduler } from "./instant-scheduler.ts";
 
@@ -43,7 +43,7 @@ export class TestStore implements AsyncDisposable {
   readonly time: VirtualTime;
   readonly #member: MemoryMember;
   readonly #seed: number;
-  readonly #handler: Answer;
+  readonly #handler: Handler;
   readonly #bugs: unknown[] = [];
   #clients = 0;
 
@@ -78,10 +78,10 @@ export class TestStore implements AsyncDisposable {
       prober: probe && { allows: () => true, probe: ({ href }) => Promise.resolve(probe(href)) },
     };
     const routes = v1Routes(deps);
-    const jobs = [new ScheduleDuty(v1Services(deps)), new CheckDuty(v1Services(deps))];
+    const jobs = [new ScheduleJob(v1Services(deps)), new HealthCheckJob(v1Services(deps))];
     const poll = (): void => {
       for (const job of jobs) void job.tick();
-      time.after(DUTY_LOOK_MS, poll);
+      time.after(JOB_TICK_MS, poll);
     };
     poll();
     const access = { corsOrigins: [], hosts: ["*"] };

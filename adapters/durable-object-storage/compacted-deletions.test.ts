@@ -6,7 +6,7 @@ import { deleteOp, keysUnder, oneKey, putOp, txnOf } from "../../core/recipes/re
 import type { Command, CommandBody, StoreCommand } from "../../core/store/command.ts";
 import { VersionTotaller } from "../../core/store/mvcc/version-totals.ts";
 import { renewedSnapshot } from "../../core/store/snapshot/renewed-snapshot.ts";
-import { ROW_RULES, RULES } from "../../core/store/state-machine-version.ts";
+import { ROW_STATE_VERSION, LATEST_STATE_VERSION } from "../../core/store/state-machine-version.ts";
 import { SnapshotCursor } from "../../core/store/snapshot/snapshot-cursor.ts";
 import { readSnapshotInto } from "../../core/store/snapshot/snapshot-reader.ts";
 import { writeSnapshot } from "../../core/store/snapshot/snapshot-writer.ts";
@@ -28,7 +28,7 @@ function apply(state: StateMachine, body: CommandBody): void {
 }
 
 /** Compacts at a revision that mixes puts and deletions. @returns the events from that revision on */
-function fill(state: StateMachine, { rules = RULES, count = 3, name = "" } = {}): string[] {
+function fill(state: StateMachine, { rules = LATEST_STATE_VERSION, count = 3, name = "" } = {}): string[] {
   const keys = Array.from({ length: count }, (_, n) => `k/d${n}`).sort();
   const commands: StoreCommand[] = [
     { kind: "txn", ...txnOf([], [...keys, "k/b"].map(put)) },
@@ -88,13 +88,13 @@ describe.each([
 
   test("a snapshot for earlier releases keeps hash and size, and its reader reports the gap until the next compaction", async () => {
     const state = create();
-    const events = fill(state, { rules: ROW_RULES });
+    const events = fill(state, { rules: ROW_STATE_VERSION });
     expect(watched(state)).toEqual(events);
     const other = await restored(snapshotOf(state), create());
     expect([other.hash(), other.sizeInUseBytes()]).toEqual([state.hash(), state.sizeInUseBytes()]);
     expect(watched(other)).toEqual(["compacted 4"]);
     expect(watched(other, { range: oneKey(ascii("k/z")) })).toEqual(["put k/z 3"]);
-    apply(other, { kind: "rules", rules: RULES });
+    apply(other, { kind: "rules", rules: LATEST_STATE_VERSION });
     expect(watched(await restored(snapshotOf(other), create()))).toEqual(["compacted 4"]);
     apply(other, { kind: "compact", revision: 4 });
     expect(watched(other)).toEqual(["put k/b 4"]);

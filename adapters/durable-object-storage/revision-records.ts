@@ -6,7 +6,7 @@ import { type Bytes, EMPTY, fromUint8Array, toUint8Array } from "../../core/byte
 import { MsgpackReader, MsgpackWriter } from "../../core/bytes/msgpack.ts";
 import { readNote, writeNote } from "../../core/store/note-codec.ts";
 import type { V2Note } from "../../core/store/v2-tree/v2-command.ts";
-import { PIECE_BYTES, type SqlDatabase, type SqlValue } from "./sql-database.ts";
+import { ROW_CHUNK_BYTES, type SqlDatabase, type SqlValue } from "./sql-database.ts";
 
 export interface StoredRevision {
   readonly revision: number;
@@ -25,8 +25,8 @@ export const bytesOf = (value: SqlValue | undefined): Bytes => fromUint8Array(ne
 /** @param freed number of bytes that a compaction at this revision frees */
 export function writeRevision(sql: SqlDatabase, { revision, time, keys, note, author }: StoredRevision, freed: number): void {
   const body = encode(keys, note, author);
-  for (let at = 0, chunk = 0; at === 0 || at < body.length; at += PIECE_BYTES, chunk++) {
-    const part = body.slice(at, at + PIECE_BYTES);
+  for (let at = 0, chunk = 0; at === 0 || at < body.length; at += ROW_CHUNK_BYTES, chunk++) {
+    const part = body.slice(at, at + ROW_CHUNK_BYTES);
     sql.exec(
       "INSERT INTO revisions (revision, piece, time, freed, body) VALUES (?, ?, ?, ?, ?)",
       ...[revision, chunk, time, freed],

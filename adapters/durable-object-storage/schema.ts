@@ -6,7 +6,7 @@
  * 2^53, because the platform passes doubles; IDs of leases are decimal text.
  */
 import { QuorateError } from "../../core/errors.ts";
-import { FIRST_RULES } from "../../core/store/state-machine-version.ts";
+import { FIRST_STATE_VERSION } from "../../core/store/state-machine-version.ts";
 import type { SqlDatabase } from "./sql-database.ts";
 
 /** Version of the tables below. */
@@ -48,8 +48,8 @@ export function createTables(sql: SqlDatabase, names: readonly string[]): void {
 }
 
 /** Updates the table format to record whether the state-machine version is above 1. */
-export function markRules(sql: SqlDatabase, version: number): void {
-  sql.exec("UPDATE facts SET body = ? WHERE name = 'format'", version === FIRST_RULES ? FORMAT : FORMAT_VERSIONED);
+export function markStateVersion(sql: SqlDatabase, version: number): void {
+  sql.exec("UPDATE facts SET body = ? WHERE name = 'format'", version === FIRST_STATE_VERSION ? FORMAT : FORMAT_VERSIONED);
 }
 
 /** Whether there are tables, so that there can be data. */
@@ -73,7 +73,7 @@ export function prepareTables(sql: SqlDatabase): void {
 }
 
 /** The state has a state-machine version that only a newer release supports. */
-export function errUnknownRules(version: number): QuorateError {
+export function errUnknownVersion(version: number): QuorateError {
   return new QuorateError(
     "unimplemented",
     "unknownTables",

@@ -25,7 +25,7 @@ export interface SqlTransactions {
 export const ROW_BYTES_MAX = 2_000_000;
 
 /** Characters per text chunk. Fits into a row even if each character takes two bytes. */
-export const TEXT_PIECE_CHARS = 900_000;
+export const TEXT_CHUNK_CHARS = 900_000;
 
 /** Bytes per chunk of a record that may be larger than a row. */
-export const PIECE_BYTES = 1_000_000;
+export const ROW_CHUNK_BYTES = 1_000_000;

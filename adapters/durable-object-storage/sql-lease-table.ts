@@ -4,7 +4,7 @@ import { errLeaseExists, errLeaseNotFound, errLeaseTtlTooLarge } from "../../cor
 import { assert } from "../../core/invariant.ts";
 import { type LeaseId, NO_LEASE } from "../../core/store/command.ts";
 import { leaseHash } from "../../core/store/hash.ts";
-import { LEASE_TTL_SECONDS_MAX, OWN_IDS_FROM } from "../../core/store/lease/lease-table.ts";
+import { LEASE_TTL_SECONDS_MAX, INTERNAL_IDS_FROM } from "../../core/store/lease/lease-table.ts";
 import type { LeaseTable, V2Expiry, Lease, LeaseListener } from "../../core/store/state-storage-port.ts";
 import { blob, bytesOf } from "./revision-records.ts";
 import type { SqlDatabase, SqlValue } from "./sql-database.ts";
@@ -97,7 +97,7 @@ export class SqlLeaseTable implements LeaseTable {
   }
 
   unusedId(seed: number): LeaseId {
-    for (let id = OWN_IDS_FROM + BigInt(seed); ; id++) {
+    for (let id = INTERNAL_IDS_FROM + BigInt(seed); ; id++) {
       const text = id.toString();
       if (this.get(text) === undefined) return text;
     }

@@ -3,7 +3,7 @@ import { scaled } from "../../test/helpers/depth.ts";
 import type { Bytes } from "../../core/bytes/bytes.ts";
 import { withoutVerify } from "../../core/invariant.ts";
 import type { Command } from "../../core/store/command.ts";
-import { RULES } from "../../core/store/state-machine-version.ts";
+import { LATEST_STATE_VERSION } from "../../core/store/state-machine-version.ts";
 import { StateMachine } from "../../core/store/state-machine.ts";
 import { stateStorageContract } from "../../test/contract/state-storage-port.ts";
 import { sqliteStorage } from "../../test/helpers/sqlite-storage.ts";
@@ -36,10 +36,10 @@ test("tables of a newer release are not changed", () => {
 test("a state with an unsupported state-machine version is not opened", () => {
   const db = sqliteStorage();
   const storage = new SqlStateStorage(db);
-  storage.save({ ...storage.load(), rules: RULES });
-  expect(new SqlStateStorage(db).load().rules).toBe(RULES);
-  storage.save({ ...storage.load(), rules: RULES + 1 });
-  expect(() => new SqlStateStorage(db).load()).toThrow(`version ${RULES + 1}: a newer release has written it`);
+  storage.save({ ...storage.load(), rules: LATEST_STATE_VERSION });
+  expect(new SqlStateStorage(db).load().rules).toBe(LATEST_STATE_VERSION);
+  storage.save({ ...storage.load(), rules: LATEST_STATE_VERSION + 1 });
+  expect(() => new SqlStateStorage(db).load()).toThrow(`version ${LATEST_STATE_VERSION + 1}: a newer release has written it`);
 });
 
 const b = (text: string) => text as Bytes;

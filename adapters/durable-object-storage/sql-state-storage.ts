@@ -3,10 +3,10 @@
  * query, and again after a transaction was rolled back.
  */
 import type { Alarm } from "../../core/store/command.ts";
-import { FIRST_RULES, RULES } from "../../core/store/state-machine-version.ts";
-import type { StateFacts, StateStorage } from "../../core/store/state-storage-port.ts";
-import { readFacts, removeFact, writeFact, writeShortFact } from "./facts.ts";
-import { errUnknownRules, markRules, prepareTables } from "./schema.ts";
+import { FIRST_STATE_VERSION, LATEST_STATE_VERSION } from "../../core/store/state-machine-version.ts";
+import type { StateMetadata, StateStorage } from "../../core/store/state-storage-port.ts";
+import { readAllMetadata, removeMetadata, writeMetadata, writeShortMetadata } from "./metadata.ts";
+import { errUnknownVersion, markStateVersion, prepareTables } from "./schema.ts";
 import type { SqlTransactions } from "./sql-database.ts";
 import { type LeaseTotals, NO_LEASES, SqlLeaseTable } from "./sql-lease-table.ts";
 import { NO_SESSIONS, type SessionTotals, SqlSessionTable } from "./sql-session-table.ts";
@@ -41,7 +41,7 @@ export class SqlStateStorage implements StateStorage {
   /** Alarms and users in their stored form. */
   #alarms = "[]";
   #auth: string | null = null;
-  #version = FIRST_RULES;
+  #version = FIRST_STATE_VERSION;
   #supported: SupportedVersion | undefined;
 
   /** @throws QuorateError unimplemented if a newer release has written the tables */
@@ -53,18 +53,18 @@ export class SqlStateStorage implements StateStorage {
     this.sessions = new SqlSessionTable(db.sql);
   }
 
-  load(): StateFacts {
-    const metadata = readFacts(this.#db.sql);
+  load(): StateMetadata {
+    const metadata = readAllMetadata(this.#db.sql);
     const text = metadata.get("totals");
     const totals = text === undefined ? EMPTY_TOTALS : (JSON.parse(text) as Totals);
-    const { appliedIndex, clockMs, versions, leases, sessions, rules = FIRST_RULES, known } = totals;
-    if (rules > RULES) throw errUnknownRules(rules);
+    const { appliedIndex, clockMs, versions, leases, sessions, rules = FIRST_STATE_VERSION, known } = totals;
+    if (rules > LATEST_STATE_VERSION) throw errUnknownVersion(rules);
     this.versions.setTotals(versions);
     this.leases.setTotals(leases);
     this.sessions.setTotals(sessions);
     this.#position = { appliedIndex, clockMs };
     this.#version = rules;
-    this.#supported = known?.rules === RULES ? known : undefined;
+    this.#supported = known?.rules === LATEST_STATE_VERSION ? known : undefined;
     this.#alarms = metadata.get("alarms") ?? "[]";
     this.#auth = metadata.get("auth") ?? null;
     return { appliedIndex, clockMs, alarms: JSON.parse(this.#alarms) as Alarm[], auth: this.#auth, rules };
@@ -74,20 +74,20 @@ export class SqlStateStorage implements StateStorage {
    * The time since which all writers have supported the latest state-machine version, in milliseconds since 1970.
    * @param now used if no time is recorded yet. Stored with the next write
    */
-  rulesSince(now: number): number {
-    this.#supported ??= { rules: RULES, since: now };
+  versionSupportedSince(now: number): number {
+    this.#supported ??= { rules: LATEST_STATE_VERSION, since: now };
     return this.#supported.since;
   }
 
-  save({ appliedIndex, clockMs, alarms, auth, rules }: StateFacts): void {
+  save({ appliedIndex, clockMs, alarms, auth, rules }: StateMetadata): void {
     this.#position = { appliedIndex, clockMs };
-    if (rules !== this.#version) markRules(this.#db.sql, (this.#version = rules));
+    if (rules !== this.#version) markStateVersion(this.#db.sql, (this.#version = rules));
     this.#saveTotals();
     const raised = JSON.stringify(alarms);
-    if (raised !== this.#alarms) writeFact(this.#db.sql, "alarms", (this.#alarms = raised));
+    if (raised !== this.#alarms) writeMetadata(this.#db.sql, "alarms", (this.#alarms = raised));
     if (auth === this.#auth) return;
-    if (auth === null) removeFact(this.#db.sql, "auth");
-    else writeFact(this.#db.sql, "auth", auth);
+    if (auth === null) removeMetadata(this.#db.sql, "auth");
+    else writeMetadata(this.#db.sql, "auth", auth);
     this.#auth = auth;
   }
 
@@ -97,9 +97,9 @@ export class SqlStateStorage implements StateStorage {
       versions: this.versions.totals(),
       leases: this.leases.totals(),
       sessions: this.sessions.totals(),
-      ...(this.#version === FIRST_RULES ? {} : { rules: this.#version }),
+      ...(this.#version === FIRST_STATE_VERSION ? {} : { rules: this.#version }),
       ...(this.#supported === undefined ? {} : { known: this.#supported }),
     };
-    writeShortFact(this.#db.sql, "totals", JSON.stringify(totals));
+    writeShortMetadata(this.#db.sql, "totals", JSON.stringify(totals));
   }
 }

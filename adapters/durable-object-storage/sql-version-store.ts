@@ -24,8 +24,8 @@ import { type KeyBounds, boundsOf } from "../../core/store/mvcc/key-range.ts";
 import type { Deletion } from "../../core/store/mvcc/compacted-deletions.ts";
 import type { FrozenVersions } from "../../core/store/mvcc/frozen-versions.ts";
 import type { LoadedVersions } from "../../core/store/mvcc/store-parts.ts";
-import { KnownCounts } from "../../core/store/mvcc/known-counts.ts";
-import { type RangeSource, answerRange, answerSingle, restOf } from "../../core/store/mvcc/range-request.ts";
+import { CountCache } from "../../core/store/mvcc/count-cache.ts";
+import { type RangeSource, executeRange, executeSingle, remainingRange } from "../../core/store/mvcc/range-request.ts";
 import type { ReadBudget } from "../../core/store/mvcc/read-budget.ts";
 import { noteOf, refsOf } from "../../core/store/mvcc/logged-revision.ts";
 import { type ReadVersion, isLive, makeTombstone, makeVersion, versionBytes, versionHash } from "../../core/store/mvcc/version.ts";
@@ -129,7 +129,7 @@ export class SqlVersionStore implements StateVersions {
   #pendingFreed = 0;
   /** Caches the last key read, because a write of the same key often follows. Cleared with each change. */
   #found: { readonly key: Bytes; readonly kv: KeyValue | undefined } | null = null;
-  readonly #counts = new KnownCounts();
+  readonly #counts = new CountCache();
 
   constructor(db: SqlTransactions, host: VersionStoreHost) {
     this.#db = db;
@@ -248,13 +248,13 @@ export class SqlVersionStore implements StateVersions {
 
   /** Scans a limited number of versions at a time, so that the reader can yield while skipping keys that did not exist. */
   *#scanPast(bounds: KeyBounds, past: number, options: ScanOptions, budget?: ReadBudget): Generator<KeyValue, void, void> {
-    const { reverse = false, looksMax = Infinity } = options;
+    const { reverse = false, scanMax = Infinity } = options;
     let { from, to } = bounds;
     let scanned = 0;
     for (let limit = FIRST_PAGE_VERSIONS; to === null || from < to; limit = PAGE_VERSIONS) {
       let [left, last] = [limit, EMPTY];
       for (const { key, mod, version, versions } of this.#rowsPast({ from, to }, past, reverse, limit)) {
-        if (budget?.look() === false) return;
+        if (budget?.scan() === false) return;
         last = bytesOf(key);
         left -= Number(versions);
         let kv: KeyValue | undefined;
@@ -262,7 +262,7 @@ export class SqlVersionStore implements StateVersions {
         else if (mod !== null && version !== 0) kv = this.#version(key as ArrayBuffer, Number(mod));
         scanned++;
         if (kv !== undefined && isLive(kv)) yield kv;
-        else if (scanned >= looksMax) yield makeTombstone(last, past);
+        else if (scanned >= scanMax) yield makeTombstone(last, past);
       }
       if (left > 0) return;
       if (reverse) to = last;
@@ -293,7 +293,7 @@ export class SqlVersionStore implements StateVersions {
     for (let [next, scanned] = [from, FIRST_PAGE_VERSIONS]; to === null || next < to; scanned = PAGE_VERSIONS) {
       const last = this.#keyAfter({ from: next, to }, scanned);
       found.push(...this.#first({ from: next, to: last === null ? to : successor(last) }, past, max - found.length));
-      if (last === null || found.length >= max || !budget.look(scanned)) break;
+      if (last === null || found.length >= max || !budget.scan(scanned)) break;
       next = successor(last);
     }
     return found;
@@ -335,7 +335,7 @@ export class SqlVersionStore implements StateVersions {
     const steps = this.#countInSteps(range, past);
     for (let step = steps.next(); ; step = steps.next()) {
       if (step.done === true) return step.value;
-      if (budget?.look(STEP_VERSIONS) === false) return null;
+      if (budget?.scan(STEP_VERSIONS) === false) return null;
     }
   }
 
@@ -373,7 +373,7 @@ export class SqlVersionStore implements StateVersions {
     const past = request.revision > 0 ? this.#past(request.revision) : null;
     if (request.end === EMPTY) {
       const kv = this.#newestAt(request.key, past);
-      return answerSingle(request, kv !== undefined && isLive(kv) ? kv : undefined, budget);
+      return executeSingle(request, kv !== undefined && isLive(kv) ? kv : undefined, budget);
     }
     const bounds = boundsOf(request);
     const isGranted = (kv: KeyValue): boolean => budget?.take(kv.key.length + kv.value.length) !== false;
@@ -382,8 +382,8 @@ export class SqlVersionStore implements StateVersions {
       first: (max) => (past === null ? this.#first(bounds, null, max) : this.#firstPast(bounds, past, max, budget)).filter(isGranted),
       scan: (reverse) => (past === null ? this.#scan(bounds, reverse) : this.#scanPast(bounds, past, { reverse }, budget)),
     };
-    const result = answerRange(request, source, budget);
-    const rest = past === null || budget?.isTooLong === true ? null : restOf(request, result.kvs.at(-1), result.more);
+    const result = executeRange(request, source, budget);
+    const rest = past === null || budget?.isTooLong === true ? null : remainingRange(request, result.kvs.at(-1), result.more);
     if (rest !== null) this.#counts.add(rest, past!, result.count - result.kvs.length);
     return result;
   }

@@ -530,8 +530,8 @@ export class FileLogStorage implements LogStorage {
       : `the disk is full: the log needs ${Math.ceil(bytes / 2 ** 20)} MiB of free space in ${this.#logDirectory}`;
   }
 
-  waitNoMore(): void {
-    this.#pool.waitNoMore();
+  cancelSpaceWaits(): void {
+    this.#pool.cancelSpaceWaits();
   }
 
   sizeBytes(): number {
@@ -546,7 +546,7 @@ export class FileLogStorage implements LogStorage {
     await this.#snapshots.stop();
     if (this.#hint !== null && this.#failure === null) void this.#enqueue({ entries: [] }, null).catch(() => undefined);
     this.#state = "closed";
-    this.waitNoMore();
+    this.cancelSpaceWaits();
     await this.#running;
     await this.#compacting;
     await this.#pool.stop();

@@ -132,7 +132,7 @@ export class SegmentPool {
   }
 
   /** Makes writes fail with `stopped` instead of waiting for space. */
-  waitNoMore(): void {
+  cancelSpaceWaits(): void {
     this.#mayWait = false;
     this.#tryAgain();
   }

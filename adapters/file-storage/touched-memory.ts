@@ -3,7 +3,7 @@
  * enough: the system then finds and clears its pages in the thread that reads.
  */
 import { freeMemory } from "../../core/bytes/free-memory.ts";
-import { useReadyMemory } from "../../core/bytes/large-memory.ts";
+import { usePrefaultedMemory } from "../../core/bytes/large-memory.ts";
 import { BLOCK_BYTES_MAX } from "../../core/store/mvcc/version-block.ts";
 import type { FileSystem } from "./file-system.ts";
 
@@ -27,7 +27,7 @@ export function touchMemory(fileSystem: FileSystem, bytes: number, ahead = AHEAD
   let goOn = (): void => {};
   const untilNeeded = (): Promise<void> => (touched.length < ahead ? Promise.resolve() : new Promise((resolve) => void (goOn = resolve)));
   let smallerBytes = 0;
-  useReadyMemory((size) => {
+  usePrefaultedMemory((size) => {
     if (size !== BLOCK_BYTES_MAX) {
       if ((smallerBytes += size) > SMALLER_BYTES_MAX) [...untouched.splice(0), ...touched.splice(0)].forEach(freeMemory);
       return undefined;
@@ -37,7 +37,7 @@ export function touchMemory(fileSystem: FileSystem, bytes: number, ahead = AHEAD
   });
   const touching = touchAll(fileSystem, untouched, touched, untilNeeded).catch(() => undefined);
   return async () => {
-    useReadyMemory(undefined);
+    usePrefaultedMemory(undefined);
     untouched.splice(0).forEach(freeMemory);
     goOn();
     await touching;

@@ -20,14 +20,14 @@ export class CallList {
 
   /** @param call a call that is in no list */
   add(call: GrpcCall): void {
-    call.place = this.#calls.push(call) - 1;
+    call.index = this.#calls.push(call) - 1;
   }
 
   /** @param call a call of this list */
   delete(call: GrpcCall): void {
     const last = this.#calls.pop()!;
     if (last === call) return;
-    this.#calls[call.place] = last;
-    last.place = call.place;
+    this.#calls[call.index] = last;
+    last.index = call.index;
   }
 }

@@ -5,7 +5,7 @@ import { gunzipSync, gzip, gzipSync } from "node:zlib";
 import { grpcMessage } from "../../core/api/v3/codec/grpc-message.ts";
 import type { Bytes } from "../../core/bytes/bytes.ts";
 import { QuorateError, errMessageTooLarge } from "../../core/errors.ts";
-import type { Asker } from "../../core/api/requester.ts";
+import type { Requester } from "../../core/api/requester.ts";
 import { Semaphore } from "../../core/flow/semaphore.ts";
 import { MemoryBudget } from "../../core/flow/memory-budget.ts";
 import type { QueueMeter } from "../../core/flow/queue-meter.ts";
@@ -21,7 +21,7 @@ const gzipAsync = promisify(gzip);
 const framed = (compressed: Buffer): Bytes => grpcMessage(compressed.toString("latin1") as Bytes, true);
 
 /** Compresses the replies of a server. */
-export class Packer {
+export class Compressor {
   /** One job at a time, because the same small thread pool writes the log. */
   readonly #thread: Semaphore;
   readonly #pending: MemoryBudget;
@@ -33,13 +33,13 @@ export class Packer {
   }
 
   /** @returns the message with its prefix, compressed if that pays off and the client is still connected */
-  pack(message: Bytes, client?: Pick<Asker, "isGone">): Bytes | Promise<Bytes> {
+  compress(message: Bytes, client?: Pick<Requester, "isGone">): Bytes | Promise<Bytes> {
     if (message.length < COMPRESS_BYTES_MIN) return grpcMessage(message);
     if (message.length <= SYNC_BYTES_MAX) return framed(gzipSync(Buffer.from(message, "latin1")));
     return this.#pending.used < this.#pending.limit ? this.#compressAsync(message, client) : grpcMessage(message);
   }
 
-  async #compressAsync(message: Bytes, client?: Pick<Asker, "isGone">): Promise<Bytes> {
+  async #compressAsync(message: Bytes, client?: Pick<Requester, "isGone">): Promise<Bytes> {
     this.#pending.charge(message.length);
     try {
       return await this.#thread.run(async () =>
@@ -61,14 +61,14 @@ export function claimedSize(compressed: Buffer): number {
  * @param bytesMax limit for the decompressed size, because a small message can expand to a very large one
  * @throws QuorateError messageTooLarge, badProtobuf
  */
-export function unpack(compressed: Buffer, bytesMax: number): Bytes {
-  const message = unpackUpTo(compressed, bytesMax);
+export function decompress(compressed: Buffer, bytesMax: number): Bytes {
+  const message = decompressUpTo(compressed, bytesMax);
   if (message === null) throw errMessageTooLarge(bytesMax + 1, bytesMax);
   return message;
 }
 
 /** Like `unpack`, but returns null if the message is too large. @throws QuorateError badProtobuf */
-export function unpackUpTo(compressed: Buffer, bytesMax: number): Bytes | null {
+export function decompressUpTo(compressed: Buffer, bytesMax: number): Bytes | null {
   try {
     return gunzipSync(compressed, { maxOutputLength: bytesMax }).toString("latin1") as Bytes;
   } catch (error) {

@@ -17,13 +17,13 @@ import { headerBlock } from "../http2/header-encoder.ts";
 import type { RequestHead } from "../http2/header-field.ts";
 import type { Http2Connection } from "../http2/http2-connection.ts";
 import type { Http2Stream, StreamHandler } from "../http2/http2-stream.ts";
-import { type LargeRequests, SMALL_REQUEST_BYTES } from "../node-turns/large-requests.ts";
+import { type LargeRequests, SMALL_REQUEST_BYTES } from "../node-http/large-requests.ts";
 import type { Semaphore } from "../../core/flow/semaphore.ts";
-import { type Packer, claimedSize, unpack, unpackUpTo } from "./compression.ts";
+import { type Compressor, claimedSize, decompress, decompressUpTo } from "./compression.ts";
 import { type GrpcStatus, OK, encodeMessage, statusOf } from "./grpc-status.ts";
 import { type Message, MessageReader, type Messages } from "./message-reader.ts";
 import { type Scheduler, WORK_CLASSES } from "../../core/flow/scheduler.ts";
-import type { Asker } from "../../core/api/requester.ts";
+import type { Requester } from "../../core/api/requester.ts";
 
 /** Bytes of messages since the start, including their prefixes. */
 export interface Traffic {
@@ -50,11 +50,11 @@ export interface CallHost {
   readonly onInternalError: OnInternalError;
   readonly longReplies: Semaphore;
   readonly largeRequests: LargeRequests;
-  readonly packer: Packer;
+  readonly compressor: Compressor;
   readonly http2: Pick<Http2Connection, "countHeld" | "countUnsent" | "socket" | "unsent">;
   readonly scheduler: Scheduler;
   readonly traffic: Traffic;
-  /** See `Asker`. */
+  /** See `Requester`. */
   whenReading(call: GrpcCall): Promise<void> | undefined;
   /** Called once for each call, when its status is known. */
   ended(call: GrpcCall): void;
@@ -78,13 +78,13 @@ const SHORT_REPLY_BYTES = 1024;
 /** Each connection may buffer this many bytes of short responses, even if the shared budget is exhausted. */
 const SHORT_REPLIES_BYTES_MAX = 16 * 1024;
 
-export class GrpcCall implements Asker, Credentials, ReplySink, StreamHandler {
+export class GrpcCall implements Requester, Credentials, ReplySink, StreamHandler {
   /** Deadline by the monotonic clock, in milliseconds; Infinity if there is none. */
   deadlineMs = Number.POSITIVE_INFINITY;
   /** Whether the call fails when there is no leader. */
   needsLeader = false;
   /** Index in the connection's list of calls. Only `CallList` changes it. */
-  place = -1;
+  index = -1;
   readonly #stream: Http2Stream;
   readonly #host: CallHost;
   readonly #onEnded: (code: number) => void;
@@ -191,7 +191,7 @@ export class GrpcCall implements Asker, Credentials, ReplySink, StreamHandler {
 
   #handle(message: Message): void | Promise<void> {
     if (message.length > SMALL_REQUEST_BYTES) return this.#handleLarge(message);
-    const small = typeof message === "string" ? message : unpackUpTo(message, SMALL_REQUEST_BYTES);
+    const small = typeof message === "string" ? message : decompressUpTo(message, SMALL_REQUEST_BYTES);
     return small === null ? this.#handleLarge(message) : this.#handler!.message(small);
   }
 
@@ -208,7 +208,7 @@ export class GrpcCall implements Asker, Credentials, ReplySink, StreamHandler {
         http2.countHeld(-message.length);
         if (this.#over) return resolve(end());
         try {
-          resolve(this.#handler!.message(typeof message === "string" ? message : unpack(message, messageBytesMax)));
+          resolve(this.#handler!.message(typeof message === "string" ? message : decompress(message, messageBytesMax)));
         } catch (error) {
           reject(error as Error);
         }
@@ -278,16 +278,16 @@ export class GrpcCall implements Asker, Credentials, ReplySink, StreamHandler {
 
   /** Adds the prefix to a message, and compresses it if the client uses compression. */
   framed(message: Bytes): Bytes | Promise<Bytes> {
-    if (!this.packs) return grpcMessage(message);
-    const { packer, http2 } = this.#host;
-    const compressed = packer.pack(message, this);
+    if (!this.compresses) return grpcMessage(message);
+    const { compressor, http2 } = this.#host;
+    const compressed = compressor.compress(message, this);
     if (typeof compressed === "string") return compressed;
     http2.countUnsent(message.length); // so that further reads of this client wait
     return compressed.finally(() => http2.countUnsent(-message.length));
   }
 
   /** Whether replies are compressed. They are if the client compresses its own messages, as in gRPC for Go. */
-  get packs(): boolean {
+  get compresses(): boolean {
     return this.head.get("grpc-encoding") === "gzip";
   }
 
@@ -312,7 +312,7 @@ export class GrpcCall implements Asker, Credentials, ReplySink, StreamHandler {
    * sent first.
    * @param length of the whole message
    */
-  async replyInPieces(length: number, chunks: AsyncIterable<Bytes>): Promise<void> {
+  async replyInChunks(length: number, chunks: AsyncIterable<Bytes>): Promise<void> {
     const writer = new SinkWriter(this);
     let prefix = grpcPrefix(length);
     for await (const chunk of chunks) {
@@ -344,7 +344,7 @@ export class GrpcCall implements Asker, Credentials, ReplySink, StreamHandler {
   #begin(): void {
     if (this.#hasSentHeaders) return;
     this.#hasSentHeaders = true;
-    this.#stream.respond(this.packs ? GZIP_HEADERS : HEADERS, false);
+    this.#stream.respond(this.compresses ? GZIP_HEADERS : HEADERS, false);
   }
 
   #ends(code: number): void {

@@ -8,15 +8,15 @@ import { CODE } from "../http2/frames.ts";
 import { MemoryBudget } from "../../core/flow/memory-budget.ts";
 import { type ConnectionHost, Http2Connection } from "../http2/http2-connection.ts";
 import type { Http2Stream } from "../http2/http2-stream.ts";
-import type { LargeRequests } from "../node-turns/large-requests.ts";
+import type { LargeRequests } from "../node-http/large-requests.ts";
 import { Semaphore } from "../../core/flow/semaphore.ts";
 import { CallList } from "./call-list.ts";
-import type { Packer } from "./compression.ts";
+import type { Compressor } from "./compression.ts";
 import type { CallHost, GrpcCall, Traffic } from "./grpc-call.ts";
 import type { CallStarter, MethodDeps } from "./grpc-methods.ts";
 import { PingPolicy } from "./ping-policy.ts";
 import type { ServedMethod } from "./served-method.ts";
-import { UnreadLine } from "./unread-line.ts";
+import { BackpressureQueue } from "./backpressure-queue.ts";
 import type { Scheduler } from "../../core/flow/scheduler.ts";
 
 /** The settings of each connection. */
@@ -67,7 +67,7 @@ interface CallOwner {
   readonly allHeldBytes: MemoryBudget;
   readonly allUnsentBytes: MemoryBudget;
   readonly largeRequests: LargeRequests;
-  readonly packer: Packer;
+  readonly compressor: Compressor;
   readonly traffic: Traffic;
   readonly onOver: (stream: Http2Stream) => void;
   readonly onRequest: (stream: Http2Stream) => void;
@@ -87,14 +87,14 @@ export class Connection implements CallHost, ConnectionHost {
   readonly calls = new CallList();
   readonly longReplies: Semaphore;
   readonly largeRequests: LargeRequests;
-  readonly packer: Packer;
+  readonly compressor: Compressor;
   readonly scheduler: Scheduler;
   /** Resolves when the socket and all streams are closed. */
   readonly untilClosed: Promise<void>;
   #resolveClosed!: () => void;
   /** Separate queues for gRPC calls and for other requests. */
-  readonly #callQueue: UnreadLine<GrpcCall>;
-  readonly otherLine: UnreadLine<Http2Stream>;
+  readonly #callQueue: BackpressureQueue<GrpcCall>;
+  readonly otherQueue: BackpressureQueue<Http2Stream>;
   readonly #keepAlive: KeepAliveTimes;
   readonly #owner: CallOwner;
   readonly #pings: PingPolicy;
@@ -104,7 +104,7 @@ export class Connection implements CallHost, ConnectionHost {
     this.untilClosed = new Promise((resolve) => (this.#resolveClosed = resolve));
     this.traffic = owner.traffic;
     this.largeRequests = owner.largeRequests;
-    this.packer = owner.packer;
+    this.compressor = owner.compressor;
     this.scheduler = options.scheduler;
     this.longReplies = new Semaphore(LONG_REPLIES_MAX, options.scheduler.meters.grpc_long_responses);
     this.messageBytesMax = options.maxRequestBytes + ENVELOPE_BYTES;
@@ -119,13 +119,13 @@ export class Connection implements CallHost, ConnectionHost {
     const { unsentBytes, heldBytes } = this;
     this.http2 = new Http2Connection(socket, this, {
       streamsMax: options.streamsMax,
-      greetingMs: PREFACE_TIMEOUT_MS,
+      prefaceTimeoutMs: PREFACE_TIMEOUT_MS,
       scheduler: options.scheduler,
       unsentBytes,
       heldBytes,
     });
-    this.#callQueue = new UnreadLine(this.http2, AHEAD_BYTES_MAX);
-    this.otherLine = new UnreadLine(this.http2, OTHER_AHEAD_PART * unsentBytes.limit, (streams) =>
+    this.#callQueue = new BackpressureQueue(this.http2, AHEAD_BYTES_MAX);
+    this.otherQueue = new BackpressureQueue(this.http2, OTHER_AHEAD_PART * unsentBytes.limit, (streams) =>
       this.scheduler.forEach("request", `${socket.remoteAddress} ends`, streams, (stream) => stream.reset(CODE.enhanceYourCalm)),
     );
     this.#pinging = setInterval(() => this.#ping(), options.keepAlive.intervalMs).unref();
@@ -140,7 +140,7 @@ export class Connection implements CallHost, ConnectionHost {
    * since one of them may cancel it.
    */
   start({ isRange, isUnary }: ServedMethod, start: CallStarter, call: GrpcCall): void {
-    if (isRange || (isUnary && this.#callQueue.isBehind)) this.#callQueue.join(call, () => start(call));
+    if (isRange || (isUnary && this.#callQueue.isBehind)) this.#callQueue.enqueue(call, () => start(call));
     else start(call);
   }
 
@@ -150,7 +150,7 @@ export class Connection implements CallHost, ConnectionHost {
 
   sent(): void {
     this.#callQueue.sent();
-    this.otherLine.sent();
+    this.otherQueue.sent();
   }
 
   closed(): void {
@@ -165,7 +165,7 @@ export class Connection implements CallHost, ConnectionHost {
 
   over(stream: Http2Stream): void {
     this.#callQueue.ended(this.http2.streams);
-    this.otherLine.ended(this.http2.streams);
+    this.otherQueue.ended(this.http2.streams);
     this.#owner.onOver(stream);
   }
 

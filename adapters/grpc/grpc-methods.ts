@@ -12,7 +12,7 @@ import { MemoryReply } from "../../core/api/v3/services/memory-reply.ts";
 import { checkRequestSize } from "../../core/api/v3/codec/message-size.ts";
 import type { MessageTable } from "../../core/api/v3/codec/message-table.ts";
 import { type ProtobufDecoder, protobufDecoder, protobufEncoder } from "../../core/api/v3/codec/protobuf-codec.ts";
-import { type PartsLimit, USUAL_PARTS } from "../../core/api/v3/codec/request-parts.ts";
+import { type PartsLimit, DEFAULT_PARTS } from "../../core/api/v3/codec/request-parts.ts";
 import {
   type Call,
   type BidiStreamMethod,
@@ -61,7 +61,7 @@ export function starterOf(method: Method, deps: MethodDeps): CallStarter {
 }
 
 const decoderOf = <Request>(method: { readonly request: MessageTable<Request>; readonly parts?: PartsLimit }): ProtobufDecoder<Request> =>
-  protobufDecoder(method.request, method.parts ?? USUAL_PARTS);
+  protobufDecoder(method.request, method.parts ?? DEFAULT_PARTS);
 
 function unary<Request, Reply>(method: UnaryMethod<Request, Reply>, deps: MethodDeps): CallStarter {
   const decode = decoderOf(method);
@@ -83,7 +83,7 @@ function unary<Request, Reply>(method: UnaryMethod<Request, Reply>, deps: Method
 function replyInSlices(call: GrpcCall, reply: LongReply): Promise<void> {
   return call.longReplies.run(async () => {
     await reply.prepare(() => !call.isOver, call.source);
-    await call.replyInPieces(reply.bytes, reply.protobuf());
+    await call.replyInChunks(reply.bytes, reply.protobuf());
   });
 }
 
@@ -112,7 +112,7 @@ function serverStream<Request, Reply>(method: ServerStreamMethod<Request, Reply>
     writer.onClose(() => cancellation.cancel());
     for await (const reply of replies) {
       if (writer.isClosed) return;
-      if (call.packs || !(reply instanceof MemoryReply)) await writer.write(await call.framed(encode(reply)));
+      if (call.compresses || !(reply instanceof MemoryReply)) await writer.write(await call.framed(encode(reply)));
       else if (!call.writeMemory(reply)) await writer.drained();
     }
     writer.end();
@@ -172,7 +172,7 @@ function readOne(call: GrpcCall, take: (text: Bytes) => void): void {
 }
 
 function calledBy(call: GrpcCall, text: Bytes, { authenticator }: MethodDeps): Call {
-  return { member: authenticator.memberFor(call), credentials: call, asker: call, bytesAtMost: text.length };
+  return { member: authenticator.memberFor(call), credentials: call, requester: call, bytesAtMost: text.length };
 }
 
 function cancellationOf(call: GrpcCall): Cancellation {

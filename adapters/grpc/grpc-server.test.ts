@@ -29,14 +29,14 @@ import { type CallOutcome, GrpcClient } from "../../test/helpers/grpc-client.ts"
 import { localAuthenticator } from "../../test/helpers/local-authenticator.ts";
 import { LocalMember } from "../../test/helpers/local-member.ts";
 import { type LocalV3, MAX_REQUEST_BYTES, localV3 } from "../../test/helpers/local-v3.ts";
-import { TurnCounter } from "../../test/helpers/turn-counter.ts";
+import { IterationCounter } from "../../test/helpers/iteration-counter.ts";
 import { gate } from "../../test/helpers/gate.ts";
 import { untilTrue } from "../../test/helpers/until-ready.ts";
 import { headerBlock as replyHeaders } from "../http2/header-encoder.ts";
-import { TURN_FRAMES } from "../http2/frame-reader.ts";
-import { TURN_REQUEST_BYTES } from "../node-turns/large-requests.ts";
+import { BATCH_FRAMES_MAX } from "../http2/frame-reader.ts";
+import { LARGE_REQUEST_BYTES_MAX } from "../node-http/large-requests.ts";
 import { Semaphore } from "../../core/flow/semaphore.ts";
-import { Packer } from "./compression.ts";
+import { Compressor } from "./compression.ts";
 import { BODY_WEIGHT, GrpcServer, type GrpcServerOptions } from "./grpc-server.ts";
 import { WORK_CLASSES } from "../../core/flow/scheduler.ts";
 import { nodeScheduler } from "../../runtime-node/timing.ts";
@@ -165,7 +165,7 @@ describe("a unary call", () => {
     const [client, calls] = [open(), [] as Promise<CallOutcome>[]];
     let sent = 0;
     for (const key of ["a", "b", "c", "small"]) {
-      const put = putOf(key, "v".repeat(key === "small" ? 1 : TURN_REQUEST_BYTES / 2));
+      const put = putOf(key, "v".repeat(key === "small" ? 1 : LARGE_REQUEST_BYTES_MAX / 2));
       const [call, message] = [client.call(KV_PUT, GZIP), grpcMessage(isPacked ? (packed(put) as Bytes) : put, isPacked)];
       call.stream.end(message, "latin1");
       calls.push(call.outcome);
@@ -320,7 +320,7 @@ describe("compression", () => {
     const [client, thread] = [open(), new EventEmitter()];
     await client.unary(KV_PUT, putOf("k", "v".repeat(1_000_000)));
     const free = once(thread, "free");
-    const pack = vi.spyOn(Packer.prototype, "pack").mockImplementation(() => free.then(() => grpcMessage(EMPTY)));
+    const pack = vi.spyOn(Compressor.prototype, "compress").mockImplementation(() => free.then(() => grpcMessage(EMPTY)));
     const read = (): Promise<CallOutcome> => client.unary(KV_RANGE, rangeOf("k"), GZIP);
     const calls = Array.from({ length: 9 }, read);
     await untilTrue(() => pack.mock.calls.length === 9, { what: () => "the first replies" });
@@ -356,11 +356,14 @@ describe("compression", () => {
   });
 
   test("yields between the large messages of a stream, without waiting for a timer", async () => {
-    const iterations = new TurnCounter();
+    const iterations = new IterationCounter();
     member.keepAlive = () => Promise.resolve(iterations.count());
     vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
     onTestFinished(() => void vi.useRealTimers());
-    const withUnknownField = protobufEncoder(m.PUT_REQUEST)({ ...m.PUT_REQUEST.defaults, value: ascii("v".repeat(TURN_REQUEST_BYTES)) });
+    const withUnknownField = protobufEncoder(m.PUT_REQUEST)({
+      ...m.PUT_REQUEST.defaults,
+      value: ascii("v".repeat(LARGE_REQUEST_BYTES_MAX)),
+    });
     const call = open().call("/etcdserverpb.Lease/LeaseKeepAlive", GZIP);
     call.send(grpcMessage(packed(withUnknownField) as Bytes, true).repeat(5) as Bytes);
     expect(await call.until(5)).toHaveLength(5);
@@ -415,7 +418,7 @@ describe("deadlines and cancellation", () => {
   });
 
   test.each([1, 20])("the server yields during a burst of thousands of requests on %i streams", async (streams) => {
-    const iterations = new TurnCounter();
+    const iterations = new IterationCounter();
     member.keepAlive = () => Promise.resolve(iterations.count());
     const client = open();
     const send = grpcMessage(protobufEncoder(m.LEASE_KEEP_ALIVE_REQUEST)({ id: "5" }));
@@ -638,7 +641,7 @@ describe("a connection", () => {
     expect(await connection.probe()).toBe("alive");
     const cancel = (id: number): Buffer => frame(FRAME.rstStream, 0, id, Buffer.from([0, 0, 0, 8]));
     // Enough frames that the last ones are read in a later iteration.
-    const again = Array.from({ length: TURN_FRAMES }, () => cancel(1));
+    const again = Array.from({ length: BATCH_FRAMES_MAX }, () => cancel(1));
     connection.send(...ids.slice(0, ahead).map(cancel), ...again, ...ids.slice(ahead, -1).map(cancel));
     await untilTrue(() => reads > ahead, { what: () => `${reads} reads` });
     expect([await connection.probe(), reads]).toEqual(["alive", ahead + 1]); // the last call, which was not cancelled

@@ -11,7 +11,7 @@ import { performance } from "node:perf_hooks";
 import type { Service } from "../../core/api/v3/services/services.ts";
 import { type QuorateError, errNoLeader, errTooManyRequests, isQuorateError } from "../../core/errors.ts";
 import type { ApiReply } from "../../core/api/http/exchange.ts";
-import { LargeRequests } from "../node-turns/large-requests.ts";
+import { LargeRequests } from "../node-http/large-requests.ts";
 import type { PageRequest } from "../../core/api/http/page-guard.ts";
 import { type Bytes, EMPTY } from "../../core/bytes/bytes.ts";
 import type { Member } from "../../core/replica/member.ts";
@@ -21,7 +21,7 @@ import type { RequestHead } from "../http2/header-field.ts";
 import { MemoryBudget } from "../../core/flow/memory-budget.ts";
 import type { Http2Connection } from "../http2/http2-connection.ts";
 import type { Http2Stream } from "../http2/http2-stream.ts";
-import { Packer } from "./compression.ts";
+import { Compressor } from "./compression.ts";
 import { GrpcCall, type Traffic } from "./grpc-call.ts";
 import { Connection, type ConnectionOptions } from "./grpc-connection.ts";
 import { type CallStarter, type MethodDeps, starterOf } from "./grpc-methods.ts";
@@ -84,7 +84,7 @@ export class GrpcServer {
   readonly #namespaceMethods = new WeakMap<GrpcStore, Map<string, CallStarter>>();
   readonly #serviceNames: ReadonlySet<string>;
   readonly #largeRequests: LargeRequests;
-  readonly #packer: Packer;
+  readonly #compressor: Compressor;
   readonly #others: OtherRequests;
   readonly #connections = new Set<Connection>();
   readonly #heldBytes: MemoryBudget;
@@ -104,7 +104,7 @@ export class GrpcServer {
     const { bufferedBytesMax = Infinity } = options;
     this.#heldBytes = new MemoryBudget(Math.min(ALL_HELD_BYTES_MAX, bufferedBytesMax));
     this.#unsentBytes = new MemoryBudget(Math.min(ALL_UNSENT_BYTES_MAX, bufferedBytesMax));
-    this.#packer = new Packer(bufferedBytesMax, options.scheduler.meters.grpc_compression);
+    this.#compressor = new Compressor(bufferedBytesMax, options.scheduler.meters.grpc_compression);
     this.#largeRequests = new LargeRequests(options.scheduler.meters.large_requests);
     this.#calls = new MemoryBudget(options.callsMax ?? CALLS_MAX);
     this.#others = new OtherRequests(options);
@@ -121,13 +121,13 @@ export class GrpcServer {
   }
 
   /** Serves a connection that uses HTTP/2 from the start. @returns undefined if it is closed */
-  readonly accept = (socket: Socket): Pick<Http2Connection, "keptBytes"> | undefined => {
+  readonly accept = (socket: Socket): Pick<Http2Connection, "retainedBytes"> | undefined => {
     if (socket.destroyed) return undefined;
     const connection = new Connection(socket, this.#options, {
       allHeldBytes: this.#heldBytes,
       allUnsentBytes: this.#unsentBytes,
       largeRequests: this.#largeRequests,
-      packer: this.#packer,
+      compressor: this.#compressor,
       traffic: this.traffic,
       onOver: (stream) => this.#calls.release(stream.weight),
       onRequest: (stream) => this.#request(stream, connection),
@@ -189,7 +189,7 @@ export class GrpcServer {
     if (!isAdmitted) this.#calls.charge(stream.weight); // a rejected request also holds memory until its stream closes
     if (isCall) this.#guarded(stream, () => this.#call(stream, connection, isAdmitted));
     else if (!isAdmitted) stream.reset(CODE.refusedStream);
-    else if (connection.otherLine.isBehind) connection.otherLine.join(stream, () => this.#other(stream, connection));
+    else if (connection.otherQueue.isBehind) connection.otherQueue.enqueue(stream, () => this.#other(stream, connection));
     else this.#other(stream, connection);
   }
 

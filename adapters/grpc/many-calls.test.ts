@@ -20,12 +20,12 @@ import { gate } from "../../test/helpers/gate.ts";
 import { localAuthenticator } from "../../test/helpers/local-authenticator.ts";
 import { LocalMember } from "../../test/helpers/local-member.ts";
 import { MAX_REQUEST_BYTES, localV3 } from "../../test/helpers/local-v3.ts";
-import { TurnCounter } from "../../test/helpers/turn-counter.ts";
+import { IterationCounter } from "../../test/helpers/iteration-counter.ts";
 import { untilTrue } from "../../test/helpers/until-ready.ts";
-import { FRAMES_AT_ONCE } from "../http2/frame-reader.ts";
+import { BATCH_FRAMES_MIN } from "../http2/frame-reader.ts";
 import { CODE } from "../http2/frames.ts";
 import { headerBlock as replyHeaders } from "../http2/header-encoder.ts";
-import { SENT_AT_ONCE } from "../http2/http2-connection.ts";
+import { SEND_BATCH_FRAMES } from "../http2/http2-connection.ts";
 import { Http2Stream } from "../http2/http2-stream.ts";
 import { BODY_WEIGHT, OTHER_WEIGHT, GrpcServer } from "./grpc-server.ts";
 import { BATCH_ITEMS, WORK_CLASSES } from "../../core/flow/scheduler.ts";
@@ -89,8 +89,8 @@ async function connected(callsMax = Infinity, bufferedBytesMax = Infinity) {
 }
 
 /** Counts the calls of a method of all streams. */
-function counting(method: "abandon" | "receive" | "respond" | "sendFrame" | "widen"): TurnCounter {
-  const iterations = new TurnCounter();
+function counting(method: "abandon" | "receive" | "respond" | "sendFrame" | "widen"): IterationCounter {
+  const iterations = new IterationCounter();
   const usual = Http2Stream.prototype[method] as (this: Http2Stream, ...args: unknown[]) => never;
   vi.spyOn(Http2Stream.prototype, method).mockImplementation(function (this: Http2Stream, ...args: unknown[]) {
     iterations.count();
@@ -115,7 +115,7 @@ test("few non-gRPC requests start per iteration, since most of their work is asy
   const { open } = await connected();
   const iterations = counting("respond");
   await open(get, OTHER_WEIGHT);
-  expect(iterations.most).toBeLessThan(FRAMES_AT_ONCE);
+  expect(iterations.most).toBeLessThan(BATCH_FRAMES_MIN);
 });
 
 test("few requests start per iteration when all their bodies end at once", async () => {
@@ -125,7 +125,7 @@ test("few requests start per iteration when all their bodies end at once", async
   const iterations = counting("receive");
   socket.write(Buffer.concat(Array.from({ length: MANY }, (_, n) => frame(FRAME.data, FLAG.endStream, 2 * n + 1))));
   await untilTrue(() => vi.mocked(Http2Stream.prototype).receive.mock.calls.length === MANY, { what: () => "all ends" });
-  expect(iterations.most).toBeLessThan(FRAMES_AT_ONCE);
+  expect(iterations.most).toBeLessThan(BATCH_FRAMES_MIN);
 });
 
 test("requests without a response are cancelled first, so that none acquires a lock meanwhile", async () => {
@@ -193,7 +193,7 @@ test("responses resume in batches when one frame opens the window for all", asyn
   const iterations = counting("sendFrame");
   socket.write(settings([[INITIAL_WINDOW, 1]]));
   await untilTrue(() => received(FRAME.data).length === MANY, { what: () => "all replies" });
-  expect(iterations.most).toBeLessThanOrEqual(2 * SENT_AT_ONCE);
+  expect(iterations.most).toBeLessThanOrEqual(2 * SEND_BATCH_FRAMES);
 });
 
 test("stream windows change once per SETTINGS frame, with one such frame per iteration", async () => {

@@ -36,7 +36,7 @@ export class OtherRequests {
   /** Requests whose bodies do not fit are refused in a way that lets the client repeat them (RFC 9113 section 8.7). */
   take(stream: Http2Stream, connection: Connection): void {
     const isHeld = !stream.hasAll && !this.#options.isEndless(stream.head);
-    const limits = { whenReading: () => connection.otherLine.whenReading(stream), requestBudget: connection.heldBytes };
+    const limits = { whenReading: () => connection.otherQueue.whenReading(stream), requestBudget: connection.heldBytes };
     connection.http2.countAs(REQUEST_FRAMES + stream.head.bytes / FRAME_WORTH_BYTES);
     this.#options.onOther(stream, connection.http2.socket, limits);
     if (isHeld && !stream.isOver) stream.handler = this.#holdBody(stream, connection);

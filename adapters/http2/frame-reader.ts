@@ -6,9 +6,9 @@ import { CODE, type Code, FRAME_BYTES_MAX, FRAME_HEAD_BYTES, INT31_MAX, PREFACE 
 import { type Scheduler, BUDGET_MS } from "../../core/flow/scheduler.ts";
 
 /** Initial batch size. Frames are counted because much of their work follows an `await` and is not timed. */
-export const FRAMES_AT_ONCE = 128;
+export const BATCH_FRAMES_MIN = 128;
 /** Batches grow to this size while iterations are short, so that more writes share a disk sync. It uses an iteration's whole budget. */
-export const TURN_FRAMES = 512;
+export const BATCH_FRAMES_MAX = 512;
 /** Target duration of an iteration: one budget to start requests, and as much to complete earlier ones. */
 const ITERATION_MS = 2 * BUDGET_MS;
 /** The clock is read after each group of frames, to end a slow batch early, as happens before the code is optimized. */
@@ -18,10 +18,10 @@ const FEW_BYTES = 1024;
 
 /** The size of the next batch, given that the last iteration handled `frames` in `ms`. */
 const nextBatchSize = (frames: number, ms: number): number =>
-  ms * TURN_FRAMES <= frames * ITERATION_MS ? TURN_FRAMES : Math.max(FRAMES_AT_ONCE, Math.floor((frames * ITERATION_MS) / ms));
+  ms * BATCH_FRAMES_MAX <= frames * ITERATION_MS ? BATCH_FRAMES_MAX : Math.max(BATCH_FRAMES_MIN, Math.floor((frames * ITERATION_MS) / ms));
 
 /** The connection whose frames are read. */
-export interface FrameTaker {
+export interface FrameHandler {
   readonly socket: Socket;
   /** Whether the connection has stopped reading. */
   readonly isOver: boolean;
@@ -32,7 +32,7 @@ export interface FrameTaker {
 
 /** Reads the client's preface, and then its frames in order. */
 export class FrameReader {
-  readonly #handler: FrameTaker;
+  readonly #handler: FrameHandler;
   readonly #scheduler: Scheduler;
   /** An incomplete frame, or all deferred frames. */
   #rest: Buffer | null = null;
@@ -41,13 +41,13 @@ export class FrameReader {
   #framesLeft = 0;
   #hasPreface = false;
 
-  constructor(handler: FrameTaker, scheduler: Scheduler) {
+  constructor(handler: FrameHandler, scheduler: Scheduler) {
     this.#handler = handler;
     this.#scheduler = scheduler;
   }
 
   /** Bytes received but not parsed yet. */
-  get keptBytes(): number {
+  get retainedBytes(): number {
     return this.#rest?.length ?? 0;
   }
 
@@ -62,7 +62,7 @@ export class FrameReader {
   }
 
   /** Ends the batch after the current frame, because that frame is expensive. */
-  takeBreak(): void {
+  endBatch(): void {
     this.#framesLeft = 0;
   }
 
@@ -79,7 +79,7 @@ export class FrameReader {
     else this.#readLater(bytes);
   }
 
-  #read(bytes: Buffer, most = FRAMES_AT_ONCE): void {
+  #read(bytes: Buffer, most = BATCH_FRAMES_MIN): void {
     const handler = this.#handler;
     let at = 0;
     if (!this.#hasPreface) {
@@ -93,7 +93,7 @@ export class FrameReader {
     for (let frames = 0; this.#hasPreface && bytes.length - at >= FRAME_HEAD_BYTES; frames++) {
       const isLate = frames > 0 && frames % FRAMES_IN_GROUP === 0 && performance.now() - beganMs >= BUDGET_MS;
       if (isLate || this.#framesLeft-- <= 0) {
-        this.#scheduler.charge("request", isLate ? BUDGET_MS : (BUDGET_MS * most) / TURN_FRAMES);
+        this.#scheduler.charge("request", isLate ? BUDGET_MS : (BUDGET_MS * most) / BATCH_FRAMES_MAX);
         return this.#readLater(bytes.subarray(at), () => nextBatchSize(frames, performance.now() - beganMs));
       }
       const length = bytes.readUIntBE(at, 3);
@@ -110,7 +110,7 @@ export class FrameReader {
   }
 
   /** Pauses the socket, or Node would read up to 32 more chunks, each with thousands of requests. @param most the next batch size */
-  #readLater(rest: Buffer, most = () => FRAMES_AT_ONCE): void {
+  #readLater(rest: Buffer, most = () => BATCH_FRAMES_MIN): void {
     this.#rest = rest;
     if (this.#willRead) return; // a chunk that was held back
     this.#willRead = true;

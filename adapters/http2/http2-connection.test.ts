@@ -14,11 +14,11 @@ import {
   readFrames,
   settings,
 } from "../../test/fuzz/http2-frames.ts";
-import { TurnCounter } from "../../test/helpers/turn-counter.ts";
+import { IterationCounter } from "../../test/helpers/iteration-counter.ts";
 import { untilTrue } from "../../test/helpers/until-ready.ts";
 import { headerBlock as replyHeaders } from "./header-encoder.ts";
 import { MemoryBudget } from "../../core/flow/memory-budget.ts";
-import { FRAMES_AT_ONCE, TURN_FRAMES } from "./frame-reader.ts";
+import { BATCH_FRAMES_MIN, BATCH_FRAMES_MAX } from "./frame-reader.ts";
 import { Http2Connection } from "./http2-connection.ts";
 import type { Http2Stream, StreamHandler } from "./http2-stream.ts";
 import type { Scheduler } from "../../core/flow/scheduler.ts";
@@ -110,7 +110,7 @@ beforeEach(async () => {
       writes++;
       return write(...given);
     }) as typeof socket.write;
-    const limits = { streamsMax, scheduler, greetingMs: 60_000, unsentBytes: new MemoryBudget(Infinity), heldBytes };
+    const limits = { streamsMax, scheduler, prefaceTimeoutMs: 60_000, unsentBytes: new MemoryBudget(Infinity), heldBytes };
     connection = new Http2Connection(
       socket,
       { request: (stream) => handle(stream), pinged: () => {}, sent: () => {}, closed: () => {} },
@@ -136,7 +136,7 @@ test("responses of one event-loop iteration are sent in one write", async () => 
 });
 
 test("the connection yields during a burst of thousands of requests, and preserves their order", async () => {
-  const iterations = new TurnCounter();
+  const iterations = new IterationCounter();
   const seen: number[] = [];
   handle = (stream) => {
     iterations.count();
@@ -148,7 +148,7 @@ test("the connection yields during a burst of thousands of requests, and preserv
   client.send(...ids.map((id) => request(id, "/")));
   await client.until(isEndOf(ids.at(-1)!), "the last reply");
   expect(seen).toEqual(ids);
-  expect(iterations.most).toBeLessThanOrEqual(3 * TURN_FRAMES);
+  expect(iterations.most).toBeLessThanOrEqual(3 * BATCH_FRAMES_MAX);
 });
 
 test("batches grow while requests are fast", async () => {
@@ -163,11 +163,11 @@ test("batches grow while requests are fast", async () => {
   const client = open();
   client.send(...Array.from({ length: 2_000 }, (_, n) => request(2 * n + 1, "/")));
   await client.until(isEndOf(3_999), "the last reply");
-  expect(most).toBeGreaterThan(FRAMES_AT_ONCE);
+  expect(most).toBeGreaterThan(BATCH_FRAMES_MIN);
 });
 
 test("the server yields between the requests of many connections", async () => {
-  const iterations = new TurnCounter();
+  const iterations = new IterationCounter();
   let nowMs = performance.now();
   const clock = vi.spyOn(performance, "now").mockImplementation(() => nowMs);
   onTestFinished(() => clock.mockRestore());
@@ -191,17 +191,17 @@ test("a request waits for only one batch of each busy connection", async () => {
   await Promise.all([busy, other].map((client) => client.until(({ type }) => type === FRAME.settings, "the server preface")));
   const paths: string[] = [];
   handle = (stream) => {
-    if (paths.push(stream.head.path) === 2 * FRAMES_AT_ONCE) other.send(request(1, "/other".padEnd(2_000, "r")));
+    if (paths.push(stream.head.path) === 2 * BATCH_FRAMES_MIN) other.send(request(1, "/other".padEnd(2_000, "r")));
     queueMicrotask(() => nowMs++);
     echo(stream);
   };
-  busy.send(...Array.from({ length: 20 * FRAMES_AT_ONCE }, (_, n) => request(2 * n + 1, "/")));
+  busy.send(...Array.from({ length: 20 * BATCH_FRAMES_MIN }, (_, n) => request(2 * n + 1, "/")));
   await other.until(isEndOf(1), "the reply");
-  expect(paths.findIndex((path) => path !== "/")).toBeLessThanOrEqual(4 * FRAMES_AT_ONCE);
+  expect(paths.findIndex((path) => path !== "/")).toBeLessThanOrEqual(4 * BATCH_FRAMES_MIN);
 });
 
 test("batches end early if requests are slow", async () => {
-  const iterations = new TurnCounter();
+  const iterations = new IterationCounter();
   let nowMs = performance.now();
   const clock = vi.spyOn(performance, "now").mockImplementation(() => nowMs);
   onTestFinished(() => clock.mockRestore());
@@ -218,7 +218,7 @@ test("batches end early if requests are slow", async () => {
 });
 
 test("batches stay small if the work of requests follows an await", async () => {
-  const iterations = new TurnCounter();
+  const iterations = new IterationCounter();
   let nowMs = performance.now();
   const clock = vi.spyOn(performance, "now").mockImplementation(() => nowMs);
   onTestFinished(() => clock.mockRestore());
@@ -231,7 +231,7 @@ test("batches stay small if the work of requests follows an await", async () => 
   const client = open();
   client.send(...ids.map((id) => request(id, "/")));
   await client.until(isEndOf(ids.at(-1)!), "the last reply");
-  expect(iterations.most).toBeLessThanOrEqual(3 * FRAMES_AT_ONCE); // the counter's iterations are offset from the server's
+  expect(iterations.most).toBeLessThanOrEqual(3 * BATCH_FRAMES_MIN); // the counter's iterations are offset from the server's
 });
 
 describe("header tables", () => {
@@ -430,10 +430,10 @@ describe("the end of a connection", () => {
     let requests = 0;
     handle = (stream) => (requests++, stream.respond(replyHeaders("200", []), true));
     const client = open();
-    client.send(...Array.from({ length: 3 * TURN_FRAMES }, (_, n) => request(2 * n + 1, "/")));
+    client.send(...Array.from({ length: 3 * BATCH_FRAMES_MAX }, (_, n) => request(2 * n + 1, "/")));
     client.end();
     await untilTrue(() => requests > 0 && connection?.socket.destroyed === true, { what: () => "the end of the connection" });
-    expect(requests).toBe(3 * TURN_FRAMES);
+    expect(requests).toBe(3 * BATCH_FRAMES_MAX);
   });
 
   test("sends the error to the client before closing", async () => {

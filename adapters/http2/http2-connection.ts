@@ -9,8 +9,8 @@ import { Buffer } from "node:buffer";
 import type { Socket } from "node:net";
 import { performance } from "node:perf_hooks";
 import type { Bytes } from "../../core/bytes/bytes.ts";
-import { Allowance } from "./token-bucket.ts";
-import { FRAMES_AT_ONCE, FrameReader, type FrameTaker } from "./frame-reader.ts";
+import { TokenBucket } from "./token-bucket.ts";
+import { BATCH_FRAMES_MIN, FrameReader, type FrameHandler } from "./frame-reader.ts";
 import {
   CODE,
   type Code,
@@ -54,7 +54,7 @@ export interface ConnectionLimits {
   /** Counts request data that no handler has consumed. */
   readonly heldBytes: MemoryBudget;
   /** Timeout for the client's connection preface, up to its first SETTINGS frame. */
-  readonly greetingMs: number;
+  readonly prefaceTimeoutMs: number;
   /** Shared by all connections. */
   readonly scheduler: Scheduler;
 }
@@ -77,7 +77,7 @@ const OUT_BYTES_MAX = 64 * 1024;
 /** The flush threshold for zero-copy data, where larger writes are cheap. */
 const PART_BYTES_MAX = 256 * 1024;
 /** Number of frames that queued streams send before yielding. */
-export const SENT_AT_ONCE = 128;
+export const SEND_BATCH_FRAMES = 128;
 /** Limits the socket's write buffer, because flow control does not cover acknowledgements of pings and settings. */
 const UNREAD_BYTES_MAX = 4 * 1024 * 1024;
 /** Burst and rate limit for resets and other frames without payload. Clients that cancel many calls stay far below. */
@@ -100,7 +100,7 @@ interface Block {
   bytes: number;
 }
 
-export class Http2Connection implements StreamOwner, FrameTaker {
+export class Http2Connection implements StreamOwner, FrameHandler {
   readonly socket: Socket;
   /** Response bytes that are buffered until the client reads. */
   unsent = 0;
@@ -112,7 +112,7 @@ export class Http2Connection implements StreamOwner, FrameTaker {
   readonly #limits: ConnectionLimits;
   readonly #streams = new StreamTable();
   readonly #headers = new HeaderDecoder(HEADER_LIST_BYTES_MAX);
-  readonly #idleFrames = new Allowance(IDLE_FRAMES_BURST, IDLE_FRAMES_PER_SECOND);
+  readonly #idleFrames = new TokenBucket(IDLE_FRAMES_BURST, IDLE_FRAMES_PER_SECOND);
   readonly #prefaceTimeout: NodeJS.Timeout;
   readonly #frames: FrameReader;
   #hasSettings = false;
@@ -139,7 +139,7 @@ export class Http2Connection implements StreamOwner, FrameTaker {
   #isBlocked = false;
   /** Streams with data to send, in round-robin order. */
   #waiting: Http2Stream[] = [];
-  #sendsLeft = SENT_AT_ONCE;
+  #sendsLeft = SEND_BATCH_FRAMES;
   #pings: (() => void)[] = [];
   #isClosing = false;
   /** The final GOAWAY was sent, so new requests are ignored. */
@@ -151,7 +151,7 @@ export class Http2Connection implements StreamOwner, FrameTaker {
     this.#host = host;
     this.#limits = limits;
     const frames = (this.#frames = new FrameReader(this, limits.scheduler));
-    this.#prefaceTimeout = setTimeout(() => socket.destroy(), limits.greetingMs).unref();
+    this.#prefaceTimeout = setTimeout(() => socket.destroy(), limits.prefaceTimeoutMs).unref();
     this.put(
       settingsFrame([
         [SETTING.streamsMax, limits.streamsMax],
@@ -179,8 +179,8 @@ export class Http2Connection implements StreamOwner, FrameTaker {
   }
 
   /** Number of bytes of frames and headers that have arrived, but cannot be read yet. */
-  get keptBytes(): number {
-    return this.#frames.keptBytes + (this.#block?.bytes ?? 0);
+  get retainedBytes(): number {
+    return this.#frames.retainedBytes + (this.#block?.bytes ?? 0);
   }
 
   /** Whether the connection has stopped sending and reading. Its streams may be notified later. */
@@ -294,7 +294,7 @@ export class Http2Connection implements StreamOwner, FrameTaker {
   /** Queued streams send one frame each, round-robin. */
   #sendWaiting(): void {
     while (this.#waiting.length > 0 && this.#canSendData) {
-      const round = this.#waiting.splice(0, SENT_AT_ONCE);
+      const round = this.#waiting.splice(0, SEND_BATCH_FRAMES);
       for (const [at, stream] of round.entries()) {
         if (!this.#canSendData) return void this.#waiting.unshift(...round.slice(at));
         if (--this.#sendsLeft === 0) this.#sendLater();
@@ -306,7 +306,7 @@ export class Http2Connection implements StreamOwner, FrameTaker {
   /** Yields, because a single frame from the client can unblock all streams and their handlers. */
   #sendLater(): void {
     this.#limits.scheduler.enqueue("request", `${this.socket.remoteAddress} sends`, () => {
-      this.#sendsLeft = SENT_AT_ONCE;
+      this.#sendsLeft = SEND_BATCH_FRAMES;
       this.#sendWaiting();
     });
   }
@@ -316,7 +316,7 @@ export class Http2Connection implements StreamOwner, FrameTaker {
   }
 
   /** Called at the end of each tick that produced output. */
-  flushTurn(): void {
+  flushTick(): void {
     this.#willFlush = false;
     this.#flush();
   }
@@ -394,7 +394,7 @@ export class Http2Connection implements StreamOwner, FrameTaker {
       case FRAME.resetStream:
         return this.#reset(id, to - from);
       case FRAME.settings:
-        if (this.#streams.size > FRAMES_AT_ONCE) this.#frames.takeBreak(); // settings can affect every stream
+        if (this.#streams.size > BATCH_FRAMES_MIN) this.#frames.endBatch(); // settings can affect every stream
         return this.#settings(flags, id, bytes, from, to);
       case FRAME.ping:
         return this.#ping(flags, id, bytes, from, to);
@@ -615,4 +615,4 @@ export class Http2Connection implements StreamOwner, FrameTaker {
   }
 }
 
-const flushed = (connection: Http2Connection): void => connection.flushTurn();
+const flushed = (connection: Http2Connection): void => connection.flushTick();

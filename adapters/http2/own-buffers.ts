@@ -1,6 +1,6 @@
 /** Buffers socket data compactly. A small slice would retain its whole read buffer, or a whole slab of Node's pool. */
 import { Buffer } from "node:buffer";
-import { addPiece } from "../../core/bytes/chunks.ts";
+import { appendChunk } from "../../core/bytes/chunks.ts";
 
 function copyOf(all: readonly Buffer[]): Buffer {
   const copy = Buffer.allocUnsafeSlow(all.reduce((sum, { length }) => sum + length, 0));
@@ -11,6 +11,6 @@ function copyOf(all: readonly Buffer[]): Buffer {
 
 /** Appends a chunk, copying where needed so that the list retains little more than its bytes. */
 export function holdChunk(held: Buffer[], chunk: Buffer): void {
-  addPiece(held, chunk, copyOf);
+  appendChunk(held, chunk, copyOf);
   if (held.at(-1) === chunk && chunk.length * 2 < chunk.buffer.byteLength) held[held.length - 1] = copyOf([chunk]);
 }

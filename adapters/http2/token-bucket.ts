@@ -1,5 +1,5 @@
 /** A rate limiter with a burst size and a refill rate per second. */
-export class Allowance {
+export class TokenBucket {
   readonly #burst: number;
   readonly #perMs: number;
   #tokens: number;

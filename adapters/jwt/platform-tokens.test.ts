@@ -36,7 +36,7 @@ function open(more: Partial<TrustedIssuer> = {}): PlatformTokens {
     monotonicMs: () => performance.now() + passedMs,
     readText: (path) => readFile(path, "utf8"),
     onRefused: (_, reason) => refused.push(reason),
-    onKeysAway: (_, error) => away.push(String(error)),
+    onKeysUnavailable: (_, error) => away.push(String(error)),
   });
 }
 

@@ -36,7 +36,7 @@ export interface PlatformTokensOptions {
   /** Reads key files, which may be in any encoding. */
   readonly readText: ReadText;
   /** Called when the keys of an issuer could not be loaded. */
-  readonly onKeysAway: (issuer: string, error: unknown) => void;
+  readonly onKeysUnavailable: (issuer: string, error: unknown) => void;
   /** Called for each refused token that names a trusted issuer. The reason is not sent to the client. */
   readonly onRefused: (issuer: string, reason: string) => void;
 }
@@ -66,8 +66,8 @@ export class PlatformTokens implements PlatformIdentities {
 
   #known(trusted: TrustedIssuer): Known {
     const { issuer, keys, rules } = trusted;
-    const { monotonicMs, onKeysAway, readText } = this.#options;
-    const onProblem = (error: unknown): void => onKeysAway(issuer, error);
+    const { monotonicMs, onKeysUnavailable, readText } = this.#options;
+    const onProblem = (error: unknown): void => onKeysUnavailable(issuer, error);
     return {
       ...trusted,
       published: new PublishedKeys({ issuer, load: keySource(issuer, keys, readText), monotonicMs, onProblem }),

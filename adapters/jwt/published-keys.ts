@@ -3,7 +3,7 @@
  * refresh fails, the cached keys stay valid for a day, so that an outage of the key server does not lock clients out.
  */
 import { type JWTVerifyGetKey, createLocalJWKSet, errors } from "jose";
-import { errIssuerAway } from "../../core/errors.ts";
+import { errIssuerUnavailable } from "../../core/errors.ts";
 
 /** Age at which keys are refreshed in the background. */
 const FRESH_MS = 10 * 60_000;
@@ -63,7 +63,7 @@ export class PublishedKeys {
       this.#loadedAtMs = atMs;
     } catch (error) {
       onProblem(error);
-      throw errIssuerAway(issuer);
+      throw errIssuerUnavailable(issuer);
     }
   }
 }

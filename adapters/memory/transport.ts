@@ -119,7 +119,7 @@ export class MemoryTransport implements Transport {
   }
 
   /** Fails all pending calls to a peer, like a broken connection. Their outcome is unknown. */
-  giveUp(to: NodeId): void {
+  failCalls(to: NodeId): void {
     for (const [number, waiting] of this.#waiting) {
       if (waiting.to !== to) continue;
       this.#waiting.delete(number);
@@ -185,7 +185,7 @@ export class MemoryTransport implements Transport {
 
   async stop(): Promise<void> {
     this.#network.detach(this.#id, this);
-    for (const { to } of [...this.#waiting.values()]) this.giveUp(to);
+    for (const { to } of [...this.#waiting.values()]) this.failCalls(to);
     this.#host = null;
   }
 }

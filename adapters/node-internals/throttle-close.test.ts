@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { type AddressInfo, type Socket, connect, createServer } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import { TurnCounter } from "../../test/helpers/turn-counter.ts";
+import { IterationCounter } from "../../test/helpers/iteration-counter.ts";
 import { untilTrue } from "../../test/helpers/until-ready.ts";
 import { WORK_CLASSES } from "../../core/flow/scheduler.ts";
 import { nodeScheduler } from "../../runtime-node/timing.ts";
@@ -27,7 +27,7 @@ async function burst(): Promise<{ readonly clients: Socket[]; readonly served: S
 
 /** @returns the largest number of sockets that had the event in one iteration */
 async function mostAtOnce(sockets: readonly Socket[], event: string): Promise<number> {
-  const counter = new TurnCounter();
+  const counter = new IterationCounter();
   await Promise.all(sockets.map((socket) => new Promise((resolve) => socket.once(event, () => resolve(counter.count())))));
   return counter.most;
 }

@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { type AddressInfo, type Socket, connect, createServer } from "node:net";
 import { setImmediate as nextIteration } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
-import { TurnCounter } from "../../test/helpers/turn-counter.ts";
+import { IterationCounter } from "../../test/helpers/iteration-counter.ts";
 import { type Scheduler, BUDGET_MS } from "../../core/flow/scheduler.ts";
 import { nodeScheduler } from "../../runtime-node/timing.ts";
 import { throttleReads, READ_CHUNK_BYTES } from "./node-internals.ts";
@@ -31,7 +31,7 @@ async function textOf(socket: Socket, scheduler: Scheduler, onChunk: (chunk: Buf
 }
 
 test("slow readers get one small chunk per iteration, and all data before EOF", async () => {
-  const [scheduler, counter] = [nodeScheduler(), new TurnCounter()];
+  const [scheduler, counter] = [nodeScheduler(), new IterationCounter()];
   let longest = 0;
   const read = ({ length }: Buffer): void => {
     longest = Math.max(longest, length);

@@ -2,7 +2,7 @@ import { Socket } from "node:net";
 import { afterEach, expect, onTestFinished, test, vi } from "vitest";
 import { Fixture, HEAD, UNUSUAL } from "../../test/helpers/listener-fixture.ts";
 import { untilTrue } from "../../test/helpers/until-ready.ts";
-import { ConnectionBuffers } from "../../runtime-node/connections/connection-buffers.ts";
+import { ConnectionBuffers } from "../node-http/connections/connection-buffers.ts";
 import { TLS_CHUNK_BYTES } from "./node-internals.ts";
 
 let fixture: Fixture;

@@ -34,7 +34,7 @@ export interface CollectorOptions {
   readonly version: string;
   /** Share of requests without a trace context that are traced, from 0 to 1. Other requests follow the decision of their caller. */
   readonly samplingRatio: number;
-  readonly onNotice: (level: "info" | "warn", message: string, details: Record<string, unknown>) => void;
+  readonly onLog: (level: "info" | "warn", message: string, details: Record<string, unknown>) => void;
 }
 
 export interface Collector {
@@ -48,7 +48,7 @@ const LOG_INTERVAL_MS = 10 * 60_000;
 const CLOSE_MS = 5_000;
 
 export function openCollector(options: CollectorOptions): Collector {
-  const { url, serviceName, instanceId, instanceName, version, samplingRatio, onNotice } = options;
+  const { url, serviceName, instanceId, instanceName, version, samplingRatio, onLog: onNotice } = options;
   const exporter = new OTLPTraceExporter(url === undefined ? {} : { url: `${url.replace(/\/$/, "")}/v1/traces` });
   const logging = new LoggingExporter(exporter, onNotice);
   const provider = new TracerProvider({
@@ -72,16 +72,16 @@ export function openCollector(options: CollectorOptions): Collector {
 /** Logs when spans are lost, at most once per interval, and when the collector accepts them again. */
 class LoggingExporter implements SpanExporter {
   readonly #exporter: SpanExporter;
-  readonly #onNotice: CollectorOptions["onNotice"];
+  readonly #onLog: CollectorOptions["onLog"];
   /** Whether the last export succeeded. */
   lastSucceeded = true;
   #lost = 0;
   #isReported = false;
   #reportedMs = Number.NEGATIVE_INFINITY;
 
-  constructor(exporter: SpanExporter, onNotice: CollectorOptions["onNotice"]) {
+  constructor(exporter: SpanExporter, onLog: CollectorOptions["onLog"]) {
     this.#exporter = exporter;
-    this.#onNotice = onNotice;
+    this.#onLog = onLog;
   }
 
   export(spans: ReadableSpan[], done: (result: ExportResult) => void): void {
@@ -96,7 +96,7 @@ class LoggingExporter implements SpanExporter {
   #succeeded(): void {
     if (!this.#isReported) return;
     this.#isReported = false;
-    this.#onNotice("info", "the collector accepts traces again", { lost: this.#lost });
+    this.#onLog("info", "the collector accepts traces again", { lost: this.#lost });
     this.#lost = 0;
   }
 
@@ -106,7 +106,7 @@ class LoggingExporter implements SpanExporter {
     if (now - this.#reportedMs < LOG_INTERVAL_MS) return;
     this.#isReported = true;
     this.#reportedMs = now;
-    this.#onNotice("warn", "the collector does not accept traces, so they are lost", { error: error?.message, lost: this.#lost });
+    this.#onLog("warn", "the collector does not accept traces, so they are lost", { error: error?.message, lost: this.#lost });
   }
 
   forceFlush(): Promise<void> {

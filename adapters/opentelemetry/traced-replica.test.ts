@@ -19,7 +19,7 @@ async function begin() {
   const consensus = log.consensus({
     start: (given: ConsensusHost) => Promise.resolve(void (host = given)),
     propose: () => ({ ok: true, term: 1, index: 5 }),
-    askLeader: (request: unknown) => Promise.resolve(requested.push(request)).then(() => ({ index: 5 })),
+    callLeader: (request: unknown) => Promise.resolve(requested.push(request)).then(() => ({ index: 5 })),
   } as unknown as Consensus);
   const storage = log.storage({ append: () => Promise.resolve() } as unknown as LogStorage);
   await consensus.start({ apply: () => {}, leadershipChanged: () => {} } as unknown as ConsensusHost);
@@ -40,7 +40,7 @@ test("an entry proposed by this member has spans from the queue to the store", a
 test("a follower waits for an entry that the leader has proposed, even if the response arrives before the entry", async () => {
   const { tracer, consensus, storage, host, asked: requested, names } = await begin();
   await tracer.span("request", { headers: () => undefined }, async () => {
-    await consensus.askLeader({ propose: 1 }, 1_000);
+    await consensus.callLeader({ propose: 1 }, 1_000);
     await storage.append({ entries: [entry(5)] }, true);
     host.apply([entry(5)]);
   });
@@ -61,7 +61,7 @@ test("proposals of a leader that loses leadership are dropped, whatever takes th
 test("outside of a traced request, a request to the leader is sent unchanged", async () => {
   const { consensus, host, asked: requested, names } = await begin();
   const question = { propose: 1 };
-  await consensus.askLeader(question, 1_000);
+  await consensus.callLeader(question, 1_000);
   consensus.propose(new Uint8Array());
   host.apply([entry(5)]);
   expect(requested[0]).toBe(question);

@@ -23,11 +23,11 @@ import type { Consensus, ConsensusHost } from "../../core/replica/consensus-port
 import type { LogStorage } from "../../core/replica/log-storage-port.ts";
 import type { Member } from "../../core/replica/member.ts";
 import type { Applied } from "../../core/store/command.ts";
-import type { Place, Tracer } from "./tracer.ts";
+import type { ActiveSpan, Tracer } from "./tracer.ts";
 
 /** A log entry that a traced request waits for. Times are from `performance.now`. */
 interface Awaited {
-  readonly place: Place;
+  readonly active: ActiveSpan;
   readonly sinceMs: number;
   /** For entries proposed by this member: when the log accepted the entry, and when it was durable. */
   readonly log?: { takenMs: number; writtenMs: number };
@@ -83,9 +83,9 @@ export class TracedLog {
         const barrier = consensus.readBarrier();
         return barrier && tracer.span("read barrier", {}, () => barrier);
       },
-      askLeader: async (request, timeoutMs) => {
-        if (tracer.place === undefined) return consensus.askLeader(request, timeoutMs);
-        const send = (): Promise<unknown> => consensus.askLeader({ ...(request as object), trace: tracer.headers() }, timeoutMs);
+      callLeader: async (request, timeoutMs) => {
+        if (tracer.active === undefined) return consensus.callLeader(request, timeoutMs);
+        const send = (): Promise<unknown> => consensus.callLeader({ ...(request as object), trace: tracer.headers() }, timeoutMs);
         const response = await tracer.span("ask leader", { kind: SpanKind.CLIENT }, send);
         const { index } = (response ?? {}) as { readonly index?: unknown };
         if (typeof index === "number" && index > this.#applied) this.#await(index, {});
@@ -128,16 +128,16 @@ export class TracedLog {
   }
 
   #await(index: Index, how: Pick<Awaited, "log">): void {
-    const { place } = this.#tracer;
-    if (place === undefined || this.#awaited.size >= AWAITED_MAX) return;
-    this.#awaited.set(index, { place, sinceMs: performance.now(), ...how });
+    const { active } = this.#tracer;
+    if (active === undefined || this.#awaited.size >= AWAITED_MAX) return;
+    this.#awaited.set(index, { active, sinceMs: performance.now(), ...how });
   }
 
   #recordSpans(index: Index, startMs: number, endMs: number): void {
     const awaited = this.#awaited.get(index);
     if (awaited === undefined) return;
     this.#awaited.delete(index);
-    const { place, sinceMs, log } = awaited;
+    const { active: place, sinceMs, log } = awaited;
     const past = (name: string, fromMs: number, untilMs: number): void => this.#tracer.past(place, name, fromMs, untilMs);
     if (log === undefined) return past("catch up", sinceMs, endMs);
     past("queue", sinceMs, log.takenMs);

@@ -19,7 +19,7 @@ import { W3CTraceContextPropagator } from "@opentelemetry/core";
 import { isQuorateError } from "../../core/errors.ts";
 
 /** A span in progress. */
-export interface Place {
+export interface ActiveSpan {
   readonly context: Context;
   /** Wall-clock time at which `performance.now` was 0. All spans of a request use the same value, so that they are aligned. */
   readonly originMs: number;
@@ -53,30 +53,30 @@ const HEADERS = {
 export class Tracer {
   readonly #spans: SpanMaker;
   readonly #propagator = new W3CTraceContextPropagator();
-  readonly #activeSpans = new AsyncLocalStorage<Place>();
+  readonly #activeSpans = new AsyncLocalStorage<ActiveSpan>();
 
   constructor(spans: SpanMaker) {
     this.#spans = spans;
   }
 
   /** The current span. undefined: nothing is being recorded. */
-  get place(): Place | undefined {
-    const place = this.#activeSpans.getStore();
-    return place !== undefined && trace.getSpan(place.context)?.isRecording() === true ? place : undefined;
+  get active(): ActiveSpan | undefined {
+    const active = this.#activeSpans.getStore();
+    return active !== undefined && trace.getSpan(active.context)?.isRecording() === true ? active : undefined;
   }
 
   /** `traceparent` and `tracestate` of the current span, to continue the trace elsewhere. */
   headers(): Record<string, string> {
     const headers: Record<string, string> = {};
-    const { place } = this;
-    if (place !== undefined) this.#propagator.inject(place.context, headers, defaultTextMapSetter);
+    const { active } = this;
+    if (active !== undefined) this.#propagator.inject(active.context, headers, defaultTextMapSetter);
     return headers;
   }
 
   /** Runs synchronous or asynchronous work as a span. @returns the result of the work @throws what the work throws */
   span<T>(name: string, options: SpanOptions<Awaited<T>>, work: () => T): T {
     const { headers, kind = SpanKind.INTERNAL, attributes } = options;
-    const above = headers === undefined ? this.place : undefined;
+    const above = headers === undefined ? this.active : undefined;
     if (headers === undefined && above === undefined) return work();
     const originMs = above?.originMs ?? Date.now() - performance.now();
     const parent = above?.context ?? this.#propagator.extract(ROOT_CONTEXT, headers!, HEADERS);
@@ -108,7 +108,7 @@ export class Tracer {
   }
 
   /** Records a span that has already ended. Times are from `performance.now`. */
-  past({ context, originMs }: Place, name: string, startMs: number, endMs: number, attributes: Attributes = {}): void {
+  past({ context, originMs }: ActiveSpan, name: string, startMs: number, endMs: number, attributes: Attributes = {}): void {
     this.#spans.startSpan(name, { startTime: originMs + startMs, attributes }, context).end(originMs + endMs);
   }
 }

@@ -29,7 +29,7 @@ export class Measures {
   /** Seconds per sync of a snapshot's file. */
   readonly snapshotSync = new Histogram(doubling(0.001, 14));
   /** How often background jobs lacked permissions, by kind of job. */
-  readonly dutiesRefused: Record<"schedule" | "check", number> = { schedule: 0, check: 0 };
+  readonly jobsRefused: Record<"schedule" | "check", number> = { schedule: 0, check: 0 };
 }
 
 /** As in etcd, by default. */
@@ -189,8 +189,8 @@ export class MeasuredConsensus implements Consensus {
   tick(ticks: number): void {
     this.#inner.tick(ticks);
   }
-  askLeader(request: unknown, timeoutMs: number): Promise<unknown> {
-    return this.#inner.askLeader(request, timeoutMs);
+  callLeader(request: unknown, timeoutMs: number): Promise<unknown> {
+    return this.#inner.callLeader(request, timeoutMs);
   }
   members(): readonly ConsensusMember[] {
     return this.#inner.members();

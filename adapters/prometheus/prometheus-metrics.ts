@@ -78,7 +78,7 @@ function addApis(page: Page, { watchStreams, measures }: MetricsSources): void {
     "quorate_duty_refused_total",
     "Schedules that were stopped and health checks whose result was not written, for lack of rights.",
     ["duty"],
-    () => Object.entries(measures.dutiesRefused).map(([duty, count]) => [{ duty }, count] as const),
+    () => Object.entries(measures.jobsRefused).map(([duty, count]) => [{ duty }, count] as const),
   );
   page.gauge("etcd_debugging_mvcc_watch_stream_total", "Open v3 watch streams.", watchStreams);
 }

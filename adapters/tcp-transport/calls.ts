@@ -12,7 +12,7 @@ interface PendingCall {
 }
 
 /** A response on the wire: `{ re, ok }` or `{ re, error }`. */
-export interface Answer {
+export interface CallResponse {
   readonly re: number;
   readonly ok?: unknown;
   readonly error?: { readonly code: string; readonly reason: string; readonly message: string; readonly details?: Record<string, never> };
@@ -22,7 +22,7 @@ export function errNotSent(peer: string): QuorateError {
   return new QuorateError("unavailable", "notSent", `member ${hexId(peer)} cannot be reached`, { peer });
 }
 
-export function encodeError(error: unknown): NonNullable<Answer["error"]> {
+export function encodeError(error: unknown): NonNullable<CallResponse["error"]> {
   if (isQuorateError(error)) {
     return { code: error.code, reason: error.reason, message: error.message, details: { ...error.details } as Record<string, never> };
   }
@@ -39,7 +39,7 @@ export class Calls {
   }
 
   /** @param send sends the numbered request and returns false if it was not sent */
-  ask(send: (number: number) => boolean, timeoutMs: number): Promise<unknown> {
+  request(send: (number: number) => boolean, timeoutMs: number): Promise<unknown> {
     return new Promise((resolve, reject) => {
       const number = ++this.#number;
       if (this.#waiting.size >= CALLS_MAX || !send(number)) {
@@ -51,7 +51,7 @@ export class Calls {
     });
   }
 
-  answered(response: Answer): void {
+  onResponse(response: CallResponse): void {
     const waiting = this.#settle(response.re);
     if (waiting === undefined) return; // the call has timed out
     if (response.error === undefined) waiting.resolve(response.ok);
@@ -62,7 +62,7 @@ export class Calls {
   }
 
   /** The link was lost. The outcome of pending calls is unknown. */
-  broken(): void {
+  failAll(): void {
     for (const number of [...this.#waiting.keys()]) this.#settle(number)?.reject(errUnknown(this.#peer, "the connection was lost"));
   }
 

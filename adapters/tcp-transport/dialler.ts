@@ -8,7 +8,7 @@ import { errNotSent } from "./calls.ts";
 import { HANDSHAKE_MS_MAX, type Hello, Refusal, Welcome } from "./handshake.ts";
 import { Link, type LinkEvents } from "./link.ts";
 import type { RefusedConnection } from "./listener.ts";
-import { RULES } from "../../core/store/state-machine-version.ts";
+import { LATEST_STATE_VERSION } from "../../core/store/state-machine-version.ts";
 import type { PeerTls } from "./peer-tls.ts";
 
 /** How a member identifies itself in a handshake. */
@@ -30,7 +30,7 @@ export interface DiallerOptions {
   /** @returns why the peer that responded is rejected. null: it is accepted */
   readonly admit: (peer: Welcome) => PeerRefusal | null;
   /** Called when another member has rejected this one. */
-  readonly onTurnedAway: TransportHost["turnedAway"];
+  readonly onRejected: TransportHost["refusedByPeer"];
   readonly onRefused: (refusal: RefusedConnection) => void;
 }
 
@@ -38,13 +38,13 @@ export interface DiallerOptions {
 export type Purpose = Pick<Hello, "purpose" | "snapshot" | "offset">;
 
 /** Placeholder for the unknown peer ID in a join request (purpose `greeting`). */
-export const ANYBODY: NodeId = "0";
+export const ANY_MEMBER: NodeId = "0";
 
 /** Identity of a process that does not belong to a cluster yet. */
-const NON_MEMBER: Self = { clusterId: "0", from: "0", boot: 0, diskId: "0", rules: RULES };
+const NON_MEMBER: Self = { clusterId: "0", from: "0", boot: 0, diskId: "0", rules: LATEST_STATE_VERSION };
 
 /** All addresses of a member refuse connections: its host is up, but the process is not running. */
-export class NobodyListens extends Error {
+export class ConnectionRefusedError extends Error {
   constructor(refusal: unknown) {
     super(refusal instanceof Error ? refusal.message : String(refusal), { cause: refusal });
   }
@@ -60,7 +60,7 @@ export class Dialler {
   /**
    * Connects to the first address that responds and performs the handshake.
    * @param eventsOf returns the event handlers of the link after the handshake
-   * @throws NobodyListens if every address refuses the connection, otherwise the error of the last address
+   * @throws ConnectionRefusedError if every address refuses the connection, otherwise the error of the last address
    */
   async dial(
     address: PeerAddress,
@@ -79,7 +79,7 @@ export class Dialler {
         if (error instanceof Error && "code" in error && error.code === "ECONNREFUSED") refused++;
       }
     }
-    throw refused > 0 && refused === address.urls.length ? new NobodyListens(failure) : failure;
+    throw refused > 0 && refused === address.urls.length ? new ConnectionRefusedError(failure) : failure;
   }
 
   #connect(url: URL): Promise<Socket> {
@@ -113,23 +113,23 @@ export class Dialler {
     eventsOf: (link: Link) => LinkEvents,
     onWelcome?: (welcome: Welcome) => void,
   ): Promise<Link> {
-    const { self, urls, admit, onTurnedAway, onRefused } = this.#options;
-    const identity = to === ANYBODY ? NON_MEMBER : { ...self(), urls: [...urls()] };
+    const { self, urls, admit, onRejected, onRefused } = this.#options;
+    const identity = to === ANY_MEMBER ? NON_MEMBER : { ...self(), urls: [...urls()] };
     return new Promise((resolve, reject) => {
       const timer = setTimeout(() => link.close(new Error(`${NO_ANSWER}: no handshake within ${HANDSHAKE_MS_MAX} ms`)), HANDSHAKE_MS_MAX);
       const link = new Link(socket, {
         value: (value) => {
           clearTimeout(timer);
           const welcome = Welcome.safeParse(value);
-          if (welcome.success && (to === ANYBODY || (welcome.data.id === to && welcome.data.clusterId === self().clusterId))) {
-            const refusal = to === ANYBODY ? null : admit(welcome.data);
+          if (welcome.success && (to === ANY_MEMBER || (welcome.data.id === to && welcome.data.clusterId === self().clusterId))) {
+            const refusal = to === ANY_MEMBER ? null : admit(welcome.data);
             if (refusal !== null) {
               onRefused({ remote: socket.remoteAddress ?? "?", member: to, reason: refusal.message });
               link.close(new Error(`rejected by this member: ${refusal.message}`));
               return;
             }
             onWelcome?.(welcome.data);
-            link.become(eventsOf(link));
+            link.setHandlers(eventsOf(link));
             resolve(link);
             return;
           }
@@ -142,7 +142,7 @@ export class Dialler {
             ),
           );
           if (refusal.success && refusal.data.kind !== undefined) {
-            onTurnedAway(to, { kind: refusal.data.kind, message: refusal.data.refused }, identity.starts?.length ?? 0);
+            onRejected(to, { kind: refusal.data.kind, message: refusal.data.refused }, identity.starts?.length ?? 0);
           }
         },
         closed: (error) => {

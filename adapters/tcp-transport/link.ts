@@ -112,7 +112,7 @@ export class Link {
   }
 
   /** Replaces the event handlers after the handshake. Takes effect with the next value, even if it has already been received. */
-  become(events: LinkEvents): void {
+  setHandlers(events: LinkEvents): void {
     this.#events = events;
     this.trust();
   }

@@ -65,7 +65,7 @@ export class Listener {
   }
 
   /** Marks a connection as identified, so that it is not closed in favour of newer ones. */
-  recognise(socket: Socket): void {
+  markIdentified(socket: Socket): void {
     this.#unidentified.delete(keyOf(socket));
   }
 

@@ -2,7 +2,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { QuorateError } from "../../core/errors.ts";
 import type { NodeId } from "../../core/raft/types.ts";
-import { type Answer, encodeError } from "./calls.ts";
+import { type CallResponse, encodeError } from "./calls.ts";
 import type { Link, LinkEvents } from "./link.ts";
 
 /** Time without data after which a snapshot transfer is aborted, in milliseconds. The member can then request another one. */
@@ -15,7 +15,7 @@ interface SnapshotFrame {
   readonly chunk?: Uint8Array;
   readonly at?: number;
   readonly end?: number;
-  readonly error?: Answer["error"];
+  readonly error?: CallResponse["error"];
 }
 
 /**

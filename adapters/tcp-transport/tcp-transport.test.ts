@@ -302,10 +302,10 @@ describe("TcpTransport", () => {
     expect(two.host.refusals[0]?.kind).toBe("removed");
   });
 
-  test("greet() returns the members to a caller outside the cluster", async () => {
+  test("fetchMembers() returns the members to a caller outside the cluster", async () => {
     const one = await start("1");
     const stranger = make("0", { clusterId: () => "0" });
-    expect(await stranger.transport.greet(`http://127.0.0.1:${one.transport.ports()[0]}`)).toEqual({
+    expect(await stranger.transport.fetchMembers(`http://127.0.0.1:${one.transport.ports()[0]}`)).toEqual({
       clusterId: "7",
       members: [{ id: "1", name: "one" }],
       configIndex: 4,
@@ -329,7 +329,7 @@ describe("TcpTransport", () => {
     ["https://127.0.0.1:443", ":443"],
   ])("%s is dialled at its port", async (url, port) => {
     const stranger = make("0", { clusterId: () => "0" });
-    const reported = await stranger.transport.greet(url).catch(String);
+    const reported = await stranger.transport.fetchMembers(url).catch(String);
     if (String(reported).includes("ECONN")) expect(reported).toContain(`127.0.0.1${port}`); // unless another program listens there
   });
 

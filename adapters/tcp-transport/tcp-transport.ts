@@ -15,7 +15,7 @@ import { errMemberNotFound } from "../../core/errors.ts";
 import type { NodeId } from "../../core/raft/types.ts";
 import type { Start } from "../../core/replica/log-storage-port.ts";
 import type {
-  Greeting,
+  JoinResponse,
   PeerAddress,
   PeerClaim,
   PeerRefusal,
@@ -23,9 +23,9 @@ import type {
   TransportHost,
   TransportStats,
 } from "../../core/replica/transport-port.ts";
-import { RULES } from "../../core/store/state-machine-version.ts";
-import { type Answer, Calls, encodeError, errNotSent } from "./calls.ts";
-import { ANYBODY, Dialler, NobodyListens, type Self } from "./dialler.ts";
+import { LATEST_STATE_VERSION } from "../../core/store/state-machine-version.ts";
+import { type CallResponse, Calls, encodeError, errNotSent } from "./calls.ts";
+import { ANY_MEMBER, Dialler, ConnectionRefusedError, type Self } from "./dialler.ts";
 import { FrameError } from "./frame.ts";
 import { HANDSHAKE_MS_MAX, HELLO_BYTES_MAX, Hello, type Welcome } from "./handshake.ts";
 import { Link, type LinkEvents, type PeerTraffic, noTraffic, SILENT_MS_MAX } from "./link.ts";
@@ -98,7 +98,7 @@ function claimOf({ id, boot, diskId = "0", rules, starts, amnesiac }: Claimed): 
 /** Whether a response's error is absent or has the format of `encodeError`. */
 const isError = (error: unknown): boolean => error === undefined || (typeof error === "object" && error !== null);
 
-type Incoming = { readonly m: unknown } | { readonly q: number; readonly call: unknown } | Answer;
+type Incoming = { readonly m: unknown } | { readonly q: number; readonly call: unknown } | CallResponse;
 
 export class TcpTransport implements Transport {
   readonly #options: TcpTransportOptions;
@@ -134,7 +134,7 @@ export class TcpTransport implements Transport {
       urls,
       ...(tls && { tls }),
       admit: (peer) => this.#admit(claimOf(peer)),
-      onTurnedAway: (...refused) => this.#host?.turnedAway(...refused),
+      onRejected: (...refused) => this.#host?.refusedByPeer(...refused),
       onRefused,
     });
   }
@@ -210,7 +210,7 @@ export class TcpTransport implements Transport {
     const peer = this.#peers.get(to);
     if (peer === undefined) return Promise.reject(errNotSent(to));
     const { link, calls } = peer.link === null ? (this.#callers.get(to) ?? peer) : peer;
-    return calls.ask((number) => link?.send({ q: number, call: request }) === true, timeoutMs);
+    return calls.request((number) => link?.send({ q: number, call: request }) === true, timeoutMs);
   }
 
   async *fetchSnapshot(from: NodeId, id: string, offset: number): AsyncIterable<Uint8Array> {
@@ -229,10 +229,10 @@ export class TcpTransport implements Transport {
    * Requests the member list from an address before this member belongs to the cluster.
    * @throws QuorateError if the address does not respond
    */
-  async greet(url: string): Promise<Greeting> {
+  async fetchMembers(url: string): Promise<JoinResponse> {
     let welcome: Welcome | undefined;
     const link = await this.#dialler.dial(
-      { id: ANYBODY, urls: [url] },
+      { id: ANY_MEMBER, urls: [url] },
       { purpose: "greeting" },
       () => ({ value: () => {}, closed: () => {} }),
       (response) => (welcome = response),
@@ -317,7 +317,7 @@ export class TcpTransport implements Transport {
       } catch (error) {
         // Retried after a backoff. The consensus learns about the problem from `unreachable`, and operators from `stats` and `onPeer`.
         peer.problem = error instanceof Error ? error.message : String(error);
-        if (error instanceof NobodyListens && !this.#callers.has(peer.address.id)) this.#host?.gone(peer.address.id);
+        if (error instanceof ConnectionRefusedError && !this.#callers.has(peer.address.id)) this.#host?.gone(peer.address.id);
       }
       if (connectedAt !== null && performance.now() - connectedAt > RECONNECT_MS_MAX) backoff = first;
       const broke = peer.link !== null;
@@ -328,7 +328,7 @@ export class TcpTransport implements Transport {
         peer.changedAt = Date.now() - (silentMs > SILENT_MS_MAX ? silentMs : 0);
         peer.reconnects++;
       }
-      peer.calls.broken();
+      peer.calls.failAll();
       if (broke || !this.#callers.has(peer.address.id)) this.#host?.unreachable(peer.address.id);
       if (peer.stopped) return;
       this.#report(peer);
@@ -378,7 +378,7 @@ export class TcpTransport implements Transport {
           return;
         }
         link.trust();
-        this.#listener.recognise(socket);
+        this.#listener.markIdentified(socket);
         from = hello.data.from;
         link.countIn(this.#trafficWith(from));
         calls = new Calls(from);
@@ -395,7 +395,7 @@ export class TcpTransport implements Transport {
           this.#callers.delete(from);
           this.#peers.get(from)?.retry();
         }
-        calls?.broken();
+        calls?.failAll();
         if (error instanceof FrameError) this.#reject({ remote, ...(from === null ? {} : { member: from }), reason: error.message });
       },
     };
@@ -428,7 +428,7 @@ export class TcpTransport implements Transport {
 
   #self(): Self {
     const { clusterId, id, boot, diskId, starts, amnesiac } = this.#options;
-    const self = { clusterId: clusterId(), from: id(), boot: boot(), diskId: diskId(), rules: RULES };
+    const self = { clusterId: clusterId(), from: id(), boot: boot(), diskId: diskId(), rules: LATEST_STATE_VERSION };
     return { ...self, ...(starts === undefined ? {} : { starts: [...starts()] }), ...(amnesiac?.() === true ? { amnesiac: true } : {}) };
   }
 
@@ -447,7 +447,7 @@ export class TcpTransport implements Transport {
     const frame = value as Incoming | null;
     if (typeof frame !== "object" || frame === null) throw new FrameError("frame is neither a message nor a call");
     if ("m" in frame) this.#message(from, frame.m);
-    else if ("re" in frame && typeof frame.re === "number" && isError(frame.error)) calls.answered(frame);
+    else if ("re" in frame && typeof frame.re === "number" && isError(frame.error)) calls.onResponse(frame);
     else if ("call" in frame && typeof frame.q === "number") {
       const re = frame.q;
       this.#host!.call(from, frame.call).then(

@@ -28,7 +28,7 @@ function watched(name: string, watch: (n: number) => Parameters<typeof newWatch>
   };
 }
 
-export const CROWD_WORKS: readonly Work[] = [
+export const BURST_WORKS: readonly Work[] = [
   watched("put that 100,000 watches of its key see", () => ["seen"], "/v3/kv/put", putRequest("seen", "v").body!),
   watched("put that 100,000 different ranges see", (n) => [`r${n}`, "t"], "/v3/kv/put", putRequest("seen", "v").body!),
   watched("delete of all keys, 100,000 of them watched", (n) => [keyOf(2 * n)], "/v3/kv/deleterange", JSON.stringify(ALL)),

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { ServerProcess } from "../../test/helpers/start-server.ts";
 import { AUDIENCE_WORKS } from "../bystander/audiences.ts";
 import { COMPRESSED_WORKS } from "../bystander/compressed.ts";
-import { CROWD_WORKS } from "../bystander/bursts.ts";
+import { BURST_WORKS } from "../bystander/bursts.ts";
 import { DEPARTURE_FLAGS, DEPARTURE_WORKS } from "../bystander/departures.ts";
 import { FLOOD_WORKS } from "../bystander/floods.ts";
 import { KEY_WORKS } from "../bystander/keys.ts";
@@ -29,7 +29,7 @@ const IN_CLUSTER = "three members: range of all keys at the leader";
 
 /** Each has a new server. */
 const EXTREMES = [
-  CROWD_WORKS,
+  BURST_WORKS,
   WATCH_WORKS,
   TRANSACTION_WORKS,
   LARGE_WORKS,

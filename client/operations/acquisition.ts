@@ -10,19 +10,19 @@ import { errHeld, isReason } from "../../core/errors.ts";
 import { cleanUp } from "../../core/recipes/clean-up.ts";
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import { milliseconds } from "../../core/recipes/durations.ts";
-import type { Hold, Place } from "../../core/recipes/session/hold.ts";
+import type { Hold, WaitQueueEntry } from "../../core/recipes/session/hold.ts";
 import { within } from "../../core/recipes/scope.ts";
 import { Session, checkLease, leaseFor } from "../../core/recipes/session/session.ts";
 import type { LeaveOptions, Ticket, AcquireOptions, WaitOptions } from "../../core/recipes/locks/acquisition.ts";
 import type { LeaseId } from "../../core/store/command.ts";
-import type { Call, ActingStore } from "../wire.ts";
-import { type Query, callOf, inTime, pathWith } from "./operation.ts";
+import type { Call, OperationStore } from "../wire.ts";
+import { type Query, callOf, withWaitTimeout, pathWith } from "./operation.ts";
 import { type Waited, poll, waitedIn } from "./polls.ts";
 import { requestId } from "./request-id.ts";
-import { endingAtOnce } from "./revoke-with.ts";
+import { revokeWithMethod } from "./revoke-with.ts";
 
 /** Describes a lock, semaphore or election to acquire. */
-export interface Turn<Held extends Hold> {
+export interface Resource<Held extends Hold> {
   /** Description for errors, such as `the lock "deploy"`. */
   readonly what: string;
   /** API path, such as `/v1/locks/deploy`. */
@@ -37,7 +37,7 @@ export interface Turn<Held extends Hold> {
   readonly body?: Bytes;
   /** Additional keys that belong to a wait-queue entry. */
   readonly beside?: (lease: LeaseId) => readonly Bytes[];
-  readonly held: (context: RecipeContext, entry: Place, fence: number) => Held;
+  readonly held: (context: RecipeContext, entry: WaitQueueEntry, fence: number) => Held;
 }
 
 interface HoldMessage {
@@ -60,36 +60,36 @@ const CHECK_MS = 200;
  * Waits for a resource, and leaves the wait queue on timeout.
  * @throws QuorateError `held` on timeout; `sessionLost`, `badField`; the signal's reason
  */
-export function takeTurn<Held extends Hold>(
+export function acquireOrLeave<Held extends Hold>(
   context: RecipeContext,
-  store: ActingStore,
-  resource: Turn<Held>,
+  store: OperationStore,
+  resource: Resource<Held>,
   options: AcquireOptions,
 ): Promise<Held> {
   return waitFor(context, store, resource, options, false) as Promise<Held>;
 }
 
 /** Like `acquireOrLeave`, but on timeout stays queued as long as the session is renewed. */
-export function queueTurn<Held extends Hold, Waiting extends Ticket>(
+export function acquireOrQueue<Held extends Hold, Waiting extends Ticket>(
   context: RecipeContext,
-  store: ActingStore,
-  resource: Turn<Held>,
+  store: OperationStore,
+  resource: Resource<Held>,
   options: AcquireOptions,
 ): Promise<Held | Waiting> {
-  return inTime(context, options, (given) => waitFor(context, store, resource, given, true)) as Promise<Held | Waiting>;
+  return withWaitTimeout(context, options, (given) => waitFor(context, store, resource, given, true)) as Promise<Held | Waiting>;
 }
 
 async function waitFor<Held extends Hold>(
   context: RecipeContext,
-  store: ActingStore,
-  resource: Turn<Held>,
+  store: OperationStore,
+  resource: Resource<Held>,
   options: AcquireOptions,
   staysQueued: boolean,
 ): Promise<Held | Ticket> {
   const { session, id, signal, wait } = options;
   session?.check();
   const { lease, ttlSeconds } = leaseFor(context, options);
-  const leave = (): Promise<void> => releaseTurn(context, store, resource, lease, { keepsLease: session !== undefined });
+  const leave = (): Promise<void> => releaseByLease(context, store, resource, lease, { keepsLease: session !== undefined });
   const { host } = context;
   const deadline = host.monotonicMs() + (milliseconds(wait ?? 0, "wait") || Infinity);
   const checkMs = ttlSeconds * CHECK_MS;
@@ -122,23 +122,23 @@ async function waitFor<Held extends Hold>(
 }
 
 /** Resumes the wait or the hold of another process, and renews it. @throws QuorateError `sessionLost` */
-export async function resumeTurn<Held extends Hold, Waiting extends Ticket>(
+export async function resumeAcquisition<Held extends Hold, Waiting extends Ticket>(
   context: RecipeContext,
-  store: ActingStore,
-  resource: Turn<Held>,
+  store: OperationStore,
+  resource: Resource<Held>,
   lease: LeaseId,
   options: WaitOptions,
 ): Promise<Held | Waiting> {
   checkLease(lease);
   const next = (waitMs: number): Call<AcquireResponse> => waitCall(resource, lease, waitMs);
-  return inTime(context, options, (given) => untilGranted(context, store, resource, given, next)) as Promise<Held | Waiting>;
+  return withWaitTimeout(context, options, (given) => untilGranted(context, store, resource, given, next)) as Promise<Held | Waiting>;
 }
 
 /** Changes the mode of a hold. @param action appended to the path of the lease @throws QuorateError `sessionLost`, `conflict` */
-export async function changeTurn<Held extends Hold>(
+export async function changeHold<Held extends Hold>(
   context: RecipeContext,
-  store: ActingStore,
-  resource: Turn<Held>,
+  store: OperationStore,
+  resource: Resource<Held>,
   lease: LeaseId,
   action: string,
 ): Promise<Held> {
@@ -153,8 +153,8 @@ export async function changeTurn<Held extends Hold>(
  */
 async function untilGranted<Held extends Hold>(
   context: RecipeContext,
-  store: ActingStore,
-  { beside, held }: Turn<Held>,
+  store: OperationStore,
+  { beside, held }: Resource<Held>,
   { wait, signal }: WaitOptions,
   next: (waitMs: number, isLast: boolean) => Call<AcquireResponse>,
   shared?: Session,
@@ -184,7 +184,7 @@ async function untilGranted<Held extends Hold>(
         key: key as Bytes,
         created: createdIn(guard),
         beside: beside?.(lease) ?? [],
-        ...endingAtOnce(context, store),
+        ...revokeWithMethod(context, store),
       },
       fence,
     );
@@ -197,7 +197,7 @@ export function createdIn(guard: string): number {
   return Number(guard.slice(guard.lastIndexOf("@") + 1));
 }
 
-function waitCall({ at, wait = "" }: Turn<Hold>, lease: LeaseId, waitMs: number): Call<AcquireResponse> {
+function waitCall({ at, wait = "" }: Resource<Hold>, lease: LeaseId, waitMs: number): Call<AcquireResponse> {
   return callAt(pathWith(`${at}/${lease}${wait}`, { wait: waitMs }), waitMs);
 }
 
@@ -206,10 +206,10 @@ function callAt(path: string, waitMs: number, more?: Partial<Call<AcquireRespons
 }
 
 /** Releases a hold or leaves the wait queue, given only the lease. Idempotent. */
-export function releaseTurn(
+export function releaseByLease(
   { host }: RecipeContext,
-  store: ActingStore,
-  { at }: Pick<Turn<Hold>, "at">,
+  store: OperationStore,
+  { at }: Pick<Resource<Hold>, "at">,
   lease: LeaseId,
   { keepsLease }: LeaveOptions,
 ): Promise<void> {

@@ -9,9 +9,9 @@ import {
 } from "../../core/recipes/locks/barrier.ts";
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import { segmentOf } from "../../core/recipes/names.ts";
-import { repeat } from "../../core/recipes/repeat.ts";
+import { withRetries } from "../../core/recipes/retry.ts";
 import { Session, leaseFor } from "../../core/recipes/session/session.ts";
-import { act, actingStore, callOf, inTime, pathWith } from "./operation.ts";
+import { runOperation, operationStore, callOf, withWaitTimeout, pathWith } from "./operation.ts";
 import { poll } from "./polls.ts";
 import { requestId } from "./request-id.ts";
 
@@ -26,7 +26,7 @@ interface BarrierMessage {
 
 /** Closes a barrier, unless it is already closed. @throws QuorateError `badField`, `sessionLost` */
 export async function closeBarrier(context: RecipeContext, name: string, options: CloseOptions = {}): Promise<Closing> {
-  const store = actingStore(context);
+  const store = operationStore(context);
   const { session, ttl, id, owner, signal } = options;
   // Without a session to open, it is a single transaction.
   if (store === undefined || session !== undefined || (ttl === undefined && id === undefined)) return closeHere(context, name, options);
@@ -38,7 +38,7 @@ export async function closeBarrier(context: RecipeContext, name: string, options
     const before = lease === undefined;
     return { closed, before, session: before ? null : Session.renewedAt(context, own, sentMs) };
   };
-  return repeat(context, close, { signal });
+  return withRetries(context, close, { signal });
 }
 
 /**
@@ -46,11 +46,11 @@ export async function closeBarrier(context: RecipeContext, name: string, options
  * @throws QuorateError `held` on timeout, with `details.closed` for a further wait; the signal's reason
  */
 export function waitAtBarrier(context: RecipeContext, name: string, options: BarrierWait = {}): Promise<void> {
-  return inTime(context, options, (given) => waitAt(context, name, given));
+  return withWaitTimeout(context, options, (given) => waitAt(context, name, given));
 }
 
 function waitAt(context: RecipeContext, name: string, options: BarrierWait): Promise<void> {
-  return act("waitAtBarrier", [context, name, options], async (store) => {
+  return runOperation("waitAtBarrier", [context, name, options], async (store) => {
     let { closed } = options;
     const isOpen = await poll(context, options.wait, async (waitMs) => {
       try {

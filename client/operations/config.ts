@@ -12,7 +12,7 @@ import {
 } from "../../core/recipes/config/config.ts";
 import type { Duration } from "../../core/recipes/durations.ts";
 import { segmentOf } from "../../core/recipes/names.ts";
-import { act, callOf, pathWith } from "./operation.ts";
+import { runOperation, callOf, pathWith } from "./operation.ts";
 import { asBytes } from "./as-bytes.ts";
 import { repeatableKey, requestId } from "./request-id.ts";
 
@@ -27,7 +27,7 @@ export async function publishConfig(
   options: PublishOptions = {},
 ): Promise<AsOf> {
   const changes = given.map((change) => ({ ...change, value: change.value === null ? null : asBytes(change.value) }));
-  return act("publishConfig", [context, namespace, changes, options], async (store) => {
+  return runOperation("publishConfig", [context, namespace, changes, options], async (store) => {
     const { check, signal } = options;
     if (check !== undefined) checkValues(await configSchema(context, namespace, { signal }), changes, check);
     if (new Set(changes.map(({ key }) => key)).size < changes.length) throw errDuplicateKey();
@@ -59,7 +59,7 @@ export function rollBackConfig(
   to: number,
   options: RollBackOptions = {},
 ): Promise<{ readonly revision: number; readonly changed: readonly string[] }> {
-  return act("rollBackConfig", [context, namespace, to, options], async (store) => {
+  return runOperation("rollBackConfig", [context, namespace, to, options], async (store) => {
     const { ifRevisions, check, signal } = options;
     if (check !== undefined) {
       const { entries } = await readConfig(context, namespace, { revision: to, signal });
@@ -86,7 +86,7 @@ export async function acknowledgeConfig(
   options: CallOptions & { readonly ttl?: Duration | undefined } = {},
 ): Promise<void> {
   const path = `${pathOf(namespace)}/rollout/${segmentOf(consumer, "consumer")}`;
-  return act("acknowledgeConfig", [context, namespace, consumer, revision, options], (store) =>
+  return runOperation("acknowledgeConfig", [context, namespace, consumer, revision, options], (store) =>
     store.call(callOf("PUT", pathWith(path, { ttl: options.ttl }), undefined, { revision }, requestId(context.host)), options.signal),
   );
 }

@@ -3,9 +3,9 @@ import type { AsOf, RecipeContext } from "../../core/recipes/client-port.ts";
 import { type AddOptions, type Count, setCounterBy } from "../../core/recipes/counters/counter.ts";
 import { checkCount } from "../../core/recipes/counters/limit.ts";
 import { segmentOf } from "../../core/recipes/names.ts";
-import { repeat } from "../../core/recipes/repeat.ts";
+import { withRetries } from "../../core/recipes/retry.ts";
 import { withJson } from "../../core/recipes/with-json.ts";
-import { act, callOf } from "./operation.ts";
+import { runOperation, callOf } from "./operation.ts";
 import { putOnce } from "./put-once.ts";
 import { keyOrRequestId } from "./request-id.ts";
 
@@ -15,7 +15,7 @@ import { keyOrRequestId } from "./request-id.ts";
  * @throws QuorateError `conflict` if a bound would be crossed, or the stored value is not a number; `badField`
  */
 export function addToCounter(context: RecipeContext, name: string, n: bigint, options: AddOptions = {}): Promise<Count> {
-  return act("addToCounter", [context, name, n, options], async (store) => {
+  return runOperation("addToCounter", [context, name, n, options], async (store) => {
     const { min, max, shards, idempotencyKey, signal } = options;
     const message = { add: `${n}`, min: min?.toString(), max: max?.toString(), shards };
     const call = callOf<{ value: number | string } & AsOf>(
@@ -36,7 +36,7 @@ export function addToCounter(context: RecipeContext, name: string, n: bigint, op
  * @throws QuorateError `conflict` if it has been changed
  */
 export function setCounter(context: RecipeContext, name: string, value: bigint, ifRevision?: number): Promise<Count> {
-  return act("setCounter", [context, name, value, ifRevision], () => setCounterBy(putOnce, context, name, value, ifRevision));
+  return runOperation("setCounter", [context, name, value, ifRevision], () => setCounterBy(putOnce, context, name, value, ifRevision));
 }
 
 /** Numbers that no other client gets. They increase for the client that reserves them; after a crash, some are skipped. */
@@ -76,7 +76,7 @@ export class Sequence {
   }
 
   async #reserve(): Promise<void> {
-    const { first, last } = await repeat(this.#context, () => reserve(this.#context, this.#name, this.#block));
+    const { first, last } = await withRetries(this.#context, () => reserve(this.#context, this.#name, this.#block));
     this.#next = first;
     this.#last = last;
   }

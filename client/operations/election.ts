@@ -4,14 +4,14 @@ import { isReason } from "../../core/errors.ts";
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import { type Candidature, Leadership } from "../../core/recipes/locks/election.ts";
 import { prefixOf, segmentOf } from "../../core/recipes/names.ts";
-import { isTransient } from "../../core/recipes/repeat.ts";
+import { isTransient } from "../../core/recipes/retry.ts";
 import type { LeaveOptions, AcquireOptions, WaitOptions } from "../../core/recipes/locks/acquisition.ts";
 import type { LeaseId } from "../../core/store/command.ts";
-import { act, callOf, inTime, pathWith } from "./operation.ts";
+import { runOperation, callOf, withWaitTimeout, pathWith } from "./operation.ts";
 import { requestId } from "./request-id.ts";
-import { type Turn, queueTurn, releaseTurn, resumeTurn, takeTurn } from "./acquisition.ts";
+import { type Resource, acquireOrQueue, releaseByLease, resumeAcquisition, acquireOrLeave } from "./acquisition.ts";
 
-function resourceOf(name: string, body?: Bytes): Turn<Leadership> {
+function resourceOf(name: string, body?: Bytes): Resource<Leadership> {
   return {
     what: `the leadership of ${JSON.stringify(name)}`,
     prefix: prefixOf("elections", name),
@@ -27,8 +27,8 @@ function resourceOf(name: string, body?: Bytes): Turn<Leadership> {
  * @throws QuorateError `held` on timeout, `sessionLost`, `badField`; the signal's reason
  */
 export function campaign(context: RecipeContext, name: string, value: Bytes, options: AcquireOptions = {}): Promise<Leadership> {
-  return inTime(context, options, (given) =>
-    act("campaign", [context, name, value, given], (store) => takeTurn(context, store, resourceOf(name, value), given)),
+  return withWaitTimeout(context, options, (given) =>
+    runOperation("campaign", [context, name, value, given], (store) => acquireOrLeave(context, store, resourceOf(name, value), given)),
   );
 }
 
@@ -39,7 +39,9 @@ export function queueForElection(
   value: Bytes,
   options: AcquireOptions = {},
 ): Promise<Leadership | Candidature> {
-  return act("queueForElection", [context, name, value, options], (store) => queueTurn(context, store, resourceOf(name, value), options));
+  return runOperation("queueForElection", [context, name, value, options], (store) =>
+    acquireOrQueue(context, store, resourceOf(name, value), options),
+  );
 }
 
 /** Continues a candidature by its lease, and renews it. @throws QuorateError `sessionLost` if it no longer exists */
@@ -49,13 +51,15 @@ export function resumeCampaign(
   lease: LeaseId,
   options: WaitOptions = {},
 ): Promise<Leadership | Candidature> {
-  return act("resumeCampaign", [context, name, lease, options], (store) => resumeTurn(context, store, resourceOf(name), lease, options));
+  return runOperation("resumeCampaign", [context, name, lease, options], (store) =>
+    resumeAcquisition(context, store, resourceOf(name), lease, options),
+  );
 }
 
 /** Resigns or stops campaigning, given only the lease. Idempotent. */
 export function releaseCandidature(context: RecipeContext, name: string, lease: LeaseId, options: LeaveOptions = {}): Promise<void> {
-  return act("releaseCandidature", [context, name, lease, options], (store) =>
-    releaseTurn(context, store, resourceOf(name), lease, options),
+  return runOperation("releaseCandidature", [context, name, lease, options], (store) =>
+    releaseByLease(context, store, resourceOf(name), lease, options),
   );
 }
 
@@ -65,7 +69,7 @@ export function releaseCandidature(context: RecipeContext, name: string, lease: 
  * @throws QuorateError `conflict` if `to` is not a candidate, or the wait queue has changed
  */
 export function transferElection(context: RecipeContext, name: string, to: LeaseId): Promise<void> {
-  return act("transferElection", [context, name, to], (store) =>
+  return runOperation("transferElection", [context, name, to], (store) =>
     store.call(callOf("POST", pathWith(`${resourceOf(name).at}/transfer`, { to }), undefined, undefined, requestId(context.host))),
   );
 }

@@ -1,12 +1,12 @@
 /** Rate limits, decided with one request. See core/recipes/counters/limit.ts. */
-import { errNoAnswer, isQuorateError } from "../../core/errors.ts";
+import { errNoResponse, isQuorateError } from "../../core/errors.ts";
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import { milliseconds } from "../../core/recipes/durations.ts";
 import { type TakeOptions, type Taken, checkCount } from "../../core/recipes/counters/limit.ts";
 import { rateOf } from "../../core/recipes/counters/gcra.ts";
 import { segmentOf } from "../../core/recipes/names.ts";
 import { within } from "../../core/recipes/scope.ts";
-import { act, answerIn, callOf, pathWith } from "./operation.ts";
+import { runOperation, parseResponse, callOf, pathWith } from "./operation.ts";
 import { keyOrRequestId } from "./request-id.ts";
 
 /**
@@ -17,7 +17,7 @@ import { keyOrRequestId } from "./request-id.ts";
  * @throws QuorateError `conflict` if there is no rule; `badField`
  */
 export function takeFromLimit(context: RecipeContext, name: string, subject: string, options: TakeOptions = {}): Promise<Taken> {
-  return act("takeFromLimit", [context, name, subject, options], async (store) => {
+  return runOperation("takeFromLimit", [context, name, subject, options], async (store) => {
     const { n = 1, reserve = n, rule, idempotencyKey, signal, until = Infinity } = options;
     checkCount(n, "n");
     checkCount(reserve, "reserve");
@@ -28,7 +28,7 @@ export function takeFromLimit(context: RecipeContext, name: string, subject: str
       ...keyOrRequestId(context.host, idempotencyKey),
       repeatable: true,
       decode: (body, headers: Pick<Headers, "get">) => ({
-        ...answerIn<Pick<Taken, "taken" | "remaining" | "resetMs" | "limit">>(body, "taken"),
+        ...parseResponse<Pick<Taken, "taken" | "remaining" | "resetMs" | "limit">>(body, "taken"),
         ok: true,
         retryAfterMs: 0,
         contended: false,
@@ -44,7 +44,7 @@ export function takeFromLimit(context: RecipeContext, name: string, subject: str
         left,
         (over) => store.call(call, over),
         () => {
-          throw errNoAnswer();
+          throw errNoResponse();
         },
       );
     } catch (error) {

@@ -3,7 +3,7 @@ import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import { type Duration, milliseconds, timeoutOption } from "../../core/recipes/durations.ts";
 import { type Arrival, type Rule, rateOf, take } from "../../core/recipes/counters/gcra.ts";
 import { checkCount } from "../../core/recipes/counters/limit.ts";
-import { isTransient } from "../../core/recipes/repeat.ts";
+import { isTransient } from "../../core/recipes/retry.ts";
 import { takeFromLimit } from "./limit.ts";
 
 /** Maximum number of subjects that are remembered in memory. */

@@ -7,11 +7,11 @@ import { randomLease } from "../../core/recipes/session/session.ts";
 import type { LeaveOptions, WaitOptions } from "../../core/recipes/locks/acquisition.ts";
 import type { LeaseId } from "../../core/store/command.ts";
 import { withJson } from "../../core/recipes/with-json.ts";
-import { act, actingStore, answerIn, callOf, inTime, pathWith, unless } from "./operation.ts";
+import { runOperation, operationStore, parseResponse, callOf, withWaitTimeout, pathWith, unless } from "./operation.ts";
 import { requestId } from "./request-id.ts";
-import { type Turn, queueTurn, releaseTurn, resumeTurn, takeTurn } from "./acquisition.ts";
+import { type Resource, acquireOrQueue, releaseByLease, resumeAcquisition, acquireOrLeave } from "./acquisition.ts";
 
-function resourceOf(name: string, { owner }: LockOptions = {}): Turn<Hold> {
+function resourceOf(name: string, { owner }: LockOptions = {}): Resource<Hold> {
   return {
     what: `the lock ${JSON.stringify(name)}`,
     prefix: prefixOf("locks", name),
@@ -26,19 +26,21 @@ function resourceOf(name: string, { owner }: LockOptions = {}): Turn<Hold> {
  * @throws QuorateError `held` on timeout, `sessionLost`, `badField`; the signal's reason
  */
 export function acquireLock(context: RecipeContext, name: string, options: LockOptions = {}): Promise<Hold> {
-  return inTime(context, options, (given) =>
-    act("acquireLock", [context, name, given], (store) => takeTurn(context, store, resourceOf(name, options), given)),
+  return withWaitTimeout(context, options, (given) =>
+    runOperation("acquireLock", [context, name, given], (store) => acquireOrLeave(context, store, resourceOf(name, options), given)),
   );
 }
 
 /** Acquires a lock without waiting. Returns null if it is held or has waiters. @throws QuorateError `sessionLost`, `badField` */
 export function tryLock(context: RecipeContext, name: string, options: LockOptions = {}): Promise<Hold | null> {
-  return act("tryLock", [context, name, options], () => unless("held", acquireLock(context, name, { ...options, wait: 0 }), null));
+  return runOperation("tryLock", [context, name, options], () => unless("held", acquireLock(context, name, { ...options, wait: 0 }), null));
 }
 
 /** Like `acquireLock`, but returns a ticket on timeout. The client stays queued as long as its session is renewed. */
 export function queueForLock(context: RecipeContext, name: string, options: LockOptions = {}): Promise<Hold | LockTicket> {
-  return act("queueForLock", [context, name, options], (store) => queueTurn(context, store, resourceOf(name, options), options));
+  return runOperation("queueForLock", [context, name, options], (store) =>
+    acquireOrQueue(context, store, resourceOf(name, options), options),
+  );
 }
 
 /**
@@ -46,12 +48,16 @@ export function queueForLock(context: RecipeContext, name: string, options: Lock
  * @throws QuorateError `sessionLost` if it no longer exists
  */
 export function resumeLock(context: RecipeContext, name: string, lease: LeaseId, options: WaitOptions = {}): Promise<Hold | LockTicket> {
-  return act("resumeLock", [context, name, lease, options], (store) => resumeTurn(context, store, resourceOf(name), lease, options));
+  return runOperation("resumeLock", [context, name, lease, options], (store) =>
+    resumeAcquisition(context, store, resourceOf(name), lease, options),
+  );
 }
 
 /** Releases a lock or leaves its wait queue, given only the lease. Idempotent. */
 export function releaseLock(context: RecipeContext, name: string, lease: LeaseId, options: LeaveOptions = {}): Promise<void> {
-  return act("releaseLock", [context, name, lease, options], (store) => releaseTurn(context, store, resourceOf(name), lease, options));
+  return runOperation("releaseLock", [context, name, lease, options], (store) =>
+    releaseByLease(context, store, resourceOf(name), lease, options),
+  );
 }
 
 /**
@@ -62,9 +68,9 @@ export async function breakLock(context: RecipeContext, name: string): Promise<L
   const path = pathWith(resourceOf(name).at, { force: true, id: randomLease(context) });
   const call = callOf<LockEntry | null>("DELETE", path, undefined, undefined, {
     ...requestId(context.host),
-    decode: (body) => (body === "" ? null : answerIn<LockEntry>(body, "lease")),
+    decode: (body) => (body === "" ? null : parseResponse<LockEntry>(body, "lease")),
   });
-  const store = actingStore(context);
+  const store = operationStore(context);
   // A server of an earlier release does not know the ID.
   const entry = store && (await unless("badField", store.call(call), undefined));
   return entry === undefined ? breakHere(context, name) : entry && withJson({ ...entry, fence: BigInt(entry.fence) });

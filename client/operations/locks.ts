@@ -2,7 +2,7 @@
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import type { LockOptions } from "../../core/recipes/locks/lock.ts";
 import { type Holds, acquireAll } from "../../core/recipes/locks/locks.ts";
-import { inTime } from "./operation.ts";
+import { withWaitTimeout } from "./operation.ts";
 import { acquireLock } from "./lock.ts";
 
 /**
@@ -10,5 +10,5 @@ import { acquireLock } from "./lock.ts";
  * @throws QuorateError `badField` if a name occurs twice; `held`, `sessionLost`
  */
 export function acquireLocks(context: RecipeContext, names: readonly string[], options: LockOptions = {}): Promise<Holds> {
-  return inTime(context, options, (given) => acquireAll(acquireLock, context, names, given));
+  return withWaitTimeout(context, options, (given) => acquireAll(acquireLock, context, names, given));
 }

@@ -13,8 +13,8 @@ import {
   watchGroup,
 } from "../../core/recipes/registry/groups.ts";
 import { type KeysAsOf, readUnder } from "../../core/recipes/follow.ts";
-import { Lasting } from "../../core/recipes/lasting.ts";
-import { rosterIn } from "../../core/recipes/registry/registry.ts";
+import { WatchSupervisor } from "../../core/recipes/watch-supervisor.ts";
+import { registryIn } from "../../core/recipes/registry/registry.ts";
 import { unsliced } from "../../core/flow/steps.ts";
 import { randomLease } from "../../core/recipes/session/session.ts";
 import { Registration, type RegistrationOptions } from "./registration.ts";
@@ -29,16 +29,16 @@ export class Membership {
   readonly #registration: Registration;
   readonly #context: RecipeContext;
   readonly #name: string;
-  readonly #following: Lasting;
+  readonly #following: WatchSupervisor;
   #view: View;
 
   private constructor(context: RecipeContext, name: string, registration: Registration, read: KeysAsOf) {
     this.#context = context;
     this.#name = name;
     this.#registration = registration;
-    this.#view = viewOf(unsliced(rosterIn(groupPrefix(name), read)));
+    this.#view = viewOf(unsliced(registryIn(groupPrefix(name), read)));
     let first: KeysAsOf | undefined = read;
-    this.#following = new Lasting(context.host, (attempt) => {
+    this.#following = new WatchSupervisor(context.host, (attempt) => {
       const views = rawViews(context, name, attempt, first);
       first = undefined; // a later attempt reads again
       return this.#follow(views, attempt.signal);

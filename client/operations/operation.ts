@@ -5,27 +5,27 @@
  * etcd and custom stores cannot do this. With them, the same recipes run in the client and take several requests.
  */
 import type { ErrorReason } from "../../core/error-reasons.ts";
-import { errBadField, errNoTurn, errUnsupported, isReason } from "../../core/errors.ts";
+import { errBadField, errAcquireTimeout, errUnsupported, isReason } from "../../core/errors.ts";
 import type { ReadOptions, RecipeContext } from "../../core/recipes/client-port.ts";
 import { milliseconds } from "../../core/recipes/durations.ts";
 import { within } from "../../core/recipes/scope.ts";
 import type { WaitOptions } from "../../core/recipes/locks/acquisition.ts";
 import type * as recipes from "../recipes-here.ts";
-import type { Call, ActingStore } from "../wire.ts";
+import type { Call, OperationStore } from "../wire.ts";
 import { recipesFromFile } from "./recipes-file.ts";
 
 type LocalRecipes = typeof recipes;
 type ResultOf<Name extends keyof LocalRecipes> = Awaited<ReturnType<LocalRecipes[Name]>>;
 
 /** Optional extensions of `Store`. */
-interface StoreExtensions extends Partial<ActingStore> {
+interface StoreExtensions extends Partial<OperationStore> {
   readonly recipes?: Partial<LocalRecipes> | true | undefined;
 }
 
 /** Returns the store if it supports server-side operations; undefined if recipes run in the client. */
-export function actingStore({ store }: RecipeContext): ActingStore | undefined {
+export function operationStore({ store }: RecipeContext): OperationStore | undefined {
   const { recipes, call } = store as StoreExtensions;
-  return recipes || !call ? undefined : (store as unknown as ActingStore);
+  return recipes || !call ? undefined : (store as unknown as OperationStore);
 }
 
 /**
@@ -33,10 +33,10 @@ export function actingStore({ store }: RecipeContext): ActingStore | undefined {
  * @param args the arguments of the recipe @param request sends the operation to the server
  * @throws QuorateError `unsupported` if neither is possible
  */
-export async function act<Name extends keyof LocalRecipes>(
+export async function runOperation<Name extends keyof LocalRecipes>(
   name: Name,
   args: Parameters<LocalRecipes[Name]>,
-  request: (store: ActingStore) => Promise<ResultOf<Name>>,
+  request: (store: OperationStore) => Promise<ResultOf<Name>>,
 ): Promise<ResultOf<Name>> {
   const store = args[0].store as StoreExtensions;
   // `etcdWire()` omits the recipes that need `append`, which etcd lacks. These are sent as server-side operations, which Quorate runs and
@@ -46,7 +46,7 @@ export async function act<Name extends keyof LocalRecipes>(
   const recipe = local?.[name] as ((...all: typeof args) => Promise<ResultOf<Name>>) | undefined;
   if (recipe) return recipe(...args);
   if (!store.call) throw errUnsupported(`the store has no ${name}`);
-  return request(store as ActingStore);
+  return request(store as OperationStore);
 }
 
 /** Query parameters; undefined ones are omitted. */
@@ -63,7 +63,7 @@ export function pathWith(path: string, query: Query): string {
  * @param field one that the response always has; undefined: the body is empty
  * @throws SyntaxError, which the client treats as not having reached the store
  */
-export function answerIn<T>(body: string, field?: keyof T): T {
+export function parseResponse<T>(body: string, field?: keyof T): T {
   const response = field === undefined ? undefined : (JSON.parse(body) as T | null);
   if (field === undefined ? body === "" : response?.[field] !== undefined) return response as T;
   throw new SyntaxError(`unexpected response ${body.slice(0, 200)}`);
@@ -75,11 +75,11 @@ export function answerIn<T>(body: string, field?: keyof T): T {
  */
 export function callOf<T>(method: string, path: string, field?: keyof T, message?: object, more?: Partial<Call<T>>): Call<T> {
   const body = message && { body: JSON.stringify(message) };
-  return { method, path, repeatable: true, decode: (response) => answerIn(response, field), ...body, ...more };
+  return { method, path, repeatable: true, decode: (response) => parseResponse(response, field), ...body, ...more };
 }
 
 /** The parts of a call that make it safe to repeat, if the caller has given a key. @throws QuorateError `badField` */
-export function onceHeader(idempotencyKey: string | undefined): Pick<Call<unknown>, "headers" | "repeatable"> {
+export function idempotencyHeader(idempotencyKey: string | undefined): Pick<Call<unknown>, "headers" | "repeatable"> {
   if (idempotencyKey === undefined) return { repeatable: false };
   // The key is sent as a header.
   if (!/^[\x21-\x7e]{1,256}$/.test(idempotencyKey))
@@ -88,12 +88,12 @@ export function onceHeader(idempotencyKey: string | undefined): Pick<Call<unknow
 }
 
 /** Returns the minimum-revision header. A serializable read is also at least as new as any response that this client has seen. */
-export function minRevisionOf({ seen }: ActingStore, { serializable, minRevision = 0 }: ReadOptions): Pick<Call<unknown>, "headers"> {
+export function minRevisionOf({ seen }: OperationStore, { serializable, minRevision = 0 }: ReadOptions): Pick<Call<unknown>, "headers"> {
   return { headers: { "quorate-min-revision": `${serializable ? Math.max(minRevision, seen) : minRevision}` } };
 }
 
 /** Sends a read with the consistency guarantees of `Store.range`. @param field see `parseResponse` */
-export function ask<T>(store: ActingStore, path: string, field: keyof T, options: ReadOptions, query: Query = {}): Promise<T> {
+export function sendRead<T>(store: OperationStore, path: string, field: keyof T, options: ReadOptions, query: Query = {}): Promise<T> {
   const { serializable, signal } = options;
   return store.call(callOf("GET", pathWith(path, { ...query, serializable }), field, undefined, minRevisionOf(store, options)), signal);
 }
@@ -115,11 +115,11 @@ const RESPONSE_GRACE_MS = 1_000;
  * Enforces the timeout of a server-side wait even if the store hangs. Without `options.wait`, the client's usual timeouts apply.
  * @param late creates the error if the store has not responded in time @throws what `wait` throws
  */
-export async function inTime<O extends WaitOptions, T>(
+export async function withWaitTimeout<O extends WaitOptions, T>(
   { host }: RecipeContext,
   options: O,
   wait: (options: O) => Promise<T>,
-  late = errNoTurn,
+  late = errAcquireTimeout,
 ): Promise<T> {
   const ms = milliseconds(options.wait ?? 0, "wait");
   if (!ms) return wait(options);

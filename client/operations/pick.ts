@@ -5,13 +5,17 @@ import type { ReadOptions, RecipeContext } from "../../core/recipes/client-port.
 import { segmentOf } from "../../core/recipes/names.ts";
 import type { PickNodeOptions, PoolNode } from "../../core/recipes/registry/pools.ts";
 import type { Instance, PickInstanceOptions } from "../../core/recipes/registry/services.ts";
-import { act, ask, unless } from "./operation.ts";
+import { runOperation, sendRead, unless } from "./operation.ts";
 
 /** Chooses a node for one call. For many calls, keep a `Pool`. @returns undefined if there is none */
 export function pickNode(context: RecipeContext, pool: string, options: PickNodeOptions = {}): Promise<PoolNode | undefined> {
   const { strategy, zone, key } = options;
-  return act("pickNode", [context, pool, options], (store) =>
-    unless("nothingThere", ask<PoolNode>(store, `/v1/pools/${segmentOf(pool)}/pick`, "id", options, { strategy, zone, key }), undefined),
+  return runOperation("pickNode", [context, pool, options], (store) =>
+    unless(
+      "nothingThere",
+      sendRead<PoolNode>(store, `/v1/pools/${segmentOf(pool)}/pick`, "id", options, { strategy, zone, key }),
+      undefined,
+    ),
   );
 }
 
@@ -26,10 +30,10 @@ export function pickInstance(
   options: ReadOptions = {},
 ): Promise<Instance | undefined> {
   const { key, status, tag, zone } = wanted;
-  return act("pickInstance", [context, name, wanted, options], (store) =>
+  return runOperation("pickInstance", [context, name, wanted, options], (store) =>
     unless(
       "nothingThere",
-      ask<Instance>(store, `/v1/services/${segmentOf(name)}/pick`, "id", options, { key, status, tag, zone }),
+      sendRead<Instance>(store, `/v1/services/${segmentOf(name)}/pick`, "id", options, { key, status, tag, zone }),
       undefined,
     ),
   );

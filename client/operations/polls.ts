@@ -2,7 +2,7 @@
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import { type Duration, milliseconds } from "../../core/recipes/durations.ts";
 import type { LeaseId } from "../../core/store/command.ts";
-import { answerIn } from "./operation.ts";
+import { parseResponse } from "./operation.ts";
 
 /** Longest wait of one request. The server's limit is 55 s. */
 export const POLL_MS = 50_000;
@@ -16,7 +16,7 @@ export interface Waited {
 
 /** Decodes the response to a long poll. */
 export function waitedIn<T extends Waited>(body: string, headers: Pick<Headers, "get">): T {
-  return { ...answerIn<T>(body, "lease"), waitedMs: Number(headers.get("quorate-waited")) };
+  return { ...parseResponse<T>(body, "lease"), waitedMs: Number(headers.get("quorate-waited")) };
 }
 
 /**

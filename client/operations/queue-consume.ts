@@ -9,7 +9,7 @@ import type { CallOptions, RecipeContext } from "../../core/recipes/client-port.
 import { type TakenSince, takeUntil } from "./queue.ts";
 import { Delivery } from "./queue-delivery.ts";
 import { VISIBILITY_MS } from "../../core/recipes/queues/queue-take.ts";
-import { repeat } from "../../core/recipes/repeat.ts";
+import { withRetries } from "../../core/recipes/retry.ts";
 import { whenAborted } from "../../core/recipes/when-aborted.ts";
 
 const CONCURRENCY_MAX = 100;
@@ -75,7 +75,7 @@ export async function consumeMessages(
       let taken: TakenSince;
       try {
         // If the response is lost, claimed messages are redelivered after their visibility timeout.
-        taken = await repeat(context, () => takeUntil(context, name, takeOptions, end), { signal: over.signal, until: Infinity });
+        taken = await withRetries(context, () => takeUntil(context, name, takeOptions, end), { signal: over.signal, until: Infinity });
       } catch (error) {
         await acknowledgeEach(sent); // to find out which ones were too late, or because the request was canceled
         if (isReason(error, "receiptExpired")) continue;

@@ -5,11 +5,11 @@ import { segmentOf } from "../../core/recipes/names.ts";
 import type { EnqueueOptions } from "../../core/recipes/queues/queue.ts";
 import type { RejectOptions } from "../../core/recipes/queues/queue-flight.ts";
 import type { Message, TakeMessagesOptions, TakenMessages } from "../../core/recipes/queues/queue-take.ts";
-import { repeat } from "../../core/recipes/repeat.ts";
+import { withRetries } from "../../core/recipes/retry.ts";
 import { within } from "../../core/recipes/scope.ts";
 import { type BytesMessage, bytesMessage, bytesOf } from "../v1-messages.ts";
 import type { Call } from "../wire.ts";
-import { act, answerIn, callOf, pathWith } from "./operation.ts";
+import { runOperation, parseResponse, callOf, pathWith } from "./operation.ts";
 import { asBytes } from "./as-bytes.ts";
 import { POLL_MS } from "./polls.ts";
 import { keyOrRequestId, requestId } from "./request-id.ts";
@@ -38,7 +38,7 @@ export async function enqueue(
 ): Promise<string[]> {
   const { delayMs: delay, priority, group, itemName: item, idempotencyKey, signal } = options;
   const encoded = bodies.map(asBytes);
-  return act("enqueue", [context, name, encoded, options], async (store) => {
+  return runOperation("enqueue", [context, name, encoded, options], async (store) => {
     const path = pathWith(`${queuePath(name)}/batch`, { delay, priority, group, item });
     const call = callOf<{ ids: string[] }>(
       "POST",
@@ -69,7 +69,7 @@ function messageOf({ body, group, receipt, ...rest }: MessageMessage): Message {
  * @throws QuorateError `badField`; `receiptExpired`, with the expired ones in `details.receipts`
  */
 export function takeMessages(context: RecipeContext, name: string, options: TakeMessagesOptions = {}): Promise<TakenMessages> {
-  return act("takeMessages", [context, name, options], (store) => store.call(takeCall(context, name, options, 0), options.signal));
+  return runOperation("takeMessages", [context, name, options], (store) => store.call(takeCall(context, name, options, 0), options.signal));
 }
 
 /** Messages, and the earliest time at which they may have been claimed, on the host's monotonic clock. */
@@ -88,7 +88,7 @@ export async function takeUntil(context: RecipeContext, name: string, first: Tak
   for (let options = first; ; options = others) {
     const sentMs = host.monotonicMs();
     const waitMs = Math.ceil(Math.max(0, Math.min(until - sentMs, POLL_MS)));
-    const taken: TakenMessages & { readonly afterMs?: number } = await act("takeMessages", [context, name, options], (store) =>
+    const taken: TakenMessages & { readonly afterMs?: number } = await runOperation("takeMessages", [context, name, options], (store) =>
       store.call(takeCall(context, name, options, waitMs), options.signal),
     );
     const { afterMs } = taken;
@@ -109,7 +109,7 @@ function whileEmpty(
   const { host } = context;
   const wait = until === Infinity ? undefined : Math.max(0, until - host.monotonicMs());
   const waitForMessages = (over: AbortSignal): Promise<void> =>
-    repeat(context, () => act("untilWorthIt", [context, name, taken, over], async () => {}), { signal: over, until });
+    withRetries(context, () => runOperation("untilWorthIt", [context, name, taken, over], async () => {}), { signal: over, until });
   return within(host, [signal], wait, waitForMessages, () => {});
 }
 
@@ -131,7 +131,7 @@ function takeCall(
     decode: (body, headers: Head) => {
       const next = headers.get("quorate-next");
       return {
-        messages: body === "" ? [] : answerIn<MessageMessage[]>(body, 0).map(messageOf),
+        messages: body === "" ? [] : parseResponse<MessageMessage[]>(body, 0).map(messageOf),
         nextAtMs: next === null ? null : Number(next),
         revision: revisionIn(headers),
         afterMs: Number(headers.get("quorate-waited")),
@@ -145,8 +145,8 @@ function takeCall(
  * @throws QuorateError `receiptExpired` if it is too late; `badField`
  */
 export function acknowledge(context: RecipeContext, name: string, receipt: string, options: CallOptions = {}): Promise<AsOf> {
-  const decode = (text: string, headers: Head): AsOf => (answerIn<void>(text), { revision: revisionIn(headers) });
-  return act("acknowledge", [context, name, receipt, options], (store) =>
+  const decode = (text: string, headers: Head): AsOf => (parseResponse<void>(text), { revision: revisionIn(headers) });
+  return runOperation("acknowledge", [context, name, receipt, options], (store) =>
     store.call(callOf("POST", `${queuePath(name)}/ack`, undefined, { receipt }, { decode }), options.signal),
   );
 }
@@ -162,7 +162,7 @@ export function extendMessage(
   visibilityMs: number,
   options: CallOptions = {},
 ): Promise<string> {
-  return act("extendMessage", [context, name, receipt, visibilityMs, options], async (store) => {
+  return runOperation("extendMessage", [context, name, receipt, visibilityMs, options], async (store) => {
     const call = callOf<{ receipt: string }>("POST", `${queuePath(name)}/extend`, "receipt", { receipt, visibility: visibilityMs });
     return (await store.call(call, options.signal)).receipt;
   });
@@ -171,7 +171,7 @@ export function extendMessage(
 /** Returns a message to the queue, or dead-letters it. @throws QuorateError `receiptExpired`; `badField` */
 export function rejectMessage(context: RecipeContext, name: string, receipt: string, options: RejectOptions = {}): Promise<void> {
   const { delayMs: delay, dead, reason, signal } = options;
-  return act("rejectMessage", [context, name, receipt, options], (store) =>
+  return runOperation("rejectMessage", [context, name, receipt, options], (store) =>
     store.call(callOf("POST", `${queuePath(name)}/nack`, undefined, { receipt, delay, dead, reason }), signal),
   );
 }

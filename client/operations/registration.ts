@@ -10,15 +10,15 @@ import { type QuorateError, errSessionLost, isReason } from "../../core/errors.t
 import { cleanUp } from "../../core/recipes/clean-up.ts";
 import type { CallOptions, RecipeContext } from "../../core/recipes/client-port.ts";
 import type { Duration } from "../../core/recipes/durations.ts";
-import type { RegisterOptions, Registered, Seat } from "../../core/recipes/registry/registration.ts";
-import { REFUSED_MS, isTransient, repeat } from "../../core/recipes/repeat.ts";
+import type { RegisterOptions, Registered, RegistryEntryId } from "../../core/recipes/registry/registration.ts";
+import { REFUSED_MS, isTransient, withRetries } from "../../core/recipes/retry.ts";
 import { oneKey } from "../../core/recipes/requests.ts";
-import { type Value, randomSecret, rosterKey } from "../../core/recipes/registry/registry.ts";
+import { type Value, randomSecret, registryKey } from "../../core/recipes/registry/registry.ts";
 import { openScope } from "../../core/recipes/scope.ts";
 import { Session, finished, leaseFor, randomLease } from "../../core/recipes/session/session.ts";
 import type { LeaseId } from "../../core/store/command.ts";
 import { jsonText } from "../values.ts";
-import { act, answerIn, callOf, pathWith } from "./operation.ts";
+import { runOperation, parseResponse, callOf, pathWith } from "./operation.ts";
 import { requestId } from "./request-id.ts";
 
 const RETRY_MS = 1_000;
@@ -35,7 +35,7 @@ export interface RegistrationOptions extends CallOptions {
 }
 
 /** An entry's identity, and the key prefix of its registry. */
-interface Target extends Seat {
+interface Target extends RegistryEntryId {
   readonly prefix: Bytes;
   readonly secret: string;
 }
@@ -78,7 +78,7 @@ export class Registration {
     { ttl, secret, signal }: RegistrationOptions,
   ): Promise<Registration> {
     const target = { ...at, secret: secret ?? randomSecret(context) };
-    rosterKey(at.prefix, at.id); // reports an invalid ID before anything is sent
+    registryKey(at.prefix, at.id); // reports an invalid ID before anything is sent
     const id = randomLease(context);
     try {
       return new Registration(
@@ -134,7 +134,7 @@ export class Registration {
     if (this.#left.signal.aborted) throw errSessionLost(`${JSON.stringify(this.id)} has already left`);
     await this.#write(async () => {
       const value = change(this.#value);
-      await repeat(this.#context, () => this.#enroll(value), { signal: this.#lost.signal });
+      await withRetries(this.#context, () => this.#enroll(value), { signal: this.#lost.signal });
     });
   }
 
@@ -194,7 +194,7 @@ export class Registration {
   /** Creates the entry again whenever it is gone, until it leaves or another client has taken the ID. */
   async #keepRegistered(): Promise<void> {
     const { host } = this.#context;
-    const key = rosterKey(this.#target.prefix, this.id);
+    const key = registryKey(this.#target.prefix, this.id);
     const scope = openScope(host, [this.#left.signal, this.#lost.signal]);
     const over = scope.signal;
     const delay = openScope(host, [over, this.#watchRequested.signal]);
@@ -226,7 +226,7 @@ export class Registration {
 
 /** Creates or updates an entry. Temporary errors are retried. */
 function enter(context: RecipeContext, target: Target, value: Value, options: RegisterOptions): Promise<Registered> {
-  return act("register", [context, target, value, options], async (store) => {
+  return runOperation("register", [context, target, value, options], async (store) => {
     const { session, former, replaces, signal } = options;
     const own = leaseFor(context, options);
     const { kind, name, id, secret } = target;
@@ -234,7 +234,7 @@ function enter(context: RecipeContext, target: Target, value: Value, options: Re
     const call = callOf("PUT", `/v1/registrations/${own.lease}`, undefined, undefined, {
       body: jsonText(message),
       decode: (body: string, headers: Pick<Headers, "get">): Registered["entry"] => ({
-        ...answerIn<Registered["entry"]>(body, "revision"),
+        ...parseResponse<Registered["entry"]>(body, "revision"),
         asOf: Number(headers.get("quorate-revision")),
       }),
     });
@@ -243,7 +243,7 @@ function enter(context: RecipeContext, target: Target, value: Value, options: Re
       const entry = await store.call({ ...call, ...requestId(context.host) }, signal);
       return { session: session ?? Session.renewedAt(context, own, sentMs), entry };
     };
-    return repeat(context, put, { signal });
+    return withRetries(context, put, { signal });
   });
 }
 
@@ -251,5 +251,7 @@ function enter(context: RecipeContext, target: Target, value: Value, options: Re
 function leave(context: RecipeContext, target: Target, lease: LeaseId): Promise<void> {
   const { kind, name, id } = target;
   const path = pathWith(`/v1/registrations/${lease}`, { kind, name, id });
-  return act("unregister", [context, target, lease], (store) => repeat(context, () => store.call(callOf<void>("DELETE", path))));
+  return runOperation("unregister", [context, target, lease], (store) =>
+    withRetries(context, () => store.call(callOf<void>("DELETE", path))),
+  );
 }

@@ -8,10 +8,10 @@ import { within } from "../../core/recipes/scope.ts";
 import { Session, checkLease, leaseFor } from "../../core/recipes/session/session.ts";
 import type { AcquireOptions, WaitOptions } from "../../core/recipes/locks/acquisition.ts";
 import type { LeaseId } from "../../core/store/command.ts";
-import { act, actingStore, answerIn, callOf, inTime, pathWith } from "./operation.ts";
+import { runOperation, operationStore, parseResponse, callOf, withWaitTimeout, pathWith } from "./operation.ts";
 import { requestId } from "./request-id.ts";
 import { type Waited, poll, waitedIn } from "./polls.ts";
-import type { ActingStore } from "../wire.ts";
+import type { OperationStore } from "../wire.ts";
 
 /** One party of a complete round. */
 export class Rendezvous implements RendezvousTicket {
@@ -43,7 +43,7 @@ export class Rendezvous implements RendezvousTicket {
   async leave(options: WaitOptions = {}): Promise<void> {
     if (this.#ownSession) this.session.detach(); // first, so that renewals stop even if the rest fails
     await leaveRound(this.#context, this.#name, this, options, this.#ownSession);
-    if (this.#ownSession && actingStore(this.#context) === undefined) await this.session.end();
+    if (this.#ownSession && operationStore(this.#context) === undefined) await this.session.end();
   }
 }
 
@@ -57,8 +57,8 @@ export async function enterRendezvous(
   parties: number,
   options: AcquireOptions = {},
 ): Promise<Rendezvous> {
-  const met = await inTime(context, options, (given) =>
-    act("enterRendezvous", [context, name, parties, given], async (store) => {
+  const met = await withWaitTimeout(context, options, (given) =>
+    runOperation("enterRendezvous", [context, name, parties, given], async (store) => {
       const found = await enter(context, store, name, parties, given, true);
       if (!isMet(found)) throw errIncomplete(name);
       return found;
@@ -74,8 +74,8 @@ export async function queueForRendezvous(
   parties: number,
   options: AcquireOptions = {},
 ): Promise<Rendezvous | RendezvousTicket> {
-  const found = await inTime(context, options, (given) =>
-    act("queueForRendezvous", [context, name, parties, given], (store) => enter(context, store, name, parties, given, false)),
+  const found = await withWaitTimeout(context, options, (given) =>
+    runOperation("queueForRendezvous", [context, name, parties, given], (store) => enter(context, store, name, parties, given, false)),
   );
   return isMet(found) ? rendezvousOf(context, name, found) : found;
 }
@@ -100,7 +100,7 @@ interface RoundResponse extends RendezvousTicket, Waited {
 /** @param leaves whether to leave the round on timeout. The store then fails with `held`. */
 function enter(
   context: RecipeContext,
-  store: ActingStore,
+  store: OperationStore,
   name: string,
   parties: number,
   options: AcquireOptions,
@@ -141,14 +141,14 @@ function leaveRound(
   endsLease: boolean,
 ): Promise<void> {
   const leave = ({ wait, signal }: WaitOptions): Promise<void> =>
-    act("leaveRendezvous", [context, name, { generation, lease }, { wait, signal }], async (store) => {
+    runOperation("leaveRendezvous", [context, name, { generation, lease }, { wait, signal }], async (store) => {
       const isOver = await poll(context, wait, (waitMs) => {
         const path = pathWith(`/v1/rendezvous/${segmentOf(name)}/${generation}.${checkLease(lease)}`, { wait: waitMs, keep: !endsLease });
         // While other parties remain, the response lists them.
-        const decode = (body: string) => body === "" || void answerIn<RoundResponse>(body, "members");
+        const decode = (body: string) => body === "" || void parseResponse<RoundResponse>(body, "members");
         return store.call(callOf("DELETE", path, undefined, undefined, { waitMs, decode }), signal);
       });
       if (isOver === undefined) throw errOthersInside(name, generation);
     });
-  return inTime(context, options, leave);
+  return withWaitTimeout(context, options, leave);
 }

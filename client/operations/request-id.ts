@@ -2,7 +2,7 @@
 import { hexOf } from "../../core/bytes/digest.ts";
 import type { Host } from "../../core/recipes/client-port.ts";
 import { REQUEST_ID_PREFIX } from "../../core/recipes/request-id.ts";
-import { onceHeader } from "./operation.ts";
+import { idempotencyHeader } from "./operation.ts";
 
 /** Generates the ID of one request. */
 export function newRequestId(host: Pick<Host, "randomBytes">): string {
@@ -10,8 +10,8 @@ export function newRequestId(host: Pick<Host, "randomBytes">): string {
 }
 
 /** Like `keyOrRequestId`, for writes that are retried after an unknown outcome in either case. */
-export function repeatableKey(host: Pick<Host, "randomBytes">, idempotencyKey?: string): ReturnType<typeof onceHeader> {
-  return onceHeader(idempotencyKey ?? newRequestId(host));
+export function repeatableKey(host: Pick<Host, "randomBytes">, idempotencyKey?: string): ReturnType<typeof idempotencyHeader> {
+  return idempotencyHeader(idempotencyKey ?? newRequestId(host));
 }
 
 /** Returns the header that identifies one request. Every attempt of a call must send the same one. */
@@ -23,6 +23,6 @@ export function requestId(host: Pick<Host, "randomBytes">): { readonly headers: 
  * Identifies a write by the caller's key, or else by a request ID. Only with a key does the client retry after an unknown outcome.
  * @throws QuorateError `badField`
  */
-export function keyOrRequestId(host: Pick<Host, "randomBytes">, idempotencyKey: string | undefined): ReturnType<typeof onceHeader> {
-  return idempotencyKey === undefined ? { ...requestId(host), repeatable: false } : onceHeader(idempotencyKey);
+export function keyOrRequestId(host: Pick<Host, "randomBytes">, idempotencyKey: string | undefined): ReturnType<typeof idempotencyHeader> {
+  return idempotencyKey === undefined ? { ...requestId(host), repeatable: false } : idempotencyHeader(idempotencyKey);
 }

@@ -1,13 +1,13 @@
 /** Releases a hold and revokes its lease with one request. See `Store.revokeWith`. */
 import { isReason } from "../../core/errors.ts";
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
-import { type Place, guardOf } from "../../core/recipes/session/hold.ts";
+import { type WaitQueueEntry, guardOf } from "../../core/recipes/session/hold.ts";
 import { callOf } from "./operation.ts";
 import { requestId } from "./request-id.ts";
-import type { ActingStore } from "../wire.ts";
+import type { OperationStore } from "../wire.ts";
 
 /** Returns the `revokeWith` method for a wait-queue entry. */
-export function endingAtOnce({ host }: RecipeContext, store: ActingStore): Required<Pick<Place, "revokeWith">> {
+export function revokeWithMethod({ host }: RecipeContext, store: OperationStore): Required<Pick<WaitQueueEntry, "revokeWith">> {
   return {
     revokeWith: async (id, key, created) => {
       // After a lost response, a retry finds no key. That must not be reported as a lost hold.

@@ -2,16 +2,16 @@
 import { type Bytes, ascii } from "../../core/bytes/bytes.ts";
 import { isReason } from "../../core/errors.ts";
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
-import { type HoldJson, type Place, guardOf } from "../../core/recipes/session/hold.ts";
+import { type HoldJson, type WaitQueueEntry, guardOf } from "../../core/recipes/session/hold.ts";
 import { prefixOf, segmentOf } from "../../core/recipes/names.ts";
 import { ReadHold, type RwMode, type RwOptions, type RwTicket, WriteHold } from "../../core/recipes/locks/rwlock.ts";
-import { type LeaveOptions, type WaitOptions, placeGone } from "../../core/recipes/locks/acquisition.ts";
+import { type LeaveOptions, type WaitOptions, entryGone } from "../../core/recipes/locks/acquisition.ts";
 import type { LeaseId } from "../../core/store/command.ts";
-import { act, callOf, inTime } from "./operation.ts";
+import { runOperation, callOf, withWaitTimeout } from "./operation.ts";
 import { takeOver } from "./hold.ts";
-import { type Turn, changeTurn, createdIn, queueTurn, releaseTurn, resumeTurn, takeTurn } from "./acquisition.ts";
+import { type Resource, changeHold, createdIn, acquireOrQueue, releaseByLease, resumeAcquisition, acquireOrLeave } from "./acquisition.ts";
 
-function resourceOf(name: string, mode?: RwMode, { owner }: RwOptions = {}): Turn<ReadHold | WriteHold> {
+function resourceOf(name: string, mode?: RwMode, { owner }: RwOptions = {}): Resource<ReadHold | WriteHold> {
   return {
     what: `the lock ${JSON.stringify(name)}`,
     prefix: prefixOf("rw", name),
@@ -27,8 +27,8 @@ function resourceOf(name: string, mode?: RwMode, { owner }: RwOptions = {}): Tur
 }
 
 /** Downgrades a writer's entry to a reader's. @throws QuorateError `sessionLost` */
-function toReader(context: RecipeContext, entry: Place): Promise<Place> {
-  return act("toReader", [context, entry], async (store) => {
+function toReader(context: RecipeContext, entry: WaitQueueEntry): Promise<WaitQueueEntry> {
+  return runOperation("toReader", [context, entry], async (store) => {
     const { session, key, created, ownSession } = entry;
     session.check();
     const path = `/v1/rwlocks/${key.split("/")[3]}/${session.id}/downgrade`;
@@ -39,7 +39,7 @@ function toReader(context: RecipeContext, entry: Place): Promise<Place> {
       const reader = await store.call(call, session.signal);
       return { ...entry, key: reader.key, created: createdIn(reader.guard) };
     } catch (error) {
-      throw isReason(error, "staleHolder") || isReason(error, "sessionLost") ? placeGone(session, ownSession) : error;
+      throw isReason(error, "staleHolder") || isReason(error, "sessionLost") ? entryGone(session, ownSession) : error;
     }
   });
 }
@@ -54,18 +54,20 @@ export async function resumeWrite(context: RecipeContext, hold: HoldJson, signal
  * @throws QuorateError `held` on timeout; `conflict` if the session holds the lock for writing; `sessionLost`, `badField`
  */
 export function acquireRead(context: RecipeContext, name: string, options: RwOptions = {}): Promise<ReadHold> {
-  return inTime(context, options, (given) =>
-    act("acquireRead", [context, name, given], (store) => takeTurn(context, store, resourceOf(name, "read", options), given)),
+  return withWaitTimeout(context, options, (given) =>
+    runOperation("acquireRead", [context, name, given], (store) =>
+      acquireOrLeave(context, store, resourceOf(name, "read", options), given),
+    ),
   );
 }
 
 /** Waits for a lock and acquires it for writing. Otherwise the same as `acquireRead`. */
 export function acquireWrite(context: RecipeContext, name: string, options: RwOptions = {}): Promise<WriteHold> {
-  return inTime(context, options, (given) =>
-    act(
+  return withWaitTimeout(context, options, (given) =>
+    runOperation(
       "acquireWrite",
       [context, name, given],
-      (store) => takeTurn(context, store, resourceOf(name, "write", options), given) as Promise<WriteHold>,
+      (store) => acquireOrLeave(context, store, resourceOf(name, "write", options), given) as Promise<WriteHold>,
     ),
   );
 }
@@ -77,8 +79,8 @@ export function queueForRw(
   mode: RwMode,
   options: RwOptions = {},
 ): Promise<ReadHold | WriteHold | RwTicket> {
-  return act("queueForRw", [context, name, mode, options], (store) =>
-    queueTurn<ReadHold | WriteHold, RwTicket>(context, store, resourceOf(name, mode, options), options),
+  return runOperation("queueForRw", [context, name, mode, options], (store) =>
+    acquireOrQueue<ReadHold | WriteHold, RwTicket>(context, store, resourceOf(name, mode, options), options),
   );
 }
 
@@ -92,19 +94,21 @@ export function resumeRw(
   lease: LeaseId,
   options: WaitOptions = {},
 ): Promise<ReadHold | WriteHold | RwTicket> {
-  return act("resumeRw", [context, name, lease, options], (store) =>
-    resumeTurn<ReadHold | WriteHold, RwTicket>(context, store, resourceOf(name), lease, options),
+  return runOperation("resumeRw", [context, name, lease, options], (store) =>
+    resumeAcquisition<ReadHold | WriteHold, RwTicket>(context, store, resourceOf(name), lease, options),
   );
 }
 
 /** Releases a lock or leaves its wait queue, given only the lease. Idempotent. */
 export function releaseRw(context: RecipeContext, name: string, lease: LeaseId, options: LeaveOptions = {}): Promise<void> {
-  return act("releaseRw", [context, name, lease, options], (store) => releaseTurn(context, store, resourceOf(name), lease, options));
+  return runOperation("releaseRw", [context, name, lease, options], (store) =>
+    releaseByLease(context, store, resourceOf(name), lease, options),
+  );
 }
 
 /**
  * Turns the writer with this lease into a reader. @throws QuorateError `conflict` if it does not hold the lock for writing; `sessionLost`
  */
 export function downgradeRw(context: RecipeContext, name: string, lease: LeaseId): Promise<ReadHold> {
-  return act("downgradeRw", [context, name, lease], (store) => changeTurn(context, store, resourceOf(name), lease, "downgrade"));
+  return runOperation("downgradeRw", [context, name, lease], (store) => changeHold(context, store, resourceOf(name), lease, "downgrade"));
 }

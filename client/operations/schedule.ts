@@ -2,7 +2,7 @@
 import type { AsOf, CallOptions, RecipeContext } from "../../core/recipes/client-port.ts";
 import { segmentOf } from "../../core/recipes/names.ts";
 import { type RunScheduleOptions, type Schedule, checkSchedule, putSchedule as putHere } from "../../core/recipes/queues/schedule.ts";
-import { act, actingStore, callOf } from "./operation.ts";
+import { runOperation, operationStore, callOf } from "./operation.ts";
 import { keyOrRequestId, requestId } from "./request-id.ts";
 
 /**
@@ -10,7 +10,7 @@ import { keyOrRequestId, requestId } from "./request-id.ts";
  * @returns the revision of its last change @throws QuorateError `badField`
  */
 export async function putSchedule(context: RecipeContext, name: string, schedule: Schedule, options: CallOptions = {}): Promise<AsOf> {
-  const store = actingStore(context);
+  const store = operationStore(context);
   if (store === undefined) return putHere(context, name, schedule, options);
   checkSchedule(schedule);
   const { everyMs: every, cron, tz, queue, body, catchUp } = schedule;
@@ -25,7 +25,7 @@ export async function putSchedule(context: RecipeContext, name: string, schedule
  * @throws QuorateError `keyAbsent`, `queueFull`
  */
 export function runSchedule(context: RecipeContext, name: string, options: RunScheduleOptions = {}): Promise<AsOf> {
-  return act("runSchedule", [context, name, options], (store) =>
+  return runOperation("runSchedule", [context, name, options], (store) =>
     store.call(
       callOf("POST", `${schedulePath(name)}/run`, "revision", undefined, keyOrRequestId(context.host, options.idempotencyKey)),
       options.signal,

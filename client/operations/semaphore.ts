@@ -6,10 +6,10 @@ import { prefixOf, segmentOf } from "../../core/recipes/names.ts";
 import type { SemaphoreOptions, SemaphoreTicket } from "../../core/recipes/locks/semaphore.ts";
 import type { LeaveOptions, WaitOptions } from "../../core/recipes/locks/acquisition.ts";
 import type { LeaseId } from "../../core/store/command.ts";
-import { act, inTime, unless } from "./operation.ts";
-import { type Turn, queueTurn, releaseTurn, resumeTurn, takeTurn } from "./acquisition.ts";
+import { runOperation, withWaitTimeout, unless } from "./operation.ts";
+import { type Resource, acquireOrQueue, releaseByLease, resumeAcquisition, acquireOrLeave } from "./acquisition.ts";
 
-function resourceOf(name: string, { permits, limit, owner }: SemaphoreOptions = {}): Turn<Hold> {
+function resourceOf(name: string, { permits, limit, owner }: SemaphoreOptions = {}): Resource<Hold> {
   return {
     what: `the semaphore ${JSON.stringify(name)}`,
     prefix: prefixOf("sem", name),
@@ -25,20 +25,22 @@ function resourceOf(name: string, { permits, limit, owner }: SemaphoreOptions = 
  * @throws QuorateError `held` on timeout; `conflict` if the limit is different, too low, or not set; `sessionLost`, `badField`
  */
 export function acquirePermits(context: RecipeContext, name: string, options: SemaphoreOptions = {}): Promise<Hold> {
-  return inTime(context, options, (given) =>
-    act("acquirePermits", [context, name, given], (store) => takeTurn(context, store, resourceOf(name, options), given)),
+  return withWaitTimeout(context, options, (given) =>
+    runOperation("acquirePermits", [context, name, given], (store) => acquireOrLeave(context, store, resourceOf(name, options), given)),
   );
 }
 
 /** Acquires permits without waiting. Returns null if too few are free or other clients are waiting. */
 export function tryPermits(context: RecipeContext, name: string, options: SemaphoreOptions = {}): Promise<Hold | null> {
-  return act("tryPermits", [context, name, options], () => unless("held", acquirePermits(context, name, { ...options, wait: 0 }), null));
+  return runOperation("tryPermits", [context, name, options], () =>
+    unless("held", acquirePermits(context, name, { ...options, wait: 0 }), null),
+  );
 }
 
 /** Like `acquirePermits`, but returns a ticket on timeout. The client stays queued as long as its session is renewed. */
 export function queueForPermits(context: RecipeContext, name: string, options: SemaphoreOptions = {}): Promise<Hold | SemaphoreTicket> {
-  return act("queueForPermits", [context, name, options], (store) =>
-    queueTurn<Hold, SemaphoreTicket>(context, store, resourceOf(name, options), options),
+  return runOperation("queueForPermits", [context, name, options], (store) =>
+    acquireOrQueue<Hold, SemaphoreTicket>(context, store, resourceOf(name, options), options),
   );
 }
 
@@ -52,12 +54,14 @@ export function resumePermits(
   lease: LeaseId,
   options: WaitOptions = {},
 ): Promise<Hold | SemaphoreTicket> {
-  return act("resumePermits", [context, name, lease, options], (store) =>
-    resumeTurn<Hold, SemaphoreTicket>(context, store, resourceOf(name), lease, options),
+  return runOperation("resumePermits", [context, name, lease, options], (store) =>
+    resumeAcquisition<Hold, SemaphoreTicket>(context, store, resourceOf(name), lease, options),
   );
 }
 
 /** Releases permits or leaves the wait queue, given only the lease. Idempotent. */
 export function releasePermits(context: RecipeContext, name: string, lease: LeaseId, options: LeaveOptions = {}): Promise<void> {
-  return act("releasePermits", [context, name, lease, options], (store) => releaseTurn(context, store, resourceOf(name), lease, options));
+  return runOperation("releasePermits", [context, name, lease, options], (store) =>
+    releaseByLease(context, store, resourceOf(name), lease, options),
+  );
 }

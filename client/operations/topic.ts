@@ -9,7 +9,7 @@ import {
   type PublishOptions,
   readEvents as readByKeys,
 } from "../../core/recipes/queues/topic.ts";
-import { act, actingStore, answerIn, callOf, minRevisionOf, pathWith } from "./operation.ts";
+import { runOperation, operationStore, parseResponse, callOf, minRevisionOf, pathWith } from "./operation.ts";
 import { asBytes } from "./as-bytes.ts";
 import { keyOrRequestId } from "./request-id.ts";
 
@@ -19,7 +19,7 @@ import { keyOrRequestId } from "./request-id.ts";
  */
 export async function publish(context: RecipeContext, name: string, value: Bytes, options: PublishOptions = {}): Promise<number> {
   const bytes = asBytes(value);
-  return act("publish", [context, name, bytes, options], async (store) => {
+  return runOperation("publish", [context, name, bytes, options], async (store) => {
     const more = { ...keyOrRequestId(context.host, options.idempotencyKey), body: toUint8Array(bytes) };
     return (await store.call(callOf<AsOf>("POST", `/v1/topics/${segmentOf(name)}`, "revision", undefined, more), options.signal)).revision;
   });
@@ -29,12 +29,12 @@ export async function publish(context: RecipeContext, name: string, value: Bytes
 export async function readEvents(context: RecipeContext, name: string, options: EventsOptions = {}): Promise<Page> {
   const { reset, ...page } = await readByKeys(context, name, options);
   if (!reset) return page;
-  const store = actingStore(context);
+  const store = operationStore(context);
   const limit = page.events.length || 1;
   if (store === undefined || limit > EVENTS_DEFAULT) return { ...page, reset };
   // The keys cannot rule out a gap, but the server's history can. It responds with 204 if there are neither events nor a gap.
   const path = pathWith(`/v1/topics/${segmentOf(name)}`, { after: options.after, limit, serializable: options.serializable });
-  const decode = (body: string): boolean => body !== "" && answerIn<Page>(body, "events").reset === true;
+  const decode = (body: string): boolean => body !== "" && parseResponse<Page>(body, "events").reset === true;
   const more = { decode, ...minRevisionOf(store, { minRevision: page.revision }) };
   return (await store.call(callOf<boolean>("GET", path, undefined, undefined, more), options.signal)) ? { ...page, reset } : page;
 }

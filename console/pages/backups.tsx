@@ -4,7 +4,7 @@ import { Failure, Nothing } from "../parts/failure.tsx";
 import { Icon } from "../parts/icon.tsx";
 import { Name } from "../parts/name.tsx";
 import { saveFile } from "../parts/save-file.ts";
-import { checkBackup, piecesOf, takeBackup } from "../parts/cluster/take-backup.ts";
+import { checkBackup, chunksOf, takeBackup } from "../parts/cluster/take-backup.ts";
 import { size } from "../parts/units.ts";
 
 /** Progress of a backup. */
@@ -54,7 +54,7 @@ export function Backups() {
             onChange={({ currentTarget: chosen }) => {
               const file = chosen.files?.[0];
               chosen.value = "";
-              if (file !== undefined) void run(file.name, (onBytes) => checkBackup(piecesOf(file), onBytes));
+              if (file !== undefined) void run(file.name, (onBytes) => checkBackup(chunksOf(file), onBytes));
             }}
           />
         </label>

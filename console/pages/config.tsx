@@ -3,10 +3,10 @@ import { useMemo, useState } from "preact/hooks";
 import { utf8Encode } from "../../core/bytes/utf8.ts";
 import { prefixOf, segmentOf } from "../../core/recipes/names.ts";
 import { send } from "../api.ts";
-import { nameAt, percentOf, placeNamed, placeOf } from "../key-value.ts";
+import { nameAt, percentOf, nameSegment, keySegment } from "../key-value.ts";
 import { Action, AsCurl } from "../parts/action.tsx";
 import { revisionNow, useLive } from "../parts/keys/changes.ts";
-import { ConfigValue, type Notation, NewValue, draftPlace } from "../parts/recipes/config-value.tsx";
+import { ConfigValue, type Notation, NewValue, draftPath } from "../parts/recipes/config-value.tsx";
 import { Code } from "../parts/code.tsx";
 import { Difference } from "../parts/editor/difference.tsx";
 import { drafts } from "../parts/editor/drafts.ts";
@@ -15,7 +15,7 @@ import { Choice, Field, Form } from "../parts/form.tsx";
 import { Name } from "../parts/name.tsx";
 import { type NamespaceValue as Value, allOf, valuesIn } from "../parts/recipes/namespace-values.ts";
 import { NAMES_MAX } from "../parts/recipes/names-of.ts";
-import { NewPlace } from "../parts/keys/new-place.tsx";
+import { NewItem } from "../parts/keys/new-item.tsx";
 import { Paged } from "../parts/paged.tsx";
 import { usePoll } from "../parts/poll.ts";
 import { CONFIG, type Rollout, getConfig as get, rolloutsNow, upToDate } from "../parts/recipes/rollouts.ts";
@@ -39,10 +39,10 @@ function Namespaces() {
     <>
       {error !== undefined && <Failure error={error} />}
       <div class="bar">
-        <NewPlace
+        <NewItem
           what="namespace"
           hint="The namespace is created when you publish its first value."
-          pathFor={(name) => `config/${placeNamed(name)}`}
+          pathFor={(name) => `config/${nameSegment(name)}`}
         />
       </div>
       {value.length === 0 && <Empty example="quorate config publish shop limit=10">No configuration has been published yet.</Empty>}
@@ -54,7 +54,7 @@ function Namespaces() {
           {value.map(({ name, rollout }) => (
             <tr key={name}>
               <th scope="row" class="mono">
-                <Link to={`config/${placeNamed(name)}`}>
+                <Link to={`config/${nameSegment(name)}`}>
                   <Name text={name} />
                 </Link>
               </th>
@@ -101,11 +101,11 @@ function Namespace({ name }: { readonly name: string }) {
   const reload = (): void => setReloads(reloads + 1);
   const byKey = new Map(values.map((value) => [value.key, value]));
   const keys = [...byKey.keys()];
-  const draftPaths = [...drafts.value.keys()].filter((draft) => draft.startsWith(draftPlace(path, "")));
+  const draftPaths = [...drafts.value.keys()].filter((draft) => draft.startsWith(draftPath(path, "")));
   const names = new Set([...keys, ...draftPaths.map((draft) => decodeURIComponent(draft.slice(draft.indexOf("#") + 1)))]);
   names.delete(""); // the form for a new value is shown separately
   const cards = [...names];
-  const hasDraft = (key: string): boolean => drafts.value.has(draftPlace(path, key));
+  const hasDraft = (key: string): boolean => drafts.value.has(draftPath(path, key));
   return (
     <>
       <p class="path mono">
@@ -147,7 +147,7 @@ function OtherValue({ prefix, value: { key, text, revision } }: { readonly prefi
         </h3>
         <small>revision {revision}, not JSON</small>
         <span class="apart">
-          <Link to={`keys/key/${placeOf(utf8Encode(prefix + segmentOf(key)))}`}>Open the key</Link>
+          <Link to={`keys/key/${keySegment(utf8Encode(prefix + segmentOf(key)))}`}>Open the key</Link>
         </span>
       </div>
       <Code text={text} />

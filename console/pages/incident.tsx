@@ -3,19 +3,19 @@
  * diagnostic details.
  */
 import { useRef } from "preact/hooks";
-import { type Incident as Report, type IncidentMember, aheadText, incidentText, stillText } from "../../client/incident.ts";
+import { type Incident as Report, type IncidentMember, clockSkewText, incidentText, stalledText } from "../../client/incident.ts";
 import { KINDS } from "../../core/recipes/locks/holders.ts";
-import { isTransient } from "../../core/recipes/repeat.ts";
+import { isTransient } from "../../core/recipes/retry.ts";
 import { type ApiCall, send } from "../api.ts";
 import { STORE } from "../base.ts";
-import { placeNamed } from "../key-value.ts";
+import { nameSegment } from "../key-value.ts";
 import { AsCurl } from "../parts/action.tsx";
 import { Alarms } from "../parts/cluster/alarms.tsx";
 import { Commands } from "../parts/commands.tsx";
 import { Failure, Nothing, insteadOf } from "../parts/failure.tsx";
 import { Icon } from "../parts/icon.tsx";
 import { Name } from "../parts/name.tsx";
-import { OneForAll } from "../parts/one-for-all.ts";
+import { SharedPoll } from "../parts/shared-poll.ts";
 import { usePoll } from "../parts/poll.ts";
 import { saveFile } from "../parts/save-file.ts";
 import { Table } from "../parts/table.tsx";
@@ -29,7 +29,7 @@ const EVERY_MS = 2_000;
 const FULL_REPORT_EVERY = 5;
 const REPORT: ApiCall = { method: "GET", path: "/v1/incident" };
 
-const sharedPoll = new OneForAll<Report>();
+const sharedPoll = new SharedPoll<Report>();
 
 /** Polls the brief report, and periodically the more expensive full one. */
 function reader(): (signal: AbortSignal) => Promise<Report> {
@@ -209,7 +209,7 @@ function Details({ report }: { readonly report: Report }) {
             {failing.first.map(({ service, id, status, output, since }) => (
               <tr key={`${service}/${id}`} data-failing={`${service}/${id}`}>
                 <th scope="row">
-                  <Link to={`services/${placeNamed(service)}`}>
+                  <Link to={`services/${nameSegment(service)}`}>
                     <Name text={service} />
                   </Link>{" "}
                   <Name text={id} />
@@ -263,14 +263,14 @@ function Details({ report }: { readonly report: Report }) {
                   {kind === "topics" ? (
                     <Name text={name} />
                   ) : (
-                    <Link to={`${kind}/${placeNamed(name)}`}>
+                    <Link to={`${kind}/${nameSegment(name)}`}>
                       <Name text={name} />
                     </Link>
                   )}
                   <small> {kind === "config" ? "configuration" : kind.slice(0, -1)}</small>
                 </th>
                 <td class="long">
-                  <Name text={stillText(kind, consumer, behind)} />
+                  <Name text={stalledText(kind, consumer, behind)} />
                 </td>
                 <td>{since === undefined ? "unknown" : <When ms={since} />}</td>
               </tr>
@@ -332,7 +332,7 @@ function Member({ member }: { readonly member: IncidentMember }) {
       <td class="number">{diskBytes === undefined ? DASH : size(diskBytes)}</td>
       <td class="number">{freeBytes === undefined ? DASH : size(freeBytes)}</td>
       <td class="number">{slowestWriteMs === undefined ? DASH : `${slowestWriteMs.toLocaleString("en")} ms`}</td>
-      <td>{aheadMs === undefined ? DASH : aheadText(aheadMs)}</td>
+      <td>{aheadMs === undefined ? DASH : clockSkewText(aheadMs)}</td>
       <td>{version ?? DASH}</td>
     </tr>
   );

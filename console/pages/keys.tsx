@@ -1,12 +1,12 @@
 /** Keys as folders, a list, live changes or search results, and the page of a single key. */
 import type { Bytes } from "../../core/bytes/bytes.ts";
 import { utf8Encode } from "../../core/bytes/utf8.ts";
-import { keyAt, nameAt, placeOf, textOf } from "../key-value.ts";
+import { keyAt, nameAt, keySegment, textOf } from "../key-value.ts";
 import { KeyEditor } from "../parts/keys/key-editor.tsx";
 import { KeyList } from "../parts/keys/key-list.tsx";
 import { KeySearch } from "../parts/keys/key-search.tsx";
 import { LiveChanges } from "../parts/keys/live-changes.tsx";
-import { NewPlace } from "../parts/keys/new-place.tsx";
+import { NewItem } from "../parts/keys/new-item.tsx";
 import { Tabs } from "../parts/tabs.tsx";
 
 const FORMS = { tree: "Folders", list: "List", live: "Live", search: "Search" } as const;
@@ -21,13 +21,13 @@ export function Keys({ rest }: { readonly rest: string }) {
   const prefix = shown === "search" ? ("" as Bytes) : keyAt(at);
   return (
     <>
-      <Tabs label="View" current={shown} tabs={FORMS} pathFor={(name) => `keys/${name}/${name === "search" ? "" : placeOf(prefix)}`}>
-        <NewPlace
+      <Tabs label="View" current={shown} tabs={FORMS} pathFor={(name) => `keys/${name}/${name === "search" ? "" : keySegment(prefix)}`}>
+        <NewItem
           key={at}
           what="key"
           hint="Slashes separate folders."
           begin={textOf(prefix) ?? ""}
-          pathFor={(name) => `keys/key/${placeOf(utf8Encode(name))}`}
+          pathFor={(name) => `keys/key/${keySegment(utf8Encode(name))}`}
         />
       </Tabs>
       {shown === "search" && <KeySearch key="search" text={nameAt(at)} />}

@@ -1,11 +1,11 @@
 /** Leases with their remaining time and their keys. */
 import { useState } from "preact/hooks";
 import { v3Read, send } from "../api.ts";
-import { bytesOf, placeOf, shown } from "../key-value.ts";
+import { bytesOf, keySegment, shown } from "../key-value.ts";
 import { AsCurl } from "../parts/action.tsx";
 import { EndLease } from "../parts/keys/end-lease.tsx";
 import { Empty, Failure, Nothing, insteadOf } from "../parts/failure.tsx";
-import { LeaseLink, Life, lifeOf, recentLifeOf } from "../parts/keys/lease-countdown.tsx";
+import { LeaseLink, RemainingTtl, readLeaseStatus, cachedLeaseStatus } from "../parts/keys/lease-countdown.tsx";
 import { Name } from "../parts/name.tsx";
 import { ROWS } from "../parts/paged.tsx";
 import { usePoll } from "../parts/poll.ts";
@@ -28,7 +28,9 @@ export function Leases({ rest }: { readonly rest: string }) {
 async function leasesNow(wanted: number, signal: AbortSignal) {
   const { leases = [] } = await send<{ readonly leases?: readonly { readonly ID: string }[] }>(LEASES, signal);
   const page = Math.min(wanted, Math.max(0, Math.ceil(leases.length / ROWS) - 1)); // many may have expired
-  const requests = leases.slice(page * ROWS, (page + 1) * ROWS).map(async ({ ID }) => ({ id: ID, status: await recentLifeOf(ID, signal) }));
+  const requests = leases
+    .slice(page * ROWS, (page + 1) * ROWS)
+    .map(async ({ ID }) => ({ id: ID, status: await cachedLeaseStatus(ID, signal) }));
   const rows = (await Promise.all(requests)).filter(({ status }) => status.endsMs !== undefined);
   return { page, count: leases.length, rows: rows.toSorted((a, b) => a.status.endsMs! - b.status.endsMs!) };
 }
@@ -55,7 +57,7 @@ function AllLeases() {
                 <LeaseLink id={id} />
               </th>
               <td>
-                <Life status={status} />
+                <RemainingTtl status={status} />
               </td>
               <td class="number">{status.keys.length.toLocaleString("en")}</td>
               <td class="mono long">
@@ -91,7 +93,7 @@ function AllLeases() {
 }
 
 function OneLease({ id }: { readonly id: string }) {
-  const polled = usePoll((signal) => lifeOf(id, signal), EVERY_MS);
+  const polled = usePoll((signal) => readLeaseStatus(id, signal), EVERY_MS);
   const { value: status, error } = polled;
   const hex = BigInt(id).toString(16);
   if (status === undefined) return insteadOf(polled, "the lease");
@@ -110,7 +112,7 @@ function OneLease({ id }: { readonly id: string }) {
             <div>
               <dt>Expires in</dt>
               <dd>
-                <Life status={status} />
+                <RemainingTtl status={status} />
               </dd>
             </div>
             <div>
@@ -146,7 +148,7 @@ function OneLease({ id }: { readonly id: string }) {
 function KeyLink({ name }: { readonly name: string }) {
   const key = bytesOf(name);
   return (
-    <Link to={`keys/key/${placeOf(key)}`}>
+    <Link to={`keys/key/${keySegment(key)}`}>
       <Name text={shown(key)} />
     </Link>
   );

@@ -3,15 +3,15 @@ import { useMemo, useState } from "preact/hooks";
 import {
   KINDS,
   type Kind,
-  type Line as AnyQueue,
-  type Place as AnyParticipant,
+  type WaitQueueState as AnyQueue,
+  type Participant as AnyParticipant,
   type Wait,
-  linesOf,
+  waitQueuesOf,
   waitsIn,
-  whoIs,
+  displayName,
 } from "../../core/recipes/locks/holders.ts";
 import { writeIfUnchanged } from "../api.ts";
-import { base64Of, placeOf } from "../key-value.ts";
+import { base64Of, keySegment } from "../key-value.ts";
 import { Confirm } from "../parts/action.tsx";
 import { EndLease } from "../parts/keys/end-lease.tsx";
 import { Empty, Failure, Nothing, insteadOf } from "../parts/failure.tsx";
@@ -37,7 +37,7 @@ export function Locks() {
   const [wanted, setWanted] = useState("");
   const polled = useKeys(PREFIXES);
   const { value, error } = polled;
-  const queues = useMemo(() => (value?.keys ?? []).flatMap((keys, at) => linesOf(ALL_KINDS[at]!, keys)), [value]);
+  const queues = useMemo(() => (value?.keys ?? []).flatMap((keys, at) => waitQueuesOf(ALL_KINDS[at]!, keys)), [value]);
   const { rings, chains } = useMemo(() => waitsIn(queues), [queues]);
   if (value === undefined) return insteadOf(polled, "locks");
   // Contended locks come first: they are the reason to open this page.
@@ -57,9 +57,9 @@ export function Locks() {
       {chains.length > 0 && (
         <section aria-label="Blocked holders" class="notice">
           {chains.slice(0, CHAINS_MAX).map((wait) => (
-            <p key={`${wait.who.session} ${wait.line.name} ${wait.whom.session}`}>
-              <Name text={whoIs(wait.who)} /> is blocking others while it waits for <Name text={wait.line.name} />, held by{" "}
-              <Name text={whoIs(wait.whom)} />.
+            <p key={`${wait.who.session} ${wait.queue.name} ${wait.whom.session}`}>
+              <Name text={displayName(wait.who)} /> is blocking others while it waits for <Name text={wait.queue.name} />, held by{" "}
+              <Name text={displayName(wait.whom)} />.
             </p>
           ))}
           {chains.length > CHAINS_MAX && <p>and {counted(chains.length - CHAINS_MAX, "more", "more")}</p>}
@@ -89,13 +89,13 @@ export function Locks() {
   );
 }
 
-const isWaitedFor = ({ places: participants }: WaitQueue): boolean => participants.some(({ holds }) => !holds);
+const isWaitedFor = ({ participants }: WaitQueue): boolean => participants.some(({ holds }) => !holds);
 const byName = (a: WaitQueue, b: WaitQueue): number => a.name.localeCompare(b.name, "en", { numeric: true });
 
-const waitText = ({ who, whom, line: queue }: Wait): string =>
-  `${inText(whoIs(who))} is waiting for ${inText(queue.name)}, held by ${inText(whoIs(whom))}`;
+const waitText = ({ who, whom, queue }: Wait): string =>
+  `${inText(displayName(who))} is waiting for ${inText(queue.name)}, held by ${inText(displayName(whom))}`;
 
-function isFound({ name, places: participants }: WaitQueue, wanted: string): boolean {
+function isFound({ name, participants }: WaitQueue, wanted: string): boolean {
   return name.includes(wanted) || participants.some(({ owner, session }) => owner.includes(wanted) || session.includes(wanted));
 }
 
@@ -105,7 +105,7 @@ interface Part {
   readonly at: number;
 }
 
-const partsOf = (queue: WaitQueue): Part[] => queue.places.map((_, at) => ({ queue, at }));
+const partsOf = (queue: WaitQueue): Part[] => queue.participants.map((_, at) => ({ queue, at }));
 
 /** Groups the participants of a page by wait queue. */
 function groupByQueue(parts: readonly Part[]): { readonly queue: WaitQueue; readonly positions: readonly number[] }[] {
@@ -116,11 +116,11 @@ function groupByQueue(parts: readonly Part[]): { readonly queue: WaitQueue; read
 
 function QueueRows({ queue, positions }: { readonly queue: WaitQueue; readonly positions: readonly number[] }) {
   const { kind, name } = queue;
-  const holding = queue.places.filter(({ holds }) => holds).length;
+  const holding = queue.participants.filter(({ holds }) => holds).length;
   return (
     <tbody data-line={`${kind}/${name}`}>
       {positions.map((at, row) => {
-        const participant = queue.places[at]!;
+        const participant = queue.participants[at]!;
         return (
           <tr key={participant.stored.key} data-place={participant.holds ? "holder" : "waiting"} data-session={participant.session}>
             {row === 0 && (
@@ -143,7 +143,7 @@ function QueueRows({ queue, positions }: { readonly queue: WaitQueue; readonly p
             </td>
             <td class="mono">{participant.stored.lease !== undefined && <LeaseLink id={participant.stored.lease} />}</td>
             <td class="number">
-              <Link to={`keys/key/${placeOf(participant.stored.key)}`}>{participant.number}</Link>
+              <Link to={`keys/key/${keySegment(participant.stored.key)}`}>{participant.number}</Link>
             </td>
             <td>{participant.stored.lease === undefined ? "never" : <LeaseCountdown id={participant.stored.lease} />}</td>
             <td class="does">
@@ -162,7 +162,7 @@ const HOLDS: Readonly<Record<Kind, string>> = { locks: "holder", elections: "lea
 function EndSession({ participant }: { readonly participant: Participant }) {
   const { lease } = participant.stored;
   if (lease === undefined) return null;
-  const who = inText(whoIs(participant));
+  const who = inText(displayName(participant));
   return (
     <EndLease
       id={lease}

@@ -13,11 +13,11 @@ import { Field } from "../parts/form.tsx";
 import { PastChanges } from "../parts/history/past-changes.tsx";
 import { PastKey, PastKeys } from "../parts/history/past-keys.tsx";
 import { PastConfig, PastLocks, PastServices } from "../parts/history/past-recipes.tsx";
-import { type Moment, momentAt, pastPlace } from "../parts/history/past.ts";
+import { type Moment, momentAt, pastPath } from "../parts/history/past.ts";
 import { usePoll } from "../parts/poll.ts";
 import { Tabs } from "../parts/tabs.tsx";
 import { When } from "../parts/when.tsx";
-import { goTo, placeNow } from "../router.tsx";
+import { goTo, currentRoute } from "../router.tsx";
 
 const VIEWS = {
   changes: "Changes",
@@ -38,7 +38,7 @@ export function Past({ rest }: { readonly rest: string }) {
   const slash = rest.indexOf("/");
   const [form, of] = slash < 0 ? [rest || "changes", ""] : [rest.slice(0, slash), rest.slice(slash + 1)];
   const shown: View = form === "key" ? "keys" : form in VIEWS ? (form as View) : "changes";
-  const { query } = placeNow();
+  const { query } = currentRoute();
   /** Each submission reloads the data, because the store may have changed. */
   const [reloads, setReloads] = useState(0);
   const [at, to] = [query.get("at") ?? DEFAULT_TIME, query.get("to") ?? ""];
@@ -59,7 +59,7 @@ export function Past({ rest }: { readonly rest: string }) {
       )}
       {span !== undefined && (
         <>
-          <Tabs label="View" current={shown} tabs={VIEWS} pathFor={(name) => pastPlace(name)} />
+          <Tabs label="View" current={shown} tabs={VIEWS} pathFor={(name) => pastPath(name)} />
           {shown === "changes" && <PastChanges key={of} span={span} prefix={keyAt(of)} />}
           {form === "key" && <PastKey key={of} span={span} name={keyAt(of)} />}
           {form === "keys" && <PastKeys key={of} span={span} prefix={keyAt(of)} />}
@@ -88,11 +88,11 @@ function Choose({ asked, until, onShown }: ChooseProps) {
     try {
       const { revision, oldest } = await momentAt(momentIn(since));
       const later = to.trim() === "" ? undefined : String((await momentAt(momentIn(to, new Date(), "until"))).revision);
-      const { rest } = placeNow();
+      const { rest } = currentRoute();
       // The key is encoded as one segment, because browsers would resolve the dots in `a/../b`.
       const [view = "", ...of] = rest.split("/");
       const page = of.length === 0 ? view || "changes" : `${view}/${encodeURIComponent(of.join("/"))}`;
-      goTo(pastPlace(page, { at: String(revision), to: later, asked: since.trim(), oldest: oldest ? "" : undefined }));
+      goTo(pastPath(page, { at: String(revision), to: later, asked: since.trim(), oldest: oldest ? "" : undefined }));
       onShown();
     } catch (failure) {
       setError(failure);

@@ -4,7 +4,7 @@ import { useState } from "preact/hooks";
 import { kindPrefix } from "../../core/recipes/names.ts";
 import { queueKey } from "../../core/recipes/queues/queue-keys.ts";
 import { type ApiCall, v3Write, send } from "../api.ts";
-import { nameAt, placeNamed, rangeUnder } from "../key-value.ts";
+import { nameAt, nameSegment, rangeUnder } from "../key-value.ts";
 import { Action, AsCurl, Confirm } from "../parts/action.tsx";
 import { useLive } from "../parts/keys/changes.ts";
 import { Empty, Failure, Nothing, insteadOf } from "../parts/failure.tsx";
@@ -55,7 +55,7 @@ function AllQueues() {
           {value.map(({ name, state }) => (
             <tr key={name} data-queue={name}>
               <th scope="row" class="mono">
-                <Link to={`queues/${placeNamed(name)}`}>
+                <Link to={`queues/${nameSegment(name)}`}>
                   <Name text={name} />
                 </Link>
               </th>

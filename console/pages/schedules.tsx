@@ -1,7 +1,7 @@
 /** Schedules with their next and last runs. */
 import { useState } from "preact/hooks";
 import { type ApiCall, send } from "../api.ts";
-import { placeNamed } from "../key-value.ts";
+import { nameSegment } from "../key-value.ts";
 import { AsCurl, Confirm } from "../parts/action.tsx";
 import { Empty, Failure, insteadOf } from "../parts/failure.tsx";
 import { Name, inText } from "../parts/name.tsx";
@@ -73,7 +73,7 @@ function Row({ schedule, onDone }: { readonly schedule: Schedule; readonly onDon
       </td>
       <td>
         {queue !== "" && (
-          <Link to={`queues/${placeNamed(queue)}`}>
+          <Link to={`queues/${nameSegment(queue)}`}>
             <Name text={queue} />
           </Link>
         )}

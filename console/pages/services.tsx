@@ -3,7 +3,7 @@ import { useMemo, useState } from "preact/hooks";
 import { segmentOf } from "../../core/recipes/names.ts";
 import { STATUSES, type ServiceStatus } from "../../core/recipes/registry/services.ts";
 import { writeIfUnchanged } from "../api.ts";
-import { base64Of, nameAt, placeNamed, placeOf } from "../key-value.ts";
+import { base64Of, nameAt, nameSegment, keySegment } from "../key-value.ts";
 import { Confirm } from "../parts/action.tsx";
 import { Empty, Failure, Nothing, insteadOf } from "../parts/failure.tsx";
 import { Filter } from "../parts/filter.tsx";
@@ -92,12 +92,12 @@ function Row({ instance }: { readonly instance: Instance }) {
         )}
       </td>
       <td>
-        <Link to={`services/${placeNamed(service)}`}>
+        <Link to={`services/${nameSegment(service)}`}>
           <Name text={service} />
         </Link>
       </td>
       <th scope="row" class="mono">
-        <Link to={`keys/key/${placeOf(stored.key)}`}>
+        <Link to={`keys/key/${keySegment(stored.key)}`}>
           <Name text={id} />
         </Link>
       </th>

@@ -2,7 +2,7 @@
 import { useRef, useState } from "preact/hooks";
 import { isQuorateError } from "../../client/client.ts";
 import { type ApiCall, send } from "../api.ts";
-import { nameAt, placeNamed } from "../key-value.ts";
+import { nameAt, nameSegment } from "../key-value.ts";
 import { AsCurl } from "../parts/action.tsx";
 import { Failure, Nothing, insteadOf } from "../parts/failure.tsx";
 import { Filter } from "../parts/filter.tsx";
@@ -10,7 +10,7 @@ import { Icon, type IconName } from "../parts/icon.tsx";
 import { Name } from "../parts/name.tsx";
 import { usePoll } from "../parts/poll.ts";
 import { When } from "../parts/when.tsx";
-import { Link, placeNow } from "../router.tsx";
+import { Link, currentRoute } from "../router.tsx";
 
 const EVERY_MS = 5_000;
 /** A member logs events with a short delay, but with their original time. */
@@ -57,9 +57,9 @@ type Kind = keyof typeof KINDS;
 /** Paths: `timeline` and `timeline/NAME`. Query: `kind`. */
 export function Timeline({ rest }: { readonly rest: string }) {
   const name = nameAt(rest);
-  const requested = placeNow().query.get("kind") ?? "";
+  const requested = currentRoute().query.get("kind") ?? "";
   const kind = requested in KINDS ? requested : "";
-  const pathFor = (of: string): string => `timeline${rest === "" ? "" : `/${placeNamed(name)}`}${of === "" ? "" : `?kind=${of}`}`;
+  const pathFor = (of: string): string => `timeline${rest === "" ? "" : `/${nameSegment(name)}`}${of === "" ? "" : `?kind=${of}`}`;
   return (
     <>
       {name !== "" && (
@@ -166,7 +166,7 @@ function EventRow({ of: { time, kind, name, text, tone, revision, by } }: { read
       <Icon name={KINDS[kind].icon} />
       <p>
         <span class="hidden">{KINDS[kind].title}: </span>
-        <Link to={`timeline/${placeNamed(name)}`}>
+        <Link to={`timeline/${nameSegment(name)}`}>
           <Name text={name} />
         </Link>{" "}
         <Name text={text} />

@@ -1,7 +1,7 @@
 /** Dialog that opens a page, a service, a queue, a configuration namespace, or a key by its prefix. */
 import { useEffect, useRef, useState } from "preact/hooks";
 import { utf8Encode } from "../../core/bytes/utf8.ts";
-import { bytesOf, placeNamed, placeOf, shown } from "../key-value.ts";
+import { bytesOf, nameSegment, keySegment, shown } from "../key-value.ts";
 import { PAGES } from "../pages.ts";
 import { goTo } from "../router.tsx";
 import { Dialog } from "./dialog.tsx";
@@ -28,7 +28,7 @@ const pages = PAGES.map(({ path, title }) => ({ icon: path, text: title, path })
 async function namedNow(signal: AbortSignal): Promise<readonly Target[]> {
   const kinds = ["services", "queues", "config"] as const;
   const named = await Promise.all(kinds.map((kind) => namesOf(kind, signal)));
-  return named.flatMap((names, at) => names.map((name) => ({ icon: kinds[at]!, text: name, path: `${kinds[at]}/${placeNamed(name)}` })));
+  return named.flatMap((names, at) => names.map((name) => ({ icon: kinds[at]!, text: name, path: `${kinds[at]}/${nameSegment(name)}` })));
 }
 
 /** Folders and keys that begin with the text. */
@@ -37,7 +37,7 @@ async function keysFrom(text: string, signal: AbortSignal): Promise<readonly Tar
   const { rows } = await pageOf(utf8Encode(text), null, true, signal);
   return rows.slice(0, KEYS_SHOWN).map((row) => {
     const [icon, name, form] = isFolder(row) ? (["folder", row.folder, "tree"] as const) : (["key", bytesOf(row.kv.key), "key"] as const);
-    return { icon, text: shown(name), path: `keys/${form}/${placeOf(name)}` };
+    return { icon, text: shown(name), path: `keys/${form}/${keySegment(name)}` };
   });
 }
 
@@ -52,7 +52,7 @@ export function GoTo({ onClose }: { readonly onClose: () => void }) {
     ...pages.filter((target) => isOffered(target.icon) && has(target)),
     ...(text === "" ? [] : (named.value ?? []).filter(has).slice(0, NAMES_SHOWN)),
     ...(keys.last ?? []).filter((key) => key.text.startsWith(text)), // results for the previous text remain until the new ones arrive
-    ...(text === "" ? [] : [{ icon: "search" as const, text: `Search all keys for “${text}”`, path: `keys/search/${placeNamed(text)}` }]),
+    ...(text === "" ? [] : [{ icon: "search" as const, text: `Search all keys for “${text}”`, path: `keys/search/${nameSegment(text)}` }]),
   ];
   const now = Math.min(at, found.length - 1);
   useEffect(() => chosen.current?.scrollIntoView({ block: "nearest" }), [now]);

@@ -6,7 +6,7 @@ import { kindPrefix } from "../../core/recipes/names.ts";
 import { v3Read, send } from "../api.ts";
 import type { PageEntry } from "../pages.ts";
 import { token } from "../state.ts";
-import { readableIn } from "./keys/own-ranges.ts";
+import { readableIn } from "./keys/readable-ranges.ts";
 
 type Path = PageEntry["path"];
 

@@ -4,18 +4,18 @@ import { LocalMember } from "../../test/helpers/local-member.ts";
 import { localServices } from "../../test/helpers/local-services.ts";
 import { settle } from "../../test/helpers/stream-call.ts";
 import type { ApiReply, ApiRequest, Handler } from "./http/exchange.ts";
-import { ReplyMemory } from "./reply-memory.ts";
+import { MemoryLimits } from "./memory-limits.ts";
 import { v1Routes } from "./v1/routes.ts";
 import { LongReply, listedLeases } from "./v3/services/long-reply.ts";
 import { innerHeader } from "./v3/services/response-header.ts";
 
 const LARGE = JSON.stringify("x".repeat(600_000));
 
-let replyMemory: ReplyMemory;
+let memoryLimits: MemoryLimits;
 let handle: Handler;
 beforeEach(() => {
-  replyMemory = new ReplyMemory(undefined, { wait: () => new Promise(() => {}), made: () => {} });
-  handle = v1Routes(localServices(new LocalMember(), { maxRequestBytes: 1_000_000, replyMemory }))[0]!.handle;
+  memoryLimits = new MemoryLimits(undefined, { wait: () => new Promise(() => {}), encoded: () => {} });
+  handle = v1Routes(localServices(new LocalMember(), { maxRequestBytes: 1_000_000, memoryLimits }))[0]!.handle;
 });
 
 async function callApi(method: string, target: string, body = "", accept?: string): Promise<ApiReply> {
@@ -45,7 +45,7 @@ test("so does the long reply to a write of v3, but not that to a read", async ()
         return [];
       })(),
     );
-    const reply = new LongReply(message, { pause: () => Promise.resolve(), every: () => () => {}, replyMemory }, isOfWrite);
+    const reply = new LongReply(message, { pause: () => Promise.resolve(), every: () => () => {}, memoryLimits }, isOfWrite);
     await reply.prepare(() => true);
     await textOf(reply.json());
     arrived.push(isOfWrite);

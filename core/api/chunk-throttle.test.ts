@@ -1,19 +1,19 @@
 import { expect, test } from "vitest";
 import { gate } from "../../test/helpers/gate.ts";
-import { ReplyMemory } from "./reply-memory.ts";
+import { MemoryLimits } from "./memory-limits.ts";
 import { UNKNOWN_BYTES } from "./chunk-throttle.ts";
 
 const nextSlice = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
 /** Starts all responses at once, with chunks of these lengths. @returns the highest concurrency */
-async function mostAtOnce(memory: ReplyMemory, responses: number, lengths: readonly number[]): Promise<number> {
+async function mostAtOnce(memory: MemoryLimits, responses: number, lengths: readonly number[]): Promise<number> {
   let [now, most] = [0, 0];
   const make = async (): Promise<void> => {
     const throttle = memory.throttleChunks();
     for (const [at, length] of lengths.entries()) {
       await throttle.next(nextSlice);
       if (at === 0) most = Math.max(most, ++now);
-      throttle.made(length);
+      throttle.encoded(length);
     }
     now--;
   };
@@ -26,29 +26,29 @@ test.each([
   ["large chunks behind a small head", [10, 10, UNKNOWN_BYTES, 10], 4, 10],
   ["many small chunks", Array.from({ length: 100 }, () => UNKNOWN_BYTES / 16), 32, 70],
 ])("the chunk size determines how many responses are encoded concurrently: %s", async (_, lengths, least, most) => {
-  const found = await mostAtOnce(new ReplyMemory(4 * UNKNOWN_BYTES), 200, lengths);
+  const found = await mostAtOnce(new MemoryLimits(4 * UNKNOWN_BYTES), 200, lengths);
   expect(found).toBeGreaterThanOrEqual(least);
   expect(found).toBeLessThanOrEqual(most);
 });
 
 test("flows start their responses round-robin", async () => {
-  const memory = new ReplyMemory(UNKNOWN_BYTES);
+  const memory = new MemoryLimits(UNKNOWN_BYTES);
   const started: string[] = [];
   await Promise.all([..."aaaab"].map(async (name) => memory.throttleChunks(name).next(() => nextSlice().then(() => started.push(name)))));
   expect(started.join("")).toBe("aabaa");
 });
 
 test("a response that is abandoned, fails or waits for its client blocks no other", async () => {
-  const memory = new ReplyMemory(UNKNOWN_BYTES);
+  const memory = new MemoryLimits(UNKNOWN_BYTES);
   const stalled = memory.throttleChunks();
   await stalled.next(nextSlice);
-  stalled.made(10 * UNKNOWN_BYTES);
+  stalled.encoded(10 * UNKNOWN_BYTES);
   await expect(memory.throttleChunks().next(() => Promise.reject(new Error("planted")))).rejects.toThrow("planted");
   expect(await mostAtOnce(memory, 3, [UNKNOWN_BYTES])).toBe(1);
 });
 
 test("responses start in order of arrival", async () => {
-  const memory = new ReplyMemory(UNKNOWN_BYTES);
+  const memory = new MemoryLimits(UNKNOWN_BYTES);
   const first = gate();
   const order: number[] = [];
   const all = [
@@ -64,7 +64,7 @@ test("responses start in order of arrival", async () => {
 
 test("under backpressure, started responses continue and new ones wait", async () => {
   let backlog: Promise<void> | undefined;
-  const memory = new ReplyMemory(10 * UNKNOWN_BYTES, { wait: () => backlog, made: () => {} });
+  const memory = new MemoryLimits(10 * UNKNOWN_BYTES, { wait: () => backlog, encoded: () => {} });
   const [started, sent, made] = [memory.throttleChunks(), gate(), [] as string[]];
   await started.next(nextSlice);
   backlog = sent.promise;
@@ -80,7 +80,7 @@ test("under backpressure, started responses continue and new ones wait", async (
 
 test("only the start of a response counts towards backpressure", () => {
   const reported: number[] = [];
-  const throttle = new ReplyMemory(1, { wait: () => undefined, made: (bytes) => reported.push(bytes) }).throttleChunks();
-  for (const length of [10, UNKNOWN_BYTES, 20]) throttle.made(length);
+  const throttle = new MemoryLimits(1, { wait: () => undefined, encoded: (bytes) => reported.push(bytes) }).throttleChunks();
+  for (const length of [10, UNKNOWN_BYTES, 20]) throttle.encoded(length);
   expect(reported).toEqual([10, UNKNOWN_BYTES]);
 });

@@ -15,18 +15,18 @@ export interface ChunkThrottle {
   /** Holds permits for the last chunk during `step`. The first call waits until the response may start. */
   next<T>(step: () => T | Promise<T>): T | Promise<T>;
   /** Reports the length of the chunk that was just encoded. */
-  made(length: number): void;
+  encoded(length: number): void;
 }
 
 /** For responses that never wait. */
-export const UNTHROTTLED: ChunkThrottle = { next: (step) => step(), made: () => {} };
+export const UNTHROTTLED: ChunkThrottle = { next: (step) => step(), encoded: () => {} };
 
 /** Backpressure from the send buffers of all connections. It slows large responses down, but never stops them. */
 export interface Backlog {
   /** @returns a promise if large responses should wait. Call again when it has resolved */
   wait(): Promise<void> | undefined;
   /** Reports bytes that were encoded for sending. */
-  made(bytes: number): void;
+  encoded(bytes: number): void;
 }
 
 /** Creates the throttle of a new response. @param semaphore one permit per byte */
@@ -47,9 +47,9 @@ export function throttleChunks(semaphore: Semaphore, backlog?: Backlog, flow?: F
         semaphore.release(weight);
       }
     },
-    made: (length) => {
+    encoded: (length) => {
       // Only the start of a response counts, or one very long response would delay all others.
-      if (totalBytes < UNKNOWN_BYTES) backlog?.made(length);
+      if (totalBytes < UNKNOWN_BYTES) backlog?.encoded(length);
       totalBytes += length;
       if (totalBytes >= SAMPLE_BYTES) chunkBytes = length;
     },

@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { LocalMember } from "../../test/helpers/local-member.ts";
 import { errNoLeader } from "../errors.ts";
-import { readAsAsked } from "./local-reads.ts";
+import { withReadConsistency } from "./local-reads.ts";
 
 describe("local reads", () => {
   const member = new LocalMember();
@@ -9,7 +9,7 @@ describe("local reads", () => {
 
   it("need no leader, and report an upper bound for a lease's remaining time", async () => {
     await member.propose({ kind: "leaseGrant", id: "7", ttlSeconds: 30 });
-    const local = readAsAsked(member, { query: "a=1&serializable" });
+    const local = withReadConsistency(member, { query: "a=1&serializable" });
     expect(local.readBarrier()).toBeUndefined();
     expect(await local.leaseRemainingSeconds("7")).toBe(30);
     await expect(local.leaseRemainingSeconds("8")).rejects.toMatchObject({ reason: "leaseNotFound" });
@@ -17,6 +17,6 @@ describe("local reads", () => {
   });
 
   it.each(["", "serializable=false", "key=serializable", "serializable2"])("happen only on request, not with ?%s", async (query) => {
-    await expect(readAsAsked(member, { query }).readBarrier()).rejects.toMatchObject({ reason: "noLeader" });
+    await expect(withReadConsistency(member, { query }).readBarrier()).rejects.toMatchObject({ reason: "noLeader" });
   });
 });

@@ -13,7 +13,7 @@ export const SERIALIZABLE = "serializable";
 const SERIALIZABLE_PARAM = new RegExp(`(?:^|&)${SERIALIZABLE}(?:=(?:1|true)?)?(?:&|$)`);
 
 /** Returns the member, without its read barrier if the request has `?serializable`. Writes are unaffected. */
-export function readAsAsked(member: Member, { query }: Pick<ApiRequest, "query">): Member {
+export function withReadConsistency(member: Member, { query }: Pick<ApiRequest, "query">): Member {
   if (query === "" || !SERIALIZABLE_PARAM.test(query)) return member;
   return overlay(member, {
     readBarrier: () => undefined,

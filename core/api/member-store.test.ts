@@ -4,7 +4,7 @@ import { LocalMember } from "../../test/helpers/local-member.ts";
 import { ascii } from "../bytes/bytes.ts";
 import { keysUnder, oneKey, putOp, readOf, txnOf } from "../recipes/requests.ts";
 import { MemberStore } from "./member-store.ts";
-import { ReplyMemory } from "./reply-memory.ts";
+import { MemoryLimits } from "./memory-limits.ts";
 
 clientContract("on a member", async () => {
   const member = new LocalMember();
@@ -29,7 +29,7 @@ test("a watch that replays history yields to other work", async () => {
 test("long lists that do not fit in the memory budget together are read sequentially", async () => {
   let yields = 0;
   const pause = (): Promise<void> => new Promise((resolve) => setImmediate(() => resolve(void yields++)));
-  const store = new MemberStore(new LocalMember(), { maxTxnOps: 128, minLeaseTtlSeconds: 2, pause, replyMemory: new ReplyMemory(1) });
+  const store = new MemberStore(new LocalMember(), { maxTxnOps: 128, minLeaseTtlSeconds: 2, pause, memoryLimits: new MemoryLimits(1) });
   for (let at = 0; at < 100; at++) await store.txn(txnOf([], [putOp(ascii(`k${at}`), ascii("x".repeat(50_000)), "0")]));
   const read = async (): Promise<number> => {
     expect((await store.range(readOf(keysUnder(ascii("k"))))).kvs).toHaveLength(100);

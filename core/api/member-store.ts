@@ -16,19 +16,19 @@ import type {
   CommandSession,
 } from "../store/command.ts";
 import { LEASE_TTL_SECONDS_MAX } from "../store/lease/lease-table.ts";
-import { KeptKeys, LOOKS_AT_ONCE, LongRange } from "../store/mvcc/long-range.ts";
+import { BufferedKeys, SYNC_SCAN_MAX, LongRange } from "../store/mvcc/long-range.ts";
 import { ReadBudget } from "../store/mvcc/read-budget.ts";
 import { checkRange, checkTxn, isReadOnly } from "../store/mvcc/transaction.ts";
 import { UNTHROTTLED } from "./chunk-throttle.ts";
-import type { ListRead, ReplyMemory } from "./reply-memory.ts";
+import type { ListRead, MemoryLimits } from "./memory-limits.ts";
 import { replyBytes, scheduleRead, BUDGET_BYTES } from "./scheduled-reads.ts";
-import { isKnownToBeLong, isUnread, listsOf, prepareAll } from "../store/long-result.ts";
+import { isKnownToBeLong, hasLazyList, listsOf, prepareAll } from "../store/long-result.ts";
 import { checkPrevious } from "./auth/previous-values.ts";
 import { eventsBytes } from "../store/watch/record-events.ts";
 import { searchInSlices, unlimitedRanges } from "./sliced-search.ts";
 import { WatchReader } from "./watch-reader.ts";
 import type { Scheduler, Pause } from "../flow/scheduler.ts";
-import type { Asker } from "./requester.ts";
+import type { Requester } from "./requester.ts";
 import type { Steps } from "../flow/steps.ts";
 
 export interface MemberStoreOptions {
@@ -41,24 +41,24 @@ export interface MemberStoreOptions {
   /** Schedules reads. Default: they run immediately. */
   readonly scheduler?: Scheduler | undefined;
   /** Default: any number of long lists are read at the same time. */
-  readonly replyMemory?: ReplyMemory | undefined;
+  readonly memoryLimits?: MemoryLimits | undefined;
 }
 
 export interface MemberReadOptions extends ReadOptions {
   /** Size of the keys and values at which the result ends, with `more`. The first one may be larger. */
   readonly bytesMax?: number;
   /** Set if the result of a range goes to this client alone. A heavy read then waits until it has read its earlier replies. */
-  readonly asker?: Asker;
+  readonly requester?: Requester;
 }
 
 /** Options of `txn`. `serializable` applies to reads only: they are answered at once, from local data. */
 export interface MemberTxnOptions extends MemberReadOptions {
   /** Leaves long key lists lazy, for a caller that reads them in slices. By default, they are loaded into memory. */
-  readonly leavesUnread?: boolean;
+  readonly leavesLazy?: boolean;
   /** Makes a repeated command have no second effect (core/store/sessions.ts). */
   readonly session?: CommandSession | undefined;
   /** The previous values in the result are not sent to the client, so it needs no read permission for them. */
-  readonly keepsPrevious?: boolean;
+  readonly hidesPrevious?: boolean;
 }
 
 /** A page of at least so many keys counts as a list. */
@@ -101,7 +101,7 @@ export class MemberStore implements Store {
 
   async range(
     request: RangeRequest,
-    { signal, serializable = false, minRevision = 0, bytesMax, asker }: MemberReadOptions = {},
+    { signal, serializable = false, minRevision = 0, bytesMax, requester }: MemberReadOptions = {},
   ): Promise<RangeResult & AsOf> {
     signal?.throwIfAborted();
     checkRange(request);
@@ -117,8 +117,8 @@ export class MemberStore implements Store {
         : { ...found, revision };
     };
     const bytesOf = (found: ReturnType<typeof read>): number => (found instanceof Promise ? BUDGET_BYTES : replyBytes([found.kvs]));
-    const scheduled = () => this.#schedule(request, signal, read, bytesOf, asker) as ReturnType<typeof read>;
-    return asker === undefined ? this.#asList(request, { signal, read: scheduled, entriesOf: ({ kvs }) => kvs.length }) : scheduled();
+    const scheduled = () => this.#schedule(request, signal, read, bytesOf, requester) as ReturnType<typeof read>;
+    return requester === undefined ? this.#asList(request, { signal, read: scheduled, entriesOf: ({ kvs }) => kvs.length }) : scheduled();
   }
 
   #schedule<T>(
@@ -126,11 +126,11 @@ export class MemberStore implements Store {
     signal: AbortSignal | undefined,
     read: () => T,
     bytesOf: (result: T) => number,
-    asker?: Asker,
+    requester?: Requester,
   ): T | Promise<T> {
     const isLight = (): boolean => this.#member.store.isLight?.(request) !== false;
     const unlessGone = (): T => (signal?.throwIfAborted(), read());
-    return scheduleRead(this.#options, { read: unlessGone, isLight, bytesOf, asker, heedsBacklog: asker !== undefined });
+    return scheduleRead(this.#options, { read: unlessGone, isLight, bytesOf, requester, heedsBacklog: requester !== undefined });
   }
 
   /** Runs a read immediately, or within the concurrency limit for a long list. */
@@ -139,17 +139,17 @@ export class MemberStore implements Store {
     return list === undefined || this.#member.store.isLight?.(request) !== false ? read.read() : this.readList({ ...read, key: list.key });
   }
 
-  /** See `ReplyMemory.readList`. For callers that put a long list together from short ones. */
+  /** See `MemoryLimits.readList`. For callers that put a long list together from short ones. */
   readList<T>(read: ListRead<T>): T | Promise<T> {
-    const { replyMemory, pause } = this.#options;
-    return replyMemory === undefined ? read.read() : replyMemory.readList(read, () => pause("lists"));
+    const { memoryLimits, pause } = this.#options;
+    return memoryLimits === undefined ? read.read() : memoryLimits.readList(read, () => pause("lists"));
   }
 
   /** A page takes long only at an earlier revision, at which many of the keys may not have existed. */
   #open(request: RangeRequest, bytesMax: number | undefined): RangeResult | LongRange {
     const { store } = this.#member;
     if (bytesMax === undefined) return store.openRange(request);
-    const budget = new ReadBudget(bytesMax, LOOKS_AT_ONCE);
+    const budget = new ReadBudget(bytesMax, SYNC_SCAN_MAX);
     const found = store.range(request, budget);
     return budget.isTooLong ? store.openRange(request) : found;
   }
@@ -161,7 +161,7 @@ export class MemberStore implements Store {
         range.slices(),
         bytesMax,
         signal,
-        this.#options.replyMemory?.throttleList(),
+        this.#options.memoryLimits?.throttleList(),
       );
       return { kvs, more: range.more || isCut, count: range.count };
     } finally {
@@ -174,7 +174,7 @@ export class MemberStore implements Store {
     const responses: OperationResult[] = [];
     for (const one of result.responses) {
       if (one.op === "range" && one.kept !== undefined) {
-        const { kvs, isCut } = await this.#keysOf(prepareAll([one.kept]), new KeptKeys(one.kept).slices(), bytesMax, signal);
+        const { kvs, isCut } = await this.#keysOf(prepareAll([one.kept]), new BufferedKeys(one.kept).slices(), bytesMax, signal);
         responses.push({ op: "range", kvs, more: one.more || isCut, count: one.count, revision: one.revision });
       } else responses.push(one);
     }
@@ -200,7 +200,7 @@ export class MemberStore implements Store {
     for (const slice of slices) {
       for (const kv of slice) if (budget.take(kv.key.length + kv.value.length)) kvs.push(kv);
       if (budget.isSpent) break;
-      throttle.made((bytes += replyBytes([slice])));
+      throttle.encoded((bytes += replyBytes([slice])));
       await throttle.next(pause);
     }
     return { kvs, isCut: budget.isSpent };
@@ -208,7 +208,7 @@ export class MemberStore implements Store {
 
   async txn(
     request: TxnRequest,
-    { signal, serializable = false, session, keepsPrevious = false, leavesUnread = false, bytesMax = Infinity }: MemberTxnOptions = {},
+    { signal, serializable = false, session, hidesPrevious = false, leavesLazy = false, bytesMax = Infinity }: MemberTxnOptions = {},
   ): Promise<TxnResult & AsOf> {
     signal?.throwIfAborted();
     checkTxn(request, this.#options.maxTxnOps);
@@ -218,20 +218,20 @@ export class MemberStore implements Store {
       const read = (): TxnResult & AsOf => ({ ...store.readTxn(request), revision: store.revision });
       const scheduled = async (): Promise<TxnResult & AsOf> => {
         const result = await this.#schedule(request, signal, read, (found) => replyBytes(listsOf(found)));
-        return leavesUnread || !isKnownToBeLong(listsOf(result)) ? result : this.#withKeys(result, bytesMax, signal);
+        return leavesLazy || !isKnownToBeLong(listsOf(result)) ? result : this.#withKeys(result, bytesMax, signal);
       };
       try {
-        return await (leavesUnread ? scheduled() : this.#asList(request, { signal, read: scheduled, entriesOf: entriesIn }));
+        return await (leavesLazy ? scheduled() : this.#asList(request, { signal, read: scheduled, entriesOf: entriesIn }));
       } catch (error) {
         if (!isQuorateError(error) || error.reason !== "tooManyKeys" || unlimitedRanges(request) > 1) throw error;
         return searchInSlices(store, request, this.#options.pause, signal);
       }
     }
-    if (!keepsPrevious) checkPrevious(this.#member.store, request);
+    if (!hidesPrevious) checkPrevious(this.#member.store, request);
     this.#hasProposed = true;
     const { result, revision } = await unlessAborted(this.#member.propose({ kind: "txn", ...request }, session && { session }), signal);
     // The caller will process these keys, so schedule and charge that as a read.
-    if (isUnread(listsOf(result))) {
+    if (hasLazyList(listsOf(result))) {
       await scheduleRead(this.#options, { read: () => {}, bytesOf: () => BUDGET_BYTES, isOfWrite: true });
     }
     return { ...result, revision };

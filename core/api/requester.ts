@@ -2,7 +2,7 @@
 import type { RequestSource } from "./http/exchange.ts";
 
 /** Implemented by HTTP requests and gRPC calls. */
-export interface Asker {
+export interface Requester {
   readonly source?: RequestSource | undefined;
   /** Whether the response can no longer be delivered. */
   isGone?(): boolean;
@@ -14,7 +14,7 @@ export interface Asker {
 }
 
 /** Whether the client has probably disconnected, so that long work for it would be wasted. */
-export const hasLeft = (asker: Asker | undefined): boolean => asker?.isGone?.() === true || asker?.hasLeft?.() === true;
+export const hasLeft = (requester: Requester | undefined): boolean => requester?.isGone?.() === true || requester?.hasLeft?.() === true;
 
 /** The flow of a client address. Writes have their own, because all clients behind a proxy share an address. */
 export function flowOf(source: RequestSource | undefined, isOfWrite = false): string {

@@ -6,13 +6,13 @@ import { WORK_CLASSES } from "../flow/scheduler.ts";
 import { scheduleRead, scheduleSteps, BUDGET_BYTES, type Read } from "./scheduled-reads.ts";
 import { ManualLoop } from "../../test/helpers/manual-loop.ts";
 
-type ReadOptions = Pick<Read<number>, "asker" | "heedsBacklog" | "isOfWrite"> & { ms?: number; bytes?: number; isLight?: boolean };
+type ReadOptions = Pick<Read<number>, "requester" | "heedsBacklog" | "isOfWrite"> & { ms?: number; bytes?: number; isLight?: boolean };
 
 /** A host whose event loop and timers the test advances. */
 function host(backlog?: Backlog) {
   const loop = new ManualLoop();
   const done: string[] = [];
-  const deps = { scheduler: loop.scheduler, replyMemory: { backlog } };
+  const deps = { scheduler: loop.scheduler, memoryLimits: { backlog } };
   const read = (name: string, { ms = 0, bytes = 0, isLight = false, ...rest }: ReadOptions = {}): Promise<unknown> =>
     Promise.resolve(
       scheduleRead(deps, { read: () => ((loop.nowMs += ms), done.push(name)), isLight: () => isLight, bytesOf: () => bytes, ...rest }),
@@ -46,7 +46,7 @@ test("a new read does not overtake queued ones", async () => {
 
 test("the reads of one address hold up neither those of another nor the replies to its own writes", async () => {
   const { read, drain, done } = host();
-  const by = (from: string): ReadOptions => ({ bytes: BUDGET_BYTES, asker: { source: { from } } });
+  const by = (from: string): ReadOptions => ({ bytes: BUDGET_BYTES, requester: { source: { from } } });
   for (const port of [1, 2, 3, 4]) void read(`a${port}`, by(`[::1]:${port}`));
   void read("other", by("[::2]:1"));
   void read("write", { ...by("[::1]:5"), isOfWrite: true });
@@ -84,8 +84,8 @@ test("nothing is read for a client that is gone, or that does not read its repli
   const drained = gate();
   let behind: Promise<void> | undefined = drained.promise;
   void read("first", { bytes: BUDGET_BYTES });
-  const gone = read("gone", { asker: { isGone: () => true } }).catch((error: { reason: string }) => error.reason);
-  void read("slow", { asker: { whenReading: () => behind } });
+  const gone = read("gone", { requester: { isGone: () => true } }).catch((error: { reason: string }) => error.reason);
+  void read("slow", { requester: { whenReading: () => behind } });
   void read("last");
   await drain();
   expect([await gone, done]).toEqual(["waitCanceled", ["first", "last"]]);
@@ -97,10 +97,10 @@ test("nothing is read for a client that is gone, or that does not read its repli
 
 test("a client that has probably left loses its read, but not the reply to its write", async () => {
   const { read, drain, done } = host();
-  const asker = { isGone: () => false, hasLeft: () => true };
+  const requester = { isGone: () => false, hasLeft: () => true };
   void read("first", { bytes: BUDGET_BYTES });
-  const left = read("read", { asker }).catch((error: { reason: string }) => error.reason);
-  void read("write", { asker, isOfWrite: true });
+  const left = read("read", { requester }).catch((error: { reason: string }) => error.reason);
+  void read("write", { requester, isOfWrite: true });
   await drain();
   expect([await left, done]).toEqual(["waitCanceled", ["first", "write"]]);
 });
@@ -109,7 +109,7 @@ test("reads of disconnected clients are canceled in batches", async () => {
   const { read, iterate, drain, done } = host();
   void read("first", { bytes: BUDGET_BYTES });
   const gone = Array.from({ length: WORK_CLASSES.read.tasksMax + 10 }, () =>
-    read("gone", { asker: { isGone: () => true } }).catch(() => "ended"),
+    read("gone", { requester: { isGone: () => true } }).catch(() => "ended"),
   );
   void read("wanted");
   await iterate().then(iterate);
@@ -122,7 +122,7 @@ test("while the host has a backlog, large reads for clients wait, but neither li
   const sent = gate();
   const made: number[] = [];
   let backlog: Promise<void> | undefined = sent.promise;
-  const { read, drain, done } = host({ wait: () => backlog, made: (bytes) => made.push(bytes) });
+  const { read, drain, done } = host({ wait: () => backlog, encoded: (bytes) => made.push(bytes) });
   void read("large", { heedsBacklog: true, bytes: 400_000 });
   void read("light", { heedsBacklog: true, isLight: true });
   void read("write", { bytes: 300_000 });

@@ -6,8 +6,8 @@ import { errWaitCanceled } from "../errors.ts";
 import type { Steps } from "../flow/steps.ts";
 import type { KeyList } from "../store/command.ts";
 import { FEW_BYTES } from "../store/mvcc/read-budget.ts";
-import { hasLeft, type Asker, flowOf } from "./requester.ts";
-import type { ReplyMemory } from "./reply-memory.ts";
+import { hasLeft, type Requester, flowOf } from "./requester.ts";
+import type { MemoryLimits } from "./memory-limits.ts";
 import { type Scheduler, BUDGET_MS } from "../flow/scheduler.ts";
 
 /** After a read this slow, reads back off until pending writes have had time to become durable. */
@@ -34,7 +34,7 @@ const FEW_ENTRIES = 32;
 export interface ReadHost {
   /** Default: reads never wait. */
   readonly scheduler?: Scheduler | undefined;
-  readonly replyMemory?: Pick<ReplyMemory, "backlog"> | undefined;
+  readonly memoryLimits?: Pick<MemoryLimits, "backlog"> | undefined;
 }
 
 /** A synchronous read. */
@@ -44,7 +44,7 @@ export interface Read<T> {
   readonly isLight?: () => boolean;
   /** The size of its response. Default: 0. */
   readonly bytesOf?: (result: T) => number;
-  readonly asker?: Asker | undefined;
+  readonly requester?: Requester | undefined;
   /** Whether it waits while the send buffers are backlogged, unless it is light. Never set for a write. */
   readonly heedsBacklog?: boolean;
   /** Whether it is part of a write, and so must not queue behind reads. */
@@ -62,18 +62,18 @@ export function scheduleRead<T>(host: ReadHost, read: Read<T>): T | Promise<T> {
   return enqueue(scheduler, host, read);
 }
 
-function backpressure<T>({ replyMemory }: ReadHost, { heedsBacklog, isLight }: Read<T>): Promise<void> | undefined {
-  const drained = heedsBacklog === true ? replyMemory?.backlog?.wait() : undefined;
+function backpressure<T>({ memoryLimits }: ReadHost, { heedsBacklog, isLight }: Read<T>): Promise<void> | undefined {
+  const drained = heedsBacklog === true ? memoryLimits?.backlog?.wait() : undefined;
   return drained === undefined || isLight?.() === true ? undefined : drained;
 }
 
 async function enqueue<T>(scheduler: Scheduler, host: ReadHost, read: Read<T>): Promise<T> {
-  const { asker, isOfWrite } = read;
+  const { requester, isOfWrite } = read;
   for (;;) {
-    const attempt = await scheduler.runLater("read", flowOf(asker?.source, isOfWrite), () => {
+    const attempt = await scheduler.runLater("read", flowOf(requester?.source, isOfWrite), () => {
       // The response to a write is produced as long as it might arrive.
-      if (isOfWrite === true ? asker?.isGone?.() === true : hasLeft(asker)) throw errWaitCanceled();
-      const blocked = asker?.whenReading?.() ?? backpressure(host, read);
+      if (isOfWrite === true ? requester?.isGone?.() === true : hasLeft(requester)) throw errWaitCanceled();
+      const blocked = requester?.whenReading?.() ?? backpressure(host, read);
       return blocked === undefined ? { result: runAndCharge(scheduler, host, read, 0) } : { blocked };
     });
     if (attempt.blocked === undefined) return attempt.result;
@@ -88,7 +88,7 @@ function runAndCharge<T>(scheduler: Scheduler, host: ReadHost, { read, isLight, 
   try {
     const result = read();
     bytes = bytesOf?.(result) ?? 0;
-    if (heedsBacklog === true && bytes > FEW_BYTES) host.replyMemory?.backlog?.made(bytes);
+    if (heedsBacklog === true && bytes > FEW_BYTES) host.memoryLimits?.backlog?.encoded(bytes);
     return result;
   } finally {
     const tookMs = scheduler.monotonicMs() - beganMs;

@@ -1,13 +1,13 @@
 import { expect, test, vi } from "vitest";
 import { settle } from "../../test/helpers/stream-call.ts";
 import { ascii } from "../bytes/bytes.ts";
-import { ReplyMemory } from "./reply-memory.ts";
+import { MemoryLimits } from "./memory-limits.ts";
 import { SlicedReply } from "./sliced-reply.ts";
 import type { Pause } from "../flow/scheduler.ts";
 import { flowOf } from "./requester.ts";
 
 test("shed() aborts responses at every stage", async () => {
-  const replyMemory = new ReplyMemory(1);
+  const memoryLimits = new MemoryLimits(1);
   let released = 0;
   const replyOf = (bytes: number): SlicedReply =>
     new SlicedReply(
@@ -17,29 +17,29 @@ test("shed() aborts responses at every stage", async () => {
         },
         release: () => released++,
       },
-      { pause: settle, every: () => () => {}, replyMemory },
+      { pause: settle, every: () => () => {}, memoryLimits },
     );
   const [ended, waiting, sending, queued] = [0, 1e6, 1e6, 0].map(replyOf) as [SlicedReply, SlicedReply, SlicedReply, SlicedReply];
   ended.end();
   await sending.prepare(() => true);
-  const chunks = sending.pieces([ascii("a"), ascii("b")]);
+  const chunks = sending.chunks([ascii("a"), ascii("b")]);
   await chunks.next();
   const prepared = waiting.prepare(() => true);
   await settle();
-  expect([replyMemory.shed(), replyMemory.budget.used, released]).toEqual([3, 0, 4]);
+  expect([memoryLimits.shed(), memoryLimits.budget.used, released]).toEqual([3, 0, 4]);
   const outcomes = await Promise.allSettled([chunks.next(), prepared, queued.prepare(() => true)]);
   expect(outcomes).toMatchObject(Array(3).fill({ reason: { reason: "timeout" } }));
 });
 
 test("a response queues in its client's flow, both to start and for each slice", async () => {
-  const replyMemory = new ReplyMemory();
-  const [pause, open] = [vi.fn<Pause>(settle), vi.spyOn(replyMemory, "throttleChunks")];
+  const memoryLimits = new MemoryLimits();
+  const [pause, open] = [vi.fn<Pause>(settle), vi.spyOn(memoryLimits, "throttleChunks")];
   const prepare = function* () {
     yield;
   };
-  const reply = new SlicedReply({ prepare, release: () => {} }, { pause, every: () => () => {}, replyMemory });
+  const reply = new SlicedReply({ prepare, release: () => {} }, { pause, every: () => () => {}, memoryLimits });
   await reply.prepare(() => true, { from: "10.0.0.1:5000" });
-  await reply.pieces([ascii("a")]).next();
+  await reply.chunks([ascii("a")]).next();
   const flow = flowOf({ from: "10.0.0.1:6000" });
   expect([pause.mock.calls, open.mock.calls]).toEqual([[[flow], [flow]], [[flow]]]);
 });

@@ -4,7 +4,7 @@ import { QuorateError, errWaitCanceled } from "../errors.ts";
 import type { ResponseReservation } from "../flow/memory-budget.ts";
 import type { RequestSource } from "./http/exchange.ts";
 import { UNTHROTTLED } from "./chunk-throttle.ts";
-import type { ReplyMemory } from "./reply-memory.ts";
+import type { MemoryLimits } from "./memory-limits.ts";
 import type { Scheduler, Pause } from "../flow/scheduler.ts";
 import type { Flow } from "../flow/fair-queue.ts";
 import { flowOf } from "./requester.ts";
@@ -16,7 +16,7 @@ export const HOLD_MS_MAX = 60_000;
 export const STALL_MS = 3_000;
 
 /** Not "too many requests", which invites a retry: the response may belong to a write that was applied. */
-export const errBrokenOff = (): QuorateError =>
+export const errResponseAborted = (): QuorateError =>
   new QuorateError(
     "unavailable",
     "timeout",
@@ -29,7 +29,7 @@ export interface SlicingHost {
   /** Calls a function at regular intervals. @returns a function that stops it */
   readonly every: (intervalMs: number, call: () => void) => () => void;
   /** Default: no memory limit. */
-  readonly replyMemory?: ReplyMemory | undefined;
+  readonly memoryLimits?: MemoryLimits | undefined;
   /** For reads that are not cut into slices. Default: they never wait. */
   readonly scheduler?: Scheduler | undefined;
 }
@@ -65,7 +65,7 @@ export class SlicedReply {
     this.#content = content;
     this.#host = host;
     this.#cancelHoldTimer = host.every(HOLD_MS_MAX, () => this.#content?.release());
-    this.#closed = host.replyMemory?.opened(() => this.#abort());
+    this.#closed = host.memoryLimits?.opened(() => this.#abort());
   }
 
   /**
@@ -74,16 +74,16 @@ export class SlicedReply {
    * @throws QuorateError compacted, waitCanceled, timeout
    */
   async prepare(isWanted: () => boolean, source?: RequestSource): Promise<void> {
-    const { pause, replyMemory } = this.#host;
+    const { pause, memoryLimits } = this.#host;
     this.#flow = flowOf(source, this.#content?.isOfWrite);
     try {
       for (const bytes of this.#content?.prepare() ?? []) {
-        if (typeof bytes === "number") await (this.#reservation ??= replyMemory?.budget.reserve(() => this.#abort()))?.grow(bytes);
+        if (typeof bytes === "number") await (this.#reservation ??= memoryLimits?.budget.reserve(() => this.#abort()))?.grow(bytes);
         await pause(this.#flow);
         if (!isWanted()) throw errWaitCanceled();
         if (this.#content === null) break;
       }
-      if (this.#content === null) throw errBrokenOff();
+      if (this.#content === null) throw errResponseAborted();
     } catch (error) {
       this.end();
       throw error;
@@ -109,7 +109,7 @@ export class SlicedReply {
   }
 
   /** Yields the encoded response as fast as the client reads. @throws QuorateError timeout while iterating, if it was aborted */
-  pieces(encoded: Iterable<Bytes>): AsyncGenerator<Bytes, void, void> {
+  chunks(encoded: Iterable<Bytes>): AsyncGenerator<Bytes, void, void> {
     this.#encoded = encoded[Symbol.iterator]();
     const chunks = this.#chunks();
     const leave = chunks.return.bind(chunks);
@@ -119,15 +119,16 @@ export class SlicedReply {
   }
 
   async *#chunks(): AsyncGenerator<Bytes, void, void> {
-    const { pause, replyMemory } = this.#host;
-    const throttle = replyMemory === undefined || this.#content?.isOfWrite === true ? UNTHROTTLED : replyMemory.throttleChunks(this.#flow);
+    const { pause, memoryLimits } = this.#host;
+    const throttle =
+      memoryLimits === undefined || this.#content?.isOfWrite === true ? UNTHROTTLED : memoryLimits.throttleChunks(this.#flow);
     try {
       for (;;) {
         await throttle.next(() => pause(this.#flow));
         const next = this.#encoded?.next();
-        if (next === undefined) throw errBrokenOff();
+        if (next === undefined) throw errResponseAborted();
         if (next.done === true) return;
-        throttle.made(next.value.length);
+        throttle.encoded(next.value.length);
         this.#isWaiting = true;
         if (next.value !== EMPTY) yield next.value;
         [this.#isWaiting, this.#hasMoved] = [false, true];

@@ -16,7 +16,7 @@ import {
   viewOf,
   writeBytes,
 } from "./bytes.ts";
-import { CommonBuffer } from "./common-buffer.ts";
+import { SlabAllocator } from "./slab-allocator.ts";
 import { crc32, useCrc32 } from "./crc32.ts";
 import { decode } from "@msgpack/msgpack";
 import { MsgpackReader, MsgpackWriter } from "./msgpack.ts";
@@ -64,7 +64,7 @@ describe.each([
   });
 
   test("encoded data is a plain array, whose slices are copies", () => {
-    for (const writer of [new MsgpackWriter(10_000), new MsgpackWriter(10), new MsgpackWriter(10, new CommonBuffer())]) {
+    for (const writer of [new MsgpackWriter(10_000), new MsgpackWriter(10), new MsgpackWriter(10, new SlabAllocator())]) {
       writer.bytes("b".repeat(200) as Bytes);
       expect(Object.getPrototypeOf(writer.finish())).toBe(Uint8Array.prototype);
     }

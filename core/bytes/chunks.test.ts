@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
 import { type Bytes, ascii } from "./bytes.ts";
-import { addPiece, joinBytes } from "./chunks.ts";
+import { appendChunk, joinBytes } from "./chunks.ts";
 
 function collected(sent: readonly string[]): Bytes[] {
   const chunks: Bytes[] = [];
-  for (const one of sent) addPiece(chunks, ascii(one), joinBytes);
+  for (const one of sent) appendChunk(chunks, ascii(one), joinBytes);
   return chunks;
 }
 

@@ -8,7 +8,7 @@ import type { Bytes } from "./bytes.ts";
 const JOINED_BYTES = 1_024;
 
 /** Appends a chunk. @param join must copy */
-export function addPiece<Chunk extends { readonly length: number }>(chunks: Chunk[], chunk: Chunk, join: (all: Chunk[]) => Chunk): void {
+export function appendChunk<Chunk extends { readonly length: number }>(chunks: Chunk[], chunk: Chunk, join: (all: Chunk[]) => Chunk): void {
   const last = chunks.at(-1);
   if (last === undefined || last.length + chunk.length > JOINED_BYTES) chunks.push(chunk);
   else chunks[chunks.length - 1] = join([last, chunk]);

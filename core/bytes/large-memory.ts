@@ -4,12 +4,12 @@
  */
 
 /** Supplies a pre-faulted buffer. @returns undefined if there is none of this size */
-export type ReadyMemory = (bytes: number) => ArrayBuffer | undefined;
+export type PrefaultedMemory = (bytes: number) => ArrayBuffer | undefined;
 
-let ready: ReadyMemory | undefined;
+let ready: PrefaultedMemory | undefined;
 
 /** Called by a runtime before it loads a large state, and afterwards with undefined. The buffers must be zero-filled. */
-export function useReadyMemory(from: ReadyMemory | undefined): void {
+export function usePrefaultedMemory(from: PrefaultedMemory | undefined): void {
   ready = from;
 }
 

@@ -5,7 +5,7 @@
  */
 import { QuorateError } from "../errors.ts";
 import { type Bytes, EMPTY, bytesFrom, viewOf, writeBytes } from "./bytes.ts";
-import type { CommonBuffer } from "./common-buffer.ts";
+import type { SlabAllocator } from "./slab-allocator.ts";
 import { copyPart } from "./copy-part.ts";
 
 const TWO_32 = 0x1_0000_0000;
@@ -30,7 +30,7 @@ export class MsgpackWriter {
   #data: Uint8Array<ArrayBuffer>;
   #length = 0;
   /** Contains `#data`; null if that has a buffer of its own. */
-  #slabs: CommonBuffer | null = null;
+  #slabs: SlabAllocator | null = null;
   /** View of `#data`, created lazily. */
   #view: DataView | null = null;
 
@@ -38,8 +38,8 @@ export class MsgpackWriter {
    * @param capacity estimated size in bytes; the buffer grows if necessary
    * @param slabs allocator for small results
    */
-  constructor(capacity: number, slabs?: CommonBuffer) {
-    const space = slabs?.room(capacity);
+  constructor(capacity: number, slabs?: SlabAllocator) {
+    const space = slabs?.reserve(capacity);
     if (space !== undefined) this.#slabs = slabs!;
     this.#data = space ?? memoryOf(capacity);
   }
@@ -61,7 +61,7 @@ export class MsgpackWriter {
   #reserve(bytes: number): void {
     if (this.#length + bytes <= this.#data.length) return;
     const capacity = Math.max(this.#length * 2, this.#length + bytes);
-    const space = this.#slabs?.room(capacity);
+    const space = this.#slabs?.reserve(capacity);
     if (space === undefined) this.#slabs = null;
     const larger = space ?? memoryOf(capacity);
     larger.set(this.#data.subarray(0, this.#length));
@@ -163,12 +163,12 @@ export class MsgpackWriter {
   }
 
   /** Truncates the output to this length. */
-  cut(length: number): void {
+  truncate(length: number): void {
     this.#length = length;
   }
 
   /** A copy of the output so far. */
-  taken(): Uint8Array<ArrayBuffer> {
+  toArray(): Uint8Array<ArrayBuffer> {
     return new Uint8Array(this.#data.buffer.slice(this.#data.byteOffset, this.#data.byteOffset + this.#length));
   }
 

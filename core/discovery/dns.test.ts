@@ -7,7 +7,7 @@ import { servicePrefix, servicesIn } from "../recipes/registry/services.ts";
 import { unsliced } from "../flow/steps.ts";
 import { StateMachine } from "../store/state-machine.ts";
 import type { RangeRequest } from "../store/command.ts";
-import { LongRange, atOnce } from "../store/mvcc/long-range.ts";
+import { LongRange, syncReadBudget } from "../store/mvcc/long-range.ts";
 import type { StoreView } from "../store/store-view.ts";
 import { withDnsRecords } from "./dns.ts";
 import { serviceTargets } from "./prometheus.ts";
@@ -168,7 +168,7 @@ describe("the records of many instances", () => {
 
   test("do not count as a light read, and exceed the limit of a quick read", () => {
     const { store } = storeWith(values);
-    const [request, budget] = [readOf(under("")), atOnce()];
+    const [request, budget] = [readOf(under("")), syncReadBudget()];
     store.range(request, budget);
     expect([budget.isTooLong, store.isLight?.(request), store.isLight?.(readOf(oneKey(ascii("a"))))]).toEqual([true, false, true]);
   });

@@ -20,8 +20,8 @@ import { type Steps, converted, unsliced } from "../flow/steps.ts";
 import type { KeyValue, RangeRequest, RangeResult } from "../store/command.ts";
 import { ComputedRange } from "../store/mvcc/computed-range.ts";
 import { isInRange } from "../store/mvcc/key-range.ts";
-import { LongRange, atOnce } from "../store/mvcc/long-range.ts";
-import { answerRange, answerSingle } from "../store/mvcc/range-request.ts";
+import { LongRange, syncReadBudget } from "../store/mvcc/long-range.ts";
+import { executeRange, executeSingle } from "../store/mvcc/range-request.ts";
 import type { ReadBudget } from "../store/mvcc/read-budget.ts";
 import { sortInSlices } from "../store/mvcc/sliced-sort.ts";
 import type { StoreView } from "../store/store-view.ts";
@@ -78,12 +78,12 @@ export function withDnsRecords(store: StoreView, { domain, preferredZone }: DnsO
 
 function read(store: StoreView, query: Query, budget: ReadBudget | undefined): RangeResult {
   const countOf = (request: RangeRequest): number => store.range({ ...request, countOnly: true }).count;
-  if (budget?.look(countOf(query.stored) + INSTANCE_COST * countOf(query.instances)) === false) return { kvs: [], more: true, count: 0 };
+  if (budget?.scan(countOf(query.stored) + INSTANCE_COST * countOf(query.instances)) === false) return { kvs: [], more: true, count: 0 };
   return respond(query, store.range(query.stored).kvs, store.range(query.instances).kvs, budget);
 }
 
 function open(store: StoreView, query: Query): RangeResult | LongRange {
-  const budget = atOnce();
+  const budget = syncReadBudget();
   const { count } = store.range({ ...query.instances, countOnly: true }, budget);
   const stored = store.openRange(query.stored);
   let instances = budget.isTooLong || count <= INSTANCES_AT_ONCE ? store.openRange(query.instances) : undefined;
@@ -119,13 +119,13 @@ function* keysOf(found: RangeResult | LongRange): Steps<readonly KeyValue[]> {
 /** Computes the response without yielding. */
 function respond(query: Query, stored: readonly KeyValue[], instances: readonly KeyValue[], budget?: ReadBudget): RangeResult {
   const kvs = unsliced(recordsIn(query, stored, instances));
-  if (query.request.end === EMPTY) return answerSingle(query.request, kvs[0], budget);
+  if (query.request.end === EMPTY) return executeSingle(query.request, kvs[0], budget);
   const source = {
     count: () => kvs.length,
     first: (max: number) => kvs.slice(0, max),
     scan: (reverse: boolean) => (reverse ? kvs.toReversed() : kvs),
   };
-  return answerRange(query.request, source, budget);
+  return executeRange(query.request, source, budget);
 }
 
 /** The records in the range, in byte order. Each step takes about a millisecond. */

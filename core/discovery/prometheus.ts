@@ -2,7 +2,7 @@
  * Targets for Prometheus HTTP service discovery (`http_sd_configs`). Labels that begin with `__meta_` are dropped after relabelling, so
  * each user chooses which of them to keep. Source: prometheus.io/docs/prometheus/latest/http_sd
  */
-import { isNoted, namesOf, note } from "../json/dense-values.ts";
+import { hasCachedJson, namesOf, cacheJson } from "../json/dense-values.ts";
 import type { PeerInfo } from "../replica/member.ts";
 import type { Instance } from "../recipes/registry/services.ts";
 import type { Steps } from "../flow/steps.ts";
@@ -43,7 +43,7 @@ function* labelsOf(service: string, { id, scheme, zone, version, status, tags, m
     if (labels[name] === undefined) added.push(name);
     labels[name] = String(value);
   }
-  if (isNoted(meta)) yield* note(labels, own.concat(added));
+  if (hasCachedJson(meta)) yield* cacheJson(labels, own.concat(added));
   return labels;
 }
 

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { Random } from "../../test/differential/random.ts";
-import { isNoted, isWritable, namesOf, stringify } from "./dense-values.ts";
+import { hasCachedJson, isWritable, namesOf, stringify } from "./dense-values.ts";
 import { unsliced } from "../flow/steps.ts";
-import { faultOf, parseInRuns, shapeOf } from "./dense-json.ts";
+import { syntaxErrorOf, parseInRuns, shapeOf } from "./dense-json.ts";
 
 const NAMES = [
   '"a"',
@@ -57,7 +57,7 @@ test("cached keys and JSON of large values match the engine's", () => {
     expect(stringify(value), text).toBe(JSON.stringify(usual));
     expect(stringify({ value, none: undefined, "\n": 1 }), text).toBe(JSON.stringify({ value: usual, "\n": 1 }));
     expect(isWritable(value), text).toBe(isWritable(usual));
-    if (isNoted(value) && !Array.isArray(value)) expect(namesOf(value), text).toEqual(Object.keys(usual as object));
+    if (hasCachedJson(value) && !Array.isArray(value)) expect(namesOf(value), text).toEqual(Object.keys(usual as object));
   }
 });
 
@@ -68,6 +68,6 @@ test("reports a syntax error for exactly the texts that JSON.parse rejects", () 
     const at = random.pick([...Array(valid.length + 1).keys()]);
     const text =
       valid.slice(0, at) + random.pick(["", ",", "]", '"', "0", "\u00a0", "\u0122", "\n"]) + valid.slice(at + random.pick([0, 1]));
-    expect(unsliced(faultOf(text, random.pick([1, 3, 40]))) === undefined, text).toBe(isValid(text));
+    expect(unsliced(syntaxErrorOf(text, random.pick([1, 3, 40]))) === undefined, text).toBe(isValid(text));
   }
 });

@@ -3,7 +3,7 @@
  * entries. Only large objects and arrays are assembled here, and their keys and JSON are cached (dense-values.ts).
  */
 import type { Bytes } from "../bytes/bytes.ts";
-import { note } from "./dense-values.ts";
+import { cacheJson } from "./dense-values.ts";
 import { QUOTE, endOfString, isClosing, isOpening } from "../json-text.ts";
 import type { Steps } from "../flow/steps.ts";
 import { JsonScanner } from "./json-scanner.ts";
@@ -41,7 +41,7 @@ export function* shapeOf(text: string, depthMax: number, stepChars = STEP_CHARS)
 }
 
 /** @returns the syntax error; undefined for valid JSON */
-export function* faultOf(text: string, stepChars = STEP_CHARS): Steps<string | undefined> {
+export function* syntaxErrorOf(text: string, stepChars = STEP_CHARS): Steps<string | undefined> {
   const scanner = new JsonScanner();
   for (let from = 0; from < text.length; from += stepChars) {
     const end = scanner.scan(text.slice(from, from + stepChars) as Bytes, 0); // the scanner only interprets ASCII
@@ -75,7 +75,7 @@ export function* parseInRuns(text: string, long: Shape["long"], stepChars = STEP
       } else if (isOpening(code)) depth++;
       else if (isClosing(code) && depth-- === 0) {
         addRun(whole, names, text.slice(run, at));
-        yield* note(whole, names);
+        yield* cacheJson(whole, names);
         yield;
         return { whole, closing: at };
       } else if (code === COMMA && depth === 0) {

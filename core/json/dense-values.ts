@@ -21,7 +21,7 @@ const cacheEntryOf = (value: unknown): CacheEntry | undefined =>
   typeof value === "object" && value !== null ? cache.get(value) : undefined;
 
 /** Whether a value's JSON text is cached. */
-export const isNoted = (value: unknown): value is object => cacheEntryOf(value) !== undefined;
+export const hasCachedJson = (value: unknown): value is object => cacheEntryOf(value) !== undefined;
 
 /** Like `Object.keys`, for an object that is not an array. */
 export const namesOf = (object: object): readonly string[] => cache.get(object)?.names ?? Object.keys(object);
@@ -36,7 +36,7 @@ export const isWritable = (json: unknown): boolean =>
 export function stringify(value: unknown): string {
   const known = cacheEntryOf(value);
   if (known !== undefined) return known.text;
-  if (typeof value !== "object" || value === null || Array.isArray(value) || !Object.values(value).some(isNoted))
+  if (typeof value !== "object" || value === null || Array.isArray(value) || !Object.values(value).some(hasCachedJson))
     return JSON.stringify(value);
   const fields = Object.entries(value).filter(([, field]) => field !== undefined);
   return `{${fields.map(([name, field]) => `${JSON.stringify(name)}:${cacheEntryOf(field)?.text ?? JSON.stringify(field)}`).join()}}`;
@@ -46,7 +46,7 @@ export function stringify(value: unknown): string {
  * Caches the keys and JSON text of an array or object whose large children are already cached.
  * @param added an object's distinct keys, in insertion order
  */
-export function* note(whole: object, added: readonly string[]): Steps<void> {
+export function* cacheJson(whole: object, added: readonly string[]): Steps<void> {
   const isList = Array.isArray(whole);
   const names = yield* inPropertyOrder(added);
   const count = isList ? whole.length : names.length;

@@ -16,7 +16,7 @@ import { createdAt, oneKey, putOp, rangeOp } from "./requests.ts";
 import { type SharedLease, withSharedLease } from "./session/shared-lease.ts";
 
 /** Prefix of all dedup records. */
-export const NOTES = "/quorate/dedup/" as Bytes;
+export const DEDUP_PREFIX = "/quorate/dedup/" as Bytes;
 const RETENTION: SharedLease = { family: 1, sliceMs: 3_600_000, keepMs: 24 * 3_600_000 };
 /** For request IDs, at stores that cannot record replies yet. */
 const SHORT_RETENTION: SharedLease = { family: 255, sliceMs: 60_000, keepMs: 600_000 };
@@ -24,7 +24,7 @@ const KEY_CHARS_MAX = 256;
 const DIGEST_CHARS = 16;
 
 /** The parts of a transaction that make it happen only once. */
-export interface Once {
+export interface DedupParts {
   readonly compare: readonly Compare[];
   /** Added to the writes. @param result returned to a retry, besides the revision; at most a few hundred bytes */
   readonly record: (result?: Bytes) => readonly Operation[];
@@ -40,7 +40,7 @@ export interface DedupRecord {
 }
 
 /** A request that may be repeated. */
-export interface OnceRequest {
+export interface DedupRequest {
   readonly kind: string;
   readonly name: string;
   readonly key: string | undefined;
@@ -49,7 +49,7 @@ export interface OnceRequest {
   readonly signal?: AbortSignal | undefined;
 }
 
-const NO_DEDUP: Once = { compare: [], record: () => [], reads: [], recorded: () => undefined };
+const NO_DEDUP: DedupParts = { compare: [], record: () => [], reads: [], recorded: () => undefined };
 
 /**
  * Calls `operation` with the parts to add to its transaction. Without an `Idempotency-Key` they are empty.
@@ -57,8 +57,8 @@ const NO_DEDUP: Once = { compare: [], record: () => [], reads: [], recorded: () 
  */
 export async function once<T>(
   context: RecipeContext,
-  { kind, name, key, request, signal }: OnceRequest,
-  operation: (parts: Once) => Promise<T>,
+  { kind, name, key, request, signal }: DedupRequest,
+  operation: (parts: DedupParts) => Promise<T>,
 ): Promise<T> {
   if (key === undefined) return operation(NO_DEDUP);
   if (key.length < 1 || key.length > KEY_CHARS_MAX) {
@@ -75,11 +75,11 @@ export async function once<T>(
 }
 
 /** Whether a comparison is the check that a dedup record does not exist yet. */
-export function checksNote({ key }: Compare): boolean {
-  return key.startsWith(NOTES);
+export function checksDedupRecord({ key }: Compare): boolean {
+  return key.startsWith(DEDUP_PREFIX);
 }
 
-function partsOf(key: Bytes, digest: string, lease: LeaseId): Once {
+function partsOf(key: Bytes, digest: string, lease: LeaseId): DedupParts {
   return {
     compare: [createdAt(key, 0)],
     record: (result = EMPTY) => [putOp(key, (digest + result) as Bytes, lease)],

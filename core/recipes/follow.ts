@@ -4,7 +4,7 @@ import { isReason } from "../errors.ts";
 import type { KeyValue } from "../store/command.ts";
 import type { WatchEvent } from "../store/watch/watcher.ts";
 import type { AsOf, CallOptions, ReadOptions, RecipeContext, WatchRequest } from "./client-port.ts";
-import { type RepeatOptions, isCompacted, readKeys } from "./repeat.ts";
+import { type RecipeRetryOptions, isCompacted, readKeys } from "./retry.ts";
 import { keysUnder, readOf } from "./requests.ts";
 
 export interface FollowOptions extends CallOptions, Pick<WatchRequest, "onFollowing"> {
@@ -37,7 +37,7 @@ export interface KeysAsOf extends AsOf {
 export async function readUnder(
   context: RecipeContext,
   prefix: Bytes,
-  options: ReadOptions & RepeatOptions & { readonly revision?: number | undefined } = {},
+  options: ReadOptions & RecipeRetryOptions & { readonly revision?: number | undefined } = {},
 ): Promise<KeysAsOf> {
   const { revision: at = 0, ...rest } = options;
   const { kvs, revision } = await readKeys(context, readOf(keysUnder(prefix), { revision: at }), rest);

@@ -2,8 +2,8 @@
 import type { Bytes } from "../bytes/bytes.ts";
 import type { KeyValue, Operation } from "../store/command.ts";
 import type { CallOptions, RecipeContext } from "./client-port.ts";
-import { type OnceRequest, once } from "./dedup.ts";
-import { commit } from "./repeat.ts";
+import { type DedupRequest, once } from "./dedup.ts";
+import { commit } from "./retry.ts";
 import { foundAt, modifiedAt, oneKey, putOp, rangeOp, txnOf } from "./requests.ts";
 
 export interface PutAtOptions extends CallOptions {
@@ -22,7 +22,7 @@ export type PutAt = { readonly done: true; readonly revision: number } | { reado
  */
 export async function putAt(
   context: RecipeContext,
-  of: Pick<OnceRequest, "kind" | "name">,
+  of: Pick<DedupRequest, "kind" | "name">,
   key: Bytes,
   value: Bytes,
   { ifRevision, before = [], signal }: PutAtOptions,

@@ -2,7 +2,7 @@
 import type { Bytes } from "../bytes/bytes.ts";
 import { isReason } from "../errors.ts";
 import type { CallOptions, RecipeContext } from "./client-port.ts";
-import { commit } from "./repeat.ts";
+import { commit } from "./retry.ts";
 import { foundAt, isAt, oneKey, putOp, rangeOp, txnOf } from "./requests.ts";
 
 /** Puts a value unless the key has it already. @returns the revision of the key's last change */

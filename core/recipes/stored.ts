@@ -47,12 +47,12 @@ export function storedIn<T extends object>(kv: Pick<KeyValue, "key" | "value">, 
 }
 
 /** Encodes the value of a wait-queue entry: details of its owner, and the time. */
-export function placeValue({ host }: RecipeContext, fields: Record<string, unknown>): Bytes {
+export function ownerValue({ host }: RecipeContext, fields: Record<string, unknown>): Bytes {
   return utf8Encode(JSON.stringify({ ...fields, since: host.clockMs() }));
 }
 
 /** Decodes the value of a wait-queue entry. Other programs may store any value, or none. */
-export function saidIn({ value }: Pick<KeyValue, "value">): { readonly owner: string | null; readonly [field: string]: unknown } {
+export function ownerDetailsIn({ value }: Pick<KeyValue, "value">): { readonly owner: string | null; readonly [field: string]: unknown } {
   const fields = objectIn(value) ?? {};
   return { ...fields, owner: typeof fields["owner"] === "string" ? fields["owner"] : null };
 }

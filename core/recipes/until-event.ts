@@ -3,7 +3,7 @@ import type { Bytes } from "../bytes/bytes.ts";
 import type { KeyRange } from "../store/command.ts";
 import type { WatchEvent } from "../store/watch/watcher.ts";
 import type { Store } from "./client-port.ts";
-import { isCompacted } from "./repeat.ts";
+import { isCompacted } from "./retry.ts";
 import { oneKey } from "./requests.ts";
 import { whenAborted } from "./when-aborted.ts";
 

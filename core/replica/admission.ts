@@ -7,8 +7,8 @@ import { hexId } from "../bytes/hex-id.ts";
 import { isGone, membersOf } from "../raft/config-change.ts";
 import type { Config, NodeId } from "../raft/types.ts";
 import { type MemberMeta, parseMemberMeta } from "./consensus-port.ts";
-import { FIRST_RULES } from "../store/state-machine-version.ts";
-import { forgetsStart } from "./own-starts.ts";
+import { FIRST_STATE_VERSION } from "../store/state-machine-version.ts";
+import { forgetsStart } from "./start-history.ts";
 import type { PeerClaim, PeerRefusal } from "./transport-port.ts";
 
 /** What this member knows about the cluster configuration. */
@@ -32,7 +32,7 @@ export class Admission {
    * @returns the reason for refusing it; null if it is admitted
    */
   judge(
-    { id, boot, diskId, starts, rules: knownRules = FIRST_RULES }: PeerClaim,
+    { id, boot, diskId, starts, rules: knownRules = FIRST_STATE_VERSION }: PeerClaim,
     { current, committed, agreed, rules }: KnownConfig,
   ): PeerRefusal | null {
     const name = `member ${hexId(id)}`;

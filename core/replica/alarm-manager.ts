@@ -3,13 +3,13 @@
  * replicated commands, so they survive a restart. An operator can disarm them at any time. A member disarms its own NOSPACE alarm once
  * enough space has been free for a while.
  */
-import { HASH_CHECK_INTERVAL_MS, ROOM_MS } from "./limits.ts";
+import { HASH_CHECK_INTERVAL_MS, DISARM_DELAY_MS } from "./limits.ts";
 import type { Term } from "../raft/types.ts";
 import type { Member } from "./member.ts";
 import type { HashMismatch } from "../store/hash-mark.ts";
 import type { StateMachine } from "../store/state-machine.ts";
 
-export interface AlarmKeeperOptions {
+export interface AlarmManagerOptions {
   readonly store: StateMachine;
   readonly memberId: () => string;
   readonly propose: Member["propose"];
@@ -19,8 +19,8 @@ export interface AlarmKeeperOptions {
 }
 
 /** Raises this member's alarms in one keyspace. */
-export class AlarmKeeper {
-  readonly #options: AlarmKeeperOptions;
+export class AlarmManager {
+  readonly #options: AlarmManagerOptions;
   #raising = false;
   /** Whether this member raised its NOSPACE alarm itself, rather than a client on its behalf. */
   #isSelfRaised = false;
@@ -30,7 +30,7 @@ export class AlarmKeeper {
   #freeSince: number | null = null;
   #comparedAt = 0;
 
-  constructor(options: AlarmKeeperOptions) {
+  constructor(options: AlarmManagerOptions) {
     this.#options = options;
     options.store.onHashMismatch((mismatch) => this.#raiseCorrupt(mismatch));
   }
@@ -70,7 +70,7 @@ export class AlarmKeeper {
    * Disarms this member's NOSPACE alarm once space has been free for a while. Until then an operator can see and disarm it, as in etcd.
    * @param now time of the monotonic clock in milliseconds
    */
-  withdrawNoSpace(now: number, hasSpace: boolean): void {
+  disarmNoSpace(now: number, hasSpace: boolean): void {
     const { memberId, propose, background, onNotice } = this.#options;
     const isRaised = this.#isRaised;
     // An alarm from before a restart counts as its own: an operator may have freed space or raised the quota in the meantime.
@@ -81,7 +81,7 @@ export class AlarmKeeper {
       return;
     }
     this.#freeSince ??= now;
-    if (now - this.#freeSince < ROOM_MS) return;
+    if (now - this.#freeSince < DISARM_DELAY_MS) return;
     this.#freeSince = null;
     onNotice("info", "space is available again: disarming the alarm NOSPACE");
     const alarm = { memberId: memberId(), alarm: "nospace" } as const;

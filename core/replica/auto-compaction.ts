@@ -10,7 +10,7 @@ export type AutoCompactionPolicy = (
   | { readonly mode: "revision"; readonly retentionRevisions: number }
 ) & {
   /** Set if the operator did not configure this retention: the oldest history is then deleted when writes need space. Default: false. */
-  readonly givesWay?: boolean;
+  readonly compactsForSpace?: boolean;
 };
 
 /** Interval between compactions in mode `revision`, as in etcd. */
@@ -57,9 +57,9 @@ export class AutoCompaction {
    * @param now time of the monotonic clock in milliseconds
    * @returns 0 if everything has to be kept
    */
-  spare(now: number, revision: number): number {
+  compactableRevision(now: number, revision: number): number {
     const policy = this.#policy;
-    if (policy.givesWay === true) return revision;
+    if (policy.compactsForSpace === true) return revision;
     if (policy.mode === "revision") return Math.max(0, revision - policy.retentionRevisions);
     if (policy.mode === "off") return 0;
     return this.#samples.findLast(({ at }) => now - at >= policy.retentionMs)?.revision ?? 0;

@@ -7,8 +7,8 @@ import { ascii } from "../bytes/bytes.ts";
 import { deleteOp, oneKey, putOp, txnOf } from "../recipes/requests.ts";
 import type { RangeRequest } from "../store/command.ts";
 import { encodeCommand } from "../store/command-codec.ts";
-import { TURN_KEYS } from "./heavy-writes.ts";
-import { NAMESPACE_RULES, RULES } from "../store/state-machine-version.ts";
+import { HEAVY_BATCH_KEYS } from "./heavy-writes.ts";
+import { NAMESPACE_STATE_VERSION, LATEST_STATE_VERSION } from "../store/state-machine-version.ts";
 import type { StateMachine } from "../store/state-machine.ts";
 import { ALWAYS, type MemberMeta, formatMemberMeta, parseMemberMeta } from "./consensus-port.ts";
 import { FORWARD_MS_MAX } from "./limits.ts";
@@ -70,7 +70,7 @@ class Cluster {
       autoCompaction: { mode: "off" },
       strictReconfigCheck: true,
       ...(this.servesNamespaces ? { namespaces: { quotaBytes: 1e6 } } : {}),
-      attributes: () => (this.publish ? { ...meta(id), rules: RULES } : null),
+      attributes: () => (this.publish ? { ...meta(id), rules: LATEST_STATE_VERSION } : null),
       onRemoved: () => {},
       onFailed: (error) => this.failures.push(`${id}: ${error.message}`),
       onNotice: (level, message) => this.notices.push({ id, level, message }),
@@ -179,7 +179,7 @@ describe("Replica on RaftConsensus", () => {
 
   test("transactions that scan many keys are proposed one at a time, through any member", async () => {
     const leader = await three();
-    const puts = Array.from({ length: TURN_KEYS / 100 }, (_, n) => putOp(ascii(`k${n}`), ascii("")));
+    const puts = Array.from({ length: HEAVY_BATCH_KEYS / 100 }, (_, n) => putOp(ascii(`k${n}`), ascii("")));
     await cluster.during(cluster.replica(leader).propose({ kind: "txn", ...txnOf([], puts) }));
     const all = { key: ascii("k"), end: ascii("l"), target: "version", operator: "greater", value: 0 } as const;
     const heavy = { kind: "txn", ...txnOf(Array(100).fill(all), [putOp(ascii("a"), ascii(""))]) } as const;
@@ -600,11 +600,11 @@ describe("Replica on RaftConsensus", () => {
       { id: "99", diskId: "1", boot: 1 },
     ];
     expect(claims.map((claim) => host.admit(claim))).toEqual([null, null]);
-    await cluster.during(cluster.replica(leader).propose({ kind: "rules", rules: RULES }));
+    await cluster.during(cluster.replica(leader).propose({ kind: "rules", rules: LATEST_STATE_VERSION }));
     await cluster.run(1_000);
     for (const claim of claims) {
       expect(host.admit(claim)).toMatchObject({ kind: "replaced", message: expect.stringContaining("a release that is too old") });
-      expect(host.admit({ ...claim, rules: RULES })).toBeNull();
+      expect(host.admit({ ...claim, rules: LATEST_STATE_VERSION })).toBeNull();
     }
   });
 
@@ -667,9 +667,9 @@ describe("Replica on RaftConsensus", () => {
     // An earlier release stores only what it knows.
     consensus.changeMembership = ({ add = [] }) =>
       change({ add: add.map((one) => ({ ...one, meta: formatMemberMeta({ ...parseMemberMeta(one.meta), ...dropped }) })) });
-    const asked = [a!, b!].map((id) => vi.spyOn(cluster.members.get(id)!.consensus, "askLeader"));
+    const asked = [a!, b!].map((id) => vi.spyOn(cluster.members.get(id)!.consensus, "callLeader"));
     const published = () => consensus.members().map(({ meta: { boot, start, rules, rulesSince } }) => ({ boot, start, rules, rulesSince }));
-    const whole = (id: string) => ({ boot: 1, start: Number(id), rules: RULES, rulesSince: expect.any(Number) });
+    const whole = (id: string) => ({ boot: 1, start: Number(id), rules: LATEST_STATE_VERSION, rulesSince: expect.any(Number) });
     cluster.publish = true;
     await cluster.run(10_000);
     expect(published()).toEqual(IDS.map((id) => ({ ...whole(id), ...dropped })));
@@ -769,7 +769,7 @@ describe("Replica on RaftConsensus", () => {
           2,
           undefined,
         ]);
-        expect(cluster.replica(id).store).toMatchObject({ revision: 1, rules: NAMESPACE_RULES });
+        expect(cluster.replica(id).store).toMatchObject({ revision: 1, rules: NAMESPACE_STATE_VERSION });
         expect(
           cluster
             .replica(id)

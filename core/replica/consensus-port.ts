@@ -24,7 +24,7 @@ export interface ConsensusHost {
    * @param leader null if there is no known leader
    */
   leadershipChanged(leading: boolean, term: Term, leader: NodeId | null): void;
-  /** Answers a request that another member sent with `askLeader`. Errors are returned to that member. */
+  /** Answers a request that another member sent with `callLeader`. Errors are returned to that member. */
   answer(from: NodeId, request: unknown): Promise<unknown>;
   /** The active state-machine version (core/store/state-machine-version.ts). Peers that do not support it are refused. */
   rules(): number;
@@ -131,7 +131,7 @@ export interface Consensus {
    * @throws QuorateError `noLeader` or `notSent` if the leader certainly did not get the request, `timeout` if that is unknown, or the
    *   leader's error
    */
-  askLeader(request: unknown, timeoutMs: number): Promise<unknown>;
+  callLeader(request: unknown, timeoutMs: number): Promise<unknown>;
   /** All members of the current configuration. */
   members(): readonly ConsensusMember[];
   /** State of the Raft core, for membership changes, metrics and operators; null if there is no Raft. */

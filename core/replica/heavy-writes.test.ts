@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { type Gate, gate } from "../../test/helpers/gate.ts";
 import { settle } from "../../test/helpers/stream-call.ts";
-import { HEAVY_WAIT_MS_MAX, HeavyWrites, TURN_KEYS } from "./heavy-writes.ts";
+import { HEAVY_WAIT_MS_MAX, HeavyWrites, HEAVY_BATCH_KEYS } from "./heavy-writes.ts";
 
 function setup() {
   const state = { now: 0, others: Promise.resolve(), started: [] as string[], refused: [] as string[] };
@@ -19,13 +19,13 @@ function setup() {
 
 test("commands start together until a batch is full, and the next batch starts when other writes are done", async () => {
   const { state, run, end, fail } = setup();
-  for (const name of "abcde") run(name, TURN_KEYS / 2);
+  for (const name of "abcde") run(name, HEAVY_BATCH_KEYS / 2);
   await end("a");
   expect(state.started).toEqual(["a", "b"]);
   const others = gate();
   state.others = others.promise;
   await fail("b");
-  run("f", TURN_KEYS / 2);
+  run("f", HEAVY_BATCH_KEYS / 2);
   expect(state.started).toEqual(["a", "b"]);
   others.resolve();
   await settle();
@@ -34,19 +34,19 @@ test("commands start together until a batch is full, and the next batch starts w
 
 test("smaller commands overtake a queue of large ones, also in bounded batches", async () => {
   const { state, run, end } = setup();
-  for (const name of "abc") run(name, TURN_KEYS);
-  for (const name of "vwxyz") run(name, TURN_KEYS / 4);
+  for (const name of "abc") run(name, HEAVY_BATCH_KEYS);
+  for (const name of "vwxyz") run(name, HEAVY_BATCH_KEYS / 4);
   await end("a");
   expect(state.started).toEqual([..."avwxyb"]);
 });
 
 test("a command that fills a batch is refused when it has waited too long, and smaller ones are not", async () => {
   const { state, run, end } = setup();
-  run("first", TURN_KEYS);
-  run("late", TURN_KEYS);
-  run("small", TURN_KEYS / 2);
+  run("first", HEAVY_BATCH_KEYS);
+  run("late", HEAVY_BATCH_KEYS);
+  run("small", HEAVY_BATCH_KEYS / 2);
   state.now = HEAVY_WAIT_MS_MAX + 1;
-  run("recent", TURN_KEYS);
+  run("recent", HEAVY_BATCH_KEYS);
   await end("first");
   expect([state.started, state.refused]).toEqual([["first", "small", "recent"], ["late tooManyRequests"]]);
 });

@@ -10,9 +10,9 @@ import type { Clock } from "./clock-port.ts";
 /** A command that scans at most this many keys never waits. */
 export const LIGHT_KEYS = 256;
 /** Keys scanned per batch, which takes about ten milliseconds. */
-export const TURN_KEYS = 100_000;
+export const HEAVY_BATCH_KEYS = 100_000;
 /** Commands up to this cost have their own semaphore, so that revoking a small lease does not queue behind large deletions. */
-const MEDIUM_KEYS = TURN_KEYS / 4;
+const MEDIUM_KEYS = HEAVY_BATCH_KEYS / 4;
 /** Queue timeout of a command that fills a batch. It is shorter than the timeout for forwarding. */
 export const HEAVY_WAIT_MS_MAX = 5_000;
 
@@ -34,8 +34,8 @@ export class HeavyWrites {
 
   constructor(options: HeavyWritesOptions) {
     this.#options = options;
-    this.#medium = new Semaphore(TURN_KEYS, options.meter);
-    this.#large = new Semaphore(TURN_KEYS, options.meter);
+    this.#medium = new Semaphore(HEAVY_BATCH_KEYS, options.meter);
+    this.#large = new Semaphore(HEAVY_BATCH_KEYS, options.meter);
   }
 
   /**
@@ -44,12 +44,12 @@ export class HeavyWrites {
    */
   async run<T>(cost: number, propose: () => Promise<T>): Promise<T> {
     const { clock } = this.#options;
-    const keys = Math.min(Math.ceil(cost), TURN_KEYS); // integers keep the sums exact
+    const keys = Math.min(Math.ceil(cost), HEAVY_BATCH_KEYS); // integers keep the sums exact
     const semaphore = keys <= MEDIUM_KEYS ? this.#medium : this.#large;
     if (!semaphore.tryAcquire(keys)) {
       const deadline = clock.monotonicMs() + HEAVY_WAIT_MS_MAX;
       await semaphore.acquire({ weight: keys });
-      if (keys >= TURN_KEYS && clock.monotonicMs() > deadline) {
+      if (keys >= HEAVY_BATCH_KEYS && clock.monotonicMs() > deadline) {
         semaphore.release(keys);
         throw errTooManyRequests();
       }

@@ -7,23 +7,23 @@ import type { Term } from "../raft/types.ts";
 import type { Applied, CommandBody, LeaseId, ResultOf, StoreCommand } from "../store/command.ts";
 import type { StateWriter } from "../store/snapshot/snapshot.ts";
 import type { StateMachine } from "../store/state-machine.ts";
-import { AlarmKeeper } from "./alarm-manager.ts";
+import { AlarmManager } from "./alarm-manager.ts";
 import { AutoCompaction, type AutoCompactionPolicy } from "./auto-compaction.ts";
 import { LeaseClock } from "./lease-clock.ts";
-import { LeaseKeeper, type LeaseKeeperOptions } from "./lessor.ts";
+import { Lessor, type LessorOptions } from "./lessor.ts";
 import { COMPACTION_SLICE } from "./limits.ts";
 import type { Member, MemberStatus, PeerInfo, ProposalAttributes, Cluster, ClusterChange } from "./member.ts";
-import { SpaceKeeper, type SpaceKeeperOptions } from "./quota-manager.ts";
+import { QuotaManager, type QuotaManagerOptions } from "./quota-manager.ts";
 import { ForwardingCluster } from "./forwarding.ts";
 import type { ReplicaOptions } from "./replica-options.ts";
 import { KeyspaceStats } from "./stats.ts";
-import { NAMESPACE_RULES } from "../store/state-machine-version.ts";
+import { NAMESPACE_STATE_VERSION } from "../store/state-machine-version.ts";
 
 /** What the replica provides to all its keyspaces. */
 export interface KeyspaceHost
   extends
-    Pick<LeaseKeeperOptions, "isFull" | "clock" | "randomBytes" | "pause" | "termLed" | "askLeader" | "onNotice">,
-    Pick<SpaceKeeperOptions, "appliedIndex" | "hasReplayed" | "logReserve"> {
+    Pick<LessorOptions, "isFull" | "clock" | "randomBytes" | "pause" | "leaderTerm" | "callLeader" | "onNotice">,
+    Pick<QuotaManagerOptions, "appliedIndex" | "hasReplayed" | "logReserve"> {
   /** Its `propose` appends to the shared log. */
   readonly cluster: Cluster & Pick<Member, "propose">;
   readonly autoCompaction: AutoCompactionPolicy;
@@ -48,13 +48,13 @@ export class Keyspace extends ForwardingCluster implements Member {
   readonly name: string;
   readonly isDefault: boolean;
   readonly store: StateMachine;
-  readonly lessor: LeaseKeeper;
-  readonly quota: SpaceKeeper;
-  readonly alarms: AlarmKeeper;
+  readonly lessor: Lessor;
+  readonly quota: QuotaManager;
+  readonly alarms: AlarmManager;
   readonly stats = new KeyspaceStats();
   readonly #host: KeyspaceHost;
   readonly #autoCompaction: AutoCompaction;
-  readonly #background: LeaseKeeperOptions["background"];
+  readonly #background: LessorOptions["background"];
   readonly #log: KeyspaceHost["onNotice"];
   /** The last compacted revision whose memory is free; null before the first check. */
   #freedTo: number | null = null;
@@ -73,21 +73,21 @@ export class Keyspace extends ForwardingCluster implements Member {
     this.#log = (level, message, details) => host.onNotice(level, message, { ...label, ...details });
     const propose: Member["propose"] = (command) => this.propose(command);
     const shared = { ...host, store, propose, background: this.#background, onNotice: this.#log };
-    this.lessor = new LeaseKeeper({
+    this.lessor = new Lessor({
       ...shared,
       table: store.leaseTable,
       v2: store.v2,
       deadlines,
       stats,
       readBarrier: () => this.readBarrier(),
-      askLeader: (request, here, signal) => host.askLeader({ ...(request as object), ...label }, here, signal),
+      callLeader: (request, here, signal) => host.callLeader({ ...(request as object), ...label }, here, signal),
     });
-    this.alarms = new AlarmKeeper({ ...shared, memberId: () => this.memberId });
-    this.quota = new SpaceKeeper({
+    this.alarms = new AlarmManager({ ...shared, memberId: () => this.memberId });
+    this.quota = new QuotaManager({
       ...shared,
       alarms: this.alarms,
       autoCompaction: this.#autoCompaction,
-      isLeading: () => host.termLed() !== null,
+      isLeading: () => host.leaderTerm() !== null,
       isLearner: () => this.isLearner,
       monotonicMs: () => host.clock.monotonicMs(),
       compact: (revision) => this.#compactForSpace(revision),
@@ -120,7 +120,7 @@ export class Keyspace extends ForwardingCluster implements Member {
     if (this.isDefault) return cluster.propose(body, attributes);
     const command = { kind: "namespace", name: this.name, command: body as StoreCommand } as const;
     const send = () => cluster.propose(command, attributes) as Promise<Applied<ResultOf<B["kind"]>>>;
-    return this.store.rules < NAMESPACE_RULES ? untilUpgraded().then(send) : send();
+    return this.store.rules < NAMESPACE_STATE_VERSION ? untilUpgraded().then(send) : send();
   }
 
   keepAlive(id: LeaseId, signal?: AbortSignal): Promise<number> {

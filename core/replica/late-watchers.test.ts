@@ -30,7 +30,7 @@ async function watched(commandMs: number) {
     tickMs: 100,
     snapshotEntries: 1_000_000,
     quotaBytes: 1_000_000,
-    autoCompaction: { mode: "off", givesWay: true },
+    autoCompaction: { mode: "off", compactsForSpace: true },
     strictReconfigCheck: true,
     attributes: () => null,
     onFailed: (error) => expect.fail(error.message),

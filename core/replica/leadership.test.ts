@@ -16,7 +16,7 @@ test("without a leader, large requests leave memory for small ones, and all rele
     onNotice: () => {},
   });
   const failed: string[] = [];
-  const ask = (name: string, bytes: number) => leadership.ask({}, () => Promise.resolve(), bytes).catch(() => failed.push(name));
+  const ask = (name: string, bytes: number) => leadership.call({}, () => Promise.resolve(), bytes).catch(() => failed.push(name));
   const barrier = gate();
   const read = (name: string) => leadership.admitRead(() => barrier.promise)!.catch(() => failed.push(name));
   const waiting = [ask("large", MIB), ...Array.from({ length: 62 }, () => ask("small", 0)), read("read")];

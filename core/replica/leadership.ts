@@ -17,7 +17,7 @@ export interface LeadershipOptions {
   readonly onNotice: (level: "info" | "warn", message: string, details?: Record<string, unknown>) => void;
 }
 
-/** Errors of `askLeader` that prove that the request had no effect, so that it can safely be repeated. */
+/** Errors of `callLeader` that prove that the request had no effect, so that it can safely be repeated. */
 const SAFE_TO_RETRY = new Set(["noLeader", "notLeader", "notSent"]);
 
 /** Upper bound of the memory of a request, besides its content. */
@@ -120,7 +120,7 @@ export class Leadership {
    * @param signal stops the retries, so that an abandoned renewal does not extend a lease when a partition heals
    * @throws QuorateError noLeader if no leader was found in time, or too many wait for one; stopped
    */
-  async ask(request: unknown, here: () => Promise<unknown>, contentBytes = 0, signal?: AbortSignal): Promise<unknown> {
+  async call(request: unknown, here: () => Promise<unknown>, contentBytes = 0, signal?: AbortSignal): Promise<unknown> {
     if (!this.#hasCapacity(contentBytes)) throw errNoLeader();
     const done = this.#count(contentBytes);
     try {
@@ -140,7 +140,7 @@ export class Leadership {
         if (done !== undefined) return done;
       } else if (this.#leader !== null) {
         try {
-          return await consensus.askLeader(request, FORWARD_MS_MAX);
+          return await consensus.callLeader(request, FORWARD_MS_MAX);
         } catch (error) {
           if (!isQuorateError(error) || !SAFE_TO_RETRY.has(error.reason)) throw error;
         }

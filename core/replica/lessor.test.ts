@@ -6,8 +6,8 @@ import type { Command, CommandBody, StoreCommand } from "../store/command.ts";
 import { SHARED_LEASES_FROM, isSharedLease } from "../store/lease/shared-lease-ids.ts";
 import { StateMachine } from "../store/state-machine.ts";
 import { LeaseClock } from "./lease-clock.ts";
-import { LeaseKeeper } from "./lessor.ts";
-import { LEASE_CHECKPOINT_BATCH, LEASE_LOOKS_AT_ONCE, SHARED_LEASES_RESERVE } from "./limits.ts";
+import { Lessor } from "./lessor.ts";
+import { LEASE_CHECKPOINT_BATCH, LEASE_SCAN_BATCH, SHARED_LEASES_RESERVE } from "./limits.ts";
 
 const TTL = 900;
 const MINUTE = 60_000;
@@ -52,7 +52,7 @@ class World {
 
 class Leader {
   readonly state = new StateMachine({ quotaBytes: 1e9 });
-  readonly keeper: LeaseKeeper;
+  readonly keeper: Lessor;
   readonly #world: World;
   readonly #term: number;
   readonly #waiting = new Map<number, () => void>();
@@ -64,19 +64,19 @@ class Leader {
     this.#world = world;
     this.#term = world.term;
     const inherited = world.log.length;
-    this.keeper = new LeaseKeeper({
+    this.keeper = new Lessor({
       table: this.state.leaseTable,
       v2: this.state.v2,
       isFull: (reserve) => this.state.leaseTable.size >= world.leasesMax + reserve,
       deadlines: new LeaseClock(),
       clock: { wallMs: () => world.now, monotonicMs: () => world.now },
       randomBytes: () => Uint8Array.from(world.random),
-      termLed: () => (world.term === this.#term ? this.#term : null),
+      leaderTerm: () => (world.term === this.#term ? this.#term : null),
       propose: (body) => this.propose(body),
       // Waits for entries of earlier terms, but not for this leader's uncommitted ones.
       readBarrier: () =>
         new Promise((resolve) => void this.#barriers.push({ index: Math.max(inherited, this.state.appliedIndex), resolve })),
-      askLeader: (_request, here) => here(),
+      callLeader: (_request, here) => here(),
       pause: () => world.pause(),
       background: (_what, job) => void job().catch(() => {}), // the member logs it
       stats: { leasesExpired: 0, leasesGranted: 0, leasesRevoked: 0, leasesRenewed: 0, leasesRefused: 0 },
@@ -126,7 +126,7 @@ async function withLease(): Promise<World> {
   return world;
 }
 
-describe("LeaseKeeper", () => {
+describe("Lessor", () => {
   test("a confirmed renewal holds under the next leader, even if that one has not applied it yet when it takes over", async () => {
     const world = await withLease();
     await world.run(14 * MINUTE);
@@ -235,7 +235,7 @@ describe("LeaseKeeper", () => {
 
   test("many leases are checkpointed in batches", async () => {
     const world = new World();
-    const count = 2 * LEASE_LOOKS_AT_ONCE + 1;
+    const count = 2 * LEASE_SCAN_BATCH + 1;
     for (let id = 1; id <= count; id++) void world.leader.propose({ kind: "leaseGrant", id: String(id), ttlSeconds: TTL });
     await world.leader.apply();
     world.leader.keeper.lead(world.term, world.now, 1_000); // catches up with earlier terms
@@ -248,12 +248,12 @@ describe("LeaseKeeper", () => {
       const commands = world.log.slice(before).map(({ command }) => command);
       parts.push(commands.reduce((sum, one) => sum + (one.kind === "leaseCheckpoint" ? one.remainingMs.length : 0), 0));
     }
-    expect(parts).toEqual([LEASE_LOOKS_AT_ONCE, LEASE_LOOKS_AT_ONCE, 1, 0]);
+    expect(parts).toEqual([LEASE_SCAN_BATCH, LEASE_SCAN_BATCH, 1, 0]);
   });
 
   test("a new leader starts many leases in batches, and meanwhile they can be renewed and revoked", async () => {
     const world = new World();
-    const count = 2 * LEASE_LOOKS_AT_ONCE + 1;
+    const count = 2 * LEASE_SCAN_BATCH + 1;
     for (let id = 1; id <= count; id++) void world.leader.propose({ kind: "leaseGrant", id: String(id), ttlSeconds: TTL });
     await world.leader.apply();
     const pauses: (() => void)[] = [];
@@ -303,8 +303,7 @@ describe("LeaseKeeper", () => {
       prevIndex: null,
       prevExist: null,
     } as const;
-    for (let n = 0; n < LEASE_LOOKS_AT_ONCE + 10; n++)
-      void leader.propose({ ...node, method: "put", path: ascii(`/d/${n}`), ttlSeconds: 30 });
+    for (let n = 0; n < LEASE_SCAN_BATCH + 10; n++) void leader.propose({ ...node, method: "put", path: ascii(`/d/${n}`), ttlSeconds: 30 });
     await leader.apply();
     const { id } = leader.state.leaseTable.all().at(-1)!;
     const pause = gate();
@@ -312,10 +311,10 @@ describe("LeaseKeeper", () => {
     void leader.propose({ ...node, method: "delete", path: ascii("/d"), ttlSeconds: null });
     void leader.propose({ kind: "leaseGrant", id, ttlSeconds: 60 });
     await leader.apply();
-    expect(leader.keeper.nextDutyMs).toBe(world.now + 30_000);
+    expect(leader.keeper.nextTickDueMs).toBe(world.now + 30_000);
     pause.resolve();
     await leader.apply();
-    expect(leader.keeper.nextDutyMs).toBe(world.now + 60_000);
+    expect(leader.keeper.nextTickDueMs).toBe(world.now + 60_000);
   });
 
   test("the leader enforces the lease limit, except for shared leases and replaced v2 TTLs", async () => {
@@ -355,17 +354,17 @@ describe("LeaseKeeper", () => {
 
   test("a lagging member knows a lease after requesting its remaining time", async () => {
     const state = new StateMachine({ quotaBytes: 1e9 });
-    const keeper = new LeaseKeeper({
+    const keeper = new Lessor({
       table: state.leaseTable,
       v2: state.v2,
       isFull: () => false,
       deadlines: new LeaseClock(),
       clock: { wallMs: () => 0, monotonicMs: () => 0 },
       randomBytes: (count) => new Uint8Array(count),
-      termLed: () => null,
+      leaderTerm: () => null,
       propose: () => Promise.reject(new Error("this member does not lead")),
       readBarrier: async () => void state.apply({ kind: "leaseGrant", id: "9", ttlSeconds: TTL, time: 1 }, { index: 1, term: 1 }),
-      askLeader: () => Promise.resolve(7),
+      callLeader: () => Promise.resolve(7),
       pause: () => Promise.resolve(),
       background: () => {},
       stats: { leasesExpired: 0, leasesGranted: 0, leasesRevoked: 0, leasesRenewed: 0, leasesRefused: 0 },

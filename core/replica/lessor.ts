@@ -7,23 +7,23 @@
 import { errLeaseNotFound, errTooManyLeases, isQuorateError } from "../errors.ts";
 import type { Term } from "../raft/types.ts";
 import type { CommandBody, LeaseId, StoreCommand } from "../store/command.ts";
-import { isSharedLease, ownLeaseId } from "../store/lease/shared-lease-ids.ts";
+import { isSharedLease, unsharedLeaseId } from "../store/lease/shared-lease-ids.ts";
 import type { LeaseTable, Lease } from "../store/state-storage-port.ts";
 import type { V2TreeView } from "../store/v2-tree/v2-tree-view.ts";
 import type { Clock } from "./clock-port.ts";
 import type { LeaseDeadlines } from "./lease-deadlines-port.ts";
 import {
   LEASE_CHECKPOINT_BATCH,
-  LEASE_CHECKPOINT_LOOK_MS,
+  LEASE_CHECKPOINT_SCAN_MS,
   LEASE_CHECKPOINT_MS,
-  LEASE_LOOKS_AT_ONCE,
+  LEASE_SCAN_BATCH,
   LEASE_REVOKES_AT_ONCE,
   LEASE_REVOKES_PER_SECOND,
   SHARED_LEASES_RESERVE,
 } from "./limits.ts";
 import type { KeyspaceStats } from "./stats.ts";
 
-export interface LeaseKeeperOptions {
+export interface LessorOptions {
   readonly table: LeaseTable;
   /** Whether the lease limit, which covers all namespaces, is reached. @param reserve number of leases allowed beyond it */
   readonly isFull: (reserve: number) => boolean;
@@ -32,11 +32,11 @@ export interface LeaseKeeperOptions {
   readonly clock: Clock;
   readonly randomBytes: (count: number) => Uint8Array;
   /** The term in which this member leads; null if it does not. */
-  readonly termLed: () => Term | null;
+  readonly leaderTerm: () => Term | null;
   readonly propose: (command: CommandBody) => Promise<unknown>;
   readonly readBarrier: () => Promise<void> | undefined;
   /** Sends a request to the leader, or calls `here` if this member leads. `here` resolves to undefined if it turns out not to lead. */
-  readonly askLeader: (request: unknown, here: () => Promise<unknown>, signal?: AbortSignal) => Promise<unknown>;
+  readonly callLeader: (request: unknown, here: () => Promise<unknown>, signal?: AbortSignal) => Promise<unknown>;
   /** Yields to the event loop. */
   readonly pause: () => Promise<void>;
   /** Runs a task in the background. Its errors are logged. */
@@ -46,7 +46,7 @@ export interface LeaseKeeperOptions {
 }
 
 /** A request about a lease, by its id, from another member to the leader. */
-export interface LeaseQuestion {
+export interface LeasePeerRequest {
   readonly keepAlive?: unknown;
   readonly leaseRemaining?: unknown;
 }
@@ -68,8 +68,8 @@ interface RenewalBatch {
 }
 
 /** Grants ids, renews, checkpoints and revokes leases. */
-export class LeaseKeeper {
-  readonly #options: LeaseKeeperOptions;
+export class Lessor {
+  readonly #options: LessorOptions;
   readonly #table: LeaseTable;
   readonly #deadlines: LeaseDeadlines;
   #revokeCredit = LEASE_REVOKES_AT_ONCE;
@@ -87,14 +87,14 @@ export class LeaseKeeper {
   #renewalBatch: RenewalBatch | null = null;
   #lastRenewal: Promise<unknown> = Promise.resolve();
 
-  constructor(options: LeaseKeeperOptions) {
+  constructor(options: LessorOptions) {
     this.#options = options;
     this.#table = options.table;
     this.#deadlines = options.deadlines;
     this.#table.listen({
       granted: (id) => {
         options.stats.leasesGranted++;
-        if (options.termLed() !== null) this.#startTtl(this.#table.get(id));
+        if (options.leaderTerm() !== null) this.#startTtl(this.#table.get(id));
       },
       revoked: (id) => {
         options.stats.leasesRevoked++;
@@ -102,7 +102,7 @@ export class LeaseKeeper {
       },
       revokedAll: (ids) => {
         options.stats.leasesRevoked += ids.length;
-        if (options.termLed() !== null) options.background("forgetting deadlines", () => this.#forget(ids));
+        if (options.leaderTerm() !== null) options.background("forgetting deadlines", () => this.#forget(ids));
       },
       checkpointed: () => {}, // only used by the next leader
       reset: () => this.#deadlines.clear(),
@@ -118,7 +118,7 @@ export class LeaseKeeper {
   }
 
   /** When `lead` has to be called next, on the monotonic clock; undefined if there are no leases. */
-  get nextDutyMs(): number | undefined {
+  get nextTickDueMs(): number | undefined {
     return this.#areStarted || this.#table.size === 0 ? this.#deadlines.earliest() : 0;
   }
 
@@ -127,7 +127,7 @@ export class LeaseKeeper {
     for (;;) {
       let id = 0n;
       for (const byte of this.#options.randomBytes(8)) id = (id << 8n) | BigInt(byte);
-      const text = ownLeaseId(id & 0x7fff_ffff_ffff_ffffn);
+      const text = unsharedLeaseId(id & 0x7fff_ffff_ffff_ffffn);
       if (text !== "0" && this.#table.get(text) === undefined) return text;
     }
   }
@@ -138,9 +138,9 @@ export class LeaseKeeper {
    * @throws QuorateError tooManyLeases, leaseNotFound
    */
   admit(command: StoreCommand): void {
-    const { termLed, isFull, stats } = this.#options;
+    const { leaderTerm, isFull, stats } = this.#options;
     if (command.kind === "leaseRevoke" && command.term !== 0 && !this.#isExpired(command.id)) throw errLeaseNotFound();
-    if (termLed() === null || !this.#needsLease(command)) return;
+    if (leaderTerm() === null || !this.#needsLease(command)) return;
     if (!isFull(command.kind === "leaseGrant" && isSharedLease(command.id) ? SHARED_LEASES_RESERVE : 0)) return;
     stats.leasesRefused++;
     throw errTooManyLeases();
@@ -164,7 +164,7 @@ export class LeaseKeeper {
     this.#scan = null;
     if (this.#deadlines.areStored) return;
     this.#deadlines.clear();
-    this.#areStarted = this.#options.termLed() === null;
+    this.#areStarted = this.#options.leaderTerm() === null;
   }
 
   /**
@@ -177,14 +177,14 @@ export class LeaseKeeper {
       // Leases that are granted late also start late.
       if (this.#table.size > 0) await this.#options.readBarrier();
       const leases = this.#deadlines.areStored ? [] : this.#table.all();
-      for (let at = 0; at < leases.length; at += LEASE_LOOKS_AT_ONCE) {
+      for (let at = 0; at < leases.length; at += LEASE_SCAN_BATCH) {
         if (at > 0) await this.#options.pause();
-        if (this.#options.termLed() !== term) return;
+        if (this.#options.leaderTerm() !== term) return;
         const now = this.#options.clock.monotonicMs();
         // A lease may have been renewed or revoked since the previous slice.
-        for (const { id } of leases.slice(at, at + LEASE_LOOKS_AT_ONCE)) this.#startTtl(this.#table.get(id), now);
+        for (const { id } of leases.slice(at, at + LEASE_SCAN_BATCH)) this.#startTtl(this.#table.get(id), now);
       }
-      if (this.#options.termLed() !== term) return;
+      if (this.#options.leaderTerm() !== term) return;
       this.#areStarted = true;
       this.#scanStartedAt = this.#options.clock.monotonicMs();
       this.#caughtUpTerm = term;
@@ -200,7 +200,7 @@ export class LeaseKeeper {
    * only shown to clients, because clocks may have jumped since.
    */
   #startTtl(lease: Lease | undefined, now?: number): void {
-    if (this.#options.termLed() === null || lease === undefined) return;
+    if (this.#options.leaderTerm() === null || lease === undefined) return;
     this.#deadlines.set(lease.id, (now ?? this.#options.clock.monotonicMs()) + (lease.remainingMs ?? lease.ttlSeconds * 1000));
   }
 
@@ -212,7 +212,7 @@ export class LeaseKeeper {
 
   /** Renews a lease. @returns its TTL in seconds @throws QuorateError leaseNotFound */
   async keepAlive(id: LeaseId, signal?: AbortSignal): Promise<number> {
-    return (await this.#options.askLeader({ keepAlive: id } satisfies LeaseQuestion, () => this.#keepAliveHere(id), signal)) as number;
+    return (await this.#options.callLeader({ keepAlive: id } satisfies LeasePeerRequest, () => this.#keepAliveHere(id), signal)) as number;
   }
 
   /**
@@ -221,9 +221,9 @@ export class LeaseKeeper {
    * @throws QuorateError leaseNotFound
    */
   async remainingSeconds(id: LeaseId): Promise<number> {
-    const { askLeader, readBarrier, termLed } = this.#options;
-    const remaining = (await askLeader({ leaseRemaining: id } satisfies LeaseQuestion, () => this.#remainingHere(id))) as number;
-    if (termLed() === null) await readBarrier();
+    const { callLeader, readBarrier, leaderTerm } = this.#options;
+    const remaining = (await callLeader({ leaseRemaining: id } satisfies LeasePeerRequest, () => this.#remainingHere(id))) as number;
+    if (leaderTerm() === null) await readBarrier();
     return remaining;
   }
 
@@ -231,7 +231,7 @@ export class LeaseKeeper {
    * Answers a request from another member.
    * @returns undefined if the request is not about a lease; a promise of undefined if this member does not lead
    */
-  answer({ keepAlive, leaseRemaining }: LeaseQuestion): Promise<number | undefined> | undefined {
+  answer({ keepAlive, leaseRemaining }: LeasePeerRequest): Promise<number | undefined> | undefined {
     if (typeof keepAlive === "string") return this.#keepAliveHere(keepAlive);
     return typeof leaseRemaining === "string" ? this.#remainingHere(leaseRemaining) : undefined;
   }
@@ -244,9 +244,9 @@ export class LeaseKeeper {
    * @returns undefined if this member does not lead
    */
   async #keepAliveHere(id: LeaseId): Promise<number | undefined> {
-    const { termLed, readBarrier, clock } = this.#options;
+    const { leaderTerm, readBarrier, clock } = this.#options;
     await readBarrier();
-    const term = termLed();
+    const term = leaderTerm();
     if (term === null) return undefined;
     const leaseHere = (): Lease => {
       const lease = this.#table.get(id);
@@ -263,7 +263,7 @@ export class LeaseKeeper {
         if (isQuorateError(error) && LEADERSHIP_LOST.has(error.reason)) return undefined;
         throw error;
       }
-      if (termLed() !== term) return undefined;
+      if (leaderTerm() !== term) return undefined;
       lease = leaseHere();
     }
     this.#deadlines.set(id, clock.monotonicMs() + lease.ttlSeconds * 1000);
@@ -296,7 +296,7 @@ export class LeaseKeeper {
   /** @returns undefined if this member does not lead */
   async #remainingHere(id: LeaseId): Promise<number | undefined> {
     await this.#options.readBarrier();
-    if (this.#options.termLed() === null) return undefined;
+    if (this.#options.leaderTerm() === null) return undefined;
     const lease = this.#table.get(id);
     if (lease === undefined) throw errLeaseNotFound();
     const deadline = this.#deadlineOf(lease);
@@ -318,7 +318,7 @@ export class LeaseKeeper {
   }
 
   #expire(term: Term, now: number, elapsed: number): void {
-    const { propose, termLed, clock, stats, onNotice } = this.#options;
+    const { propose, leaderTerm, clock, stats, onNotice } = this.#options;
     const onExpired = (): void => void stats.leasesExpired++;
     this.#revokeCredit = Math.min(LEASE_REVOKES_AT_ONCE, this.#revokeCredit + (elapsed * LEASE_REVOKES_PER_SECOND) / 1000);
     while (this.#revokeCredit >= 1) {
@@ -327,7 +327,7 @@ export class LeaseKeeper {
       this.#revokeCredit--;
       propose({ kind: "leaseRevoke", id, term }).then(onExpired, (error: unknown) => {
         if (!this.#isExpired(id)) return;
-        if (termLed() !== null) this.#deadlines.set(id, clock.monotonicMs() + REVOKE_RETRY_MS);
+        if (leaderTerm() !== null) this.#deadlines.set(id, clock.monotonicMs() + REVOKE_RETRY_MS);
         onNotice("warn", "revoking an expired lease failed and will be retried", { lease: id, error: String(error) });
       });
     }
@@ -339,7 +339,7 @@ export class LeaseKeeper {
    */
   #checkpoint(term: Term, now: number): void {
     if (this.#scan === null) {
-      if (now - this.#scanStartedAt < LEASE_CHECKPOINT_LOOK_MS) return;
+      if (now - this.#scanStartedAt < LEASE_CHECKPOINT_SCAN_MS) return;
       this.#scanStartedAt = now;
       this.#scan = this.#deadlines.unstored()[Symbol.iterator]();
     }
@@ -353,7 +353,7 @@ export class LeaseKeeper {
         this.#options.propose({ kind: "leaseCheckpoint", remainingMs, term }).finally(() => this.#pendingCheckpoints.delete(ids)),
       );
     };
-    for (let scanned = 0; scanned < LEASE_LOOKS_AT_ONCE; scanned++) {
+    for (let scanned = 0; scanned < LEASE_SCAN_BATCH; scanned++) {
       const next = this.#scan.next();
       if (next.done === true) {
         this.#scan = null;

@@ -29,9 +29,9 @@ export const LEASE_REVOKES_AT_ONCE = 700;
  */
 export const LEASE_CHECKPOINT_MS = 5 * 60_000;
 /** How often the leader scans for such leases. A change of leader extends a lease by at most the sum of both intervals. */
-export const LEASE_CHECKPOINT_LOOK_MS = 60_000;
+export const LEASE_CHECKPOINT_SCAN_MS = 60_000;
 /** Leases scanned per tick, which takes a few milliseconds. */
-export const LEASE_LOOKS_AT_ONCE = 5_000;
+export const LEASE_SCAN_BATCH = 5_000;
 /** Maximum number of leases in one checkpoint command. */
 export const LEASE_CHECKPOINT_BATCH = 1_000;
 /** Take a snapshot after this many bytes of log, whatever the number of entries. Hosts with little memory choose less. */
@@ -41,7 +41,7 @@ export const SNAPSHOT_LOG_BYTES = 512 * 1024 * 1024;
  * at least `MS_MIN`, the next one waits `TIMES` as long, or until `ENTRIES_TIMES` the usual entries have accumulated, since a restart must
  * replay them.
  */
-export const SNAPSHOT_REST = { MS_MIN: 250, TIMES: 4, ENTRIES_TIMES: 4 } as const;
+export const SNAPSHOT_BACKOFF = { MS_MIN: 250, TIMES: 4, ENTRIES_TIMES: 4 } as const;
 /** Number of keys and revisions that compaction processes before it yields to other work. Takes a few milliseconds at most. */
 export const COMPACTION_SLICE = 2_000;
 /** How long a follower tries to forward a request to the leader: etcd's request timeout of 5 s, plus two election timeouts. */
@@ -53,19 +53,19 @@ export const CATCH_UP_MS_MAX = 2_000;
 export const HASH_CHECK_INTERVAL_MS = 60_000;
 
 /** How long space must be free before a member disarms its NOSPACE alarm. An operator who frees space by hand can still disarm it. */
-export const ROOM_MS = 10_000;
+export const DISARM_DELAY_MS = 10_000;
 /** Fraction of the quota above which history is compacted for writes. Below the 80% alert, so that history alone does not trigger it. */
 export const HISTORY_QUOTA_PART = 0.75;
 /** NOSPACE can be disarmed when at most this fraction of the quota is used. */
-export const ROOM_QUOTA_PART = 0.9;
+export const DISARM_QUOTA_PART = 0.9;
 /** Fraction of the quota that one compaction for space frees. */
 export const HISTORY_STEP_PART = 1 / 16;
 /**
  * Space-freeing transactions may exceed the quota by this multiple of it. If all history is retained, taking and acknowledging a message
  * adds a copy and two tombstones, each at most as large as the message. A full queue can therefore always be drained.
  */
-export const RELIEF_QUOTA_PART = 3;
+export const SPACE_FREEING_QUOTA_PART = 3;
 /** Part of the quota that compacted history may occupy in addition while it cannot be freed, because a snapshot is being read. */
 export const UNFREED_QUOTA_PART = 0.5;
 /** Maximum size of a space-freeing transaction on a full disk, where it consumes the reserve of the log. */
-export const RELIEF_BYTES_MAX = 16 * 1024;
+export const SPACE_FREEING_BYTES_MAX = 16 * 1024;

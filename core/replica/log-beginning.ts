@@ -21,7 +21,7 @@ export interface Beginning {
 }
 
 /** The log with which the Raft core starts. */
-export interface BegunLog {
+export interface InitialLog {
   readonly identity: Identity;
   readonly hard: Recovered["hard"];
   readonly entries: readonly Entry[];
@@ -39,7 +39,7 @@ export async function beginLog(
   recovered: Recovered,
   begin: (known: Identity | null) => Promise<Beginning>,
   onAdopted: (index: Index) => void,
-): Promise<BegunLog> {
+): Promise<InitialLog> {
   const { hard, entries, snapshot, identity } = recovered;
   if (entries.length > 0 || snapshot !== null) {
     const known = must(identity, () => "the log has no identity");

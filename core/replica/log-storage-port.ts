@@ -134,7 +134,7 @@ export interface LogStorage {
    */
   shortage?(): string | null;
   /** Makes writes fail with `stopped` instead of waiting for space, so that the member can stop. */
-  waitNoMore?(): void;
+  cancelSpaceWaits?(): void;
   /** Total size of all files on the device. */
   sizeBytes(): number;
   /** Completes writes in progress, syncs, and releases the lock. */

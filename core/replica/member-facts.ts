@@ -25,7 +25,7 @@ export interface MemberFacts {
 const NUMBERS = ["clockMs", "startedAt", "raftIndex", "appliedIndex", "diskBytes", "slowestWriteMs"] as const;
 
 /** Validates a peer's response. @returns undefined if it has another shape, as from another release */
-export function memberFactsIn(response: unknown): MemberFacts | undefined {
+export function parseMemberFacts(response: unknown): MemberFacts | undefined {
   if (typeof response !== "object" || response === null) return undefined;
   const facts = response as Partial<MemberFacts>;
   const { version, problems, freeBytes } = facts;

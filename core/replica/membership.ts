@@ -53,7 +53,7 @@ export interface MembershipOptions {
   readonly maxLearners?: number | undefined;
   readonly attributes: () => MemberAttributes | null;
   /** Sends a request to the leader, or calls `here` if this member leads. `here` resolves to undefined if it turns out not to lead. */
-  readonly askLeader: (request: unknown, here: () => Promise<unknown>) => Promise<unknown>;
+  readonly callLeader: (request: unknown, here: () => Promise<unknown>) => Promise<unknown>;
   readonly readBarrier: () => Promise<void> | undefined;
   /** Resolves at the next tick or change of leader. */
   readonly untilTick: () => Promise<void>;
@@ -170,10 +170,10 @@ export class Membership {
   }
 
   async #sendToLeader(request: MembershipRequest): Promise<unknown> {
-    const { consensus, askLeader, monotonicMs, untilTick } = this.#options;
+    const { consensus, callLeader, monotonicMs, untilTick } = this.#options;
     const began = monotonicMs();
     try {
-      return await askLeader({ membership: request }, async () =>
+      return await callLeader({ membership: request }, async () =>
         consensus.status().leading ? ((await this.#decide(request)) ?? true) : undefined,
       );
     } catch (error) {

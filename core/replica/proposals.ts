@@ -7,24 +7,24 @@ import { assert } from "../invariant.ts";
 import type { Entry, Index, Term } from "../raft/types.ts";
 import type { Alarm, Applied, Command, CommandBody, StoreCommand, Outcome } from "../store/command.ts";
 import { decodeCommand, encodeCommand } from "../store/command-codec.ts";
-import { isLong, isUnread, listsOf, mayBeLong, prepareAll } from "../store/long-result.ts";
+import { isLong, hasLazyList, listsOf, mayBeLong, prepareAll } from "../store/long-result.ts";
 import type { QueueMeter } from "../flow/queue-meter.ts";
 import { isStoreFull } from "./capacity.ts";
 import type { Clock } from "./clock-port.ts";
 import type { Consensus } from "./consensus-port.ts";
-import { HeavyWrites, LIGHT_KEYS, TURN_KEYS } from "./heavy-writes.ts";
+import { HeavyWrites, LIGHT_KEYS, HEAVY_BATCH_KEYS } from "./heavy-writes.ts";
 import { LatestValues } from "./latest-values.ts";
 import { FORWARD_MS_MAX } from "./limits.ts";
 import type { ProposalAttributes } from "./member.ts";
 import type { Leadership } from "./leadership.ts";
-import type { TimeKeeper } from "./time-keeper.ts";
+import type { ClockSync } from "./clock-sync.ts";
 import type { Keyspace } from "./keyspace.ts";
 
 export interface ProposalsOptions {
   readonly consensus: Consensus;
   readonly leadership: Leadership;
   readonly clock: Clock;
-  readonly time: Pick<TimeKeeper, "isKnown" | "stamp">;
+  readonly time: Pick<ClockSync, "isKnown" | "stamp">;
   /** The keyspace that a command is for. */
   readonly keyspaceOf: (command: CommandBody) => Keyspace;
   /** Counters to update. */
@@ -108,7 +108,7 @@ export class Proposals {
     const done = await this.#proposeHere(decodeCommand(data));
     if (done === undefined || done.applied === null) return done;
     const lists = listsOf(done.applied.result);
-    if (isUnread(lists)) {
+    if (hasLazyList(lists)) {
       // The response is encoded synchronously, so prepare lazy key lists in slices first.
       await this.#options.pause();
       for (const _ of prepareAll(lists)) await this.#options.pause();
@@ -166,7 +166,7 @@ export class Proposals {
     this.#forwarding++;
     try {
       const request = { propose: data, withLong: false };
-      const { applied, index } = (await leadership.ask(request, () => this.#proposeHere(body), bytes)) as Forwarded;
+      const { applied, index } = (await leadership.call(request, () => this.#proposeHere(body), bytes)) as Forwarded;
       await this.#untilApplied(index);
       const known = applied ?? this.#results.get(index)?.applied;
       if (known === undefined) throw errTimeout(); // this member lags far behind, or got a snapshot instead of the entry
@@ -194,7 +194,8 @@ export class Proposals {
 
   #inTurn(body: Proposal, cost: number): Promise<Forwarded | undefined> {
     return this.#heavy.run(cost, async () => {
-      if (cost >= TURN_KEYS) for (const _ of this.#options.keyspaceOf(body).store.cost.prepare(unwrap(body))) await this.#options.pause();
+      if (cost >= HEAVY_BATCH_KEYS)
+        for (const _ of this.#options.keyspaceOf(body).store.cost.prepare(unwrap(body))) await this.#options.pause();
       return this.#proposeNow(body);
     });
   }

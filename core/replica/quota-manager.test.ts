@@ -14,7 +14,7 @@ const QUOTA_BYTES = 100_000;
 const TICK_MS = 100;
 const VALUE = ascii("x".repeat(1_000));
 /** The policy without any configuration. */
-const DEFAULT: AutoCompactionPolicy = { mode: "off", givesWay: true };
+const DEFAULT: AutoCompactionPolicy = { mode: "off", compactsForSpace: true };
 
 const keyOf = (n: number): Bytes => ascii(`k${String(n).padStart(4, "0")}`);
 

@@ -16,22 +16,22 @@ import type { Index } from "../raft/types.ts";
 import type { Alarm, CommandBody } from "../store/command.ts";
 import type { StateMachine } from "../store/state-machine.ts";
 import type { Reclaimable } from "../store/version-store-port.ts";
-import type { AlarmKeeper } from "./alarm-manager.ts";
+import type { AlarmManager } from "./alarm-manager.ts";
 import type { AutoCompaction } from "./auto-compaction.ts";
 import {
   COMPACTION_SLICE,
   HISTORY_QUOTA_PART,
   HISTORY_STEP_PART,
-  RELIEF_BYTES_MAX,
-  RELIEF_QUOTA_PART,
-  ROOM_QUOTA_PART,
+  SPACE_FREEING_BYTES_MAX,
+  SPACE_FREEING_QUOTA_PART,
+  DISARM_QUOTA_PART,
   UNFREED_QUOTA_PART,
 } from "./limits.ts";
 import { mayGrow } from "../store/alarms.ts";
 
-export interface SpaceKeeperOptions {
+export interface QuotaManagerOptions {
   readonly store: StateMachine;
-  readonly alarms: AlarmKeeper;
+  readonly alarms: AlarmManager;
   readonly autoCompaction: AutoCompaction;
   readonly isLeading: () => boolean;
   readonly isLearner: () => boolean;
@@ -51,8 +51,8 @@ const NONE: readonly Alarm[] = [];
 const CHECK_INTERVAL_MS = 1_000;
 
 /** Enforces the quota of one keyspace: for this member, and for the cluster while this member leads. */
-export class SpaceKeeper {
-  readonly #options: SpaceKeeperOptions;
+export class QuotaManager {
+  readonly #options: QuotaManagerOptions;
   /** Changes of alarms that are in the log but not applied yet. */
   #pendingAlarms: { readonly index: Index; readonly command: AlarmCommand }[] = [];
   /** Compactions for lack of space that are in the log but not applied yet. */
@@ -65,7 +65,7 @@ export class SpaceKeeper {
   /** Whether the last check found that quota exceeded. */
   #isOver = false;
 
-  constructor(options: SpaceKeeperOptions) {
+  constructor(options: QuotaManagerOptions) {
     this.#options = options;
     this.#configuredQuotaBytes = options.store.quotaBytes;
   }
@@ -87,13 +87,13 @@ export class SpaceKeeper {
     if (!mayGrow(command)) return NONE;
     if (!isLeading()) {
       // The leader decides about the quota. The space of this member's own device concerns only this member.
-      if (!isLow || store.isRelief(command)) return NONE;
+      if (!isLow || store.isSpaceFreeing(command)) return NONE;
     } else {
       const fits = !isLow && this.#freeSpace(bytes, false);
       if (isAlarmed) this.#disarmAlarm(); // hosts that are idle between requests have no ticks
       const raised = this.#raised();
       if (fits && raised.length === 0) return NONE;
-      if (store.isRelief(command) && this.#mayExceed(bytes, isLow)) return store.rules < 2 ? raised : NONE;
+      if (store.isSpaceFreeing(command) && this.#mayExceed(bytes, isLow)) return store.rules < 2 ? raised : NONE;
       if (fits) throw errNoSpace(); // until the alarm is disarmed; in the log, refused writes could fill the disk again
     }
     alarms.raiseNoSpace(isLow ? "the disk is almost full" : "the space quota is exceeded");
@@ -103,7 +103,7 @@ export class SpaceKeeper {
   /** An alarm does not name its cause, but with data well below the quota it is not the quota. */
   #mayOtherDiskBeFull(): boolean {
     const { store, alarms } = this.#options;
-    return alarms.isRaisedElsewhere && store.sizeInUseBytes() <= store.quotaBytes * ROOM_QUOTA_PART;
+    return alarms.isRaisedElsewhere && store.sizeInUseBytes() <= store.quotaBytes * DISARM_QUOTA_PART;
   }
 
   /** Records a proposed alarm change. */
@@ -123,7 +123,7 @@ export class SpaceKeeper {
     if (now - this.#checkedAt < CHECK_INTERVAL_MS) return;
     this.#checkedAt = now;
     if (!isLeading()) this.#enforceFollowerQuota();
-    else if (store.alarms().length > 0) this.#freeSpace(store.quotaBytes * (1 - ROOM_QUOTA_PART), true);
+    else if (store.alarms().length > 0) this.#freeSpace(store.quotaBytes * (1 - DISARM_QUOTA_PART), true);
     this.#disarmAlarm();
   }
 
@@ -142,8 +142,8 @@ export class SpaceKeeper {
   #disarmAlarm(): void {
     const { store, alarms, logReserve, monotonicMs, hasReplayed } = this.#options;
     if (!hasReplayed()) return; // an alarm from before the start would look like a new one
-    const hasSpace = logReserve() === "ok" && store.sizeInUseBytes() <= store.quotaBytes * ROOM_QUOTA_PART;
-    alarms.withdrawNoSpace(monotonicMs(), hasSpace);
+    const hasSpace = logReserve() === "ok" && store.sizeInUseBytes() <= store.quotaBytes * DISARM_QUOTA_PART;
+    alarms.disarmNoSpace(monotonicMs(), hasSpace);
   }
 
   /** The NOSPACE alarms that will be active when the next entry is applied. */
@@ -163,9 +163,9 @@ export class SpaceKeeper {
   /** Whether a space-freeing transaction may be written although the store is full. */
   #mayExceed(bytes: number, isLow: boolean): boolean {
     const { store } = this.#options;
-    if (isLow) return bytes <= RELIEF_BYTES_MAX;
+    if (isLow) return bytes <= SPACE_FREEING_BYTES_MAX;
     this.#freeSpace(bytes, true);
-    return store.sizeInUseBytes() + bytes <= store.quotaBytes * (1 + RELIEF_QUOTA_PART);
+    return store.sizeInUseBytes() + bytes <= store.quotaBytes * (1 + SPACE_FREEING_QUOTA_PART);
   }
 
   /**
@@ -188,7 +188,7 @@ export class SpaceKeeper {
     const { quotaBytes, revision, compactedRevision } = store;
     const part = {
       after: this.#pendingCompactions.at(-1)?.revision ?? compactedRevision,
-      upTo: autoCompaction.spare(monotonicMs(), revision),
+      upTo: autoCompaction.compactableRevision(monotonicMs(), revision),
     };
     if (part.upTo <= part.after) return 0;
     const step = quotaBytes * HISTORY_STEP_PART;

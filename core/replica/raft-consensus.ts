@@ -18,7 +18,7 @@ import type { Ready } from "../raft/ready.ts";
 import type { Contradiction } from "../raft/state.ts";
 import type { Status } from "../raft/status.ts";
 import type { Config, Index, NodeId, SnapshotMeta, Term } from "../raft/types.ts";
-import { FIRST_RULES } from "../store/state-machine-version.ts";
+import { FIRST_STATE_VERSION } from "../store/state-machine-version.ts";
 import { Admission } from "./admission.ts";
 import {
   type Consensus,
@@ -31,7 +31,7 @@ import {
 import { type Beginning, beginLog } from "./log-beginning.ts";
 import type { Identity, LogStorage, Start } from "./log-storage-port.ts";
 import { LogWriter } from "./log-writer.ts";
-import { OwnStarts } from "./own-starts.ts";
+import { StartHistory } from "./start-history.ts";
 import { ReadRounds } from "./read-rounds.ts";
 import { SnapshotTransfer } from "./snapshot-transfer.ts";
 import type { PeerRefusal, Transport } from "./transport-port.ts";
@@ -78,7 +78,7 @@ export class RaftConsensus implements Consensus {
   #identity: Identity | null = null;
   #node: RaftNode | null = null;
   #boot = 0;
-  #starts = new OwnStarts({ boot: 0 }, 0);
+  #starts = new StartHistory({ boot: 0 }, 0);
   #stopped = false;
   #pumping = false;
   #pumpPlanned = false;
@@ -114,7 +114,7 @@ export class RaftConsensus implements Consensus {
     this.#transport = options.transport;
     this.#limits = { ...DEFAULT_LIMITS, maxUnpersistedReadys: WRITES_MAX, ...options.limits };
     this.#reads = new ReadRounds({
-      ask: (ctx) => {
+      requestIndex: (ctx) => {
         const { ok } = this.#node!.readIndex(ctx);
         this.#pump();
         return ok;
@@ -189,7 +189,7 @@ export class RaftConsensus implements Consensus {
       restored = meta.id;
     });
     this.#boot = recovered.boot;
-    this.#starts = new OwnStarts(recovered, this.startId);
+    this.#starts = new StartHistory(recovered, this.startId);
     if (recovered.repairs.length > 0) this.#options.onRepairs?.(recovered.repairs);
     const { identity, hard, entries, beginning } = await beginLog(this.#storage, recovered, this.#options.begin, (index) =>
       this.#options.onNotice("info", "converted the log of a single member to that of a cluster with one member", { index }),
@@ -226,8 +226,9 @@ export class RaftConsensus implements Consensus {
       // The transport may still deliver requests for a moment after this member has failed or stopped.
       call: (from, request) => this.#host?.answer(from, request) ?? Promise.reject(errStopped()),
       greet: () => ({ clusterId: this.identity.clusterId, members: this.members(), configIndex: this.#config.index }),
-      admit: (peer) => this.#admission.judge(peer, { ...this.#config, agreed: this.#agreed(), rules: this.#host?.rules() ?? FIRST_RULES }),
-      turnedAway: (...refused) => this.#turnedAway(...refused),
+      admit: (peer) =>
+        this.#admission.judge(peer, { ...this.#config, agreed: this.#agreed(), rules: this.#host?.rules() ?? FIRST_STATE_VERSION }),
+      refusedByPeer: (...refused) => this.#refusedByPeer(...refused),
       readSnapshot: (id, offset) => skipBytes(offset, this.#storage.readSnapshot(id)),
       unreachable: (peer) => {
         if (this.#node === null || this.#stopped) return;
@@ -262,7 +263,7 @@ export class RaftConsensus implements Consensus {
     if (this.#leading) this.#handOver();
     this.#stopped = true;
     this.#snapshots.cancel();
-    this.#storage.waitNoMore?.();
+    this.#storage.cancelSpaceWaits?.();
     await this.#writer.idle();
     this.#reads.fail(errStopped());
     this.#failChanges(errStopped());
@@ -344,8 +345,8 @@ export class RaftConsensus implements Consensus {
     }
   }
 
-  /** See `Consensus.askLeader`. */
-  askLeader(request: unknown, timeoutMs: number): Promise<unknown> {
+  /** See `Consensus.callLeader`. */
+  callLeader(request: unknown, timeoutMs: number): Promise<unknown> {
     if (this.#leader === null || this.#leader === this.identity.memberId) return Promise.reject(errNoLeader());
     return this.#transport.call(this.#leader, request, timeoutMs);
   }
@@ -479,7 +480,7 @@ export class RaftConsensus implements Consensus {
     return committed || this.#node === null ? current : this.#node.configAt(this.#node.status().commit)?.config;
   }
 
-  #turnedAway(by: NodeId, { kind, message }: PeerRefusal, claimed: number): void {
+  #refusedByPeer(by: NodeId, { kind, message }: PeerRefusal, claimed: number): void {
     if (this.#host === null || this.#removed) return;
     if (kind === "removed") this.#leaveCluster();
     else if (kind === "replaced") this.#fail(errNotAdmitted(by, kind, message));

@@ -7,7 +7,7 @@ import { ReadRounds } from "./read-rounds.ts";
 function begin(meanwhile: (reads: ReadRounds, ctx: string) => void) {
   let over: QuorateError | null = null;
   const reads: ReadRounds = new ReadRounds({
-    ask: (ctx) => {
+    requestIndex: (ctx) => {
       meanwhile(reads, ctx);
       return true;
     },

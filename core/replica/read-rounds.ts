@@ -7,7 +7,7 @@ import type { Index } from "../raft/types.ts";
 
 export interface ReadRoundsOptions {
   /** Requests a read index. The response may be handled synchronously. @returns false if the request was not sent */
-  readonly ask: (ctx: string) => boolean;
+  readonly requestIndex: (ctx: string) => boolean;
   /** Prefix for the ids of requests. Must be unique to this member and this run. */
   readonly name: () => string;
   readonly applied: () => Index;
@@ -107,7 +107,7 @@ export class ReadRounds {
     const round: Round = { ctx: `${this.#options.name()}.${++this.#count}`, since, index: null, waiting: [...waiting] };
     this.#round = round;
     this.#retryAt = this.#options.ticks() + this.#options.electionTicks;
-    if (!this.#options.ask(round.ctx)) this.#retryAt = this.#options.ticks() + 1;
+    if (!this.#options.requestIndex(round.ctx)) this.#retryAt = this.#options.ticks() + 1;
     return round;
   }
 

@@ -9,7 +9,12 @@ import { InvariantError, assert } from "../invariant.ts";
 import { type QuorateError, errBadField, errLeaderChanged, errNotLeader, errNotUpgraded, errStopped } from "../errors.ts";
 import type { Entry, Index, SnapshotMeta, Term } from "../raft/types.ts";
 import type { Applied, CommandBody, LeaseId, ResultOf, Outcome } from "../store/command.ts";
-import { AUTHOR_RULES, FIRST_RULES, GENERAL_RULES, NAMESPACE_RULES } from "../store/state-machine-version.ts";
+import {
+  AUTHOR_STATE_VERSION,
+  FIRST_STATE_VERSION,
+  GENERAL_STATE_VERSION,
+  NAMESPACE_STATE_VERSION,
+} from "../store/state-machine-version.ts";
 import { checkSession } from "../store/sessions.ts";
 import type { StateWriter } from "../store/snapshot/snapshot.ts";
 import { StateMachine } from "../store/state-machine.ts";
@@ -23,10 +28,10 @@ import { Membership } from "./membership.ts";
 import { Leadership } from "./leadership.ts";
 import { Proposals } from "./proposals.ts";
 import type { ReplicaOptions } from "./replica-options.ts";
-import { RulesKeeper } from "./version-monitor.ts";
+import { VersionMonitor } from "./version-monitor.ts";
 import { SnapshotTaker } from "./snapshot-taker.ts";
 import type { StoreTime } from "./store-clock.ts";
-import { TimeKeeper } from "./time-keeper.ts";
+import { ClockSync } from "./clock-sync.ts";
 import { Keyspace, type KeyspaceHost } from "./keyspace.ts";
 import { ReplicaStats } from "./stats.ts";
 import type { SessionRow } from "../store/state-storage-port.ts";
@@ -40,12 +45,12 @@ export class Replica implements Member {
   readonly #options: ReplicaOptions;
   readonly #consensus: ReplicaOptions["consensus"];
   readonly #store: StateMachine;
-  readonly #time: TimeKeeper;
+  readonly #time: ClockSync;
   readonly #snapshots: SnapshotTaker;
   readonly #membership: Membership;
   readonly #leadership: Leadership;
   readonly #proposals: Proposals;
-  readonly #versionMonitor: RulesKeeper;
+  readonly #versionMonitor: VersionMonitor;
   readonly #authLimit: AuthLimit;
   /** By namespace. The default store comes first, under null. */
   readonly #keyspaces = new Map<string | null, Keyspace>();
@@ -96,10 +101,10 @@ export class Replica implements Member {
       // A stopping leader transfers leadership, which need not be logged.
       onNotice: (...entry) => void (this.#stopping || options.onNotice(...entry)),
     });
-    const askLeader = (request: unknown, here: () => Promise<unknown>, signal?: AbortSignal): Promise<unknown> =>
-      this.#leadership.ask(request, here, 0, signal);
-    const termLed = (): Term | null => (this.#leadership.leading ? this.#leadership.term : null);
-    this.#time = new TimeKeeper({
+    const callLeader = (request: unknown, here: () => Promise<unknown>, signal?: AbortSignal): Promise<unknown> =>
+      this.#leadership.call(request, here, 0, signal);
+    const leaderTerm = (): Term | null => (this.#leadership.leading ? this.#leadership.term : null);
+    this.#time = new ClockSync({
       clock,
       isClockRight: options.deadlines?.areStored ?? false,
       store: {
@@ -108,10 +113,10 @@ export class Replica implements Member {
         },
         sessions: () => this.#sessions(),
       },
-      termLed,
+      leaderTerm,
       isCaughtUp: () => this.#appliedIndex >= this.#inheritedIndex,
       propose: (command, session) => this.#proposals.propose({ ...command, session }),
-      askLeader,
+      callLeader,
       background,
       onNotice: options.onNotice,
     });
@@ -148,17 +153,17 @@ export class Replica implements Member {
       strictReconfigCheck: options.strictReconfigCheck,
       maxLearners: options.maxLearners,
       attributes: options.attributes,
-      askLeader,
+      callLeader,
       readBarrier: () => this.readBarrier(),
       untilTick: () => this.#leadership.untilTick(),
       onNotice: options.onNotice,
     });
-    this.#versionMonitor = new RulesKeeper({
+    this.#versionMonitor = new VersionMonitor({
       consensus: this.#consensus,
       store: this.#store,
       storeMs: () => this.#time.now().dueMs,
-      newest: GENERAL_RULES,
-      atOnce: options.namespaces === undefined ? FIRST_RULES : NAMESPACE_RULES,
+      newest: GENERAL_STATE_VERSION,
+      atOnce: options.namespaces === undefined ? FIRST_STATE_VERSION : NAMESPACE_STATE_VERSION,
       holdMs: options.upgradeHoldMs ?? Infinity,
       raise: (rules) => background("raising the state-machine version", () => this.propose({ kind: "rules", rules })),
       onNotice: options.onNotice,
@@ -167,8 +172,8 @@ export class Replica implements Member {
       ...options,
       cluster: this,
       isFull: (reserve) => this.#leaseCount >= (options.leasesMax ?? LEASES_MAX) + reserve,
-      termLed,
-      askLeader,
+      leaderTerm,
+      callLeader,
       background,
       appliedIndex: () => this.#appliedIndex,
       hasReplayed: () => this.#appliedIndex >= this.#lastAtStart,
@@ -188,7 +193,7 @@ export class Replica implements Member {
   async #untilUpgraded(): Promise<void> {
     const { clock } = this.#options;
     const deadline = clock.monotonicMs() + FORWARD_MS_MAX;
-    while (this.#store.rules < NAMESPACE_RULES) {
+    while (this.#store.rules < NAMESPACE_STATE_VERSION) {
       if (clock.monotonicMs() > deadline) throw errNotUpgraded();
       await this.#leadership.untilTick();
     }
@@ -289,7 +294,7 @@ export class Replica implements Member {
 
   async #proposeWith(body: CommandBody, attributes: ProposalAttributes): Promise<Applied> {
     if (attributes.session !== undefined) checkSession(attributes.session);
-    if (this.#store.rules >= AUTHOR_RULES) return this.#proposals.propose({ ...body, ...attributes });
+    if (this.#store.rules >= AUTHOR_STATE_VERSION) return this.#proposals.propose({ ...body, ...attributes });
     const { author: _, ...known } = attributes;
     return this.#proposals.propose({ ...body, ...known });
   }
@@ -424,8 +429,8 @@ export class Replica implements Member {
   // ---- periodic work
 
   /** When `tick` has to be called next, on the monotonic clock in milliseconds; undefined if nothing is scheduled. */
-  get nextDutyMs(): number | undefined {
-    return this.#leadership.leading ? this.defaultKeyspace.lessor.nextDutyMs : undefined;
+  get nextTickDueMs(): number | undefined {
+    return this.#leadership.leading ? this.defaultKeyspace.lessor.nextTickDueMs : undefined;
   }
 
   /** Advances time. Call about ten times a second. Never throws; errors are reported through `onNotice` and `onFailed`. */

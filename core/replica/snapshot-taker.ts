@@ -8,7 +8,7 @@ import type { StateWriter } from "../store/snapshot/snapshot.ts";
 import type { StateMachine } from "../store/state-machine.ts";
 import type { Clock } from "./clock-port.ts";
 import type { Consensus } from "./consensus-port.ts";
-import { SNAPSHOT_REST } from "./limits.ts";
+import { SNAPSHOT_BACKOFF } from "./limits.ts";
 import { type FrozenState, writeForMembers } from "../store/snapshot/state-snapshots.ts";
 
 export interface SnapshotTakerOptions {
@@ -17,7 +17,7 @@ export interface SnapshotTakerOptions {
   readonly clock: Clock;
   /** Yields to the event loop. Called between slices. */
   readonly pause: () => Promise<void>;
-  /** Take a snapshot after this many entries; see also `SNAPSHOT_REST`. */
+  /** Take a snapshot after this many entries; see also `SNAPSHOT_BACKOFF`. */
   readonly entriesMax: number;
   /** Take a snapshot after this many bytes of log. */
   readonly bytesMax: number;
@@ -56,7 +56,7 @@ export class SnapshotTaker {
   /** Whether enough entries or bytes were applied since the last snapshot. */
   get isDue(): boolean {
     const { entriesMax, bytesMax, clock } = this.#options;
-    if (this.#bytes >= bytesMax || this.#entries >= entriesMax * SNAPSHOT_REST.ENTRIES_TIMES) return true;
+    if (this.#bytes >= bytesMax || this.#entries >= entriesMax * SNAPSHOT_BACKOFF.ENTRIES_TIMES) return true;
     return this.#entries >= entriesMax && clock.monotonicMs() >= this.#backoffUntil;
   }
 
@@ -86,7 +86,7 @@ export class SnapshotTaker {
     try {
       const meta = await consensus.snapshot({ index, term, id: `${term}-${index}` }, this.#chunksOf(frozen, writeForMembers));
       const millis = Math.round(clock.monotonicMs() - began);
-      if (millis >= SNAPSHOT_REST.MS_MIN) this.#backoffUntil = began + millis * (1 + SNAPSHOT_REST.TIMES);
+      if (millis >= SNAPSHOT_BACKOFF.MS_MIN) this.#backoffUntil = began + millis * (1 + SNAPSHOT_BACKOFF.TIMES);
       onTaken({ index, bytes: meta.size, millis });
     } catch (error) {
       this.#entries += entries;

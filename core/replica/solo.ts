@@ -10,7 +10,7 @@ import { errStopped } from "../errors.ts";
 import type { Entry, Index, SnapshotMeta, Term } from "../raft/types.ts";
 import type { Consensus, ConsensusHost, ConsensusStatus, MemberMeta, Proposed } from "./consensus-port.ts";
 import type { Identity, LogStorage, Recovered } from "./log-storage-port.ts";
-import { GatheredEntries, WithoutPeers } from "./without-peers.ts";
+import { EntryBatcher, WithoutPeers } from "./without-peers.ts";
 
 /** Number of entries applied at once during replay, which limits how long the event loop is blocked. */
 const REPLAY_SLICE = 5_000;
@@ -40,7 +40,7 @@ export class Solo extends WithoutPeers implements Consensus {
   #term: Term = 0;
   #last: Index = 0;
   #applied: Index = 0;
-  readonly #gathered: GatheredEntries;
+  readonly #gathered: EntryBatcher;
   #writing = false;
   #stopped = false;
   #idle: (() => void)[] = [];
@@ -48,7 +48,7 @@ export class Solo extends WithoutPeers implements Consensus {
   constructor(options: SoloOptions) {
     super(options.meta);
     this.#options = options;
-    this.#gathered = new GatheredEntries(() => this.#write(), options.defer);
+    this.#gathered = new EntryBatcher(() => this.#write(), options.defer);
     this.#storage = options.storage;
   }
 
@@ -86,7 +86,7 @@ export class Solo extends WithoutPeers implements Consensus {
 
   propose(data: Uint8Array): Proposed {
     if (this.#stopped || this.#host === null) return { ok: false, why: "stopped", leader: null };
-    if (!this.#gathered.hasRoom(data.length)) return { ok: false, why: "overloaded", leader: this.identity.memberId };
+    if (!this.#gathered.hasCapacity(data.length)) return { ok: false, why: "overloaded", leader: this.identity.memberId };
     const entry: Entry = { term: this.#term, index: ++this.#last, kind: "data", data };
     this.#gathered.add(entry);
     return { ok: true, term: entry.term, index: entry.index };

@@ -57,10 +57,10 @@ test("refusals of several members at the same time do not stop it, but a later o
 
   const { consensus, peers } = await start(new CopiedStorage(disk));
   const claimed = consensus.starts.length;
-  for (const by of ["2", "3"]) peers.turnedAway(by, REFUSAL, claimed);
+  for (const by of ["2", "3"]) peers.refusedByPeer(by, REFUSAL, claimed);
   for (let step = 0; step < 100; step++) await Promise.resolve();
   expect([claimed, consensus.starts.length, failures]).toEqual([2, 1, []]);
-  peers.turnedAway("2", REFUSAL, 1);
+  peers.refusedByPeer("2", REFUSAL, 1);
   for (let step = 0; step < 100; step++) await Promise.resolve();
   expect(failures).toMatchObject([{ reason: "notAdmitted" }]);
   await consensus.stop();

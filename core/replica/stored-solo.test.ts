@@ -52,7 +52,7 @@ class Sleeper {
       tickMs: 100,
       snapshotEntries: 1_000_000,
       quotaBytes: 2 ** 30,
-      autoCompaction: { mode: "off", givesWay: true },
+      autoCompaction: { mode: "off", compactsForSpace: true },
       strictReconfigCheck: true,
       attributes: () => null,
       onFailed: (error) => this.failures.push(error),
@@ -191,13 +191,13 @@ describe("StoredSolo", () => {
     one.replica.tick();
     await settle();
     expect(one.keys()).toEqual(["a"]);
-    expect(one.replica.nextDutyMs).toBe(one.now + 1_000);
+    expect(one.replica.nextTickDueMs).toBe(one.now + 1_000);
     one.now += 1_000;
     await one.wake();
     one.replica.tick();
     one.replica.tick(); // called twice, like an alarm
     await settle();
-    expect([one.keys(), one.replica.store.leaseIds(), one.replica.nextDutyMs]).toEqual([[], [], undefined]);
+    expect([one.keys(), one.replica.store.leaseIds(), one.replica.nextTickDueMs]).toEqual([[], [], undefined]);
     expect(one.replica.defaultKeyspace.stats.leasesExpired).toBe(1);
   });
 
@@ -212,7 +212,7 @@ describe("StoredSolo", () => {
     await one.wake();
     one.replica.tick();
     await settle();
-    expect([one.replica.store.leaseIds(), one.replica.nextDutyMs]).toEqual([[], undefined]);
+    expect([one.replica.store.leaseIds(), one.replica.nextTickDueMs]).toEqual([[], undefined]);
   });
 
   test("compacted data is freed in separate transactions", async () => {

@@ -13,7 +13,7 @@ import { type QuorateError, errNotStored, errStopped, errUnsupported, isQuorateE
 import type { Entry, Index, SnapshotMeta, Term } from "../raft/types.ts";
 import type { Consensus, ConsensusStatus, MemberMeta, Proposed, StoredHost } from "./consensus-port.ts";
 import type { Identity } from "./log-storage-port.ts";
-import { GatheredEntries, WithoutPeers } from "./without-peers.ts";
+import { EntryBatcher, WithoutPeers } from "./without-peers.ts";
 
 /** The term never changes: without a log, there are no entries of earlier terms to distinguish. The value is that of a new etcd cluster. */
 const TERM: Term = 2;
@@ -45,7 +45,7 @@ export class StoredSolo extends WithoutPeers implements Consensus {
   #host: StoredHost | null = null;
   #last: Index;
   #applied: Index;
-  readonly #gathered: GatheredEntries;
+  readonly #gathered: EntryBatcher;
   /** The sync in progress; null if there is none. Resolves even if the sync fails. */
   #syncing: Promise<void> | null = null;
   #stopped = false;
@@ -53,7 +53,7 @@ export class StoredSolo extends WithoutPeers implements Consensus {
   constructor(options: StoredSoloOptions) {
     super(options.meta);
     this.#options = options;
-    this.#gathered = new GatheredEntries(() => this.#write(), options.defer);
+    this.#gathered = new EntryBatcher(() => this.#write(), options.defer);
     this.identity = options.identity;
     this.#last = this.#applied = options.appliedIndex;
   }
@@ -66,7 +66,7 @@ export class StoredSolo extends WithoutPeers implements Consensus {
 
   propose(data: Uint8Array): Proposed {
     if (this.#stopped || this.#host === null) return { ok: false, why: "stopped", leader: null };
-    if (!this.#gathered.hasRoom(data.length)) return { ok: false, why: "overloaded", leader: this.identity.memberId };
+    if (!this.#gathered.hasCapacity(data.length)) return { ok: false, why: "overloaded", leader: this.identity.memberId };
     const entry: Entry = { term: TERM, index: ++this.#last, kind: "data", data };
     this.#gathered.add(entry);
     return { ok: true, term: entry.term, index: entry.index };

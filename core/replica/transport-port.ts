@@ -23,7 +23,7 @@ export interface PeerClaim {
   readonly diskId: string;
   /** See `MemberMeta.rules`. */
   readonly rules?: number | undefined;
-  /** See `OwnStarts.known`. Absent for members of earlier releases. */
+  /** See `StartHistory.known`. Absent for members of earlier releases. */
   readonly starts?: readonly Start[] | undefined;
   /** Its disk is a copy. It must not replace the original while that is running. */
   readonly amnesiac?: boolean | undefined;
@@ -45,14 +45,14 @@ export interface TransportHost {
   /** Answers a call from a peer. An error reaches the caller as a `QuorateError` with the same code and reason. */
   call(from: NodeId, request: unknown): Promise<unknown>;
   /** Answers a process that is not a member yet with the list of members, so that it can join. */
-  greet(): Greeting;
+  greet(): JoinResponse;
   /** Decides whether to talk to a member, for incoming and outgoing connections. @returns null if the peer is admitted */
   admit(peer: PeerClaim): PeerRefusal | null;
   /**
    * Called when a peer refuses this member. The transport logs it.
    * @param claimed how many `starts` this member has claimed to remember on that connection
    */
-  turnedAway(by: NodeId, refusal: PeerRefusal, claimed: number): void;
+  refusedByPeer(by: NodeId, refusal: PeerRefusal, claimed: number): void;
   /** Reads the chunks of a snapshot on this member, without the first `offset` bytes. @throws QuorateError notFound */
   readSnapshot(id: string, offset: number): AsyncIterable<Uint8Array>;
   /** A connection to a peer broke, or messages to it were dropped. */
@@ -65,7 +65,7 @@ export interface TransportHost {
 }
 
 /** The response to a process that wants to join. */
-export interface Greeting {
+export interface JoinResponse {
   readonly clusterId: string;
   /** `ConsensusMember`s. Not validated if they were received over the network. */
   readonly members: readonly unknown[];

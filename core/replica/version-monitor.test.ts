@@ -1,7 +1,7 @@
 import { beforeEach, expect, test } from "vitest";
-import { FIRST_RULES, NAMESPACE_RULES, RULES } from "../store/state-machine-version.ts";
+import { FIRST_STATE_VERSION, NAMESPACE_STATE_VERSION, LATEST_STATE_VERSION } from "../store/state-machine-version.ts";
 import { ALWAYS, type Consensus, type MemberMeta } from "./consensus-port.ts";
-import { RulesKeeper } from "./version-monitor.ts";
+import { VersionMonitor } from "./version-monitor.ts";
 
 const HOLD_MS = 3_600_000;
 /** Real timestamps are larger than any hold time. */
@@ -19,30 +19,30 @@ let members: Record<string, Known>;
 let store: { rules: number };
 let now: number;
 let logs: string[];
-let monitor: RulesKeeper;
+let monitor: VersionMonitor;
 let atOnce: number;
 
 beforeEach(() => {
-  atOnce = FIRST_RULES;
+  atOnce = FIRST_STATE_VERSION;
   now = BEGIN_MS;
   store = { rules: 1 };
   logs = [];
-  const upgraded = (): Known => ({ meta: { boot: 2, start: 5, rules: RULES, rulesSince: BEGIN_MS }, active: true, boot: 2 });
+  const upgraded = (): Known => ({ meta: { boot: 2, start: 5, rules: LATEST_STATE_VERSION, rulesSince: BEGIN_MS }, active: true, boot: 2 });
   members = { 1: upgraded(), 2: upgraded(), 3: upgraded() };
   monitor = monitorOf();
 });
 
-function monitorOf(): RulesKeeper {
+function monitorOf(): VersionMonitor {
   const consensus = {
     identity: { memberId: "1" },
     members: () => Object.entries(members).map(([id, { meta }]) => ({ id, learner: id === "3", meta })),
     raftStatus: () => ({ progress: Object.fromEntries(Object.entries(members).filter(([id]) => id !== "1")) }),
   } as unknown as Consensus;
-  return new RulesKeeper({
+  return new VersionMonitor({
     consensus,
     store,
     storeMs: () => now,
-    newest: RULES,
+    newest: LATEST_STATE_VERSION,
     atOnce,
     holdMs: HOLD_MS,
     raise: (rules) => void (store.rules = rules),
@@ -62,21 +62,24 @@ test("a newer version takes effect when every member has supported it for the ho
   run(HOLD_MS - 1_000);
   expect([store.rules, logs]).toEqual([1, ["members can return to the earlier release for another 1 h"]]);
   run(2_000);
-  expect([store.rules, logs.at(-1)]).toEqual([RULES, "the upgrade is complete: members can no longer return to the earlier release"]);
+  expect([store.rules, logs.at(-1)]).toEqual([
+    LATEST_STATE_VERSION,
+    "the upgrade is complete: members can no longer return to the earlier release",
+  ]);
 });
 
 test("a new cluster cannot be downgraded, so it neither waits nor logs an upgrade", () => {
   for (const member of Object.values(members)) member.meta = { ...member.meta, rulesSince: ALWAYS };
   run(2_000);
-  expect([store.rules, logs]).toEqual([RULES, []]);
+  expect([store.rules, logs]).toEqual([LATEST_STATE_VERSION, []]);
 });
 
 test("a joining member does not restart the hold time", () => {
-  members[4] = { meta: { boot: 1, start: 6, rules: RULES, rulesSince: ALWAYS }, active: true, boot: 1 };
+  members[4] = { meta: { boot: 1, start: 6, rules: LATEST_STATE_VERSION, rulesSince: ALWAYS }, active: true, boot: 1 };
   run(HOLD_MS - 1_000);
   expect(store.rules).toBe(1);
   run(3_000);
-  expect(store.rules).toBe(RULES);
+  expect(store.rules).toBe(LATEST_STATE_VERSION);
 });
 
 test("the hold time continues when the leader changes or restarts", () => {
@@ -84,7 +87,7 @@ test("the hold time continues when the leader changes or restarts", () => {
   expect(store.rules).toBe(1);
   monitor = monitorOf();
   run(1_000);
-  expect(store.rules).toBe(RULES);
+  expect(store.rules).toBe(LATEST_STATE_VERSION);
 });
 
 test.each<[string, () => void]>([
@@ -99,10 +102,10 @@ test.each<[string, () => void]>([
 });
 
 test("a required version takes effect immediately, and later ones after the hold time", () => {
-  atOnce = NAMESPACE_RULES;
+  atOnce = NAMESPACE_STATE_VERSION;
   monitor = monitorOf();
   run(2_000);
-  expect(store.rules).toBe(NAMESPACE_RULES);
+  expect(store.rules).toBe(NAMESPACE_STATE_VERSION);
   run(HOLD_MS);
-  expect(store.rules).toBe(RULES);
+  expect(store.rules).toBe(LATEST_STATE_VERSION);
 });

@@ -8,11 +8,11 @@
  * The start of the hold time is in the cluster configuration (`MemberMeta.rulesSince`), so only a downgrade resets it, not a restart or a
  * change of leader. A new cluster does not wait, because it has no earlier release to return to.
  */
-import { FIRST_RULES } from "../store/state-machine-version.ts";
+import { FIRST_STATE_VERSION } from "../store/state-machine-version.ts";
 import type { StateMachine } from "../store/state-machine.ts";
 import { ALWAYS, type Consensus, type ConsensusMember } from "./consensus-port.ts";
 
-export interface RulesKeeperOptions {
+export interface VersionMonitorOptions {
   readonly consensus: Consensus;
   readonly store: Pick<StateMachine, "rules">;
   /** Time of the store in milliseconds. */
@@ -33,23 +33,23 @@ const CHECK_INTERVAL_MS = 1_000;
 const RETRY_MS = 10_000;
 
 /** Decides when a newer version takes effect, while this member leads. */
-export class RulesKeeper {
-  readonly #options: RulesKeeperOptions;
+export class VersionMonitor {
+  readonly #options: VersionMonitorOptions;
   /** The active version at the last check; null before the first. */
   #activeVersion: number | null = null;
   #checkedAt = -Infinity;
   #raisedAt = -Infinity;
   /** The last version announced in the log, to announce each only once. */
-  #announced = FIRST_RULES;
+  #announced = FIRST_STATE_VERSION;
 
-  constructor(options: RulesKeeperOptions) {
+  constructor(options: VersionMonitorOptions) {
     this.#options = options;
   }
 
   /** @param now time of the monotonic clock in milliseconds @param leading whether this member leads */
   tick(now: number, leading: boolean): void {
     // The first clients of a new cluster should already get the newest version.
-    const mayBeNew = leading && this.#options.store.rules === FIRST_RULES;
+    const mayBeNew = leading && this.#options.store.rules === FIRST_STATE_VERSION;
     if (!mayBeNew && now - this.#checkedAt < CHECK_INTERVAL_MS) return;
     this.#checkedAt = now;
     this.#logRaised();
@@ -57,7 +57,7 @@ export class RulesKeeper {
     const members = consensus.members();
     const since = Math.max(...members.map(({ meta }) => meta.rulesSince ?? Infinity));
     const leftMs = since + holdMs - storeMs();
-    const known = Math.min(newest, ...members.map(({ meta }) => meta.rules ?? FIRST_RULES));
+    const known = Math.min(newest, ...members.map(({ meta }) => meta.rules ?? FIRST_STATE_VERSION));
     const isUrgent = leftMs > 0 && store.rules < Math.min(known, atOnce);
     const next = isUrgent ? Math.min(known, atOnce) : known;
     if (!leading || next <= store.rules || now - this.#raisedAt < RETRY_MS || !this.#areRunning(members)) return;

@@ -20,7 +20,7 @@ export abstract class WithoutPeers {
 
   tick(): void {} // there are no timeouts without peers
 
-  askLeader(): Promise<unknown> {
+  callLeader(): Promise<unknown> {
     return Promise.reject(errNoLeader()); // this member always leads, so it is only called after the member has stopped
   }
 
@@ -42,7 +42,7 @@ export abstract class WithoutPeers {
 }
 
 /** Collects entries while a write is in progress, so that they share the next one (group commit). */
-export class GatheredEntries {
+export class EntryBatcher {
   readonly #write: () => void;
   readonly #defer: (task: () => void) => void;
   #entries: Entry[] = [];
@@ -65,7 +65,7 @@ export class GatheredEntries {
   }
 
   /** Whether this many more bytes fit the limits, which include entries being written. */
-  hasRoom(bytes: number): boolean {
+  hasCapacity(bytes: number): boolean {
     return this.#count < PENDING_PROPOSALS_MAX && this.#bytes + bytes <= PENDING_BYTES_MAX;
   }
 

@@ -33,14 +33,14 @@ export class Alarms {
 
   /**
    * Refuses a command that may not be executed while an alarm is raised.
-   * @param isRelief whether a command that may add data serves to free space
+   * @param isSpaceFreeing whether a command that may add data serves to free space
    * @throws QuorateError corrupt, noSpace
    */
-  refuse(command: CommandBody, isRelief: (command: CommandBody) => boolean): void {
+  refuse(command: CommandBody, isSpaceFreeing: (command: CommandBody) => boolean): void {
     // As in etcd, users can be changed and can log in: an operator must be able to disarm an alarm.
     if (this.#raised.length === 0 || command.kind === "alarm" || command.kind === "auth") return;
     if (this.has("corrupt")) throw errCorrupt();
-    if (this.has("nospace") && mayGrow(command) && !isRelief(command)) throw errNoSpace();
+    if (this.has("nospace") && mayGrow(command) && !isSpaceFreeing(command)) throw errNoSpace();
   }
 
   /** A duplicate alarm would stay active after an operator disarmed it. @throws InvariantError */

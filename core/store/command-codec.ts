@@ -7,7 +7,7 @@
  * a new version, and the meaning of a kind never changes.
  */
 import { type Bytes, ascii } from "../bytes/bytes.ts";
-import { CommonBuffer } from "../bytes/common-buffer.ts";
+import { SlabAllocator } from "../bytes/slab-allocator.ts";
 import { utf8Decode, utf8Encode } from "../bytes/utf8.ts";
 import { MsgpackReader, MsgpackWriter, errMalformed } from "../bytes/msgpack.ts";
 import { QuorateError } from "../errors.ts";
@@ -30,7 +30,7 @@ import {
 } from "./command.ts";
 import { AUTHOR_BYTES_MAX } from "./author.ts";
 import { numberOf } from "./numbered-names.ts";
-import { RULES } from "./state-machine-version.ts";
+import { LATEST_STATE_VERSION } from "./state-machine-version.ts";
 import { isSameContent } from "./same-content.ts";
 import type { AuthChange } from "./auth/auth-change.ts";
 import type { V2Command } from "./v2-tree/v2-command.ts";
@@ -108,7 +108,7 @@ function nameOf<T extends string>(names: readonly T[], number: number, what: str
 // ---- encoding
 
 /** Commands leave the log in the order in which they entered it. */
-const common = new CommonBuffer();
+const common = new SlabAllocator();
 
 /** Encodes a command in the oldest version that supports everything in it. @returns a new array, whose buffer may contain others too */
 export function encodeCommand(command: Command): Uint8Array {
@@ -469,7 +469,7 @@ function readBody(reader: MsgpackReader, kind: StoreCommand["kind"], typed: bool
 /** Rejects an unsupported state-machine version, because later entries could not be applied. */
 function readStateVersion(reader: MsgpackReader): number {
   const rules = reader.number();
-  if (rules > RULES) throw errUnknownCommand(`rules ${rules}`);
+  if (rules > LATEST_STATE_VERSION) throw errUnknownCommand(`rules ${rules}`);
   return rules;
 }
 

@@ -1,10 +1,10 @@
 /** Admission policy of a proposer. None of this is replicated behaviour, so it may differ between members and releases. */
 import { isQuorateError, errTooManyRequests } from "../errors.ts";
 import type { StoreCommand, CommandSession } from "./command.ts";
-import { deletionEffort, deletionsOf } from "./deletions.ts";
+import { deletionCost, deletionsOf } from "./deletions.ts";
 import { writableBy } from "./invariants.ts";
-import { checkEffort, effortOf } from "./mvcc/txn-cost.ts";
-import { checkOldValues, oldValuesEffort } from "./old-values.ts";
+import { checkTxnCost, txnCost } from "./mvcc/txn-cost.ts";
+import { checkOldValues, oldValuesCost } from "./old-values.ts";
 import type { StoreState } from "./store-state.ts";
 
 /** Estimates and limits the work that a command causes in one store. */
@@ -18,16 +18,16 @@ export class CommandCost {
   /** The cost of applying a command on each member, in keys scanned. */
   estimate(command: StoreCommand): number {
     const { auth, versions, context } = this.#state;
-    if (command.kind === "auth") return auth.effortOf(command.change);
-    const scanned = command.kind === "txn" ? effortOf(command, versions) : 0;
-    return scanned + deletionEffort(command, context) + oldValuesEffort(command, versions);
+    if (command.kind === "auth") return auth.costOf(command.change);
+    const scanned = command.kind === "txn" ? txnCost(command, versions) : 0;
+    return scanned + deletionCost(command, context) + oldValuesCost(command, versions);
   }
 
   /** Refuses a command that would block every member for too long. @throws QuorateError tooManyKeys, requestTooLarge */
   check(command: StoreCommand, session?: CommandSession): void {
     if (command.kind !== "txn") return;
     try {
-      checkEffort(command, true, this.#state.versions);
+      checkTxnCost(command, true, this.#state.versions);
       checkOldValues(command, this.#state.versions);
     } catch (error) {
       // A retry is not executed again, and refusing it would claim that the first attempt had no effect.

@@ -15,7 +15,7 @@ export const MANY_KEYS = 256;
 const below = (key: Bytes): KeyRange => ({ key, end: prefixEnd(key) });
 
 /** The cost of a command's deletions, in keys scanned. */
-export function deletionEffort(command: CommandBody, context: TransactionContext): number {
+export function deletionCost(command: CommandBody, context: TransactionContext): number {
   const keys = deletionsOf(command, context);
   const ofOthers = keys < MANY_KEYS ? 0 : DELETION_COST * context.leases.size;
   const withLeases = Math.min(LEASED_COST * keys, LEASED_COST_MAX, command.kind === "leaseRevoke" ? Infinity : ofOthers);

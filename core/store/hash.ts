@@ -7,7 +7,7 @@
  */
 import { type AuthState, hashAuth } from "./auth/auth-state.ts";
 import type { Alarm } from "./command.ts";
-import { FIRST_RULES } from "./state-machine-version.ts";
+import { FIRST_STATE_VERSION } from "./state-machine-version.ts";
 import { finishHash, hashBytes, hashNumber } from "./mvcc/version.ts";
 import type { Lease } from "./state-storage-port.ts";
 
@@ -98,7 +98,7 @@ function withLater(hash: number, state: Pick<HashedState, "sessions" | "auth" | 
   const { sessions, auth, rules, namespaces } = state;
   let h = sessions.size === 0 ? hash : hashNumber(hashNumber(hash, sessions.size), sessions.hash);
   if (auth !== 0) h = hashNumber(h, auth);
-  if (rules !== FIRST_RULES) h = hashNumber(h, rules);
+  if (rules !== FIRST_STATE_VERSION) h = hashNumber(h, rules);
   return namespaces === 0 ? h : hashNumber(h, namespaces);
 }
 

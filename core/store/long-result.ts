@@ -21,7 +21,7 @@ export function isLong(lists: Iterable<KeyList>): boolean {
 }
 
 /** Whether one of these lists is lazy. */
-export const isUnread = (lists: readonly KeyList[]): boolean => lists.some((list) => !Array.isArray(list));
+export const hasLazyList = (lists: readonly KeyList[]): boolean => lists.some((list) => !Array.isArray(list));
 
 /** Like `isLong`, but also true if keys would have to be sorted to find out. */
 export const mayBeLong = (lists: readonly KeyList[]): boolean =>
@@ -56,7 +56,7 @@ export const replacedBy = ({ responses }: TxnResult): KeyValue[] =>
   responses.flatMap((one) => (one.op === "txn" ? replacedBy(one) : one.op === "put" && one.prev !== null ? one.prev : []));
 
 /** Budget for the previous keys that the deletions of one command read eagerly. The others are read lazily. */
-export const fewEnough = (): ReadBudget => new ReadBudget(BYTES_AT_ONCE, KEYS_AT_ONCE);
+export const eagerReadBudget = (): ReadBudget => new ReadBudget(BYTES_AT_ONCE, KEYS_AT_ONCE);
 
 /** A delete result whose keys are read lazily. */
 export function deletedResult(deleted: number, kept: KeyList): DeleteResult {
@@ -69,7 +69,7 @@ export function deletedResult(deleted: number, kept: KeyList): DeleteResult {
 }
 
 /** A range result whose keys are read lazily. It includes `op`, because adding that by copying would read them. */
-export function keptResult(kept: KeyList, more: boolean, count: number): RangeResult {
+export function lazyRangeResult(kept: KeyList, more: boolean, count: number): RangeResult {
   let kvs: readonly KeyValue[] | null = null;
   // The order of the properties is part of the state: see `formatOutcome`.
   const result = Object.defineProperties({ op: "range" } as const, {

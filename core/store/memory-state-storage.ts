@@ -1,11 +1,11 @@
 /** Keeps the state in memory. Nothing survives the process, so there is nothing to load or save. */
 import { MemoryLeaseTable } from "./lease/lease-table.ts";
 import { MemoryVersionStore } from "./mvcc/memory-version-store.ts";
-import { FIRST_RULES } from "./state-machine-version.ts";
+import { FIRST_STATE_VERSION } from "./state-machine-version.ts";
 import { MemorySessionTable } from "./sessions.ts";
-import type { StateFacts, StateStorage } from "./state-storage-port.ts";
+import type { StateMetadata, StateStorage } from "./state-storage-port.ts";
 
-const NOTHING: StateFacts = { appliedIndex: 0, clockMs: 0, alarms: [], auth: null, rules: FIRST_RULES };
+const NOTHING: StateMetadata = { appliedIndex: 0, clockMs: 0, alarms: [], auth: null, rules: FIRST_STATE_VERSION };
 
 /** The default storage of a state machine. */
 export class MemoryStateStorage implements StateStorage {
@@ -13,7 +13,7 @@ export class MemoryStateStorage implements StateStorage {
   readonly leases = new MemoryLeaseTable();
   readonly sessions = new MemorySessionTable();
 
-  load(): StateFacts {
+  load(): StateMetadata {
     return NOTHING;
   }
 

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { type Bytes, EMPTY, ascii } from "../bytes/bytes.ts";
 import { putOp, txnOf } from "../recipes/requests.ts";
-import { LIGHT_KEYS, TURN_KEYS } from "../replica/heavy-writes.ts";
+import { LIGHT_KEYS, HEAVY_BATCH_KEYS } from "../replica/heavy-writes.ts";
 import type { Command, StoreCommand, Operation, PutRequest } from "./command.ts";
 import { listsOf } from "./long-result.ts";
 import { OLD_BYTES_MAX } from "./old-values.ts";
@@ -43,7 +43,7 @@ test("only commands that read large values count as heavy", () => {
   ];
   for (const command of kinds(keys(1)[0]!)) expect(machine.cost.estimate(command)).toBeGreaterThan(LIGHT_KEYS);
   for (const command of kinds(ascii("/small"))) expect(machine.cost.estimate(command)).toBeLessThan(LIGHT_KEYS);
-  expect(machine.cost.estimate(txn(puts(4, { prevKv: true })))).toBeGreaterThan(TURN_KEYS);
+  expect(machine.cost.estimate(txn(puts(4, { prevKv: true })))).toBeGreaterThan(HEAVY_BATCH_KEYS);
   expect(machine.cost.estimate(txn([...puts(17, {}), ...deletes(17, false)]))).toBe(0);
 });
 

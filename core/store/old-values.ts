@@ -35,7 +35,7 @@ export const readsOldValues = (request: TxnRequest): boolean =>
   sumOf(request, (write) => Number(write.op === "put" ? readsOld(write) : write.prevKv)) > 0;
 
 /** The cost of the values that a command reads, in keys scanned. 0 if they are small, or in a database, whose host schedules requests. */
-export function oldValuesEffort(command: CommandBody, store: VersionStore): number {
+export function oldValuesCost(command: CommandBody, store: VersionStore): number {
   if (store.valueBytes === undefined) return 0;
   // Larger deletions count as heavy anyway.
   let budget: ReadBudget | undefined;

@@ -37,7 +37,7 @@ export class PackedCopies {
     const row = this.#row;
     const reader = new MsgpackReader(this.#memory, hasSameKey ? restAt : from);
     if (!hasSameKey) {
-      key.cut(0);
+      key.truncate(0);
       key.copy(view, restAt - reader.skipBytes(), restAt);
     }
     readAfterKey(reader, row);

@@ -73,11 +73,11 @@ export function* newestOf(versions: Iterable<PackedVersion>): Generator<PackedVe
   for (const version of versions) {
     if (!version.hasSameKey) {
       if (isLive) yield last();
-      held.cut(0);
+      held.truncate(0);
       held.copy(version.view, version.from, version.restAt);
       restAt = held.length;
     }
-    held.cut(restAt);
+    held.truncate(restAt);
     held.copy(version.view, version.restAt, version.to);
     isLive = version.isLive;
     hash = version.hash;

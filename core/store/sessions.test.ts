@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import { rangeOf } from "../../test/contract/version-store-port.ts";
 import { ascii } from "../bytes/bytes.ts";
 import type { Command, CommandBody, HashResult, Result } from "./command.ts";
-import { NAMESPACE_RULES } from "./state-machine-version.ts";
+import { NAMESPACE_STATE_VERSION } from "./state-machine-version.ts";
 import { SESSION_IDLE_MS_MAX, SESSION_RESULT_CHARS_MAX, MemorySessionTable } from "./sessions.ts";
 import { StateMachine } from "./state-machine.ts";
 
@@ -99,7 +99,7 @@ describe("commands of a session", () => {
     const command = put("a", "x".repeat(50_000));
     const apply = (client: string, name = "n") =>
       applyAll({ kind: "namespace", name, command, time: 1_000, session: { client, sequence: 1 } });
-    applyAll({ kind: "rules", rules: NAMESPACE_RULES, time: 1_000 });
+    applyAll({ kind: "rules", rules: NAMESPACE_STATE_VERSION, time: 1_000 });
     for (const client of "abc") apply(client, "idle");
     for (const client of "abcdefgh") apply(client);
     expect(apply("b", "idle")).toMatchObject([{ ok: true }, { ok: true }]);

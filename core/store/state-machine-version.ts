@@ -10,28 +10,28 @@
  */
 
 /** The version of the first release, which stores no version number. */
-export const FIRST_RULES = 1;
+export const FIRST_STATE_VERSION = 1;
 
 /** Space-freeing commands are executed despite NOSPACE, even if they also write a little: see mvcc/space-freeing.ts. */
-export const RELIEF_RULES = 2;
+export const SPACE_FREEING_STATE_VERSION = 2;
 
 /** The newest version that this build supports. */
-export const RULES = 6;
+export const LATEST_STATE_VERSION = 6;
 
 /** The newest version that takes effect after every upgrade. */
-export const GENERAL_RULES = 6;
+export const GENERAL_STATE_VERSION = 6;
 
 /** Adds commands for namespaces. Where namespaces are served, it takes effect without the hold time. */
-export const NAMESPACE_RULES = 3;
+export const NAMESPACE_STATE_VERSION = 3;
 
 /** Commands and revisions have authors: see author.ts. */
-export const AUTHOR_RULES = 4;
+export const AUTHOR_STATE_VERSION = 4;
 
 /** Members write their own snapshots in the in-memory layout, which loads several times faster: see snapshot-rows.ts. */
-export const ROW_RULES = 5;
+export const ROW_STATE_VERSION = 5;
 
 /** The command `request` records replies (request-records.ts), and sessions of request IDs have separate limits. */
-export const REQUEST_RULES = 6;
+export const REQUEST_STATE_VERSION = 6;
 
 /** Snapshots retain the deletions of the compacted revision. */
-export const COMPACTED_DELETE_RULES = 6;
+export const COMPACTED_DELETE_STATE_VERSION = 6;

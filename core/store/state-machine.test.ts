@@ -408,10 +408,10 @@ describe("space, alarms, clock", () => {
     auth({ op: "token", name: "root", token: "t.1", hash: "h" });
   });
 
-  test("mayGrow() detects commands that may add data, and isRelief() those among them that only move it", () => {
+  test("mayGrow() detects commands that may add data, and isSpaceFreeing() those among them that only move it", () => {
     const m = new Machine();
     m.do({ kind: "put", ...put("a", "x".repeat(10_000)) });
-    const of = (body: CommandBody) => [mayGrow(body), m.state.isRelief(body)];
+    const of = (body: CommandBody) => [mayGrow(body), m.state.isSpaceFreeing(body)];
     expect(of({ kind: "put", ...put("a") })).toEqual([true, false]);
     expect(of({ kind: "delete", ...del("a") })).toEqual([false, false]);
     const move: CommandBody = { kind: "txn", compare: [], success: [opDelete("a"), opPut("b", "x".repeat(10_000))], failure: [] };

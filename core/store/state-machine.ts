@@ -25,14 +25,19 @@ import {
   type Outcome,
 } from "./command.ts";
 import { WholeCheck, checkRevision, checkWritable, writableBy } from "./invariants.ts";
-import { fewKeysOf, writerOf } from "./lease/lease-keys.ts";
+import { fewKeysOf, writeAccessOf } from "./lease/lease-keys.ts";
 import { isSharedLease } from "./lease/shared-lease-ids.ts";
-import { isRelief } from "./mvcc/space-freeing.ts";
+import { isSpaceFreeing } from "./mvcc/space-freeing.ts";
 import { executeAppend, executeDelete, executePut, executeTxn } from "./mvcc/transaction.ts";
 import { applyRequest } from "./request-records.ts";
-import { AUTHOR_RULES, NAMESPACE_RULES, RELIEF_RULES, REQUEST_RULES } from "./state-machine-version.ts";
+import {
+  AUTHOR_STATE_VERSION,
+  NAMESPACE_STATE_VERSION,
+  SPACE_FREEING_STATE_VERSION,
+  REQUEST_STATE_VERSION,
+} from "./state-machine-version.ts";
 import { readSnapshot } from "./snapshot/snapshot-reader.ts";
-import type { SnapshotHeader, SnapshotPlace } from "./snapshot/snapshot.ts";
+import type { SnapshotHeader, SnapshotPosition } from "./snapshot/snapshot.ts";
 import type { HashMismatch } from "./hash-mark.ts";
 import { Namespaces } from "./namespaces.ts";
 import { applyV2, expireV2 } from "./v2-tree/v2-tree.ts";
@@ -43,7 +48,7 @@ import { type ForeignState, type FrozenState, freezeState, replaceState } from "
 import type { V2Note } from "./v2-tree/v2-command.ts";
 
 /** The position of a command in the log. */
-export interface LogPlace {
+export interface EntryPosition {
   readonly index: number;
   readonly term: number;
 }
@@ -109,9 +114,9 @@ export class StateMachine extends StoreReader {
     return this.#namespaces.replicated();
   }
 
-  #applyInNamespace(command: Extract<Command, { readonly kind: "namespace" }>, entry: LogPlace): Outcome {
+  #applyInNamespace(command: Extract<Command, { readonly kind: "namespace" }>, entry: EntryPosition): Outcome {
     const { revision } = this.state.versions;
-    if (this.state.rules < NAMESPACE_RULES || this.state.isPersistent) {
+    if (this.state.rules < NAMESPACE_STATE_VERSION || this.state.isPersistent) {
       return { ok: false, revision, error: errUnsupported("this store has no namespaces") };
     }
     if (this.state.alarms.has("corrupt")) return { ok: false, revision, error: errCorrupt() };
@@ -124,13 +129,13 @@ export class StateMachine extends StoreReader {
    * Applies a command. Commands must be applied in log order, and only once. Entries without a command are skipped.
    * @returns the outcome for the proposer, which may be a refusal. Throws only if an invariant is broken.
    */
-  apply(command: Command, entry: LogPlace): Outcome {
+  apply(command: Command, entry: EntryPosition): Outcome {
     assert(entry.index >= this.state.appliedIndex, () => `entry ${entry.index} is applied after entry ${this.state.appliedIndex}`);
     return this.#applyNext(command, entry);
   }
 
   /** `apply` without the index check: a namespace restored from another cluster may have a higher applied index. */
-  #applyNext(command: Command, entry: LogPlace): Outcome {
+  #applyNext(command: Command, entry: EntryPosition): Outcome {
     const before = this.state.versions.revision;
     const outcome = this.#apply(command, entry);
     const { revision } = this.state.versions;
@@ -142,11 +147,11 @@ export class StateMachine extends StoreReader {
     return outcome;
   }
 
-  #apply(command: Command, entry: LogPlace): Outcome {
+  #apply(command: Command, entry: EntryPosition): Outcome {
     this.state.appliedIndex = entry.index;
     this.state.clockMs = Math.max(this.state.clockMs, command.time);
     if (command.kind === "namespace") return this.#applyInNamespace(command, entry);
-    this.#author = this.state.rules < AUTHOR_RULES ? EMPTY : (command.author ?? EMPTY);
+    this.#author = this.state.rules < AUTHOR_STATE_VERSION ? EMPTY : (command.author ?? EMPTY);
     const { session } = command;
     if (session === undefined) return this.#applyNew(command, entry);
     try {
@@ -187,14 +192,14 @@ export class StateMachine extends StoreReader {
     for (const record of held) this.#committedRecord(record);
   }
 
-  #applyNew(command: OwnCommand, entry: LogPlace): Outcome {
+  #applyNew(command: OwnCommand, entry: EntryPosition): Outcome {
     let before = 0;
     verify(() => {
       before = this.state.runningHash();
       this.#writable = writableBy(command, (lease) => this.leaseTable.keys(lease));
     });
     try {
-      this.state.alarms.refuse(command, (one) => this.state.rules >= RELIEF_RULES && this.isRelief(one));
+      this.state.alarms.refuse(command, (one) => this.state.rules >= SPACE_FREEING_STATE_VERSION && this.isSpaceFreeing(one));
       this.#checkAuth(command);
       const result = this.#execute(command, entry);
       assert(!this.state.versions.hasPending, () => `the command ${command.kind} left uncommitted writes`);
@@ -209,7 +214,7 @@ export class StateMachine extends StoreReader {
 
   #checkAuth(command: OwnCommand): void {
     this.auth.checkCommand(command, command.auth, (lease) =>
-      fewKeysOf(this.leaseTable, lease, writerOf(this.auth, command.auth?.user ?? "")),
+      fewKeysOf(this.leaseTable, lease, writeAccessOf(this.auth, command.auth?.user ?? "")),
     );
   }
 
@@ -224,7 +229,7 @@ export class StateMachine extends StoreReader {
     return v3 && v2 && others;
   }
 
-  #execute(command: OwnCommand, entry: LogPlace): Result {
+  #execute(command: OwnCommand, entry: EntryPosition): Result {
     switch (command.kind) {
       case "put":
         return this.#committed(executePut(command, this.state.context));
@@ -262,7 +267,7 @@ export class StateMachine extends StoreReader {
       case "v2":
         return applyV2(command, this.state.clockMs, this.state.v2Context);
       case "request":
-        throw errUnsupported(`the record of a request needs a session and rules ${REQUEST_RULES}`);
+        throw errUnsupported(`the record of a request needs a session and rules ${REQUEST_STATE_VERSION}`);
       case "rules": {
         const before = this.state.rules;
         this.state.setVersion(Math.max(before, command.rules));
@@ -317,10 +322,10 @@ export class StateMachine extends StoreReader {
    * Whether a command that may add data would free space if executed now, see space-freeing.ts. Since state-machine version 2, this is
    * replicated behaviour.
    */
-  isRelief(command: CommandBody): boolean {
+  isSpaceFreeing(command: CommandBody): boolean {
     // Deleting a configuration value writes a deletion record, whose shared lease may have to be granted first. There are few such leases.
     if (command.kind === "leaseGrant") return isSharedLease(command.id);
-    return command.kind === "txn" && isRelief(command, this.state.versions);
+    return command.kind === "txn" && isSpaceFreeing(command, this.state.versions);
   }
 
   // ---- maintenance
@@ -346,7 +351,7 @@ export class StateMachine extends StoreReader {
   }
 
   /** Freezes the current state, to write it in slices while the state machine continues to work. Always call `release` afterwards. */
-  freeze(place: SnapshotPlace): FrozenState {
+  freeze(place: SnapshotPosition): FrozenState {
     return freezeState(this.state, place);
   }
 
@@ -381,6 +386,6 @@ export class StateMachine extends StoreReader {
 }
 
 /** Whether a command of the leader was proposed in an earlier term than its entry. It must have no effect then. */
-function isStale(term: number, entry: LogPlace): boolean {
+function isStale(term: number, entry: EntryPosition): boolean {
   return term !== 0 && term !== entry.term;
 }

@@ -7,7 +7,7 @@
  */
 import type { Bytes } from "../bytes/bytes.ts";
 import type { KeyRange, Alarm, LeaseId, CommandSession, Outcome } from "./command.ts";
-import type { Right } from "./lease/key-set.ts";
+import type { AccessCheck } from "./lease/key-set.ts";
 import type { FrozenVersions } from "./mvcc/frozen-versions.ts";
 import type { RangeUnion } from "./mvcc/range-union.ts";
 import type { LoadedVersions } from "./mvcc/store-parts.ts";
@@ -104,7 +104,7 @@ export interface LeaseTable {
   /** A new array of the attached keys, in byte order. Empty if there is no such lease. @param isSorted false if any order will do */
   keys(id: LeaseId, isSorted?: boolean): Bytes[];
   /** A few attached keys, such that a permission that covers them covers all. The choice may differ between members. */
-  keysToCheck?(id: LeaseId, right: Right): Bytes[];
+  keysToCheck?(id: LeaseId, right: AccessCheck): Bytes[];
   /** Up to `max` of the attached keys, at least one, in any order. Left out, as is `keyBytes`, by tables that have to read all for that. */
   someKeys?(id: LeaseId, max: number): Bytes[];
   /** Length of the attached keys together. */
@@ -156,7 +156,7 @@ export interface SessionTable {
 }
 
 /** The remaining, small parts of the state. The state machine keeps them in memory. */
-export interface StateFacts {
+export interface StateMetadata {
   /** Index of the last applied command. */
   readonly appliedIndex: number;
   readonly clockMs: number;
@@ -174,7 +174,7 @@ export interface StateStorage {
   readonly leases: LeaseTable;
   readonly sessions: SessionTable;
   /** Discards everything cached in memory and reads it again. Called at the start and after a transaction was rolled back. */
-  load(): StateFacts;
+  load(): StateMetadata;
   /** Saves the metadata and all incremental values. Called once at the end of each transaction. */
-  save(facts: StateFacts): void;
+  save(facts: StateMetadata): void;
 }

@@ -5,12 +5,12 @@ import type { Alarm, LeaseId, RangeRequest, RangeResult, TxnRequest, TxnResult, 
 import type { FrozenHash } from "./hash.ts";
 import { viewOfLease } from "./lease/lease-keys.ts";
 import { type LeaseList, idsOf, listLeases } from "./lease/lease-list.ts";
-import { LOOKS_AT_ONCE, LongRange, atOnce, looksOf } from "./mvcc/long-range.ts";
+import { SYNC_SCAN_MAX, LongRange, syncReadBudget, keysScannedBy } from "./mvcc/long-range.ts";
 import type { FrozenVersions } from "./mvcc/frozen-versions.ts";
 import type { ReadBudget } from "./mvcc/read-budget.ts";
 import { type LongTxn, executeTxn, isReadOnly, openTxn } from "./mvcc/transaction.ts";
-import { checkEffort, isLight } from "./mvcc/txn-cost.ts";
-import { REQUEST_RULES } from "./state-machine-version.ts";
+import { checkTxnCost, isLight } from "./mvcc/txn-cost.ts";
+import { REQUEST_STATE_VERSION } from "./state-machine-version.ts";
 import type { AuthStore } from "./auth/auth-store.ts";
 import type { LeaseTable, SessionRow } from "./state-storage-port.ts";
 import type { LeaseView, RevisionOrigin, StoreView } from "./store-view.ts";
@@ -71,7 +71,7 @@ export class StoreReader implements StoreView {
 
   /** A state in persistent storage has no log that an earlier release could read, and every release can read the sessions that result. */
   get recordsRequests(): boolean {
-    return this.state.rules >= REQUEST_RULES || this.state.isPersistent;
+    return this.state.rules >= REQUEST_STATE_VERSION || this.state.isPersistent;
   }
 
   range(request: RangeRequest, budget?: ReadBudget): RangeResult {
@@ -89,22 +89,22 @@ export class StoreReader implements StoreView {
 
   readTxn(request: TxnRequest): TxnResult {
     assert(isReadOnly(request), () => "readTxn() was called with a transaction that writes");
-    checkEffort(request, true, this.state.versions);
+    checkTxnCost(request, true, this.state.versions);
     return executeTxn(request, this.state.context);
   }
 
   openRange(request: RangeRequest): RangeResult | LongRange {
     this.ranges++;
     const versions = this.state.versions;
-    if (looksOf(request, versions) > LOOKS_AT_ONCE) return new LongRange(versions, request);
-    const budget = atOnce();
+    if (keysScannedBy(request, versions) > SYNC_SCAN_MAX) return new LongRange(versions, request);
+    const budget = syncReadBudget();
     const found = versions.range(request, budget);
     return budget.isSpent ? new LongRange(versions, request) : found;
   }
 
   openTxn(request: TxnRequest): TxnResult | LongTxn {
     assert(isReadOnly(request), () => "openTxn() was called with a transaction that writes");
-    checkEffort(request, false, this.state.versions);
+    checkTxnCost(request, false, this.state.versions);
     return openTxn(request, this.state.context);
   }
 

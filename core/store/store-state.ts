@@ -4,7 +4,7 @@ import { type FrozenHash, type HashedState, frozenHash, runningHash, stateHash }
 import { LeasedKeys } from "./lease/leased-keys.ts";
 import { MemoryStateStorage } from "./memory-state-storage.ts";
 import type { TransactionContext } from "./mvcc/transaction.ts";
-import { FIRST_RULES } from "./state-machine-version.ts";
+import { FIRST_STATE_VERSION } from "./state-machine-version.ts";
 import { fitResults } from "./sessions.ts";
 import { AuthStore } from "./auth/auth-store.ts";
 import { Alarms } from "./alarms.ts";
@@ -67,7 +67,7 @@ export class StoreState {
   readonly v2: V2Tree;
   clockMs = 0;
   /** The state-machine version, see state-machine-version.ts. */
-  rules = FIRST_RULES;
+  rules = FIRST_STATE_VERSION;
   appliedIndex = 0;
   /** Number of times that a snapshot replaced the state. */
   replacements = 0;
@@ -98,7 +98,7 @@ export class StoreState {
       deleteNodes: (range, includes, except) => this.keys.deleteNodes(range, includes, except),
       commit: links.commit,
     };
-    this.v2 = new V2Tree(this.v2Context, watchLimits.historyLooksMax, this.watchCount);
+    this.v2 = new V2Tree(this.v2Context, watchLimits.historyScanMax, this.watchCount);
   }
 
   /** Whether the state is in persistent storage, rather than rebuilt from a log. */

@@ -95,7 +95,7 @@ export interface ScanOptions {
    * After scanning this many keys, a store may also return absent keys as tombstones, so that the reader can yield within a long run of
    * them. Default: it returns none.
    */
-  readonly looksMax?: number;
+  readonly scanMax?: number;
   readonly keysOnly?: WithoutValues;
 }
 
@@ -182,7 +182,7 @@ export interface VersionStore {
   keepRange?(request: RangeRequest, atOnce: ReadBudget): RangeResult;
 
   /** Only charges the budget for each key and change that `keepRange` would scan. @throws QuorateError as `range` */
-  lookFor?(request: RangeRequest, budget: ReadBudget): void;
+  chargeScan?(request: RangeRequest, budget: ReadBudget): void;
 
   /** Writes a new version. If the key is written again before the commit, only the last version is kept. */
   put(key: Bytes, value: Bytes, lease: LeaseId, contentType?: Bytes): KeyValue;

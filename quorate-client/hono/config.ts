@@ -3,7 +3,7 @@ import type { MiddlewareHandler } from "hono";
 import { type Client, Config, type Duration, text } from "../../client/client.ts";
 import { milliseconds } from "../../core/recipes/durations.ts";
 import { configValue } from "./config-value.ts";
-import { type ClientOf, type ReachOptions, clientFor, reach } from "./reach.ts";
+import { type ClientOf, type ReachOptions, clientFor, callStore } from "./call-store.ts";
 
 export interface ConfigOptions extends ReachOptions {
   /** How old the configuration may be. An older one is used only if the store does not respond, with `c.var.configStale`. Default 5 s. */
@@ -51,7 +51,7 @@ export function config<T extends object>(
     const number = ++started;
     const sinceSent = (sinceAttempt = ageFromNow(q));
     const read = (signal: AbortSignal) => new Config(q, namespace, text).read({ signal });
-    const found = await reach(q, { ...options, onError: known === undefined ? onError : "allow" }, read);
+    const found = await callStore(q, { ...options, onError: known === undefined ? onError : "allow" }, read);
     sinceFailure = found === undefined ? ageFromNow(q) : NEVER;
     if (found === undefined || number < applied) return found !== undefined;
     const values = [...found.entries].map(([name, { value: written }]) => {

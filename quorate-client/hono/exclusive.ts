@@ -5,7 +5,7 @@ import { cleanUp } from "../../core/recipes/clean-up.ts";
 import { milliseconds } from "../../core/recipes/durations.ts";
 import { nameFrom } from "../digest.ts";
 import { releaseAfterBody } from "./held-stream.ts";
-import { type ClientOf, type ReachOptions, clientFor, storeTimeoutMs, reach, refusal } from "./reach.ts";
+import { type ClientOf, type ReachOptions, clientFor, storeTimeoutMs, callStore, httpError } from "./call-store.ts";
 
 export interface ExclusiveOptions extends ReachOptions {
   /** How long a request waits for the lock before it fails with 423. Default 10 s. */
@@ -49,14 +49,14 @@ export function exclusive(
  */
 async function acquire(q: Client, lock: string, waitMs: number, options: ExclusiveOptions, signal: AbortSignal): Promise<Hold | undefined> {
   const join = (over: AbortSignal) => queueForLock(q, lock, { wait: 0, ttl: options.ttl, signal: over });
-  const first = await reach(q, options, join, { signal, cleansUp: true });
+  const first = await callStore(q, options, join, { signal, cleansUp: true });
   if (first === undefined || "fence" in first) return first;
   const resume = (over: AbortSignal) => resumeLock(q, lock, first.lease, { wait: waitMs, signal: over });
   let found: Hold | typeof first | undefined = first;
   try {
-    if (waitMs > 0) found = await reach(q, options, resume, { signal, waitMs });
+    if (waitMs > 0) found = await callStore(q, options, resume, { signal, waitMs });
     if (found === undefined || "fence" in found) return found;
-    throw refusal(423, "another request is in progress");
+    throw httpError(423, "another request is in progress");
   } finally {
     if (found === undefined || !("fence" in found)) await cleanUp(q, releaseLock(q, lock, first.lease), storeTimeoutMs(options));
   }
@@ -75,7 +75,7 @@ async function unlessLost(hold: Hold, work: Promise<void>): Promise<void> {
     session.check(); // the session may have expired while the process was suspended
   } catch (error) {
     if (!signal.aborted && !session.signal.aborted) throw error;
-    throw refusal(500, "this request lost its lock, and may have been carried out in part", { cause: error });
+    throw httpError(500, "this request lost its lock, and may have been carried out in part", { cause: error });
   } finally {
     signal.removeEventListener("abort", stop);
   }

@@ -2,7 +2,7 @@
 import type { Context } from "hono";
 import type { Client, Hold } from "../../client/client.ts";
 import { whenAborted } from "../../core/recipes/when-aborted.ts";
-import { WHOLE_BODY_MS, atMost, replaceBody } from "./reach.ts";
+import { WHOLE_BODY_MS, atMost, replaceBody } from "./call-store.ts";
 
 /** Number of chunks to read ahead, to detect a body that is already complete. */
 const CHUNKS_AHEAD = 16;

@@ -2,4 +2,4 @@
 export { type ConfigOptions, config } from "./config.ts";
 export { type ExclusiveOptions, exclusive } from "./exclusive.ts";
 export { type IdempotentOptions, idempotent } from "./idempotent.ts";
-export { type ClientOf, type ReachOptions, fromContext } from "./reach.ts";
+export { type ClientOf, type ReachOptions, fromContext } from "./call-store.ts";

@@ -6,7 +6,7 @@
  */
 import type { Client } from "../../client/client.ts";
 import { isReason } from "../../core/errors.ts";
-import { isTransient, jittered, repeat } from "../../core/recipes/repeat.ts";
+import { isTransient, jittered, withRetries } from "../../core/recipes/retry.ts";
 import { type SharedLease, withSharedLease } from "../../core/recipes/session/shared-lease.ts";
 
 /** The properties in which a retry must match the first request. */
@@ -68,7 +68,7 @@ export class IdempotencyRecord {
     const unsaved = unsavedByClient.get(this.#q)?.get(this.#key);
     if (unsaved !== undefined) return unsaved;
     try {
-      return (await repeat(this.#q, () => this.#putIf("absent", this.#claim, signal), { signal }))!;
+      return (await withRetries(this.#q, () => this.#putIf("absent", this.#claim, signal), { signal }))!;
     } catch (error) {
       // A full store refuses the transaction even if it would only have read the record.
       const found = isReason(error, "noSpace") ? await this.#q.kv.get(this.#key, { signal }) : null;
@@ -123,7 +123,7 @@ export class IdempotencyRecord {
     this.abandon();
     const q = this.#q;
     const remove = () => q.txn().ifValue(this.#key, JSON.stringify(this.#claim)).delete(this.#key).commit();
-    await repeat(q, remove, { until: q.host.monotonicMs() + this.#leases.claim.keepMs }).catch(() => {});
+    await withRetries(q, remove, { until: q.host.monotonicMs() + this.#leases.claim.keepMs }).catch(() => {});
   }
 
   /** Stops renewing the claim, which then expires. */

@@ -16,7 +16,7 @@ import { sharedLeaseFor } from "../../core/recipes/session/shared-lease.ts";
 import { digest } from "../digest.ts";
 import { credentialsIn } from "./credentials.ts";
 import { type Fingerprint, IdempotencyRecord, type Stored, type StoredResponse } from "./idempotency-record.ts";
-import { type ClientOf, type ReachOptions, atMost, clientFor, storeTimeoutMs, reach, refusal } from "./reach.ts";
+import { type ClientOf, type ReachOptions, atMost, clientFor, storeTimeoutMs, callStore, httpError } from "./call-store.ts";
 import { recordResponse } from "./recorded-response.ts";
 
 export interface IdempotentOptions extends ReachOptions {
@@ -60,7 +60,7 @@ export function idempotent(client: ClientOf, options: IdempotentOptions = {}): M
   return async (c, next) => {
     const idempotencyKey = c.req.header("idempotency-key");
     if (!idempotencyKey) {
-      if (required) throw refusal(400, "this request needs the header Idempotency-Key");
+      if (required) throw httpError(400, "this request needs the header Idempotency-Key");
       return next();
     }
     const q = clientFor(client, c);
@@ -74,7 +74,7 @@ export function idempotent(client: ClientOf, options: IdempotentOptions = {}): M
         await cleanUp(q, record.release()); // the claim may have been written anyway, and would block the user's retry
         throw error;
       });
-    const first = await reach(q, options, claim, { cleansUp: true });
+    const first = await callStore(q, options, claim, { cleansUp: true });
     if (first === undefined) return next();
     if (!record.isOwn(first)) {
       const response = responseFor(c, first, fingerprint);
@@ -106,23 +106,23 @@ async function bodyOf({ req }: Context): Promise<Uint8Array<ArrayBuffer>> {
 /** Returns the stored response for a retry. @throws HTTPException if there is none, or it may belong to another request or user */
 function responseFor(c: Context, stored: Stored, { request, credentials }: Fingerprint): StoredResponse {
   if (stored.credentials !== undefined && credentials !== undefined && stored.credentials !== credentials) {
-    throw refusal(422, "this Idempotency-Key was used with different cookies or credentials");
+    throw httpError(422, "this Idempotency-Key was used with different cookies or credentials");
   }
-  if (stored.request !== request) throw refusal(422, "this Idempotency-Key was used for a different request");
+  if (stored.request !== request) throw httpError(422, "this Idempotency-Key was used for a different request");
   if (stored.response === undefined) {
-    throw refusal(409, "the first request with this Idempotency-Key is still in progress, or has ended without a known outcome");
+    throw httpError(409, "the first request with this Idempotency-Key is still in progress, or has ended without a known outcome");
   }
   // A record of an earlier release identifies its user only by the `Authorization` header, which is part of its key.
   const isLegacy = stored.credentials === undefined && credentials !== undefined;
   if (isLegacy && (authorization(c) === "" || credentialsIn(c.req.raw.headers).length > 0)) {
-    throw refusal(410, "a request with this Idempotency-Key was carried out, but its response may belong to another user");
+    throw httpError(410, "a request with this Idempotency-Key was carried out, but its response may belong to another user");
   }
   return stored.response;
 }
 
 /** @throws HTTPException if the body was not stored */
 function replay({ status, headers, body }: StoredResponse): Response {
-  if (body === null) throw refusal(410, "this request was processed, but its response was incomplete or too large to store");
+  if (body === null) throw httpError(410, "this request was processed, but its response was incomplete or too large to store");
   const bytes = body === "" ? null : toUint8Array(atob(body) as Bytes); // some statuses allow no body, not even an empty one
   const reply = new Response(bytes, { status, headers: headers.map(([name, value]): [string, string] => [name, value]) });
   reply.headers.set("idempotent-replayed", "true");

@@ -5,7 +5,7 @@ import { encodeBase64 } from "../../core/bytes/base64.ts";
 import { type Bytes, fromUint8Array } from "../../core/bytes/bytes.ts";
 import { unlessAborted } from "../../core/recipes/scope.ts";
 import { whenAborted } from "../../core/recipes/when-aborted.ts";
-import { WHOLE_BODY_MS, atMost, replaceBody } from "./reach.ts";
+import { WHOLE_BODY_MS, atMost, replaceBody } from "./call-store.ts";
 
 /** Fits into one request to the store after base64 encoding. */
 const BODY_BYTES_MAX = 1_000_000;

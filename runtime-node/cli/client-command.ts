@@ -6,11 +6,11 @@ import { Command, type CommandOptions } from "commander";
 import { type QuorateError, isQuorateError } from "../../core/errors.ts";
 import { ConfigError } from "../config/config-error.ts";
 import { parseDuration } from "../../core/recipes/durations.ts";
-import { tell } from "../visible-text.ts";
+import { printError } from "../visible-text.ts";
 import { type ClientSettings, type GivenSettings, readClientSettings } from "./connection/client-settings.ts";
 import { Cluster, type StatusReply } from "./commands/cluster/cluster.ts";
 import { contextValues } from "./connection/contexts.ts";
-import { askEach } from "./connection/each-endpoint.ts";
+import { callEach } from "./connection/each-endpoint.ts";
 import { CommandError, EXIT, runnerExit } from "./exit-codes.ts";
 import { Printer } from "./output/printer.ts";
 
@@ -74,7 +74,7 @@ export function onCluster<Flags extends object>(
 ): Command {
   return command.action(async () => {
     const exitCode = (code: number, error: unknown): number => (runsProgram(command.args) ? runnerExit(code, error) : code);
-    await told(async () => {
+    await reportErrors(async () => {
       const settings = settingsOf(command);
       const cluster = await Cluster.open(settings);
       const end = new AbortController();
@@ -102,7 +102,7 @@ export function settingsOf(command: Command): ClientSettings {
  * Runs an action, reports an expected error in one line, and sets the exit code. Rethrows unexpected errors, which are bugs.
  * @param exitCode changes the code for an error
  */
-export async function told(
+export async function reportErrors(
   action: () => Promise<void>,
   exitCode: (code: number, error: unknown) => number = (code) => code,
 ): Promise<void> {
@@ -112,7 +112,7 @@ export async function told(
     if (!isExpected(error)) throw error;
     process.exitCode = exitCode(codeFor(error), error);
     const message = isHostError(error) ? hostProblem(error) : `${error.message.trimEnd()}${adviceFor(error)}`;
-    if (message !== "") tell(`Error: ${message}`);
+    if (message !== "") printError(`Error: ${message}`);
   }
 }
 
@@ -130,7 +130,7 @@ function codeFor(error: Expected): number {
 /** Explains a timeout by the status of the members. */
 async function explainTimeout(cluster: Cluster, error: QuorateError): Promise<string> {
   const { endpoints, commandTimeoutMs } = cluster.settings;
-  const members = await askEach<StatusReply>(cluster, endpoints, "maintenance/status", {}, AbortSignal.timeout(PROBE_MS));
+  const members = await callEach<StatusReply>(cluster, endpoints, "maintenance/status", {}, AbortSignal.timeout(PROBE_MS));
   const problems = members.flatMap((one) => {
     if (!("reply" in one)) return [`${one.endpoint} does not respond`];
     return (one.reply.leader ?? "0") === "0" ? [`${one.endpoint} has no leader`] : [];

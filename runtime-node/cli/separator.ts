@@ -2,14 +2,14 @@
  * Finds the `--` between the arguments of a command and the program that it runs. commander drops it, which would make the two ambiguous.
  */
 
-export interface Parted {
+export interface SplitArguments {
   readonly before: readonly string[];
   /** Undefined without a `--`. */
   readonly behind: readonly string[] | undefined;
 }
 
 /** @param given the command line of the process @param args the arguments that commander parsed from it */
-export function partedArguments(given: readonly string[], args: readonly string[]): Parted {
+export function splitArguments(given: readonly string[], args: readonly string[]): SplitArguments {
   const at = given.indexOf("--");
   if (at < 0) return { before: args, behind: undefined };
   const behind = given.slice(at + 1);

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { MemberFacts } from "../../core/replica/member-facts.ts";
-import { askFacts, ownFacts } from "./member-facts.ts";
+import { fetchMemberFacts, ownFacts } from "./member-facts.ts";
 
 const STATUS = { startedAt: 1, raftIndex: 9, appliedIndex: 8, diskBytes: 7, problems: ["the disk hangs"] };
 const status = () => ({ ...STATUS, leaderId: "1", term: 1, learner: false, leaderSince: 1 });
@@ -10,7 +10,7 @@ const own = (): Promise<MemberFacts> => ownFacts({ clock, version: "1.2.3", dire
 
 /** Queries member 2, which responds after 100 ms. */
 const query = (respond: () => unknown, id = "2") =>
-  askFacts(id, {
+  fetchMemberFacts(id, {
     own,
     ownId: "1",
     clock,

@@ -2,7 +2,7 @@
 import { statfs } from "node:fs/promises";
 import type { Clock } from "../../core/replica/clock-port.ts";
 import type { MemberStatus } from "../../core/replica/member.ts";
-import { type MemberFacts, type SeenFacts, memberFactsIn } from "../../core/replica/member-facts.ts";
+import { type MemberFacts, type SeenFacts, parseMemberFacts } from "../../core/replica/member-facts.ts";
 import type { Transport } from "../../core/replica/transport-port.ts";
 
 /** A member that has not responded by then has no status. It may be suspended. */
@@ -47,13 +47,13 @@ async function freeBytesAt(directory: string): Promise<number | null> {
  * Fetches a member's status.
  * @param own returns the local status @returns undefined if the peer does not respond, or its release does not support the request
  */
-export async function askFacts(
+export async function fetchMemberFacts(
   id: string,
   { own, ownId, clock, transport }: { own: () => Promise<MemberFacts>; ownId: string; clock: Clock; transport: Pick<Transport, "call"> },
 ): Promise<SeenFacts | undefined> {
   if (id === ownId) return { ...(await own()), aheadMs: 0, tookMs: 0 };
   const [sentMs, sentWallMs] = [clock.monotonicMs(), clock.wallMs()];
-  const reported = await transport.call(id, { facts: true }, TIMEOUT_MS).then(memberFactsIn, () => undefined);
+  const reported = await transport.call(id, { facts: true }, TIMEOUT_MS).then(parseMemberFacts, () => undefined);
   if (reported === undefined) return undefined;
   const tookMs = clock.monotonicMs() - sentMs;
   return { ...reported, aheadMs: Math.round(reported.clockMs - (sentWallMs + tookMs / 2)), tookMs: Math.ceil(tookMs) };

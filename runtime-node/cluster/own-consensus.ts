@@ -2,14 +2,14 @@
 import { DEFAULT_LIMITS, type Limits } from "../../core/raft/limits.ts";
 import type { LogStorage } from "../../core/replica/log-storage-port.ts";
 import { RaftConsensus } from "../../core/replica/raft-consensus.ts";
-import { beginningOf } from "./beginning.ts";
-import { peerNotices } from "./peer-notices.ts";
+import { bootstrapMember } from "./bootstrap.ts";
+import { peerLog } from "./peer-log.ts";
 import { peerTransport } from "./peer-transport.ts";
 import { initialCluster } from "../config/config.ts";
-import { type Logger, noticesTo } from "../observability/logger.ts";
+import { type Logger, logCallback } from "../observability/logger.ts";
 import type { Settings } from "../config/settings.ts";
 import type { MemberTls } from "../tls/member-tls.ts";
-import { clock, pauseMs, randomId, randomSeed } from "../timing.ts";
+import { clock, sleepMs, randomId, randomSeed } from "../timing.ts";
 
 /** @param bytes memory for the log since the last snapshot */
 function logLimitsOf(bytes: number): Pick<Limits, "logCacheBytes" | "maxUncommittedBytes" | "maxInflightBytes"> {
@@ -35,11 +35,11 @@ export function consensusOf(
     starts: () => consensus.starts,
     amnesiac: () => consensus.isAmnesiac,
   };
-  const onNotice = noticesTo(logger);
+  const onNotice = logCallback(logger);
   const transport = peerTransport(
     settings,
     identity,
-    peerNotices(onNotice, () => clock.monotonicMs()),
+    peerLog(onNotice, () => clock.monotonicMs()),
     peers,
   );
   const electionTicks = Math.round(settings["election-timeout"] / settings["heartbeat-interval"]);
@@ -50,16 +50,16 @@ export function consensusOf(
     seed: randomSeed(),
     limits: { electionTicks, diskStallTicks: 2 * electionTicks, ...logLimitsOf(peers.logBytes) },
     begin: (known) =>
-      beginningOf(
+      bootstrapMember(
         {
           state: settings["initial-cluster-state"],
           initialCluster: initialCluster(settings),
           name: settings.name,
           token: settings["initial-cluster-token"],
           peerUrls: settings["initial-advertise-peer-urls"],
-          greet: (url) => transport.greet(url),
+          fetchMembers: (url) => transport.fetchMembers(url),
           newDiskId: randomId,
-          pause: pauseMs,
+          sleep: sleepMs,
           onNotice: (message, details) => logger.info(details, message),
         },
         known,

@@ -4,7 +4,7 @@ import { TcpTransport } from "../../adapters/tcp-transport/tcp-transport.ts";
 import { parseClientUrl } from "../config/client-url.ts";
 import type { Start } from "../../core/replica/log-storage-port.ts";
 import type { Settings } from "../config/settings.ts";
-import type { PeerNotices } from "./peer-notices.ts";
+import type { PeerLog } from "./peer-log.ts";
 
 /** Bandwidth limit for sending one snapshot to a peer, so that heartbeats and log entries are not delayed. */
 const SNAPSHOT_BYTES_PER_SECOND = 100 * 1024 * 1024;
@@ -27,7 +27,7 @@ export interface PeerConnections {
   readonly connectionsMax: number;
 }
 
-export function peerTransport(settings: Settings, identity: PeerIdentity, log: PeerNotices, connections: PeerConnections): TcpTransport {
+export function peerTransport(settings: Settings, identity: PeerIdentity, log: PeerLog, connections: PeerConnections): TcpTransport {
   const { tls, connectionsMax } = connections;
   const urls = settings["listen-peer-urls"] ?? DEFAULT_LISTEN;
   return new TcpTransport({

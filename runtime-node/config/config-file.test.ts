@@ -3,7 +3,7 @@ import { spawnSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { PATIENCE_MS } from "../../test/helpers/patience.ts";
+import { WAIT_TIMEOUT_MS } from "../../test/helpers/wait-timeout.ts";
 import { QUORATE_SCRIPT, startQuorate } from "../../test/helpers/start-quorate.ts";
 import { tempDir } from "../../test/helpers/temp-dir.ts";
 import { CONFIGURATION_PAGE } from "../../scripts/configuration-page.ts";
@@ -185,7 +185,7 @@ describe("quorate serve", () => {
     const path = join(tempDir("config"), "q.yaml");
     writeFileSync(path, "name: from-file\nlisten-client-urls: http://127.0.0.1:1,http://127.0.0.1:2\n");
     const run = (...args: string[]) =>
-      spawnSync(process.execPath, [QUORATE_SCRIPT, "serve", ...args, "--print-config"], { encoding: "utf8", timeout: PATIENCE_MS });
+      spawnSync(process.execPath, [QUORATE_SCRIPT, "serve", ...args, "--print-config"], { encoding: "utf8", timeout: WAIT_TIMEOUT_MS });
     const printed = run("--config-file", path, "--log-level", "warn").stdout;
     expect(settingsOf(printed)).toEqual(settingsOf(readFileSync(path, "utf8"), { "log-level": "warn" }));
     expect(run("--config-file", `${path}.none`)).toMatchObject({ status: 2, stderr: expect.stringContaining("cannot read --config-file") });

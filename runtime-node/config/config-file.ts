@@ -7,7 +7,7 @@ import { closest } from "fastest-levenshtein";
 import { LineCounter, isMap, isScalar, isSeq, parseDocument } from "yaml";
 import type { FileSettings } from "./config.ts";
 import { ConfigError } from "./config-error.ts";
-import { isMet, presentName, whyNotTaken } from "./etcd-flags.ts";
+import { isSatisfied, presentName, whyUnsupported } from "./etcd-flags.ts";
 import { decodeText } from "./saved-text.ts";
 import { SETTING_NAMES, type SettingName, isDuration, isNested } from "./settings.ts";
 import { adviceAt, problemIn } from "./yaml-advice.ts";
@@ -77,7 +77,7 @@ export function parseConfig(text: string, path: string): FileSettings {
       const flag = flagOf(prefix, name);
       const isEmpty = isNothing(value);
       try {
-        if (whyNotTaken(flag) !== undefined && isMet(flag, isEmpty ? "" : valueOf(value, name))) continue;
+        if (whyUnsupported(flag) !== undefined && isSatisfied(flag, isEmpty ? "" : valueOf(value, name))) continue;
         const setting = nameOf(prefix, name, (why) => problemAt(offset, why));
         if (isEmpty) {
           unset.push(name); // as in etcd's sample of such a file, which has all settings
@@ -99,8 +99,9 @@ export function parseConfig(text: string, path: string): FileSettings {
   const [contents] = expandAliases([document], (offset, why) => new ConfigError(problemAt(offset, why)));
   if (!isNothing(contents)) take(contents, "", false);
   if (problems.length > 0) throw new ConfigError(problems.join("\n"));
-  if (unset.length > 0) return { values, places, warnings: [`${path} has no value for ${unset.join(", ")}: the defaults apply`] };
-  return { values, places, warnings: places.size === 0 ? [`${path} has no settings, only comments: the defaults apply`] : [] };
+  if (unset.length > 0)
+    return { values, locations: places, warnings: [`${path} has no value for ${unset.join(", ")}: the defaults apply`] };
+  return { values, locations: places, warnings: places.size === 0 ? [`${path} has no settings, only comments: the defaults apply`] : [] };
 }
 
 const isNothing = (value: unknown): boolean => value === null || (isScalar(value) && value.value === null);
@@ -113,7 +114,7 @@ function nameOf(prefix: string, written: string, problem: (why: string) => strin
   const name = flagOf(prefix, written);
   const found = SETTING_NAMES.find((one) => one === name);
   if (found !== undefined) return found;
-  const reason = whyNotTaken(name);
+  const reason = whyUnsupported(name);
   if (reason !== undefined) throw new ConfigError(problem(`${written} is not supported: ${reason}`));
   throw new ConfigError(problem(`${written} is not a setting; did you mean ${closest(name, SETTING_NAMES)}?`));
 }

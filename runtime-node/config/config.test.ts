@@ -10,11 +10,11 @@ import {
   minLeaseTtlSeconds,
   quotaBytes,
   readSettings,
-  strangeVariables,
-  variableMeant,
+  unknownVariables,
+  closestVariable,
 } from "./config.ts";
 import { parseDuration } from "../../core/recipes/durations.ts";
-import { whyNotTaken, withoutMet } from "./etcd-flags.ts";
+import { whyUnsupported, withoutSatisfiedFlags } from "./etcd-flags.ts";
 import { SETTING_NAMES } from "./settings.ts";
 
 const read = (flags: Record<string, unknown> = {}, environment: Record<string, string> = {}) => readSettings(flags, environment);
@@ -157,12 +157,12 @@ describe("readSettings()", () => {
   });
 });
 
-test("variableMeant() finds a similar setting", () => {
-  expect(["QUORATE_DATADIR", "QUORATE_SERVICE_HOST"].map(variableMeant)).toEqual(["QUORATE_DATA_DIR", undefined]);
+test("closestVariable() finds a similar setting", () => {
+  expect(["QUORATE_DATADIR", "QUORATE_SERVICE_HOST"].map(closestVariable)).toEqual(["QUORATE_DATA_DIR", undefined]);
 });
 
-test("strangeVariables() finds misspelled variables, but not those of other tools", () => {
-  expect(strangeVariables({ QUORATE_DATADIR: "x", QUORATE_DATA_DIR: "y", QUORATE_BENCH_OURS: "z", HOME: "h" })).toEqual([
+test("unknownVariables() finds misspelled variables, but not those of other tools", () => {
+  expect(unknownVariables({ QUORATE_DATADIR: "x", QUORATE_DATA_DIR: "y", QUORATE_BENCH_OURS: "z", HOME: "h" })).toEqual([
     "QUORATE_DATADIR",
   ]);
 });
@@ -227,7 +227,7 @@ test("etcd flags that match the server's behaviour are accepted", () => {
     "--metrics=extensive",
     "--wal-dir=",
   ];
-  expect(withoutMet(given, refuse)).toEqual(["--name", "a", "--data-dir=b"]);
+  expect(withoutSatisfiedFlags(given, refuse)).toEqual(["--name", "a", "--data-dir=b"]);
   const ofLaterReleases = [
     "--feature-gates=InitialCorruptCheck=true,CompactHashCheck=false,PriorityRequest=true",
     "--experimental-initial-corrupt-check",
@@ -237,7 +237,7 @@ test("etcd flags that match the server's behaviour are accepted", () => {
     "--socket-reuse-address",
     "--v2-deprecation=write-only",
   ];
-  expect(withoutMet(ofLaterReleases, refuse)).toEqual(["--watch-progress-notify-interval=5s", "-max-learners", "2"]);
+  expect(withoutSatisfiedFlags(ofLaterReleases, refuse)).toEqual(["--watch-progress-notify-interval=5s", "-max-learners", "2"]);
   for (const arg of [
     "--logger=file",
     "--proxy=on",
@@ -246,7 +246,7 @@ test("etcd flags that match the server's behaviour are accepted", () => {
     "--feature-gates=SetMemberLocalAddr=true",
     "--memory-mlock",
   ])
-    expect(() => withoutMet([arg], refuse)).toThrow(/^[a-z-]+$/);
+    expect(() => withoutSatisfiedFlags([arg], refuse)).toThrow(/^[a-z-]+$/);
 });
 
 test("variables of etcd are read where ours are not set", () => {
@@ -280,9 +280,9 @@ test("a directory in a variable that earlier releases did not read does not hide
 });
 
 test("a flag of etcd is either a setting or refused with a reason", () => {
-  for (const name of SETTING_NAMES) expect(whyNotTaken(name)).toBeUndefined();
-  expect(whyNotTaken("pre-vote")).toContain("always on");
-  expect(whyNotTaken("no-such-flag")).toBeUndefined();
+  for (const name of SETTING_NAMES) expect(whyUnsupported(name)).toBeUndefined();
+  expect(whyUnsupported("pre-vote")).toContain("always on");
+  expect(whyUnsupported("no-such-flag")).toBeUndefined();
 });
 
 test("--initial-cluster must contain this member with its own addresses", () => {

@@ -12,7 +12,7 @@ import { CLIENT_VARIABLES } from "../cli/connection/client-variables.ts";
 import { type NamedMember, parseInitialCluster, sameUrls } from "../cluster/initial-cluster.ts";
 import { ConfigError } from "./config-error.ts";
 import { parseDuration } from "../../core/recipes/durations.ts";
-import { formerName, isMet, whyNotTaken } from "./etcd-flags.ts";
+import { formerName, isSatisfied, whyUnsupported } from "./etcd-flags.ts";
 import { hasTypographicQuotes, lookAlikeIn } from "./look-alikes.ts";
 import { withoutQuotes } from "./quotes.ts";
 import { type SettingName, SETTING_NAMES, type Settings, defaultOf, isNested, metaOf, settingsSchema, variableOf } from "./settings.ts";
@@ -25,12 +25,12 @@ const OTHER_VARIABLES = /^QUORATE_((BENCH|TEST)_|CONFIG_FILE$)/;
 export interface FileSettings {
   readonly values: Readonly<Partial<Record<SettingName, string>>>;
   /** File and line of each value, for messages. */
-  readonly places: ReadonlyMap<SettingName, string>;
+  readonly locations: ReadonlyMap<SettingName, string>;
   /** Problems that are not errors, such as a file in which all lines are comments. */
   readonly warnings?: readonly string[];
 }
 
-const NO_FILE: FileSettings = { values: {}, places: new Map() };
+const NO_FILE: FileSettings = { values: {}, locations: new Map() };
 
 /**
  * Reads and checks all settings.
@@ -56,7 +56,7 @@ export function readSettings(
       source.set(name, variable);
     } else if (file.values[name] !== undefined) {
       given[name] = file.values[name];
-      source.set(name, file.places.get(name) ?? name);
+      source.set(name, file.locations.get(name) ?? name);
     }
   }
   for (const [name, location] of source) {
@@ -111,8 +111,8 @@ export function etcdVariables(environment: Readonly<Record<string, string | unde
   const taken = SETTING_NAMES.map((name) => variableIn(environment, name)).filter((name) => name.startsWith("ETCD_"));
   const ignored = Object.entries(environment).flatMap(([variable, value = ""]) => {
     const name = variable.startsWith("ETCD_") ? variable.slice("ETCD_".length).toLowerCase().replaceAll("_", "-") : "";
-    const reason = whyNotTaken(name);
-    return reason === undefined || isMet(name, value) ? [] : [`${variable}: ${reason}`];
+    const reason = whyUnsupported(name);
+    return reason === undefined || isSatisfied(name, value) ? [] : [`${variable}: ${reason}`];
   });
   return { taken, ignored };
 }
@@ -162,13 +162,13 @@ export function minLeaseTtlSeconds(settings: Settings): number {
 }
 
 /** Names of variables that have our prefix but are not settings: probably typing errors. */
-export function strangeVariables(environment: Readonly<Record<string, string | undefined>>): string[] {
+export function unknownVariables(environment: Readonly<Record<string, string | undefined>>): string[] {
   const known = new Set([...SETTING_NAMES.map(variableOf), ...CLIENT_VARIABLES]);
   return Object.keys(environment).filter((name) => name.startsWith("QUORATE_") && !known.has(name) && !OTHER_VARIABLES.test(name));
 }
 
 /** The variable that was probably meant. Undefined if none is similar, as for variables that Kubernetes sets. */
-export function variableMeant(name: string): string | undefined {
+export function closestVariable(name: string): string | undefined {
   const nearest = closest(name, SETTING_NAMES.map(variableOf));
   return distance(name, nearest) <= 2 ? nearest : undefined;
 }
@@ -205,7 +205,7 @@ const PING_INTERVAL_MS_MIN = 1_000;
 /** Parses the settings of automatic compaction. @throws ConfigError if the retention does not fit the mode */
 export function compactionPolicy(settings: Settings, source = "--auto-compaction-retention"): AutoCompactionPolicy {
   const amount = settings["auto-compaction-retention"];
-  if (amount === undefined) return { mode: "off", givesWay: true };
+  if (amount === undefined) return { mode: "off", compactsForSpace: true };
   const fail = (): never => {
     throw new ConfigError(refusal(source, amount, metaOf("auto-compaction-retention").wants));
   };

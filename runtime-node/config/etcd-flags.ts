@@ -87,12 +87,12 @@ const SWITCHES: ReadonlySet<string> = new Set(
 );
 
 /** Why a flag of etcd is not supported; undefined for other names. @param name without dashes */
-export function whyNotTaken(name: string): string | undefined {
+export function whyUnsupported(name: string): string | undefined {
   return FLAGS.get(name)?.reason;
 }
 
 /** Whether the server's behaviour already satisfies this flag. Always true for an empty value. @param name without dashes */
-export function isMet(name: string, value: string): boolean {
+export function isSatisfied(name: string, value: string): boolean {
   const plain = value.trim();
   const flag = FLAGS.get(name);
   return flag !== undefined && (plain === "" || flag.met.test(plain));
@@ -117,18 +117,18 @@ export function formerName(name: SettingName): string | undefined {
  * Removes flags that the server already satisfies, and maps former flag names to current ones.
  * @param refuse called for an unsupported flag
  */
-export function withoutMet(args: readonly string[], refuse: (name: string, reason: string) => never): string[] {
+export function withoutSatisfiedFlags(args: readonly string[], refuse: (name: string, reason: string) => never): string[] {
   const left: string[] = [];
   for (let at = 0; at < args.length; at++) {
     const [, dashes = "", name = "", after] = /^(--?)([a-z][a-z0-9-]*)(?:=([^]*))?$/.exec(args[at]!) ?? [];
-    const reason = whyNotTaken(name);
+    const reason = whyUnsupported(name);
     if (reason === undefined) {
       const present = presentName(name);
       left.push(present === name ? args[at]! : `${dashes}${present}${after === undefined ? "" : `=${after}`}`);
       continue;
     }
     const value = after ?? (SWITCHES.has(name) ? "true" : (args[++at] ?? ""));
-    if (!isMet(name, value)) refuse(name, reason);
+    if (!isSatisfied(name, value)) refuse(name, reason);
   }
   return left;
 }

@@ -60,7 +60,7 @@ export async function identitiesOf(
     monotonicMs,
     readText: async (path) => decodeText(await readFile(path), (why) => new ConfigError(`${path} ${why}`)),
     onRefused: (issuer, reason) => refused(`${issuer}: ${reason}`),
-    onKeysAway: (issuer, error) => away(`${issuer}: ${reasonOf(error)}`),
+    onKeysUnavailable: (issuer, error) => away(`${issuer}: ${reasonOf(error)}`),
   });
 }
 

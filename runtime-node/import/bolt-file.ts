@@ -194,12 +194,12 @@ export class BoltFile {
   #page(id: number): Page {
     const { pageBytes, pages } = this.#meta;
     if (id < 2 || id >= pages) throw this.#file.damage(`it refers to page ${id}, but has pages 2 to ${pages - 1}`);
-    const first = this.#file.passingBytes(id * pageBytes, pageBytes);
+    const first = this.#file.borrowBytes(id * pageBytes, pageBytes);
     if (first.length < pageBytes || Number(first.readBigUInt64LE(0)) !== id) throw this.#file.damage(`page ${id} has the wrong ID`);
     const further = first.readUInt32LE(12);
     if (id + further >= pages) throw this.#file.damage(`page ${id} extends beyond the last page`);
     const at = id * pageBytes;
-    return this.#pageOf(id, at, further === 0 ? first : this.#file.passingBytes(at, (further + 1) * pageBytes));
+    return this.#pageOf(id, at, further === 0 ? first : this.#file.borrowBytes(at, (further + 1) * pageBytes));
   }
 
   #pageOf(id: number, at: number, bytes: Buffer): Page {

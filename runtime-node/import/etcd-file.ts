@@ -13,7 +13,7 @@ import {
   type StoredRole,
   type StoredUser,
 } from "../../core/api/etcd-file/etcd-schema.ts";
-import { OWN_BUCKET } from "../../core/api/etcd-file/own-part.ts";
+import { EXTENSION_BUCKET } from "../../core/api/etcd-file/extension-bucket.ts";
 import type { MessageTable } from "../../core/api/v3/codec/message-table.ts";
 import { protobufDecoder } from "../../core/api/v3/codec/protobuf-codec.ts";
 import { isQuorateError } from "../../core/errors.ts";
@@ -21,7 +21,7 @@ import { type ReadVersion, makeTombstone } from "../../core/store/mvcc/version.t
 import { CommandError, EXIT } from "../cli/exit-codes.ts";
 import { BoltFile } from "./bolt-file.ts";
 import { hashInThread } from "./hash-thread.ts";
-import { type InputFile, PASSING_BYTES_MAX } from "./input-file.ts";
+import { type InputFile, WINDOWED_READ_MAX } from "./input-file.ts";
 import { VersionReader, revisionIn } from "./version-reader.ts";
 
 /** Policy for the trailing hash: required, verified if present (a member's database has none), or skipped. */
@@ -54,12 +54,12 @@ export class EtcdFile {
 
   /** All versions in the order of their revisions. The value of each is only valid until the next one. @throws CommandError for damage */
   *versions(): Generator<ReadVersion, void, void> {
-    const version = this.placedVersions();
+    const version = this.versionCursor();
     while (version.next()) yield version.isDeletion ? makeTombstone(version.kv.key, version.revision) : version.kv.kv;
   }
 
   /** Like `versions`, but as a cursor that allocates no objects. */
-  placedVersions(): VersionReader {
+  versionCursor(): VersionReader {
     return new VersionReader(this.#file, this.#bolt.reader("key"));
   }
 
@@ -85,8 +85,8 @@ export class EtcdFile {
   }
 
   /** The chunks of the Quorate-specific section; none in a file that did not originate from Quorate. */
-  *ownPart(): Generator<Uint8Array, void, void> {
-    for (const { value } of this.#bolt.elements(OWN_BUCKET)) yield value;
+  *extensionChunks(): Generator<Uint8Array, void, void> {
+    for (const { value } of this.#bolt.elements(EXTENSION_BUCKET)) yield value;
   }
 
   /** Index of the last log entry applied to the database; 0 if not recorded. */
@@ -162,6 +162,6 @@ export async function readVerified<T>(
 /** The SHA-256 of the beginning of a file. */
 export function hashOf(file: InputFile, end = file.size): Buffer {
   const hash = createHash("sha256");
-  for (let at = 0; at < end; at += PASSING_BYTES_MAX) hash.update(file.passingBytes(at, Math.min(PASSING_BYTES_MAX, end - at)));
+  for (let at = 0; at < end; at += WINDOWED_READ_MAX) hash.update(file.borrowBytes(at, Math.min(WINDOWED_READ_MAX, end - at)));
   return hash.digest();
 }

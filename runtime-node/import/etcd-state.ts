@@ -12,10 +12,10 @@ import { HistoryLoader } from "../../core/store/mvcc/history-loader.ts";
 import type { LoadedVersions } from "../../core/store/mvcc/store-parts.ts";
 import { VersionLoader } from "../../core/store/mvcc/version-loader.ts";
 import { VersionTotaller } from "../../core/store/mvcc/version-totals.ts";
-import { FIRST_RULES } from "../../core/store/state-machine-version.ts";
+import { FIRST_STATE_VERSION } from "../../core/store/state-machine-version.ts";
 import { MemorySessionTable } from "../../core/store/sessions.ts";
 import { SnapshotCursor } from "../../core/store/snapshot/snapshot-cursor.ts";
-import { type SinkMaker, readSnapshotInto, snapshotHash } from "../../core/store/snapshot/snapshot-reader.ts";
+import { type SinkFactory, readSnapshotInto, snapshotHash } from "../../core/store/snapshot/snapshot-reader.ts";
 import type { SnapshotState } from "../../core/store/snapshot/snapshot.ts";
 import { StateMachine } from "../../core/store/state-machine.ts";
 import { CommandError, EXIT } from "../cli/exit-codes.ts";
@@ -94,7 +94,7 @@ async function savedEtcd(file: EtcdFile, database: InputFile, hasRows = true): P
   const hashes = [...namespaces].map(([name, within]) => [name, within.header.hash] as const);
   const hash = snapshotHash({ ...part, header, namespaces: hashes });
   return savedState(aboutOf(database, file.hash ?? hashOf(database), hash), { ...part, header: { ...header, hash }, namespaces }, () => {
-    const others = new SnapshotCursor(file.ownPart());
+    const others = new SnapshotCursor(file.extensionChunks());
     return { versions: () => versions.versions(), records: () => versions.records(), within: (name) => others.within(name) };
   });
 }
@@ -122,9 +122,14 @@ export async function readEtcdState(file: EtcdFile): Promise<StateMachine> {
 type Extension<V> = Pick<SnapshotState<V>, "sessions" | "auth" | "namespaces"> & Pick<ForeignState, "header">;
 
 /** The Quorate-specific section, if the file originated from Quorate. @param sinkOf receives the versions in namespaces */
-async function readExtension<V extends { readonly hash: number }>(file: EtcdFile, sinkOf: SinkMaker<V>): Promise<Extension<V>> {
-  for (const _ of file.ownPart()) return readSnapshotInto(file.ownPart(), sinkOf);
-  return { header: { index: 0, clockMs: 0, rules: FIRST_RULES }, sessions: new MemorySessionTable(), auth: null, namespaces: new Map() };
+async function readExtension<V extends { readonly hash: number }>(file: EtcdFile, sinkOf: SinkFactory<V>): Promise<Extension<V>> {
+  for (const _ of file.extensionChunks()) return readSnapshotInto(file.extensionChunks(), sinkOf);
+  return {
+    header: { index: 0, clockMs: 0, rules: FIRST_STATE_VERSION },
+    sessions: new MemorySessionTable(),
+    auth: null,
+    namespaces: new Map(),
+  };
 }
 
 /** @returns undefined if revisions are missing */

@@ -15,7 +15,7 @@ import type { EtcdFile } from "./etcd-file.ts";
 import { KEYS_MAX, KeySums } from "./key-sums.ts";
 import type { InputFile } from "./input-file.ts";
 import { type NewestSums, VersionOrder } from "./version-order.ts";
-import type { PlacedVersion } from "./version-reader.ts";
+import type { LocatedVersion } from "./version-reader.ts";
 
 const SPARE_KEYS = 100;
 /** Far above etcd's request size limit. */
@@ -55,7 +55,7 @@ export class EtcdVersions {
     this.#revision = Math.max(1, file.compactedRevision);
     this.#gap = file.compactedRevision;
     let versions = 0;
-    const version = file.placedVersions();
+    const version = file.versionCursor();
     for (let before = 2; version.next(); before = version.revision) {
       versions++;
       this.#check(version, before);
@@ -66,7 +66,7 @@ export class EtcdVersions {
     this.totals = { revision, compactedRevision, firstRecord: Math.max(2, compactedRevision), ...sums };
   }
 
-  #hashOf({ kv, isDeletion }: PlacedVersion): number {
+  #hashOf({ kv, isDeletion }: LocatedVersion): number {
     return isDeletion ? 0 : storedVersionHash(kv, this.#leaseOf(kv));
   }
 
@@ -76,7 +76,7 @@ export class EtcdVersions {
     const total = { keyCount: 0, hash: 0 };
     for (let part = 0; part < parts; part++) {
       const sums = new KeySums(Math.min(versions, 1.2 * keysMax) + SPARE_KEYS); // partitions vary in size
-      const version = this.#file.placedVersions();
+      const version = this.#file.versionCursor();
       while (version.next()) {
         const { view, keyAt, keyEnd } = version.kv;
         if (parts === 1 || (hashPart(0, view, keyAt, keyEnd) >>> 0) % parts === part) sums.add(version, this.#hashOf(version));
@@ -88,7 +88,7 @@ export class EtcdVersions {
   }
 
   /** @param before the revision of the version before it */
-  #check({ kv, revision, isDeletion }: PlacedVersion, before: number): void {
+  #check({ kv, revision, isDeletion }: LocatedVersion, before: number): void {
     const keyBytes = kv.keyEnd - kv.keyAt;
     if (!isDeletion && kv.version > VERSION_MAX) throw this.#file.damage(`revision ${revision}: it has number ${kv.version}`);
     if (revision < before) throw this.#file.damage(`revision ${revision}: it is out of order`);

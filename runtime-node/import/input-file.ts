@@ -15,7 +15,7 @@ const CHUNK_BYTES = 1 << 20;
 /** Maximum read-ahead for small sequential reads. */
 const WINDOW_BYTES = 256 * 1024;
 /** Longer reads bypass the read-ahead window. */
-export const PASSING_BYTES_MAX = WINDOW_BYTES / 2;
+export const WINDOWED_READ_MAX = WINDOW_BYTES / 2;
 /** Maximum length of a string in the JavaScript engine. */
 const TEXT_MAX = 2 ** 29 - 32;
 
@@ -106,9 +106,9 @@ export class InputFile {
    * Like `bytes`, for many small, mostly sequential reads. They share a buffer, because garbage collection would cost more than the reads.
    * @returns a view that is valid until the next call
    */
-  passingBytes(from: number, length: number): Buffer {
+  borrowBytes(from: number, length: number): Buffer {
     if (this.#whole !== undefined) return this.bytes(from, length);
-    if (length > PASSING_BYTES_MAX) {
+    if (length > WINDOWED_READ_MAX) {
       const size = this.#within(from, length);
       if (this.#long.length < size) this.#long = Buffer.allocUnsafeSlow(Math.max(size, 2 * this.#long.length));
       return this.#read(from, this.#long.subarray(0, size));
@@ -143,7 +143,7 @@ export class InputFile {
   }
 
   /** The bytes in [from, to), in chunks. */
-  *pieces(from = 0, to = this.size): Generator<Buffer, void, void> {
+  *chunks(from = 0, to = this.size): Generator<Buffer, void, void> {
     for (let at = from; at < to; at += CHUNK_BYTES) yield this.bytes(at, Math.min(CHUNK_BYTES, to - at));
   }
 
@@ -151,7 +151,7 @@ export class InputFile {
   *lines(): Generator<string, void, void> {
     const decoder = this.#decoder();
     let rest = "";
-    for (const chunk of this.pieces()) {
+    for (const chunk of this.chunks()) {
       const lines = decoder(chunk, true).split("\n");
       if (rest.length + lines[0]!.length > TEXT_MAX) throw this.#tooLong();
       lines[0] = rest + lines[0]!;

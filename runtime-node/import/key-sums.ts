@@ -3,7 +3,7 @@
  * With 3,000,000 keys, the probability of a collision is 1 in 4,000,000, so use the result only for display.
  */
 import { hashPart } from "../../core/store/mvcc/version.ts";
-import type { PlacedVersion } from "./version-reader.ts";
+import type { LocatedVersion } from "./version-reader.ts";
 
 /** Number of keys for which a table takes 54 MB. */
 export const KEYS_MAX = 2_500_000;
@@ -29,7 +29,7 @@ export class KeySums {
   }
 
   /** Adds the next version of a key. @param hash that of the version */
-  add({ kv: { view, keyAt, keyEnd }, isDeletion }: PlacedVersion, hash: number): void {
+  add({ kv: { view, keyAt, keyEnd }, isDeletion }: LocatedVersion, hash: number): void {
     const words = this.#words;
     const first = hashPart(SEEDS[0], view, keyAt, keyEnd) | 1; // 0 marks an empty slot
     const second = hashPart(SEEDS[1], view, keyAt, keyEnd);

@@ -4,7 +4,7 @@
  */
 import { isQuorateError } from "../../core/errors.ts";
 import { CommandError } from "../cli/exit-codes.ts";
-import { forEachAtOnce } from "../cli/at-once.ts";
+import { forEachConcurrently } from "../cli/concurrently.ts";
 import type { Cluster, Header } from "../cli/commands/cluster/cluster.ts";
 import { goQuote } from "../cli/output/go-quote.ts";
 import { bytesOf } from "../cli/output/printer.ts";
@@ -69,7 +69,7 @@ class GrantedLeases {
   /** Grants the leases that do not exist yet, and renews earlier ones. @throws QuorateError */
   async hold(leases: readonly Lease[]): Promise<void> {
     const wanted = new Map(leases.filter(({ id }) => !this.#granted.has(id)).map((lease) => [lease.id, lease]));
-    await forEachAtOnce([...wanted.values()], async ({ id, ttlSeconds }) => {
+    await forEachConcurrently([...wanted.values()], async ({ id, ttlSeconds }) => {
       await this.#cluster.store.grant(id, ttlSeconds).catch((error: unknown) => {
         // It exists with another time to live, for example because the store has a minimum.
         if (!isQuorateError(error) || error.reason !== "leaseExists") throw error;
@@ -80,7 +80,7 @@ class GrantedLeases {
     if (nowMs - this.#lookedMs < RENEWAL_CHECK_MS) return;
     this.#lookedMs = nowMs;
     const due = [...this.#granted].filter(([, { ttlMs, renewedMs }]) => nowMs - renewedMs > ttlMs / 3);
-    await forEachAtOnce(due, async ([id, lease]) => {
+    await forEachConcurrently(due, async ([id, lease]) => {
       try {
         await this.#cluster.store.keepAlive(id);
         lease.renewedMs = performance.now();

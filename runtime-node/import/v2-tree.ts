@@ -1,6 +1,6 @@
 /** Converts etcd's response to `/v2/keys/?recursive=true` to Quorate's representation of v2 nodes: see docs/ARCHITECTURE.md. */
 import { createHash } from "node:crypto";
-import { ownLeaseId } from "../../core/store/lease/shared-lease-ids.ts";
+import { unsharedLeaseId } from "../../core/store/lease/shared-lease-ids.ts";
 import { CommandError, EXIT } from "../cli/exit-codes.ts";
 import type { Lease, Pair } from "./source.ts";
 
@@ -43,7 +43,7 @@ function leaseOf(key: string, ttl: unknown, location: string): Lease {
   if (!Number.isSafeInteger(ttlSeconds) || ttlSeconds < 1)
     throw new CommandError(`${location}: the ttl of ${key} is not valid`, EXIT.input);
   const id = createHash("sha256").update(key).digest().readBigUInt64BE() >> 1n;
-  return { id: ownLeaseId(id), ttlSeconds };
+  return { id: unsharedLeaseId(id), ttlSeconds };
 }
 
 const base64 = (text: string): string => Buffer.from(text).toString("base64");

@@ -13,7 +13,7 @@ import { Element } from "./bolt-file.ts";
 import { OverflowFile } from "./overflow-file.ts";
 import { KeyValueReader } from "./stored-key-value.ts";
 import { VersionOrder } from "./version-order.ts";
-import type { PlacedVersion } from "./version-reader.ts";
+import type { LocatedVersion } from "./version-reader.ts";
 
 const NAME_BYTES = 17;
 const PAGE_BYTES = 100_000;
@@ -22,7 +22,7 @@ const VERSION = { createRevision: 1, version: 1, lease: "77" } as const;
 const encode = protobufEncoder(KEY_VALUE);
 
 /** A version in a page of its own, as `EtcdFile` returns them. */
-function placed(key: Bytes, revision: number, value: string): PlacedVersion {
+function placed(key: Bytes, revision: number, value: string): LocatedVersion {
   const name = Buffer.alloc(NAME_BYTES, "_");
   name.writeBigUInt64BE(BigInt(revision));
   const kv = { ...KEY_VALUE.defaults, ...VERSION, key, modRevision: revision, value: ascii(value) };
@@ -49,11 +49,11 @@ test.each([
   }));
   const file = new OverflowFile(tempDir("order"), memoryMax);
   // Long values are read from the database.
-  const passingBytes = (at: number, length: number): Buffer => {
+  const borrowBytes = (at: number, length: number): Buffer => {
     const { element } = placed(...(Object.values(versions[Math.floor(at / PAGE_BYTES) - 2]!) as [Bytes, number, string]));
     return element.page.subarray(at % PAGE_BYTES, (at % PAGE_BYTES) + length);
   };
-  const order = new VersionOrder({ overflow: () => file, passingBytes, isCached: true }, limits);
+  const order = new VersionOrder({ overflow: () => file, borrowBytes, isCached: true }, limits);
   for (const { key, revision, value } of versions) order.add(placed(key, revision, value), revision * 2, revision % 7 === 0);
   const sums = order.choose(COMPACTED);
   const sorted = versions.toSorted((a, b) => (a.key === b.key ? a.revision - b.revision : a.key < b.key ? -1 : 1));

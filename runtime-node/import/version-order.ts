@@ -11,18 +11,18 @@ import { assert } from "../../core/invariant.ts";
 import type { PackedVersion } from "../../core/store/packed-version.ts";
 import type { InputFile } from "./input-file.ts";
 import {
-  AWAY,
+  EXTERNAL,
   DELETION,
   FileRun,
   HEAD_BYTES,
   ORPHAN,
-  PLACE_BYTES,
+  REFERENCE_BYTES,
   type Run,
   RunBuilder,
   type RunLimits,
   type RunReader,
 } from "./version-run.ts";
-import type { PlacedVersion } from "./version-reader.ts";
+import type { LocatedVersion } from "./version-reader.ts";
 import { WrittenOrder } from "./written-order.ts";
 
 /** Small enough to sort within the CPU caches. The longest key must fit. */
@@ -45,7 +45,7 @@ export interface NewestSums {
   readonly hash: number;
 }
 
-type Database = Pick<InputFile, "overflow" | "passingBytes" | "isCached">;
+type Database = Pick<InputFile, "overflow" | "borrowBytes" | "isCached">;
 
 export class VersionOrder {
   readonly #database: Database;
@@ -68,7 +68,7 @@ export class VersionOrder {
   }
 
   /** Adds a version. Those of a key come in the order of their revisions. @param isOrphan whether it names a lease that does not exist */
-  add(version: PlacedVersion, hash: number, isOrphan: boolean): void {
+  add(version: LocatedVersion, hash: number, isOrphan: boolean): void {
     const number = this.written.add(version.revision);
     if (this.#builder.add(version, hash, isOrphan, number)) return;
     this.#runs.push(this.#builder.writeTo(this.#database.overflow()));
@@ -158,7 +158,7 @@ export class VersionOrder {
       const hasNoLease = fate === FATE.newest && (flags & ORPHAN) !== 0;
       // The hash was computed without such a lease.
       version.hash = hasNoLease || (flags & ORPHAN) === 0 ? view.getInt32(at + 4, true) : undefined;
-      if (hasNoLease || (flags & AWAY) !== 0) {
+      if (hasNoLease || (flags & EXTERNAL) !== 0) {
         this.#assemble(assembled, reader, hasNoLease);
         version.view = assembled.view;
         version.from = 0;
@@ -176,13 +176,13 @@ export class VersionOrder {
   /** Rebuilds a version whose value is only in the database, or whose lease is removed. */
   #assemble(into: MsgpackWriter, { view, at }: RunReader, hasNoLease: boolean): void {
     const from = at + HEAD_BYTES;
-    const isExternal = (view.getUint32(at + 20, true) & AWAY) !== 0;
-    const end = from + view.getUint32(at, true) - (isExternal ? PLACE_BYTES : 0);
+    const isExternal = (view.getUint32(at + 20, true) & EXTERNAL) !== 0;
+    const end = from + view.getUint32(at, true) - (isExternal ? REFERENCE_BYTES : 0);
     const leaseAt = from + view.getUint32(at + 16, true);
-    into.cut(0);
+    into.truncate(0);
     into.copy(view, from, leaseAt);
     if (isExternal) {
-      into.raw(this.#database.passingBytes(view.getFloat64(end, true), view.getUint32(end + 8, true)));
+      into.raw(this.#database.borrowBytes(view.getFloat64(end, true), view.getUint32(end + 8, true)));
     }
     if (hasNoLease) into.nil();
     else into.copy(view, leaseAt, end);
@@ -212,7 +212,7 @@ class HeldKey {
 
   hold({ view, at }: RunReader): void {
     const from = at + HEAD_BYTES;
-    this.#key.cut(0);
+    this.#key.truncate(0);
     this.#key.copy(view, from + view.getUint32(at + 8, true), from + view.getUint32(at + 12, true));
   }
 

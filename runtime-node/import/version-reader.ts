@@ -6,7 +6,7 @@ import type { InputFile } from "./input-file.ts";
 import { KeyValueReader } from "./stored-key-value.ts";
 
 /** A version with its location. The object is reused for each version. */
-export interface PlacedVersion {
+export interface LocatedVersion {
   readonly element: Element;
   readonly kv: KeyValueReader;
   readonly revision: number;
@@ -14,7 +14,7 @@ export interface PlacedVersion {
 }
 
 /** A cursor over all versions in revision order. */
-export class VersionReader implements PlacedVersion {
+export class VersionReader implements LocatedVersion {
   readonly element: ElementReader;
   readonly kv = new KeyValueReader();
   revision = 0;

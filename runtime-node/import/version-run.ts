@@ -12,7 +12,7 @@ import { freeMemory } from "../../core/bytes/free-memory.ts";
 import { MsgpackWriter } from "../../core/bytes/msgpack.ts";
 import { sortParts } from "../../core/bytes/sort-parts.ts";
 import { packVersion } from "../../core/store/packed-version.ts";
-import type { PlacedVersion } from "./version-reader.ts";
+import type { LocatedVersion } from "./version-reader.ts";
 import type { OverflowFile } from "./overflow-file.ts";
 
 /** Capacity of a run. */
@@ -26,13 +26,13 @@ export interface RunLimits {
 /** Flags of a version. */
 export const DELETION = 1;
 /** Its value is only in the database. */
-export const AWAY = 2;
+export const EXTERNAL = 2;
 /** It names a lease that does not exist. */
 export const ORPHAN = 4;
 
 export const HEAD_BYTES = 36;
 /** Size of the position and length that replace an omitted value. */
-export const PLACE_BYTES = 12;
+export const REFERENCE_BYTES = 12;
 /** Upper bound on the size of a version without its key and value. */
 const OTHER_BYTES_MAX = 128;
 /** After this many versions in key order, the input is assumed to continue in order. */
@@ -83,7 +83,7 @@ export class RunBuilder {
   }
 
   /** @returns false if the run is full. An empty run accepts any version whose key is shorter than its buffer */
-  add({ element, kv, isDeletion, revision }: PlacedVersion, hash: number, isOrphan: boolean, number: number): boolean {
+  add({ element, kv, isDeletion, revision }: LocatedVersion, hash: number, isOrphan: boolean, number: number): boolean {
     const rows = this.#rows;
     const valueBytes = kv.valueEnd - kv.valueAt;
     const isNext = this.#follows(kv);
@@ -98,7 +98,7 @@ export class RunBuilder {
     const begin = rows.length;
     const leaseAt = packVersion(rows, kv, hasValue);
     const end = rows.length;
-    if (!hasValue) rows.gap(PLACE_BYTES);
+    if (!hasValue) rows.gap(REFERENCE_BYTES);
     const { view } = rows;
     const keyAt = begin + MsgpackWriter.headOf(keyBytes);
     view.setUint32(offset, rows.length - begin, true);
@@ -106,7 +106,7 @@ export class RunBuilder {
     view.setUint32(offset + 8, keyAt - begin, true);
     view.setUint32(offset + 12, keyAt - begin + keyBytes, true);
     view.setUint32(offset + 16, leaseAt - begin, true);
-    view.setUint32(offset + 20, (isDeletion ? DELETION : 0) | (hasValue ? 0 : AWAY) | (isOrphan ? ORPHAN : 0), true);
+    view.setUint32(offset + 20, (isDeletion ? DELETION : 0) | (hasValue ? 0 : EXTERNAL) | (isOrphan ? ORPHAN : 0), true);
     view.setFloat64(offset + 24, revision, true);
     view.setUint32(offset + 32, number, true);
     if (!hasValue) {
@@ -121,7 +121,7 @@ export class RunBuilder {
   }
 
   /** Whether a version sorts after the previous one. */
-  #follows({ view, keyAt, keyEnd }: PlacedVersion["kv"]): boolean {
+  #follows({ view, keyAt, keyEnd }: LocatedVersion["kv"]): boolean {
     const last = this.#count - 1;
     return last < 0 || compareParts(this.#rows.view, this.#keys[last]!, this.#keyEnds[last]!, view, keyAt, keyEnd) <= 0;
   }
@@ -147,7 +147,7 @@ export class RunBuilder {
     const from = file.size;
     if (this.#isOrdered) file.append(Buffer.from(this.#rows.view.buffer, this.#rows.view.byteOffset, this.#rows.length));
     else this.#writeSorted(file);
-    this.#rows.cut(0);
+    this.#rows.truncate(0);
     this.#count = 0;
     this.#isOrdered = true;
     return { from, to: file.size };
@@ -158,7 +158,7 @@ export class RunBuilder {
     const chunk = new MsgpackWriter(CHUNK_BYTES);
     const flush = (): void => {
       file.append(Buffer.from(chunk.view.buffer, chunk.view.byteOffset, chunk.length));
-      chunk.cut(0);
+      chunk.truncate(0);
     };
     for (const offset of this.sorted()) {
       const end = offset + HEAD_BYTES + view.getUint32(offset, true);

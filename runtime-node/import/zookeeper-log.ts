@@ -25,7 +25,7 @@ export interface ZooKeeperNode {
 }
 
 /** Owners that are not sessions. For a node with a time to live, the lower bytes are the time. */
-export const NOBODY = 0n;
+export const NO_OWNER = 0n;
 export const CONTAINER = 1n << 63n;
 export const TTL = 0xffn << 56n;
 
@@ -135,7 +135,8 @@ class Changes implements ZooKeeperChanges {
     else if (type === TYPE.setAcl) this.#change(reader.field().toString(), { isOpen: reader.isOpenList() });
     else if (type === TYPE.create || type === TYPE.create2 || type === TYPE.createContainer || type === TYPE.createTtl) {
       const [path, value, isOpen] = [reader.field().toString(), Buffer.from(reader.field()), reader.isOpenList()];
-      const owner = type === TYPE.createContainer ? CONTAINER : type === TYPE.createTtl ? TTL : reader.bytes(1)[0] === 1 ? session : NOBODY;
+      const owner =
+        type === TYPE.createContainer ? CONTAINER : type === TYPE.createTtl ? TTL : reader.bytes(1)[0] === 1 ? session : NO_OWNER;
       this.nodes.set(path, { value, isOpen, owner });
     }
   }

@@ -12,7 +12,7 @@
  */
 import type { InputFile } from "./input-file.ts";
 import type { LeftOut, Pair, Source } from "./source.ts";
-import { CONTAINER, NOBODY, TTL, type ZooKeeperChanges, type ZooKeeperNode, changesSince } from "./zookeeper-log.ts";
+import { CONTAINER, NO_OWNER, TTL, type ZooKeeperChanges, type ZooKeeperNode, changesSince } from "./zookeeper-log.ts";
 import { ZooKeeperReader, adler32 } from "./zookeeper-reader.ts";
 
 export const ZOOKEEPER_MAGIC = "ZKSN";
@@ -41,7 +41,7 @@ function* entriesOf(path: string, { value, owner, isOpen }: ZooKeeperNode): Gene
   if (/^\/zookeeper(\/|$)/.test(path) || (path === "/" && value.length === 0)) return;
   const key = Buffer.from(path).toString("base64");
   const hasTtl = (owner & TTL) === TTL;
-  if (owner !== NOBODY && owner !== CONTAINER && !hasTtl) return yield { leftOut: "ephemeral nodes", of: key };
+  if (owner !== NO_OWNER && owner !== CONTAINER && !hasTtl) return yield { leftOut: "ephemeral nodes", of: key };
   yield { key, value: value.toString("base64") };
   if (hasTtl) yield { leftOut: "times to live (their nodes are kept)", of: key };
   if (!isOpen) yield { leftOut: "ACLs of nodes", of: key };
@@ -82,5 +82,5 @@ function* nodesIn(file: InputFile): Nodes {
     yield [path === "" ? "/" : path, { value, owner, isOpen: open.has(list) }];
   }
   const end = reader.at;
-  if (reader.long() !== adler32(file.pieces(0, end))) throw file.damage(`the checksum at byte ${end} does not match the content before it`);
+  if (reader.long() !== adler32(file.chunks(0, end))) throw file.damage(`the checksum at byte ${end} does not match the content before it`);
 }

@@ -4,7 +4,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { appendFile } from "node:fs/promises";
 import { join } from "node:path";
-import { NOTES_MAX, type Note } from "../../core/api/v1/history/cluster-event-log.ts";
+import { CLUSTER_EVENTS_MAX, type ClusterEvent } from "../../core/api/v1/history/cluster-event-log.ts";
 
 const NAME = "notes.jsonl";
 
@@ -15,20 +15,20 @@ export class NotesFile {
   /** Number of lines in the file. */
   #lines: number;
   /** Events from before the restart, oldest first. */
-  readonly earlier: readonly Note[];
+  readonly earlier: readonly ClusterEvent[];
 
   /** @param directory the data directory */
   constructor(directory: string) {
     this.#path = join(directory, NAME);
-    this.earlier = notesIn(this.#path).slice(-NOTES_MAX);
+    this.earlier = notesIn(this.#path).slice(-CLUSTER_EVENTS_MAX);
     this.#lines = this.earlier.length;
     rewrite(this.#path, this.earlier);
   }
 
   /** @param all the events to retain if the file is too long */
-  keep(note: Note, all: readonly Note[]): void {
+  append(note: ClusterEvent, all: readonly ClusterEvent[]): void {
     this.#written = this.#written.then(async () => {
-      if (++this.#lines > 2 * NOTES_MAX) {
+      if (++this.#lines > 2 * CLUSTER_EVENTS_MAX) {
         rewrite(this.#path, all);
         this.#lines = all.length;
       } else await appendFile(this.#path, lineOf(note)).catch(() => {});
@@ -41,9 +41,9 @@ export class NotesFile {
   }
 }
 
-const lineOf = (note: Note): string => `${JSON.stringify(note)}\n`;
+const lineOf = (note: ClusterEvent): string => `${JSON.stringify(note)}\n`;
 
-function rewrite(path: string, notes: readonly Note[]): void {
+function rewrite(path: string, notes: readonly ClusterEvent[]): void {
   try {
     writeFileSync(path, notes.map(lineOf).join(""));
   } catch {
@@ -52,7 +52,7 @@ function rewrite(path: string, notes: readonly Note[]): void {
 }
 
 /** Tolerates damage from a crash or an editor. */
-function notesIn(path: string): Note[] {
+function notesIn(path: string): ClusterEvent[] {
   let text: string;
   try {
     text = readFileSync(path, "utf8");
@@ -61,7 +61,7 @@ function notesIn(path: string): Note[] {
   }
   return text.split("\n").flatMap((line) => {
     try {
-      const note = JSON.parse(line) as Partial<Note> | null;
+      const note = JSON.parse(line) as Partial<ClusterEvent> | null;
       return isNote(note) ? [note] : [];
     } catch {
       return [];
@@ -69,7 +69,7 @@ function notesIn(path: string): Note[] {
   });
 }
 
-const isNote = (note: Partial<Note> | null): note is Note =>
+const isNote = (note: Partial<ClusterEvent> | null): note is ClusterEvent =>
   Number.isSafeInteger(note?.time) &&
   ["leader", "member", "alarm"].includes(note?.kind ?? "") &&
   typeof note?.name === "string" &&

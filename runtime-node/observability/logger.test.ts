@@ -1,7 +1,7 @@
 import { spawnSync } from "node:child_process";
 import { closeSync, existsSync, openSync } from "node:fs";
 import { expect, test } from "vitest";
-import { PATIENCE_MS } from "../../test/helpers/patience.ts";
+import { WAIT_TIMEOUT_MS } from "../../test/helpers/wait-timeout.ts";
 
 /** A device on which each write fails, as on a full disk. */
 const FULL_DEVICE = "/dev/full";
@@ -22,7 +22,7 @@ test.skipIf(!existsSync(FULL_DEVICE)).each([false, true])("a log on a full disk 
     const { status, stdout } = spawnSync(process.execPath, ["--input-type=module", "--eval", program], {
       stdio: ["ignore", "pipe", full],
       encoding: "utf8",
-      timeout: PATIENCE_MS,
+      timeout: WAIT_TIMEOUT_MS,
     });
     expect([status, stdout]).toEqual([0, "goes on\n"]);
   } finally {

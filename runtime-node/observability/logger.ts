@@ -67,6 +67,6 @@ export function plainLine(json: string): string {
 }
 
 /** Adapts a logger to a plain callback. */
-export function noticesTo(logger: Logger) {
+export function logCallback(logger: Logger) {
   return (level: "info" | "warn" | "error", message: string, details: Record<string, unknown> = {}) => logger[level](details, message);
 }

@@ -3,10 +3,10 @@ import type { Usage } from "../../adapters/prometheus/limit-metrics.ts";
 import { ETCD_VERSION } from "../../core/api/app/create-app.ts";
 import type { Metrics } from "../../core/api/metrics-port.ts";
 import type { Apis } from "../apis.ts";
-import type { HttpListener } from "../http/http-listener.ts";
+import type { HttpListener } from "../../adapters/node-http/http-listener.ts";
 import type { Listeners } from "../listening.ts";
 import type { LocalMember } from "../open-member.ts";
-import { restAfterLoading } from "../timing.ts";
+import { yieldAfterLoading } from "../timing.ts";
 import type { MetricsSources } from "../../adapters/prometheus/metrics-sources.ts";
 import type { Scheduler } from "../../core/flow/scheduler.ts";
 
@@ -19,9 +19,9 @@ export function lazyMetrics(scheduler: Scheduler, sources: () => Promise<Metrics
   // Loading, setting up and the first page take tens of milliseconds each.
   const load = async (): Promise<Metrics> => {
     const { prometheusMetrics } = await import("../../adapters/prometheus/prometheus-metrics.ts");
-    await restAfterLoading();
+    await yieldAfterLoading();
     const metrics = prometheusMetrics(await sources());
-    await restAfterLoading();
+    await yieldAfterLoading();
     return metrics;
   };
   return {
@@ -67,7 +67,7 @@ export function metricsSources(local: LocalMember, { main, namespaces }: Apis, l
 
 /** Returns the usage of each limit. The connection limit applies per address, so the busiest address is reported. */
 async function usageOf(
-  { replica, replyMemory, requestBudget, buffers }: LocalMember,
+  { replica, memoryLimits, requestBudget, buffers }: LocalMember,
   { grpc, http: listeners }: Listeners,
 ): Promise<Record<string, Usage>> {
   const connections = await Promise.all(listeners.map((listener) => listener.acceptor.connections()));
@@ -82,7 +82,7 @@ async function usageOf(
     buffered_bytes: { used: unsentBytes },
     incomplete_bytes: { used: requestBudget.used, refused: requestBudget.refused },
     connection_bytes: { used: buffers.bytes, refused: buffers.closed },
-    kept_reply_bytes: { used: replyMemory.budget.used },
+    kept_reply_bytes: { used: memoryLimits.budget.used },
   };
 }
 

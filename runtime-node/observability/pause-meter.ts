@@ -2,7 +2,7 @@
 
 import { performance } from "node:perf_hooks";
 import { RecentMaximum } from "../../core/api/recent-maximum.ts";
-import { BEAT_MS, onBeat } from "../process/ticker.ts";
+import { TICKER_MS, onTick } from "../process/ticker.ts";
 
 /**
  * Sampling interval under load; shorter pauses go unnoticed. An idle loop is sampled once per tick, or sampling would dominate its CPU use.
@@ -59,8 +59,8 @@ export function measurePauses(meter: PauseMeter): () => void {
     else if (idle + active >= WINDOW_MS) [isBusy, window] = [utilization > BUSY_PART, now];
     timer = isBusy ? setTimeout(() => sample(PAUSE_TICK_MS), PAUSE_TICK_MS).unref() : undefined;
   };
-  const end = onBeat(BEAT_MS, () => {
-    if (!isBusy) sample(BEAT_MS);
+  const end = onTick(TICKER_MS, () => {
+    if (!isBusy) sample(TICKER_MS);
   });
   return () => {
     end();

@@ -40,7 +40,7 @@ export async function openTracing(settings: Settings, onNotice: Notice): Promise
     instanceName: settings.name,
     version: packageVersion(),
     samplingRatio: settings["distributed-tracing-sampling-rate"] / 1_000_000,
-    onNotice,
+    onLog: onNotice,
   });
   const tracer = new Tracer(collector.spans);
   const log = new TracedLog(tracer);

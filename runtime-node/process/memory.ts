@@ -4,7 +4,7 @@
  */
 import { totalmem } from "node:os";
 import { getHeapStatistics } from "node:v8";
-import { REPLY_MEMORY_BYTES } from "../../core/api/reply-memory.ts";
+import { REPLY_MEMORY_BYTES } from "../../core/api/memory-limits.ts";
 import { AUTH_BYTES_MAX, SNAPSHOT_LOG_BYTES } from "../../core/replica/limits.ts";
 import { hostOf } from "../host.ts";
 
@@ -85,7 +85,7 @@ export interface MemoryShares {
   /** Their incomplete messages, and as much again for replies that clients have not read yet. */
   readonly bufferedBytes: number;
   /** Heap retained by replies that are generated in slices. */
-  readonly keptBytes: number;
+  readonly retainedBytes: number;
   /** Number of connections to an address, without and with TLS. */
   readonly connections: { readonly plain: number; readonly secure: number };
   /** Buffers of all connections. */
@@ -129,7 +129,7 @@ export function sharesOf({ totalBytes, heapBytes }: Memory): MemoryShares {
     items: Math.floor(forClients / ITEM_BYTES),
     calls: Math.min(CALLS_MAX, Math.floor(forClients / CALL_BYTES)),
     bufferedBytes: Math.min(BUFFERED_BYTES_MAX, Math.floor(forClients * BUFFERED_PART)),
-    keptBytes: Math.min(REPLY_MEMORY_BYTES, Math.floor(Math.min(totalBytes, heapBytes) * REPLY_PART)),
+    retainedBytes: Math.min(REPLY_MEMORY_BYTES, Math.floor(Math.min(totalBytes, heapBytes) * REPLY_PART)),
     connections: {
       plain: Math.min(CONNECTIONS_MAX, Math.floor(forClients / CONNECTION_BYTES)),
       secure: Math.min(CONNECTIONS_MAX, Math.floor(forClients / CONNECTION_BYTES), Math.floor(totalBytes / SECURE_CONNECTION_BYTES)),

@@ -1,13 +1,13 @@
 import { expect, test } from "vitest";
 import { type SchemaHost, TooSlow, withSchemaCheck } from "../../core/api/v1/operations/config/schema-checks.ts";
-import { validateAside } from "./schema-thread.ts";
+import { validateOffThread } from "./schema-thread.ts";
 
 /** Every inline check times out. The thread's timeout must allow for a busy machine. */
 const impatient = (msMax: number): SchemaHost => ({
   timeBudget: () => () => {
     throw new TooSlow();
   },
-  validateAside: (validation) => validateAside(validation, msMax),
+  validateOffThread: (validation) => validateOffThread(validation, msMax),
 });
 const PORTS = { additionalProperties: { type: "integer" }, required: ["other"] };
 

@@ -16,9 +16,9 @@ parentPort.postMessage({ verdict: valid ? null : (errors.at(-1)?.error ?? "the v
 const threads = new Semaphore(1);
 
 /** See `SchemaHost`. */
-export const validateAside: SchemaHost["validateAside"] = (validation, msMax) => threads.run(() => inThread(validation, msMax));
+export const validateOffThread: SchemaHost["validateOffThread"] = (validation, msMax) => threads.run(() => inThread(validation, msMax));
 
-function inThread(validation: Validation, msMax: number): ReturnType<SchemaHost["validateAside"]> {
+function inThread(validation: Validation, msMax: number): ReturnType<SchemaHost["validateOffThread"]> {
   const library = createRequire(import.meta.url).resolve("@cfworker/json-schema");
   const thread = new Worker(VALIDATE, { eval: true, workerData: { library, ...validation } });
   let beganMs = 0;

@@ -1,5 +1,5 @@
 /** Periodic tasks share one timer, because on an idle member a wake-up costs more than the tasks. */
-export const BEAT_MS = 100;
+export const TICKER_MS = 100;
 
 interface Work {
   readonly beats: number;
@@ -19,10 +19,10 @@ function work(): void {
  * Calls a function periodically, without keeping the process alive.
  * @param intervalMs rounded to whole ticks @returns a function that stops it
  */
-export function onBeat(intervalMs: number, call: () => void): () => void {
-  const one = { beats: Math.max(1, Math.round(intervalMs / BEAT_MS)), call };
+export function onTick(intervalMs: number, call: () => void): () => void {
+  const one = { beats: Math.max(1, Math.round(intervalMs / TICKER_MS)), call };
   periodic.add(one);
-  timer ??= setInterval(work, BEAT_MS).unref();
+  timer ??= setInterval(work, TICKER_MS).unref();
   return () => {
     periodic.delete(one);
     if (periodic.size > 0) return;

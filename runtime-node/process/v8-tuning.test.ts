@@ -1,7 +1,7 @@
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import { expect, test } from "vitest";
-import { PATIENCE_MS } from "../../test/helpers/patience.ts";
+import { WAIT_TIMEOUT_MS } from "../../test/helpers/wait-timeout.ts";
 
 const run = async (script: string, ...args: readonly string[]): Promise<string> => {
   const module = new URL("v8-tuning.ts", import.meta.url).href;
@@ -51,7 +51,7 @@ console.log(most);
 
 test("the old generation has about as much garbage as data, and not three times as much", async () => {
   // On a busy machine, a collection can end late. V8 alone lets it grow to 330 each time.
-  await expect.poll(async () => Number(await run(REPLACE)), { timeout: PATIENCE_MS }).toBeLessThan(200);
+  await expect.poll(async () => Number(await run(REPLACE)), { timeout: WAIT_TIMEOUT_MS }).toBeLessThan(200);
 });
 
 /** Creates garbage for two seconds, then idles until most memory is released. */

@@ -1,7 +1,7 @@
 /** V8 flags for the `quorate` command. They affect the whole process, so `startServer` never sets them. */
 import { availableParallelism } from "node:os";
 import { getHeapSpaceStatistics, setFlagsFromString } from "node:v8";
-import { BEAT_MS, onBeat } from "./ticker.ts";
+import { TICKER_MS, onTick } from "./ticker.ts";
 
 /** Both semi-spaces together. A larger young generation has longer pauses, and a smaller one promotes objects just before they die. */
 const YOUNG_BYTES_MAX = 16 * 2 ** 20;
@@ -42,7 +42,7 @@ export function allowYoungGrowth(isAllowed: boolean): void {
 export function limitYoungGeneration(): void {
   let mayGrow = true;
   allowYoungGrowth(mayGrow);
-  onBeat(BEAT_MS, () => {
+  onTick(TICKER_MS, () => {
     const young = getHeapSpaceStatistics().find(({ space_name }) => space_name === "new_space");
     const isSmall = young !== undefined && young.space_size < YOUNG_BYTES_MAX;
     if (isSmall !== mayGrow) allowYoungGrowth((mayGrow = isSmall));
@@ -65,7 +65,7 @@ function limitBackgroundThreads(): void {
 function releaseMemoryWhenIdle(): void {
   let isIdle = false;
   let [usage, sinceMs] = [process.cpuUsage(), performance.now()];
-  onBeat(BEAT_MS, () => {
+  onTick(TICKER_MS, () => {
     const elapsedMs = performance.now() - sinceMs;
     const { user, system } = process.cpuUsage(usage);
     const cpuMs = (user + system) / 1_000;

@@ -31,7 +31,7 @@ export async function readBackup(file: InputFile): Promise<SavedState> {
   const hash = createHash("sha256");
   let read = 0;
   const chunks = function* (): Generator<Uint8Array, void, void> {
-    for (const chunk of file.pieces(0, snapshotBytes)) {
+    for (const chunk of file.chunks(0, snapshotBytes)) {
       if (read === 0) refuseOtherKinds(file.name, chunk);
       hash.update(chunk);
       read += chunk.length;
@@ -45,7 +45,7 @@ export async function readBackup(file: InputFile): Promise<SavedState> {
     const contentHash = hash.digest();
     if (!contentHash.equals(end.subarray(-HASH_BYTES))) throw errMalformed("the checksum at the end does not match the content");
     const about = { bytes: file.size, contentHash: contentHash.toString("hex"), isOfEtcd: false };
-    return savedState(about, totals, () => new SnapshotCursor(file.pieces(0, snapshotBytes)));
+    return savedState(about, totals, () => new SnapshotCursor(file.chunks(0, snapshotBytes)));
   } catch (error) {
     if (!isQuorateError(error) || error.reason !== "malformed") throw error;
     throw errDamagedBackup(file.name, error, read);

@@ -12,7 +12,7 @@ import { rangeOf } from "../../test/contract/version-store-port.ts";
 import { putOf, sampleState } from "../../test/helpers/sample-backup.ts";
 import { removeTempDir, tempDir } from "../../test/helpers/temp-dir.ts";
 import { type ForcedNewCluster, finishNewCluster, forceNewCluster } from "./force-new-cluster.ts";
-import { snapshotOf, writeNewMember } from "./new-life.ts";
+import { snapshotOf, writeNewMember } from "./new-cluster.ts";
 
 const fileSystem = new NodeFileSystem();
 const OLD_CLUSTER = "4660"; // hex 1234

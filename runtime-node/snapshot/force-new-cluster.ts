@@ -31,7 +31,7 @@ import { clusterIdOf } from "../cluster/ids.ts";
 import { randomId } from "../timing.ts";
 import { refuseMountPoint, removeLeftover, renameDurably } from "./directory-swap.ts";
 import { BUMP_REVISION_DEFAULT } from "./limits.ts";
-import { type RevisionChange, beginNewLife, snapshotOf, writeNewMember } from "./new-life.ts";
+import { type RevisionChange, resetForNewCluster, snapshotOf, writeNewMember } from "./new-cluster.ts";
 
 export interface ForceNewClusterOptions {
   /** Data directory of the remaining member. No process may have it open. */
@@ -96,7 +96,7 @@ export async function forceNewCluster(options: ForceNewClusterOptions): Promise<
 
   await refuseSecondTime(dataPath);
   const keptDirectory = `${dataPath}.before-${BigInt(clusterIdBefore).toString(16)}`;
-  const revision = beginNewLife(state, options.bumpRevision ?? BUMP_REVISION_DEFAULT);
+  const revision = resetForNewCluster(state, options.bumpRevision ?? BUMP_REVISION_DEFAULT);
   const clusterId = clusterIdOf([memberId, clusterIdBefore, randomId()]);
   await removeLeftover(fileSystem, part);
   await removeLeftover(fileSystem, ready);

@@ -11,7 +11,7 @@ import type { CommandBody, StoreCommand } from "../../core/store/command.ts";
 import { HASH_BYTES, Seal } from "../../core/store/snapshot/snapshot-seal.ts";
 import { writeSnapshot } from "../../core/store/snapshot/snapshot-writer.ts";
 import type { StateWriter } from "../../core/store/snapshot/snapshot.ts";
-import { NAMESPACE_RULES } from "../../core/store/state-machine-version.ts";
+import { NAMESPACE_STATE_VERSION } from "../../core/store/state-machine-version.ts";
 import { MemoryLeaseTable } from "../../core/store/lease/lease-table.ts";
 import { StateMachine } from "../../core/store/state-machine.ts";
 import { putOf } from "../../test/helpers/sample-backup.ts";
@@ -22,7 +22,7 @@ import { EtcdVersions } from "../import/etcd-versions.ts";
 import { readEtcdSnapshot, readEtcdState } from "../import/etcd-state.ts";
 import { InputFile } from "../import/input-file.ts";
 import { readBackup } from "./backup-file.ts";
-import { beginNewLife, snapshotOf } from "./new-life.ts";
+import { resetForNewCluster, snapshotOf } from "./new-cluster.ts";
 import type { SavedState } from "./saved-state.ts";
 
 const LOGS = 16;
@@ -34,7 +34,7 @@ function stateOf(seed: number): StateMachine {
   const state = new StateMachine({ quotaBytes: 1e9 });
   const log = new RandomLog(seed, state);
   const names = seed % 2 === 0 ? ["one", "three", "two"] : [];
-  if (names.length > 0) state.apply({ kind: "rules", rules: NAMESPACE_RULES, time: 0 }, { index: 0, term: 1 });
+  if (names.length > 0) state.apply({ kind: "rules", rules: NAMESPACE_STATE_VERSION, time: 0 }, { index: 0, term: 1 });
   const others = names.map((name, at) => ({ name, log: new RandomLog(1_000 * seed + at, state.namespace(name)) }));
   for (let count = 0; count < ENTRIES; count++) {
     const { command, index, term } = log.next();
@@ -61,7 +61,7 @@ async function expectSame(saved: SavedState, whole: () => Promise<StateMachine>,
   for (const bump of [0, 1_000]) {
     const state = await whole();
     expect([saved.header.hash, saved.header.revision, saved.keyCount], what).toEqual([state.hash(), state.revision, state.keyCount()]);
-    beginNewLife(state, bump);
+    resetForNewCluster(state, bump);
     const expected = Buffer.concat([...snapshotOf(state, POSITION, (source) => writeSnapshot(source, true))]);
     const renewed = Buffer.concat([...saved.renewed(POSITION, bump)]);
     expect(renewed.equals(expected), `${what}, raised by ${bump}`).toBe(true);

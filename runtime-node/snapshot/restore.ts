@@ -17,7 +17,7 @@ import { type NamedMember, sameUrls } from "../cluster/initial-cluster.ts";
 import { randomId } from "../timing.ts";
 import { partOf, refuseMountPoint, removeLeftover, renameDurably } from "./directory-swap.ts";
 import { BUMP_REVISION_DEFAULT } from "./limits.ts";
-import { type RevisionChange, raisedRevision, writeNewMember } from "./new-life.ts";
+import { type RevisionChange, raisedRevision, writeNewMember } from "./new-cluster.ts";
 import { withSavedState } from "./open-saved.ts";
 import type { SavedState } from "./saved-state.ts";
 

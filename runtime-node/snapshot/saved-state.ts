@@ -5,7 +5,7 @@ import type { ReadVersion } from "../../core/store/mvcc/version.ts";
 import { newestOf, unpacked } from "../../core/store/packed-version.ts";
 import { type SavedRows, type SavedTotals, renewedSnapshot } from "../../core/store/snapshot/renewed-snapshot.ts";
 import { writeSnapshot } from "../../core/store/snapshot/snapshot-writer.ts";
-import type { SnapshotHeader, SnapshotPlace } from "../../core/store/snapshot/snapshot.ts";
+import type { SnapshotHeader, SnapshotPosition } from "../../core/store/snapshot/snapshot.ts";
 import type { LeaseTable } from "../../core/store/state-storage-port.ts";
 
 /** Metadata of the file. */
@@ -29,7 +29,7 @@ export interface SavedState extends SavedFile {
    * cluster adopts the latest one immediately. Call it once; the file must still be open.
    * @param bump see `renewedSnapshot`
    */
-  renewed(position: SnapshotPlace, bump: number): Iterable<Uint8Array>;
+  renewed(position: SnapshotPosition, bump: number): Iterable<Uint8Array>;
 }
 
 /** @param rows called each time that the state is read */

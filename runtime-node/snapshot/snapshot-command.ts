@@ -4,18 +4,18 @@
  */
 import { InvalidArgumentError, type Command, Option } from "commander";
 import type { FileSystem } from "../../adapters/file-storage/file-system.ts";
-import { passwordsOnlyHere } from "../../core/api/auth/bcrypt-hashes.ts";
+import { usersWithoutBcrypt } from "../../core/api/auth/bcrypt-hashes.ts";
 import type { SnapshotFormat } from "../../core/api/v3/services/snapshot-format.ts";
 import { hexId } from "../../core/bytes/hex-id.ts";
 import { isQuorateError } from "../../core/errors.ts";
 import { type NamedMember, parseInitialCluster } from "../cluster/initial-cluster.ts";
-import { newCommand, settingsOf, told } from "../cli/client-command.ts";
+import { newCommand, settingsOf, reportErrors } from "../cli/client-command.ts";
 import { isSecure, urlOf, withPassword } from "../cli/connection/client-settings.ts";
 import { tlsOf } from "../cli/commands/cluster/cluster.ts";
 import { Printer } from "../cli/output/printer.ts";
 import { Progress } from "../cli/output/progress.ts";
 import { ConfigError } from "../config/config-error.ts";
-import { tell } from "../visible-text.ts";
+import { printError } from "../visible-text.ts";
 import { BUMP_REVISION_DEFAULT } from "./limits.ts";
 import type { Restored } from "./restore.ts";
 import { humanBytes, statusShown } from "./status.ts";
@@ -62,7 +62,7 @@ function saveCommand(): Command {
       .default("quorate", "quorate, which has what etcd lacks"),
   );
   return command.action((file: string) =>
-    told(async () => {
+    reportErrors(async () => {
       const { format } = command.opts<{ format: SnapshotFormat }>();
       const settings = await withPassword(settingsOf(command));
       const { endpoints, login, token } = settings;
@@ -79,19 +79,19 @@ function saveCommand(): Command {
             progress.end(),
           );
           console.log(`Snapshot saved at ${file}`);
-          tell(`revision ${header.revision}, ${bytes} bytes, from ${endpoint}`);
-          const strangers = format === "etcd" ? passwordsOnlyHere(auth) : [];
+          printError(`revision ${header.revision}, ${bytes} bytes, from ${endpoint}`);
+          const strangers = format === "etcd" ? usersWithoutBcrypt(auth) : [];
           if (strangers.length > 0)
-            tell(`etcd cannot verify the passwords of ${strangers.join(", ")}: set them anew there with etcdctl user passwd NAME`);
+            printError(`etcd cannot verify the passwords of ${strangers.join(", ")}: set them anew there with etcdctl user passwd NAME`);
           if (auth.enabled && strangers.includes("root"))
-            tell(
+            printError(
               "root cannot sign in there to do so: restore the file into a private Quorate, run quorate auth disable on it, and save that",
             );
           return;
         } catch (error) {
           const isLast = at === endpoints.length - 1 || interrupted.signal.aborted;
           if (isLast || !isQuorateError(error) || error.reason !== "snapshotFailed") throw error;
-          tell(`${error.message}; trying the next endpoint`);
+          printError(`${error.message}; trying the next endpoint`);
         }
       }
     }),
@@ -101,7 +101,7 @@ function saveCommand(): Command {
 function statusCommand(): Command {
   const command = newCommand("status", "verify a backup and print its revision, number of keys and size").argument("<file>", SAVED);
   return command.action((file: string) =>
-    told(async () => {
+    reportErrors(async () => {
       const { withSavedState } = await import("./open-saved.ts");
       new Printer(settingsOf(command)).show(await withSavedState(file, { hashCheck: "ifThere" }, statusShown));
     }),
@@ -130,7 +130,7 @@ function restoreCommand(): Command {
   command.option("--skip-hash-check", "accept a snapshot of etcd without a correct checksum, such as a copied member/snap/db");
   command.option("--mark-compacted", "no effect: a changed revision always compacts the history");
   return command.action((file: string) =>
-    told(async () => {
+    reportErrors(async () => {
       const flags = await restoreFlags(command);
       if (flags.markCompacted === true && flags.bumpRevision === 0)
         throw new ConfigError("--mark-compacted requires a --bump-revision greater than 0");

@@ -3,7 +3,7 @@ import { ZERO } from "../../core/bytes/bytes.ts";
 import { readOf } from "../../core/recipes/requests.ts";
 import { writeSnapshot } from "../../core/store/snapshot/snapshot-writer.ts";
 import type { StateMachine } from "../../core/store/state-machine.ts";
-import { beginNewLife, snapshotOf } from "./new-life.ts";
+import { resetForNewCluster, snapshotOf } from "./new-cluster.ts";
 import type { SavedFile, SavedState } from "./saved-state.ts";
 
 export function savedInMemory(file: SavedFile, state: StateMachine): SavedState {
@@ -16,7 +16,7 @@ export function savedInMemory(file: SavedFile, state: StateMachine): SavedState 
     leases,
     newest: () => state.range(readOf({ key: ZERO, end: ZERO })).kvs,
     renewed(position, bump) {
-      beginNewLife(state, bump);
+      resetForNewCluster(state, bump);
       return snapshotOf(state, position, (source) => writeSnapshot(source, true));
     },
   };

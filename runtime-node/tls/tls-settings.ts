@@ -9,12 +9,12 @@ import { ListenerTls } from "./listener-tls.ts";
 import { MemberTls } from "./member-tls.ts";
 import { selfSigned } from "./self-signed.ts";
 import type { TlsFile, TlsFiles } from "./tls-files.ts";
-import { type TlsNotice, TlsSource } from "./tls-source.ts";
+import { type TlsLog, TlsSource } from "./tls-source.ts";
 
 export interface TlsHost {
   /** The data directory. */
   readonly directory: string;
-  readonly notice: TlsNotice;
+  readonly log: TlsLog;
   readonly nowMs: () => number;
 }
 
@@ -32,15 +32,15 @@ export async function clientTls(settings: Settings, host: TlsHost): Promise<List
   needAuthority(settings, files, ["client-cert-auth", "client-cert-allowed-hostname"], "trusted-ca-file");
   for (const { flag, url } of listened.filter((one) => !parseClientUrl(one.url).secure)) {
     if (files.cert !== undefined)
-      host.notice("warn", `--${flag} has ${url}, which has no TLS: --cert-file and --key-file have no effect there`);
-    if (settings["client-cert-auth"]) host.notice("warn", `--${flag} has ${url}, which has no TLS: --client-cert-auth has no effect there`);
+      host.log("warn", `--${flag} has ${url}, which has no TLS: --cert-file and --key-file have no effect there`);
+    if (settings["client-cert-auth"]) host.log("warn", `--${flag} has ${url}, which has no TLS: --client-cert-auth has no effect there`);
   }
   const secure = listened.find(({ url }) => parseClientUrl(url).secure);
   if (secure === undefined) return undefined;
   if (settings["auto-tls"]) files = { ...files, ...(await selfSignedFiles(settings, host, "auto-tls", files)) };
   if (files.cert === undefined)
     throw new ConfigError(`--${secure.flag} has ${secure.url}, which requires --cert-file and --key-file, or --auto-tls`);
-  const source = new TlsSource({ name: "clients", files, base: baseOf(settings), notice: host.notice, nowMs: host.nowMs });
+  const source = new TlsSource({ name: "clients", files, base: baseOf(settings), log: host.log, nowMs: host.nowMs });
   return new ListenerTls(source, settings);
 }
 
@@ -68,7 +68,7 @@ export async function memberTls(settings: Settings, host: TlsHost): Promise<Memb
   }
   if (files.cert === undefined && files.ca === undefined) return undefined;
   const sourceOf = (name: string, of: TlsFiles): TlsSource =>
-    new TlsSource({ name, files: of, base: baseOf(settings), notice: host.notice, nowMs: host.nowMs });
+    new TlsSource({ name, files: of, base: baseOf(settings), log: host.log, nowMs: host.nowMs });
   const client = clientFiles.cert === undefined ? undefined : sourceOf("connections to members", clientFiles);
   return new MemberTls({ source: sourceOf("members", files), client }, settings, isSelfMade);
 }
@@ -108,7 +108,7 @@ const SELF_SIGNED = {
 async function selfSignedFiles(settings: Settings, host: TlsHost, flag: keyof typeof SELF_SIGNED, given: TlsFiles): Promise<TlsFiles> {
   const { folder, addresses } = SELF_SIGNED[flag];
   if (given.cert !== undefined) {
-    host.notice("warn", `--${flag} has no effect, because a certificate is set: ${given.cert.path}`);
+    host.log("warn", `--${flag} has no effect, because a certificate is set: ${given.cert.path}`);
     return {};
   }
   const urls = addresses.flatMap((one) => settings[one] ?? []);
@@ -118,7 +118,7 @@ async function selfSignedFiles(settings: Settings, host: TlsHost, flag: keyof ty
     validYears: settings["self-signed-cert-validity"],
     nowMs: host.nowMs(),
   });
-  if (isNew) host.notice("info", `--${flag} created a certificate`, { certificate: cert });
+  if (isNew) host.log("info", `--${flag} created a certificate`, { certificate: cert });
   return { cert: { flag, path: cert }, key: { flag, path: key } };
 }
 

@@ -8,7 +8,7 @@ import type { SecureContextOptions } from "node:tls";
 import { errorCode } from "../../adapters/file-storage/file-system.ts";
 import { type TlsFile, type TlsFiles, type TlsMaterial, readTlsFiles } from "./tls-files.ts";
 
-export type TlsNotice = (level: "info" | "warn" | "error", message: string, details?: Record<string, unknown>) => void;
+export type TlsLog = (level: "info" | "warn" | "error", message: string, details?: Record<string, unknown>) => void;
 
 export interface TlsSourceOptions {
   /** For the log: "clients" or "members". */
@@ -16,7 +16,7 @@ export interface TlsSourceOptions {
   readonly files: TlsFiles;
   /** TLS versions and cipher suites. */
   readonly base: SecureContextOptions;
-  readonly notice: TlsNotice;
+  readonly log: TlsLog;
   readonly nowMs: () => number;
 }
 
@@ -31,7 +31,7 @@ export class TlsSource {
     this.#options = options;
     this.#seen = this.#fingerprint();
     this.#material = readTlsFiles(options.files, options.base, options.nowMs());
-    for (const warning of this.#material.warnings) options.notice("warn", warning);
+    for (const warning of this.#material.warnings) options.log("warn", warning);
   }
 
   /** Options for the next connection. The same object as long as the files are unchanged. */
@@ -45,7 +45,7 @@ export class TlsSource {
     const seen = this.#fingerprint();
     if (seen === this.#seen) return;
     this.#seen = seen;
-    const { files, base, name, notice, nowMs } = this.#options;
+    const { files, base, name, log: notice, nowMs } = this.#options;
     try {
       this.#material = readTlsFiles(files, base, nowMs());
     } catch (error) {

@@ -151,7 +151,7 @@ export const SOCKET_DOORS: Readonly<Record<string, Door>> = {
 };
 
 interface V3Door extends Door {
-  /** What the JSON of etcd 3.4 needs, if that differs: see core/api/v3/gateway/plain-refusals.ts. */
+  /** What the JSON of etcd 3.4 needs, if that differs: see core/api/v3/gateway/legacy-access.ts. */
   readonly json?: Right;
   /** A request as JSON. Keys are in base64: `c2VjcmV0` is `secret`. */
   readonly request: object;

@@ -3,7 +3,7 @@ import { spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { beforeAll, expect, test } from "vitest";
-import { PATIENCE_MS } from "../helpers/patience.ts";
+import { WAIT_TIMEOUT_MS } from "../helpers/wait-timeout.ts";
 import { QUORATE_SCRIPT } from "../helpers/start-quorate.ts";
 import { tempDir } from "../helpers/temp-dir.ts";
 
@@ -11,7 +11,7 @@ const programs = tempDir("completion-bin");
 const command = join(programs, "quorate");
 const env = { ...process.env, XDG_CONFIG_HOME: tempDir("completion"), PATH: `${programs}${delimiter}${process.env["PATH"]}` };
 
-const run = (program: string, args: readonly string[]) => spawnSync(program, args, { encoding: "utf8", env, timeout: PATIENCE_MS });
+const run = (program: string, args: readonly string[]) => spawnSync(program, args, { encoding: "utf8", env, timeout: WAIT_TIMEOUT_MS });
 
 beforeAll(() => {
   writeFileSync(command, `#!/bin/sh\nexec "${process.execPath}" "${QUORATE_SCRIPT}" "$@"\n`, { mode: 0o755 });

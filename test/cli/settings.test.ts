@@ -4,7 +4,7 @@ import { statSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { isSecure, readClientSettings, urlOf } from "../../runtime-node/cli/connection/client-settings.ts";
-import { PATIENCE_MS } from "../helpers/patience.ts";
+import { WAIT_TIMEOUT_MS } from "../helpers/wait-timeout.ts";
 import { QUORATE_SCRIPT } from "../helpers/start-quorate.ts";
 import { tempDir } from "../helpers/temp-dir.ts";
 
@@ -13,7 +13,7 @@ const home = tempDir("contexts");
 function quorate(args: readonly string[], env: Readonly<Record<string, string>> = {}) {
   return spawnSync(process.execPath, [QUORATE_SCRIPT, ...args], {
     encoding: "utf8",
-    timeout: PATIENCE_MS,
+    timeout: WAIT_TIMEOUT_MS,
     env: { ...process.env, XDG_CONFIG_HOME: home, ...env },
   });
 }

@@ -2,7 +2,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { PROJECT_ROOT } from "../helpers/start-quorate.ts";
-import { countRequests } from "./requests-of-acts.ts";
+import { countRequests } from "./request-counts.ts";
 
 export const REQUESTS_PAGE = join(PROJECT_ROOT, "docs", "reference", "requests.md");
 

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { segmentOf } from "../../core/recipes/names.ts";
 import { TestStore } from "../../testing/test-store.ts";
-import { countRequests } from "./requests-of-acts.ts";
+import { countRequests } from "./request-counts.ts";
 import { REQUESTS_PAGE, requestsPage } from "./requests-page.ts";
 
 let store: TestStore;

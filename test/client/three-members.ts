@@ -5,7 +5,7 @@ import type { Fetch } from "../../client/http-store.ts";
 import { createApp } from "../../core/api/app/create-app.ts";
 import { v1Routes } from "../../core/api/v1/routes.ts";
 import { Xoshiro128 } from "../../core/raft/prng.ts";
-import { RULES } from "../../core/store/state-machine-version.ts";
+import { LATEST_STATE_VERSION } from "../../core/store/state-machine-version.ts";
 import { STARTED_AT, STORE_OPTIONS, randomBytes } from "../../testing/memory-member.ts";
 import { TestNetwork } from "../../testing/test-network.ts";
 import { VirtualTime } from "../../testing/virtual-time.ts";
@@ -59,7 +59,7 @@ export async function threeMembers(options: { readonly quotaBytes?: number } = {
       networks[IDS.find((id) => url.startsWith(urlOf(id)))!].fetch(url, init).then(resolve, reject);
     });
   const leader = cluster.leader!;
-  await time.run(cluster.replica(leader).propose({ kind: "rules", rules: RULES }));
+  await time.run(cluster.replica(leader).propose({ kind: "rules", rules: LATEST_STATE_VERSION }));
   await time.advance(200); // until all members have applied it
   const [follower, other] = IDS.filter((id) => id !== leader) as [Id, Id];
   return {

@@ -5,7 +5,7 @@ import type { AddressInfo } from "node:net";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { connect } from "../../client/connect.ts";
 import type { Keys } from "../../client/keys.ts";
-import { PATIENCE_MS } from "../helpers/patience.ts";
+import { WAIT_TIMEOUT_MS } from "../helpers/wait-timeout.ts";
 import { startQuorate } from "../helpers/start-quorate.ts";
 import { startQuorateWorker, workerd } from "../helpers/start-quorate-worker.ts";
 import type { ServerProcess } from "../helpers/start-server.ts";
@@ -175,7 +175,7 @@ describe.skipIf(workerd === undefined)("a Durable Object (skipped if workerd is 
     await fetch(`${server.url}/ns/refused/v3/auth/user/grant`, { method: "POST", body: JSON.stringify({ user: "root", role: "root" }) });
     const enabled = await fetch(`${server.url}/ns/refused/v3/auth/enable`, { method: "POST", body: "{}" });
     expect(enabled.status, await enabled.text()).toBe(200);
-    const watching = (client: typeof q) => follow(client.keys("s/"), [], AbortSignal.timeout(PATIENCE_MS));
+    const watching = (client: typeof q) => follow(client.keys("s/"), [], AbortSignal.timeout(WAIT_TIMEOUT_MS));
     await expect(watching(anybody)).rejects.toMatchObject({
       code: expect.stringMatching(/unauthenticated|invalidArgument|permissionDenied/),
     });

@@ -1,7 +1,7 @@
 /** A long-running client process. Tests can wait for its output and send it input. It is killed when the test process ends. */
 import { spawn, type ChildProcessWithoutNullStreams } from "node:child_process";
 import { atEnd } from "../helpers/at-end.ts";
-import { PATIENCE_MS } from "../helpers/patience.ts";
+import { WAIT_TIMEOUT_MS } from "../helpers/wait-timeout.ts";
 import type { CommandResult } from "../helpers/run-command.ts";
 
 export class Program {
@@ -67,14 +67,14 @@ export class Program {
     const timer = setTimeout(() => {
       late = true;
       this.#came?.();
-    }, PATIENCE_MS);
+    }, WAIT_TIMEOUT_MS);
     try {
       for (;;) {
         const found = pattern.exec(this.#stdout) ?? pattern.exec(this.#stderr);
         if (found !== null) return found;
         const output = `\n${this.#stdout}\n${this.#stderr}`;
         if (this.#over) throw new Error(`${this.#name} exited without printing ${String(pattern)}${output}`);
-        if (late) throw new Error(`${this.#name} did not print ${String(pattern)} within ${PATIENCE_MS} ms${output}`);
+        if (late) throw new Error(`${this.#name} did not print ${String(pattern)} within ${WAIT_TIMEOUT_MS} ms${output}`);
         await new Promise<void>((resolve) => (this.#came = resolve));
       }
     } finally {

@@ -12,7 +12,7 @@ import { type SearchOptions, partitionByKey, searchRegister } from "../history/l
 import { WatchTruth, checkWatch, truthOf } from "../history/watch-check.ts";
 import { checkWitness } from "../history/witness-check.ts";
 import { Cluster } from "../helpers/start-cluster.ts";
-import { PATIENCE_MS } from "../helpers/patience.ts";
+import { WAIT_TIMEOUT_MS } from "../helpers/wait-timeout.ts";
 import { QUORATE_SCRIPT } from "../helpers/start-quorate.ts";
 import { tempDir } from "../helpers/temp-dir.ts";
 import { untilTrue } from "../helpers/until-ready.ts";
@@ -137,7 +137,7 @@ export async function faultRun(options: FaultRunOptions): Promise<FaultRunResult
     await Promise.all([...clients, ...leases].map((client) => client.stop()));
     await cluster.untilLeader();
     const { url } = cluster.members[0]!;
-    const closing = new HttpHistoryClient({ client: "last", member: "any", url, recorder, timeoutMs: PATIENCE_MS });
+    const closing = new HttpHistoryClient({ client: "last", member: "any", url, recorder, timeoutMs: WAIT_TIMEOUT_MS });
     const closed = await closing.send({ kind: "put", key: LAST_KEY, value: "the last one" });
     if (typeof closed !== "object") throw new Error(`the final write was ${closed}`);
     const last = closed.revision;

@@ -1,6 +1,6 @@
 /** HTTP requests of clients whose server may die. */
 import { type Agent, request as httpRequest } from "node:http";
-import { PATIENCE_MS } from "../helpers/patience.ts";
+import { WAIT_TIMEOUT_MS } from "../helpers/wait-timeout.ts";
 import { untilTrue } from "../helpers/until-ready.ts";
 
 export interface Reply {
@@ -24,7 +24,7 @@ export function ask(
   return new Promise((resolve) => {
     const headers = body === undefined ? {} : { "content-type": contentType, "content-length": Buffer.byteLength(body) };
     const { hostname, port } = new URL(url);
-    const sent = httpRequest({ hostname, port, method, path, headers, agent, timeout: PATIENCE_MS }, (reply) => {
+    const sent = httpRequest({ hostname, port, method, path, headers, agent, timeout: WAIT_TIMEOUT_MS }, (reply) => {
       let text = "";
       reply.setEncoding("utf8");
       reply.on("data", (part: string) => (text += part));

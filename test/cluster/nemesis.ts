@@ -107,10 +107,10 @@ export class Nemesis {
       case "clocks are wrong":
         return setClocks(this.#options);
       case "disks are moved":
-        return moveDisks(this.#options, random.rng(50) ? names : [follower]);
+        return moveDisks(this.#options, random.chance(50) ? names : [follower]);
       case "old copy of a disk": {
         const away = random.pick(others.filter((name) => name !== follower));
-        return returnOldDisk(this.#options, { leader, old: follower, away }, random.rng(50));
+        return returnOldDisk(this.#options, { leader, old: follower, away }, random.chance(50));
       }
     }
     proxy.heal();

@@ -4,7 +4,7 @@ import { Agent } from "node:http";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { freePort } from "../helpers/free-port.ts";
-import { PATIENCE_MS } from "../helpers/patience.ts";
+import { WAIT_TIMEOUT_MS } from "../helpers/wait-timeout.ts";
 import { runCommand } from "../helpers/run-command.ts";
 import { writeBackup } from "../helpers/sample-backup.ts";
 import { Cluster } from "../helpers/start-cluster.ts";
@@ -57,7 +57,7 @@ async function watchFrom(url: string, revision: string): Promise<{ canceled?: bo
   const reply = await fetch(`${url}/v3/watch`, {
     method: "POST",
     body: JSON.stringify({ create_request: { ...EVERYTHING, start_revision: revision } }),
-    signal: AbortSignal.timeout(PATIENCE_MS),
+    signal: AbortSignal.timeout(WAIT_TIMEOUT_MS),
   });
   let text = "";
   for await (const chunk of reply.body!.pipeThrough(new TextDecoderStream())) {

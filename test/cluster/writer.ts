@@ -183,7 +183,7 @@ class V2Writer extends BaseWriter {
   protected override plan(value: string): Planned {
     const key = `/${this.name}/${this.random.int(KEYS)}`;
     const revisionOf = (reply: Reply): number => (JSON.parse(reply.text) as { node: { modifiedIndex: number } }).node.modifiedIndex;
-    if (this.random.rng(15) && this.expected.has(key)) {
+    if (this.random.chance(15) && this.expected.has(key)) {
       return { changes: new Map([[key, undefined]]), send: (url) => ask(this.agent, url, "DELETE", `/v2/keys${key}`), revisionOf };
     }
     const send = (url: string): Promise<Reply | undefined> =>

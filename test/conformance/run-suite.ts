@@ -1,7 +1,7 @@
 /** The recorded cases of one suite, asked of one running server: for the tests, and for the page of what passes on which runtime. */
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
-import { PATIENCE_MS } from "../helpers/patience.ts";
+import { WAIT_TIMEOUT_MS } from "../helpers/wait-timeout.ts";
 import { runCommand } from "../helpers/run-command.ts";
 import type { ServerProcess } from "../helpers/start-server.ts";
 
@@ -57,7 +57,7 @@ export async function runCases({ suite, server, url, skip, only = [] }: SuiteOpt
     suite,
     "--json",
     "--timeout",
-    String(PATIENCE_MS),
+    String(WAIT_TIMEOUT_MS),
     ...skip.flatMap((name) => ["--skip", name]),
     ...only.flatMap((name) => ["--case", name]),
   ];

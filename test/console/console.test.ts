@@ -4,7 +4,7 @@ import { createRequire } from "node:module";
 import { join } from "node:path";
 import type { Route } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { PATIENCE_MS } from "../helpers/patience.ts";
+import { WAIT_TIMEOUT_MS } from "../helpers/wait-timeout.ts";
 import { chromiumProgram } from "../helpers/chromium.ts";
 import type { ClusterMember } from "../helpers/start-cluster.ts";
 import { PROJECT_ROOT } from "../helpers/start-quorate.ts";
@@ -226,7 +226,7 @@ describe.skipIf(chromiumProgram === undefined)(title, () => {
 
   test.each(PLACES)(
     "$place keeps WCAG 2.1 AA, light and dark, fits on a phone, and changes nothing in read-only mode",
-    { timeout: 6 * PATIENCE_MS }, // checking the contrast of a long timeline takes minutes on a busy machine
+    { timeout: 6 * WAIT_TIMEOUT_MS }, // checking the contrast of a long timeline takes minutes on a busy machine
     async ({ place, picture }) => {
       const { page } = lab;
       await lab.open(place);

@@ -1,6 +1,6 @@
 /** Ranges of keys that a user may read. */
 import { expect, test } from "vitest";
-import { apart } from "../../console/parts/keys/ranges.ts";
+import { disjoint } from "../../console/parts/keys/ranges.ts";
 import { ZERO, ascii } from "../../core/bytes/bytes.ts";
 
 /** Each range as the letters where it begins and ends; `*`: it has no end. */
@@ -14,5 +14,5 @@ test.each([
   ["nothing in common", "cd ab", "ab cd"],
   ["all that follow", "b* ac de", "ac c*"],
 ])("ranges with %s have each key once", (_, given, wanted) => {
-  expect(apart(ranges(given))).toEqual(ranges(wanted));
+  expect(disjoint(ranges(given))).toEqual(ranges(wanted));
 });

@@ -36,7 +36,7 @@ export class RecordingHost implements TransportHost {
   admit(peer: PeerClaim): PeerRefusal | null {
     return this.judge(peer);
   }
-  turnedAway(by: string, refusal: PeerRefusal): void {
+  refusedByPeer(by: string, refusal: PeerRefusal): void {
     this.refusals.push({ by, ...refusal });
     this.#changed();
   }

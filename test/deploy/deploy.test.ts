@@ -14,7 +14,7 @@ import { Service } from "kubernetes-models/v1";
 import { parse as parseToml } from "smol-toml";
 import { describe, expect, test } from "vitest";
 import { parseAllDocuments, parse as parseYaml } from "yaml";
-import { readSettings, strangeVariables } from "../../runtime-node/config/config.ts";
+import { readSettings, unknownVariables } from "../../runtime-node/config/config.ts";
 import { freePorts } from "../helpers/free-port.ts";
 import { runCommand } from "../helpers/run-command.ts";
 import { PROJECT_ROOT, QUORATE_SCRIPT, startQuorate } from "../helpers/start-quorate.ts";
@@ -30,7 +30,7 @@ type Environment = Readonly<Record<string, string>>;
 /** Checks an environment with the server's own code. Throws if a value is invalid, and returns unknown names. */
 function refusedBy(environment: Environment): string[] {
   readSettings({}, environment);
-  return strangeVariables(environment);
+  return unknownVariables(environment);
 }
 
 /** The variables that the image sets with `ENV`, which apply to all of its containers. */

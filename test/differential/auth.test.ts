@@ -42,7 +42,7 @@ function draw(random: Random): Step {
   const role = () => random.pick(ROLES);
   const auth = (path: string, body: Record<string, unknown>): Step => ({ path: `/v3/auth/${path}`, body });
   const kv = (path: string, body: Record<string, unknown>): Step => ({ path: `/v3/kv/${path}`, body });
-  const prev = () => (random.rng(30) ? { prev_kv: true } : {});
+  const prev = () => (random.chance(30) ? { prev_kv: true } : {});
   const permission = () => ({ permType: random.pick(["READ", "WRITE", "READWRITE"]), ...range() });
   return random.weighted<() => Step>([
     [6, () => auth("user/add", { name: name(), password: "pw" })],
@@ -61,7 +61,7 @@ function draw(random: Random): Step {
     [4, () => auth("enable", {})],
     [1, () => auth("disable", {})],
     [12, () => auth("authenticate", { name: name(), password: random.pick(["pw", "pw", "pw", "x"]) })],
-    [10, () => kv("put", { key: base64(random.pick(KEYS)), value: base64("v"), ...prev(), ...(random.rng(15) ? { lease: "7" } : {}) })],
+    [10, () => kv("put", { key: base64(random.pick(KEYS)), value: base64("v"), ...prev(), ...(random.chance(15) ? { lease: "7" } : {}) })],
     [10, () => kv("range", range())],
     [6, () => kv("deleterange", { ...range(), ...prev() })],
     [

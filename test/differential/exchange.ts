@@ -1,6 +1,6 @@
 /** An HTTP/1.1 client for requests and open watches. */
 import { Agent, request as httpRequest, type ClientRequest, type IncomingMessage } from "node:http";
-import { PATIENCE_MS } from "../helpers/patience.ts";
+import { WAIT_TIMEOUT_MS } from "../helpers/wait-timeout.ts";
 
 export interface Answer {
   readonly status: number;
@@ -56,8 +56,8 @@ export class Client implements Sender {
   send(request: WireRequest): Promise<Answer> {
     return new Promise((resolve, reject) => {
       const sent = this.#start(request, this.#agent);
-      sent.setTimeout(PATIENCE_MS, () =>
-        sent.destroy(new Error(`no response within ${PATIENCE_MS} ms: ${request.method} ${request.path} ${request.body ?? ""}`)),
+      sent.setTimeout(WAIT_TIMEOUT_MS, () =>
+        sent.destroy(new Error(`no response within ${WAIT_TIMEOUT_MS} ms: ${request.method} ${request.path} ${request.body ?? ""}`)),
       );
       sent.once("error", (cause) =>
         reject(new Error(`${request.method} ${request.path} ${request.body ?? ""}: ${String(cause)}`, { cause })),

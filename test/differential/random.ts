@@ -19,7 +19,7 @@ export class Random {
   }
 
   /** Returns true with a probability of `percent`. */
-  rng(percent: number): boolean {
+  chance(percent: number): boolean {
     return this.int(100) < percent;
   }
 

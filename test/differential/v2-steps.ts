@@ -50,61 +50,61 @@ const withQuery = (at: string, query: Query): string => (query.length === 0 ? at
 
 /** Puts the fields into the query and the form, as different clients do. */
 function write(random: Random, method: string, key: string, fields: Query): Template {
-  const inForm = random.rng(80);
+  const inForm = random.chance(80);
   if (!inForm) return { method, path: withQuery(path(key), fields) };
-  const query = random.rng(20) ? fields.splice(0, 1) : [];
+  const query = random.chance(20) ? fields.splice(0, 1) : [];
   return { method, path: withQuery(path(key), query), headers: FORM, body: encode(fields) };
 }
 
 function conditions(random: Random, key: string, existPercent: number): Query {
   const fields: Query = [];
-  if (random.rng(15)) fields.push(["prevValue", random.pick(VALUES)]);
-  if (random.rng(12)) fields.push(["prevIndex", random.weighted([[50, `{{mod:${key}}}`], [30, `{{idx-${random.int(4)}}}`], [10, "0"], [10, "90000000000"]])]); // prettier-ignore
-  if (random.rng(existPercent)) fields.push(["prevExist", random.pick(["true", "false", "true", "false", "1"])]);
+  if (random.chance(15)) fields.push(["prevValue", random.pick(VALUES)]);
+  if (random.chance(12)) fields.push(["prevIndex", random.weighted([[50, `{{mod:${key}}}`], [30, `{{idx-${random.int(4)}}}`], [10, "0"], [10, "90000000000"]])]); // prettier-ignore
+  if (random.chance(existPercent)) fields.push(["prevExist", random.pick(["true", "false", "true", "false", "1"])]);
   return fields;
 }
 
 function ttl(random: Random): Query {
-  return random.rng(18) ? [["ttl", random.pick(["5000", "6000", "", "100000"])]] : [];
+  return random.chance(18) ? [["ttl", random.pick(["5000", "6000", "", "100000"])]] : [];
 }
 
 function put(random: Random): Template {
   const key = random.pick(KEYS);
   const fields: Query = [];
-  if (random.rng(15)) fields.push(["dir", random.pick(BOOLEANS)]);
-  if (fields.length === 0 || random.rng(20)) fields.push(["value", random.pick(VALUES)]);
+  if (random.chance(15)) fields.push(["dir", random.pick(BOOLEANS)]);
+  if (fields.length === 0 || random.chance(20)) fields.push(["value", random.pick(VALUES)]);
   fields.push(...ttl(random), ...conditions(random, key, 18));
-  if (random.rng(8)) fields.push(["noValueOnSuccess", random.pick(BOOLEANS)]);
-  if (random.rng(8)) {
+  if (random.chance(8)) fields.push(["noValueOnSuccess", random.pick(BOOLEANS)]);
+  if (random.chance(8)) {
     fields.push(["refresh", "true"]);
-    if (random.rng(80)) return write(random, "PUT", key, [...fields.filter(([name]) => name !== "value" && name !== "ttl"), ["ttl", "7000"], ...(random.rng(60) ? ([["prevExist", "true"]] as Query) : [])]); // prettier-ignore
+    if (random.chance(80)) return write(random, "PUT", key, [...fields.filter(([name]) => name !== "value" && name !== "ttl"), ["ttl", "7000"], ...(random.chance(60) ? ([["prevExist", "true"]] as Query) : [])]); // prettier-ignore
   }
   return write(random, "PUT", key, fields);
 }
 
 function get(random: Random): Template {
   const query: Query = [];
-  if (random.rng(40)) query.push(["recursive", random.pick(BOOLEANS)]);
-  if (random.rng(40)) query.push(["sorted", random.pick(BOOLEANS)]);
-  if (random.rng(10)) query.push(["quorum", random.pick(BOOLEANS)]);
-  const key = random.rng(25) ? "/" : random.pick(KEYS);
-  return { method: random.rng(5) ? "HEAD" : "GET", path: withQuery(path(key), query) };
+  if (random.chance(40)) query.push(["recursive", random.pick(BOOLEANS)]);
+  if (random.chance(40)) query.push(["sorted", random.pick(BOOLEANS)]);
+  if (random.chance(10)) query.push(["quorum", random.pick(BOOLEANS)]);
+  const key = random.chance(25) ? "/" : random.pick(KEYS);
+  return { method: random.chance(5) ? "HEAD" : "GET", path: withQuery(path(key), query) };
 }
 
 function remove(random: Random): Template {
-  const key = random.rng(3) ? "/" : random.pick(KEYS);
+  const key = random.chance(3) ? "/" : random.pick(KEYS);
   const query: Query = [];
-  if (random.rng(30)) query.push(["dir", random.pick(BOOLEANS)]);
-  if (random.rng(35)) query.push(["recursive", random.pick(BOOLEANS)]);
+  if (random.chance(30)) query.push(["dir", random.pick(BOOLEANS)]);
+  if (random.chance(35)) query.push(["recursive", random.pick(BOOLEANS)]);
   query.push(...conditions(random, key, 3));
   return { method: "DELETE", path: withQuery(path(key), query) };
 }
 
 function postInOrder(random: Random): Template {
-  const fields: Query = random.rng(90) ? [["value", random.pick(VALUES)]] : [];
+  const fields: Query = random.chance(90) ? [["value", random.pick(VALUES)]] : [];
   fields.push(...ttl(random));
-  if (random.rng(10)) fields.push(["dir", random.pick(BOOLEANS)]);
-  return write(random, "POST", random.rng(70) ? "/q" : random.pick(KEYS), fields);
+  if (random.chance(10)) fields.push(["dir", random.pick(BOOLEANS)]);
+  return write(random, "POST", random.chance(70) ? "/q" : random.pick(KEYS), fields);
 }
 
 function odd(random: Random): Template {
@@ -140,9 +140,9 @@ function badField(random: Random): Template {
   const fields: Query = [[name, value]];
   const method = random.pick(["GET", "PUT", "DELETE", "POST"]);
   if (method === "PUT" || method === "POST") {
-    if (random.rng(70)) fields.unshift(["value", "x"]);
-    if (random.rng(30)) fields.push([random.pick(["prevExist", "prevIndex", "dir"]), random.pick(WRONG)]);
-    if (random.rng(15)) return { method, path: path(key), headers: { "content-type": "application/json" }, body: '{"value":"1"}' };
+    if (random.chance(70)) fields.unshift(["value", "x"]);
+    if (random.chance(30)) fields.push([random.pick(["prevExist", "prevIndex", "dir"]), random.pick(WRONG)]);
+    if (random.chance(15)) return { method, path: path(key), headers: { "content-type": "application/json" }, body: '{"value":"1"}' };
     return write(random, method, key, fields);
   }
   return { method, path: withQuery(path(key), fields) };
@@ -160,8 +160,8 @@ function stats(random: Random): Template {
 
 function wait(random: Random, index: string | undefined): Template {
   const query: Query = [["wait", "true"]];
-  if (random.rng(60)) query.push(["recursive", "true"]);
-  if (index !== undefined) query.push(["waitIndex", random.rng(8) ? "1" : index]);
-  else if (random.rng(30)) query.push(["stream", "true"]);
-  return { method: "GET", path: withQuery(path(random.rng(35) ? "/" : random.pick(KEYS)), query) };
+  if (random.chance(60)) query.push(["recursive", "true"]);
+  if (index !== undefined) query.push(["waitIndex", random.chance(8) ? "1" : index]);
+  else if (random.chance(30)) query.push(["stream", "true"]);
+  return { method: "GET", path: withQuery(path(random.chance(35) ? "/" : random.pick(KEYS)), query) };
 }

@@ -38,7 +38,8 @@ function raw(path: string, body: string): Template {
 export function v3Steps(random: Random, requests: number, view: Exclude<View, "v2">): Step[] {
   const steps: Step[] = [];
   for (let made = 0; made < requests; made += SEGMENT) {
-    for (let n = random.int(4); n > 0; n--) steps.push({ kind: "open", request: watch(random, random.rng(70) ? undefined : "{{rev+2}}") });
+    for (let n = random.int(4); n > 0; n--)
+      steps.push({ kind: "open", request: watch(random, random.chance(70) ? undefined : "{{rev+2}}") });
     for (let n = Math.min(SEGMENT, requests - made); n > 0; n--) steps.push({ kind: "send", requests: requestsOf(random, view) });
     for (let n = random.int(6); n > 0; n--) steps.push({ kind: "open", request: watch(random, revisionInPast(random)) });
     steps.push({ kind: "settle" });
@@ -66,55 +67,55 @@ type Fields = Record<string, unknown>;
 /** A key, and sometimes the end of a range. */
 function keyRange(random: Random, rangePercent: number): Fields {
   const fields: Fields = {};
-  if (!random.rng(2)) fields["key"] = b64(random.rng(5) ? "" : random.pick(KEYS));
-  if (random.rng(rangePercent)) fields["range_end"] = b64(random.rng(70) ? random.pick(RANGE_ENDS) : random.pick(KEYS));
+  if (!random.chance(2)) fields["key"] = b64(random.chance(5) ? "" : random.pick(KEYS));
+  if (random.chance(rangePercent)) fields["range_end"] = b64(random.chance(70) ? random.pick(RANGE_ENDS) : random.pick(KEYS));
   return fields;
 }
 
 function put(random: Random): Fields {
   const fields: Fields = {};
-  if (!random.rng(2)) fields["key"] = b64(random.pick(KEYS));
-  if (!random.rng(10)) fields["value"] = b64(random.pick(VALUES));
-  if (random.rng(25)) fields["lease"] = leaseId(random);
-  if (random.rng(20)) fields["prev_kv"] = true;
-  if (random.rng(8)) {
+  if (!random.chance(2)) fields["key"] = b64(random.pick(KEYS));
+  if (!random.chance(10)) fields["value"] = b64(random.pick(VALUES));
+  if (random.chance(25)) fields["lease"] = leaseId(random);
+  if (random.chance(20)) fields["prev_kv"] = true;
+  if (random.chance(8)) {
     fields["ignore_value"] = true;
-    if (random.rng(80)) delete fields["value"];
+    if (random.chance(80)) delete fields["value"];
   }
-  if (random.rng(8)) {
+  if (random.chance(8)) {
     fields["ignore_lease"] = true;
-    if (random.rng(80)) delete fields["lease"];
+    if (random.chance(80)) delete fields["lease"];
   }
-  return random.rng(10) ? camel(fields) : fields;
+  return random.chance(10) ? camel(fields) : fields;
 }
 
 function range(random: Random): Fields {
   const fields = keyRange(random, 70);
-  if (random.rng(25)) fields["limit"] = int64(random, String(random.pick([0, 1, 2, 3, 5, 100, -1])));
-  if (random.rng(35)) fields["revision"] = random.rng(90) ? revisionInPast(random) : random.pick(["{{rev+1}}", "0", "-1", "1"]);
-  if (random.rng(35)) fields["sort_order"] = random.pick<unknown>(["NONE", "ASCEND", "DESCEND", 0, 1, 2, 7]);
-  if (random.rng(35)) fields["sort_target"] = random.pick<unknown>([...SORT_TARGETS, 0, 1, 2, 3, 4]);
-  if (random.rng(15)) fields["serializable"] = random.rng(80);
-  if (random.rng(15)) fields["keys_only"] = random.rng(80);
-  if (random.rng(15)) fields["count_only"] = random.rng(80);
+  if (random.chance(25)) fields["limit"] = int64(random, String(random.pick([0, 1, 2, 3, 5, 100, -1])));
+  if (random.chance(35)) fields["revision"] = random.chance(90) ? revisionInPast(random) : random.pick(["{{rev+1}}", "0", "-1", "1"]);
+  if (random.chance(35)) fields["sort_order"] = random.pick<unknown>(["NONE", "ASCEND", "DESCEND", 0, 1, 2, 7]);
+  if (random.chance(35)) fields["sort_target"] = random.pick<unknown>([...SORT_TARGETS, 0, 1, 2, 3, 4]);
+  if (random.chance(15)) fields["serializable"] = random.chance(80);
+  if (random.chance(15)) fields["keys_only"] = random.chance(80);
+  if (random.chance(15)) fields["count_only"] = random.chance(80);
   for (const name of ["min_mod_revision", "max_mod_revision", "min_create_revision", "max_create_revision"]) {
-    if (random.rng(8)) fields[name] = revisionInPast(random);
+    if (random.chance(8)) fields[name] = revisionInPast(random);
   }
-  return random.rng(10) ? camel(fields) : fields;
+  return random.chance(10) ? camel(fields) : fields;
 }
 
 function deleteRange(random: Random): Fields {
   const fields = keyRange(random, 35);
-  if (random.rng(40)) fields["prev_kv"] = true;
+  if (random.chance(40)) fields["prev_kv"] = true;
   return fields;
 }
 
 function txn(random: Random, depth: number): Fields {
-  if (random.rng(1)) return { success: Array.from({ length: 129 }, (_, n) => ({ request_range: { key: b64(String(n)) } })) };
+  if (random.chance(1)) return { success: Array.from({ length: 129 }, (_, n) => ({ request_range: { key: b64(String(n)) } })) };
   const fields: Fields = {};
-  if (random.rng(75)) fields["compare"] = several(random, 3, () => compare(random));
-  if (random.rng(90)) fields["success"] = several(random, 4, () => operation(random, depth));
-  if (random.rng(60)) fields["failure"] = several(random, 4, () => operation(random, depth));
+  if (random.chance(75)) fields["compare"] = several(random, 3, () => compare(random));
+  if (random.chance(90)) fields["success"] = several(random, 4, () => operation(random, depth));
+  if (random.chance(60)) fields["failure"] = several(random, 4, () => operation(random, depth));
   return fields;
 }
 
@@ -142,9 +143,9 @@ function compare(random: Random): Fields {
   const fields = keyRange(random, 15);
   const field = random.pick(COMPARE_FIELDS);
   const target = field === "create_revision" ? "CREATE" : field === "mod_revision" ? "MOD" : field.toUpperCase();
-  if (random.rng(92)) fields["target"] = random.rng(90) ? target : random.pick<unknown>([0, 1, 2, 3, 4, 8]);
-  if (random.rng(92)) fields["result"] = random.pick<unknown>(["EQUAL", "GREATER", "LESS", "NOT_EQUAL", 0, 1, 2, 3, 6]);
-  if (random.rng(92)) fields[field] = operand(random, field);
+  if (random.chance(92)) fields["target"] = random.chance(90) ? target : random.pick<unknown>([0, 1, 2, 3, 4, 8]);
+  if (random.chance(92)) fields["result"] = random.pick<unknown>(["EQUAL", "GREATER", "LESS", "NOT_EQUAL", 0, 1, 2, 3, 6]);
+  if (random.chance(92)) fields[field] = operand(random, field);
   return fields;
 }
 
@@ -155,9 +156,9 @@ function operand(random: Random, field: (typeof COMPARE_FIELDS)[number]): unknow
     case "version":
       return int64(random, String(random.int(4)));
     case "lease":
-      return random.rng(50) ? "0" : leaseId(random);
+      return random.chance(50) ? "0" : leaseId(random);
     default:
-      return random.rng(40) ? "0" : revisionInPast(random);
+      return random.chance(40) ? "0" : revisionInPast(random);
   }
 }
 
@@ -171,7 +172,7 @@ function compaction(random: Random): Template {
 }
 
 function lease(random: Random): Template | Template[] {
-  const old = random.rng(20) ? "kv/" : "";
+  const old = random.chance(20) ? "kv/" : "";
   const revoke = random.pick(["/v3/lease/revoke", "/v3/kv/lease/revoke"]);
   return random.weighted<() => Template | Template[]>([
     [20, () => post("/v3/lease/grant", { ID: random.pick(LEASE_IDS), TTL: int64(random, String(5_000 + random.int(5) * 1_000)) })],
@@ -181,7 +182,7 @@ function lease(random: Random): Template | Template[] {
     [3, () => [post("/v3/lease/grant", { ID: "2001", TTL: random.pick(["0", "-3", "1"]) }), post("/v3/lease/revoke", { ID: "2001" })]],
     [15, () => post(revoke, { ID: leaseId(random) })],
     [12, () => post("/v3/lease/keepalive", { ID: leaseId(random) })],
-    [15, () => post(`/v3/${old}lease/timetolive`, { ID: leaseId(random), ...(random.rng(60) ? { keys: true } : {}) })],
+    [15, () => post(`/v3/${old}lease/timetolive`, { ID: leaseId(random), ...(random.chance(60) ? { keys: true } : {}) })],
     [6, () => post(`/v3/${old}lease/leases`, {})],
   ])();
 }
@@ -321,22 +322,22 @@ function watch(random: Random, start: string | undefined): Template {
   const create = (): Fields => {
     const fields = keyRange(random, 80);
     if (start !== undefined) fields["start_revision"] = start;
-    if (random.rng(25)) fields["prev_kv"] = true;
-    if (random.rng(20)) fields["filters"] = several(random, 2, () => random.pick(["NOPUT", "NODELETE"]));
+    if (random.chance(25)) fields["prev_kv"] = true;
+    if (random.chance(20)) fields["filters"] = several(random, 2, () => random.pick(["NOPUT", "NODELETE"]));
     return { create_request: fields };
   };
   const messages = [JSON.stringify(create())];
-  if (random.rng(25)) messages.push(JSON.stringify(create()));
+  if (random.chance(25)) messages.push(JSON.stringify(create()));
   return raw("/v3/watch", `${messages.join("\n")}\n`);
 }
 
 function revisionInPast(random: Random): string {
-  return `{{rev-${random.rng(70) ? random.int(30) : random.int(150)}}}`;
+  return `{{rev-${random.chance(70) ? random.int(30) : random.int(150)}}}`;
 }
 
 /** 64-bit integers can be strings or numbers. */
 function int64(random: Random, text: string): unknown {
-  return random.rng(50) ? text : Number(text);
+  return random.chance(50) ? text : Number(text);
 }
 
 function several<T>(random: Random, most: number, make: () => T): T[] {

@@ -9,7 +9,7 @@ import { StandIn } from "./stand-in.ts";
 const ROUNDS = 3;
 const POLL_MS = 20;
 /** Timeout for a program that never picks up the change. */
-const PATIENCE_MS = 60_000;
+const WAIT_TIMEOUT_MS = 60_000;
 const HEADERS = { "quorate-secret": "measured" };
 
 /** What happens to an instance, and whether it should have requests afterwards. */
@@ -20,7 +20,7 @@ const isUsedAfter = (change: Change): boolean => change === "register" || change
 /** @returns seconds until the program acts on the change */
 async function secondsUntil({ uses }: Follower, isUsed: boolean, since: number): Promise<number> {
   while ((await uses()) !== isUsed) {
-    if (performance.now() - since > PATIENCE_MS) return Number.POSITIVE_INFINITY;
+    if (performance.now() - since > WAIT_TIMEOUT_MS) return Number.POSITIVE_INFINITY;
     await sleep(POLL_MS);
   }
   return (performance.now() - since) / 1_000;

@@ -12,7 +12,7 @@ import { workerdBinary } from "../../runtime-worker/local/workerd.ts";
 import { atEnd } from "../helpers/at-end.ts";
 import { PATH } from "../helpers/etcdctl.ts";
 import { freePort, freePorts } from "../helpers/free-port.ts";
-import { PATIENCE_MS } from "../helpers/patience.ts";
+import { WAIT_TIMEOUT_MS } from "../helpers/wait-timeout.ts";
 import { PROJECT_ROOT } from "../helpers/start-quorate.ts";
 import { removeTempDir, tempDir } from "../helpers/temp-dir.ts";
 import { untilReady } from "../helpers/until-ready.ts";
@@ -58,7 +58,7 @@ test("commands that are tested elsewhere appear on a page", () => {
 const MISSING = ["etcdctl", "openssl", "protoc"].filter((name) => spawnSync("which", [name]).status !== 0);
 if (workerdBinary() === undefined) MISSING.push("dev:worker");
 
-test.concurrent.for(played)("$path", { timeout: 10 * PATIENCE_MS }, async ({ path, blocks }, { skip }) => {
+test.concurrent.for(played)("$path", { timeout: 10 * WAIT_TIMEOUT_MS }, async ({ path, blocks }, { skip }) => {
   const missing = MISSING.find((name) => blocks.some(({ code }) => code.includes(name)));
   if (missing !== undefined) skip(`${missing} is not there`);
   const home = clone();
@@ -94,7 +94,7 @@ test.concurrent.for(played)("$path", { timeout: 10 * PATIENCE_MS }, async ({ pat
       seen: there,
       mayPrint: true,
       commandMs: 120_000,
-      lateMs: PATIENCE_MS,
+      lateMs: WAIT_TIMEOUT_MS,
     });
   } catch (error) {
     if (error instanceof Error) error.message = `${path}:${line}: ${there(error.message)}`;

@@ -2,7 +2,7 @@
 import { existsSync, readFileSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { PATIENCE_MS } from "../helpers/patience.ts";
+import { WAIT_TIMEOUT_MS } from "../helpers/wait-timeout.ts";
 import { runCommand } from "../helpers/run-command.ts";
 import { PROJECT_ROOT } from "../helpers/start-quorate.ts";
 import { tempDir } from "../helpers/temp-dir.ts";
@@ -88,7 +88,7 @@ describe("a session", () => {
     );
     const cwd = tempDir("session");
     const show = (text: string): void => void (text === "now\n" && writeFileSync(join(cwd, "late"), ""));
-    await playSession(blocks, { env: {}, cwd, show, lateMs: PATIENCE_MS });
+    await playSession(blocks, { env: {}, cwd, show, lateMs: WAIT_TIMEOUT_MS });
   });
 
   test("compares the output, with … as a placeholder for any text", () => {

@@ -135,8 +135,8 @@ const manyPacked = calls("many compressed messages in one call", 2, 3, async (cl
 });
 
 const badCompression = calls("invalid compression", 6, 8, async (client, random) => {
-  const packed = random.rng(50) ? mutated(random, gzipSync(REQUEST)) : randomBytes(random, random.int(40));
-  const flag = random.rng(70) ? 1 : 2 + random.int(254);
+  const packed = random.chance(50) ? mutated(random, gzipSync(REQUEST)) : randomBytes(random, random.int(40));
+  const flag = random.chance(70) ? 1 : 2 + random.int(254);
   const encoding = random.pick(["gzip", "gzip", "identity", "deflate", "", "x".repeat(1_000)]);
   const headers: Record<string, string> = encoding === "" ? {} : { "grpc-encoding": encoding };
   const wanted = encoding === "deflate" || encoding.startsWith("x") ? UNIMPLEMENTED : null;
@@ -147,7 +147,7 @@ const badCompression = calls("invalid compression", 6, 8, async (client, random)
 const PATHS = ["/", "//", "/etcdserverpb.KV/", "/etcdserverpb.KV/range", "/etcdserverpb.KV/Range/", "/x/y", "/Range", "/__proto__/constructor", "/etcdserverpb.KV/constructor", "*", "/%65"]; // prettier-ignore
 
 const unknownMethods = calls("unknown methods", 6, 12, async (client, random) => {
-  const path = random.rng(60) ? random.pick(PATHS) : `/${randomBytes(random, random.int(20)).toString("base64")}`;
+  const path = random.chance(60) ? random.pick(PATHS) : `/${randomBytes(random, random.int(20)).toString("base64")}`;
   const { status, text, resetCode } = await outcomeOf(client, path, grpcFrame(REQUEST));
   // A path without a leading slash is invalid in HTTP, so the stream is reset.
   const refused = status === UNIMPLEMENTED || status === RESOURCE_EXHAUSTED || (!path.startsWith("/") && resetCode !== 0);
@@ -195,7 +195,7 @@ const leaving = calls("calls that are cancelled", 6, 16, async (client, random) 
   const call = client.call(path);
   const message = grpcFrame(fuzzed(random, method.request));
   call.send(message.subarray(0, random.int(message.length + 1)));
-  if (random.rng(50)) await new Promise((resolve) => setImmediate(resolve));
+  if (random.chance(50)) await new Promise((resolve) => setImmediate(resolve));
   call.cancel();
   await call.outcome;
 });

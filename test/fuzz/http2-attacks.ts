@@ -50,8 +50,8 @@ const wrongPreface: Attack = {
   weight: 10,
   run: ({ port }, random) =>
     each(random, 16, async () => {
-      const right = random.rng(50) ? Buffer.concat([PREFACE, settings()]) : Buffer.from(random.pick(STRANGERS), "latin1");
-      const bytes = random.rng(70) ? mutated(random, right) : right;
+      const right = random.chance(50) ? Buffer.concat([PREFACE, settings()]) : Buffer.from(random.pick(STRANGERS), "latin1");
+      const bytes = random.chance(70) ? mutated(random, right) : right;
       const connection = await RawConnection.open(port);
       connection.send(bytes);
       connection.halfClose();
@@ -64,10 +64,10 @@ const plainOnTls: Attack = {
   weight: 6,
   run: ({ tlsPort }, random) =>
     each(random, 12, async () => {
-      const right = random.rng(30)
+      const right = random.chance(30)
         ? Buffer.concat([PREFACE, settings(), call(1, RANGE, REQUEST)])
         : Buffer.from(random.pick(STRANGERS), "latin1");
-      const bytes = random.rng(50) ? mutated(random, right) : right;
+      const bytes = random.chance(50) ? mutated(random, right) : right;
       const connection = await RawConnection.open(tlsPort);
       connection.send(bytes);
       connection.halfClose();
@@ -82,7 +82,7 @@ const firstBytes: Attack = {
   run: async (target, random) => {
     const connections = await Promise.all(Array.from({ length: 12 }, () => RawConnection.open(target.port)));
     const beginnings = [PREFACE, settings(), Buffer.from(random.pick(STRANGERS), "latin1")];
-    for (const connection of connections) connection.send(random.pick(beginnings).subarray(0, 1 + random.int(random.rng(50) ? 4 : 30)));
+    for (const connection of connections) connection.send(random.pick(beginnings).subarray(0, 1 + random.int(random.chance(50) ? 4 : 30)));
     await untilOthersAreServed(target);
     for (const connection of connections) connection.destroy();
     return connections.length;
@@ -91,7 +91,7 @@ const firstBytes: Attack = {
 
 /** @param honest whether the frame has the length that it declares */
 function randomFrame(random: Random, honest: boolean): Buffer {
-  const type = random.rng(85) ? random.int(10) : random.int(256);
+  const type = random.chance(85) ? random.int(10) : random.int(256);
   const stream = random.pick([0, 1, 1, 1, 2, 3, 5, 0x7fffffff, 0x80000001]);
   const payload = random.weighted<() => Buffer>([
     [30, () => randomBytes(random, random.int(40))],
@@ -100,8 +100,8 @@ function randomFrame(random: Random, honest: boolean): Buffer {
     [15, () => mutated(random, REQUEST)],
     [10, () => Buffer.alloc(random.pick([0, 4, 5, 6, 8, 16_384]))],
   ])();
-  const length = honest || random.rng(80) ? payload.length : random.pick([0, payload.length + 1, 16_385, 0xffffff]);
-  return frame(type, random.rng(50) ? random.pick([0, 1, 4, 5, 0x25]) : random.int(256), stream, payload, length);
+  const length = honest || random.chance(80) ? payload.length : random.pick([0, payload.length + 1, 16_385, 0xffffff]);
+  return frame(type, random.chance(50) ? random.pick([0, 1, 4, 5, 0x25]) : random.int(256), stream, payload, length);
 }
 
 const randomFrames: Attack = {
@@ -110,7 +110,7 @@ const randomFrames: Attack = {
   run: ({ port }, random) =>
     each(random, 16, async () => {
       const connection = await RawConnection.http2(port);
-      const honest = random.rng(50);
+      const honest = random.chance(50);
       const frames = Array.from({ length: 1 + random.int(12) }, () => randomFrame(random, honest));
       connection.send(...frames);
       const what = `frames ${Buffer.concat(frames).toString("hex").slice(0, 2_000)}`;
@@ -128,14 +128,14 @@ const mutatedCalls: Attack = {
       const path = random.pick([RANGE, WATCH, "/etcdserverpb.KV/Txn", "/etcdserverpb.Lease/LeaseKeepAlive", "/v3/kv/range", "/health"]);
       const calls = Buffer.concat([
         PREFACE,
-        settings(random.rng(30) ? [[random.int(8), random.int(2 ** 31)]] : []),
-        ...[1, 3, 5].map((stream) => call(stream, path, random.rng(80) ? REQUEST : null)),
+        settings(random.chance(30) ? [[random.int(8), random.int(2 ** 31)]] : []),
+        ...[1, 3, 5].map((stream) => call(stream, path, random.chance(80) ? REQUEST : null)),
         frame(FRAME.windowUpdate, 0, 0, Buffer.from([0, 0, 1, 0])),
       ]);
       const connection = await RawConnection.open(port);
       const bytes = mutated(random, calls);
       connection.send(bytes);
-      if (random.rng(20)) return connection.reset();
+      if (random.chance(20)) return connection.reset();
       connection.halfClose();
       await closes(connection, `${bytes.toString("hex")}, followed by the end of the stream`);
     }),
@@ -239,7 +239,7 @@ const idleConnections: Attack = {
     const asked = await RawConnection.http2(port);
     asked.send(call(1, RANGE, REQUEST));
     const answered = await asked.until(() => asked.isDone(1));
-    for (const connection of [asked, ...connections]) if (random.rng(50)) connection.reset();
+    for (const connection of [asked, ...connections]) if (random.chance(50)) connection.reset();
     for (const connection of [asked, ...connections]) connection.destroy();
     check(answered, () => "with 1,000 idle connections, a call was not answered");
     return connections.length;
@@ -254,7 +254,7 @@ const halfClosed: Attack = {
       const connection = await RawConnection.http2(port);
       const path = random.pick([RANGE, WATCH]);
       connection.send(call(1, path, REQUEST));
-      const cut = random.rng(50);
+      const cut = random.chance(50);
       if (cut) connection.send(call(3, RANGE, REQUEST).subarray(0, 1 + random.int(80)));
       connection.halfClose();
       await closes(connection, `a call of ${path}${cut ? " and a part of another" : ""}, followed by the end of the stream`);
@@ -328,7 +328,7 @@ const neverReads: Attack = {
     check(await writer.until(() => writer.isDone(1)), () => "writing a large value was not answered");
     writer.destroy();
     // Either the flow control windows are closed, or they are open but the client does not read from the socket.
-    const shut = random.rng(50);
+    const shut = random.chance(50);
     const connection = await RawConnection.http2(target.port, [[INITIAL_WINDOW, shut ? 0 : 2 ** 31 - 1]]);
     check((await connection.probe()) === "alive", () => "a connection with custom windows is not served");
     if (!shut) connection.send(frame(FRAME.windowUpdate, 0, 0, Buffer.from([0x7f, 0, 0, 0])));

@@ -11,17 +11,17 @@ const IDS = ["0", "1", "1001", "-5", "9223372036854775807", "1844674407370955161
 
 /** Encodes a random message of the table, often with changed bytes. */
 export function fuzzed(random: Random, table: Method["request"]): Buffer {
-  if (random.rng(5)) return randomBytes(random, random.int(100));
+  if (random.chance(5)) return randomBytes(random, random.int(100));
   const erased = table as MessageTable<unknown>;
   const bytes = Buffer.from(protobufEncoder(erased)(messageOf(random, erased, 4)), "latin1");
-  return random.rng(50) ? mutated(random, bytes) : bytes;
+  return random.chance(50) ? mutated(random, bytes) : bytes;
 }
 
 /** @param depth maximum nesting of messages */
 export function messageOf(random: Random, table: MessageTable<unknown>, depth: number): unknown {
   const message: Record<string, unknown> = { ...(table.defaults as object) };
   for (const field of table.fields) {
-    if (!random.rng(60)) continue;
+    if (!random.chance(60)) continue;
     if (field.oneOf !== null && table.fields.some((other) => other.oneOf === field.oneOf && message[other.property] !== null)) continue;
     message[field.property] = field.repeated
       ? Array.from({ length: random.int(4) }, () => valueOf(random, field, depth)).filter((value) => value !== null)
@@ -36,7 +36,7 @@ function valueOf(random: Random, field: Field, depth: number): unknown {
     case "string":
       return random.pick(TEXTS);
     case "bool":
-      return random.rng(50);
+      return random.chance(50);
     case "int64Text":
     case "uint64Text":
       return random.pick(IDS);

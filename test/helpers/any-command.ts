@@ -2,7 +2,7 @@
 import fc from "fast-check";
 import type { Bytes } from "../../core/bytes/bytes.ts";
 import type { Command, Operation, TxnRequest } from "../../core/store/command.ts";
-import { FIRST_RULES, RULES } from "../../core/store/state-machine-version.ts";
+import { FIRST_STATE_VERSION, LATEST_STATE_VERSION } from "../../core/store/state-machine-version.ts";
 
 const text = (maxLength: number) => fc.uint8Array({ maxLength }).map((raw) => String.fromCharCode(...raw) as Bytes);
 const bytes = fc.oneof(text(12), text(300));
@@ -70,7 +70,7 @@ const bodies = fc.oneof(
   fc.record({ kind: fc.constant("hashMark"), term: number }),
   fc.record({ kind: fc.constant("hashVerify"), index: number, hash: number, term: number }),
   fc.record({ kind: fc.constant("request"), action: fc.constantFrom("claim", "record", "release", "refuse"), text: bytes }),
-  fc.record({ kind: fc.constant("rules"), rules: fc.integer({ min: FIRST_RULES, max: RULES }) }),
+  fc.record({ kind: fc.constant("rules"), rules: fc.integer({ min: FIRST_STATE_VERSION, max: LATEST_STATE_VERSION }) }),
   fc.record({
     kind: fc.constant("alarm"),
     action: fc.constantFrom("activate", "deactivate"),

@@ -2,7 +2,7 @@
 import { existsSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { type BrowserContext, chromium } from "playwright-core";
-import { PATIENCE_MS } from "./patience.ts";
+import { WAIT_TIMEOUT_MS } from "./wait-timeout.ts";
 import { tempDir } from "./temp-dir.ts";
 
 const ARGS = [
@@ -38,6 +38,6 @@ export async function startChromium(
     headless: true,
     args: [...ARGS, ...more],
   });
-  context.setDefaultTimeout(PATIENCE_MS);
+  context.setDefaultTimeout(WAIT_TIMEOUT_MS);
   return { context, profile };
 }

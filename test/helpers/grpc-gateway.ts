@@ -16,7 +16,7 @@ import {
 } from "@grpc/grpc-js";
 import { loadSync } from "@grpc/proto-loader";
 import type { MessageTable } from "../../core/api/v3/codec/message-table.ts";
-import { PATIENCE_MS } from "./patience.ts";
+import { WAIT_TIMEOUT_MS } from "./wait-timeout.ts";
 import { PROTO_FOLDER } from "./proto-folder.ts";
 import { servedServices } from "./served-services.ts";
 
@@ -116,7 +116,7 @@ export class GrpcGateway {
    */
   ready(): Promise<void> {
     return new Promise((resolve, reject) => {
-      this.#client.waitForReady(Date.now() + PATIENCE_MS, (error) => (error === undefined ? resolve() : reject(error)));
+      this.#client.waitForReady(Date.now() + WAIT_TIMEOUT_MS, (error) => (error === undefined ? resolve() : reject(error)));
     });
   }
 

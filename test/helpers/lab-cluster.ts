@@ -180,8 +180,8 @@ export class LabCluster {
     this.#breaking.add(from + to);
     this.#time.after(CALL_MS, () => {
       this.#breaking.delete(from + to);
-      this.#up.get(from)?.transport.giveUp(to);
-      this.#up.get(to)?.transport.giveUp(from);
+      this.#up.get(from)?.transport.failCalls(to);
+      this.#up.get(to)?.transport.failCalls(from);
     });
   }
 

@@ -2,7 +2,7 @@
 import fc from "fast-check";
 import type { Bytes } from "../../core/bytes/bytes.ts";
 import type { CommandBody } from "../../core/store/command.ts";
-import { RULES } from "../../core/store/state-machine-version.ts";
+import { LATEST_STATE_VERSION } from "../../core/store/state-machine-version.ts";
 
 const name = fc.constantFrom("a", "b", "c", "/d", "/d/x", "/d/y", "\xff\0") as fc.Arbitrary<Bytes>;
 const value = fc.constantFrom("", "1", "value \x00\xff", "x".repeat(300)) as fc.Arbitrary<Bytes>;
@@ -40,7 +40,7 @@ export const likelyCommand = fc.oneof(
   { weight: 1, arbitrary: fc.record({ kind: fc.constant("compact"), revision: fc.integer({ min: 0, max: 12 }) }) },
   { weight: 1, arbitrary: fc.constantFrom("7", "-8").map((id) => ({ kind: "leaseGrant", id, ttlSeconds: 60 })) },
   { weight: 1, arbitrary: fc.constantFrom("7", "-8").map((id) => ({ kind: "leaseRevoke", id, term: 0 })) },
-  { weight: 1, arbitrary: fc.constant({ kind: "rules", rules: RULES }) },
+  { weight: 1, arbitrary: fc.constant({ kind: "rules", rules: LATEST_STATE_VERSION }) },
   { weight: 1, arbitrary: fc.constant({ kind: "leaseCheckpoint", remainingMs: [["7", 1234]], term: 2 }) },
   {
     weight: 1,

@@ -10,15 +10,15 @@ import { Pipeline } from "../../core/api/http/pipeline.ts";
 import { RouteTable } from "../../core/api/http/route-table.ts";
 import { type Bytes, ascii } from "../../core/bytes/bytes.ts";
 import { readSettings } from "../../runtime-node/config/config.ts";
-import { ConnectionBuffers } from "../../runtime-node/connections/connection-buffers.ts";
-import { fetchBridge } from "../../runtime-node/http/fetch-bridge.ts";
-import { HttpListener, type HttpListenerOptions } from "../../runtime-node/http/http-listener.ts";
+import { ConnectionBuffers } from "../../adapters/node-http/connections/connection-buffers.ts";
+import { fetchBridge } from "../../adapters/node-http/fetch-bridge.ts";
+import { HttpListener, type HttpListenerOptions } from "../../adapters/node-http/http-listener.ts";
 import type { Refusal } from "../../runtime-node/observability/log-throttle.ts";
 import { ListenerTls } from "../../runtime-node/tls/listener-tls.ts";
 import { selfSigned } from "../../runtime-node/tls/self-signed.ts";
 import { TlsSource } from "../../runtime-node/tls/tls-source.ts";
 import { tempDir } from "./temp-dir.ts";
-import { TurnCounter } from "./turn-counter.ts";
+import { IterationCounter } from "./iteration-counter.ts";
 import { untilTrue } from "./until-ready.ts";
 import { nodeScheduler } from "../../runtime-node/timing.ts";
 
@@ -34,7 +34,7 @@ type FixtureOptions = Partial<HttpListenerOptions & { access: Access; bodyBytesM
 /** State that the handlers of the tests share. */
 export class Fixture {
   readonly seen: ApiRequest[] = [];
-  readonly iterations = new TurnCounter();
+  readonly iterations = new IterationCounter();
   readonly errors: unknown[] = [];
   readonly sinks: ReplySink[] = [];
   closed = 0;
@@ -117,7 +117,7 @@ export class Fixture {
       name: "clients",
       files: { cert: { flag: "cert-file", path: files.cert }, key: { flag: "key-file", path: files.key } },
       base: {},
-      notice: () => {},
+      log: () => {},
       nowMs: Date.now,
     });
     const refusals: Refusal[] = [];

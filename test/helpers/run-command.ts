@@ -1,7 +1,7 @@
 /** Runs a program and waits until it ends. */
 import { spawn } from "node:child_process";
 import { atEnd } from "./at-end.ts";
-import { PATIENCE_MS } from "./patience.ts";
+import { WAIT_TIMEOUT_MS } from "./wait-timeout.ts";
 
 export interface CommandResult {
   readonly code: number | null;
@@ -16,7 +16,7 @@ const OUTPUT_MAX = 32 * 1024 * 1024;
  * Runs a command. A non-zero exit code is not an error; the caller checks it.
  * @throws Error if the command cannot be started or exceeds the timeout
  */
-export function runCommand(command: string, args: readonly string[], timeoutMs = 2 * PATIENCE_MS): Promise<CommandResult> {
+export function runCommand(command: string, args: readonly string[], timeoutMs = 2 * WAIT_TIMEOUT_MS): Promise<CommandResult> {
   return new Promise((resolve, reject) => {
     const child = spawn(command, args, { stdio: ["ignore", "pipe", "pipe"] });
     const end = (): void => void child.kill("SIGKILL");

@@ -6,7 +6,7 @@
  */
 import { spawn } from "node:child_process";
 import { atEnd } from "./at-end.ts";
-import { PATIENCE_MS } from "./patience.ts";
+import { WAIT_TIMEOUT_MS } from "./wait-timeout.ts";
 import { untilReady } from "./until-ready.ts";
 
 /** Maximum number of characters of output to keep per server. */
@@ -105,11 +105,11 @@ export async function startServer(options: ServerCommand): Promise<ServerProcess
     signal: (signal) => void child.kill(signal),
     kill: async (signal) => {
       child.kill(signal);
-      const timer = setTimeout(() => child.kill("SIGKILL"), PATIENCE_MS);
+      const timer = setTimeout(() => child.kill("SIGKILL"), WAIT_TIMEOUT_MS);
       const ended = await exited;
       clearTimeout(timer);
       if (ended.signal === "SIGKILL" && signal !== "SIGKILL") {
-        throw new Error(`${options.name} did not exit within ${PATIENCE_MS} ms after ${signal}\n--- output:\n${output}`);
+        throw new Error(`${options.name} did not exit within ${WAIT_TIMEOUT_MS} ms after ${signal}\n--- output:\n${output}`);
       }
       return ended;
     },

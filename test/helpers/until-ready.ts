@@ -1,6 +1,6 @@
 /** Waits until a server is ready, which is when it answers a linearizable read. */
 import { request } from "node:http";
-import { PATIENCE_MS } from "./patience.ts";
+import { WAIT_TIMEOUT_MS } from "./wait-timeout.ts";
 
 /**
  * Shortest interval between attempts, and the part of the time so far that it grows to. Callers also measure how long a server takes to
@@ -10,7 +10,7 @@ const POLL_MS = 2;
 const POLL_SHARE = 0.01;
 
 export interface ReadyOptions {
-  /** Default: `PATIENCE_MS`. */
+  /** Default: `WAIT_TIMEOUT_MS`. */
   readonly timeoutMs?: number;
   /**
    * Called before each attempt. If it returns a string, waiting ends with an error that contains it, for instance because the process has
@@ -25,7 +25,7 @@ export interface ReadyOptions {
  * @throws Error after `timeoutMs`, with the last failure
  */
 export async function untilReady(url: string, options: ReadyOptions = {}): Promise<void> {
-  const timeoutMs = options.timeoutMs ?? PATIENCE_MS;
+  const timeoutMs = options.timeoutMs ?? WAIT_TIMEOUT_MS;
   const begin = performance.now();
   const end = begin + timeoutMs;
   let last = "no attempt yet";
@@ -68,7 +68,7 @@ function readOnce(url: string): Promise<string> {
  */
 export async function untilTrue(
   condition: () => Promise<boolean> | boolean,
-  { timeoutMs = PATIENCE_MS, what }: { readonly timeoutMs?: number; readonly what: () => string },
+  { timeoutMs = WAIT_TIMEOUT_MS, what }: { readonly timeoutMs?: number; readonly what: () => string },
 ): Promise<void> {
   const end = performance.now() + timeoutMs;
   while (!(await condition())) {

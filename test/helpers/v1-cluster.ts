@@ -5,7 +5,7 @@ import { createApp } from "../../core/api/app/create-app.ts";
 import { v1Routes } from "../../core/api/v1/routes.ts";
 import { Xoshiro128 } from "../../core/raft/prng.ts";
 import type { Replica } from "../../core/replica/replica.ts";
-import { RULES } from "../../core/store/state-machine-version.ts";
+import { LATEST_STATE_VERSION } from "../../core/store/state-machine-version.ts";
 import { STARTED_AT, STORE_OPTIONS, randomBytes } from "../../testing/memory-member.ts";
 import { VirtualTime } from "../../testing/virtual-time.ts";
 import { LabCluster } from "./lab-cluster.ts";
@@ -51,7 +51,7 @@ export class V1Cluster implements AsyncDisposable {
   }
 
   /** Runs a test on a new cluster, and moves time as far as it needs. @param rules version of the state machine */
-  static async run<T>(work: (cluster: V1Cluster) => Promise<T>, rules = RULES): Promise<T> {
+  static async run<T>(work: (cluster: V1Cluster) => Promise<T>, rules = LATEST_STATE_VERSION): Promise<T> {
     const time = new VirtualTime();
     await using cluster = new V1Cluster(time, await LabCluster.start(time, 1));
     await time.run(cluster.members[0]!.propose({ kind: "rules", rules }).then(() => cluster.sync()));

@@ -67,7 +67,7 @@ describe("histories with one altered answer", () => {
     for (const seed of Array.from({ length: 400 }, (_, at) => at + 1)) {
       const { operations } = generateHistory({ seed, operations: 16, clients: 4, keys: ["a"], singleKey: true, lost: 15 });
       const random = new Random(seed);
-      const history = random.rng(20) ? operations : (alterOne(operations, random) ?? operations);
+      const history = random.chance(20) ? operations : (alterOne(operations, random) ?? operations);
       const byRevision = checkWitness(history).violations;
       const search = searchRegister(history, { ...LIMIT, revisions: "exact" });
       expect(search.verdict, `seed ${seed}: ${JSON.stringify(byRevision, null, 1)}`).toBe(

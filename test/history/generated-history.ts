@@ -70,21 +70,21 @@ export function generateHistory({ seed, operations, clients, keys, singleKey, lo
   /** Requests whose client has given up. They are executed later or never. */
   const late: Request[] = [];
   while (started < operations || all.some(({ request }) => request !== null)) {
-    if (random.rng(20)) behind = state.clone();
-    if (late.length > 0 && random.rng(10)) perform(late.splice(random.int(late.length), 1)[0]!);
+    if (random.chance(20)) behind = state.clone();
+    if (late.length > 0 && random.chance(10)) perform(late.splice(random.int(late.length), 1)[0]!);
     const client = random.pick(all);
     if (client.request === null) {
       if (started++ >= operations) continue;
       client.request = client.workload.next();
       client.invocation = recorder.invoke(client.name, client.request, isStale(client.request) ? "m2" : "m1");
     } else if (client.response === null) {
-      if (random.rng(lost)) {
-        if (random.rng(50)) late.push(client.request);
+      if (random.chance(lost)) {
+        if (random.chance(50)) late.push(client.request);
         client.invocation!.unknown();
         client.request = null;
       } else client.response = perform(client.request);
     } else {
-      if (random.rng(lost)) client.invocation!.unknown();
+      if (random.chance(lost)) client.invocation!.unknown();
       else {
         client.invocation!.ok(client.response);
         client.workload.observe(client.response);
@@ -123,7 +123,7 @@ export function alterOne(
 }
 
 function alterResponse(response: Response, random: Random, keepHeader: boolean): Response | null {
-  if (!keepHeader && random.rng(25)) return { ...response, revision: Math.max(1, response.revision + random.pick([-2, -1, 1, 2])) };
+  if (!keepHeader && random.chance(25)) return { ...response, revision: Math.max(1, response.revision + random.pick([-2, -1, 1, 2])) };
   if (response.kind !== "txn") {
     const altered = alterResult(response, random);
     return altered === null ? null : { ...altered, revision: response.revision };
@@ -143,7 +143,7 @@ function alterResult(result: SingleResult, random: Random): SingleResult | null 
     case "range": {
       if (result.kvs.length === 0) return null;
       const at = random.int(result.kvs.length);
-      const kvs = random.rng(30) ? result.kvs.toSpliced(at, 1) : result.kvs.with(at, alterKeyValue(result.kvs[at]!, random));
+      const kvs = random.chance(30) ? result.kvs.toSpliced(at, 1) : result.kvs.with(at, alterKeyValue(result.kvs[at]!, random));
       return { ...result, kvs };
     }
   }

@@ -105,7 +105,7 @@ function correct(random: Random): { operations: Operation[]; truth: Truth[] } {
       { kind: "put", key, value },
       { kind: "get", key },
       { kind: "delete", key },
-      { kind: "swap", key, value, expected: random.rng(60) ? (before?.modRevision ?? 0) : random.int(20) },
+      { kind: "swap", key, value, expected: random.chance(60) ? (before?.modRevision ?? 0) : random.int(20) },
     ]);
     const fits = request.kind === "swap" && request.expected === (before?.modRevision ?? 0);
     let answer: Answer = { revision, found: before };
@@ -122,7 +122,7 @@ function correct(random: Random): { operations: Operation[]; truth: Truth[] } {
       }
       answer = { revision, deleted: before === null ? 0 : 1 };
     } else if (request.kind === "swap") answer = { ...answer, succeeded: false };
-    const lost = request.kind !== "get" && random.rng(10);
+    const lost = request.kind !== "get" && random.chance(10);
     // The times overlap with those of other operations.
     const [called, returned] = [at - random.int(40), at + random.int(40)];
     operations.push({ client: at, called, returned: lost ? Infinity : returned, request, answer: lost ? null : answer });
@@ -140,5 +140,5 @@ function alter(operation: Operation, random: Random): Operation | null {
   }
   if (request.kind === "swap") return { ...operation, answer: { ...answer, succeeded: answer.succeeded !== true } };
   if (request.kind === "delete") return { ...operation, answer: { ...answer, deleted: answer.deleted === 0 ? 1 : 0 } };
-  return { ...operation, answer: { ...answer, revision: answer.revision + (random.rng(50) ? 1 : -1) } };
+  return { ...operation, answer: { ...answer, revision: answer.revision + (random.chance(50) ? 1 : -1) } };
 }

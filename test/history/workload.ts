@@ -42,13 +42,13 @@ export class Workload {
     ] as const);
     switch (kind) {
       case "put":
-        return { kind, key, value: this.#value(), prev: random.rng(50) };
+        return { kind, key, value: this.#value(), prev: random.chance(50) };
       case "get":
         return { kind: "range", key, ...this.#stale() };
       case "swap":
         return this.#swap(key, [{ kind: "put", key, value: this.#value() }], [{ kind: "range", key }]);
       case "delete":
-        return { kind, key, prev: random.rng(50) };
+        return { kind, key, prev: random.chance(50) };
       case "all":
         return { kind: "range", ...this.#all(), ...this.#stale() };
       case "pair":
@@ -72,7 +72,7 @@ export class Workload {
   }
 
   #stale(): { readonly serializable?: boolean } {
-    return this.#options.random.rng(this.#options.serializable ?? 30) ? { serializable: true } : {};
+    return this.#options.random.chance(this.#options.serializable ?? 30) ? { serializable: true } : {};
   }
 
   #all(): { readonly key: string; readonly end: string } {
@@ -88,8 +88,8 @@ export class Workload {
   #pair(key: string): Request {
     const { random, keys } = this.#options;
     const other = random.pick(keys.filter((one) => one !== key));
-    const put = (which: string): SingleRequest => ({ kind: "put", key: which, value: this.#value(), prev: random.rng(50) });
-    const second: SingleRequest = random.rng(70) ? put(other) : { kind: "delete", key: other };
+    const put = (which: string): SingleRequest => ({ kind: "put", key: which, value: this.#value(), prev: random.chance(50) });
+    const second: SingleRequest = random.chance(70) ? put(other) : { kind: "delete", key: other };
     return this.#swap(
       key,
       [put(key), second],

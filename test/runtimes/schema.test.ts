@@ -9,8 +9,8 @@ const MODULE = join(import.meta.dirname, "..", "..", "runtime-node", "process", 
 test.each(["deno", "bun"] as const)("a value is checked against a schema in a thread on %s", async (name) => {
   const host = runtime(name);
   if (host === undefined) return;
-  const script = `import(${JSON.stringify(MODULE)}).then(async ({ validateAside }) => {
-    const verdictOf = (schema, msMax) => validateAside({ schema, draft: "2020-12", instance: { a: 1 } }, msMax);
+  const script = `import(${JSON.stringify(MODULE)}).then(async ({ validateOffThread }) => {
+    const verdictOf = (schema, msMax) => validateOffThread({ schema, draft: "2020-12", instance: { a: 1 } }, msMax);
     for (const type of ["object", "string"]) console.log(String((await verdictOf({ type }, 60_000)).verdict === null));
     process.exit();
   });`;

@@ -45,8 +45,8 @@ function standing(host: Host): Standing {
   return { lastTerm: state?.log.lastTerm ?? disk.term(disk.last) ?? 0, last: state?.log.last ?? disk.last, configs };
 }
 
-function isUpToDate(asker: Standing, voter: Standing): boolean {
-  return asker.lastTerm !== voter.lastTerm ? asker.lastTerm > voter.lastTerm : asker.last >= voter.last;
+function isUpToDate(requester: Standing, voter: Standing): boolean {
+  return requester.lastTerm !== voter.lastTerm ? requester.lastTerm > voter.lastTerm : requester.last >= voter.last;
 }
 
 export class Liveness {
@@ -145,11 +145,11 @@ export class Liveness {
    * third voter returns.
    */
   #electable(core: ReadonlySet<NodeId>, standings: ReadonlyMap<NodeId, Standing>): boolean {
-    return [...core].some((asker) => {
-      if (this.#simulation.hosts.get(asker)?.isAmnesiac !== false) return false;
-      const own = standings.get(asker) as Standing;
+    return [...core].some((requester) => {
+      if (this.#simulation.hosts.get(requester)?.isAmnesiac !== false) return false;
+      const own = standings.get(requester) as Standing;
       const newest = own.configs.at(-1);
-      if (newest === undefined || !own.configs.some((config) => isVoter(config, asker))) return false;
+      if (newest === undefined || !own.configs.some((config) => isVoter(config, requester))) return false;
       return quorum(newest, (voter) => core.has(voter) && isUpToDate(own, standings.get(voter) as Standing));
     });
   }

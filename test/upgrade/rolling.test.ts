@@ -6,7 +6,7 @@ import { Agent } from "node:http";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { ask, base64, callV3, callV3Until, changeMembers } from "../cluster/http.ts";
-import { PATIENCE_MS } from "../helpers/patience.ts";
+import { WAIT_TIMEOUT_MS } from "../helpers/wait-timeout.ts";
 import { FIRST_RELEASE, NEEDS_HISTORY, hasRelease, unpackRelease } from "../helpers/release.ts";
 import { Cluster } from "../helpers/start-cluster.ts";
 import { QUORATE_SCRIPT } from "../helpers/start-quorate.ts";
@@ -19,7 +19,7 @@ const FLAGS = ["--snapshot-count", "100"];
 /** What clients have to get done between two steps. */
 const WRITES = 20;
 /** Servers are started a dozen times, one after the other. */
-const TEST_MS_MAX = 10 * PATIENCE_MS;
+const TEST_MS_MAX = 10 * WAIT_TIMEOUT_MS;
 const COMPLETE = "the upgrade is complete";
 const TOO_OLD = /newer release|too old for this cluster/;
 

@@ -14,7 +14,7 @@ import { isDeepStrictEqual } from "node:util";
 import { describe, expect, test } from "vitest";
 import * as codec from "../../core/store/command-codec.ts";
 import type { Command, OwnCommand, Outcome } from "../../core/store/command.ts";
-import { FIRST_RULES, NAMESPACE_RULES, RULES } from "../../core/store/state-machine-version.ts";
+import { FIRST_STATE_VERSION, NAMESPACE_STATE_VERSION, LATEST_STATE_VERSION } from "../../core/store/state-machine-version.ts";
 import { StateMachine } from "../../core/store/state-machine.ts";
 import { FIRST_RELEASE, NEEDS_HISTORY, hasRelease, unpackRelease } from "../helpers/release.ts";
 import { RandomLog } from "./random-log.ts";
@@ -142,7 +142,7 @@ test("a log means the same as when its state-machine version was released", () =
       };
       for (let n = 0; n < ENTRIES; n++) {
         apply(log, (command) => command);
-        if (Number(rules) < NAMESPACE_RULES) continue;
+        if (Number(rules) < NAMESPACE_STATE_VERSION) continue;
         apply(ofNamespace, ({ time, session, auth, ...command }) => ({
           ...{ kind: "namespace", name: "orders", command, time },
           ...(session === undefined ? {} : { session }),
@@ -153,5 +153,7 @@ test("a log means the same as when its state-machine version was released", () =
     return [rules, digest.digest("hex")];
   });
   expect(Object.fromEntries(found)).toEqual(RECORDED);
-  expect(Object.keys(RECORDED).map(Number)).toEqual(Array.from({ length: RULES - FIRST_RULES }, (_, at) => FIRST_RULES + 1 + at));
+  expect(Object.keys(RECORDED).map(Number)).toEqual(
+    Array.from({ length: LATEST_STATE_VERSION - FIRST_STATE_VERSION }, (_, at) => FIRST_STATE_VERSION + 1 + at),
+  );
 });

@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto";
 import { join } from "node:path";
 import { afterEach, describe, expect, test } from "vitest";
-import { FIRST_RULES, GENERAL_RULES } from "../../core/store/state-machine-version.ts";
+import { FIRST_STATE_VERSION, GENERAL_STATE_VERSION } from "../../core/store/state-machine-version.ts";
 import { unsealing } from "../../core/store/snapshot/snapshot-seal.ts";
 import { readSnapshot } from "../../core/store/snapshot/snapshot-reader.ts";
 import { FIRST_RELEASE, LATER_FORMATS, NEEDS_HISTORY, hasRelease, unpackRelease } from "../helpers/release.ts";
@@ -70,7 +70,7 @@ describe.skipIf(!isPossible)(`a Durable Object of the first release (${NEEDS_HIS
     }
 
     await v3(server, "lease/grant", { TTL: "2" }); // its end wakes the object, which then completes the upgrade
-    await untilTrue(async () => (await stateVersionOf(server)) === GENERAL_RULES, { what: () => "the upgrade is complete" });
+    await untilTrue(async () => (await stateVersionOf(server)) === GENERAL_STATE_VERSION, { what: () => "the upgrade is complete" });
     const after = await stateOf(server);
     await replace({ ...first, waitReady: false });
     const refused = async (): Promise<boolean> => {
@@ -91,7 +91,7 @@ describe.skipIf(!isPossible)(`a Durable Object of the first release (${NEEDS_HIS
     const { ID } = await v3<{ ID: string }>(former, "lease/grant", { TTL: "2" }); // its end wakes the object, which then completes the upgrade
     const isOver = async (): Promise<boolean> => {
       const { leases } = await v3<{ leases: readonly { ID: string }[] }>(former, "lease/leases", {});
-      return leases.every((lease) => lease.ID !== ID) && (await stateVersionOf(former)) > FIRST_RULES;
+      return leases.every((lease) => lease.ID !== ID) && (await stateVersionOf(former)) > FIRST_STATE_VERSION;
     };
     await untilTrue(isOver, { what: () => "the upgrade is complete" });
     await write(former, "two");

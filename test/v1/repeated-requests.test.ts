@@ -5,7 +5,7 @@ import { errTimeout, errTooManyRequests } from "../../core/errors.ts";
 import { REQUEST_ID_PREFIX } from "../../core/recipes/request-id.ts";
 import { keysUnder } from "../../core/recipes/requests.ts";
 import type { AuthChange } from "../../core/store/auth/auth-change.ts";
-import { REQUEST_RULES } from "../../core/store/state-machine-version.ts";
+import { REQUEST_STATE_VERSION } from "../../core/store/state-machine-version.ts";
 import { V1Cluster } from "../helpers/v1-cluster.ts";
 
 const ID = { "idempotency-key": REQUEST_ID_PREFIX + "5a".repeat(12) };
@@ -169,9 +169,9 @@ test.each([ID, KEY])("a recorded reply goes only to its user: %o", (key) =>
 );
 
 test.each([
-  [REQUEST_RULES, "ann", 200],
-  [REQUEST_RULES - 1, "root", 200],
-  [REQUEST_RULES - 1, "ann", 503],
+  [REQUEST_STATE_VERSION, "ann", 200],
+  [REQUEST_STATE_VERSION - 1, "root", 200],
+  [REQUEST_STATE_VERSION - 1, "ann", 503],
 ])("with state-machine version %i, an addition of %s needs no further permission and happens once", (rules, user, status) =>
   V1Cluster.run(async (cluster) => {
     await addUsers(cluster);

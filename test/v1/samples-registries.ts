@@ -79,7 +79,7 @@ const DISCOVERY_SAMPLES: readonly Sample[] = [
   { method: "POST", path: ENVOY, status: 400, request: () => ({ path: ENVOY, body: { type_url: "another" } }) },
 ];
 
-export const ROSTER_SAMPLES: readonly Sample[] = [
+export const REGISTRY_SAMPLES: readonly Sample[] = [
   ...DISCOVERY_SAMPLES,
   ...common("services", INFO),
   ...common("groups", { address: "10.0.0.7" }),

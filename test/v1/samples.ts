@@ -8,7 +8,7 @@ import { SCHEDULE_SAMPLES } from "./samples-schedules.ts";
 import { TOPIC_SAMPLES } from "./samples-topics.ts";
 import { LIMIT_SAMPLES } from "./samples-limits.ts";
 import { CONFIG_SAMPLES } from "./samples-config.ts";
-import { ROSTER_SAMPLES } from "./samples-registries.ts";
+import { REGISTRY_SAMPLES } from "./samples-registries.ts";
 
 export const SAMPLES: readonly Sample[] = [
   ...COUNTER_SAMPLES,
@@ -18,6 +18,6 @@ export const SAMPLES: readonly Sample[] = [
   ...SCHEDULE_SAMPLES,
   ...TOPIC_SAMPLES,
   ...LIMIT_SAMPLES,
-  ...ROSTER_SAMPLES,
+  ...REGISTRY_SAMPLES,
   ...CONFIG_SAMPLES,
 ];

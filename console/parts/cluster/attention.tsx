@@ -1,9 +1,9 @@
 /** Problems that need attention, the worst first, each with a link to its page. */
 import { isQuorateError } from "../../../client/client.ts";
 import { useMemo } from "preact/hooks";
-import { linesOf, waitsIn, whoIs } from "../../../core/recipes/locks/holders.ts";
+import { waitQueuesOf, waitsIn, displayName } from "../../../core/recipes/locks/holders.ts";
 import { kindPrefix } from "../../../core/recipes/names.ts";
-import { placeNamed } from "../../key-value.ts";
+import { nameSegment } from "../../key-value.ts";
 import { Link } from "../../router.tsx";
 import { useLive } from "../keys/changes.ts";
 import type { ClusterState } from "./cluster.ts";
@@ -36,10 +36,10 @@ interface Problem {
 
 /** Problems of services and locks. */
 function problemsOfKeys([services = [], locks = [], rw = []]: KeysAt["keys"]): readonly Problem[] {
-  const { rings } = waitsIn([...linesOf("locks", locks), ...linesOf("rw", rw)]);
+  const { rings } = waitsIn([...waitQueuesOf("locks", locks), ...waitQueuesOf("rw", rw)]);
   return [
     ...rings.map((ring): Problem => {
-      const text = `${ring.map(({ who }) => whoIs(who)).join(" and ")} are waiting for each other`;
+      const text = `${ring.map(({ who }) => displayName(who)).join(" and ")} are waiting for each other`;
       return { tone: "bad", name: "Deadlock", text, page: "locks" };
     }),
     ...servicesProblems(services.flatMap(instanceIn)),
@@ -141,7 +141,7 @@ export function Attention({ cluster }: { readonly cluster: ClusterState }) {
         <ul>
           {all.slice(0, SHOWN_MAX).map(({ tone, name, text, page, of }) => (
             <li key={`${page} ${name}`} class={tone}>
-              <Link to={of === undefined ? page : `${page}/${placeNamed(of)}`}>
+              <Link to={of === undefined ? page : `${page}/${nameSegment(of)}`}>
                 <Icon name={page} />
                 <strong>
                   <Name text={name} />

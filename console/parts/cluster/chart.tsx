@@ -3,7 +3,7 @@
  * at that time.
  */
 import { signal } from "@preact/signals";
-import { KEPT_MS } from "./member-metrics.ts";
+import { RETENTION_MS } from "./member-metrics.ts";
 import { duration } from "../units.ts";
 
 export interface Series {
@@ -36,7 +36,7 @@ const pointed = signal<number | undefined>(undefined);
 export function Chart({ title, times, series, textOf }: ChartProps) {
   const largest = Math.max(0, ...series.flatMap(({ values }) => values.filter((value) => value !== undefined)));
   const end = times.at(-1) ?? 0;
-  const span = Math.min(KEPT_MS, Math.max(SPAN_MIN_MS, end - (times[0] ?? 0)));
+  const span = Math.min(RETENTION_MS, Math.max(SPAN_MIN_MS, end - (times[0] ?? 0)));
   const x = (ms: number): number => WIDTH * (1 - (end - ms) / span);
   const y = (value: number): number => HEIGHT - 2 - (largest === 0 ? 0 : (value * (HEIGHT - 4)) / largest);
   const at = pointed.value === undefined ? times.length - 1 : nearest(times, end - span * (1 - pointed.value));

@@ -5,7 +5,7 @@ import { Chart } from "./chart.tsx";
 import type { MemberState } from "./cluster.ts";
 import { Failure, insteadOf } from "../failure.tsx";
 import { Choice } from "../form.tsx";
-import { type Point, lookAtMetrics } from "./member-metrics.ts";
+import { type Point, scrapeMetrics } from "./member-metrics.ts";
 import { usePoll } from "../poll.ts";
 
 /** Metrics are the largest response that the console polls. */
@@ -32,7 +32,7 @@ export function Charts({ members }: { readonly members: readonly MemberState[] }
 }
 
 function ChartsOf({ at }: { readonly at: string }) {
-  const polled = usePoll((signal) => lookAtMetrics(at, signal), EVERY_MS);
+  const polled = usePoll((signal) => scrapeMetrics(at, signal), EVERY_MS);
   const { value, error } = polled;
   if (value === undefined) return insteadOf(polled, "metrics");
   const times = value.map(({ atMs }) => atMs);

@@ -1,10 +1,10 @@
 /** State of the cluster. Each member is polled separately, to detect unreachable ones. */
 import { errNoLeader, isQuorateError } from "../../../core/errors.ts";
-import { isTransient } from "../../../core/recipes/repeat.ts";
-import { MEMBER_LIST, addressesOf, v3Read, learnFrom, pageLook, send } from "../../api.ts";
+import { isTransient } from "../../../core/recipes/retry.ts";
+import { MEMBER_LIST, addressesOf, v3Read, updateReachable, lastMemberPoll, send } from "../../api.ts";
 import { STORE } from "../../base.ts";
 import { token } from "../../state.ts";
-import { OneForAll } from "../one-for-all.ts";
+import { SharedPoll } from "../shared-poll.ts";
 import { type Polled, usePoll } from "../poll.ts";
 
 const EVERY_MS = 1_000;
@@ -70,15 +70,15 @@ export function useCluster(): Polled<ClusterState> {
   return usePoll(pollShared, EVERY_MS);
 }
 
-const sharedPoll = new OneForAll<ClusterState>();
+const sharedPoll = new SharedPoll<ClusterState>();
 
 async function pollShared(signal: AbortSignal): Promise<ClusterState> {
   const state = await sharedPoll.get(`cluster ${STORE} ${token.value}`, readCluster, signal);
   const reachable = state.members.flatMap(({ endpoints, status }) =>
     status === undefined ? [] : [{ urls: endpoints, leader: status.leader }],
   );
-  learnFrom(reachable);
-  Object.assign(pageLook, { ms: performance.now(), count: reachable.length });
+  updateReachable(reachable);
+  Object.assign(lastMemberPoll, { ms: performance.now(), count: reachable.length });
   return state;
 }
 

@@ -2,7 +2,7 @@
 import { type Sample, quantileBetween, samplesIn, sumOf } from "./samples.ts";
 
 /** Retention of chart points. */
-export const KEPT_MS = 300_000;
+export const RETENTION_MS = 300_000;
 
 export interface Point {
   /** By this page's clock. */
@@ -36,7 +36,7 @@ const seen = new Map<string, Seen>();
  * @returns all points, oldest first. Empty after the first call, because rates need two
  * @throws Error if the member does not respond
  */
-export async function lookAtMetrics(at: string, signal: AbortSignal): Promise<readonly Point[]> {
+export async function scrapeMetrics(at: string, signal: AbortSignal): Promise<readonly Point[]> {
   const reply = await fetch(`${at}/metrics`, { signal }).catch(() => undefined);
   if (reply === undefined) throw new Error(`The member at ${new URL(at).host} is not responding.`);
   if (reply.status === 404) throw new Error("This store has no metrics of its own. On Workers, the platform has them.");
@@ -44,7 +44,7 @@ export async function lookAtMetrics(at: string, signal: AbortSignal): Promise<re
   const scrape = { samples: samplesIn(await reply.text()), atMs: performance.now() };
   const before = seen.get(at);
   const points =
-    before === undefined ? [] : [...before.points, pointOf(before.last, scrape)].filter(({ atMs }) => atMs > scrape.atMs - KEPT_MS);
+    before === undefined ? [] : [...before.points, pointOf(before.last, scrape)].filter(({ atMs }) => atMs > scrape.atMs - RETENTION_MS);
   seen.set(at, { last: scrape, points });
   return points;
 }

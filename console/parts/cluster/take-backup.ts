@@ -39,7 +39,7 @@ export async function checkBackup(file: AsyncIterable<Uint8Array>, onBytes: (byt
 }
 
 /** Reads a file that the user has chosen. */
-export async function* piecesOf(file: Blob): AsyncGenerator<Uint8Array, void, void> {
+export async function* chunksOf(file: Blob): AsyncGenerator<Uint8Array, void, void> {
   const reader = file.stream().getReader();
   for (;;) {
     const { done, value } = await reader.read();

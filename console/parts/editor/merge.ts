@@ -5,12 +5,12 @@ import { diffArrays } from "diff";
 const COMPARE_MS = 500;
 
 /** A part of the merged text. */
-export type Piece =
+export type Hunk =
   | { readonly lines: readonly string[] }
   /** A conflict. An empty side means that the lines were deleted. */
   | { readonly mine: readonly string[]; readonly theirs: readonly string[] };
 
-export const isConflict = (hunk: Piece): hunk is Extract<Piece, { readonly mine: unknown }> => "mine" in hunk;
+export const isConflict = (hunk: Hunk): hunk is Extract<Hunk, { readonly mine: unknown }> => "mine" in hunk;
 
 /** Lines [from, to) of the original text that were replaced. */
 interface Change {
@@ -20,11 +20,11 @@ interface Change {
 }
 
 /** @param base the common ancestor @returns undefined if the texts are too different */
-export function merge(base: string, mine: string, theirs: string): readonly Piece[] | undefined {
+export function merge(base: string, mine: string, theirs: string): readonly Hunk[] | undefined {
   const lines = base.split("\n");
   const [own, other] = [mine, theirs].map((text) => changesOf(lines, text.split("\n")));
   if (own === undefined || other === undefined) return undefined;
-  const hunks: Piece[] = [];
+  const hunks: Hunk[] = [];
   const [left, right] = [[...own], [...other]];
   let at = 0;
   while (left.length > 0 || right.length > 0) {
@@ -87,7 +87,7 @@ function applied(lines: readonly string[], from: number, to: number, changes: re
 export type Choice = "mine" | "theirs" | "both";
 
 /** The merged text. @param choices for the conflicts, in their order */
-export function mergedText(hunks: readonly Piece[], choices: readonly Choice[]): string {
+export function mergedText(hunks: readonly Hunk[], choices: readonly Choice[]): string {
   let conflict = 0;
   return hunks
     .flatMap((hunk) => {

@@ -2,18 +2,18 @@
 import { useState } from "preact/hooks";
 import { isQuorateError } from "../../../client/client.ts";
 import type { Bytes } from "../../../core/bytes/bytes.ts";
-import { placeOf, shown } from "../../key-value.ts";
+import { keySegment, shown } from "../../key-value.ts";
 import { Link } from "../../router.tsx";
 import { AsCurl } from "../action.tsx";
-import { BringBack, Values } from "../keys/bring-back.tsx";
+import { RestoreKeys, Values } from "../keys/restore-keys.tsx";
 import { By } from "../by.tsx";
 import { Failure, Nothing, insteadOf } from "../failure.tsx";
 import { Filter } from "../filter.tsx";
 import { KeyPath } from "../keys/key-path.tsx";
 import { Name, inText } from "../name.tsx";
-import { OwnKeys } from "../keys/own-keys.tsx";
+import { ReadableKeys } from "../keys/readable-keys.tsx";
 import { Paged } from "../paged.tsx";
-import { type Change, type Span, changesIn, diffCall, pastPlace } from "./past.ts";
+import { type Change, type Span, changesIn, diffCall, pastPath } from "./past.ts";
 import { usePoll } from "../poll.ts";
 import { Table } from "../table.tsx";
 import { counted } from "../units.ts";
@@ -28,7 +28,7 @@ interface PastChangesProps {
   readonly prefix: Bytes;
 }
 
-const changesPath = (folder: Bytes): string => pastPlace(`changes/${placeOf(folder)}`);
+const changesPath = (folder: Bytes): string => pastPath(`changes/${keySegment(folder)}`);
 
 export function PastChanges({ span, prefix }: PastChangesProps) {
   const [reloads, setReloads] = useState(0);
@@ -47,7 +47,7 @@ export function PastChanges({ span, prefix }: PastChangesProps) {
         <span class="apart">
           <AsCurl call={call} />
           {changes !== undefined && changes.length > 0 && (
-            <BringBack
+            <RestoreKeys
               wanted={{ prefix }}
               since={span.from}
               what={what}
@@ -58,7 +58,7 @@ export function PastChanges({ span, prefix }: PastChangesProps) {
         </span>
       </div>
       {changes === undefined ? insteadOf(polled, "the changes") : error !== undefined && <Failure error={error} />}
-      <OwnPast error={error} />
+      <ReadableChanges error={error} />
       {changes !== undefined && (
         <Filter label="Part of a name" value={wanted} onInput={setWanted}>
           {!isOfRecipe && (
@@ -87,9 +87,9 @@ export function PastChanges({ span, prefix }: PastChangesProps) {
 }
 
 /** After a permission error, links to the changes in the ranges that the user may read. */
-export function OwnPast({ error }: { readonly error: unknown }) {
+export function ReadableChanges({ error }: { readonly error: unknown }) {
   if (!isQuorateError(error) || error.reason !== "permissionDenied") return null;
-  return <OwnKeys pathFor={(key, isFolder) => (isFolder ? changesPath(key) : pastPlace(`key/${placeOf(key)}`))} />;
+  return <ReadableKeys pathFor={(key, isFolder) => (isFolder ? changesPath(key) : pastPath(`key/${keySegment(key)}`))} />;
 }
 
 /** The folders with the most changes: a mistake often concerns one of them. */
@@ -146,7 +146,7 @@ function Changed({ change: { key, change, revision, time, by }, span, onDone }: 
         <By of={by} />
       </td>
       <td class="does">
-        <BringBack wanted={{ key }} since={span.from} what={inText(shown(key))} onDone={onDone} />
+        <RestoreKeys wanted={{ key }} since={span.from} what={inText(shown(key))} onDone={onDone} />
       </td>
     </tr>
   );

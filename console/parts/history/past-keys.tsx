@@ -3,9 +3,9 @@ import { useState } from "preact/hooks";
 import { isQuorateError } from "../../../client/client.ts";
 import type { Bytes } from "../../../core/bytes/bytes.ts";
 import { v3Read, send } from "../../api.ts";
-import { type RangeMessage, base64Of, bytesOf, keyAt, placeOf, shown } from "../../key-value.ts";
-import { Link, goTo, goToPartBefore, placeNow } from "../../router.tsx";
-import { BringBack } from "../keys/bring-back.tsx";
+import { type RangeMessage, base64Of, bytesOf, keyAt, keySegment, shown } from "../../key-value.ts";
+import { Link, goTo, goToPartBefore, currentRoute } from "../../router.tsx";
+import { RestoreKeys } from "../keys/restore-keys.tsx";
 import { By } from "../by.tsx";
 import { Code } from "../code.tsx";
 import { Nothing, insteadOf } from "../failure.tsx";
@@ -13,9 +13,9 @@ import { Icon } from "../icon.tsx";
 import { countsOf, isFolder, pageOf } from "../keys/key-page.ts";
 import { KeyPath } from "../keys/key-path.tsx";
 import { Name, inText } from "../name.tsx";
-import { OwnKeys } from "../keys/own-keys.tsx";
+import { ReadableKeys } from "../keys/readable-keys.tsx";
 import { KeyDifference } from "./past-changes.tsx";
-import { type By as Author, type Span, pastPlace, queryOf } from "./past.ts";
+import { type By as Author, type Span, pastPath, queryOf } from "./past.ts";
 import { usePoll } from "../poll.ts";
 import { Table } from "../table.tsx";
 import { counted } from "../units.ts";
@@ -25,11 +25,11 @@ const HISTORY_MAX = 50;
 /** Characters of a value that are shown. */
 const SHOWN_MAX = 20_000;
 
-const folderPath = (folder: Bytes): string => pastPlace(`keys/${placeOf(folder)}`);
-const keyPath = (key: Bytes): string => pastPlace(`key/${placeOf(key)}`);
+const folderPath = (folder: Bytes): string => pastPath(`keys/${keySegment(folder)}`);
+const keyPath = (key: Bytes): string => pastPath(`key/${keySegment(key)}`);
 
 export function PastKeys({ span, prefix }: { readonly span: Span; readonly prefix: Bytes }) {
-  const from = placeNow().query.get("from");
+  const from = currentRoute().query.get("from");
   const load = async (signal: AbortSignal) => {
     const page = await pageOf(prefix, from === null ? null : keyAt(from), true, signal, span.from);
     return { ...page, counts: await countsOf(page.rows, signal, span.from) };
@@ -41,7 +41,7 @@ export function PastKeys({ span, prefix }: { readonly span: Span; readonly prefi
       <KeyPath name={prefix} pathFor={folderPath} />
       {page === undefined && insteadOf(polled, "keys")}
       {isQuorateError(error) && error.reason === "permissionDenied" && (
-        <OwnKeys pathFor={(key, isPrefix) => (isPrefix ? folderPath(key) : keyPath(key))} />
+        <ReadableKeys pathFor={(key, isPrefix) => (isPrefix ? folderPath(key) : keyPath(key))} />
       )}
       {page?.rows.length === 0 && <Nothing>There were no keys {prefix === "" ? "then" : "with this prefix"}.</Nothing>}
       {page !== undefined && page.rows.length > 0 && (
@@ -69,7 +69,7 @@ export function PastKeys({ span, prefix }: { readonly span: Span; readonly prefi
           </button>
           <button
             disabled={page.next === null}
-            onClick={() => page.next !== null && goTo(`${folderPath(prefix)}&from=${placeOf(page.next)}`, { isNextPart: true })}
+            onClick={() => page.next !== null && goTo(`${folderPath(prefix)}&from=${keySegment(page.next)}`, { isNextPart: true })}
           >
             Next
           </button>
@@ -110,8 +110,8 @@ export function PastKey({ span, name }: { readonly span: Span; readonly name: By
       <div class="bar">
         <KeyPath name={name} pathFor={folderPath} />
         <span class="apart">
-          <Link to={`keys/key/${placeOf(name)}`}>Now</Link>
-          <BringBack wanted={{ key: name }} since={span.from} what={inText(shown(name))} onDone={() => setReloads(reloads + 1)} />
+          <Link to={`keys/key/${keySegment(name)}`}>Now</Link>
+          <RestoreKeys wanted={{ key: name }} since={span.from} what={inText(shown(name))} onDone={() => setReloads(reloads + 1)} />
         </span>
       </div>
       {kv === undefined ? (
@@ -129,7 +129,7 @@ export function PastKey({ span, name }: { readonly span: Span; readonly name: By
           {history.changes.map(({ revision, time, type, by }) => (
             <tr key={revision} data-revision={revision}>
               <td>
-                <Link to={pastPlace(`key/${placeOf(name)}`, { at: String(revision), asked: undefined, oldest: undefined })}>
+                <Link to={pastPath(`key/${keySegment(name)}`, { at: String(revision), asked: undefined, oldest: undefined })}>
                   {revision}
                 </Link>
               </td>

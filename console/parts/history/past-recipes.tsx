@@ -2,9 +2,9 @@
 import { nameOfSegment } from "../../../core/recipes/names.ts";
 import type { Bytes } from "../../../core/bytes/bytes.ts";
 import { utf8Encode } from "../../../core/bytes/utf8.ts";
-import { KINDS, type Kind, linesOf } from "../../../core/recipes/locks/holders.ts";
+import { KINDS, type Kind, waitQueuesOf } from "../../../core/recipes/locks/holders.ts";
 import { useState } from "preact/hooks";
-import { BringBack } from "../keys/bring-back.tsx";
+import { RestoreKeys } from "../keys/restore-keys.tsx";
 import { Code } from "../code.tsx";
 import { Difference } from "../editor/difference.tsx";
 import { Nothing, insteadOf } from "../failure.tsx";
@@ -12,7 +12,7 @@ import { instanceIn } from "../recipes/instances.ts";
 import { Name, inText } from "../name.tsx";
 import { allOf, valuesIn } from "../recipes/namespace-values.ts";
 import { Paged } from "../paged.tsx";
-import { OwnPast } from "./past-changes.tsx";
+import { ReadableChanges } from "./past-changes.tsx";
 import type { Span } from "./past.ts";
 import { type Polled, usePoll } from "../poll.ts";
 import { Table } from "../table.tsx";
@@ -26,7 +26,7 @@ function Missing({ polled, what }: { readonly polled: Polled<unknown>; readonly 
   return (
     <>
       {insteadOf(polled, what)}
-      <OwnPast error={polled.error} />
+      <ReadableChanges error={polled.error} />
     </>
   );
 }
@@ -95,7 +95,7 @@ function Namespace({ segment, former, later, since, onDone }: NamespaceProps) {
         <small>{former.length === 0 ? "did not exist" : before === after ? "has not changed" : "has changed"}</small>
         {before !== after && (
           <span class="apart">
-            <BringBack wanted={{ prefix: utf8Encode(prefix) }} since={since} what={inText(name)} onDone={onDone} />
+            <RestoreKeys wanted={{ prefix: utf8Encode(prefix) }} since={since} what={inText(name)} onDone={onDone} />
           </span>
         )}
       </div>
@@ -143,12 +143,12 @@ export function PastLocks({ span }: PastProps) {
   const load = async (signal: AbortSignal) => {
     const kinds = Object.keys(KINDS) as Kind[];
     const keys = await Promise.all(kinds.map((kind) => keysAt(`/quorate/${kind}/`, span.from, signal)));
-    return kinds.flatMap((kind, at) => linesOf(kind, keys[at]!));
+    return kinds.flatMap((kind, at) => waitQueuesOf(kind, keys[at]!));
   };
   const polled = usePoll(load, Infinity, span.from);
   const { value } = polled;
   if (value === undefined) return <Missing polled={polled} what="locks" />;
-  const rows = value.flatMap(({ kind, name, places: group }) => group.map((participant) => ({ kind, name, participant })));
+  const rows = value.flatMap(({ kind, name, participants: group }) => group.map((participant) => ({ kind, name, participant })));
   if (rows.length === 0) return <Nothing>Nobody held a lock then, or waited for one.</Nothing>;
   return (
     <Paged items={rows} what="holder or waiter" many="holders and waiters">

@@ -3,7 +3,7 @@ import { type BytesMessage, bytesOf } from "../../../client/v1-messages.ts";
 import type { Bytes } from "../../../core/bytes/bytes.ts";
 import { type ApiCall, send } from "../../api.ts";
 import { percentOf } from "../../key-value.ts";
-import { placeNow } from "../../router.tsx";
+import { currentRoute } from "../../router.tsx";
 
 /** A state, as `GET /v1/revision` describes it. Times are in milliseconds since 1970. */
 export interface Moment {
@@ -32,8 +32,8 @@ export interface Span {
  * The path of a page of the time machine that shows the same moments as the current one.
  * @param change other fields of the query. undefined removes one
  */
-export function pastPlace(page: string, change: Readonly<Record<string, string | undefined>> = {}): string {
-  const query = new URLSearchParams(placeNow().query);
+export function pastPath(page: string, change: Readonly<Record<string, string | undefined>> = {}): string {
+  const query = new URLSearchParams(currentRoute().query);
   query.delete("from"); // reset the pagination
   for (const [name, value] of Object.entries(change)) {
     if (value === undefined) query.delete(name);

@@ -4,10 +4,10 @@ import { type Bytes, ZERO, successor } from "../../../core/bytes/bytes.ts";
 import { isQuorateError } from "../../../core/errors.ts";
 import type { WatchBatch } from "../../../core/recipes/client-port.ts";
 import { keysUnder, readOf } from "../../../core/recipes/requests.ts";
-import { v3Read, endpoints, send, theStore } from "../../api.ts";
+import { v3Read, endpoints, send, watchStore } from "../../api.ts";
 import { type RangeMessage, rangeUnder } from "../../key-value.ts";
 import { token } from "../../state.ts";
-import { readableUnder } from "./own-ranges.ts";
+import { readableUnder } from "./readable-ranges.ts";
 import { type Polled, usePoll } from "../poll.ts";
 import type { Range } from "./ranges.ts";
 
@@ -125,14 +125,14 @@ export function follow(
       const attempt = AbortSignal.any([signal, moved.signal]);
       try {
         if (from === undefined || hasFailed) {
-          const now = await theStore().range(readOf(range, { limit: 1, keysOnly: true }), { signal: attempt, serializable: true });
+          const now = await watchStore().range(readOf(range, { limit: 1, keysOnly: true }), { signal: attempt, serializable: true });
           from ??= now.revision;
         }
         hasFailed = false;
         onState(undefined);
         if (gap !== undefined) onGap(gap);
         gap = undefined;
-        for await (const batch of theStore().watch({ ...range, startRevision: from + 1, signal: attempt })) {
+        for await (const batch of watchStore().watch({ ...range, startRevision: from + 1, signal: attempt })) {
           onBatch(batch);
           from = batch.revision;
         }

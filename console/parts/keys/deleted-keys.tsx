@@ -3,17 +3,17 @@ import { useState } from "preact/hooks";
 import { type BytesMessage, bytesOf } from "../../../client/v1-messages.ts";
 import { type Bytes, EMPTY, ZERO, prefixEnd, successor } from "../../../core/bytes/bytes.ts";
 import { type ApiCall, send } from "../../api.ts";
-import { placeNamed, placeOf, shown } from "../../key-value.ts";
+import { nameSegment, keySegment, shown } from "../../key-value.ts";
 import { Link, goTo } from "../../router.tsx";
 import { AsCurl } from "../action.tsx";
-import { BringBack } from "./bring-back.tsx";
+import { RestoreKeys } from "./restore-keys.tsx";
 import { By } from "../by.tsx";
 import { Nothing, insteadOf } from "../failure.tsx";
 import { Name, inText } from "../name.tsx";
 import { Paged } from "../paged.tsx";
-import { OwnPast } from "../history/past-changes.tsx";
-import { readableUnder } from "./own-ranges.ts";
-import { type By as Author, type Wanted, pastPlace, queryOf } from "../history/past.ts";
+import { ReadableChanges } from "../history/past-changes.tsx";
+import { readableUnder } from "./readable-ranges.ts";
+import { type By as Author, type Wanted, pastPath, queryOf } from "../history/past.ts";
 import { usePoll } from "../poll.ts";
 import { Table } from "../table.tsx";
 import { When } from "../when.tsx";
@@ -41,7 +41,7 @@ export function DeletedKeys({ text }: { readonly text: string }) {
         role="search"
         onSubmit={(event) => {
           event.preventDefault();
-          goTo(pastPlace(`deleted/${placeNamed(typed)}`));
+          goTo(pastPath(`deleted/${nameSegment(typed)}`));
         }}
       >
         <input
@@ -55,7 +55,7 @@ export function DeletedKeys({ text }: { readonly text: string }) {
         <AsCurl call={callFor(ALL, text)} />
       </form>
       {deletions === undefined && insteadOf(polled, "deleted keys")}
-      <OwnPast error={polled.error} />
+      <ReadableChanges error={polled.error} />
       {deletions?.length === 0 && (
         <Nothing>{text === "" ? "No keys were deleted" : "No deleted key has this in its name"}, as far as the history goes back.</Nothing>
       )}
@@ -67,7 +67,7 @@ export function DeletedKeys({ text }: { readonly text: string }) {
                 <tr key={name} data-deleted={shown(name)}>
                   <th scope="row" class="mono long">
                     <Link
-                      to={pastPlace(`key/${placeOf(name)}`, {
+                      to={pastPath(`key/${keySegment(name)}`, {
                         at: String(revision - 1),
                         to: undefined,
                         asked: undefined,
@@ -85,7 +85,7 @@ export function DeletedKeys({ text }: { readonly text: string }) {
                     <By of={by} />
                   </td>
                   <td class="does">
-                    <BringBack
+                    <RestoreKeys
                       wanted={{ key: name }}
                       since={revision - 1}
                       what={inText(shown(name))}

@@ -5,7 +5,7 @@ import { bytesOf, shown } from "../../key-value.ts";
 import { token } from "../../state.ts";
 import { Action } from "../action.tsx";
 import { insteadOf } from "../failure.tsx";
-import { lifeOf } from "./lease-countdown.tsx";
+import { readLeaseStatus } from "./lease-countdown.tsx";
 import { Name } from "../name.tsx";
 import { OpenDialog } from "../open-dialog.tsx";
 import { usePoll } from "../poll.ts";
@@ -36,12 +36,12 @@ export function EndLease({ trigger, title, ...ending }: EndLeaseProps) {
 }
 
 function Ending({ id, label, done, onDone, children, close }: Omit<EndLeaseProps, "trigger" | "title"> & { readonly close: () => void }) {
-  const polled = usePoll((signal) => lifeOf(id, signal), Infinity, id);
+  const polled = usePoll((signal) => readLeaseStatus(id, signal), Infinity, id);
   const { value: status } = polled;
   if (status === undefined) return insteadOf(polled, "the lease") ?? null;
   const { keys } = status;
   const unless = async (): Promise<string | undefined> => {
-    const now = await lifeOf(id, AbortSignal.timeout(10_000));
+    const now = await readLeaseStatus(id, AbortSignal.timeout(10_000));
     if (now.keys.toSorted().join() === keys.toSorted().join()) return undefined;
     return `the lease now has ${counted(now.keys.length, "key")}`;
   };

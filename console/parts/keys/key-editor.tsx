@@ -6,7 +6,7 @@ import { useMemo, useState } from "preact/hooks";
 import type { Bytes } from "../../../core/bytes/bytes.ts";
 import { utf8Encode } from "../../../core/bytes/utf8.ts";
 import { type ApiCall, writeIfUnchanged, v3Read, send } from "../../api.ts";
-import { type KeyValueMessage, type RangeMessage, base64Of, bytesOf, placeOf, shown, textOf } from "../../key-value.ts";
+import { type KeyValueMessage, type RangeMessage, base64Of, bytesOf, keySegment, shown, textOf } from "../../key-value.ts";
 import { readOnly } from "../../state.ts";
 import { Action, AsCurl, Confirm } from "../action.tsx";
 import { useLive } from "./changes.ts";
@@ -80,7 +80,7 @@ export function KeyEditor({ name }: { readonly name: Bytes }) {
   const isReadBack = saved === undefined || seen.asOf >= Number(saved.revision);
   const now: Saved = isReadBack ? { ...read, revision: kv?.mod_revision ?? "0" } : saved;
   const base = now.revision;
-  const path = `keys/key/${placeOf(name)}`;
+  const path = `keys/key/${keySegment(name)}`;
   const draft = isReadOnly ? undefined : drafts.value.get(path);
   const typed: Typed = draft === undefined ? now : { ...draft, form: draft.form ?? "text" };
   const { form, text } = typed;

@@ -2,8 +2,8 @@
 import { isQuorateError } from "../../../client/client.ts";
 import type { Bytes } from "../../../core/bytes/bytes.ts";
 import { v3Read } from "../../api.ts";
-import { type KeyValueMessage, bytesOf, keyAt, placeOf, rangeUnder, shown } from "../../key-value.ts";
-import { Link, goTo, goToPartBefore, placeNow } from "../../router.tsx";
+import { type KeyValueMessage, bytesOf, keyAt, keySegment, rangeUnder, shown } from "../../key-value.ts";
+import { Link, goTo, goToPartBefore, currentRoute } from "../../router.tsx";
 import { AsCurl } from "../action.tsx";
 import { useLive } from "./changes.ts";
 import { Empty, Failure, insteadOf } from "../failure.tsx";
@@ -11,20 +11,20 @@ import { Icon } from "../icon.tsx";
 import { ROWS, type Row, countsOf, isFolder, pageOf } from "./key-page.ts";
 import { KeyPath } from "./key-path.tsx";
 import { LeaseLink } from "./lease-countdown.tsx";
-import { OwnKeys } from "./own-keys.tsx";
+import { ReadableKeys } from "./readable-keys.tsx";
 import { Name } from "../name.tsx";
 import { type Column, Table } from "../table.tsx";
 import { counted } from "../units.ts";
 
 export function KeyList({ prefix, isTree }: { readonly prefix: Bytes; readonly isTree: boolean }) {
-  const from = placeNow().query.get("from");
+  const from = currentRoute().query.get("from");
   const load = async (signal: AbortSignal) => {
     const page = await pageOf(prefix, from === null ? null : keyAt(from), isTree, signal);
     return { ...page, counts: await countsOf(page.rows, signal) };
   };
   const polled = useLive({ prefix }, load, { key: from ?? "" });
   const { value: page, error } = polled;
-  const start = `keys/${isTree ? "tree" : "list"}/${placeOf(prefix)}`;
+  const start = `keys/${isTree ? "tree" : "list"}/${keySegment(prefix)}`;
   return (
     <>
       <div class="bar">
@@ -39,7 +39,7 @@ export function KeyList({ prefix, isTree }: { readonly prefix: Bytes; readonly i
         </span>
       </div>
       {page === undefined ? insteadOf(polled, "keys") : error !== undefined && <Failure error={error} />}
-      {isQuorateError(error) && error.reason === "permissionDenied" && <OwnKeys />}
+      {isQuorateError(error) && error.reason === "permissionDenied" && <ReadableKeys />}
       {page?.rows.length === 0 && (
         <Empty example={`quorate put ${shown(prefix)}greeting hello`}>
           There are no keys {prefix === "" ? "yet" : "with this prefix"}.
@@ -53,7 +53,7 @@ export function KeyList({ prefix, isTree }: { readonly prefix: Bytes; readonly i
           </button>
           <button
             disabled={page.next === null}
-            onClick={() => page.next !== null && goTo(`${start}?from=${placeOf(page.next)}`, { isNextPart: true })}
+            onClick={() => page.next !== null && goTo(`${start}?from=${keySegment(page.next)}`, { isNextPart: true })}
           >
             Next
           </button>
@@ -80,7 +80,7 @@ function Rows({ rows, counts, prefix, isTree }: RowsProps) {
           <tr key={row.folder} data-folder={shown(row.folder)}>
             <th scope="row" class="mono long">
               <Icon name="folder" />
-              <Link to={`keys/tree/${placeOf(row.folder)}`}>
+              <Link to={`keys/tree/${keySegment(row.folder)}`}>
                 <Name text={shown(row.folder.slice(prefix.length) as Bytes)} />
               </Link>
             </th>
@@ -102,7 +102,7 @@ function KeyRow({ kv, cut = 0 }: { readonly kv: KeyValueMessage; readonly cut?: 
     <tr data-key={shown(name)}>
       <th scope="row" class="mono long">
         <Icon name="key" />
-        <Link to={`keys/key/${placeOf(name)}`}>
+        <Link to={`keys/key/${keySegment(name)}`}>
           <Name text={shown(name.slice(cut) as Bytes) || "(empty)"} />
         </Link>
       </th>

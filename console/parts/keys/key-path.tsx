@@ -1,6 +1,6 @@
 /** Breadcrumbs: links to the parent folders of a key or folder. */
 import type { Bytes } from "../../../core/bytes/bytes.ts";
-import { placeOf, shown } from "../../key-value.ts";
+import { keySegment, shown } from "../../key-value.ts";
 import { Link } from "../../router.tsx";
 import { Name } from "../name.tsx";
 
@@ -13,7 +13,7 @@ interface KeyPathProps {
   readonly pathFor?: (folder: Bytes) => string;
 }
 
-export function KeyPath({ name, form = "tree", pathFor = (folder) => `keys/${form}/${placeOf(folder)}` }: KeyPathProps) {
+export function KeyPath({ name, form = "tree", pathFor = (folder) => `keys/${form}/${keySegment(folder)}` }: KeyPathProps) {
   const parts = name.split(/(?<=\/)/).filter((part) => part !== "");
   return (
     <nav class="path mono" aria-label="Parent folders">

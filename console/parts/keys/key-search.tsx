@@ -9,12 +9,12 @@ import {
   base64Of,
   bytesOf,
   partOf,
-  placeNamed,
-  placeOf,
+  nameSegment,
+  keySegment,
   rangeUnder,
   shown,
 } from "../../key-value.ts";
-import { Link, goTo, placeNow } from "../../router.tsx";
+import { Link, goTo, currentRoute } from "../../router.tsx";
 import { Failure, Nothing } from "../failure.tsx";
 import { Name } from "../name.tsx";
 import { Table } from "../table.tsx";
@@ -42,10 +42,10 @@ interface Search {
 const INITIAL: Search = { found: [], scanned: 0, isOver: false };
 
 export function KeySearch({ text }: { readonly text: string }) {
-  const isInValues = placeNow().query.has("values");
+  const isInValues = currentRoute().query.has("values");
   const [typed, setTyped] = useState(text);
   const [search, setSearch] = useState<Search>(INITIAL);
-  const go = (inValues: boolean): void => goTo(`keys/search/${placeNamed(typed)}${inValues ? "?values" : ""}`);
+  const go = (inValues: boolean): void => goTo(`keys/search/${nameSegment(typed)}${inValues ? "?values" : ""}`);
   useEffect(() => setTyped(text), [text]); // restores the text after going back
   useEffect(() => {
     if (text === "") return;
@@ -90,7 +90,7 @@ export function KeySearch({ text }: { readonly text: string }) {
           {search.found.map(({ kv, at }) => (
             <tr key={kv.key} data-key={shown(bytesOf(kv.key))}>
               <th scope="row" class="mono long">
-                <Link to={`keys/key/${placeOf(bytesOf(kv.key))}`}>
+                <Link to={`keys/key/${keySegment(bytesOf(kv.key))}`}>
                   <Name text={shown(bytesOf(kv.key))} />
                 </Link>
               </th>

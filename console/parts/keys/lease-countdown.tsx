@@ -10,7 +10,7 @@ import { duration } from "../units.ts";
 const EVERY_MS = 5_000;
 const EVERY_MS_MAX = 30_000;
 
-export interface LeaseLife {
+export interface LeaseStatus {
   /** Expiry by this page's clock. undefined: the lease has expired or was revoked. */
   readonly endsMs: number | undefined;
   readonly grantedSeconds: number;
@@ -28,22 +28,22 @@ interface TimeToLive {
 }
 
 /** @param id decimal lease ID @throws QuorateError */
-export async function lifeOf(id: string, signal: AbortSignal): Promise<LeaseLife> {
+export async function readLeaseStatus(id: string, signal: AbortSignal): Promise<LeaseStatus> {
   const { TTL = "0", grantedTTL = "0", keys = [] } = await send<TimeToLive>(v3Read("lease/timetolive", { ID: id, keys: true }), signal);
   return { endsMs: TTL === "-1" ? undefined : performance.now() + Number(TTL) * 1_000, grantedSeconds: Number(grantedTTL), keys };
 }
 
 /** Cached status of each lease. */
-const cache = new Map<string, { readonly status: LeaseLife; readonly untilMs: number }>();
+const cache = new Map<string, { readonly status: LeaseStatus; readonly untilMs: number }>();
 // The next user may not be allowed to read the same keys.
 token.subscribe(() => cache.clear());
 
 /** Cached variant of `readLeaseStatus`: a lease with most of its TTL left cannot expire soon, so it need not be read again yet. */
-export async function recentLifeOf(id: string, signal: AbortSignal): Promise<LeaseLife> {
+export async function cachedLeaseStatus(id: string, signal: AbortSignal): Promise<LeaseStatus> {
   const nowMs = performance.now();
   const known = cache.get(id);
   if (known !== undefined && nowMs < known.untilMs) return known.status;
-  const status = await lifeOf(id, signal);
+  const status = await readLeaseStatus(id, signal);
   const spareMs = (status.endsMs ?? 0) - nowMs - (status.grantedSeconds * 1_000) / 2;
   for (const [other, { untilMs }] of cache) if (untilMs + EVERY_MS_MAX < nowMs) cache.delete(other);
   cache.set(id, { status, untilMs: nowMs + Math.min(EVERY_MS_MAX, Math.max(EVERY_MS / 2, spareMs)) });
@@ -57,12 +57,12 @@ export function LeaseLink({ id }: { readonly id: string }) {
 }
 
 export function LeaseCountdown({ id }: { readonly id: string }) {
-  const { value, error } = usePoll((over) => recentLifeOf(id, over), EVERY_MS, id);
+  const { value, error } = usePoll((over) => cachedLeaseStatus(id, over), EVERY_MS, id);
   if (value === undefined) return <span>{error === undefined ? "…" : textOf(error)}</span>;
-  return <Life status={value} />;
+  return <RemainingTtl status={value} />;
 }
 
-export function Life({ status: { endsMs, grantedSeconds } }: { readonly status: LeaseLife }) {
+export function RemainingTtl({ status: { endsMs, grantedSeconds } }: { readonly status: LeaseStatus }) {
   if (endsMs === undefined) return <span class="life">expired</span>;
   // Only a leader expires leases. The next leader restarts them with at most their full TTL.
   if (isLeaderless.value) return <span class="life">not before there is a leader</span>;

@@ -2,7 +2,7 @@
 import { useEffect, useState } from "preact/hooks";
 import type { Bytes } from "../../../core/bytes/bytes.ts";
 import type { WatchBatch } from "../../../core/recipes/client-port.ts";
-import { partOf, placeOf, shown } from "../../key-value.ts";
+import { partOf, keySegment, shown } from "../../key-value.ts";
 import { Link } from "../../router.tsx";
 import { token } from "../../state.ts";
 import { follow } from "./changes.ts";
@@ -74,7 +74,7 @@ export function LiveChanges({ prefix }: { readonly prefix: Bytes }) {
                     <span class={`tag ${event.type === "delete" ? "bad" : "good"}`}>{event.type}</span>
                   </td>
                   <td class="mono long">
-                    <Link to={`keys/key/${placeOf(event.kv.key)}`}>
+                    <Link to={`keys/key/${keySegment(event.kv.key)}`}>
                       <Name text={shown(event.kv.key)} />
                     </Link>
                   </td>

@@ -10,7 +10,7 @@ export interface Range {
 /**
  * Converts ranges to sorted, disjoint ones, each within an input range. A user's roles can overlap, which would otherwise show keys twice.
  */
-export function apart(ranges: readonly Range[]): readonly Range[] {
+export function disjoint(ranges: readonly Range[]): readonly Range[] {
   const found: Range[] = [];
   let before = EMPTY;
   for (const { key, end } of ranges.toSorted((a, b) => (a.key < b.key ? -1 : Number(a.key > b.key)))) {

@@ -6,7 +6,7 @@ import type { WatchBatch } from "../../../core/recipes/client-port.ts";
 import { v3Read, send } from "../../api.ts";
 import { type KeyValueMessage, type RangeMessage, base64Of, bytesOf, rangeUnder } from "../../key-value.ts";
 import { followReadable } from "./changes.ts";
-import { readableUnder } from "./own-ranges.ts";
+import { readableUnder } from "./readable-ranges.ts";
 import { type Polled, usePoll } from "../poll.ts";
 
 /** Changes within this time are shown together, also those of keys that were written together. */

@@ -10,7 +10,7 @@ import { FormatButton } from "../editor/format-button.tsx";
 import { asYaml, isJson, jsonOf, spacedJson } from "../format.ts";
 import { Field } from "../form.tsx";
 import { readOnly } from "../../state.ts";
-import { useKeptFocus } from "../kept-focus.ts";
+import { usePreservedFocus } from "../preserved-focus.ts";
 import { type EditedText, LONG } from "../editor/long-text.ts";
 import { Merge } from "../editor/merge-dialog.tsx";
 import { Name, inText } from "../name.tsx";
@@ -37,7 +37,7 @@ interface ValueProps extends ValueLocation {
 }
 
 /** Key of a draft in `drafts`. */
-export const draftPlace = (path: string, name: string): string => `config/${path}#${encodeURIComponent(name)}`;
+export const draftPath = (path: string, name: string): string => `config/${path}#${encodeURIComponent(name)}`;
 
 /** Shows JSON until the YAML package is loaded. */
 function useText(json: string, notation: Notation): string {
@@ -55,7 +55,7 @@ function useText(json: string, notation: Notation): string {
 export function ConfigValue({ path, name, value, revision, notation, onDone }: ValueProps) {
   const now = useMemo(() => (value === undefined ? "" : spacedJson(value)), [value]);
   const text = useText(now, notation);
-  const draftId = draftPlace(path, name);
+  const draftId = draftPath(path, name);
   const draft = readOnly.value === "yes" ? undefined : drafts.value.get(draftId);
   // The user may have switched notation since. A merge needs all texts in the same notation.
   const { original: first = "" } = draft ?? {};
@@ -63,7 +63,7 @@ export function ConfigValue({ path, name, value, revision, notation, onDone }: V
   const write = (next: EditedText, base = Number(draft?.base ?? revision), original = draft?.original ?? text): void =>
     setDraft(draftId, { title: `${decodeURIComponent(path)}: ${name}`, text: next, original, base: String(base) });
   const close = (): void => setDraft(draftId, undefined);
-  const box = useKeptFocus<HTMLElement>(draft !== undefined);
+  const box = usePreservedFocus<HTMLElement>(draft !== undefined);
   /** Revision published from here. Until it has been read back, the value shown is outdated. */
   const [published, setPublished] = useState(0);
   return (
@@ -192,9 +192,9 @@ function Editor({ path, name, base, now, text, onText, onClose, onPublished }: E
 }
 
 export function NewValue({ path, taken, onDone }: ValueLocation & { readonly taken: readonly string[] }) {
-  const draftId = draftPlace(path, "");
+  const draftId = draftPath(path, "");
   const draft = drafts.value.get(draftId);
-  const box = useKeptFocus<HTMLElement>(draft !== undefined);
+  const box = usePreservedFocus<HTMLElement>(draft !== undefined);
   if (readOnly.value === "yes") return null;
   const title = `${decodeURIComponent(path)}: new value`;
   const close = (): void => setDraft(draftId, undefined);

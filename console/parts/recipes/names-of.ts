@@ -3,7 +3,7 @@ import { type Bytes, prefixEnd } from "../../../core/bytes/bytes.ts";
 import { kindPrefix, nameOfSegment } from "../../../core/recipes/names.ts";
 import { v3Read, send } from "../../api.ts";
 import { type RangeMessage, base64Of, bytesOf } from "../../key-value.ts";
-import { readableUnder } from "../keys/own-ranges.ts";
+import { readableUnder } from "../keys/readable-ranges.ts";
 
 /** Maximum number of names read. */
 export const NAMES_MAX = 50;

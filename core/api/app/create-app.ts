@@ -4,7 +4,7 @@ import { Access, type AccessOptions } from "../http/access.ts";
 import { EMPTY, ascii } from "../../bytes/bytes.ts";
 import { utf8Encode } from "../../bytes/utf8.ts";
 import type { Route } from "../http/exchange.ts";
-import { type ConnectionFacts, serveFetch } from "../http/exchange-fetch.ts";
+import { type ConnectionInfo, serveFetch } from "../http/exchange-fetch.ts";
 import { Pipeline, type PipelineOptions, type SocketRoutes } from "../http/pipeline.ts";
 import { type HealthCounts, healthRoutes, onlyGet } from "./health.ts";
 import type { Metrics } from "../metrics-port.ts";
@@ -40,7 +40,7 @@ export interface App {
   /** Serves this store alone, without namespaces. */
   readonly pipeline: Pipeline;
   /** That pipeline behind the Fetch API. */
-  readonly app: { readonly fetch: (request: Request, connection?: ConnectionFacts) => Promise<Response> };
+  readonly app: { readonly fetch: (request: Request, connection?: ConnectionInfo) => Promise<Response> };
   readonly table: RouteTable;
   readonly access: Access;
   readonly healthCounts: HealthCounts;

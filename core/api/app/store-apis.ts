@@ -2,7 +2,7 @@
 import type { OnInternalError } from "../http/error-table.ts";
 import { ETCD_VERSION } from "./create-app.ts";
 import type { Route } from "../http/exchange.ts";
-import { ReplyMemory } from "../reply-memory.ts";
+import { MemoryLimits } from "../memory-limits.ts";
 import { type V1Sockets, v1Routes, v1Sockets } from "../v1/routes.ts";
 import type { V1Deps } from "../v1/framework/services.ts";
 import { v2Routes } from "../v2/routes.ts";
@@ -39,8 +39,8 @@ export interface StoreApis {
 }
 
 export function storeApis({ every, sha256, quotaBytes, onNotice, release, ...options }: StoreApisOptions): StoreApis {
-  const replyMemory = options.v1.replyMemory ?? new ReplyMemory();
-  const v1 = { ...options.v1, replyMemory };
+  const memoryLimits = options.v1.memoryLimits ?? new MemoryLimits();
+  const v1 = { ...options.v1, memoryLimits };
   const { member, authenticator, maxRequestBytes, maxTxnOps, minLeaseTtlSeconds, pause, scheduler } = v1;
   const { onInternalError = v1.onInternalError, watchProgressMs = WATCH_PROGRESS_MS, hasV2 = true } = options;
   const watch = new WatchService({ member, authenticator, maxRequestBytes, progressIntervalMs: watchProgressMs, every, pause });
@@ -56,7 +56,7 @@ export function storeApis({ every, sha256, quotaBytes, onNotice, release, ...opt
     pause,
     every,
     scheduler,
-    replyMemory,
+    memoryLimits,
     sha256,
     onNotice,
   });
@@ -65,7 +65,7 @@ export function storeApis({ every, sha256, quotaBytes, onNotice, release, ...opt
     ...v3Routes({ services, watch, every, scheduler, authenticator, maxRequestBytes, onInternalError, release }),
     ...v1Routes(v1),
     ...(hasV2
-      ? v2Routes({ member, authenticator, now: v1.wallMs, maxRequestBytes, pause, every, scheduler, replyMemory, counters: v2Counters })
+      ? v2Routes({ member, authenticator, now: v1.wallMs, maxRequestBytes, pause, every, scheduler, memoryLimits, counters: v2Counters })
       : []),
   ];
   return { routes, services, watch, sockets: v1Sockets(v1), v2Counters };

@@ -38,7 +38,7 @@ export interface AuditRecord extends RequestSource {
 export type Audit = (record: AuditRecord) => void;
 
 /** The client of a request. */
-export type Whose = Pick<AuditRecord, "user" | "scoped" | "identity"> & RequestSource;
+export type AuditClient = Pick<AuditRecord, "user" | "scoped" | "identity"> & RequestSource;
 
 /** Maximum number and total length of the keys in a record. Further ones are left out. */
 const KEYS_MAX = 200;
@@ -48,11 +48,11 @@ const CLUSTER_OPERATIONS = { remove: "memberRemove", update: "memberUpdate", pro
 
 export class AuditedMember extends ForwardingMember {
   readonly #audit: Audit;
-  readonly #client: Whose;
+  readonly #client: AuditClient;
   readonly #unrestricted: Pick<StoreView, "lease">;
 
   /** @param unrestricted the store without restrictions: a client can revoke a lease with keys that it may not read */
-  constructor(member: Member, audit: Audit, client: Whose, unrestricted: Pick<StoreView, "lease"> = member.store) {
+  constructor(member: Member, audit: Audit, client: AuditClient, unrestricted: Pick<StoreView, "lease"> = member.store) {
     super(member);
     this.#unrestricted = unrestricted;
     this.#audit = audit;

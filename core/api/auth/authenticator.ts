@@ -26,7 +26,7 @@ import type { PlatformIdentities, PlatformIdentity } from "./platform-identities
 import { isRevoked } from "./revoked-tokens.ts";
 import { ScopedTokenReader, bareTokenIn, scopedTokenIn } from "./scoped-tokens.ts";
 import { SignedTokenReader, type SignedToken, type SignedTokens } from "./signed-tokens.ts";
-import type { Asker } from "../requester.ts";
+import type { Requester } from "../requester.ts";
 
 /** Slow password hashing, off the event loop. */
 export interface Passwords {
@@ -93,7 +93,7 @@ export class Authenticator {
     this.#anonymous = new AuthorisedMember(options.member, ANONYMOUS);
     options.member.store.auth.listen({
       token: (token, user) => this.#addToken(token, user),
-      voided: (user) => this.#revokeTokens(user),
+      revoked: (user) => this.#revokeTokens(user),
     });
   }
 
@@ -156,7 +156,7 @@ export class Authenticator {
    * Like `memberFor`, but also accepts basic authentication. For requests that may still be waiting, streaming or opening watches when
    * authentication gets enabled: their permissions are checked from then on.
    */
-  lastingMemberFor(request: Credentials): Member | Promise<Member> {
+  longLivedMemberFor(request: Credentials): Member | Promise<Member> {
     const { member } = this.#options;
     const isBasic = /^basic /i.test(request.header("authorization") ?? "");
     if (isBasic && member.store.auth.enabled) return this.basicMemberFor(request);
@@ -193,7 +193,7 @@ export class Authenticator {
    * Whether a JSON gateway request has a client certificate that identifies a user in other APIs. The gateway only supports tokens. etcd's
    * gateway is itself a gRPC client, so etcd refuses such requests rather than run them as a different user. So does this server.
    */
-  isMistakenForUser(request: Credentials): boolean {
+  hasUserCertificate(request: Credentials): boolean {
     const { member, hostNamesUsers = false } = this.#options;
     return !hostNamesUsers && member.store.auth.enabled && request.certificateName !== undefined && request.certificateName !== "";
   }
@@ -282,7 +282,7 @@ export class Authenticator {
    * replace.
    * @throws QuorateError authNotEnabled, authFailed, verifyOnly, tooManyRequests, waitCanceled
    */
-  async authenticate(name: string, password: string, requester?: Asker): Promise<string> {
+  async authenticate(name: string, password: string, requester?: Requester): Promise<string> {
     const { member, randomToken, signedTokens } = this.#options;
     if (!member.store.auth.enabled) throw errAuthNotEnabled();
     await member.readBarrier();

@@ -3,7 +3,7 @@ import { type Bytes, EMPTY } from "../../bytes/bytes.ts";
 import type { Member, ProposalAttributes } from "../../replica/member.ts";
 import { formatAuthor } from "../../store/author.ts";
 import type { Applied, CommandBody, ResultOf } from "../../store/command.ts";
-import { AUTHOR_RULES } from "../../store/state-machine-version.ts";
+import { AUTHOR_STATE_VERSION } from "../../store/state-machine-version.ts";
 import type { Credentials } from "../http/exchange.ts";
 import type { Caller } from "./caller.ts";
 import { ForwardingMember } from "../../replica/forwarding.ts";
@@ -26,7 +26,7 @@ export class AuthoredMember extends ForwardingMember {
   }
 
   override propose<B extends CommandBody>(body: B, attributes?: ProposalAttributes): Promise<Applied<ResultOf<B["kind"]>>> {
-    if (this.store.rules < AUTHOR_RULES) return super.propose(body, attributes); // it would be dropped
+    if (this.store.rules < AUTHOR_STATE_VERSION) return super.propose(body, attributes); // it would be dropped
     const author = (this.#author ??= authorOf(this.#request, this.#caller));
     return super.propose(body, author === EMPTY ? attributes : { ...attributes, author });
   }

@@ -10,7 +10,7 @@ import type { Member, PeerInfo, ProposalAttributes, ClusterChange } from "../../
 import type { AuthView } from "../../store/auth/auth-store.ts";
 import type { Applied, CommandBody, KeyRange, LeaseId, RangeRequest, ResultOf, TxnRequest } from "../../store/command.ts";
 import type { StateWriter } from "../../store/snapshot/snapshot.ts";
-import { LateLease, keysToCheck } from "../../store/lease/lease-keys.ts";
+import { LazyLease, keysToCheck } from "../../store/lease/lease-keys.ts";
 import { idsOf } from "../../store/lease/lease-list.ts";
 import type { StoreView } from "../../store/store-view.ts";
 import type { Watcher } from "../../store/watch/watcher.ts";
@@ -18,8 +18,8 @@ import { type KeysOf, touchCommand, touchTxn } from "../../store/auth/touched-ke
 import type { Need, Scope } from "../../tokens/scope.ts";
 import { type Caller, nameOf } from "./caller.ts";
 import { canRead, checkLease, checkProposal, checkUser, isAdministrator, leasesUsed } from "./before-proposing.ts";
-import { changerIn, readerOf, writerIn } from "./lease-rights.ts";
-import { LastingRight } from "./lasting-right.ts";
+import { scopeChangeAccess, readAccessOf, scopeWriteAccess } from "./lease-access.ts";
+import { WatchPermission } from "./watch-permission.ts";
 import { changesRevoked } from "./revoked-tokens.ts";
 import { withAuthor } from "./schedule-author.ts";
 import { changesOf } from "./scoped-changes.ts";
@@ -97,7 +97,7 @@ export class AuthorisedMember extends ForwardingMember {
     if (scope === undefined) return;
     if (!SCOPED_COMMANDS.has(body.kind)) throw errPermissionDenied();
     const { store } = this.inner;
-    const keysOf: KeysOf = (lease) => keysToCheck(store.lease(lease), changerIn(scope, store));
+    const keysOf: KeysOf = (lease) => keysToCheck(store.lease(lease), scopeChangeAccess(scope, store));
     touchCommand(body, keysOf, (need, range, by, compare) => {
       if (need === "write" && changesRevoked(store, range)) throw errPermissionDenied();
       for (const one of need === "read" ? ONLY_READ : changesOf(by, compare)) checkScope(scope, one, range);
@@ -117,7 +117,7 @@ export class AuthorisedMember extends ForwardingMember {
 
   #checkScopeOfLease(scope: Scope, id: LeaseId): void {
     if (isSharedLease(id)) return;
-    for (const key of keysToCheck(this.inner.store.lease(id), writerIn(scope))) checkScope(scope, "write", { key, end: EMPTY });
+    for (const key of keysToCheck(this.inner.store.lease(id), scopeWriteAccess(scope))) checkScope(scope, "write", { key, end: EMPTY });
   }
 
   override async leaseRemainingSeconds(id: LeaseId): Promise<number> {
@@ -189,10 +189,10 @@ function checkScope(scope: Scope, need: Need, range: KeyRange): void {
 }
 
 /** Closes a watch as compacted when its permission is revoked. The client's next read or watch then gets the real error. */
-function whilePermitted(store: StoreView, permission: LastingRight, range: KeyRange, watcher: Watcher): Watcher {
+function whilePermitted(store: StoreView, permission: WatchPermission, range: KeyRange, watcher: Watcher): Watcher {
   return {
     take: (bytesMax) => {
-      if (!permission.isInDoubt() || permission.covers(range)) return watcher.take(bytesMax);
+      if (!permission.needsRecheck() || permission.covers(range)) return watcher.take(bytesMax);
       watcher.close();
       return { kind: "compacted", compactRevision: store.revision };
     },
@@ -210,7 +210,9 @@ function authorisedStore(store: StoreView, caller: Caller): StoreView {
     const user = nameOf(caller);
     checkUser(store.auth, user);
     if (isAdministrator(store.auth, user)) return store.listLeases(isShown);
-    return store.listLeases((id) => isShown?.(id) !== false && keysToCheck(store.lease(id), readerOf(store.auth, user)).every(isReadable));
+    return store.listLeases(
+      (id) => isShown?.(id) !== false && keysToCheck(store.lease(id), readAccessOf(store.auth, user)).every(isReadable),
+    );
   };
   const checkRange = (request: RangeRequest): void => {
     checkKnown();
@@ -247,7 +249,7 @@ function authorisedStore(store: StoreView, caller: Caller): StoreView {
     },
     watch: (options) => {
       checkRead(store.auth, caller, options);
-      return whilePermitted(store, new LastingRight(store.auth, caller), options, store.watch(options));
+      return whilePermitted(store, new WatchPermission(store.auth, caller), options, store.watch(options));
     },
     /** Only administrators see more of the author than the user name. */
     origin: (revision) => {
@@ -259,7 +261,7 @@ function authorisedStore(store: StoreView, caller: Caller): StoreView {
     lease: (id) => {
       checkUser(store.auth, nameOf(caller));
       const lease = store.lease(id);
-      if (lease instanceof LateLease) return lease.withKeys(isReadable);
+      if (lease instanceof LazyLease) return lease.withKeys(isReadable);
       return lease && { ...lease, keys: lease.keys.filter(isReadable) };
     },
     /** Without leases that have such keys. */

@@ -9,7 +9,7 @@ import type { Passwords } from "./authenticator.ts";
 export const isBcryptHash = (hash: string): boolean => /^\$2[abxy]?\$/.test(hash);
 
 /** Names of the users whose passwords an etcd cannot verify, because they were set here. */
-export function passwordsOnlyHere(auth: Pick<AuthView, "userNames" | "user">): string[] {
+export function usersWithoutBcrypt(auth: Pick<AuthView, "userNames" | "user">): string[] {
   return auth.userNames().filter((name) => {
     const hash = auth.user(name)?.hash ?? null;
     return hash !== null && !isBcryptHash(hash);

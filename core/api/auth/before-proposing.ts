@@ -7,7 +7,7 @@
  */
 import { type Bytes, EMPTY } from "../../bytes/bytes.ts";
 import { errPermissionDenied, errUserEmpty } from "../../errors.ts";
-import { keysToCheck, writerOf } from "../../store/lease/lease-keys.ts";
+import { keysToCheck, writeAccessOf } from "../../store/lease/lease-keys.ts";
 import { isSharedLease } from "../../store/lease/shared-lease-ids.ts";
 import { type AuthView, ROOT } from "../../store/auth/auth-store.ts";
 import { type CommandBody, type LeaseId, NO_LEASE, type Operation } from "../../store/command.ts";
@@ -52,7 +52,8 @@ function leasesIn(operations: readonly Operation[]): LeaseId[] {
 export function checkLease(store: StoreView, user: string, id: LeaseId): void {
   checkUser(store.auth, user);
   if (isAdministrator(store.auth, user) || isSharedLease(id)) return;
-  for (const key of keysToCheck(store.lease(id), writerOf(store.auth, user))) store.auth.checkRange(user, "write", { key, end: EMPTY });
+  for (const key of keysToCheck(store.lease(id), writeAccessOf(store.auth, user)))
+    store.auth.checkRange(user, "write", { key, end: EMPTY });
 }
 
 /** Whether a user may read a key. */

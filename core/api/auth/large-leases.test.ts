@@ -4,7 +4,7 @@ import { EMPTY, ascii } from "../../bytes/bytes.ts";
 import { putOp, txnOf } from "../../recipes/requests.ts";
 import type { AuthChange } from "../../store/auth/auth-change.ts";
 import type { Operation } from "../../store/command.ts";
-import { type LateLease, slicesOfKeys } from "../../store/lease/lease-keys.ts";
+import { type LazyLease, slicesOfKeys } from "../../store/lease/lease-keys.ts";
 import { MemoryLeaseTable } from "../../store/lease/lease-table.ts";
 import { Scope } from "../../tokens/scope.ts";
 import { type AuditRecord, AuditedMember } from "./audited-member.ts";
@@ -97,7 +97,7 @@ test.each([
 
 test("a lease with few but long keys is sorted and listed incrementally", async () => {
   const keys = Array.from({ length: 9 }, (_, at) => `${(at * 4) % 9}`.padStart(1_000_000));
-  const lease = (await memberWith(keys)).store.lease("7") as LateLease;
+  const lease = (await memberWith(keys)).store.lease("7") as LazyLease;
   expect([...lease.list()].length).toBeGreaterThan(5);
   expect([...slicesOfKeys(lease.keys)].map((slice) => slice.map((key) => key.trim()).join())).toEqual([..."012345678"]);
 });

@@ -68,8 +68,8 @@ export class NamespaceAuthenticator extends Authenticator {
     return this.#isGuarded ? this.#main.authenticator.prepare(request) : super.prepare(request);
   }
 
-  override isMistakenForUser(request: Credentials): boolean {
-    return this.#isGuarded ? this.#main.authenticator.isMistakenForUser(request) : super.isMistakenForUser(request);
+  override hasUserCertificate(request: Credentials): boolean {
+    return this.#isGuarded ? this.#main.authenticator.hasUserCertificate(request) : super.hasUserCertificate(request);
   }
 
   override callerOf(request: Credentials): Caller {
@@ -89,8 +89,8 @@ export class NamespaceAuthenticator extends Authenticator {
     return this.#main.authenticator.basicCaller(request).then((caller) => this.#memberAs(caller, request));
   }
 
-  override lastingMemberFor(request: Credentials): Member | Promise<Member> {
-    if (!this.#isGuarded) return super.lastingMemberFor(request);
+  override longLivedMemberFor(request: Credentials): Member | Promise<Member> {
+    if (!this.#isGuarded) return super.longLivedMemberFor(request);
     const isBasic = /^basic /i.test(request.header("authorization") ?? "");
     return isBasic ? this.basicMemberFor(request) : this.#memberAs(this.#main.authenticator.callerOf(request), request);
   }

@@ -1,6 +1,6 @@
 /** Limits concurrent password checks, which are slow by design. Each address is a flow, so a brute-force attempt locks no other out. */
 import { errTooManyRequests, errWaitCanceled } from "../../errors.ts";
-import { hasLeft, type Asker, flowOf } from "../requester.ts";
+import { hasLeft, type Requester, flowOf } from "../requester.ts";
 import type { Semaphore } from "../../flow/semaphore.ts";
 
 export const CONCURRENT_PASSWORD_CHECKS = 2;
@@ -11,7 +11,7 @@ const GUARANTEED_PER_ADDRESS = 8;
 const HALF_CLOSED = "half-closed";
 
 /** Runs a check with a permit, unless its client has disconnected by then. @throws QuorateError tooManyRequests, waitCanceled */
-export async function limitPasswordCheck<T>(checks: Semaphore, client: Asker | undefined, check: () => Promise<T>): Promise<T> {
+export async function limitPasswordCheck<T>(checks: Semaphore, client: Requester | undefined, check: () => Promise<T>): Promise<T> {
   const flow = flowOf(client?.source);
   const isFull = checks.queued - checks.queuedIn(HALF_CLOSED) >= PASSWORDS_WAITING_MAX;
   if (isFull && checks.queuedIn(flow) >= GUARANTEED_PER_ADDRESS) throw errTooManyRequests();

@@ -29,7 +29,7 @@ beforeEach(() => {
 });
 
 const b64 = (text: string): string => encodeBase64(utf8Encode(text));
-const tokenFor = async (...allow: string[]): Promise<string> => (await issuer.give({ user: "" }, { allow, ttlMs: 60_000 })).token;
+const tokenFor = async (...allow: string[]): Promise<string> => (await issuer.issue({ user: "" }, { allow, ttlMs: 60_000 })).token;
 
 /** @returns the status, and the body of a successful reply */
 async function v3Call(token: string | undefined, path: string, body: object): Promise<{ status: number; json: Record<string, unknown> }> {
@@ -127,7 +127,7 @@ describe("while authentication is off", () => {
     expect((await get(token, "a")).status).toBe(401);
     const next = await tokenFor("kv:*:read");
     expect((await get(next, "a")).status).toBe(200);
-    await issuer.voidAll(member);
+    await issuer.revokeAll(member);
     expect((await get(next, "a")).status).toBe(401);
     expect((await get(await tokenFor("kv:*:read"), "a")).status).toBe(200);
   });
@@ -152,7 +152,7 @@ describe("while authentication is off", () => {
       member: other,
       wallMs: () => wallMs,
       randomBytes: (count) => new Uint8Array(count).fill(7),
-    }).give({ user: "" }, { allow: ["kv:*:read"], ttlMs: 60_000 });
+    }).issue({ user: "" }, { allow: ["kv:*:read"], ttlMs: 60_000 });
     const key = other.store.auth.tokenKey!;
     member.barrier = async () => {
       member.barrier = () => undefined;
@@ -162,7 +162,7 @@ describe("while authentication is off", () => {
   });
 
   test("a token for a single request is invalid in views that cannot distinguish requests", async () => {
-    const { token } = await issuer.give({ user: "" }, { allow: ["kv:*:read"], ttlMs: 60_000, act: { method: "GET", path: "/v1/kv/a" } });
+    const { token } = await issuer.issue({ user: "" }, { allow: ["kv:*:read"], ttlMs: 60_000, act: { method: "GET", path: "/v1/kv/a" } });
     expect((await get(token, "a")).status).toBe(401);
   });
 
@@ -198,7 +198,7 @@ describe("while authentication is on", () => {
   });
 
   test("a token never allows more than its user may do, even after later changes", async () => {
-    const { token } = await issuer.give({ user: "ann" }, { allow: ["kv:*:read,write"], ttlMs: 60_000 });
+    const { token } = await issuer.issue({ user: "ann" }, { allow: ["kv:*:read,write"], ttlMs: 60_000 });
     expect(await put(token, "/a/1")).toMatchObject({ status: 200 });
     expect((await put(token, "/b")).status).toBe(403);
     const root = await v3Call(undefined, "/v3/auth/authenticate", { name: "root", password: "r" });
@@ -207,7 +207,7 @@ describe("while authentication is on", () => {
   });
 
   test("a scoped token of root does not grant root's permissions", async () => {
-    const { token } = await issuer.give({ user: "root" }, { allow: ["kv:/a/*:read"], ttlMs: 60_000 });
+    const { token } = await issuer.issue({ user: "root" }, { allow: ["kv:/a/*:read"], ttlMs: 60_000 });
     expect((await get(token, "/a/1")).status).toBe(200);
     expect((await put(token, "/a/1")).status).toBe(403);
     expect((await v3Call(token, "/v3/auth/user/list", {})).json["message"]).toMatch(/permission denied/);
@@ -215,9 +215,9 @@ describe("while authentication is on", () => {
 
   test("requires a user, who must not use a scoped token", async () => {
     const request = { allow: ["kv:*:read"], ttlMs: 1000 };
-    await expect(issuer.give({ user: "" }, request)).rejects.toMatchObject({ reason: "userEmpty" });
-    await expect(issuer.give({ user: null }, request)).rejects.toMatchObject({ reason: "invalidAuthToken" });
-    await expect(issuer.give({ user: "ann" }, { ...request, allow: ["cats:a:read"] })).rejects.toMatchObject({
+    await expect(issuer.issue({ user: "" }, request)).rejects.toMatchObject({ reason: "userEmpty" });
+    await expect(issuer.issue({ user: null }, request)).rejects.toMatchObject({ reason: "invalidAuthToken" });
+    await expect(issuer.issue({ user: "ann" }, { ...request, allow: ["cats:a:read"] })).rejects.toMatchObject({
       details: { field: "allow" },
     });
   });

@@ -59,7 +59,7 @@ export class TokenIssuer {
    * Issues a token with at most the caller's permissions.
    * @throws QuorateError badField, userEmpty, invalidAuthToken
    */
-  async give(caller: Caller, { allow, ttlMs, act }: TokenRequest): Promise<GivenToken> {
+  async issue(caller: Caller, { allow, ttlMs, act }: TokenRequest): Promise<GivenToken> {
     const { wallMs, randomBytes, member } = this.#options;
     const user = nameOf(caller);
     const { identity } = caller;
@@ -98,7 +98,7 @@ export class TokenIssuer {
    * @param member restricted to the permissions of the caller, who needs the role `root`
    * @throws QuorateError permissionDenied
    */
-  async voidAll(member: Member): Promise<void> {
+  async revokeAll(member: Member): Promise<void> {
     await member.propose({ kind: "auth", change: { op: "tokenKey", key: this.#newKey(), first: false } });
   }
 

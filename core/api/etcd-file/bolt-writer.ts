@@ -32,7 +32,7 @@ const CHUNK_BYTES = 256 * 1024;
 const NO_FREE_LIST = 0xffff_ffff_ffff_ffffn;
 
 /** Bytes that are encoded directly into their destination. */
-export interface Unwritten {
+export interface LazyBytes {
   /** Number of bytes. */
   readonly length: number;
   write(memory: DataView, at: number): void;
@@ -55,13 +55,13 @@ const isInParts = (value: BoltElement["value"]): value is InParts => typeof valu
 
 /** A key with its value. Keys of one bucket are in ascending order. */
 export interface BoltElement {
-  readonly key: Bytes | Unwritten;
-  readonly value: Bytes | Unwritten | InParts;
+  readonly key: Bytes | LazyBytes;
+  readonly value: Bytes | LazyBytes | InParts;
 }
 
 interface Child {
   /** The first key in the page. */
-  readonly key: Bytes | Unwritten;
+  readonly key: Bytes | LazyBytes;
   readonly page: number;
 }
 
@@ -205,7 +205,7 @@ export class PageWriter implements Pages {
     return page;
   }
 
-  #put(bytes: Bytes | Unwritten, at: number): void {
+  #put(bytes: Bytes | LazyBytes, at: number): void {
     if (typeof bytes === "string") writeBytes(bytes, this.#chunk, at);
     else bytes.write(this.#view, at);
   }

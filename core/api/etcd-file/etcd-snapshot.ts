@@ -19,7 +19,7 @@ import type { HistoryVersion } from "../../store/mvcc/version-in-block.ts";
 import { protobufEncoder } from "../v3/codec/protobuf-codec.ts";
 import { BucketBuilder, type BoltElement, PageCounter, PageWriter, type Pages, endDatabase, inParts } from "./bolt-writer.ts";
 import { STORED_LEASE, STORED_ROLE, STORED_USER, type StoredLease, type StoredRole, type StoredUser } from "./etcd-schema.ts";
-import { OWN_BUCKET, ownPartOf } from "./own-part.ts";
+import { EXTENSION_BUCKET, extensionStateOf } from "./extension-bucket.ts";
 import { RevisionName, VersionMessage } from "./stored-version.ts";
 import type { Lease } from "../../store/state-storage-port.ts";
 
@@ -85,7 +85,7 @@ function* writeBuckets(
 /** All buckets in the order of their names. etcd expects the empty ones too. */
 function bucketsOf(source: SnapshotSource, leases: Elements): Record<string, Elements> {
   const { enabled = false, revision = 1, users = [], roles = [] } = source.auth ?? {};
-  const extension = ownPartOf(source);
+  const extension = extensionStateOf(source);
   return {
     alarm: [],
     auth: [
@@ -100,7 +100,7 @@ function bucketsOf(source: SnapshotSource, leases: Elements): Record<string, Ele
     members: [],
     members_removed: [],
     meta: compactionsOf(source.versions.compactedRevision),
-    ...(extension === null ? {} : { [OWN_BUCKET]: chunksOf(extension) }),
+    ...(extension === null ? {} : { [EXTENSION_BUCKET]: chunksOf(extension) }),
   };
 }
 

@@ -10,7 +10,7 @@ import type { FrozenVersions } from "../../store/mvcc/frozen-versions.ts";
 import { KeyMap } from "../../store/mvcc/key-map.ts";
 import { KeySlices } from "../../store/mvcc/read-budget.ts";
 import type { HistoryVersion } from "../../store/mvcc/version-in-block.ts";
-import type { Unwritten } from "./bolt-writer.ts";
+import type { LazyBytes } from "./bolt-writer.ts";
 import { versionsOf } from "./etcd-snapshot.ts";
 
 /** Bytes hashed per time slice. */
@@ -57,7 +57,7 @@ export function* historyHash(versions: FrozenVersions, revision: number, isEmpty
 /** Only used within a call. */
 let scratch = new DataView(new ArrayBuffer(4096));
 
-function hashOf(bytes: Unwritten, before: number): number {
+function hashOf(bytes: LazyBytes, before: number): number {
   if (bytes.length > scratch.byteLength) scratch = new DataView(new ArrayBuffer(2 * bytes.length));
   bytes.write(scratch, 0);
   return crc32c(new Uint8Array(scratch.buffer), before, 0, bytes.length);

@@ -8,7 +8,7 @@ import { type LeaseId, NO_LEASE } from "../../store/command.ts";
 import { isLive, type StoredVersion } from "../../store/mvcc/version.ts";
 import { KEY_VALUE } from "../v3/codec/messages.ts";
 import { protobufEncoder, varintBytes } from "../v3/codec/protobuf-codec.ts";
-import type { Unwritten } from "./bolt-writer.ts";
+import type { LazyBytes } from "./bolt-writer.ts";
 import { REVISION_BYTES, TOMBSTONE_MARK } from "./etcd-schema.ts";
 
 /** Tags of the fields, in their order. */
@@ -22,7 +22,7 @@ const leaseField = (lease: LeaseId): Bytes => (lease === NO_LEASE ? EMPTY : enco
 const SIGN = 2 ** 31;
 
 /** A revision encoded as a bucket key. */
-export class RevisionName implements Unwritten {
+export class RevisionName implements LazyBytes {
   readonly #main: number;
   readonly #sub: number;
   readonly length: number;
@@ -45,7 +45,7 @@ export class RevisionName implements Unwritten {
 }
 
 /** The protobuf message for a version. The version's bytes must not move until it is written. */
-export class VersionMessage implements Unwritten {
+export class VersionMessage implements LazyBytes {
   readonly #source: DataView;
   readonly #keyAt: number;
   readonly #keyEnd: number;

@@ -1,6 +1,6 @@
 /** The Fetch transport: `Request` in, `Response` out. Request bodies are read up to a limit; streaming replies have backpressure. */
 import { type Bytes, EMPTY, fromUint8Array, toUint8Array } from "../../bytes/bytes.ts";
-import { addPiece, joinBytes } from "../../bytes/chunks.ts";
+import { appendChunk, joinBytes } from "../../bytes/chunks.ts";
 import { type QuorateError, isQuorateError } from "../../errors.ts";
 import { whenAborted } from "../../recipes/when-aborted.ts";
 import type { Access } from "./access.ts";
@@ -12,7 +12,7 @@ import type { TextSocket } from "./text-socket.ts";
 import { Exchange, isBodiless } from "./transport.ts";
 
 /** What a host knows about the connection of a request. */
-export interface ConnectionFacts {
+export interface ConnectionInfo {
   /** Whether the connection uses TLS. */
   readonly isSecure: boolean;
   /** See `Credentials`. */
@@ -71,7 +71,7 @@ export function withBase(response: Response, base: string): Response {
 }
 
 /** Answers a request. @param connection what the host knows about it, if anything */
-export async function serveFetch(pipeline: Pipeline, request: Request, connection?: ConnectionFacts): Promise<Response> {
+export async function serveFetch(pipeline: Pipeline, request: Request, connection?: ConnectionInfo): Promise<Response> {
   const exchange = new FetchExchange(request, connection);
   const destination = pipeline.routeToStore(exchange);
   if ("status" in destination) pipeline.reply(exchange, destination);
@@ -98,11 +98,11 @@ class FetchExchange extends Exchange {
   requestBudget: ApiRequest["requestBudget"];
   readonly response: Promise<Response>;
   readonly #request: Request;
-  readonly #upgrade: ConnectionFacts["upgrade"];
+  readonly #upgrade: ConnectionInfo["upgrade"];
   readonly #listener: ListenerLink | undefined;
   #resolve!: (response: Response | Promise<Response>) => void;
 
-  constructor(request: Request, connection: ConnectionFacts | undefined) {
+  constructor(request: Request, connection: ConnectionInfo | undefined) {
     super(request.method, request.url);
     request.headers.forEach((value, name) => this.fields.push(name, value));
     // A request that was created in this process has its host only in the URL.
@@ -215,7 +215,7 @@ export async function readBody(request: Request, bytesMax: number): Promise<Byte
   let bytes = 0;
   for await (const chunk of readChunks(request.body)) {
     if ((bytes += chunk.length) > bytesMax) return undefined;
-    addPiece(chunks, fromUint8Array(chunk), joinBytes);
+    appendChunk(chunks, fromUint8Array(chunk), joinBytes);
   }
   return joinBytes(chunks);
 }

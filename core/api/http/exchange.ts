@@ -79,7 +79,7 @@ export interface ApiRequest extends Credentials {
   hasLeft?(): boolean;
   /** Makes later pipelined requests wait for this reply, if the handler yields before it takes effect. Omitted if they always wait. */
   keepOrder?(): void;
-  /** See `Asker`. Left out if the connection has one reply at a time. */
+  /** See `Requester`. Left out if the connection has one reply at a time. */
   readonly whenReading?: (() => Promise<void> | undefined) | undefined;
   /** For the incomplete messages of a streaming route. Left out if the host has no limit. */
   readonly requestBudget?: MemoryBudget | undefined;

@@ -15,7 +15,7 @@ export function encodeLate<Message>(message: Message, encode: (message: Message)
 }
 
 /** Makes a large reply release its body once sent. @param reply is mutated, and must not be shared between requests */
-export function forgetful(reply: ApiReply): ApiReply {
+export function releasedWhenSent(reply: ApiReply): ApiReply {
   if (typeof reply.body !== "string" || reply.body.length <= FEW_BYTES) return reply;
   return Object.assign(reply, { sent: () => void Object.assign(reply, { body: EMPTY }) });
 }

@@ -65,7 +65,7 @@ export function bodyTooLargeReply(path: string): ApiReply {
 }
 
 /** The memory budget for request bodies is exhausted. */
-export function noRoomReply(path: string): ApiReply {
+export function overloadedReply(path: string): ApiReply {
   return faultReply(path, { status: 429, code: 8, reason: "tooManyRequests", message: "etcdserver: too many requests" });
 }
 

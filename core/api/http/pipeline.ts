@@ -14,7 +14,7 @@ import type { ApiReply, ApiRequest, Route } from "./exchange.ts";
 import { internalErrorReply, textPage, unknownPathPage } from "./pages.ts";
 import { faultProblem } from "./problem.ts";
 import { type HeaderList, ReplyHeaders } from "./reply-headers.ts";
-import { type RouteTable, type TableRoute, countReply, withinRoom } from "./route-table.ts";
+import { type RouteTable, type TableRoute, countReply, withinBudget } from "./route-table.ts";
 import type { TextSocket } from "./text-socket.ts";
 import type { Exchange } from "./transport.ts";
 import { decodePath, redirectUnclean } from "./url-path.ts";
@@ -97,7 +97,7 @@ export class Pipeline {
     exchange.isIntercepted = true;
     exchange.route = this.peek(exchange.method, exchange.path);
     const { path = "", kind = "unary" } = exchange.route ?? {};
-    const handle = withinRoom(() => {
+    const handle = withinBudget(() => {
       exchange.route = undefined; // counted when it comes back through `routeToStore`
       return interceptor.handle(exchange, (error) => this.abort(exchange, error));
     });

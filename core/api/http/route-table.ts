@@ -4,7 +4,7 @@
 import { CODES } from "../../errors.ts";
 import type { ApiReply, Handler, Route } from "./exchange.ts";
 import { Histogram, REQUEST_SECONDS } from "../histogram.ts";
-import { noRoomReply } from "./pages.ts";
+import { overloadedReply } from "./pages.ts";
 import { FREE_BYTES, withReservation } from "../../flow/memory-budget.ts";
 import { Router } from "./router.ts";
 import { decodePath } from "./url-path.ts";
@@ -64,12 +64,12 @@ const newCounts = (): Pick<TableRoute, "replies" | "codes" | "seconds" | "failed
 });
 
 /** Reserves memory for the body while the handler runs, since it may wait for a leader, a password check or the scheduler. */
-export const withinRoom =
+export const withinBudget =
   (handle: Handler): Handler =>
   (request) =>
     request.body.length <= FREE_BYTES
       ? handle(request)
-      : (withReservation(request.requestBudget, request.body.length, () => handle(request)) ?? noRoomReply(request.path));
+      : (withReservation(request.requestBudget, request.body.length, () => handle(request)) ?? overloadedReply(request.path));
 
 export class RouteTable {
   readonly #router = new Router<TableRoute>();
@@ -84,7 +84,7 @@ export class RouteTable {
     const { path, kind, handle } = route;
     const known = counting === undefined ? undefined : counting.#declared(route);
     const { replies, codes, seconds, failedSeconds } = known ?? newCounts();
-    const made: TableRoute = { path, kind, handle: withinRoom(handle), replies, codes, seconds, failedSeconds };
+    const made: TableRoute = { path, kind, handle: withinBudget(handle), replies, codes, seconds, failedSeconds };
     this.#router.add(route.method, path, made);
     this.#all.push(made);
   }

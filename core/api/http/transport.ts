@@ -29,7 +29,7 @@ export abstract class Exchange implements ApiRequest {
 
   /** All request headers, as alternating lower-case names and values. */
   abstract readonly fields: readonly string[];
-  /** See `ConnectionFacts`. */
+  /** See `ConnectionInfo`. */
   abstract readonly isSecure: boolean;
   abstract readonly from: string | undefined;
   abstract readonly certificateName: string | undefined;

@@ -8,7 +8,7 @@ import { putOp, txnOf } from "../../recipes/requests.ts";
 import { encodeCommand } from "../../store/command-codec.ts";
 import type { Command } from "../../store/command.ts";
 import type { ApiRequest, Handler } from "../http/exchange.ts";
-import { ReplyMemory } from "../reply-memory.ts";
+import { MemoryLimits } from "../memory-limits.ts";
 import { PAGE_BYTES_MAX } from "./framework/fields.ts";
 import { v1Routes } from "./routes.ts";
 
@@ -25,7 +25,7 @@ beforeEach(() => {
   const pause = (): Promise<void> => new Promise((resolve) => (yields.push(member.store.ranges), setImmediate(resolve)));
   // Only the scheduler's clock advances, by 0.1 ms on each read.
   const monotonicMs = (): number => (nowMs += 0.1);
-  handle = v1Routes(localServices(member, { pause, monotonicMs, replyMemory: new ReplyMemory(), maxRequestBytes: 2 * LARGE.length }))[0]!
+  handle = v1Routes(localServices(member, { pause, monotonicMs, memoryLimits: new MemoryLimits(), maxRequestBytes: 2 * LARGE.length }))[0]!
     .handle;
 });
 

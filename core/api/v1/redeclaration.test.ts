@@ -3,7 +3,7 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { Queue, listServices, putSchedule, readSchedule, registerService, setLimit, takeFromLimit, text } from "../../../client/client.ts";
 import { STARTED_AT } from "../../../testing/memory-member.ts";
 import { type TestClient, TestStore } from "../../../testing/test-store.ts";
-import { DUTY_LOOK_MS } from "./jobs/schedule-job.ts";
+import { JOB_TICK_MS } from "./jobs/schedule-job.ts";
 
 let store: TestStore;
 let q: TestClient["q"];
@@ -61,7 +61,7 @@ describe("an instance", () => {
   test("is checked at once, also if it had just left", async () => {
     for (let n = 0; n < 3; n++) {
       const instance = await store.run(registerService(q, "web", "a", INSTANCE));
-      await store.advance(DUTY_LOOK_MS);
+      await store.advance(JOB_TICK_MS);
       expect(await status()).toBe("critical");
       await store.run(instance.leave());
     }

@@ -10,8 +10,8 @@ import { MemberStore } from "../member-store.ts";
 import { description } from "./framework/description.ts";
 import { OPERATIONS } from "./operations.ts";
 import { problemReply } from "../http/problem.ts";
-import { type WatchAsked, type Watching, checkWatch, watchOperation } from "./operations/watch.ts";
-import { type KeptWatch, WatchSocket } from "./operations/watch-socket.ts";
+import { type WatchParams, type Watching, checkWatch, watchOperation } from "./operations/watch.ts";
+import { type PersistedWatch, WatchSocket } from "./operations/watch-socket.ts";
 import type { TextSocket } from "../http/text-socket.ts";
 import { type V1Deps, v1Services } from "./framework/services.ts";
 
@@ -34,7 +34,7 @@ export function v1Routes(deps: V1Deps): Route[] {
 /** Serves WebSockets, for hosts that support them. */
 export interface V1Sockets extends SocketRoutes {
   /** Like `open`, for a socket that was open before the member was suspended. @param request contains the credentials of the client */
-  resume(request: ApiRequest, watches: readonly KeptWatch[]): Promise<((socket: TextSocket) => void) | ApiReply>;
+  resume(request: ApiRequest, watches: readonly PersistedWatch[]): Promise<((socket: TextSocket) => void) | ApiReply>;
 }
 
 /** Returns the WebSockets of the v1 API. */
@@ -61,7 +61,7 @@ export function v1Sockets(deps: V1Deps): V1Sockets {
     isAt: (path) => path === watchOperation.path,
     open: (request) =>
       orRefusal(request, async () => {
-        const params = checkedQuery(entry, request) as WatchAsked;
+        const params = checkedQuery(entry, request) as WatchParams;
         const first = [params.key, params.prefix, params.from].every((one) => one === undefined) ? undefined : params;
         const watching = await watchingOf(request);
         if (first !== undefined) checkWatch(watching, first);

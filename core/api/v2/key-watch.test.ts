@@ -3,7 +3,7 @@ import { LocalMember } from "../../../test/helpers/local-member.ts";
 import { settle } from "../../../test/helpers/stream-call.ts";
 import { ascii } from "../../bytes/bytes.ts";
 import { putOp, txnOf } from "../../recipes/requests.ts";
-import { type WatchWanted, watchBody } from "./key-watch.ts";
+import { type KeyWatchOptions, watchBody } from "./key-watch.ts";
 import { UnsentEvents } from "./unsent-events.ts";
 import { BUDGET_BYTES } from "../scheduled-reads.ts";
 import { schedulerOn } from "../../../test/helpers/manual-loop.ts";
@@ -16,7 +16,7 @@ function watched() {
   const host = { pause, every: () => () => {}, scheduler: schedulerOn(pause) };
   const unsent = new UnsentEvents();
   const put = (key: string, bytes: number) => member.propose({ kind: "txn", ...txnOf([], [putOp(ascii(key), ascii("v".repeat(bytes)))]) });
-  const watch = (path: string, more: Partial<WatchWanted> = {}) => {
+  const watch = (path: string, more: Partial<KeyWatchOptions> = {}) => {
     const client = { events: 0, hasEnded: false };
     const wanted = { tree: member.store.v2, isAllowed: () => true, path: ascii(path), recursive: false, sinceIndex: 0, stream: true };
     const open = watchBody({ ...wanted, ...more }, host, unsent);

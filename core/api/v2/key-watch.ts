@@ -20,7 +20,7 @@ const WAITING_BYTES_MIN = 1024 * 1024;
 /** Larger events are sent through the scheduler, because they may have thousands of watchers. */
 const LIGHT_BYTES = 8 * 1024;
 
-export interface WatchWanted {
+export interface KeyWatchOptions {
   readonly tree: V2TreeView;
   /** Whether the client may still read what it watches. Users, roles and tokens can change in the meantime. */
   readonly isAllowed: () => boolean;
@@ -31,13 +31,13 @@ export interface WatchWanted {
 }
 
 /** Starts the watch immediately. @returns the reply body @throws QuorateError eventIndexCleared, tooManyWatches */
-export function watchBody(options: WatchWanted, host: SlicingHost, unsent: UnsentEvents): (sink: ReplySink) => void {
+export function watchBody(options: KeyWatchOptions, host: SlicingHost, unsent: UnsentEvents): (sink: ReplySink) => void {
   const reply = new WatchReply(options, host, unsent);
   return (sink) => reply.open(sink);
 }
 
 class WatchReply {
-  readonly #options: WatchWanted;
+  readonly #options: KeyWatchOptions;
   readonly #host: SlicingHost;
   readonly #unsent: UnsentEvents;
   #watch: V2Watch;
@@ -54,7 +54,7 @@ class WatchReply {
   #isBlocked = false;
   #hasEnded = false;
 
-  constructor(options: WatchWanted, host: SlicingHost, unsent: UnsentEvents) {
+  constructor(options: KeyWatchOptions, host: SlicingHost, unsent: UnsentEvents) {
     this.#options = options;
     this.#host = host;
     this.#unsent = unsent;

@@ -15,7 +15,7 @@ import { IN_TREE_BYTES_MAX, ancestors, directoryKey, parentPath } from "../../st
 import type { ApiReply, ApiRequest } from "../http/exchange.ts";
 import { hexId } from "../../bytes/hex-id.ts";
 import { accessProbe } from "../auth/previous-values.ts";
-import { forgetful } from "../http/late-replies.ts";
+import { releasedWhenSent } from "../http/late-replies.ts";
 import { bodyTooLargeReply } from "../http/pages.ts";
 import { hasLeft } from "../requester.ts";
 import { SlicedReply, type SlicingHost } from "../sliced-reply.ts";
@@ -152,10 +152,10 @@ export class KeysHandler {
     const isLight = (): boolean =>
       this.#member.store.isLight?.(readOf({ key: keyRequest.path, end: prefixEnd(directoryKey(keyRequest.path)) })) !== false;
     const read = (): Read => ({ reply: this.#readNow(keyRequest, request) });
-    const done = scheduleRead(this.#host, { read, isLight, bytesOf: sizeOf, asker: request, heedsBacklog: true });
+    const done = scheduleRead(this.#host, { read, isLight, bytesOf: sizeOf, requester: request, heedsBacklog: true });
     if (!(done instanceof Promise)) return done.reply;
     return done.then(
-      ({ reply }) => (reply instanceof Promise ? reply : forgetful(reply)),
+      ({ reply }) => (reply instanceof Promise ? reply : releasedWhenSent(reply)),
       (error: unknown) => refusalReply(error, this.#clusterId),
     );
   }
@@ -183,7 +183,7 @@ export class KeysHandler {
     } catch (error) {
       return refusalReply(error, this.#clusterId);
     }
-    return { status: 200, headers, body: reply.pieces(chunks) };
+    return { status: 200, headers, body: reply.chunks(chunks) };
   }
 
   async #quorumRead(keyRequest: KeyRequest, request: ApiRequest): Promise<ApiReply> {

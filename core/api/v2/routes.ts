@@ -41,15 +41,15 @@ const AUTH = ["/v2/auth/enable", "/v2/auth/users", "/v2/auth/roles"];
 
 /** Returns the routes of the v2 API. All are `unary`: a watch has no request body, and its reply is a stream. */
 export function v2Routes(deps: V2Deps): Route[] {
-  const { now, authenticator, scheduler, replyMemory, maxRequestBytes = Number.POSITIVE_INFINITY } = deps;
+  const { now, authenticator, scheduler, memoryLimits, maxRequestBytes = Number.POSITIVE_INFINITY } = deps;
   const host: SlicingHost = {
     pause: deps.pause ?? (() => Promise.resolve()),
     every: deps.every ?? (() => () => undefined),
     scheduler,
-    replyMemory,
+    memoryLimits,
   };
   const { counters = new StoreCounters() } = deps;
-  const unsent = new UnsentEvents(replyMemory?.budget.limit);
+  const unsent = new UnsentEvents(memoryLimits?.budget.limit);
   const shared = new KeysHandler({ member: deps.member, isRestricted: false, now, counters, maxRequestBytes, host, unsent });
 
   const handle = (request: ApiRequest): ApiReply | Promise<ApiReply> => {

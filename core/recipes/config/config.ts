@@ -14,10 +14,10 @@ import type { WatchEvent } from "../../store/watch/watcher.ts";
 import type { AsOf, CallOptions, OnceOptions, ReadOptions, RecipeContext } from "../client-port.ts";
 import { once } from "../dedup.ts";
 import { type FollowOptions, follow, readUnder, tagOf } from "../follow.ts";
-import { type Attempt, Lasting } from "../lasting.ts";
+import { type Attempt, WatchSupervisor } from "../watch-supervisor.ts";
 import { nameOfSegment, prefixOf, segmentOf } from "../names.ts";
 import { putIfChanged } from "../put-if-changed.ts";
-import { commit, isCompacted, readKeys } from "../repeat.ts";
+import { commit, isCompacted, readKeys } from "../retry.ts";
 import { deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, txnOf } from "../requests.ts";
 import { type Steps, converted, inSlices } from "../../flow/steps.ts";
 import { jsonOf, storedIn } from "../stored.ts";
@@ -285,12 +285,12 @@ export async function* newestConfig(
  * host stops the subscription, as a Worker does at the end of a request, the next use restarts it.
  */
 export class NearConfig {
-  readonly #following: Lasting;
+  readonly #following: WatchSupervisor;
   #current: ConfigSnapshot | undefined;
   #isClosed = false;
 
   constructor(context: RecipeContext, namespace: string, { signal, after, onFollowing: listener }: FollowOptions = {}) {
-    this.#following = new Lasting(context.host, (attempt) => {
+    this.#following = new WatchSupervisor(context.host, (attempt) => {
       const onFollowing = (isFollowing: boolean): void => {
         attempt.onFollowing(isFollowing);
         listener?.(isFollowing);
@@ -303,7 +303,7 @@ export class NearConfig {
 
   /** Resolves when a state is available. If the host has stopped the subscription, also waits up to a second for the current one. */
   get ready(): Promise<void> {
-    return this.#following.untilShown(() => this.#isClosed || this.#following.failure !== undefined || this.#current !== undefined);
+    return this.#following.untilAvailable(() => this.#isClosed || this.#following.failure !== undefined || this.#current !== undefined);
   }
 
   /** Whether the state may be outdated because the watch is interrupted. It reconnects automatically until the copy is closed. */

@@ -11,7 +11,7 @@ import type { CallOptions, ReadOptions, RecipeContext } from "../client-port.ts"
 import { type Duration, milliseconds } from "../durations.ts";
 import { follow, readUnder } from "../follow.ts";
 import { nameOfSegment, prefixOf, segmentOf } from "../names.ts";
-import { commit } from "../repeat.ts";
+import { commit } from "../retry.ts";
 import { foundAt, modifiedAt, oneKey, putOp, rangeOp, txnOf } from "../requests.ts";
 import { within } from "../scope.ts";
 import { withSharedLease } from "../session/shared-lease.ts";

@@ -10,11 +10,11 @@ import { type Bytes, ascii } from "../../bytes/bytes.ts";
 import { errBadField, errConflict, isQuorateError } from "../../errors.ts";
 import type { KeyValue } from "../../store/command.ts";
 import type { AsOf, OnceOptions, ReadOptions, RecipeContext } from "../client-port.ts";
-import { type Once, once } from "../dedup.ts";
+import { type DedupParts, once } from "../dedup.ts";
 import { type LastSeen, remember } from "../last-seen.ts";
 import { prefixOf } from "../names.ts";
 import { putAt } from "../put-at.ts";
-import { commit, repeat } from "../repeat.ts";
+import { commit, withRetries } from "../retry.ts";
 import { deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, txnOf } from "../requests.ts";
 import { withJson } from "../with-json.ts";
 
@@ -62,11 +62,11 @@ export async function addToCounter(context: RecipeContext, name: string, n: bigi
   return once(context, { kind: KIND, name, key: idempotencyKey, request, signal }, async (parts) => {
     // With a dedup record, a retry finds the result of an earlier attempt. Without one, retrying is unsafe.
     const attempt = (): Promise<Count> => add(context, key, n, options, parts);
-    return idempotencyKey === undefined ? attempt() : repeat(context, attempt, { signal });
+    return idempotencyKey === undefined ? attempt() : withRetries(context, attempt, { signal });
   });
 }
 
-async function add(context: RecipeContext, key: Bytes, n: bigint, { min, max, signal }: AddOptions, parts: Once): Promise<Count> {
+async function add(context: RecipeContext, key: Bytes, n: bigint, { min, max, signal }: AddOptions, parts: DedupParts): Promise<Count> {
   let seen = lastSeen.get(context.host)?.get(key);
   for (;;) {
     const value = (seen?.value ?? 0n) + n;
@@ -92,7 +92,7 @@ async function add(context: RecipeContext, key: Bytes, n: bigint, { min, max, si
 
 /** Without a leader nothing was changed, so a retry is safe. */
 function retryIfNotApplied<T>(context: RecipeContext, attempt: () => Promise<T>, signal: AbortSignal | undefined): Promise<T> {
-  return repeat(context, attempt, { signal, shouldRetry: (error) => isQuorateError(error) && NOT_DONE.has(error.reason) });
+  return withRetries(context, attempt, { signal, shouldRetry: (error) => isQuorateError(error) && NOT_DONE.has(error.reason) });
 }
 
 const NOT_DONE: ReadonlySet<string> = new Set(["noLeader", "tooManyRequests"]);

@@ -33,7 +33,7 @@ export interface Arrival {
 }
 
 /** The part of a decision that is returned to the client. */
-export interface Answer {
+export interface RateResult {
   readonly ok: boolean;
   /** Tokens taken. */
   readonly taken: number;
@@ -45,7 +45,7 @@ export interface Answer {
   readonly resetMs: number;
 }
 
-export interface Decision extends Answer {
+export interface Decision extends RateResult {
   /** State to store; null if nothing changes. */
   readonly next: Arrival | null;
 }

@@ -12,11 +12,11 @@ import { utf8Encode } from "../../bytes/utf8.ts";
 import { errBadField, errConflict } from "../../errors.ts";
 import type { KeyValue } from "../../store/command.ts";
 import type { AsOf, CallOptions, OnceOptions, ReadOptions, RecipeContext } from "../client-port.ts";
-import { type Once, once } from "../dedup.ts";
-import { type Answer, type Arrival, type Rate, type Rule, rateOf, refillMs, rescale, take } from "./gcra.ts";
+import { type DedupParts, once } from "../dedup.ts";
+import { type RateResult, type Arrival, type Rate, type Rule, rateOf, refillMs, rescale, take } from "./gcra.ts";
 import { prefixOf, segmentOf } from "../names.ts";
 import { putIfChanged } from "../put-if-changed.ts";
-import { type RepeatOptions, commit, readKeys, repeat } from "../repeat.ts";
+import { type RecipeRetryOptions, commit, readKeys, withRetries } from "../retry.ts";
 import { deleteOp, foundAt, modifiedAt, oneKey, putOp, rangeOp, readOf, txnOf } from "../requests.ts";
 import { sharedLeaseFor, withSharedLease } from "../session/shared-lease.ts";
 import { storedIn } from "../stored.ts";
@@ -28,7 +28,7 @@ const CONTENDED_RETRY_MS = 100;
 /** A timestamp further in the future than this came from a wrong clock, and is not waited for. */
 const SKEW_MS_MAX = 1_000;
 
-export interface TakeOptions extends RepeatOptions, OnceOptions {
+export interface TakeOptions extends RecipeRetryOptions, OnceOptions {
   /** Tokens to take. Default 1. */
   readonly n?: number | undefined;
   /** Reserve up to this many tokens, if available. They can be spent without further requests. */
@@ -37,7 +37,7 @@ export interface TakeOptions extends RepeatOptions, OnceOptions {
   readonly rule?: Rule | undefined;
 }
 
-export interface Taken extends Answer {
+export interface Taken extends RateResult {
   readonly limit: number;
   /** True if contention between clients prevented a decision. */
   readonly contended: boolean;
@@ -73,12 +73,18 @@ interface Keys {
   readonly subject: Bytes;
 }
 
-async function attempt(context: RecipeContext, keys: Keys, given: Rate | undefined, options: TakeOptions, parts: Once): Promise<Taken> {
+async function attempt(
+  context: RecipeContext,
+  keys: Keys,
+  given: Rate | undefined,
+  options: TakeOptions,
+  parts: DedupParts,
+): Promise<Taken> {
   const { store, host } = context;
   const { n = 1, reserve = n, signal } = options;
   const by = [...host.randomBytes(6)].map((byte) => byte.toString(36)).join("");
   const reads = [rangeOp(oneKey(keys.subject)), rangeOp(oneKey(keys.rule)), ...parts.reads];
-  let result = await repeat(context, () => store.txn(txnOf([], reads), options), options);
+  let result = await withRetries(context, () => store.txn(txnOf([], reads), options), options);
   let mine: Omit<Taken, "revision"> | undefined;
   for (let tries = 1; ; tries++) {
     const [[kv], [ruleKv]] = [foundAt(result, 0), foundAt(result, 1)];
@@ -103,7 +109,7 @@ async function attempt(context: RecipeContext, keys: Keys, given: Rate | undefin
       sharedLeaseFor(refillMs(rate)),
       (lease) => {
         const request = txnOf(compare, [putOp(keys.subject, value, lease), ...record], reads);
-        return repeat(context, () => store.txn(request, { signal }), options);
+        return withRetries(context, () => store.txn(request, { signal }), options);
       },
       { signal },
     );
@@ -117,7 +123,7 @@ function decide(
   last: Usage | undefined,
   now: number,
   { n, reserve }: { readonly n: number; readonly reserve: number },
-): Answer & { readonly next: Usage | null } {
+): RateResult & { readonly next: Usage | null } {
   const known = last?.under !== undefined && last.under[0] <= now + SKEW_MS_MAX ? last.under : undefined;
   const [writtenMs, limit, perMs] = known ?? [now, rate.limit, rate.perMs];
   const arrival = last && rescale(last, writtenMs, { limit, perMs }, rate);

@@ -4,8 +4,8 @@ import type { Compare, KeyValue, LeaseId, Operation, TxnRequest, TxnResult } fro
 import { cleanUp } from "../clean-up.ts";
 import type { AsOf, CallOptions, RecipeContext, Store } from "../client-port.ts";
 import type { Duration } from "../durations.ts";
-import { type Place, ownKey, removePlace } from "../session/hold.ts";
-import { commit, repeat } from "../repeat.ts";
+import { type WaitQueueEntry, ownKey, removeEntry } from "../session/hold.ts";
+import { commit, withRetries } from "../retry.ts";
 import { createdAt, deleteOp, foundAt, oneKey, rangeOp, txnOf } from "../requests.ts";
 import { within } from "../scope.ts";
 import { Session, type SessionOptions, checkLease } from "../session/session.ts";
@@ -25,13 +25,13 @@ export interface AcquireOptions extends SessionOptions, WaitOptions {
 }
 
 /** Options for a hold with a named owner. */
-export interface OwnedTurnOptions extends AcquireOptions {
+export interface OwnedAcquireOptions extends AcquireOptions {
   /** Name of the owner, for the console and other tools. */
   readonly owner?: string | undefined;
 }
 
 /** A holder or a waiter. */
-export interface OwnedPlace {
+export interface OwnedEntry {
   readonly lease: LeaseId;
   readonly key: string;
   /** Fencing token, which increases from holder to holder. */
@@ -97,7 +97,7 @@ function waitForGrant(
 
 /** The result of joining a wait queue. */
 export interface Entered<More = object> {
-  readonly entry: Place;
+  readonly entry: WaitQueueEntry;
   /** Whether the entry was granted immediately. */
   readonly granted: boolean;
   /** Waits until the entry is granted. */
@@ -107,15 +107,15 @@ export interface Entered<More = object> {
 }
 
 /** A queue of sessions that hold a resource or wait for it. The recipe decides how entries are stored, and which are granted. */
-export interface Line<More = object> {
+export interface WaitQueue<More = object> {
   /** Appends the session, unless it is already queued. @throws QuorateError `sessionLost`, `conflict` */
   join(session: Session, ownSession: boolean): Promise<Entered<More>>;
   /** Finds the entry of a session that joined earlier. @throws QuorateError `sessionLost` if there is none */
   find(session: Session, signal: AbortSignal | undefined): Promise<Entered<More>>;
   /** Returns conditions that hold now, and under which the entry is not granted. Empty: nothing blocks it. */
-  blockedWhile(entry: Place): Promise<readonly Compare[]>;
+  blockedWhile(entry: WaitQueueEntry): Promise<readonly Compare[]>;
   /** Returns the number of holders and waiters ahead. */
-  countAhead(entry: Place): Promise<number>;
+  countAhead(entry: WaitQueueEntry): Promise<number>;
   /** Removes the entry of a lease, if it exists. */
   leave(lease: LeaseId): Promise<void>;
 }
@@ -129,34 +129,34 @@ export interface Ticket {
 }
 
 /** A granted entry, or the ticket of one that still waits. */
-export type Queued<More = object> = { readonly entry: Place } | (Ticket & More);
+export type Queued<More = object> = { readonly entry: WaitQueueEntry } | (Ticket & More);
 
 /** Joins a wait queue and waits for the grant. On timeout, leaves the queue and returns null. */
-export function takeTurn(context: RecipeContext, queue: Line, options: AcquireOptions): Promise<Place | null> {
+export function acquireOrLeave(context: RecipeContext, queue: WaitQueue, options: AcquireOptions): Promise<WaitQueueEntry | null> {
   return withSession(context, options, async (session, ownSession) => {
     const { entry, granted, untilGranted } = await queue.join(session, ownSession);
     if (granted || (await waitForGrant(context, session, options, untilGranted))) return entry;
-    if (options.id === undefined) await removePlace(context, entry);
+    if (options.id === undefined) await removeEntry(context, entry);
     else if (!(await leaveIfBlocked(context, queue, entry))) {
       session.check();
       return entry;
     }
-    await giveUpSession(session, options);
+    await abandonSession(session, options);
     return null;
   });
 }
 
 /** Like `acquireOrLeave`, but on timeout stays queued as long as the session is renewed. */
-export function queueTurn<More>(context: RecipeContext, queue: Line<More>, options: AcquireOptions): Promise<Queued<More>> {
+export function acquireOrQueue<More>(context: RecipeContext, queue: WaitQueue<More>, options: AcquireOptions): Promise<Queued<More>> {
   return withSession(context, options, async (session, ownSession) =>
     waitIn(context, queue, await queue.join(session, ownSession), options),
   );
 }
 
 /** Resumes the entry of another process by its lease, and renews it. @throws QuorateError `sessionLost` */
-export async function resumeTurn<More>(
+export async function resumeAcquisition<More>(
   context: RecipeContext,
-  queue: Line<More>,
+  queue: WaitQueue<More>,
   lease: LeaseId,
   options: WaitOptions,
 ): Promise<Queued<More>> {
@@ -171,7 +171,7 @@ export async function resumeTurn<More>(
 
 async function waitIn<More>(
   context: RecipeContext,
-  queue: Line<More>,
+  queue: WaitQueue<More>,
   entered: Entered<More>,
   options: WaitOptions,
 ): Promise<Queued<More>> {
@@ -184,21 +184,21 @@ async function waitIn<More>(
 }
 
 /** Releases a hold or leaves the wait queue, given only the lease. Idempotent. */
-export async function leaveLine(
+export async function leaveWaitQueue(
   context: RecipeContext,
-  queue: Line,
+  queue: WaitQueue,
   lease: LeaseId,
   { keepsLease = false }: LeaveOptions = {},
 ): Promise<void> {
   await queue.leave(checkLease(lease));
-  if (!keepsLease) await repeat(context, () => context.store.revoke(lease));
+  if (!keepsLease) await withRetries(context, () => context.store.revoke(lease));
 }
 
 /**
  * Removes an entry unless it has been granted: a duplicate of the request may have reported the grant to the client.
  * @returns false if it was kept
  */
-async function leaveIfBlocked(context: RecipeContext, queue: Line, entry: Place): Promise<boolean> {
+async function leaveIfBlocked(context: RecipeContext, queue: WaitQueue, entry: WaitQueueEntry): Promise<boolean> {
   const { key, created, beside } = entry;
   const deletions = [key, ...beside].map((one) => deleteOp(oneKey(one)));
   for (;;) {
@@ -213,7 +213,7 @@ async function leaveIfBlocked(context: RecipeContext, queue: Line, entry: Place)
  * Ends the session of a failed acquisition. If the caller chose the ID, the lease is left to expire: a retry reuses it, and a late revoke
  * would end it during that retry.
  */
-export async function giveUpSession(session: Session, options: AcquireOptions): Promise<void> {
+export async function abandonSession(session: Session, options: AcquireOptions): Promise<void> {
   if (options.session !== undefined) return;
   if (options.id === undefined) await session.end();
   else session.detach();
@@ -227,14 +227,14 @@ export async function giveUpSession(session: Session, options: AcquireOptions): 
  */
 export async function untilNothingAhead(
   context: RecipeContext,
-  entry: Place,
+  entry: WaitQueueEntry,
   ahead: Operation,
   obstacle: (kvs: readonly KeyValue[]) => KeyValue | undefined,
   signal: AbortSignal,
 ): Promise<void> {
   const read = (request: TxnRequest) => commit(context, request, { signal, until: Infinity });
   if ((await untilFree(context.store, read, entry, ahead, obstacle, signal)) === undefined)
-    throw placeGone(entry.session, entry.ownSession);
+    throw entryGone(entry.session, entry.ownSession);
 }
 
 /**
@@ -245,7 +245,7 @@ export async function untilNothingAhead(
 export async function untilFree(
   store: Pick<Store, "watch">,
   read: (request: TxnRequest) => Promise<TxnResult & AsOf>,
-  { key, created }: Pick<Place, "key" | "created">,
+  { key, created }: Pick<WaitQueueEntry, "key" | "created">,
   ahead: Operation,
   obstacle: (kvs: readonly KeyValue[]) => KeyValue | undefined,
   signal: AbortSignal,
@@ -262,7 +262,7 @@ export async function untilFree(
 }
 
 /** Returns the error for a deleted entry. A session that was opened only for this entry is lost with it. */
-export function placeGone(session: Session, ownSession: boolean): QuorateError {
+export function entryGone(session: Session, ownSession: boolean): QuorateError {
   if (ownSession) session.lose("its key no longer exists");
   return errSessionLost("its key no longer exists", { lease: session.id });
 }

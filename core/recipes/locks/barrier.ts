@@ -7,11 +7,11 @@ import { QuorateError } from "../../errors.ts";
 import type { LeaseId } from "../../store/command.ts";
 import type { CallOptions, RecipeContext } from "../client-port.ts";
 import { segmentOf } from "../names.ts";
-import { type RepeatOptions, isCompacted, readKeys, repeat } from "../repeat.ts";
+import { type RecipeRetryOptions, isCompacted, readKeys, withRetries } from "../retry.ts";
 import { createdAt, deleteOp, foundAt, oneKey, putOp, rangeOp, readOf, txnOf } from "../requests.ts";
 import { within } from "../scope.ts";
 import type { Session, SessionOptions } from "../session/session.ts";
-import { placeValue } from "../stored.ts";
+import { ownerValue } from "../stored.ts";
 import { type WaitOptions, withSession } from "./acquisition.ts";
 import { untilOneGone } from "../until-event.ts";
 
@@ -40,7 +40,7 @@ export async function closeBarrier(context: RecipeContext, name: string, options
   const { owner, session, ttl, id, signal } = options;
   const close = async (lease?: LeaseId): Promise<Closing> => {
     const read = rangeOp(oneKey(key));
-    const value = placeValue(context, { owner });
+    const value = ownerValue(context, { owner });
     const request = txnOf([createdAt(key, 0)], [putOp(key, value, lease), read], [read]);
     const put = async (isAgain: boolean): Promise<Closing> => {
       const result = await context.store.txn(request, { signal });
@@ -49,7 +49,7 @@ export async function closeBarrier(context: RecipeContext, name: string, options
       const isOwn = result.succeeded || (lease === undefined ? isAgain && kv.value === value : kv.lease === lease);
       return { closed: kv.createRevision, before: !isOwn, session: null };
     };
-    return repeat(context, put, { signal });
+    return withRetries(context, put, { signal });
   };
   if (session === undefined && ttl === undefined && id === undefined) return close();
   return withSession(context, options, async (opened, ownSession) => {
@@ -67,7 +67,7 @@ export async function openBarrier(context: RecipeContext, name: string, options:
     const [response] = (await context.store.txn(request, options)).responses;
     return isAgain || (response?.op === "delete" && response.deleted > 0);
   };
-  return repeat(context, open, options);
+  return withRetries(context, open, options);
 }
 
 export interface BarrierState {
@@ -77,7 +77,7 @@ export interface BarrierState {
 }
 
 /** Reads whether a barrier is closed. */
-export async function barrierState(context: RecipeContext, name: string, options: RepeatOptions = {}): Promise<BarrierState> {
+export async function barrierState(context: RecipeContext, name: string, options: RecipeRetryOptions = {}): Promise<BarrierState> {
   const { kvs, revision } = await readKeys(context, readOf(oneKey(keyOf(name))), options);
   return { closed: kvs[0]?.createRevision ?? null, revision };
 }

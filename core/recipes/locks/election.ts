@@ -10,21 +10,21 @@ import { errConflict, errHeld, errSessionLost } from "../../errors.ts";
 import type { KeyValue, LeaseId, TxnRequest } from "../../store/command.ts";
 import type { ReadOptions, RecipeContext } from "../client-port.ts";
 import { Hold } from "../session/hold.ts";
-import { firstOp, followFirst, leaseLine } from "./wait-queue.ts";
+import { firstOp, followFirst, leaseWaitQueue } from "./wait-queue.ts";
 import { prefixOf } from "../names.ts";
-import { commit, readKeys } from "../repeat.ts";
+import { commit, readKeys } from "../retry.ts";
 import { createdAt, deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, txnOf } from "../requests.ts";
 import {
   type LeaveOptions,
-  type Line,
+  type WaitQueue,
   type Queued,
   type Ticket,
   type AcquireOptions,
   type WaitOptions,
-  leaveLine,
-  queueTurn,
-  resumeTurn,
-  takeTurn,
+  leaveWaitQueue,
+  acquireOrQueue,
+  resumeAcquisition,
+  acquireOrLeave,
 } from "./acquisition.ts";
 import { withJson } from "../with-json.ts";
 
@@ -103,9 +103,9 @@ export async function campaignUnder(
   options: AcquireOptions,
   name: string,
 ): Promise<Leadership> {
-  const entry = await takeTurn(
+  const entry = await acquireOrLeave(
     context,
-    leaseLine(context, prefix, () => value),
+    leaseWaitQueue(context, prefix, () => value),
     options,
   );
   if (entry === null) throw errHeld(`the leadership of ${JSON.stringify(name)}`);
@@ -119,7 +119,7 @@ export async function queueForElection(
   value: Bytes,
   options: AcquireOptions = {},
 ): Promise<Leadership | Candidature> {
-  return leadershipOr(context, await queueTurn(context, waitQueueOf(context, name, value), options));
+  return leadershipOr(context, await acquireOrQueue(context, waitQueueOf(context, name, value), options));
 }
 
 /** Continues a candidature by its lease, and renews it. @throws QuorateError `sessionLost` if it no longer exists */
@@ -129,11 +129,11 @@ export async function resumeCampaign(
   lease: LeaseId,
   options: WaitOptions = {},
 ): Promise<Leadership | Candidature> {
-  return leadershipOr(context, await resumeTurn(context, waitQueueOf(context, name), lease, options));
+  return leadershipOr(context, await resumeAcquisition(context, waitQueueOf(context, name), lease, options));
 }
 
-function waitQueueOf(context: RecipeContext, name: string, value = EMPTY): Line {
-  return leaseLine(context, prefixOf(KIND, name), () => value);
+function waitQueueOf(context: RecipeContext, name: string, value = EMPTY): WaitQueue {
+  return leaseWaitQueue(context, prefixOf(KIND, name), () => value);
 }
 
 function leadershipOr(context: RecipeContext, found: Queued): Leadership | Candidature {
@@ -142,7 +142,7 @@ function leadershipOr(context: RecipeContext, found: Queued): Leadership | Candi
 
 /** Resigns or stops campaigning, given only the lease, and revokes the lease. Idempotent. */
 export function releaseCandidature(context: RecipeContext, name: string, lease: LeaseId, options?: LeaveOptions): Promise<void> {
-  return leaveLine(context, waitQueueOf(context, name), lease, options);
+  return leaveWaitQueue(context, waitQueueOf(context, name), lease, options);
 }
 
 /** Reads the leader and the waiting candidates. */

@@ -9,7 +9,7 @@ import { ascii } from "../../bytes/bytes.ts";
 import { errBadField } from "../../errors.ts";
 import type { CallOptions, RecipeContext } from "../client-port.ts";
 import { segmentOf } from "../names.ts";
-import { commit } from "../repeat.ts";
+import { commit } from "../retry.ts";
 import { foundAt, modifiedAt, oneKey, putOp, rangeOp, txnOf } from "../requests.ts";
 import { withJson } from "../with-json.ts";
 

@@ -12,7 +12,7 @@ export const KINDS = { locks: "lock", elections: "election", rw: "read-write loc
 export type Kind = keyof typeof KINDS;
 
 /** The fields of a key that this module reads. */
-export interface PlaceKey {
+export interface ParticipantKey {
   readonly key: Bytes;
   readonly value: Bytes;
   /** Revision at which it was created. */
@@ -21,7 +21,7 @@ export interface PlaceKey {
   readonly lease: string | undefined;
 }
 
-export interface Place<K extends PlaceKey = PlaceKey> {
+export interface Participant<K extends ParticipantKey = ParticipantKey> {
   readonly stored: K;
   /** Hexadecimal lease ID of the session. Empty: the key has no lease. */
   readonly session: string;
@@ -36,17 +36,17 @@ export interface Place<K extends PlaceKey = PlaceKey> {
   readonly since: number | undefined;
 }
 
-export interface Line<K extends PlaceKey = PlaceKey> {
+export interface WaitQueueState<K extends ParticipantKey = ParticipantKey> {
   readonly kind: Kind;
   readonly name: string;
   /** Holders first, then waiters in their order. */
-  readonly places: readonly Place<K>[];
+  readonly participants: readonly Participant<K>[];
   /** Number of permits of a semaphore. */
   readonly limit?: number;
 }
 
 /** @param keys all keys under `/quorate/KIND/` */
-export function linesOf<K extends PlaceKey>(kind: Kind, keys: readonly K[]): Line<K>[] {
+export function waitQueuesOf<K extends ParticipantKey>(kind: Kind, keys: readonly K[]): WaitQueueState<K>[] {
   const byName = new Map<Bytes, K[]>();
   for (const stored of keys) {
     const segment = (stored.key.split("/")[3] ?? "") as Bytes;
@@ -55,12 +55,12 @@ export function linesOf<K extends PlaceKey>(kind: Kind, keys: readonly K[]): Lin
     else own.push(stored);
   }
   const queues = [...byName].map(([segment, own]) => waitQueueOf(kind, nameOfSegment(segment), own));
-  return queues.filter(({ places }) => places.length > 0);
+  return queues.filter(({ participants: places }) => places.length > 0);
 }
 
-function waitQueueOf<K extends PlaceKey>(kind: Kind, name: string, keys: readonly K[]): Line<K> {
-  if (kind === "barriers") return { kind, name, places: keys.map((stored) => participantOf(stored, () => true)) };
-  if (kind === "rw") return { kind, name, places: readersAndWriters(keys.filter(({ key }) => key.includes("/q/"))) };
+function waitQueueOf<K extends ParticipantKey>(kind: Kind, name: string, keys: readonly K[]): WaitQueueState<K> {
+  if (kind === "barriers") return { kind, name, participants: keys.map((stored) => participantOf(stored, () => true)) };
+  if (kind === "rw") return { kind, name, participants: readersAndWriters(keys.filter(({ key }) => key.includes("/q/"))) };
   if (kind === "sem") {
     const limit = Number(keys.find(({ key }) => key.endsWith("/limit"))?.value ?? 0);
     // Holders keep permits that were granted before the limit was lowered.
@@ -70,16 +70,16 @@ function waitQueueOf<K extends PlaceKey>(kind: Kind, name: string, keys: readonl
     const places = keys
       .filter(({ key }) => key.includes("/h/"))
       .map((stored) => participantOf(stored, (own) => fits(own) || stored.created <= admitted));
-    return { kind, name, places, limit };
+    return { kind, name, participants: places, limit };
   }
   // The key created first is the holder's.
   const inOrder = keys.filter(({ key }) => key.split("/").length >= 5).toSorted((a, b) => a.created - b.created);
-  return { kind, name, places: inOrder.map((stored, at) => participantOf(stored, () => at === 0)) };
+  return { kind, name, participants: inOrder.map((stored, at) => participantOf(stored, () => at === 0)) };
 }
 
 /** All readers before the first writer hold the lock. A writer holds it if it is first. */
-function readersAndWriters<K extends PlaceKey>(keys: readonly K[]): Place<K>[] {
-  const isWriter = ({ key }: PlaceKey): boolean => key.endsWith("w");
+function readersAndWriters<K extends ParticipantKey>(keys: readonly K[]): Participant<K>[] {
+  const isWriter = ({ key }: ParticipantKey): boolean => key.endsWith("w");
   const first = keys.findIndex(isWriter);
   const holding = first < 0 ? keys.length : Math.max(first, 1);
   return keys.map((stored, at) => ({ ...participantOf(stored, () => at < holding), wants: isWriter(stored) ? "write" : "read" }));
@@ -93,7 +93,7 @@ interface Details {
 
 const permitsOf = ({ permits }: Details): number => (typeof permits === "number" && permits >= 1 ? permits : 1);
 
-function participantOf<K extends PlaceKey>(stored: K, holds: (details: Details) => boolean): Place<K> {
+function participantOf<K extends ParticipantKey>(stored: K, holds: (details: Details) => boolean): Participant<K> {
   const details = detailsIn(stored.value);
   return {
     stored,
@@ -113,13 +113,13 @@ function detailsIn(value: Bytes): Details {
 }
 
 /** Name of a holder or waiter for display. */
-export const whoIs = ({ owner, session }: Pick<Place, "owner" | "session">): string => owner || session || "unknown";
+export const displayName = ({ owner, session }: Pick<Participant, "owner" | "session">): string => owner || session || "unknown";
 
 /** A session that waits for another one. */
 export interface Wait {
-  readonly who: Place;
-  readonly whom: Place;
-  readonly line: Line;
+  readonly who: Participant;
+  readonly whom: Participant;
+  readonly queue: WaitQueueState;
 }
 
 /** Deadlocks, each reported once as a cycle of sessions, and other sessions that hold a lock while they wait. */
@@ -132,15 +132,17 @@ export interface Waits {
  * Finds deadlocks. A waiter for a lock waits for all of its holders. Semaphores and elections are ignored: any holder can release the
  * permits that a waiter needs, and candidates are not blocked while they wait.
  */
-export function waitsIn(queues: readonly Line[]): Waits {
-  const taking = queues.filter(({ kind, places }) => (kind === "locks" || kind === "rw") && places.some(({ holds }) => !holds));
+export function waitsIn(queues: readonly WaitQueueState[]): Waits {
+  const taking = queues.filter(
+    ({ kind, participants: places }) => (kind === "locks" || kind === "rw") && places.some(({ holds }) => !holds),
+  );
   /** Sessions that others wait for. Only their own waits matter here, and most clients that wait hold nothing. */
-  const blocking = new Set(taking.flatMap(({ places }) => places.filter(({ holds }) => holds).map(({ session }) => session)));
+  const blocking = new Set(taking.flatMap(({ participants: places }) => places.filter(({ holds }) => holds).map(({ session }) => session)));
   blocking.delete(""); // without a lease, the session is unknown
   const waits = taking.flatMap((line) => {
-    const holders = line.places.filter(({ holds, session }) => holds && session !== "");
-    const waiting = line.places.filter(({ holds, session }) => !holds && blocking.has(session));
-    return waiting.flatMap((who) => holders.map((whom): Wait => ({ who, whom, line })));
+    const holders = line.participants.filter(({ holds, session }) => holds && session !== "");
+    const waiting = line.participants.filter(({ holds, session }) => !holds && blocking.has(session));
+    return waiting.flatMap((who) => holders.map((whom): Wait => ({ who, whom, queue: line })));
   });
   const from = new Map<string, Wait[]>();
   for (const wait of waits) from.set(wait.who.session, [...(from.get(wait.who.session) ?? []), wait]);

@@ -9,37 +9,37 @@ import { errHeld } from "../../errors.ts";
 import type { KeyValue, LeaseId } from "../../store/command.ts";
 import type { ReadOptions, RecipeContext } from "../client-port.ts";
 import { Hold } from "../session/hold.ts";
-import { firstOp, joinEmptyLine, leaseLine } from "./wait-queue.ts";
+import { firstOp, joinIfEmpty, leaseWaitQueue } from "./wait-queue.ts";
 import { prefixOf } from "../names.ts";
-import { commit, readKeys } from "../repeat.ts";
+import { commit, readKeys } from "../retry.ts";
 import { createdAt, deleteOp, foundAt, keysUnder, oneKey, readOf, txnOf } from "../requests.ts";
 import { converted, inSlices } from "../../flow/steps.ts";
-import { placeValue, saidIn } from "../stored.ts";
+import { ownerValue, ownerDetailsIn } from "../stored.ts";
 import {
   type LeaveOptions,
-  type Line,
-  type OwnedPlace,
-  type OwnedTurnOptions,
+  type WaitQueue,
+  type OwnedEntry,
+  type OwnedAcquireOptions,
   type Queued,
   type Ticket,
   type WaitOptions,
-  giveUpSession,
-  leaveLine,
-  queueTurn,
-  resumeTurn,
-  takeTurn,
+  abandonSession,
+  leaveWaitQueue,
+  acquireOrQueue,
+  resumeAcquisition,
+  acquireOrLeave,
   withSession,
 } from "./acquisition.ts";
 import { withJson } from "../with-json.ts";
 
 const KIND = "locks";
 
-export type LockOptions = OwnedTurnOptions;
+export type LockOptions = OwnedAcquireOptions;
 
 export type LockTicket = Ticket;
 
 /** A client that holds a lock or waits for it. */
-export interface LockEntry extends OwnedPlace {
+export interface LockEntry extends OwnedEntry {
   /** When it joined, in ms since 1970; null if unknown, as for other programs. */
   readonly since: number | null;
 }
@@ -61,7 +61,7 @@ export async function acquireLock(context: RecipeContext, name: string, options:
 
 /** Like `acquireLock`, under a custom prefix, as `etcdctl lock` uses. @param prefix ends with a slash @param name name for errors */
 export async function acquireLockUnder(context: RecipeContext, prefix: Bytes, options: LockOptions, name: string): Promise<Hold> {
-  const entry = await takeTurn(context, waitQueueUnder(context, prefix, options), options);
+  const entry = await acquireOrLeave(context, waitQueueUnder(context, prefix, options), options);
   if (entry === null) throw errHeld(`the lock ${JSON.stringify(name)}`);
   return new Hold(context, entry);
 }
@@ -70,16 +70,16 @@ export async function acquireLockUnder(context: RecipeContext, prefix: Bytes, op
 export async function tryLock(context: RecipeContext, name: string, options: LockOptions = {}): Promise<Hold | null> {
   const prefix = prefixOf(KIND, name);
   return withSession(context, options, async (session, ownSession) => {
-    const entry = await joinEmptyLine(context, prefix, placeValue(context, { owner: options.owner }), session, ownSession);
+    const entry = await joinIfEmpty(context, prefix, ownerValue(context, { owner: options.owner }), session, ownSession);
     if (entry !== undefined) return new Hold(context, entry);
-    await giveUpSession(session, options);
+    await abandonSession(session, options);
     return null;
   });
 }
 
 /** Like `acquireLock`, but returns a ticket on timeout. The client stays queued as long as its session is renewed. */
 export async function queueForLock(context: RecipeContext, name: string, options: LockOptions = {}): Promise<Hold | LockTicket> {
-  return holdOr(context, await queueTurn(context, waitQueueOf(context, name, options), options));
+  return holdOr(context, await acquireOrQueue(context, waitQueueOf(context, name, options), options));
 }
 
 /**
@@ -92,12 +92,12 @@ export async function resumeLock(
   lease: LeaseId,
   options: WaitOptions = {},
 ): Promise<Hold | LockTicket> {
-  return holdOr(context, await resumeTurn(context, waitQueueOf(context, name), lease, options));
+  return holdOr(context, await resumeAcquisition(context, waitQueueOf(context, name), lease, options));
 }
 
 /** Releases a lock or leaves its wait queue, given only the lease, and revokes the lease. Idempotent. */
 export function releaseLock(context: RecipeContext, name: string, lease: LeaseId, options?: LeaveOptions): Promise<void> {
-  return leaveLine(context, waitQueueOf(context, name), lease, options);
+  return leaveWaitQueue(context, waitQueueOf(context, name), lease, options);
 }
 
 /**
@@ -122,12 +122,12 @@ export async function lockState(context: RecipeContext, name: string, options: R
   return { holder, line: waiting, revision };
 }
 
-function waitQueueOf(context: RecipeContext, name: string, options?: LockOptions): Line {
+function waitQueueOf(context: RecipeContext, name: string, options?: LockOptions): WaitQueue {
   return waitQueueUnder(context, prefixOf(KIND, name), options);
 }
 
-function waitQueueUnder(context: RecipeContext, prefix: Bytes, { owner }: LockOptions = {}): Line {
-  return leaseLine(context, prefix, () => placeValue(context, { owner }));
+function waitQueueUnder(context: RecipeContext, prefix: Bytes, { owner }: LockOptions = {}): WaitQueue {
+  return leaseWaitQueue(context, prefix, () => ownerValue(context, { owner }));
 }
 
 function holdOr(context: RecipeContext, found: Queued): Hold | LockTicket {
@@ -135,7 +135,7 @@ function holdOr(context: RecipeContext, found: Queued): Hold | LockTicket {
 }
 
 function entryIn(kv: KeyValue): LockEntry {
-  const { owner, since } = saidIn(kv);
+  const { owner, since } = ownerDetailsIn(kv);
   const { key, createRevision, lease } = kv;
   return withJson({ lease, key, fence: BigInt(createRevision), owner, since: typeof since === "number" ? since : null });
 }

@@ -6,14 +6,14 @@ import { errBadField } from "../../errors.ts";
 import type { TxnRequest } from "../../store/command.ts";
 import type { RecipeContext } from "../client-port.ts";
 import { milliseconds } from "../durations.ts";
-import { Hold, endIfForgotten } from "../session/hold.ts";
+import { Hold, expireIfLeaked } from "../session/hold.ts";
 import type { LockOptions, acquireLock } from "./lock.ts";
-import { isEmpty, keyInLine } from "./wait-queue.ts";
+import { isEmpty, waitQueueKey } from "./wait-queue.ts";
 import { prefixOf, segmentOf } from "../names.ts";
 import { putOp, txnOf } from "../requests.ts";
 import { unlessAborted } from "../scope.ts";
 import type { Session } from "../session/session.ts";
-import { placeValue } from "../stored.ts";
+import { ownerValue } from "../stored.ts";
 import { putForSession, withSession } from "./acquisition.ts";
 import { whenAborted } from "../when-aborted.ts";
 
@@ -72,8 +72,8 @@ async function tryAll(
   session: Session,
 ): Promise<readonly Hold[] | undefined> {
   const prefixes = names.map((name) => prefixOf("locks", name));
-  const keys = prefixes.map((prefix) => keyInLine(prefix, session.id));
-  const value = placeValue(context, { owner });
+  const keys = prefixes.map((prefix) => waitQueueKey(prefix, session.id));
+  const value = ownerValue(context, { owner });
   const puts = keys.map((key) => putOp(key, value, session.id));
   const { succeeded, revision: created } = await putForSession(context, session, txnOf(prefixes.map(isEmpty), puts));
   return succeeded ? keys.map((key) => new Hold(context, { session, ownSession: false, key, created, beside: [] })) : undefined;
@@ -89,7 +89,7 @@ export async function acquireAll(
   const sorted = names.map((name) => ({ name, segment: segmentOf(name) })).sort((a, b) => (a.segment < b.segment ? -1 : 1));
   if (new Set(names).size < names.length) throw errBadField("names", "names must not contain a lock twice");
   return withSession(context, options, async (session, ownSession) => {
-    const used = ownSession ? endIfForgotten(context, session) : undefined;
+    const used = ownSession ? expireIfLeaked(context, session) : undefined;
     // Usually all are free. If the call is aborted meanwhile, they are released with their session.
     const isTogether = ownSession && names.length <= (context.store.opsMax ?? OPS_MAX);
     const free = isTogether && (await unlessAborted(tryAll(context, names, options, session), options.signal));

@@ -7,12 +7,12 @@ import { type Bytes, EMPTY, ascii } from "../../bytes/bytes.ts";
 import { errConflict } from "../../errors.ts";
 import type { Compare, KeyValue, LeaseId } from "../../store/command.ts";
 import type { RecipeContext } from "../client-port.ts";
-import type { Place } from "../session/hold.ts";
+import type { WaitQueueEntry } from "../session/hold.ts";
 import { rev20 } from "../names.ts";
-import { commit, readKeys } from "../repeat.ts";
+import { commit, readKeys } from "../retry.ts";
 import { appendOp, createdAt, deleteOp, foundAt, keysUnder, oneKey, putOp, rangeOp, readOf, txnOf } from "../requests.ts";
 import type { Session } from "../session/session.ts";
-import { type Line, placeGone, putForSession } from "./acquisition.ts";
+import { type WaitQueue, entryGone, putForSession } from "./acquisition.ts";
 
 /** The key layout of a wait queue. */
 export interface NumberedKeys {
@@ -38,7 +38,7 @@ export interface NumberedEntry extends NumberedKeys {
 
 /** A queued entry. `kvs` has the requested entries in order, including this one. */
 export interface Numbered {
-  readonly entry: Place;
+  readonly entry: WaitQueueEntry;
   readonly number: number;
   /** Whether this call created the entry. */
   readonly isNew: boolean;
@@ -55,7 +55,7 @@ export function numberedKey({ entryPrefix }: NumberedKeys, number: number, suffi
 }
 
 /** The `WaitQueue` methods that all numbered queues share. */
-export function numberedLine(context: RecipeContext, layout: NumberedKeys): Pick<Line, "countAhead" | "leave"> {
+export function numberedWaitQueue(context: RecipeContext, layout: NumberedKeys): Pick<WaitQueue, "countAhead" | "leave"> {
   return {
     countAhead: async ({ key }) => {
       const before = readOf({ key: layout.entryPrefix, end: key }, { countOnly: true });
@@ -94,7 +94,7 @@ export async function joinNumbered(context: RecipeContext, joining: NumberedEntr
   function found(of: NumberedEntry, kvs: readonly KeyValue[], number: number): Numbered {
     const key = numberedKey(of, number, suffix);
     const own = kvs.find((kv) => kv.key === key);
-    if (own === undefined) throw placeGone(session, ownSession);
+    if (own === undefined) throw entryGone(session, ownSession);
     return { entry: { session, ownSession, key, created: own.createRevision, beside: [beside] }, number, isNew: result.succeeded, kvs };
   }
 }
@@ -113,6 +113,6 @@ export async function findNumbered(
   const kvs = foundAt(seen, 1);
   const start = numberedKey(layout, number, EMPTY);
   const own = kvs.find(({ key }) => key.startsWith(start));
-  if (own === undefined) throw placeGone(session, true);
+  if (own === undefined) throw entryGone(session, true);
   return { entry: { session, ownSession: true, key: own.key, created: own.createRevision, beside: [beside] }, number, isNew: false, kvs };
 }

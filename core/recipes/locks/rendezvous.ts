@@ -13,12 +13,12 @@ import type { WatchEvent } from "../../store/watch/watcher.ts";
 import type { AsOf, RecipeContext } from "../client-port.ts";
 import { withPermit } from "../permits.ts";
 import { prefixOf } from "../names.ts";
-import { type RepeatOptions, commit, readKeys } from "../repeat.ts";
+import { type RecipeRetryOptions, commit, readKeys } from "../retry.ts";
 import { createdAt, deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, txnOf } from "../requests.ts";
 import { within } from "../scope.ts";
 import { type Session, checkLease } from "../session/session.ts";
 import { storedIn } from "../stored.ts";
-import { type AcquireOptions, type WaitOptions, giveUpSession, placeGone, putForSession, withSession } from "./acquisition.ts";
+import { type AcquireOptions, type WaitOptions, abandonSession, entryGone, putForSession, withSession } from "./acquisition.ts";
 import { untilEvent } from "../until-event.ts";
 
 const KIND = "rendezvous";
@@ -56,7 +56,7 @@ export async function enterRendezvous(context: RecipeContext, name: string, part
     if (ready || !(await leaveIncomplete(context, round, generation, session.id))) {
       return { generation, lease: session.id, session, ownSession };
     }
-    await giveUpSession(session, options);
+    await abandonSession(session, options);
     return null;
   });
   if (met === null) throw errIncomplete(name);
@@ -186,7 +186,7 @@ function untilReady(
   const untilMarked = async (signal: AbortSignal): Promise<boolean> => {
     for (;;) {
       const seen = await commit(context, request, { signal, until: Infinity });
-      if (foundAt(seen, 1).length === 0) throw placeGone(session, ownSession);
+      if (foundAt(seen, 1).length === 0) throw entryGone(session, ownSession);
       if (foundAt(seen, 0).length > 0) return true;
       await untilEvent(
         context.store,
@@ -214,7 +214,7 @@ async function leaveIncomplete(context: RecipeContext, round: Round, generation:
   return result.succeeded && (kv === undefined || gatheringIn(kv).generation <= generation);
 }
 
-function stillInside(context: RecipeContext, round: Round, generation: number, options: RepeatOptions): Promise<RangeResult & AsOf> {
+function stillInside(context: RecipeContext, round: Round, generation: number, options: RecipeRetryOptions): Promise<RangeResult & AsOf> {
   const members = readOf(keysUnder(memberKey(round, generation, "")), { keysOnly: true });
   return readKeys(context, members, options);
 }

@@ -9,27 +9,27 @@ import { type Bytes, ascii } from "../../bytes/bytes.ts";
 import { errConflict, errHeld, isReason } from "../../errors.ts";
 import type { KeyRange, KeyValue, LeaseId } from "../../store/command.ts";
 import type { ReadOptions, RecipeContext } from "../client-port.ts";
-import { Hold, type Place, ownKey } from "../session/hold.ts";
+import { Hold, type WaitQueueEntry, ownKey } from "../session/hold.ts";
 import { prefixOf, revisionAt } from "../names.ts";
-import { type Numbered, type NumberedKeys, findNumbered, joinNumbered, numberedLine } from "./numbered-wait-queue.ts";
-import { commit, readKeys } from "../repeat.ts";
+import { type Numbered, type NumberedKeys, findNumbered, joinNumbered, numberedWaitQueue } from "./numbered-wait-queue.ts";
+import { commit, readKeys } from "../retry.ts";
 import { createdAt, deleteOp, foundAt, keysUnder, oneKey, putOp, rangeOp, readOf, txnOf } from "../requests.ts";
 import { converted, inSlices } from "../../flow/steps.ts";
-import { placeValue, saidIn } from "../stored.ts";
+import { ownerValue, ownerDetailsIn } from "../stored.ts";
 import {
   type Entered,
   type LeaveOptions,
-  type Line,
-  type OwnedPlace,
-  type OwnedTurnOptions,
+  type WaitQueue,
+  type OwnedEntry,
+  type OwnedAcquireOptions,
   type Queued,
   type Ticket,
   type WaitOptions,
-  leaveLine,
-  placeGone,
-  queueTurn,
-  resumeTurn,
-  takeTurn,
+  leaveWaitQueue,
+  entryGone,
+  acquireOrQueue,
+  resumeAcquisition,
+  acquireOrLeave,
   untilNothingAhead,
 } from "./acquisition.ts";
 import { withJson } from "../with-json.ts";
@@ -40,9 +40,9 @@ const WRITE = "w" as Bytes;
 
 export type RwMode = "read" | "write";
 
-export type RwOptions = OwnedTurnOptions;
+export type RwOptions = OwnedAcquireOptions;
 
-export interface RwEntry extends OwnedPlace {
+export interface RwEntry extends OwnedEntry {
   readonly mode: RwMode;
 }
 
@@ -66,11 +66,11 @@ export class ReadHold extends Hold {
 /** A lock that is held for writing. */
 export class WriteHold extends Hold {
   readonly mode: RwMode = "write";
-  readonly #entry: Place;
+  readonly #entry: WaitQueueEntry;
   readonly #toReader: typeof toReader;
 
   /** @internal @param change downgrades the entry to a reader's */
-  constructor(context: RecipeContext, entry: Place, fence: number, change: typeof toReader) {
+  constructor(context: RecipeContext, entry: WaitQueueEntry, fence: number, change: typeof toReader) {
     super(context, entry, fence);
     this.#entry = entry;
     this.#toReader = change;
@@ -103,8 +103,8 @@ export async function acquireWrite(context: RecipeContext, name: string, options
   return new WriteHold(context, entry, numberIn(keysOf(name), entry), toReader);
 }
 
-async function acquire(context: RecipeContext, name: string, mode: RwMode, options: RwOptions): Promise<Place> {
-  const entry = await takeTurn(context, waitQueueOf(context, name, mode, options), options);
+async function acquire(context: RecipeContext, name: string, mode: RwMode, options: RwOptions): Promise<WaitQueueEntry> {
+  const entry = await acquireOrLeave(context, waitQueueOf(context, name, mode, options), options);
   if (entry === null) throw errHeld(`the lock ${JSON.stringify(name)}`);
   return entry;
 }
@@ -116,7 +116,7 @@ export async function queueForRw(
   mode: RwMode,
   options: RwOptions = {},
 ): Promise<ReadHold | WriteHold | RwTicket> {
-  return holdOr(context, name, await queueTurn(context, waitQueueOf(context, name, mode, options), options));
+  return holdOr(context, name, await acquireOrQueue(context, waitQueueOf(context, name, mode, options), options));
 }
 
 /**
@@ -129,7 +129,7 @@ export async function resumeRw(
   lease: LeaseId,
   options: WaitOptions = {},
 ): Promise<ReadHold | WriteHold | RwTicket> {
-  return holdOr(context, name, await resumeTurn(context, waitQueueOf(context, name), lease, options));
+  return holdOr(context, name, await resumeAcquisition(context, waitQueueOf(context, name), lease, options));
 }
 
 /**
@@ -154,7 +154,7 @@ export async function downgradeRw(context: RecipeContext, name: string, lease: L
 
 /** Releases a lock or leaves its wait queue, given only the lease, and revokes the lease. Idempotent. */
 export function releaseRw(context: RecipeContext, name: string, lease: LeaseId, options?: LeaveOptions): Promise<void> {
-  return leaveLine(context, waitQueueOf(context, name), lease, options);
+  return leaveWaitQueue(context, waitQueueOf(context, name), lease, options);
 }
 
 /** Reads who holds a lock, and who waits for it. */
@@ -172,15 +172,20 @@ export async function rwState(context: RecipeContext, name: string, options: Rea
 }
 
 /** @param mode for a session that is not queued yet */
-function waitQueueOf(context: RecipeContext, name: string, mode: RwMode = "read", { owner }: RwOptions = {}): Line<Pick<RwTicket, "mode">> {
+function waitQueueOf(
+  context: RecipeContext,
+  name: string,
+  mode: RwMode = "read",
+  { owner }: RwOptions = {},
+): WaitQueue<Pick<RwTicket, "mode">> {
   const layout = keysOf(name);
   const suffix = mode === "read" ? READ : WRITE;
   return {
-    ...numberedLine(context, layout),
+    ...numberedWaitQueue(context, layout),
     join: async (session, ownSession) => {
-      const joining = { ...layout, session, ownSession, suffix, value: placeValue(context, { owner }), want: suffix };
+      const joining = { ...layout, session, ownSession, suffix, value: ownerValue(context, { owner }), want: suffix };
       const joined = await joinNumbered(context, joining);
-      if (joined === null) throw placeGone(session, ownSession);
+      if (joined === null) throw entryGone(session, ownSession);
       return enteredAt(context, layout, joined);
     },
     blockedWhile: async ({ key }) => {
@@ -205,18 +210,18 @@ function enteredAt(context: RecipeContext, { entryPrefix }: NumberedKeys, { entr
 }
 
 /** Downgrades a writer's entry to a reader's. @throws QuorateError `sessionLost` */
-export async function toReader(context: RecipeContext, entry: Place): Promise<Place> {
+export async function toReader(context: RecipeContext, entry: WaitQueueEntry): Promise<WaitQueueEntry> {
   const { session, key, created, beside } = entry;
   session.check();
   const reader = (key.slice(0, -1) + READ) as Bytes;
-  const value = (await ownKey(context, key, session.signal))?.value ?? placeValue(context, {});
+  const value = (await ownKey(context, key, session.signal))?.value ?? ownerValue(context, {});
   const puts = [deleteOp(oneKey(key)), putOp(reader, value, session.id), ...beside.map((one) => putOp(one, READ, session.id))];
   const read = rangeOp(oneKey(reader));
   const request = txnOf([createdAt(key, created)], [...puts, read], [read]);
   const { signal } = session;
   const result = await commit(context, request, { signal });
   const [own] = foundAt(result, result.succeeded ? puts.length : 0);
-  if (own?.lease !== session.id) throw placeGone(session, entry.ownSession);
+  if (own?.lease !== session.id) throw entryGone(session, entry.ownSession);
   return { ...entry, key: reader, created: own.createRevision };
 }
 
@@ -230,7 +235,7 @@ function holdOr(context: RecipeContext, name: string, found: Queued<Pick<RwTicke
 function entryIn(layout: NumberedKeys, kv: KeyValue): RwEntry {
   const { key, lease } = kv;
   const mode = key.endsWith(READ) ? "read" : "write";
-  return withJson({ mode, lease, key, fence: BigInt(numberIn(layout, kv)), owner: saidIn(kv).owner });
+  return withJson({ mode, lease, key, fence: BigInt(numberIn(layout, kv)), owner: ownerDetailsIn(kv).owner });
 }
 
 function numberIn({ entryPrefix }: NumberedKeys, { key }: { readonly key: Bytes }): number {

@@ -15,29 +15,29 @@ import { errBadField, errConflict, errHeld } from "../../errors.ts";
 import type { Compare, KeyValue, LeaseId, Operation } from "../../store/command.ts";
 import type { WatchEvent } from "../../store/watch/watcher.ts";
 import type { ReadOptions, RecipeContext } from "../client-port.ts";
-import { Hold, type Place } from "../session/hold.ts";
+import { Hold, type WaitQueueEntry } from "../session/hold.ts";
 import { prefixOf, revisionAt } from "../names.ts";
-import { type Numbered, type NumberedKeys, besideKey, findNumbered, joinNumbered, numberedLine } from "./numbered-wait-queue.ts";
-import { commit, isCompacted, readKeys } from "../repeat.ts";
+import { type Numbered, type NumberedKeys, besideKey, findNumbered, joinNumbered, numberedWaitQueue } from "./numbered-wait-queue.ts";
+import { commit, isCompacted, readKeys } from "../retry.ts";
 import { createdAt, foundAt, isAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, txnOf } from "../requests.ts";
 import type { Session } from "../session/session.ts";
 import { converted, inSlices } from "../../flow/steps.ts";
-import { errForeignValue, placeValue, saidIn } from "../stored.ts";
+import { errForeignValue, ownerValue, ownerDetailsIn } from "../stored.ts";
 import {
   type Entered,
   type LeaveOptions,
-  type Line,
-  type OwnedPlace,
-  type OwnedTurnOptions,
+  type WaitQueue,
+  type OwnedEntry,
+  type OwnedAcquireOptions,
   type Queued,
   type Ticket,
   type WaitOptions,
-  giveUpSession,
-  leaveLine,
-  placeGone,
-  queueTurn,
-  resumeTurn,
-  takeTurn,
+  abandonSession,
+  leaveWaitQueue,
+  entryGone,
+  acquireOrQueue,
+  resumeAcquisition,
+  acquireOrLeave,
   withSession,
 } from "./acquisition.ts";
 import { untilEvent } from "../until-event.ts";
@@ -50,7 +50,7 @@ const OPS_MAX = 128;
 /** Comparisons that leaving the queue needs besides those of the holders: the limit, its own two keys and a guard. */
 const OTHER_COMPARES = 4;
 
-export interface SemaphoreOptions extends OwnedTurnOptions {
+export interface SemaphoreOptions extends OwnedAcquireOptions {
   /** Number of permits. Default 1. */
   readonly permits?: number | undefined;
   /**
@@ -60,7 +60,7 @@ export interface SemaphoreOptions extends OwnedTurnOptions {
   readonly limit?: number | undefined;
 }
 
-export interface SemaphoreEntry extends OwnedPlace {
+export interface SemaphoreEntry extends OwnedEntry {
   readonly permits: number;
 }
 
@@ -85,7 +85,7 @@ export interface SemaphoreTicket extends Ticket {
  */
 export async function acquirePermits(context: RecipeContext, name: string, options: SemaphoreOptions = {}): Promise<Hold> {
   const wanted = wantedOf(name, options);
-  const entry = await takeTurn(context, waitQueueOf(context, wanted, options.id !== undefined), options);
+  const entry = await acquireOrLeave(context, waitQueueOf(context, wanted, options.id !== undefined), options);
   if (entry === null) throw errHeld(`the semaphore ${JSON.stringify(name)}`);
   return holdOf(context, wanted, entry);
 }
@@ -100,13 +100,13 @@ export async function tryPermits(context: RecipeContext, name: string, options: 
       const free = seen.limit === null ? (wanted.limit ?? 0) : seen.limit - sum(seen.kvs);
       if (mine === undefined && free < wanted.permits && seen.limit !== null) {
         checkLimit(wanted, seen.limit);
-        await giveUpSession(session, options);
+        await abandonSession(session, options);
         return null;
       }
       const joined = await join(context, wanted, session, ownSession, [noNewEntries(wanted, seen.revision)]);
       if (joined === null) continue;
       if (fits(joined.capacity, joined.numbered.entry, joined.numbered.kvs)) return holdOf(context, wanted, joined.numbered.entry);
-      await giveUpSession(session, options);
+      await abandonSession(session, options);
       return null;
     }
   });
@@ -119,7 +119,7 @@ export async function queueForPermits(
   options: SemaphoreOptions = {},
 ): Promise<Hold | SemaphoreTicket> {
   const wanted = wantedOf(name, options);
-  return holdOr(context, wanted, await queueTurn(context, waitQueueOf(context, wanted), options));
+  return holdOr(context, wanted, await acquireOrQueue(context, waitQueueOf(context, wanted), options));
 }
 
 /**
@@ -133,12 +133,12 @@ export async function resumePermits(
   options: WaitOptions = {},
 ): Promise<Hold | SemaphoreTicket> {
   const wanted = wantedOf(name, {});
-  return holdOr(context, wanted, await resumeTurn(context, waitQueueOf(context, wanted), lease, options));
+  return holdOr(context, wanted, await resumeAcquisition(context, waitQueueOf(context, wanted), lease, options));
 }
 
 /** Releases permits or leaves the wait queue, given only the lease, and revokes the lease. Idempotent. */
 export function releasePermits(context: RecipeContext, name: string, lease: LeaseId, options?: LeaveOptions): Promise<void> {
-  return leaveLine(context, waitQueueOf(context, wantedOf(name, {})), lease, options);
+  return leaveWaitQueue(context, waitQueueOf(context, wantedOf(name, {})), lease, options);
 }
 
 /**
@@ -209,7 +209,7 @@ interface Capacity {
 }
 
 /** @param mayBeDuplicate whether a duplicate of the request may wait on the same entry, and remove it on timeout */
-function waitQueueOf(context: RecipeContext, wanted: PermitRequest, mayBeDuplicate = false): Line<Pick<SemaphoreTicket, "permits">> {
+function waitQueueOf(context: RecipeContext, wanted: PermitRequest, mayBeDuplicate = false): WaitQueue<Pick<SemaphoreTicket, "permits">> {
   const comparedMax = (context.store.opsMax ?? OPS_MAX) - OTHER_COMPARES;
   const enteredAt = ({ entry, kvs }: Numbered, capacity: Capacity): Entered<Pick<SemaphoreTicket, "permits">> => ({
     entry,
@@ -221,7 +221,7 @@ function waitQueueOf(context: RecipeContext, wanted: PermitRequest, mayBeDuplica
     more: { permits: permitsIn(kvs.find(({ key }) => key === entry.key)!) },
   });
   return {
-    ...numberedLine(context, wanted),
+    ...numberedWaitQueue(context, wanted),
     join: async (session, ownSession) => {
       for (;;) {
         const joined = await join(context, wanted, session, ownSession, []);
@@ -271,7 +271,7 @@ async function join(
     session,
     ownSession,
     suffix: ascii(""),
-    value: placeValue(context, { permits: wanted.permits, owner: wanted.owner }),
+    value: ownerValue(context, { permits: wanted.permits, owner: wanted.owner }),
     want: ascii(wanted.permits.toString()),
     last: windowFor(limit),
     compare: [isAt("value", oneKey(limitKey(wanted)), limitKv!.value), ...compare],
@@ -283,10 +283,14 @@ async function join(
  * Makes a grant visible to `blockedWhile` where that cannot compare every holder, by writing the session's own key again.
  * @throws QuorateError `sessionLost` if the entry has been removed
  */
-async function recordGrant(context: RecipeContext, layout: NumberedKeys, { key, created, session, ownSession }: Place): Promise<void> {
+async function recordGrant(
+  context: RecipeContext,
+  layout: NumberedKeys,
+  { key, created, session, ownSession }: WaitQueueEntry,
+): Promise<void> {
   const touch = { ...putOp(besideKey(layout, session.id), EMPTY, session.id), ignoreValue: true };
   const { succeeded } = await commit(context, txnOf([createdAt(key, created)], [touch]), { signal: session.signal });
-  if (!succeeded) throw placeGone(session, ownSession);
+  if (!succeeded) throw entryGone(session, ownSession);
 }
 
 async function setFirstLimit(context: RecipeContext, wanted: PermitRequest, signal: AbortSignal): Promise<void> {
@@ -314,12 +318,18 @@ const windowFor = (limit: number): number => 2 * (limit + 1);
  * @param known the limit, as last seen
  * @returns the limit at the time of the grant
  */
-async function untilFits(context: RecipeContext, layout: NumberedKeys, entry: Place, known: number, signal: AbortSignal): Promise<number> {
+async function untilFits(
+  context: RecipeContext,
+  layout: NumberedKeys,
+  entry: WaitQueueEntry,
+  known: number,
+  signal: AbortSignal,
+): Promise<number> {
   const upToOwn = { key: layout.entryPrefix, end: successor(entry.key) };
   for (let before = known; ;) {
     const seen = await readState(context, layout, signal, [rangeOp(upToOwn, { sortOrder: "descend", limit: windowFor(before) })]);
     const [own] = seen.kvs;
-    if (own?.key !== entry.key || own.createRevision !== entry.created) throw placeGone(entry.session, entry.ownSession);
+    if (own?.key !== entry.key || own.createRevision !== entry.created) throw entryGone(entry.session, entry.ownSession);
     if (entry.created <= seen.admitted) return seen.limit ?? 0;
     if (!fits(seen, entry, seen.kvs)) await untilChanged(context, layout, entry, seen, signal);
     else if (seen.kvs.length < windowFor(before)) return seen.limit ?? 0;
@@ -328,7 +338,13 @@ async function untilFits(context: RecipeContext, layout: NumberedKeys, entry: Pl
 }
 
 /** Waits until the entries that were read free enough permits, the limit changes, or this entry is deleted. */
-function untilChanged(context: RecipeContext, layout: NumberedKeys, { key }: Place, seen: Seen, signal: AbortSignal): Promise<void> {
+function untilChanged(
+  context: RecipeContext,
+  layout: NumberedKeys,
+  { key }: WaitQueueEntry,
+  seen: Seen,
+  signal: AbortSignal,
+): Promise<void> {
   const ahead = new Map(seen.kvs.map((kv) => [kv.key, permitsIn(kv)]));
   let permits = [...ahead.values()].reduce((a, b) => a + b, 0);
   const isEnd = (events: readonly WatchEvent[]): boolean => {
@@ -404,7 +420,7 @@ function limitIn(kv: KeyValue): number {
   return limit;
 }
 
-function fits({ limit, admitted }: Capacity, { key, created }: Place, kvs: readonly KeyValue[]): boolean {
+function fits({ limit, admitted }: Capacity, { key, created }: WaitQueueEntry, kvs: readonly KeyValue[]): boolean {
   let left = limit ?? 0;
   return created <= admitted || kvs.every((kv) => kv.key > key || (left -= permitsIn(kv)) >= 0);
 }
@@ -415,11 +431,11 @@ function sum(kvs: readonly KeyValue[]): number {
 
 /** An entry without a number of permits counts as one. */
 function permitsIn(kv: KeyValue): number {
-  const { permits } = saidIn(kv);
+  const { permits } = ownerDetailsIn(kv);
   return typeof permits === "number" && permits >= 1 ? permits : 1;
 }
 
-function holdOf(context: RecipeContext, { entryPrefix }: NumberedKeys, entry: Place): Hold {
+function holdOf(context: RecipeContext, { entryPrefix }: NumberedKeys, entry: WaitQueueEntry): Hold {
   return new Hold(context, entry, revisionAt(entry.key, entryPrefix.length));
 }
 
@@ -429,7 +445,13 @@ function holdOr(context: RecipeContext, layout: NumberedKeys, found: Queued<Pick
 
 function entryIn({ entryPrefix }: NumberedKeys, kv: KeyValue): SemaphoreEntry {
   const { key, lease } = kv;
-  return withJson({ permits: permitsIn(kv), lease, key, fence: BigInt(revisionAt(key, entryPrefix.length)), owner: saidIn(kv).owner });
+  return withJson({
+    permits: permitsIn(kv),
+    lease,
+    key,
+    fence: BigInt(revisionAt(key, entryPrefix.length)),
+    owner: ownerDetailsIn(kv).owner,
+  });
 }
 
 function wantedOf(name: string, { permits = 1, limit, owner }: SemaphoreOptions): PermitRequest {

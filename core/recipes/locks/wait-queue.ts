@@ -9,17 +9,17 @@
 import { type Bytes, EMPTY } from "../../bytes/bytes.ts";
 import type { Compare, KeyValue, LeaseId, Operation, TxnRequest, TxnResult } from "../../store/command.ts";
 import type { AsOf, RecipeContext, Store } from "../client-port.ts";
-import type { Place } from "../session/hold.ts";
-import { commit, isCompacted, readKeys } from "../repeat.ts";
+import type { WaitQueueEntry } from "../session/hold.ts";
+import { commit, isCompacted, readKeys } from "../retry.ts";
 import { createdAt, deleteOp, foundAt, isAt, keysUnder, oneKey, putOp, rangeOp, readOf, txnOf } from "../requests.ts";
 import type { Session } from "../session/session.ts";
-import { type Entered, type Line, placeGone, putForSession, untilNothingAhead } from "./acquisition.ts";
+import { type Entered, type WaitQueue, entryGone, putForSession, untilNothingAhead } from "./acquisition.ts";
 
 const FIRST = { sortTarget: "create", sortOrder: "ascend", limit: 1 } as const;
 const LAST = { sortTarget: "create", sortOrder: "descend", limit: 1 } as const;
 
 /** Returns the key of a lease in a wait queue. */
-export function keyInLine(prefix: Bytes, lease: LeaseId): Bytes {
+export function waitQueueKey(prefix: Bytes, lease: LeaseId): Bytes {
   return (prefix + BigInt(lease).toString(16)) as Bytes;
 }
 
@@ -35,7 +35,7 @@ export function aheadOp(prefix: Bytes, created: number): Operation {
 
 /** Appends a key to a wait queue, unless the lease is already queued. */
 export function joining(prefix: Bytes, lease: LeaseId, value: Bytes): TxnRequest {
-  const key = keyInLine(prefix, lease);
+  const key = waitQueueKey(prefix, lease);
   const request = [rangeOp(oneKey(key)), firstOp(prefix)];
   return txnOf([createdAt(key, 0)], [putOp(key, value, lease), ...request], request);
 }
@@ -92,7 +92,7 @@ export async function* followFirst(
 }
 
 /** Creates the wait queue under a prefix. @param value returns the value of the session's key. Default: empty */
-export function leaseLine(context: RecipeContext, prefix: Bytes, value = (): Bytes => EMPTY): Line {
+export function leaseWaitQueue(context: RecipeContext, prefix: Bytes, value = (): Bytes => EMPTY): WaitQueue {
   const enteredAt = (session: Session, ownSession: boolean, own: KeyValue, first: KeyValue | undefined): Entered => {
     const entry = entryAt(session, ownSession, own);
     const ahead = aheadOp(prefix, entry.created);
@@ -105,10 +105,10 @@ export function leaseLine(context: RecipeContext, prefix: Bytes, value = (): Byt
       return enteredAt(session, ownSession, own, first);
     },
     find: async (session, signal) => {
-      const request = txnOf([], [rangeOp(oneKey(keyInLine(prefix, session.id))), firstOp(prefix)]);
+      const request = txnOf([], [rangeOp(oneKey(waitQueueKey(prefix, session.id))), firstOp(prefix)]);
       const seen = await commit(context, request, { signal });
       const [own] = foundAt(seen, 0);
-      if (own === undefined) throw placeGone(session, true);
+      if (own === undefined) throw entryGone(session, true);
       return enteredAt(session, true, own, foundAt(seen, 1)[0]);
     },
     blockedWhile: async ({ key }) => {
@@ -121,7 +121,7 @@ export function leaseLine(context: RecipeContext, prefix: Bytes, value = (): Byt
       return (await readKeys(context, before)).kvs.length;
     },
     // Only this session's key has the lease in its name. Deleting it also checks the caller's permission if there is no lease.
-    leave: async (lease) => void (await commit(context, txnOf([], [deleteOp(oneKey(keyInLine(prefix, lease)))]))),
+    leave: async (lease) => void (await commit(context, txnOf([], [deleteOp(oneKey(waitQueueKey(prefix, lease)))]))),
   };
 }
 
@@ -131,20 +131,20 @@ export function isEmpty(prefix: Bytes): Compare {
 }
 
 /** Joins a wait queue only if it is empty. @returns undefined if it is not */
-export async function joinEmptyLine(
+export async function joinIfEmpty(
   context: RecipeContext,
   prefix: Bytes,
   value: Bytes,
   session: Session,
   ownSession: boolean,
-): Promise<Place | undefined> {
-  const key = keyInLine(prefix, session.id);
+): Promise<WaitQueueEntry | undefined> {
+  const key = waitQueueKey(prefix, session.id);
   const joining = [putOp(key, value, session.id), firstOp(prefix)];
   const result = await putForSession(context, session, txnOf([isEmpty(prefix)], joining, [firstOp(prefix)]));
   const first = foundAt(result, result.succeeded ? 1 : 0)[0]!;
   return first.key === key ? entryAt(session, ownSession, first) : undefined;
 }
 
-function entryAt(session: Session, ownSession: boolean, { key, createRevision }: KeyValue): Place {
+function entryAt(session: Session, ownSession: boolean, { key, createRevision }: KeyValue): WaitQueueEntry {
   return { session, ownSession, key, created: createRevision, beside: [] };
 }

@@ -9,7 +9,7 @@ import { withPermit } from "../permits.ts";
 import { type LastSeen, remember } from "../last-seen.ts";
 import { queueKey } from "./queue-keys.ts";
 import { settingsIn, settingsOp } from "./queue-settings.ts";
-import { commit } from "../repeat.ts";
+import { commit } from "../retry.ts";
 import { foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, txnOf } from "../requests.ts";
 
 /** The last known maximum. It may be outdated; the transaction checks it. */
@@ -19,7 +19,7 @@ interface Bound {
   readonly modRevision: number;
 }
 
-export interface Room {
+export interface QueueCapacity {
   /** Number of messages that can still be added; `Infinity` without a maximum. */
   readonly free: number;
   readonly maxLength: number | null;
@@ -32,7 +32,7 @@ export interface Room {
 const lastSeen: LastSeen<Bound> = new WeakMap();
 
 /** Returns how many messages can be added. The maximum is read once and remembered until `forgetBound` is called. */
-export async function roomIn(context: RecipeContext, name: string, options: CallOptions = {}): Promise<Room> {
+export async function queueCapacity(context: RecipeContext, name: string, options: CallOptions = {}): Promise<QueueCapacity> {
   const { maxLength, modRevision } = await boundOf(context, name, options);
   const same = modifiedAt(queueKey(name, "cfg"), modRevision);
   if (maxLength === null) return { free: Infinity, maxLength, compare: [same], count: [] };
@@ -42,7 +42,7 @@ export async function roomIn(context: RecipeContext, name: string, options: Call
   // A full queue is refused without a write, so nothing else would notice that the maximum was raised.
   if (!result.succeeded) {
     forgetBound(context, name);
-    return roomIn(context, name, options);
+    return queueCapacity(context, name, options);
   }
   const length = result.responses.slice(1).reduce((sum, one) => sum + (one.op === "range" ? one.count : 0), 0);
   const nobodyElse = modifiedAt(counter, foundAt(result, 0)[0]?.modRevision ?? 0);

@@ -7,7 +7,7 @@ import { nameOfSegment, segmentOf } from "../names.ts";
 import { backoffValue, heldIn, heldValue, itemIn, itemText, nowDigits, queueKey, segmentBefore, timeDigits } from "./queue-keys.ts";
 import { type Outcome, type Receipt, endReceipt, outcomeOf } from "./queue-outcome.ts";
 import { DELAY_MS_MAX, type QueueSettings, checkSpan, settingsIn, settingsOp } from "./queue-settings.ts";
-import { commit } from "../repeat.ts";
+import { commit } from "../retry.ts";
 import { deleteOp, foundAt, modifiedAt, oneKey, putOp, rangeOp, txnOf } from "../requests.ts";
 
 const BACKOFF_MS = 1_000;

@@ -10,7 +10,7 @@ import type { KeyValue, TxnResult } from "../../store/command.ts";
 import type { CallOptions, ReadOptions, RecipeContext } from "../client-port.ts";
 import { prefixOf, segmentOf } from "../names.ts";
 import { queueKey } from "./queue-keys.ts";
-import { commit, readKeys } from "../repeat.ts";
+import { commit, readKeys } from "../retry.ts";
 import { deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, txnOf } from "../requests.ts";
 
 /** Condition for delivering the messages of a queue. `manual`: it is opened by setting `open`. */

@@ -13,7 +13,7 @@ import type { KeyValue, Operation, TxnResult } from "../../store/command.ts";
 import type { AsOf, CallOptions, RecipeContext } from "../client-port.ts";
 import { heldIn, itemIn, queueKey, segmentBefore } from "./queue-keys.ts";
 import { recordKey, txnWithRecords } from "./queue-records.ts";
-import { commit, isCompacted, readKeys, repeat } from "../repeat.ts";
+import { commit, isCompacted, readKeys, withRetries } from "../retry.ts";
 import { foundAt, keysUnder, modifiedAt, oneKey, rangeOp, readOf, txnOf } from "../requests.ts";
 import { objectIn } from "../stored.ts";
 
@@ -43,7 +43,7 @@ export function endReceipt(
   const records = [{ key: outcomeKey(name, { key, revision }), value: utf8Encode(JSON.stringify(outcome)) }];
   const keepMs = RETENTION_MS + Math.max(0, remainingMs(context, key));
   const request = txnOf([modifiedAt(key, revision)], operations);
-  return repeat(context, () => txnWithRecords(context, request, { records, keepMs, signal }), { signal });
+  return withRetries(context, () => txnWithRecords(context, request, { records, keepMs, signal }), { signal });
 }
 
 /** Finds out what ended a receipt. The caller has seen that its key is gone or has changed. */

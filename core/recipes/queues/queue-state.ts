@@ -6,7 +6,7 @@ import { destinationOf, dueIn, moveEach, promoteAll } from "./queue-due.ts";
 import { backoffEnd, heldIn, isItem, itemIn, itemText, queueKey, segmentBefore } from "./queue-keys.ts";
 import { segmentOf } from "../names.ts";
 import { type QueueSettings, settingsIn, settingsOp } from "./queue-settings.ts";
-import { commit, isCompacted, readKeys, repeat } from "../repeat.ts";
+import { commit, isCompacted, readKeys, withRetries } from "../retry.ts";
 import { deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, txnOf } from "../requests.ts";
 
 const REDRIVE_PAGE = 16;
@@ -133,7 +133,7 @@ export async function redriveDead(context: RecipeContext, name: string, { id, as
   const all = keysUnder(queueKey(name, `x/${id === undefined ? "" : segmentOf(id, "id")}`));
   /** @param serializable only after a linearizable read, at its revision or for keys that it found */
   const read = async (range: KeyRange, more: Partial<RangeRequest>, serializable: boolean): Promise<readonly KeyValue[]> =>
-    (await repeat(context, () => context.store.range(readOf(range, more), { ...options, serializable }), options)).kvs;
+    (await withRetries(context, () => context.store.range(readOf(range, more), { ...options, serializable }), options)).kvs;
   let count = 0;
   for (let rest = all; ;) {
     let page: readonly KeyValue[];
@@ -157,7 +157,11 @@ export async function redriveDead(context: RecipeContext, name: string, { id, as
       const { held, body } = heldIn(kv.value);
       const to = queueKey(name, `i/${held.priority}/${itemText({ ...item, deliveries: 0 })}`);
       const move = txnOf([modifiedAt(kv.key, kv.modRevision)], [deleteOp(oneKey(kv.key)), putOp(to, body)]);
-      return repeat(context, async (isAgain) => (await context.store.txn(move, options)).succeeded || isAgain || revision > 0, options);
+      return withRetries(
+        context,
+        async (isAgain) => (await context.store.txn(move, options)).succeeded || isAgain || revision > 0,
+        options,
+      );
     });
     count += moved.filter(Boolean).length;
     rest = { ...all, key: end };
@@ -169,7 +173,7 @@ export async function purgeDead(context: RecipeContext, name: string, options: C
   const { signal } = options;
   const before = await promoteAll(context, name, { signal });
   const all = keysUnder(queueKey(name, "x/"));
-  return repeat(
+  return withRetries(
     context,
     async (isAgain) => {
       const [first] = (await context.store.txn(txnOf([], [deleteOp(all)]), options)).responses;

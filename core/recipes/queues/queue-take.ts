@@ -20,7 +20,7 @@ import {
   timeDigits,
 } from "./queue-keys.ts";
 import { type QueueSettings, checkSpan } from "./queue-settings.ts";
-import { commit, isCompacted, readKeys } from "../repeat.ts";
+import { commit, isCompacted, readKeys } from "../retry.ts";
 import { createdAt, deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, txnOf } from "../requests.ts";
 import { whenAborted } from "../when-aborted.ts";
 

@@ -11,13 +11,13 @@ import { type Bytes, EMPTY, ascii } from "../../bytes/bytes.ts";
 import { errBadField, errQueueFull } from "../../errors.ts";
 import type { Operation } from "../../store/command.ts";
 import type { CallOptions, OnceOptions, RecipeContext } from "../client-port.ts";
-import { type Once, once } from "../dedup.ts";
+import { type DedupParts, once } from "../dedup.ts";
 import { segmentOf } from "../names.ts";
-import { forgetBound, roomIn, whenAdding } from "./queue-bound.ts";
+import { forgetBound, queueCapacity, whenAdding } from "./queue-bound.ts";
 import { isOpenNow } from "./queue-gate.ts";
 import { PRIORITY_DEFAULT, queueKey, suffixOf, timeDigits } from "./queue-keys.ts";
 import { DELAY_MS_MAX, checkSpan } from "./queue-settings.ts";
-import { commit, isTransient, readKeys, repeat } from "../repeat.ts";
+import { commit, isTransient, readKeys, withRetries } from "../retry.ts";
 import { appendOp, foundAt, oneKey, putOp, readOf, txnOf } from "../requests.ts";
 
 const BATCH_MAX = 50;
@@ -63,7 +63,7 @@ export interface Putting extends CallOptions {
   /** One for each message. */
   readonly puts: readonly Operation[];
   readonly beside?: readonly Operation[];
-  readonly parts: Once;
+  readonly parts: DedupParts;
   /** Whether it is safe to retry when the outcome is unknown. */
   readonly isOnce: boolean;
 }
@@ -78,7 +78,7 @@ export function putWithin(context: RecipeContext, name: string, putting: Putting
 
 async function putSerialized(context: RecipeContext, name: string, { puts, beside = [], parts, isOnce, signal }: Putting): Promise<number> {
   for (;;) {
-    const capacity = await roomIn(context, name, { signal });
+    const capacity = await queueCapacity(context, name, { signal });
     if (capacity.free < puts.length) {
       // On a retry, the queue may be full because of the first attempt.
       const lookup = parts.reads.length === 0 ? undefined : await commit(context, txnOf([], parts.reads), { signal });
@@ -88,7 +88,7 @@ async function putSerialized(context: RecipeContext, name: string, { puts, besid
     }
     const request = txnOf([...capacity.compare, ...parts.compare], [...puts, ...beside, ...capacity.count, ...parts.record()], parts.reads);
     const attempt = () => context.store.txn(request, { signal });
-    const result = await (isOnce ? repeat(context, attempt, { signal }) : attempt());
+    const result = await (isOnce ? withRetries(context, attempt, { signal }) : attempt());
     if (result.succeeded) {
       await openGate(context, name);
       return result.revision;

@@ -12,10 +12,10 @@ import type { KeyValue, Operation } from "../../store/command.ts";
 import type { AsOf, CallOptions, OnceOptions, ReadOptions, RecipeContext } from "../client-port.ts";
 import { once } from "../dedup.ts";
 import { nameOfKey, prefixOf, segmentOf } from "../names.ts";
-import { forgetBound, roomIn, whenAdding } from "./queue-bound.ts";
+import { forgetBound, queueCapacity, whenAdding } from "./queue-bound.ts";
 import { PRIORITY_DEFAULT, queueKey, suffixOf } from "./queue-keys.ts";
 import { putWithin } from "./queue.ts";
-import { commit, readKeys } from "../repeat.ts";
+import { commit, readKeys } from "../retry.ts";
 import { appendOp, deleteOp, isAt, keysUnder, modifiedAt, oneKey, putOp, readOf, txnOf } from "../requests.ts";
 import { converted, inSlices } from "../../flow/steps.ts";
 import { objectIn } from "../stored.ts";
@@ -235,7 +235,7 @@ async function fireOrStop(context: RecipeContext, schedule: ScheduleState, nextT
 async function fire(context: RecipeContext, schedule: ScheduleState, nextTick: NextTick, options: FirePass): Promise<number | null> {
   const { name, modRevision, ...rest } = schedule;
   const now = context.host.clockMs();
-  const capacity = await roomIn(context, rest.queue, options);
+  const capacity = await queueCapacity(context, rest.queue, options);
   if (rest.nextAtMs !== null && capacity.free < 1 && rest.catchUp !== "none") return now + FULL_MS;
   let stored: StoredSchedule;
   let count = 0;

@@ -14,7 +14,7 @@ import type { AsOf, CallOptions, ReadOptions, RecipeContext } from "../client-po
 import { type LastSeen, remember } from "../last-seen.ts";
 import { nameOfSegment, prefixOf, segmentOf } from "../names.ts";
 import { putAt } from "../put-at.ts";
-import { commit } from "../repeat.ts";
+import { commit } from "../retry.ts";
 import { deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, txnOf } from "../requests.ts";
 import { type Steps, converted, inSlices } from "../../flow/steps.ts";
 import { storedIn } from "../stored.ts";

@@ -16,7 +16,7 @@ import { once } from "../dedup.ts";
 import { type LastSeen, remember } from "../last-seen.ts";
 import { nameOfSegment, prefixOf, rev20, revisionAt, segmentOf } from "../names.ts";
 import { putOwnAt } from "../put-at.ts";
-import { commit, readKeys, repeat } from "../repeat.ts";
+import { commit, readKeys, withRetries } from "../retry.ts";
 import { appendOp, deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, txnOf } from "../requests.ts";
 import { type SharedLease, withSharedLease } from "../session/shared-lease.ts";
 import { converted, inSlices } from "../../flow/steps.ts";
@@ -89,7 +89,7 @@ export async function publish(context: RecipeContext, name: string, value: Bytes
         const writes = [...trimming(seen), appendOp(eventsOf(name), ascii(""), value, lease), ...parts.record(), ...after];
         const attempt = () => context.store.txn(txnOf(compare, writes, parts.reads), { signal });
         // Without a dedup record, retrying after an unknown outcome is unsafe.
-        return idempotencyKey === undefined ? attempt() : repeat(context, attempt, { signal });
+        return idempotencyKey === undefined ? attempt() : withRetries(context, attempt, { signal });
       };
       const result = await withSharedLease(context, leasesFor(retention), write, { signal });
       if (result.succeeded) {
@@ -167,7 +167,7 @@ export interface EventsOptions extends ReadOptions {
 /** Reads the events after a cursor, in order. Sets `reset` unless the keys prove that none is missing. */
 export async function readEvents(context: RecipeContext, name: string, options: EventsOptions = {}): Promise<Page> {
   const { after = 0, limit = EVENTS_DEFAULT, ...rest } = options;
-  if (after === 0) return readKeptEvents(context, name, options);
+  if (after === 0) return readRetainedEvents(context, name, options);
   const result = await commit(context, txnOf([], [...gapReads(name, after), rangeOp(eventsAfter(name, after), { limit })]), rest);
   const { kvs, more } = result.responses.at(-1) as RangeResult;
   const events = kvs.map((kv) => eventIn(kv, name));
@@ -175,7 +175,7 @@ export async function readEvents(context: RecipeContext, name: string, options: 
 }
 
 /** Like `readEvents`, for callers that detect missing events themselves. */
-export async function readKeptEvents(
+export async function readRetainedEvents(
   context: RecipeContext,
   name: string,
   { after = 0, limit = EVENTS_DEFAULT, ...options }: EventsOptions = {},
@@ -216,7 +216,7 @@ interface FromOptions extends CallOptions {
 export async function* subscribe(
   context: RecipeContext,
   name: string,
-  { after, signal, read = readKeptEvents }: FromOptions = {},
+  { after, signal, read = readRetainedEvents }: FromOptions = {},
 ): AsyncGenerator<TopicStep, void, void> {
   try {
     let cursor = after ?? (await readEvents(context, name, { limit: 1, signal })).revision;

@@ -10,7 +10,7 @@ import { type Duration, milliseconds } from "../durations.ts";
 import { type FollowOptions, type KeysAsOf, tagOf } from "../follow.ts";
 import { prefixOf } from "../names.ts";
 import { highest } from "./rendezvous-hash.ts";
-import { type Entry, type Happened, type Roster, readRoster, watchRoster } from "./registry.ts";
+import { type Entry, type RegistryChangeType, type RegistryState, readRegistry, watchRegistry } from "./registry.ts";
 import { type Steps, converted, inSlices, unsliced } from "../../flow/steps.ts";
 import { openScope, within } from "../scope.ts";
 import type { WaitOptions } from "../locks/acquisition.ts";
@@ -31,7 +31,7 @@ export interface Member {
 
 export interface GroupChange {
   /** `leave`: the member left gracefully. `fail`: its lease expired, or another client deleted its key. */
-  readonly type: Happened;
+  readonly type: RegistryChangeType;
   readonly member: Member;
 }
 
@@ -63,7 +63,7 @@ export function groupPrefix(name: string): Bytes {
 
 /** Reads who is in a group. */
 export async function readGroup(context: RecipeContext, name: string, options: ReadOptions = {}): Promise<View> {
-  const registry = await readRoster(context, groupPrefix(name), options);
+  const registry = await readRegistry(context, groupPrefix(name), options);
   return inSlices(context.host, registry.entries.size, membersIn(registry));
 }
 
@@ -90,7 +90,7 @@ export async function* rawViews(
   options: FollowOptions,
   first?: KeysAsOf,
 ): AsyncGenerator<ViewStep, void, void> {
-  for await (const registry of watchRoster(context, groupPrefix(name), options, first)) {
+  for await (const registry of watchRegistry(context, groupPrefix(name), options, first)) {
     const changes = registry.changes?.map(({ type, entry }) => ({ type, member: memberOf(entry) })) ?? null;
     if (changes === null || changes.length > 0)
       yield { ...(await inSlices(context.host, registry.entries.size, membersIn(registry))), changes };
@@ -210,9 +210,9 @@ export function assign(keys: Iterable<string>, { members }: Pick<View, "members"
 }
 
 /** @internal */
-export const viewOf = (registry: Roster): View => unsliced(membersIn(registry));
+export const viewOf = (registry: RegistryState): View => unsliced(membersIn(registry));
 
-function* membersIn({ entries, revision }: Roster): Steps<View> {
+function* membersIn({ entries, revision }: RegistryState): Steps<View> {
   const members = (yield* converted(entries.values(), memberOf)).sort(byId);
   return { revision, members, etag: tagOf(members) };
 }

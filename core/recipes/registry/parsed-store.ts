@@ -12,7 +12,7 @@ import type { EntryKey, Value } from "./registry.ts";
 import { type SharedKey, SharedKeys } from "./shared-entries.ts";
 import { type Steps, converted, inSlices } from "../../flow/steps.ts";
 import type { KeyValue, OperationResult } from "../../store/command.ts";
-import { faultOf, parseInRuns, shapeOf } from "../../json/dense-json.ts";
+import { syntaxErrorOf, parseInRuns, shapeOf } from "../../json/dense-json.ts";
 
 /** Any shorter value is parsed within a few milliseconds. */
 const LONG_BYTES = 32 * 1024;
@@ -55,7 +55,7 @@ function* objectInSteps(value: Bytes): Steps<Value | undefined> {
   const text = utf8Decode(value);
   if (!/^\s*\{/.test(text)) return undefined;
   const { depth, long } = yield* shapeOf(text, NESTING_MAX);
-  if (depth > NESTING_MAX || (yield* faultOf(text)) !== undefined) return undefined;
+  if (depth > NESTING_MAX || (yield* syntaxErrorOf(text)) !== undefined) return undefined;
   return (yield* parseInRuns(text, long)) as Value;
 }
 

@@ -7,11 +7,11 @@
 import type { Bytes } from "../../bytes/bytes.ts";
 import { errBadField } from "../../errors.ts";
 import type { ReadOptions, RecipeContext } from "../client-port.ts";
-import { Lasting } from "../lasting.ts";
+import { WatchSupervisor } from "../watch-supervisor.ts";
 import { type FollowOptions, type KeysAsOf, readUnder, tagOf } from "../follow.ts";
 import { prefixOf } from "../names.ts";
 import { type PickOptions, Picker } from "./picker.ts";
-import { type Entry, type Roster, type Value, readRoster, rosterIn, saidBy, watchRoster } from "./registry.ts";
+import { type Entry, type RegistryState, type Value, readRegistry, registryIn, userFields, watchRegistry } from "./registry.ts";
 import { type Steps, converted, inSlices, unsliced } from "../../flow/steps.ts";
 
 const KIND = "lb";
@@ -62,13 +62,13 @@ export function checkNode(status: NodeStatus): Value {
 
 /** Reads the nodes of a pool. */
 export async function readPool(context: RecipeContext, pool: string, options: ReadOptions = {}): Promise<PoolState> {
-  const registry = await readRoster(context, poolPrefix(pool), options);
+  const registry = await readRegistry(context, poolPrefix(pool), options);
   return inSlices(context.host, registry.entries.size, stateOf(registry));
 }
 
 /** Yields the nodes, now and after each change, and nothing during an outage. Ends without an error when the signal fires. */
 export async function* watchPool(context: RecipeContext, pool: string, options: FollowOptions = {}): AsyncGenerator<PoolState, void, void> {
-  for await (const registry of watchRoster(context, poolPrefix(pool), options))
+  for await (const registry of watchRegistry(context, poolPrefix(pool), options))
     yield await inSlices(context.host, registry.entries.size, stateOf(registry));
 }
 
@@ -96,16 +96,16 @@ export interface Picked {
 /** A client-side load balancer over the nodes of a pool. */
 export class Pool {
   readonly #picker: Picker;
-  readonly #following: Lasting;
+  readonly #following: WatchSupervisor;
   #nodes: readonly PoolNode[] = [];
 
   private constructor(context: RecipeContext, pool: string, options: PickOptions, read: KeysAsOf) {
     const prefix = poolPrefix(pool);
     let first: KeysAsOf | undefined = read;
     this.#picker = new Picker(context.host, options);
-    this.#nodes = unsliced(stateOf(unsliced(rosterIn(prefix, read)))).nodes;
-    this.#following = new Lasting(context.host, (attempt) => {
-      const registries = watchRoster(context, prefix, attempt, first);
+    this.#nodes = unsliced(stateOf(unsliced(registryIn(prefix, read)))).nodes;
+    this.#following = new WatchSupervisor(context.host, (attempt) => {
+      const registries = watchRegistry(context, prefix, attempt, first);
       first = undefined; // a restart reads again
       return this.#follow(registries, attempt.signal);
     });
@@ -122,7 +122,7 @@ export class Pool {
    * waits up to a second for the current state. Rejects while the store refuses the watch.
    */
   get ready(): Promise<void> {
-    return this.#following.untilShown(() => {
+    return this.#following.untilAvailable(() => {
       if (this.#following.failure) throw this.#following.failure.error;
       return true;
     });
@@ -157,7 +157,7 @@ export class Pool {
     this.#following.end();
   }
 
-  async #follow(registries: AsyncIterable<Roster>, signal: AbortSignal): Promise<void> {
+  async #follow(registries: AsyncIterable<RegistryState>, signal: AbortSignal): Promise<void> {
     for await (const registry of registries) {
       if (signal.aborted) return;
       this.#nodes = unsliced(stateOf(registry)).nodes;
@@ -167,12 +167,12 @@ export class Pool {
   }
 }
 
-function* stateOf({ entries, revision }: Roster): Steps<PoolState> {
+function* stateOf({ entries, revision }: RegistryState): Steps<PoolState> {
   // Cached on the entry, as in services.ts.
   const nodes = yield* converted(entries.values(), (entry: Entry & { node?: PoolNode }) => {
     try {
       return (entry.node ??= {
-        ...(checkNode(saidBy(entry.value) as NodeStatus) as unknown as PoolNode),
+        ...(checkNode(userFields(entry.value) as NodeStatus) as unknown as PoolNode),
         id: entry.id,
         revision: entry.revision,
       });

@@ -7,25 +7,25 @@ import type { CallOptions, RecipeContext } from "../client-port.ts";
 import { isReason } from "../../errors.ts";
 import { groupPrefix } from "./groups.ts";
 import { poolPrefix } from "./pools.ts";
-import { repeat } from "../repeat.ts";
-import { type Enrolled, type RosterPlace, type Value, enroll, withdraw } from "./registry.ts";
+import { withRetries } from "../retry.ts";
+import { type Enrolled, type RegistryTarget, type Value, enroll, deregister } from "./registry.ts";
 import { keepVerdict } from "./service-check.ts";
 import { servicePrefix } from "./services.ts";
 import { Session, type SessionOptions } from "../session/session.ts";
 
-export type RosterKind = "services" | "groups" | "pools";
+export type RegistryKind = "services" | "groups" | "pools";
 
-const TARGETS: Readonly<Record<RosterKind, (name: string) => Omit<RosterPlace, "id" | "secret">>> = {
+const TARGETS: Readonly<Record<RegistryKind, (name: string) => Omit<RegistryTarget, "id" | "secret">>> = {
   services: (name: string) => ({ prefix: servicePrefix(name), merge: keepVerdict }),
   groups: (name: string) => ({ prefix: groupPrefix(name), anew: true }),
   pools: (name: string) => ({ prefix: poolPrefix(name) }),
 };
 
-export const ROSTER_KINDS = Object.keys(TARGETS) as [RosterKind, ...RosterKind[]];
+export const REGISTRY_KINDS = Object.keys(TARGETS) as [RegistryKind, ...RegistryKind[]];
 
 /** Identifies an entry in the registry of a service, a group or a pool. */
-export interface Seat {
-  readonly kind: RosterKind;
+export interface RegistryEntryId {
+  readonly kind: RegistryKind;
   readonly name: string;
   readonly id: string;
 }
@@ -50,7 +50,7 @@ export interface Registered {
 /** Creates or updates an entry. @throws QuorateError `conflict` if the ID belongs to another client; `sessionLost`, `badField` */
 export async function register(
   context: RecipeContext,
-  { kind, name, id, secret }: Seat & { readonly secret: string },
+  { kind, name, id, secret }: RegistryEntryId & { readonly secret: string },
   value: Value,
   options: RegisterOptions,
 ): Promise<Registered> {
@@ -73,10 +73,10 @@ export async function register(
 /** Removes an entry if it is on this lease, records a graceful leave, and revokes the lease. */
 export async function unregister(
   context: RecipeContext,
-  { kind, name, id }: Seat,
+  { kind, name, id }: RegistryEntryId,
   lease: LeaseId,
   options: CallOptions = {},
 ): Promise<void> {
-  await withdraw(context, { ...TARGETS[kind](name), id }, lease, options);
-  await repeat(context, () => context.store.revoke(lease, options), options);
+  await deregister(context, { ...TARGETS[kind](name), id }, lease, options);
+  await withRetries(context, () => context.store.revoke(lease, options), options);
 }

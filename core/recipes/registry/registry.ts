@@ -20,7 +20,7 @@ import type { WatchEvent } from "../../store/watch/watcher.ts";
 import type { CallOptions, ReadOptions, RecipeContext } from "../client-port.ts";
 import { type FollowOptions, type KeysAsOf, follow, readUnder } from "../follow.ts";
 import { nameOfSegment, segmentOf } from "../names.ts";
-import { commit, readKeys } from "../repeat.ts";
+import { commit, readKeys } from "../retry.ts";
 import { createdAt, deleteOp, foundAt, isAt, modifiedAt, oneKey, putOp, rangeOp, readOf, txnOf } from "../requests.ts";
 import type { Session } from "../session/session.ts";
 import { type Steps, inSlices } from "../../flow/steps.ts";
@@ -41,27 +41,27 @@ export interface Entry {
 }
 
 /** `leave`: it left gracefully. `fail`: its lease expired, or another client deleted its key. */
-export type Happened = "join" | "update" | "leave" | "fail";
+export type RegistryChangeType = "join" | "update" | "leave" | "fail";
 
-export interface RosterChange {
-  readonly type: Happened;
+export interface RegistryChange {
+  readonly type: RegistryChangeType;
   /** For an entry that is gone: its last state. */
   readonly entry: Entry;
 }
 
 /** A whole registry as of one revision. */
-export interface Roster {
+export interface RegistryState {
   readonly entries: ReadonlyMap<string, Entry>;
   readonly revision: number;
   /**
    * Changes of this revision; null: the registry was reloaded, because earlier revisions are unknown or compacted. Empty: the caller
    * already knew this state.
    */
-  readonly changes: readonly RosterChange[] | null;
+  readonly changes: readonly RegistryChange[] | null;
 }
 
 /** The entry to write, and how to write it. */
-export interface RosterPlace {
+export interface RegistryTarget {
   readonly prefix: Bytes;
   readonly id: string;
   /** Proves ownership of the entry. */
@@ -107,7 +107,7 @@ export function entryIn(
 }
 
 /** @throws QuorateError `badField` */
-export function rosterKey(prefix: Bytes, id: string): Bytes {
+export function registryKey(prefix: Bytes, id: string): Bytes {
   // An ID must not collide with the other keys under the prefix.
   return ascii(prefix + segmentOf(id, "id").replace(/^\./, "%2E"));
 }
@@ -129,12 +129,12 @@ export function randomSecret({ host }: RecipeContext): string {
  * Like `randomSecret`, but deterministic, so that repeating a declaration is a renewal. It need not be hard to guess: any client that may
  * register can replace such an entry.
  */
-export async function derivedSecret({ prefix, id }: Pick<RosterPlace, "prefix" | "id">, declaration: string): Promise<string> {
-  return REPLACEABLE + (await sha256(`${rosterKey(prefix, id)} ${declaration}`)).slice(0, 32);
+export async function derivedSecret({ prefix, id }: Pick<RegistryTarget, "prefix" | "id">, declaration: string): Promise<string> {
+  return REPLACEABLE + (await sha256(`${registryKey(prefix, id)} ${declaration}`)).slice(0, 32);
 }
 
 /** An entry's value without the fields that the registry adds. */
-export function saidBy({ owner: _, replaceable: __, ...data }: Value): Value {
+export function userFields({ owner: _, replaceable: __, ...data }: Value): Value {
   return data;
 }
 
@@ -144,13 +144,13 @@ export function saidBy({ owner: _, replaceable: __, ...data }: Value): Value {
  */
 export async function enroll(
   context: RecipeContext,
-  target: RosterPlace,
+  target: RegistryTarget,
   value: Value,
   session: Session,
   { replaces = false, onlyOn }: EnrollOptions = {},
 ): Promise<Enrolled> {
   const { prefix, id, secret, merge = (data: Value) => data, anew = false } = target;
-  const key = rosterKey(prefix, id);
+  const key = registryKey(prefix, id);
   const owner = await ownerOf(secret);
   const mark = secret.startsWith(REPLACEABLE) ? { owner, replaceable: true } : { owner };
   const textOf = (data: Value): Bytes => utf8Encode(stringify({ ...data, ...mark }));
@@ -175,7 +175,7 @@ export async function enroll(
     } else if (isOwn && (onlyOn === undefined || onlyOn.includes(kv.lease))) {
       if (!result.succeeded) bytes = textOf(merge(value, present));
       // The result of a health check is appended to the value, so the same fields can be in another order.
-      const isSame = (): boolean => kv.value === bytes || textOf(saidBy(present)) === bytes;
+      const isSame = (): boolean => kv.value === bytes || textOf(userFields(present)) === bytes;
       if (result.succeeded || (kv.lease === session.id && isSame())) return { ...entry!, asOf: result.revision };
     } else if (replaces && present?.["replaceable"] === true) {
       former = kv.createRevision;
@@ -188,13 +188,13 @@ export async function enroll(
 }
 
 /** Removes an entry, if it is still on this lease. Has no effect if it is already gone. */
-export async function withdraw(
+export async function deregister(
   context: RecipeContext,
-  { prefix, id }: Pick<RosterPlace, "prefix" | "id">,
+  { prefix, id }: Pick<RegistryTarget, "prefix" | "id">,
   lease: LeaseId,
   options: CallOptions = {},
 ): Promise<void> {
-  const key = rosterKey(prefix, id);
+  const key = registryKey(prefix, id);
   // On the same lease, so that it is deleted with it: only watchers of this event need it.
   const marker = putOp(ascii(prefix + LEFT), key.slice(prefix.length) as Bytes, lease);
   const request = txnOf([isAt("lease", oneKey(key), lease as Bytes)], [marker, deleteOp(oneKey(key))]);
@@ -211,11 +211,11 @@ export async function withdraw(
  */
 export async function ownEntry(
   context: RecipeContext,
-  { prefix, id }: Pick<RosterPlace, "prefix" | "id">,
+  { prefix, id }: Pick<RegistryTarget, "prefix" | "id">,
   owner: string,
   options: ReadOptions = {},
 ): Promise<Entry> {
-  const key = rosterKey(prefix, id);
+  const key = registryKey(prefix, id);
   const { kvs } = await readKeys(context, readOf(oneKey(key)), options);
   const entry = kvs[0] && entryIn(prefix, kvs[0]);
   if (entry === undefined) throw errSessionLost(`${JSON.stringify(id)} is no longer registered`);
@@ -229,11 +229,11 @@ export async function ownEntry(
  */
 export async function revise(
   context: RecipeContext,
-  target: RosterPlace,
+  target: RegistryTarget,
   change: (value: Value, entry: Entry) => Value,
   options: CallOptions = {},
 ): Promise<Entry> {
-  const key = rosterKey(target.prefix, target.id);
+  const key = registryKey(target.prefix, target.id);
   const owner = await ownerOf(target.secret);
   for (;;) {
     const entry = await ownEntry(context, target, owner, options);
@@ -245,13 +245,13 @@ export async function revise(
 }
 
 /** Reads a registry. */
-export async function readRoster(context: RecipeContext, prefix: Bytes, options: ReadOptions = {}): Promise<Roster> {
+export async function readRegistry(context: RecipeContext, prefix: Bytes, options: ReadOptions = {}): Promise<RegistryState> {
   const read = await readUnder(context, prefix, options);
-  return inSlices(context.host, read.kvs.length, rosterIn(prefix, read));
+  return inSlices(context.host, read.kvs.length, registryIn(prefix, read));
 }
 
 /** Builds a registry from its keys. */
-export function* rosterIn(prefix: Bytes, { kvs, revision }: KeysAsOf): Steps<Roster> {
+export function* registryIn(prefix: Bytes, { kvs, revision }: KeysAsOf): Steps<RegistryState> {
   const entries = new Map<string, Entry>();
   for (const kv of kvs) {
     const entry = entryIn(prefix, kv);
@@ -266,16 +266,16 @@ export function* rosterIn(prefix: Bytes, { kvs, revision }: KeysAsOf): Steps<Ros
  * like an empty registry. Ends without an error when the signal fires.
  * @param first the current keys, if the caller has just read them
  */
-export async function* watchRoster(
+export async function* watchRegistry(
   context: RecipeContext,
   prefix: Bytes,
   options: FollowOptions = {},
   first?: KeysAsOf,
-): AsyncGenerator<Roster, void, void> {
+): AsyncGenerator<RegistryState, void, void> {
   let entries: ReadonlyMap<string, Entry> = new Map();
   for await (const { revision, kvs, isKnown, events } of follow(context, prefix, options, first)) {
     if (kvs !== null) {
-      ({ entries } = await inSlices(context.host, kvs.length, rosterIn(prefix, { kvs, revision })));
+      ({ entries } = await inSlices(context.host, kvs.length, registryIn(prefix, { kvs, revision })));
       yield { entries, revision, changes: isKnown ? [] : null };
       continue;
     }
@@ -287,12 +287,12 @@ export async function* watchRoster(
 
 function* afterEvents(
   prefix: Bytes,
-  earlier: Roster["entries"],
+  earlier: RegistryState["entries"],
   events: readonly WatchEvent[],
-): Steps<Pick<Roster, "entries"> & { readonly changes: readonly RosterChange[] }> {
+): Steps<Pick<RegistryState, "entries"> & { readonly changes: readonly RegistryChange[] }> {
   const entries = new Map(earlier);
   const left = events.find(({ type, kv }) => type === "put" && kv.key === prefix + LEFT)?.kv.value;
-  const changes: RosterChange[] = [];
+  const changes: RegistryChange[] = [];
   for (const { type, kv } of events) {
     yield;
     const id = kv.key.slice(prefix.length);

@@ -3,7 +3,7 @@ import { TestStore } from "../../../testing/test-store.ts";
 import { RecipeLab } from "../../../test/helpers/recipe-lab.ts";
 import { ascii } from "../../bytes/bytes.ts";
 import { isQuorateError } from "../../errors.ts";
-import { type Prober, type ServiceCheck, ServiceChecks, termsOf } from "./service-check.ts";
+import { type Prober, type ServiceCheck, ServiceChecks, checkSettingsOf } from "./service-check.ts";
 import { registerService } from "../../../client/operations/services.ts";
 import { listServices } from "./services.ts";
 
@@ -93,7 +93,7 @@ describe("an instance with a check", () => {
 describe("the definition of a check", () => {
   const refused = (check: object): string => {
     try {
-      termsOf({ ...CHECK, ...check });
+      checkSettingsOf({ ...CHECK, ...check });
       return "";
     } catch (error) {
       return isQuorateError(error) ? String(error.details["field"]) : String(error);
@@ -101,8 +101,8 @@ describe("the definition of a check", () => {
   };
 
   test("has defaults for everything except the address", () => {
-    expect(termsOf({ url: "tcp://a:80" })).toMatchObject({ intervalMs: 10_000, timeoutMs: 2_000, failAfter: 3 });
-    expect(termsOf({ url: "http://a", interval: "1s" })).toMatchObject({ timeoutMs: 1_000 });
+    expect(checkSettingsOf({ url: "tcp://a:80" })).toMatchObject({ intervalMs: 10_000, timeoutMs: 2_000, failAfter: 3 });
+    expect(checkSettingsOf({ url: "http://a", interval: "1s" })).toMatchObject({ timeoutMs: 1_000 });
   });
 
   test.each([

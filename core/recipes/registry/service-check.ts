@@ -49,7 +49,7 @@ export interface Prober {
   probe(url: URL, timeoutMs: number): Promise<string | null>;
 }
 
-export interface Terms {
+export interface CheckSettings {
   readonly url: URL;
   readonly intervalMs: number;
   readonly timeoutMs: number;
@@ -62,7 +62,7 @@ const INTERVAL_MS_MAX = 3_600_000;
 const TIMEOUT_MS = 2_000;
 
 /** @throws QuorateError `badField` */
-export function termsOf({ url: text, interval = "10s", timeout, failAfter = 3 }: ServiceCheck): Terms {
+export function checkSettingsOf({ url: text, interval = "10s", timeout, failAfter = 3 }: ServiceCheck): CheckSettings {
   const url = URL.canParse(text) ? new URL(text) : undefined;
   if (url === undefined || !PROTOCOLS.includes(url.protocol) || url.hostname === "")
     throw errBadField("check.url", "check.url must be http://…, https://… or tcp://HOST:PORT");
@@ -94,7 +94,7 @@ export function statusWith<S extends string>(reported: S, checked: unknown): S |
 
 /** An instance that is checked. */
 interface Watched {
-  readonly terms: Terms;
+  readonly terms: CheckSettings;
   readonly renews: boolean;
   /** The check as JSON, to notice when it changes. */
   readonly text: string;
@@ -165,7 +165,7 @@ export class ServiceChecks {
       return;
     }
     try {
-      const terms = termsOf(check as ServiceCheck);
+      const terms = checkSettingsOf(check as ServiceCheck);
       // New and changed checks run at once. Checks that a new leader takes over are spread over the interval.
       const isNew = verdict === undefined || before !== undefined;
       const spread = isNew ? 0 : (this.#context.host.randomBytes(1)[0]! / 256) * Math.min(terms.intervalMs, 10_000);

@@ -14,16 +14,16 @@ import { kindPrefix, nameOfSegment, prefixOf } from "../names.ts";
 import { Picker } from "./picker.ts";
 import {
   type Entry,
-  type Happened,
-  type Roster,
-  type RosterChange,
+  type RegistryChangeType,
+  type RegistryState,
+  type RegistryChange,
   type Value,
   entryIn,
-  readRoster,
-  saidBy,
-  watchRoster,
+  readRegistry,
+  userFields,
+  watchRegistry,
 } from "./registry.ts";
-import { type ServiceCheck, type Verdict, statusWith, termsOf } from "./service-check.ts";
+import { type ServiceCheck, type Verdict, statusWith, checkSettingsOf } from "./service-check.ts";
 import { type Steps, converted, inSlices } from "../../flow/steps.ts";
 
 const KIND = "services";
@@ -124,7 +124,7 @@ export function checkService(info: ServiceInfo): Value {
     throw errBadField("port", "port must be from 0 to 65535");
   if (!(weight >= 0 && weight <= WEIGHT_MAX)) throw errBadField("weight", `weight must be a number from 0 to ${WEIGHT_MAX}`);
   if (!STATUSES.includes(status)) throw errBadField("status", `status must be one of ${STATUSES.join(", ")}`);
-  if (check !== undefined) termsOf(check);
+  if (check !== undefined) checkSettingsOf(check);
   return { ...info, weight, tags, status, meta };
 }
 
@@ -135,7 +135,7 @@ export async function listServices(
   filter: ServiceFilter = {},
   options: ReadOptions = {},
 ): Promise<ServiceList> {
-  const registry = await readRoster(context, servicePrefix(name), options);
+  const registry = await readRegistry(context, servicePrefix(name), options);
   return inSlices(context.host, registry.entries.size, listOf(registry, filter));
 }
 
@@ -158,7 +158,7 @@ export async function listAllServices(
 }
 
 function chosenFrom(services: ReadonlyMap<string, readonly Instance[]>, filter: ServiceFilter): ReadonlyMap<string, readonly Instance[]> {
-  const all = [...services].map(([name, instances]) => [name, instances.filter((one) => takes(filter, one))] as const);
+  const all = [...services].map(([name, instances]) => [name, instances.filter((one) => matchesFilter(filter, one))] as const);
   return new Map(all.filter(([, instances]) => instances.length > 0));
 }
 
@@ -220,17 +220,18 @@ export async function* watchServices(
   options: FollowOptions = {},
 ): AsyncGenerator<ServiceStep, void, void> {
   const shown = (entry: Entry | undefined): Instance | undefined => chosen(filter, entry && instanceIn(entry));
-  let before: Roster["entries"] = new Map();
-  for await (const registry of watchRoster(context, servicePrefix(name), options)) {
+  let before: RegistryState["entries"] = new Map();
+  for await (const registry of watchRegistry(context, servicePrefix(name), options)) {
     const list = await inSlices(context.host, registry.entries.size, listOf(registry, filter));
-    const changeOf = ({ type, entry: { id } }: RosterChange) => changeBetween(shown(before.get(id)), shown(registry.entries.get(id)), type);
+    const changeOf = ({ type, entry: { id } }: RegistryChange) =>
+      changeBetween(shown(before.get(id)), shown(registry.entries.get(id)), type);
     const changes = registry.changes && (await inSlices(context.host, registry.changes.length, converted(registry.changes, changeOf)));
     before = registry.entries;
     if (changes === null || changes.length > 0) yield { ...list, changes };
   }
 }
 
-function changeBetween(was: Instance | undefined, now: Instance | undefined, type: Happened): ServiceChange | undefined {
+function changeBetween(was: Instance | undefined, now: Instance | undefined, type: RegistryChangeType): ServiceChange | undefined {
   if (now !== undefined) return { type: was === undefined ? "up" : "changed", instance: now };
   return was && { type: "down", instance: was, cause: type === "leave" ? "delete" : type === "fail" ? "expire" : "changed" };
 }
@@ -243,15 +244,16 @@ function instanceIn(entry: Entry & { instance?: Instance | undefined }): Instanc
   return (entry.instance ??= instanceOf(entry));
 }
 
-function* listOf({ entries, revision }: Roster, filter: ServiceFilter): Steps<ServiceList> {
+function* listOf({ entries, revision }: RegistryState, filter: ServiceFilter): Steps<ServiceList> {
   const instances = yield* converted(entries.values(), (entry) => chosen(filter, instanceIn(entry)));
   return { instances, revision, etag: tagOf(instances) };
 }
 
-const chosen = (filter: ServiceFilter, one: Instance | undefined): Instance | undefined => (one && takes(filter, one) ? one : undefined);
+const chosen = (filter: ServiceFilter, one: Instance | undefined): Instance | undefined =>
+  one && matchesFilter(filter, one) ? one : undefined;
 
 /** Whether a filter selects an instance. */
-export function takes({ status, tag, zone }: ServiceFilter, one: Instance): boolean {
+export function matchesFilter({ status, tag, zone }: ServiceFilter, one: Instance): boolean {
   return (
     (status === undefined || one.status === status) &&
     (tag === undefined || one.tags.includes(tag)) &&
@@ -275,7 +277,7 @@ const TYPE_CHECKS: Readonly<Record<string, (value: unknown) => boolean>> = {
 /** undefined if the value is not an instance. Descriptive fields with a wrong type are omitted, so that the instance stays usable. */
 export function instanceOf({ id, value, revision, incarnation }: Entry): Instance | undefined {
   try {
-    const fields = Object.entries(saidBy(value)).filter(([name, field]) => TYPE_CHECKS[name]?.(field) ?? true);
+    const fields = Object.entries(userFields(value)).filter(([name, field]) => TYPE_CHECKS[name]?.(field) ?? true);
     const instance = checkService(Object.fromEntries(fields) as unknown as ServiceInfo) as unknown as Instance;
     return { ...instance, status: statusWith(instance.status, instance.checked), id, revision, incarnation };
   } catch {

@@ -9,7 +9,7 @@ import type { Bytes } from "../../bytes/bytes.ts";
 import { errSessionLost } from "../../errors.ts";
 import type { KeyValue, LeaseId, TxnRequest } from "../../store/command.ts";
 import type { RecipeContext, Store } from "../client-port.ts";
-import { REFUSED_MS, isCompacted, isTransient, readKeys, repeat } from "../repeat.ts";
+import { REFUSED_MS, isCompacted, isTransient, readKeys, withRetries } from "../retry.ts";
 import { createdAt, deleteOp, foundAt, oneKey, rangeOp, readOf, txnOf } from "../requests.ts";
 import { openScope } from "../scope.ts";
 import { Session, finished } from "./session.ts";
@@ -19,7 +19,7 @@ import { whenAborted } from "../when-aborted.ts";
 const LEAKED_MS = 86_400_000;
 
 /** A session's key, which is granted or still waiting. */
-export interface Place {
+export interface WaitQueueEntry {
   readonly session: Session;
   /** Whether the session was opened only for this, and ends with it. */
   readonly ownSession: boolean;
@@ -56,7 +56,7 @@ export class Hold {
   readonly key: Bytes;
   /** Fencing token, which increases from holder to holder. */
   readonly fence: bigint;
-  readonly #entry: Place;
+  readonly #entry: WaitQueueEntry;
   readonly #lost = new AbortController();
   /** Fires when the key is no longer watched. Created on the first use of `signal`. */
   #watching: AbortController | undefined;
@@ -64,14 +64,14 @@ export class Hold {
   readonly #used: () => void;
 
   /** @internal @param fence default: the revision at which the key was created */
-  constructor(context: RecipeContext, entry: Place, fence = entry.created) {
+  constructor(context: RecipeContext, entry: WaitQueueEntry, fence = entry.created) {
     this.context = context;
     this.#entry = entry;
     this.session = entry.session;
     this.key = entry.key;
     this.fence = BigInt(fence);
     this.session.heldKeys.add(this.key);
-    this.#used = entry.ownSession ? endIfForgotten(context, entry.session) : () => {};
+    this.#used = entry.ownSession ? expireIfLeaked(context, entry.session) : () => {};
   }
 
   get lease(): LeaseId {
@@ -202,7 +202,7 @@ export class Hold {
 }
 
 /** Marks a hold's own session as lost if the hold is unused for a day. @returns a function to call with each use */
-export function endIfForgotten({ host }: RecipeContext, session: Session): () => void {
+export function expireIfLeaked({ host }: RecipeContext, session: Session): () => void {
   let usedMs = host.monotonicMs();
   session.beforeRenewal = () => {
     if (host.monotonicMs() - usedMs > LEAKED_MS) session.lose("it has not been used for a day");
@@ -231,7 +231,11 @@ export async function whileHeld<T>(hold: Hold, work: (hold: Hold) => Promise<T>)
 }
 
 /** Takes over the entry of a hold from another process, and renews it. @throws QuorateError `sessionLost` */
-export async function resumePlace(context: RecipeContext, { key, created, lease, beside }: HoldJson, signal?: AbortSignal): Promise<Place> {
+export async function resumeEntry(
+  context: RecipeContext,
+  { key, created, lease, beside }: HoldJson,
+  signal?: AbortSignal,
+): Promise<WaitQueueEntry> {
   const session = await Session.resume(context, lease, signal);
   const entry = { session, ownSession: true, key: key as Bytes, created, beside: beside as readonly Bytes[] };
   try {
@@ -254,29 +258,29 @@ export async function ownKey(context: RecipeContext, key: Bytes, signal?: AbortS
  * Removes an entry. If the store does not respond, the entry expires with the session.
  * @returns false if the entry had already been removed by force
  */
-async function leave(context: RecipeContext, entry: Place): Promise<boolean> {
+async function leave(context: RecipeContext, entry: WaitQueueEntry): Promise<boolean> {
   const { session, ownSession } = entry;
   if (ownSession) session.detach();
   try {
     if (ownSession && (await revokeWith(context, entry))) return true;
     // After a forced release, the same lease may have a newer entry, and must not be revoked.
-    const { wasThere, isNewer } = await removePlace(context, entry);
+    const { wasThere, isNewer } = await removeEntry(context, entry);
     if (!isNewer && ownSession) await session.end();
     return wasThere;
   } catch (error) {
     if (!isTransient(error)) throw error;
     const untilGone = { signal: session.over, until: Infinity };
-    if (!ownSession) context.host.background(repeat(context, () => removePlace(context, entry), untilGone).catch(() => {}));
+    if (!ownSession) context.host.background(withRetries(context, () => removeEntry(context, entry), untilGone).catch(() => {}));
     return true;
   }
 }
 
 /** Ends a hold and its session at once, if the store can do that. */
-async function revokeWith(context: RecipeContext, entry: Place): Promise<boolean> {
+async function revokeWith(context: RecipeContext, entry: WaitQueueEntry): Promise<boolean> {
   const { session, key, created } = entry;
   const revoke = entry.revokeWith ?? context.store.revokeWith?.bind(context.store);
   if (revoke === undefined) return false;
-  return repeat(context, async (isAgain) => (await revoke(session.id, key, created)) || isAgain);
+  return withRetries(context, async (isAgain) => (await revoke(session.id, key, created)) || isAgain);
 }
 
 interface Removed {
@@ -287,10 +291,10 @@ interface Removed {
 }
 
 /** Deletes an entry's keys, unless its main key has been created again since. */
-export async function removePlace(context: RecipeContext, { key, created, beside }: Place): Promise<Removed> {
+export async function removeEntry(context: RecipeContext, { key, created, beside }: WaitQueueEntry): Promise<Removed> {
   const all = [key, ...beside].map((one) => deleteOp(oneKey(one)));
   const request = txnOf([createdAt(key, created)], all, [rangeOp(oneKey(key))]);
-  return repeat(context, async (isAgain) => {
+  return withRetries(context, async (isAgain) => {
     const result = await context.store.txn(request);
     return { wasThere: result.succeeded || isAgain, isNewer: !result.succeeded && foundAt(result, 0).length > 0 };
   });

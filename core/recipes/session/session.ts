@@ -13,7 +13,7 @@ import { errBadField, errSessionLost, isReason } from "../../errors.ts";
 import type { LeaseId } from "../../store/command.ts";
 import type { CallOptions, RecipeContext } from "../client-port.ts";
 import { type Duration, type LongestTtl, holdTtlSeconds } from "../durations.ts";
-import { isTransient, jittered, repeat } from "../repeat.ts";
+import { isTransient, jittered, withRetries } from "../retry.ts";
 
 const MARGIN_FRACTION = 0.1;
 const MARGIN_MS_MIN = 500;
@@ -75,7 +75,7 @@ export class Session {
       sentMs = context.host.monotonicMs();
       return context.store.grant(lease, ttlSeconds, { signal });
     };
-    await repeat(context, grant, { signal });
+    await withRetries(context, grant, { signal });
     return new Session(context, lease, ttlSeconds, sentMs);
   }
 
@@ -122,7 +122,7 @@ export class Session {
   /** Renews the session now. It is also renewed automatically. @throws QuorateError `sessionLost` */
   async renew(): Promise<void> {
     this.check();
-    await repeat(this.#context, () => this.#renew(), { signal: this.signal, until: this.#validUntil });
+    await withRetries(this.#context, () => this.#renew(), { signal: this.signal, until: this.#validUntil });
   }
 
   /** Marks the session as lost, because what it holds no longer exists. */
@@ -141,7 +141,7 @@ export class Session {
   async end(): Promise<void> {
     this.detach();
     try {
-      await repeat(this.#context, () => this.#context.store.revoke(this.id), { until: this.#validUntil });
+      await withRetries(this.#context, () => this.#context.store.revoke(this.id), { until: this.#validUntil });
     } catch (error) {
       if (!isTransient(error)) throw error;
     }
@@ -231,7 +231,7 @@ export async function renewOnce(context: RecipeContext, lease: LeaseId, signal?:
     return context.store.keepAlive(lease, { signal });
   };
   try {
-    return await repeat(context, renew, { signal });
+    return await withRetries(context, renew, { signal });
   } catch (error) {
     throw isGone(error) ? errSessionLost("its lease expired or was revoked", { lease }) : error;
   }

@@ -7,7 +7,7 @@ import { isReason } from "../../errors.ts";
 import type { LeaseId } from "../../store/command.ts";
 import { SHARED_LEASES_FROM } from "../../store/lease/shared-lease-ids.ts";
 import type { CallOptions, Host, RecipeContext } from "../client-port.ts";
-import { repeat } from "../repeat.ts";
+import { withRetries } from "../retry.ts";
 
 export interface SharedLease {
   /** Family of leases; less than 2^15. */
@@ -64,7 +64,7 @@ async function leaseOf(context: RecipeContext, { family, sliceMs, keepMs }: Shar
   let known = granted.get(host);
   if (known === undefined) granted.set(host, (known = new Map()));
   if (known.get(family) === slice) return id;
-  await repeat(context, () => store.grant(id, Math.ceil((keepMs + SLOWEST * sliceMs) / 1_000), { signal }), { signal });
+  await withRetries(context, () => store.grant(id, Math.ceil((keepMs + SLOWEST * sliceMs) / 1_000), { signal }), { signal });
   known.set(family, slice);
   return id;
 }

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { ascii } from "../../bytes/bytes.ts";
 import { withoutVerify } from "../../invariant.ts";
 import { StateMachine } from "../state-machine.ts";
-import { type AuthState, authPieces, hashAuth } from "./auth-state.ts";
+import { type AuthState, authChunks, hashAuth } from "./auth-state.ts";
 
 const name = fc.string({ unit: "binary", maxLength: 5 });
 const permission = fc.record({ type: fc.constant("read" as const), key: fc.constant(ascii('"\\')), end: fc.constant(ascii("")) });
@@ -21,7 +21,7 @@ test("the chunks concatenate to the JSON of the state", () => {
   );
   fc.assert(
     fc.property(state, (one) => {
-      expect([...authPieces(one)].join("")).toBe(JSON.stringify(one));
+      expect([...authChunks(one)].join("")).toBe(JSON.stringify(one));
     }),
   );
 });
@@ -31,7 +31,7 @@ test("thousands of users are hashed and written in slices, as they were when the
   const add = (user: string): void => withoutVerify(() => state.auth.apply({ op: "userAdd", name: user, hash: null }));
   for (let n = 0; n < 10_000; n++) add(`üser ${n}`);
   const [users, hash] = [state.auth.freeze() as AuthState, state.hash()];
-  expect(Math.min([...hashAuth(users)].length, [...authPieces(users)].length)).toBeGreaterThan(4);
+  expect(Math.min([...hashAuth(users)].length, [...authChunks(users)].length)).toBeGreaterThan(4);
   const frozen = state.freeze({ clusterId: "1", index: 1, term: 1 });
   const copy = new StateMachine({ quotaBytes: 1e9 });
   let chunks = 0;

@@ -57,7 +57,7 @@ export function* hashAuth(state: AuthState | null): Generator<undefined, number,
 }
 
 /** Yields the output of `JSON.stringify` in chunks that each take about a millisecond. */
-export function* authPieces(state: AuthState): Generator<string, void, void> {
+export function* authChunks(state: AuthState): Generator<string, void, void> {
   const slices = new KeySlices(SLICE);
   let text = "";
   for (const part of partsOf(state)) {

@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { ascii } from "../../bytes/bytes.ts";
 import { putOp } from "../../recipes/requests.ts";
-import { LIGHT_KEYS, TURN_KEYS } from "../../replica/heavy-writes.ts";
+import { LIGHT_KEYS, HEAVY_BATCH_KEYS } from "../../replica/heavy-writes.ts";
 import type { Command, CommandBody } from "../command.ts";
 import { StateMachine } from "../state-machine.ts";
 import type { AuthChange } from "./auth-change.ts";
@@ -157,7 +157,7 @@ describe("AuthStore", () => {
   test("revokes tokens when the password changes, the user is deleted or authentication is disabled", () => {
     const auth = store();
     const received: string[] = [];
-    auth.listen({ token: (token, user) => received.push(`${token} ${user}`), voided: (user) => received.push(`void ${user}`) });
+    auth.listen({ token: (token, user) => received.push(`${token} ${user}`), revoked: (user) => received.push(`void ${user}`) });
     auth.apply({ op: "token", name: "u", token: "t", hash: "h" });
     expect(reasonOf(() => auth.apply({ op: "token", name: "u", token: "t", hash: "old" }))).toBe("authFailed");
     auth.apply({ op: "userPassword", name: "u", hash: "new" });
@@ -226,6 +226,6 @@ test("changes that scan all users, or all permissions of a role, report their co
 
 test("large additions have a cost too, so that few are in flight when the limit is reached", () => {
   const auth = store();
-  expect(auth.effortOf(grant("read", "k".repeat(1_000_000)))).toBeGreaterThan(TURN_KEYS);
-  expect(auth.effortOf({ op: "userAdd", name: "ann", hash: null })).toBeLessThan(LIGHT_KEYS);
+  expect(auth.costOf(grant("read", "k".repeat(1_000_000)))).toBeGreaterThan(HEAVY_BATCH_KEYS);
+  expect(auth.costOf({ op: "userAdd", name: "ann", hash: null })).toBeLessThan(LIGHT_KEYS);
 });

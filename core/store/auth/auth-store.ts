@@ -30,7 +30,7 @@ import type { AuthChange, CommandAuth, TokenKey } from "./auth-change.ts";
 import { grantBytes, namedBytes, permissionBytes, roleBytes, userBytes } from "./auth-size.ts";
 import { type AuthState, type Role, type User, hashAuth } from "./auth-state.ts";
 import { ByName } from "./by-name.ts";
-import { MergedRights } from "./merged-rights.ts";
+import { PermissionCache } from "./permission-cache.ts";
 import type { Permission } from "./permissions.ts";
 import { type KeysOf, touchCommand, touchTxn } from "./touched-keys.ts";
 
@@ -71,7 +71,7 @@ export interface AuthListener {
   /** A token is valid from now on. */
   token(token: string, user: string): void;
   /** All tokens of this user are revoked; null for all users. */
-  voided(user: string | null): void;
+  revoked(user: string | null): void;
 }
 
 /** Users and roles of the store. */
@@ -83,7 +83,7 @@ export class AuthStore implements AuthView {
   #tokenKey: TokenKey | null = null;
   #listener: AuthListener | null = null;
   #bytes = 0;
-  readonly #permissions: MergedRights = new MergedRights(this);
+  readonly #permissions: PermissionCache = new PermissionCache(this);
 
   listen(listener: AuthListener): void {
     this.#listener = listener;
@@ -141,7 +141,7 @@ export class AuthStore implements AuthView {
   }
 
   /** The cost of a change: roughly the number of users and permissions that it scans. */
-  effortOf(change: AuthChange): number {
+  costOf(change: AuthChange): number {
     if (change.op === "roleDelete") return this.#users.size;
     const cost = Math.floor(this.bytesAddedBy(change) / BYTES_PER_COST);
     if (change.op !== "roleGrant" && change.op !== "roleRevoke") return cost;
@@ -174,11 +174,11 @@ export class AuthStore implements AuthView {
         if (this.#enabled && change.name === ROOT) throw errInvalidAuthManagement();
         this.#bytes -= userBytes(this.#requireUser(change.name));
         this.#users.delete(change.name);
-        this.#listener?.voided(change.name);
+        this.#listener?.revoked(change.name);
         return true;
       case "userPassword":
         this.#users.put({ ...this.#requireUser(change.name), hash: change.hash });
-        this.#listener?.voided(change.name);
+        this.#listener?.revoked(change.name);
         return true;
       case "userGrant":
         return this.#grant(change.name, change.role);
@@ -220,7 +220,7 @@ export class AuthStore implements AuthView {
   #disable(): boolean {
     if (!this.#enabled) return false;
     this.#enabled = false;
-    this.#listener?.voided(null);
+    this.#listener?.revoked(null);
     return true;
   }
 
@@ -396,7 +396,7 @@ export class AuthStore implements AuthView {
     this.#bytes = state.users.reduce((sum, user) => sum + userBytes(user), 0) + state.roles.reduce((sum, role) => sum + roleBytes(role), 0);
     this.#tokenKey = state.tokenKey ?? null;
     this.#permissions.clear();
-    this.#listener?.voided(null);
+    this.#listener?.revoked(null);
   }
 }
 

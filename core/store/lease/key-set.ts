@@ -4,7 +4,7 @@ import type { KeyRange } from "../command.ts";
 import { KeyMap } from "../mvcc/key-map.ts";
 
 /** Checks the access of a user or token to key ranges. */
-export interface Right {
+export interface AccessCheck {
   /** Cache key. Must change whenever the results of `covers` change. */
   readonly name: string;
   covers(range: KeyRange): boolean;
@@ -14,12 +14,12 @@ export interface Right {
 const VERDICTS_MAX = 16;
 
 interface Verdict {
-  readonly access: Right;
+  readonly access: AccessCheck;
   /** A denied key, which may have been detached since; undefined if all keys are allowed. */
   refused: Bytes | undefined;
 }
 
-const refuses = (access: Right, key: Bytes): boolean => !access.covers({ key, end: EMPTY });
+const refuses = (access: AccessCheck, key: Bytes): boolean => !access.covers({ key, end: EMPTY });
 
 export class KeySet {
   /** Lower and upper bound of all keys. */
@@ -85,7 +85,7 @@ export class KeySet {
   }
 
   /** Returns any key to which access is denied. Scans the keys only on a cache miss, and only if no single permission covers them. */
-  refusedTo(access: Right): Bytes | undefined {
+  findDenied(access: AccessCheck): Bytes | undefined {
     if (access.covers({ key: this.first, end: successor(this.last) })) return undefined;
     const verdicts = this.#verdicts ?? [];
     const known = verdicts.find((one) => one.access.name === access.name);

@@ -5,7 +5,7 @@ import { sortInSlices } from "../mvcc/sliced-sort.ts";
 import type { AuthView } from "../auth/auth-store.ts";
 import type { LeaseTable } from "../state-storage-port.ts";
 import type { LeaseView } from "../store-view.ts";
-import type { Right } from "./key-set.ts";
+import type { AccessCheck } from "./key-set.ts";
 import type { Steps } from "../../flow/steps.ts";
 
 /** From this number on, the keys of a lease are listed in steps. */
@@ -19,16 +19,16 @@ const KEY_BYTES = 32;
 export function viewOfLease(table: LeaseTable, id: LeaseId): LeaseView | undefined {
   const lease = table.get(id);
   if (lease === undefined) return undefined;
-  if (table.keyCount(id) > MANY_LEASED_KEYS || (table.keyBytes?.(id) ?? 0) > MANY_BYTES) return new LateLease(lease, table);
+  if (table.keyCount(id) > MANY_LEASED_KEYS || (table.keyBytes?.(id) ?? 0) > MANY_BYTES) return new LazyLease(lease, table);
   return { id: lease.id, ttlSeconds: lease.ttlSeconds, keys: table.keys(id) };
 }
 
 /** See `LeaseTable.keysToCheck`. */
-export const fewKeysOf = (table: LeaseTable, id: LeaseId, access: Right): Bytes[] =>
+export const fewKeysOf = (table: LeaseTable, id: LeaseId, access: AccessCheck): Bytes[] =>
   table.keysToCheck?.(id, access) ?? table.keys(id, false);
 
 /** A lease whose keys are listed on demand. */
-export class LateLease implements LeaseView {
+export class LazyLease implements LeaseView {
   readonly id: LeaseId;
   readonly ttlSeconds: number;
   /** Whether keys were filtered out. Valid after listing. */
@@ -53,7 +53,7 @@ export class LateLease implements LeaseView {
   }
 
   /** See `LeaseTable.keysToCheck`. */
-  toCheck(access: Right): readonly Bytes[] {
+  toCheck(access: AccessCheck): readonly Bytes[] {
     return this.#isShown === undefined ? fewKeysOf(this.#table, this.id, access) : this.some();
   }
 
@@ -64,8 +64,8 @@ export class LateLease implements LeaseView {
   }
 
   /** A view of this lease with filtered keys. */
-  withKeys(isShown: (key: Bytes) => boolean): LateLease {
-    return new LateLease(this, this.#table, (key) => this.#isShown?.(key) !== false && isShown(key));
+  withKeys(isShown: (key: Bytes) => boolean): LazyLease {
+    return new LazyLease(this, this.#table, (key) => this.#isShown?.(key) !== false && isShown(key));
   }
 
   /** Computes `keys` incrementally. */
@@ -99,14 +99,14 @@ export function* slicesOfKeys(keys: readonly Bytes[]): Generator<readonly Bytes[
 
 /** Up to `max` keys of a lease in any order; none if there is no such lease. */
 export const someKeysOf = (lease: LeaseView | undefined, max: number): readonly Bytes[] =>
-  lease instanceof LateLease ? lease.some(max) : (lease?.keys.slice(0, max) ?? []);
+  lease instanceof LazyLease ? lease.some(max) : (lease?.keys.slice(0, max) ?? []);
 
 /** The keys whose check decides access to all keys of a lease; none if the lease does not exist. */
-export const keysToCheck = (lease: LeaseView | undefined, access: Right): readonly Bytes[] =>
-  lease instanceof LateLease ? lease.toCheck(access) : (lease?.keys ?? []);
+export const keysToCheck = (lease: LeaseView | undefined, access: AccessCheck): readonly Bytes[] =>
+  lease instanceof LazyLease ? lease.toCheck(access) : (lease?.keys ?? []);
 
 /** The write access of a user, valid until users or roles change. */
-export const writerOf = (auth: AuthView, user: string): Right => ({
+export const writeAccessOf = (auth: AuthView, user: string): AccessCheck => ({
   name: `${auth.revision} ${user}`,
   covers: (range) => auth.permits(user, "write", range),
 });

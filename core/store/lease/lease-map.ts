@@ -19,7 +19,7 @@ export class LeaseMap<Value> {
   readonly #shards = Array.from<Map<LeaseId, Value> | undefined>({ length: SHARDS });
 
   /** Number of entries that the next change may have to rehash. */
-  get largestPart(): number {
+  get largestShard(): number {
     return Math.max(...this.#shards.map((shard) => shard?.size ?? 0));
   }
 

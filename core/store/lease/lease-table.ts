@@ -13,7 +13,7 @@ import { leaseHash } from "../hash.ts";
 import type { RangeUnion } from "../mvcc/range-union.ts";
 import type { LeaseTable, V2Expiry, Lease, LeaseListener } from "../state-storage-port.ts";
 import { type Attached, DeletedRanges, detachWithin } from "./deleted-ranges.ts";
-import { KeySet, type Right } from "./key-set.ts";
+import { KeySet, type AccessCheck } from "./key-set.ts";
 import { LeaseMap } from "./lease-map.ts";
 import { type Page, PagedList } from "./paged-list.ts";
 
@@ -21,7 +21,7 @@ import { type Page, PagedList } from "./paged-list.ts";
 export const LEASE_TTL_SECONDS_MAX = 9_000_000_000;
 
 /** First id of leases granted by the state machine itself (2^62). Clients rarely choose such ids. */
-export const OWN_IDS_FROM = 0x4000_0000_0000_0000n;
+export const INTERNAL_IDS_FROM = 0x4000_0000_0000_0000n;
 
 /** Up to this many keys per lease, repeating an access check is as cheap as caching it. */
 const CHECKED_EACH_TIME = 8;
@@ -110,7 +110,7 @@ export class MemoryLeaseTable implements LeaseTable {
   }
 
   unusedId(seed: number): LeaseId {
-    for (let id = OWN_IDS_FROM + BigInt(seed); ; id++) {
+    for (let id = INTERNAL_IDS_FROM + BigInt(seed); ; id++) {
       const text = id.toString();
       if (this.#row(text) === undefined) return text;
     }
@@ -233,10 +233,10 @@ export class MemoryLeaseTable implements LeaseTable {
     return isSorted ? keys.list().sort() : keys.list();
   }
 
-  keysToCheck(id: LeaseId, access: Right): Bytes[] {
+  keysToCheck(id: LeaseId, access: AccessCheck): Bytes[] {
     const keys = this.#withKeys(id)?.keys;
     if (!(keys instanceof KeySet) || keys.size <= CHECKED_EACH_TIME) return this.keys(id, false);
-    const refused = keys.refusedTo(access);
+    const refused = keys.findDenied(access);
     return refused === undefined ? [] : [refused];
   }
 

@@ -4,7 +4,7 @@
 import { type Bytes, ZERO, standalone, successor } from "../../bytes/bytes.ts";
 import { type KeyRange, type KeyValue, type LeaseId, NO_LEASE } from "../command.ts";
 import { assert, verify } from "../../invariant.ts";
-import { looksFor } from "../mvcc/read-budget.ts";
+import { costOfBytes } from "../mvcc/read-budget.ts";
 import type { DeletedKeys, VersionHead, VersionStore } from "../version-store-port.ts";
 import type { LeaseTable } from "../state-storage-port.ts";
 
@@ -16,7 +16,7 @@ const OTHERS_MAX = 8;
 /** Up to this ratio of all keys and leases to deleted keys, scanning all leases is faster than looking up each key's lease. */
 const FULL_SCAN_RATIO = 32;
 
-const areMany = (keys: number, bytes: number): boolean => keys + looksFor(bytes) >= MANY_KEYS;
+const areMany = (keys: number, bytes: number): boolean => keys + costOfBytes(bytes) >= MANY_KEYS;
 
 /** Removes a TTL of v2 that has lost its key. Leases of v3 clients stay, and so do TTLs to which such a client has attached another key. */
 export function dropUnusedTtl(leases: LeaseTable, id: LeaseId): void {

@@ -10,6 +10,6 @@ export function isSharedLease(id: LeaseId): boolean {
 }
 
 /** Derives an ID from 63 random bits, avoiding the one in 2^15 that denotes a shared lease, which permissions do not protect. */
-export function ownLeaseId(random: bigint): LeaseId {
+export function unsharedLeaseId(random: bigint): LeaseId {
   return String(random >> 48n === SHARED_LEASES_FROM >> 48n ? random >> 1n : random);
 }

@@ -12,13 +12,13 @@ const REVISIONS_MAX = 4_000;
 export function changedRevisions(range: KeyRange, since: number, { blocks, tree }: StoreParts, budget: ReadBudget): number[] | undefined {
   const { from, to } = boundsOf(range);
   if (to !== null && to <= from) return [];
-  if (tree.countBetween(from, to) > budget.looksLeft / 2) return undefined;
+  if (tree.countBetween(from, to) > budget.scanLeft / 2) return undefined;
   const found = new Set<number>();
   const cursor = tree.seek(from);
   for (let newest = cursor.step(false); newest !== undefined && (to === null || cursor.key < to); newest = cursor.step(false)) {
-    if (!budget.look(1 + (cursor.key.length >>> 9))) return undefined;
+    if (!budget.scan(1 + (cursor.key.length >>> 9))) return undefined;
     for (let ref = newest; ref !== NO_REF && blocks.modRevision(ref) >= since; ref = blocks.previous(ref)) {
-      if (!budget.look() || found.add(blocks.modRevision(ref)).size > REVISIONS_MAX) return undefined;
+      if (!budget.scan() || found.add(blocks.modRevision(ref)).size > REVISIONS_MAX) return undefined;
     }
   }
   return [...found].toSorted((a, b) => a - b);

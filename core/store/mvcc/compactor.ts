@@ -8,7 +8,7 @@ import { assert } from "../../invariant.ts";
 import type { RecordParts } from "../version-store-port.ts";
 import { CompactedDeletions, type Deletion } from "./compacted-deletions.ts";
 import { LoggedRevision, refsOf } from "./logged-revision.ts";
-import { looksFor } from "./read-budget.ts";
+import { costOfBytes } from "./read-budget.ts";
 import type { StoreParts } from "./store-parts.ts";
 import { makeTombstone } from "./version.ts";
 import { NO_REF, type VersionRef } from "./version-block.ts";
@@ -140,7 +140,7 @@ export class Compactor {
     if (blocks.isLive(ref)) return cost;
     this.#host.onFree(ref);
     blocks.unlink(ref); // `#removeDead` frees it, because the log still refers to it
-    return cost + looksFor(blocks.keyBytes(ref));
+    return cost + costOfBytes(blocks.keyBytes(ref));
   }
 
   #costOfFreeing(ref: VersionRef): number {

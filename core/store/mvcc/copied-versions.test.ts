@@ -6,7 +6,7 @@ import { framesOf, sealFrames } from "../../../test/helpers/snapshot-frames.ts";
 import type { Bytes } from "../../bytes/bytes.ts";
 import { withoutVerify } from "../../invariant.ts";
 import type { Command, CommandBody } from "../command.ts";
-import { ROW_RULES } from "../state-machine-version.ts";
+import { ROW_STATE_VERSION } from "../state-machine-version.ts";
 import { readSnapshotInto } from "../snapshot/snapshot-reader.ts";
 import { ROWS, VERSIONS } from "../snapshot/snapshot.ts";
 import { StateMachine } from "../state-machine.ts";
@@ -29,7 +29,7 @@ const put = (key: string, value: string, more = {}): CommandBody => {
 
 function run(bodies: readonly CommandBody[]): StateMachine {
   const state = new StateMachine({ quotaBytes: 1e9 });
-  for (const [at, body] of [{ kind: "rules", rules: ROW_RULES } as const, ...bodies].entries())
+  for (const [at, body] of [{ kind: "rules", rules: ROW_STATE_VERSION } as const, ...bodies].entries())
     state.apply({ ...body, time: 1000 + at } as Command, { index: at + 1, term: 2 });
   return state;
 }

@@ -71,7 +71,7 @@ export function takeEach(copies: Uint8Array, sink: { version(row: VersionRow): s
   let count = 0;
   for (let at = 0; at < copies.length; count++) {
     const size = readCopy(block, at / 4, copies.length / 4, row);
-    if (size === 0) return NOT_WHOLE;
+    if (size === 0) return TRUNCATED_VERSION;
     row.keyAt = at + HEAD_BYTES;
     row.valueAt = row.keyEnd = row.keyAt + (block.words[at / 4 + 8]! & KEY_LENGTH_MASK);
     row.valueEnd = row.valueAt + block.words[at / 4 + 9]!;
@@ -86,4 +86,4 @@ export function takeEach(copies: Uint8Array, sink: { version(row: VersionRow): s
 }
 
 /** The error description for a copy that extends beyond its frame. */
-export const NOT_WHOLE = "truncated version";
+export const TRUNCATED_VERSION = "truncated version";

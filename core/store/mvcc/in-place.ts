@@ -62,7 +62,7 @@ export function valueBytesIn(range: KeyRange, { blocks, tree }: StoreParts, budg
   let bytes = 0;
   tree.everyRun(boundsOf(range), (run) => {
     for (const ref of run) {
-      if (budget?.look() === false) return false;
+      if (budget?.scan() === false) return false;
       bytes += blocks.valueBytes(ref);
     }
     return true;

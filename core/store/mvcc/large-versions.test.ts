@@ -7,7 +7,7 @@ import { type Bytes, ZERO } from "../../bytes/bytes.ts";
 import { withoutVerify } from "../../invariant.ts";
 import { deleteOp, putOp, txnOf } from "../../recipes/requests.ts";
 import type { Command, CommandBody } from "../command.ts";
-import { fewEnough, mayBeLong } from "../long-result.ts";
+import { eagerReadBudget, mayBeLong } from "../long-result.ts";
 import { writeSnapshot } from "../snapshot/snapshot-writer.ts";
 import { StateMachine } from "../state-machine.ts";
 import { sortedKeysOf } from "../watch/long-revision.ts";
@@ -129,7 +129,10 @@ test("keys sorted by large values count as a long list, even with keysOnly", () 
   const store = new MemoryVersionStore();
   for (let at = 0; at < KEYS; at++) store.put(`${at}` as Bytes, name(at), "0");
   store.commit(null, 1);
-  const { kept } = store.keepRange({ ...rangeOf(ZERO, ZERO), keysOnly: true, sortTarget: "value", sortOrder: "descend" }, fewEnough());
+  const { kept } = store.keepRange(
+    { ...rangeOf(ZERO, ZERO), keysOnly: true, sortTarget: "value", sortOrder: "descend" },
+    eagerReadBudget(),
+  );
   expect([mayBeLong([kept!]), [...kept!][0]?.key]).toEqual([true, "99"]);
 });
 

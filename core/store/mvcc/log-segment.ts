@@ -3,7 +3,7 @@ import { type Bytes, EMPTY } from "../../bytes/bytes.ts";
 import { assert } from "../../invariant.ts";
 import type { V2Action } from "../v2-tree/v2-command.ts";
 import { Authors } from "./authors.ts";
-import { CloseNumbers } from "./close-numbers.ts";
+import { DeltaArray } from "./delta-array.ts";
 import { PlainNote, plainNote } from "./logged-note.ts";
 import { type LogEntry, LoggedRevision } from "./logged-revision.ts";
 import type { VersionRef } from "./version-block.ts";
@@ -33,11 +33,11 @@ export class LogSegment {
   readonly #kinds = new Uint8Array(SEGMENT);
   /** Revisions of kind `LISTED`; null after `forget`. */
   readonly #listed: (LoggedRevision | null)[] = [];
-  readonly #times: CloseNumbers;
+  readonly #times: DeltaArray;
   /**
    * For each revision, the number of bytes that become unreachable when the store is compacted at this revision instead of the one before.
    */
-  readonly #freed = new CloseNumbers(SEGMENT);
+  readonly #freed = new DeltaArray(SEGMENT);
   #freedTotal = 0;
   #length = 0;
   /** null if no revision has an author. */
@@ -45,7 +45,7 @@ export class LogSegment {
 
   /** @param time timestamp of the first revision */
   constructor(time: number) {
-    this.#times = new CloseNumbers(SEGMENT, time - EARLIER_MS);
+    this.#times = new DeltaArray(SEGMENT, time - EARLIER_MS);
   }
 
   get freedTotal(): number {

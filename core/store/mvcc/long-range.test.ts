@@ -5,7 +5,7 @@ import { rangeOf } from "../../../test/contract/version-store-port.ts";
 import { type Bytes, successor } from "../../bytes/bytes.ts";
 import type { KeyValue, RangeRequest } from "../command.ts";
 import { StateMachine } from "../state-machine.ts";
-import { KeptKeys, LOOKS_AT_ONCE, LongRange, SLICE_LIMITS, atOnce, looksOf } from "./long-range.ts";
+import { BufferedKeys, SYNC_SCAN_MAX, LongRange, SLICE_LIMITS, syncReadBudget, keysScannedBy } from "./long-range.ts";
 import { MemoryVersionStore } from "./memory-version-store.ts";
 import { ReadBudget } from "./read-budget.ts";
 import { sortInSlices } from "./sliced-sort.ts";
@@ -111,22 +111,22 @@ describe("a long range", () => {
 
   test("has slices of limited size", () => {
     const kvs = ["12345", "1", "1", "1", "1", "123", "123"].map((value) => ({ key: value.slice(0, 1), value: value.slice(1) }) as KeyValue);
-    const slices = [...new KeptKeys(kvs, { keys: 3, bytes: 5, keysScanned: 1, bytesScanned: 1 }).slices()].map((slice) => slice.length);
+    const slices = [...new BufferedKeys(kvs, { keys: 3, bytes: 5, keysScanned: 1, bytesScanned: 1 }).slices()].map((slice) => slice.length);
     expect(slices).toEqual([1, 3, 3]);
   });
 });
 
 /** Whether a request is read in slices, as in `StateMachine.openRange`. */
 function isLong(request: RangeRequest, store: MemoryVersionStore): boolean {
-  if (looksOf(request, store) > LOOKS_AT_ONCE) return true;
-  const budget = atOnce();
+  if (keysScannedBy(request, store) > SYNC_SCAN_MAX) return true;
+  const budget = syncReadBudget();
   store.range(request, budget);
   return budget.isSpent;
 }
 
 test("keys that do not exist at the revision are skipped in slices too", () => {
   const store = new MemoryVersionStore();
-  for (let at = 0; at < 3 * LOOKS_AT_ONCE; at++) store.put(`k${at}` as Bytes, "" as Bytes, "0");
+  for (let at = 0; at < 3 * SYNC_SCAN_MAX; at++) store.put(`k${at}` as Bytes, "" as Bytes, "0");
   store.commit(null, 0);
   store.deleteRange({ key: "k" as Bytes, end: "l" as Bytes });
   for (const name of ["k", "kz"] as Bytes[]) store.put(name, "" as Bytes, "0");
@@ -154,7 +154,7 @@ test("keys that do not exist at the revision are skipped in slices too", () => {
 
 test("only requests that scan many keys are long", () => {
   const store = new MemoryVersionStore();
-  const many = LOOKS_AT_ONCE + 1;
+  const many = SYNC_SCAN_MAX + 1;
   for (let at = 0; at < many; at++) store.put(`k${at}` as Bytes, "" as Bytes, "0");
   store.commit(null, 0);
   for (let at = 0; at < many; at++) store.delete(`k${at}` as Bytes);

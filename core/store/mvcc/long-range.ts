@@ -8,7 +8,7 @@ import { type Bytes, EMPTY, ZERO, successor } from "../../bytes/bytes.ts";
 import { assert, must } from "../../invariant.ts";
 import type { KeyList, KeyRange, KeyValue, RangeRequest } from "../command.ts";
 import type { HeldRevision, VersionStore, WithoutValues } from "../version-store-port.ts";
-import { type RangePlan, isFiltered, limitOf, passes, planOf, restOf, withoutValue } from "./range-request.ts";
+import { type RangePlan, isFiltered, limitOf, passes, planOf, remainingRange, withoutValue } from "./range-request.ts";
 import { ReadBudget } from "./read-budget.ts";
 import { RANKS, type Ranked, firstInOrder } from "./sorted-keys.ts";
 import { isLive } from "./version.ts";
@@ -26,10 +26,10 @@ export interface SliceLimits {
 
 export const SLICE_LIMITS: SliceLimits = { keys: 500, bytes: 128 * 1024, keysScanned: 5_000, bytesScanned: 2 * 1024 * 1024 };
 /** A request that scans more keys, or reads more bytes, is executed in slices. Others take a millisecond or two. */
-export const LOOKS_AT_ONCE = 10_000;
-const BYTES_AT_ONCE = 4 * 1024 * 1024;
+export const SYNC_SCAN_MAX = 10_000;
+const SYNC_BYTES_MAX = 4 * 1024 * 1024;
 /** The budget of a synchronous read. A read that exceeds it is executed in slices. */
-export const atOnce = (): ReadBudget => new ReadBudget(BYTES_AT_ONCE, LOOKS_AT_ONCE);
+export const syncReadBudget = (): ReadBudget => new ReadBudget(SYNC_BYTES_MAX, SYNC_SCAN_MAX);
 
 /** Measures one element of a list. May use the length of the value, but not its content. */
 export type SizeOf = (kv: KeyValue) => number;
@@ -47,7 +47,7 @@ export interface LongList {
 }
 
 /** A list that is in memory already, such as the keys that a command has deleted. */
-export class KeptKeys implements LongList {
+export class BufferedKeys implements LongList {
   readonly #kvs: KeyList;
   readonly #limits: SliceLimits;
   size = 0;
@@ -83,7 +83,7 @@ export class LongRange implements LongList {
   readonly #plan: RangePlan;
   readonly #limits: SliceLimits;
   /** The keys of a request that sorts. */
-  #sorted: KeptKeys | null = null;
+  #sorted: BufferedKeys | null = null;
   /** Number of keys to return. */
   #length = 0;
 
@@ -117,7 +117,7 @@ export class LongRange implements LongList {
     }
     if (findsAll) this.count = found;
     this.#found(found);
-    const rest = restOf(request, last, this.more);
+    const rest = remainingRange(request, last, this.more);
     if (rest !== null) this.#held.counted(rest, this.count - this.#length);
   }
 
@@ -133,14 +133,17 @@ export class LongRange implements LongList {
     const names = yield* firstInOrder(named(this.#passing(sortTarget !== "value")), { sortOrder, limit: limitOf(this.#request) });
     this.#found(found);
     const read = (sized: false | "sized"): Generator<KeyValue, void, void> => this.#read(names, this.#request.keysOnly || sized);
-    this.#sorted = new KeptKeys({ length: names.length, [Symbol.iterator]: () => read(false), sized: () => read("sized") }, this.#limits);
+    this.#sorted = new BufferedKeys(
+      { length: names.length, [Symbol.iterator]: () => read(false), sized: () => read("sized") },
+      this.#limits,
+    );
     yield* this.#sorted.prepare(sizeOf);
     this.size = this.#sorted.size;
   }
 
   /** Rereads keys that an earlier scan found. */
   *#read(names: readonly Bytes[], keysOnly: WithoutValues): Generator<KeyValue, void, void> {
-    for (const key of names) yield this.#shown(foundAgain(this.#held, key, keysOnly));
+    for (const key of names) yield this.#shown(rereadKey(this.#held, key, keysOnly));
   }
 
   #found(keys: number): void {
@@ -200,7 +203,7 @@ export class LongRange implements LongList {
       const slice: KeyValue[] = [];
       let bytes = 0;
       let last: KeyValue | undefined;
-      for (const kv of this.#held.scan(range, { reverse, looksMax: this.#limits.keysScanned, keysOnly })) {
+      for (const kv of this.#held.scan(range, { reverse, scanMax: this.#limits.keysScanned, keysOnly })) {
         last = kv;
         if (!isLive(kv)) break; // the tombstone only reports the scan's progress
         bytes += kv.key.length + kv.value.length;
@@ -219,7 +222,7 @@ export class LongRange implements LongList {
 }
 
 /** Reads a key that was found at this revision before. @throws QuorateError compacted, only after its release */
-export function foundAgain(held: HeldRevision, key: Bytes, keyOnly: WithoutValues = false): KeyValue {
+export function rereadKey(held: HeldRevision, key: Bytes, keyOnly: WithoutValues = false): KeyValue {
   const kv = held.get === undefined ? [...held.scan({ key, end: EMPTY })][0] : held.get(key, keyOnly);
   return must(kv, () => `${JSON.stringify(key)} has vanished from revision ${held.revision}`);
 }
@@ -245,9 +248,9 @@ function before({ key }: KeyValue, range: KeyRange): KeyRange | null {
  * The number of keys that a request scans at the latest revision. For a past revision it is unknown in advance, so `syncReadBudget` limits
  * the read instead.
  */
-export function looksOf(request: RangeRequest, store: VersionStore): number {
+export function keysScannedBy(request: RangeRequest, store: VersionStore): number {
   if (request.end === EMPTY || request.countOnly || (request.revision > 0 && request.revision < store.revision)) return 1;
   const { wanted } = planOf(request);
-  if (!request.countOnly && !isFiltered(request) && wanted <= LOOKS_AT_ONCE + 1) return wanted - 1;
+  if (!request.countOnly && !isFiltered(request) && wanted <= SYNC_SCAN_MAX + 1) return wanted - 1;
   return store.count(request);
 }

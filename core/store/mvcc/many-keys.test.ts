@@ -7,7 +7,7 @@ import { putOp, txnOf } from "../../recipes/requests.ts";
 import type { Command, CommandBody, RangeRequest } from "../command.ts";
 import { readSnapshot } from "../snapshot/snapshot-reader.ts";
 import { StateMachine } from "../state-machine.ts";
-import { MANY_REFS } from "./place-runs.ts";
+import { MANY_REFS } from "./ref-runs.ts";
 import { VersionBlocks } from "./version-blocks.ts";
 
 afterEach(() => void vi.restoreAllMocks());

@@ -22,7 +22,7 @@ import {
   type RangeRequest,
   type RangeResult,
 } from "../command.ts";
-import { fewEnough } from "../long-result.ts";
+import { eagerReadBudget } from "../long-result.ts";
 import type { StateVersions } from "../state-storage-port.ts";
 import type { V2Note } from "../v2-tree/v2-command.ts";
 import type {
@@ -45,15 +45,15 @@ import type { CompactedDeletions } from "./compacted-deletions.ts";
 import { type CompactedChanges, Compactor } from "./compactor.ts";
 import { CountedTree, type LazyKeys } from "./counted-tree.ts";
 import { type FrozenVersions, freezeParts, versionsFrom } from "./frozen-versions.ts";
-import { keptRange, refsFor } from "./kept-range.ts";
+import { lazyRange, refsFor } from "./lazy-range.ts";
 import { KeyHistories } from "./key-histories.ts";
 import { allPass, valueBytesIn } from "./in-place.ts";
 import { type KeyBounds, boundsOf } from "./key-range.ts";
 import { PastCounts, type PendingRefs } from "./past-counts.ts";
 import { PendingPositions } from "./pending-positions.ts";
-import { RefRuns } from "./place-runs.ts";
-import { readLineEnd, wantsLineEnd } from "./wait-queue-end.ts";
-import { type RangeSource, answerRange, answerSingle, isFiltered, passesAt, restOf } from "./range-request.ts";
+import { RefRuns } from "./ref-runs.ts";
+import { readWaitQueueEnd, wantsWaitQueueEnd } from "./wait-queue-end.ts";
+import { type RangeSource, executeRange, executeSingle, isFiltered, passesAt, remainingRange } from "./range-request.ts";
 import { LoggedRevision, entryOf, noteOf, refsOf } from "./logged-revision.ts";
 import { RevisionLog } from "./revision-log.ts";
 import type { LoadedVersions, StoreParts } from "./store-parts.ts";
@@ -200,17 +200,17 @@ export class MemoryVersionStore implements StateVersions {
   }
 
   *#scan({ from, to }: KeyBounds, past: number | null, options: OwnScanOptions = {}, budget?: ReadBudget): Generator<KeyValue, void, void> {
-    const { reverse = false, looksMax = Infinity, keysOnly, request } = options;
+    const { reverse = false, scanMax = Infinity, keysOnly, request } = options;
     if (to !== null && to <= from) return;
     const cursor = reverse ? this.#parts.tree.seekBefore(to) : this.#parts.tree.seek(from);
     let scanned = 0;
     for (let entry = cursor.step(past === null); entry !== undefined; entry = cursor.step(past === null)) {
       if (reverse ? cursor.key < from : to !== null && cursor.key >= to) return;
-      if (past !== null && budget?.look() === false) return;
+      if (past !== null && budget?.scan() === false) return;
       const kv = this.#read(cursor.key, entry, past, request ?? keysOnly);
       scanned++;
       if (kv !== undefined) yield kv;
-      else if (scanned >= looksMax) yield makeTombstone(cursor.key, past ?? this.#revision);
+      else if (scanned >= scanMax) yield makeTombstone(cursor.key, past ?? this.#revision);
     }
   }
 
@@ -229,7 +229,7 @@ export class MemoryVersionStore implements StateVersions {
     const cursor = this.#parts.tree.seek(from);
     for (let entry = cursor.step(past === null); entry !== undefined; entry = cursor.step(past === null)) {
       if (to !== null && cursor.key >= to) break;
-      if (past !== null && budget?.look() === false) break;
+      if (past !== null && budget?.scan() === false) break;
       const kv = this.#read(cursor.key, entry, past);
       if (kv === undefined) continue;
       if (budget?.take(kv.key.length + kv.value.length) === false || found.push(kv) === max) break;
@@ -237,14 +237,14 @@ export class MemoryVersionStore implements StateVersions {
     return found;
   }
 
-  keep(range: KeyRange, atOnce = fewEnough()): KeyList {
+  keep(range: KeyRange, atOnce = eagerReadBudget()): KeyList {
     const { blocks, tree } = this.#parts;
     const runs = new RefRuns();
     tree.everyRun(boundsOf(range), (run) => (runs.add(run), true));
     const refs = runs.joined();
     if (!Array.isArray(refs)) return blocks.keep(refs);
     const size = (): number => refs.reduce((bytes, ref) => bytes + blocks.bytes(ref) - VERSION_OVERHEAD_BYTES, 0);
-    const areFew = refs.length === 0 || (refs.length <= atOnce.looksLeft && atOnce.takeAll(refs.length, size()));
+    const areFew = refs.length === 0 || (refs.length <= atOnce.scanLeft && atOnce.takeAll(refs.length, size()));
     return areFew ? refs.map((ref) => blocks.read(ref)) : blocks.keep(refs);
   }
 
@@ -271,16 +271,16 @@ export class MemoryVersionStore implements StateVersions {
 
   range(request: RangeRequest, budget?: ReadBudget): RangeResult {
     const past = request.revision > 0 ? this.#past(request.revision) : null;
-    if (request.end === EMPTY) return answerSingle(request, this.#newestOrAt(request.key, past, request), budget);
+    if (request.end === EMPTY) return executeSingle(request, this.#newestOrAt(request.key, past, request), budget);
     const bounds = boundsOf(request);
     const source: RangeSource = {
       count: () => this.#count(request, past, budget),
       first: (max) => this.#collect(bounds, past, max, budget),
       scan: (reverse) => this.#scan(bounds, past, { reverse, request }, budget),
-      found: past === null && wantsLineEnd(request) ? () => readLineEnd(this.#parts, request, budget) : undefined,
+      found: past === null && wantsWaitQueueEnd(request) ? () => readWaitQueueEnd(this.#parts, request, budget) : undefined,
     };
-    const result = answerRange(request, source, budget);
-    const rest = past === null || budget?.isTooLong === true ? null : restOf(request, result.kvs.at(-1), result.more);
+    const result = executeRange(request, source, budget);
+    const rest = past === null || budget?.isTooLong === true ? null : remainingRange(request, result.kvs.at(-1), result.more);
     if (rest !== null) this.#counts.remember(rest, past!, result.count - result.kvs.length);
     return result;
   }
@@ -289,10 +289,10 @@ export class MemoryVersionStore implements StateVersions {
     const past = request.revision > 0 ? this.#past(request.revision) : null;
     if (request.countOnly) return this.range(request);
     const { blocks, tree, histories } = this.#parts;
-    return keptRange(request, { blocks, tree, histories, past, count: () => this.#count(request, past)! }, atOnce);
+    return lazyRange(request, { blocks, tree, histories, past, count: () => this.#count(request, past)! }, atOnce);
   }
 
-  lookFor(request: RangeRequest, budget: ReadBudget): void {
+  chargeScan(request: RangeRequest, budget: ReadBudget): void {
     const past = request.revision > 0 ? this.#past(request.revision) : null;
     if (!request.countOnly) refsFor(request, { ...this.#parts, past }, budget);
     if (past !== null && (request.countOnly || request.limit > 0 || isFiltered(request))) this.#count(request, past, budget);
@@ -352,7 +352,7 @@ export class MemoryVersionStore implements StateVersions {
   }
 
   prepareDeletion(keys: number): Iterable<void> {
-    return this.#parts.blocks.touchAhead(keys * HEAD_BYTES);
+    return this.#parts.blocks.prefault(keys * HEAD_BYTES);
   }
 
   /** Bulk form of `#addTombstone`. See `VersionBlocks.addTombstones`. */

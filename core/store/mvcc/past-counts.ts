@@ -9,8 +9,8 @@ import type { LazyKeys } from "./counted-tree.ts";
 import { type KeyBounds, boundsOf, isInRange } from "./key-range.ts";
 import { LoggedRevision, refsOf } from "./logged-revision.ts";
 import type { StoreParts } from "./store-parts.ts";
-import { KnownCounts } from "./known-counts.ts";
-import { ReadBudget, looksFor } from "./read-budget.ts";
+import { CountCache } from "./count-cache.ts";
+import { ReadBudget, costOfBytes } from "./read-budget.ts";
 import { NO_REF, type VersionRef } from "./version-block.ts";
 
 /** Number of keys that are counted in one step. It takes less than a millisecond. */
@@ -29,7 +29,7 @@ export interface PendingRefs {
 
 export class PastCounts {
   readonly #parts: StoreParts;
-  readonly #cache = new KnownCounts();
+  readonly #cache = new CountCache();
   /** Number of entries of the log examined since the start, for tests of efficiency. */
   visited = 0;
 
@@ -86,7 +86,7 @@ export class PastCounts {
     let count = 0;
     let rest: Bytes | null = null;
     const visit = (leaf: LazyKeys<VersionRef>, newest: VersionRef): boolean => {
-      if (budget?.look() === false) {
+      if (budget?.scan() === false) {
         rest = leaf.keyFor(newest);
         return false;
       }
@@ -102,7 +102,7 @@ export class PastCounts {
   #hasFewChanges(past: number, revision: number, present: number, budget?: ReadBudget): boolean {
     const asWholeIndex = budget === undefined ? Math.max(STEP_KEYS, this.#parts.tree.size / CHANGE_COST) : Infinity;
     const most = Math.min(CHANGES_PER_KEY * present, asWholeIndex);
-    if (budget !== undefined && revision - past > budget.looksLeft) return true; // both methods exceed the budget
+    if (budget !== undefined && revision - past > budget.scanLeft) return true; // both methods exceed the budget
     let changes = 0;
     for (let at = past + 1; at <= revision && changes <= most; at++) changes += refsOf(this.#parts.log.entry(at)).length;
     return changes <= most;
@@ -115,13 +115,13 @@ export class PastCounts {
     const prefixBytes = Math.max(range.key.length, range.end.length) + 1;
     let change = 0;
     const add = (refs: readonly VersionRef[], twice: boolean) => {
-      if (budget?.look(refs.length) === false) return;
+      if (budget?.scan(refs.length) === false) return;
       this.visited += refs.length;
       for (const ref of refs) {
         const version = blocks.version(ref);
         if (version > 1) continue;
         const key = blocks.key(ref, prefixBytes);
-        if (budget?.look(looksFor(key.length)) === false) return;
+        if (budget?.scan(costOfBytes(key.length)) === false) return;
         if (!isInRange(key, range)) continue;
         const previous = twice ? blocks.previous(ref) : NO_REF;
         if (!twice) change += version === 1 ? 1 : -1;

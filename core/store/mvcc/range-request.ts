@@ -77,7 +77,7 @@ export function planOf(request: RangeRequest): RangePlan {
 }
 
 /** Executes a request for a single key. */
-export function answerSingle(request: RangeRequest, kv: KeyValue | undefined, budget?: ReadBudget): RangeResult {
+export function executeSingle(request: RangeRequest, kv: KeyValue | undefined, budget?: ReadBudget): RangeResult {
   if (kv === undefined) return { kvs: [], more: false, count: 0 };
   if (request.countOnly || !passes(kv, request)) return { kvs: [], more: false, count: 1 };
   if (budget?.take(kv.key.length + kv.value.length) === false) return { kvs: [], more: true, count: 1 };
@@ -95,7 +95,7 @@ function filtered(request: RangeRequest, source: RangeSource, { reverse, wanted 
 }
 
 /** Executes a request for a range of keys. */
-export function answerRange(request: RangeRequest, source: RangeSource, budget?: ReadBudget): RangeResult {
+export function executeRange(request: RangeRequest, source: RangeSource, budget?: ReadBudget): RangeResult {
   if (request.countOnly) return { kvs: [], more: false, count: source.count() ?? 0 };
   const limit = limitOf(request);
   const hasFilter = isFiltered(request);
@@ -120,7 +120,7 @@ export function answerRange(request: RangeRequest, source: RangeSource, budget?:
  * The range that remains after one page, which a paginating client requests next.
  * @returns null if its key count cannot be derived from the count of the whole range
  */
-export function restOf(request: RangeRequest, last: KeyValue | undefined, more: boolean): KeyRange | null {
+export function remainingRange(request: RangeRequest, last: KeyValue | undefined, more: boolean): KeyRange | null {
   const isInOrder = request.sortTarget === "key" && request.sortOrder !== "descend" && !isFiltered(request);
   return more && last !== undefined && isInOrder ? { key: successor(last.key), end: request.end } : null;
 }

@@ -37,12 +37,12 @@ export class ReadBudget {
   }
 
   /** Number of keys that may still be scanned. Negative once the budget is exceeded. */
-  get looksLeft(): number {
+  get scanLeft(): number {
     return this.#scanLeft;
   }
 
   /** Charges scanned keys. @returns false if they exceed the remaining budget */
-  look(keys = 1): boolean {
+  scan(keys = 1): boolean {
     this.#scanLeft -= keys;
     if (this.#scanLeft < 0) this.isSpent = this.isTooLong = true;
     return !this.isTooLong;
@@ -57,7 +57,7 @@ export const fewKeys = (): ReadBudget => new ReadBudget(FEW_BYTES, FEW_KEYS);
 /** Reading this many bytes costs as much as scanning a key. */
 const BYTES_PER_COST = 512;
 /** The cost of reading bytes, in keys scanned. */
-export const looksFor = (bytes: number): number => Math.floor(bytes / BYTES_PER_COST);
+export const costOfBytes = (bytes: number): number => Math.floor(bytes / BYTES_PER_COST);
 
 /** Cuts work on keys into slices, in which a long key counts as several. */
 export class KeySlices {
@@ -71,7 +71,7 @@ export class KeySlices {
 
   /** Counts a key of this length. @returns whether the slice ends with it */
   endsWith(bytes: number): boolean {
-    this.#spent += 1 + looksFor(bytes);
+    this.#spent += 1 + costOfBytes(bytes);
     if (this.#spent < this.#costMax) return false;
     this.#spent = 0;
     return true;

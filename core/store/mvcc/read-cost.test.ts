@@ -10,7 +10,7 @@ import { MemoryLeaseTable } from "../lease/lease-table.ts";
 import { LeasedKeys } from "../lease/leased-keys.ts";
 import { isLong, listsOf } from "../long-result.ts";
 import { StateMachine } from "../state-machine.ts";
-import { KeptVersions } from "./kept-versions.ts";
+import { LazyVersions } from "./lazy-versions.ts";
 import { MemoryVersionStore } from "./memory-version-store.ts";
 import { executeDelete } from "./transaction.ts";
 import { VersionBlocks } from "./version-blocks.ts";
@@ -159,7 +159,7 @@ test("many keys are deleted without reading any of them, unless they are watched
 
 test("many or large deleted keys are read on demand, even after they are freed", () => {
   const reads = vi.spyOn(VersionBlocks.prototype, "read");
-  const later = vi.spyOn(KeptVersions.prototype, Symbol.iterator);
+  const later = vi.spyOn(LazyVersions.prototype, Symbol.iterator);
   for (const [keys, value] of [
     [1_500, "v"],
     [3, "v".repeat(1_000_000)],

@@ -25,7 +25,7 @@ const NUMBER_CHARS = 20;
  * would delete about as much as it writes. Recipes may also update their small values, such as the state of a queue or the status of an
  * instance that is about to leave.
  */
-export function isRelief(request: TxnRequest, store: VersionStore): boolean {
+export function isSpaceFreeing(request: TxnRequest, store: VersionStore): boolean {
   return isMove(request) && !addsData(planTxn(request, store), store);
 }
 

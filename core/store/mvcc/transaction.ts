@@ -38,12 +38,12 @@ import {
   type TxnResult,
 } from "../command.ts";
 import type { LeasedKeys } from "../lease/leased-keys.ts";
-import { deletedResult, fewEnough } from "../long-result.ts";
+import { deletedResult, eagerReadBudget } from "../long-result.ts";
 import type { LeaseTable } from "../state-storage-port.ts";
 import type { VersionStore } from "../version-store-port.ts";
 import { holds } from "./comparison.ts";
 import { checkDuplicates } from "./duplicate-keys.ts";
-import { LOOKS_AT_ONCE, LongRange, atOnce, looksOf } from "./long-range.ts";
+import { SYNC_SCAN_MAX, LongRange, syncReadBudget, keysScannedBy } from "./long-range.ts";
 import { type ReadBudget, fewKeys } from "./read-budget.ts";
 
 /** The state on which requests are executed. */
@@ -222,15 +222,15 @@ export interface LongRangeOp {
 /** Executes a transaction that only reads, unless its ranges take long. @throws QuorateError futureRevision, compacted */
 export function openTxn(request: TxnRequest, context: TransactionContext): TxnResult | LongTxn {
   const plan = checkedPlan(request, context);
-  if (costOfPlan(plan, context.store) > LOOKS_AT_ONCE) return openPlan(plan, context.store);
-  const budget = atOnce();
+  if (costOfPlan(plan, context.store) > SYNC_SCAN_MAX) return openPlan(plan, context.store);
+  const budget = syncReadBudget();
   const result = runPlan(plan, { context, appends: 0, few: null, budget });
   return budget.isSpent ? openPlan(plan, context.store) : result;
 }
 
 function costOfPlan({ operations, nested }: Plan, store: VersionStore): number {
   let cost = nested.reduce((sum, plan) => sum + costOfPlan(plan, store), 0);
-  for (const operation of operations) if (operation.op === "range") cost += looksOf(operation, store);
+  for (const operation of operations) if (operation.op === "range") cost += keysScannedBy(operation, store);
   return cost;
 }
 
@@ -310,7 +310,7 @@ function runOperation(operation: Exclude<Operation, { op: "txn" }>, run: Run) {
     case "append":
       return writeAppend(operation, run.appends++, context);
     case "delete":
-      return executeDelete(operation, context, operation.prevKv ? (run.deleted ??= fewEnough()) : undefined);
+      return executeDelete(operation, context, operation.prevKv ? (run.deleted ??= eagerReadBudget()) : undefined);
   }
 }
 

@@ -3,7 +3,7 @@ import { rangeOf } from "../../../test/contract/version-store-port.ts";
 import type { Bytes } from "../../bytes/bytes.ts";
 import type { Compare, Operation, RangeRequest, TxnRequest } from "../command.ts";
 import { MemoryVersionStore } from "./memory-version-store.ts";
-import { checkEffort, effortOf, isLight } from "./txn-cost.ts";
+import { checkTxnCost, txnCost, isLight } from "./txn-cost.ts";
 import { VersionBlocks } from "./version-blocks.ts";
 
 test("the keys that a transaction scans are limited, unless it scans each only once", () => {
@@ -14,14 +14,14 @@ test("the keys that a transaction scans are limited, unless it scans each only o
   const compare: Compare = { key: "k" as Bytes, end: "l" as Bytes, target: "version", operator: "greater", value: 0 };
   const refused = (request: Partial<TxnRequest>, isExecuted = true): string => {
     try {
-      checkEffort({ compare: [], success: [], failure: [], ...request }, isExecuted, store);
+      checkTxnCost({ compare: [], success: [], failure: [], ...request }, isExecuted, store);
       return "none";
     } catch (error) {
       return (error as { reason: string }).reason;
     }
   };
   const many = <T>(count: number, one: T): T[] => Array.from({ length: count }, () => one);
-  const cost = (request: Partial<TxnRequest>): number => effortOf({ compare: [], success: [], failure: [], ...request }, store);
+  const cost = (request: Partial<TxnRequest>): number => txnCost({ compare: [], success: [], failure: [], ...request }, store);
   expect(cost({ compare: [compare], success: [all], failure: [{ ...all, limit: 100 }] })).toBe(120_000);
   expect(cost({ success: many(3, { ...all, limit: 100 }) })).toBe(303);
   expect(cost({ success: [{ ...all, end: "k10" as Bytes, limit: 1_000 }] })).toBe(2);
@@ -72,7 +72,7 @@ test("short ranges count if there are more than a transaction has without nestin
   store.commit(null, 0);
   const check = (count: number, one: Compare | Operation) => (): void => {
     const list = Array.from({ length: count }, () => one);
-    checkEffort({ compare: [], success: [], failure: [], ["op" in one ? "success" : "compare"]: list }, true, store);
+    checkTxnCost({ compare: [], success: [], failure: [], ["op" in one ? "success" : "compare"]: list }, true, store);
   };
   const compare: Compare = { key: "k" as Bytes, end: "l" as Bytes, target: "value", operator: "notEqual", value: "v" as Bytes };
   for (const one of [compare, { op: "range", ...rangeOf("k", "l") }, { op: "range", ...rangeOf("k", "z", { limit: 999 }) }] as const) {

@@ -32,7 +32,7 @@ const isRead = (scan: Scan): scan is Extract<Scan, RangeRequest> => "op" in scan
  * @param isExecuted whether the operations run synchronously, and not only the comparisons
  * @throws QuorateError tooManyKeys
  */
-export function checkEffort(request: TxnRequest, isExecuted: boolean, store: VersionStore): void {
+export function checkTxnCost(request: TxnRequest, isExecuted: boolean, store: VersionStore): void {
   if (!hasRanges(request)) return;
   const branches = scansOf(request, isExecuted);
   const scans = sumScans(branches, () => 1);
@@ -58,14 +58,14 @@ export function checkEffort(request: TxnRequest, isExecuted: boolean, store: Ver
  * A fast estimate of the keys that a write transaction scans. 0 for SQL stores, where counting costs as much as scanning and the platform
  * schedules requests.
  */
-export function effortOf(request: TxnRequest, store: VersionStore): number {
-  if (store.lookFor === undefined || !hasRanges(request)) return 0;
+export function txnCost(request: TxnRequest, store: VersionStore): number {
+  if (store.chargeScan === undefined || !hasRanges(request)) return 0;
   return sumScans(scansOf(request, true), (scan) => {
     if (!isRead(scan)) return scansMore(scan, store) ? keysOf(scan, store) : 1;
     if (!isSearch(scan, store)) return Math.min(keysOf(scan, store), store.count(scan));
     const trial = new ReadBudget(0, TRIAL_KEYS);
-    store.lookFor!(scan, trial);
-    if (!trial.isTooLong) return TRIAL_KEYS - trial.looksLeft;
+    store.chargeScan!(scan, trial);
+    if (!trial.isTooLong) return TRIAL_KEYS - trial.scanLeft;
     return Math.max(store.count(scan), scan.revision > 0 ? UNKNOWN_KEYS : 0);
   });
 }
@@ -77,16 +77,16 @@ export function isLight(request: TxnRequest | RangeRequest, store: VersionStore)
   const fits = (one: TxnRequest | RangeRequest): boolean => {
     if ("compare" in one) {
       if ((parts += one.compare.length + one.success.length + one.failure.length) > FEW_KEYS) return false;
-      const isFew = (compare: Compare): boolean => !isRange(compare) || !scansMore(compare, store) || budget.look(keysOf(compare, store));
+      const isFew = (compare: Compare): boolean => !isRange(compare) || !scansMore(compare, store) || budget.scan(keysOf(compare, store));
       const isFit = (operation: Operation): boolean => (operation.op !== "txn" && operation.op !== "range") || fits(operation);
       return one.compare.every(isFew) && one.success.every(isFit) && one.failure.every(isFit);
     }
     if (one.revision > 0 && !isRetained(one, store)) return true; // the request will fail
     if (store.keepRange !== undefined) {
-      store.lookFor?.(one, budget);
+      store.chargeScan?.(one, budget);
       return !budget.isSpent && store.keepRange(one, values).kept === undefined; // reads no large value
     }
-    if (isRange(one) && !budget.look(keysOf({ ...one, op: "range" }, store))) return false;
+    if (isRange(one) && !budget.scan(keysOf({ ...one, op: "range" }, store))) return false;
     for (const { value } of store.range(one, budget).kvs) bytes += value.length;
     return !budget.isSpent && bytes <= FEW_BYTES;
   };
@@ -144,10 +144,10 @@ const isSearch = (read: RangeRequest, store: VersionStore): boolean => (read.rev
 /** @param searches budget for trial scans. Without it, the result holds only for the latest revision */
 function keysOf(scan: Scan, store: VersionStore, searches?: ReadBudget): number {
   if (!isRead(scan)) return store.count(scan) * weightOf(scan);
-  if (searches !== undefined && store.lookFor !== undefined && isSearch(scan, store)) {
-    const before = searches.looksLeft;
-    if (!searches.isTooLong) store.lookFor(scan, searches);
-    return before - searches.looksLeft;
+  if (searches !== undefined && store.chargeScan !== undefined && isSearch(scan, store)) {
+    const before = searches.scanLeft;
+    if (!searches.isTooLong) store.chargeScan(scan, searches);
+    return before - searches.scanLeft;
   }
   const isPast = searches !== undefined && scan.revision > 0 && isRetained(scan, store);
   if (scan.countOnly && !isPast) return 1;

@@ -74,7 +74,7 @@ export class Block implements ValueMemory {
   /** Number of bytes of versions that exist. */
   used = 0;
   /** Whether a `LazyVersions` list may read the block after it is freed. */
-  isKept = false;
+  isRetained = false;
 
   constructor(bytes: number) {
     const memory = newMemory(bytes);
@@ -85,19 +85,19 @@ export class Block implements ValueMemory {
 
   /** Frees the memory without waiting for garbage collection, where possible. */
   free(): void {
-    if (this.isKept) return;
+    if (this.isRetained) return;
     freeMemory(this.words.buffer);
   }
 }
 
 /** All fields of a version except key and value. */
-export interface VersionFacts extends VersionNumbers {
+export interface VersionMetadata extends VersionNumbers {
   readonly lease: LeaseId;
   readonly contentType?: Bytes | undefined;
 }
 
 /** The bytes that a version needs in a block, before they are rounded up. */
-export function sizeOf({ lease, contentType }: VersionFacts, keyLength: number, valueLength: number): number {
+export function sizeOf({ lease, contentType }: VersionMetadata, keyLength: number, valueLength: number): number {
   const typeLength = contentType === undefined ? 0 : TYPE_LENGTH_BYTES + contentType.length;
   return HEAD_BYTES + keyLength + valueLength + (lease === NO_LEASE ? 0 : lease.length) + typeLength;
 }
@@ -106,7 +106,7 @@ export function sizeOf({ lease, contentType }: VersionFacts, keyLength: number, 
 const highWord = (value: number): number => (value < WORD ? 0 : Math.floor(value / WORD));
 
 /** Writes a version from this word on, except for its key, its value, its hash and its links. */
-export function writeVersionHead({ words, bytes }: Block, word: number, kv: VersionFacts, keyLength: number, valueLength: number): void {
+export function writeVersionHead({ words, bytes }: Block, word: number, kv: VersionMetadata, keyLength: number, valueLength: number): void {
   const { modRevision, createRevision, version, lease, contentType } = kv;
   const leaseLength = lease === NO_LEASE ? 0 : lease.length;
   assert(leaseLength <= LEASE_LENGTH_MAX, () => `the id of a lease has ${leaseLength} characters`);

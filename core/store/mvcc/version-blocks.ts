@@ -17,9 +17,9 @@ import { type KeyValue, type LeaseId, NO_LEASE } from "../command.ts";
 import type { VersionHead, WithoutValues } from "../version-store-port.ts";
 import { isSameContent } from "../same-content.ts";
 import { readCopy } from "./copied-versions.ts";
-import { type KeptForm, KeptVersions } from "./kept-versions.ts";
-import type { VersionRefs } from "./place-runs.ts";
-import { looksFor } from "./read-budget.ts";
+import { type LazyVersionsOptions, LazyVersions } from "./lazy-versions.ts";
+import type { VersionRefs } from "./ref-runs.ts";
+import { costOfBytes } from "./read-budget.ts";
 import { HASH_SEED, type ReadVersion, VERSION_OVERHEAD_BYTES, hashPart } from "./version.ts";
 import type { VersionRow } from "./version-row.ts";
 import {
@@ -303,7 +303,7 @@ export class VersionBlocks {
    * Pre-faults the pages for this many further bytes, in steps. The first write to a page is a hundred times slower than later ones, which
    * dominates the time of a large deletion.
    */
-  *touchAhead(bytes: number): Generator<void, void, void> {
+  *prefault(bytes: number): Generator<void, void, void> {
     for (let ahead = 0; ahead < Math.min(bytes, this.#nextBytes); ahead += PAGE_BYTES) {
       const newest = this.#blocks[this.#newest];
       if (newest === undefined) return;
@@ -448,16 +448,16 @@ export class VersionBlocks {
   }
 
   /** Returns a lazy list of versions that stays readable even after they are removed. */
-  keep(refs: VersionRefs, form?: KeptForm): KeptVersions {
+  keep(refs: VersionRefs, form?: LazyVersionsOptions): LazyVersions {
     const blocks = new Map<number, Block>();
     const isSeen = new Uint8Array(this.#blocks.length);
     for (let at = 0; at < refs.length; at++) isSeen[refs[at]! >>> POSITION_BITS] = 1;
     for (const [number, block] of this.#blocks.entries()) {
       if (block === undefined || isSeen[number] === 0) continue;
-      block.isKept = true;
+      block.isRetained = true;
       blocks.set(number, block);
     }
-    return new KeptVersions(refs, blocks, form);
+    return new LazyVersions(refs, blocks, form);
   }
 
   // ---- removing
@@ -534,7 +534,7 @@ export class VersionBlocks {
       visited++;
       if ((block.words[word + 8]! & REMOVED) !== 0) continue;
       this.#move(number * POSITIONS + (word >>> 1), size, moved);
-      visited += looksFor(size);
+      visited += costOfBytes(size);
     }
     return visited;
   }

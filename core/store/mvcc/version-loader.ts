@@ -14,7 +14,7 @@ import type { LoadedVersions } from "./store-parts.ts";
 import { entryOf } from "./logged-revision.ts";
 import { RevisionLog } from "./revision-log.ts";
 import { VERSION_OVERHEAD_BYTES, versionHash } from "./version.ts";
-import { NOT_WHOLE, SAME_KEY_WORD, writesCopies } from "./copied-versions.ts";
+import { TRUNCATED_VERSION, SAME_KEY_WORD, writesCopies } from "./copied-versions.ts";
 import {
   HEAD_BYTES,
   HEAD_WORDS,
@@ -151,7 +151,7 @@ export class VersionLoader implements VersionSink<LoadedVersions> {
         if (left === 0) break;
       }
       const size = blocks.readCopy(ref, left, row);
-      if (size === 0) return NOT_WHOLE;
+      if (size === 0) return TRUNCATED_VERSION;
       const order = this.#last === NO_REF ? -1 : blocks.compareKeys(this.#last, ref);
       const wrong = faultOf(row, this.#lastRevision, order < 0, this.#options);
       if (wrong !== null) return wrong;

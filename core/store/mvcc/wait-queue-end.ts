@@ -10,7 +10,7 @@ import type { StoreParts } from "./store-parts.ts";
 import { NO_REF, type VersionRef } from "./version-block.ts";
 
 /** Whether a request selects only the key that was created or modified first, or last. */
-export const wantsLineEnd = ({ limit, sortTarget, sortOrder }: RangeRequest): boolean =>
+export const wantsWaitQueueEnd = ({ limit, sortTarget, sortOrder }: RangeRequest): boolean =>
   limit === 1 && sortOrder !== "none" && (sortTarget === "create" || sortTarget === "mod");
 
 /**
@@ -18,7 +18,11 @@ export const wantsLineEnd = ({ limit, sortTarget, sortOrder }: RangeRequest): bo
  * @param budget charged for each key that passes the filters, as if all were read
  * @returns that key, followed by one other matching key if there is any
  */
-export function lineEnd({ blocks, tree }: Pick<StoreParts, "blocks" | "tree">, request: RangeRequest, budget?: ReadBudget): VersionRef[] {
+export function waitQueueEnd(
+  { blocks, tree }: Pick<StoreParts, "blocks" | "tree">,
+  request: RangeRequest,
+  budget?: ReadBudget,
+): VersionRef[] {
   const sign = request.sortOrder === "descend" ? -1 : 1;
   const byCreation = request.sortTarget === "create";
   let best: VersionRef = NO_REF;
@@ -43,5 +47,5 @@ export function lineEnd({ blocks, tree }: Pick<StoreParts, "blocks" | "tree">, r
 }
 
 /** Decodes the result of `waitQueueEnd`. The second key only signals `more`, and has no value. */
-export const readLineEnd = (parts: StoreParts, request: RangeRequest, budget: ReadBudget | undefined): KeyValue[] =>
-  lineEnd(parts, request, budget).map((ref, at) => parts.blocks.read(ref, undefined, at > 0));
+export const readWaitQueueEnd = (parts: StoreParts, request: RangeRequest, budget: ReadBudget | undefined): KeyValue[] =>
+  waitQueueEnd(parts, request, budget).map((ref, at) => parts.blocks.read(ref, undefined, at > 0));

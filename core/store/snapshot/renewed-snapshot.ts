@@ -8,7 +8,7 @@ import { VersionStream } from "../mvcc/version-stream.ts";
 import type { VersionTotals } from "../mvcc/version-totals.ts";
 import { type PackedVersion, newestOf } from "../packed-version.ts";
 import { snapshotHash } from "./snapshot-reader.ts";
-import type { SnapshotContent, SnapshotPlace, SnapshotState } from "./snapshot.ts";
+import type { SnapshotContent, SnapshotPosition, SnapshotState } from "./snapshot.ts";
 
 /** A saved state with only the totals of its versions. */
 export type SavedTotals = SnapshotState<VersionTotals>;
@@ -31,7 +31,7 @@ export interface SavedRows {
 export function renewedSnapshot(
   saved: SavedTotals,
   rows: SavedRows,
-  position: SnapshotPlace,
+  position: SnapshotPosition,
   bump: number,
 ): SnapshotContent & { readonly hash: number } {
   const { versions: totals, leases, sessions, auth, namespaces } = saved;
@@ -44,7 +44,7 @@ export function renewedSnapshot(
   );
   const hashes = within.map(([name, { hash }]) => [name, hash] as const);
   return {
-    place: position,
+    position,
     versions: new VersionStream({
       revision,
       compactedRevision,

@@ -5,7 +5,7 @@ import type { OrderedRecord } from "../mvcc/frozen-versions.ts";
 import { VersionRow } from "../mvcc/version-row.ts";
 import type { PackedVersion } from "../packed-version.ts";
 import type { SavedRows } from "./renewed-snapshot.ts";
-import { type Frame, FrameCutter } from "./snapshot-frames.ts";
+import { type Frame, FrameSplitter } from "./snapshot-frames.ts";
 import { RevisionReader, readVersion } from "./snapshot-rows.ts";
 import { NAMESPACE, ORDER, REVISIONS, VERSIONS } from "./snapshot.ts";
 
@@ -77,7 +77,7 @@ export class SnapshotCursor implements SavedRows {
 }
 
 function* framesOf(chunks: Iterable<Uint8Array>): Generator<Frame, void, void> {
-  const cutter = new FrameCutter();
+  const cutter = new FrameSplitter();
   for (const chunk of chunks) {
     cutter.add(chunk);
     for (let frame = cutter.next(); frame !== undefined; frame = cutter.next()) yield frame;

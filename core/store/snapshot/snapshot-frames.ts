@@ -13,7 +13,7 @@ export interface Frame {
 }
 
 /** Splits a stream into frames. Only frames that span chunks are copied, into a reused buffer. */
-export class FrameCutter {
+export class FrameSplitter {
   #buffer: Uint8Array = new Uint8Array(0);
   /** Holds the unread bytes: either `#buffer` or the last chunk. */
   #held: Uint8Array = this.#buffer;

@@ -10,14 +10,14 @@ import { type Alarm, NO_LEASE } from "../command.ts";
 import { namespacesHash, stateHash } from "../hash.ts";
 import { LEASE_TTL_SECONDS_MAX, MemoryLeaseTable } from "../lease/lease-table.ts";
 import { CompactedDeletions } from "../mvcc/compacted-deletions.ts";
-import { NOT_WHOLE, takeEach } from "../mvcc/copied-versions.ts";
+import { TRUNCATED_VERSION, takeEach } from "../mvcc/copied-versions.ts";
 import type { LoadedVersions } from "../mvcc/store-parts.ts";
 import { UNIT_BYTES } from "../mvcc/version-block.ts";
 import { VersionLoader, type VersionLoaderOptions, type VersionSink } from "../mvcc/version-loader.ts";
 import { VersionRow } from "../mvcc/version-row.ts";
-import { FIRST_RULES, RULES } from "../state-machine-version.ts";
+import { FIRST_STATE_VERSION, LATEST_STATE_VERSION } from "../state-machine-version.ts";
 import { MemorySessionTable } from "../sessions.ts";
-import { type Frame, FrameCutter } from "./snapshot-frames.ts";
+import { type Frame, FrameSplitter } from "./snapshot-frames.ts";
 import { RevisionReader, readVersion } from "./snapshot-rows.ts";
 import {
   ALARMS,
@@ -54,7 +54,7 @@ function errUnknownVersion(rules: number): QuorateError {
 }
 
 /** Creates the version sink for a snapshot, and for each namespace in it. */
-export type SinkMaker<V> = (options: VersionLoaderOptions) => VersionSink<V>;
+export type SinkFactory<V> = (options: VersionLoaderOptions) => VersionSink<V>;
 
 /**
  * Reads and verifies a whole snapshot: the CRC of every frame, the item counts, the hash over all frames, and the state hash.
@@ -65,7 +65,7 @@ export function readSnapshot(chunks: AsyncIterable<Uint8Array>, isLocal = false)
   return readSnapshotInto(chunks, intoMemory, isLocal);
 }
 
-const intoMemory: SinkMaker<LoadedVersions> = (options) => new VersionLoader(options);
+const intoMemory: SinkFactory<LoadedVersions> = (options) => new VersionLoader(options);
 
 /**
  * Like `readSnapshot`, with a custom sink for versions that may not fit into memory. They are only valid once this has returned.
@@ -73,7 +73,7 @@ const intoMemory: SinkMaker<LoadedVersions> = (options) => new VersionLoader(opt
  */
 export async function readSnapshotInto<V extends { readonly hash: number }>(
   chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
-  sinkOf: SinkMaker<V>,
+  sinkOf: SinkFactory<V>,
   isLocal = false,
 ): Promise<SnapshotState<V>> {
   const reader = new SnapshotReader(sinkOf, isLocal);
@@ -138,9 +138,9 @@ export function snapshotHash({ header, versions, leases, alarms, sessions, auth,
 /** Reads a snapshot chunk by chunk. */
 class SnapshotReader<V extends { readonly hash: number }> {
   readonly #state: StateReader<V>;
-  readonly #cutter = new FrameCutter();
+  readonly #cutter = new FrameSplitter();
 
-  constructor(sinkOf: SinkMaker<V>, isLocal: boolean) {
+  constructor(sinkOf: SinkFactory<V>, isLocal: boolean) {
     this.#state = new StateReader(sinkOf, isLocal);
   }
 
@@ -157,7 +157,7 @@ class SnapshotReader<V extends { readonly hash: number }> {
 }
 
 class StateReader<V extends { readonly hash: number }> {
-  readonly #sinkOf: SinkMaker<V>;
+  readonly #sinkOf: SinkFactory<V>;
   readonly #counts = noCounts();
   readonly #leases = new MemoryLeaseTable();
   readonly #alarms: Alarm[] = [];
@@ -174,7 +174,7 @@ class StateReader<V extends { readonly hash: number }> {
   readonly #namespaces = new Map<string, SnapshotReader<V>>();
   readonly #isLocal: boolean;
 
-  constructor(sinkOf: SinkMaker<V>, isLocal: boolean) {
+  constructor(sinkOf: SinkFactory<V>, isLocal: boolean) {
     this.#sinkOf = sinkOf;
     this.#isLocal = isLocal;
   }
@@ -184,9 +184,9 @@ class StateReader<V extends { readonly hash: number }> {
     if (this.#ended) throw fault("unexpected data after the trailer");
     const tagIndex = ORDER.indexOf(frame.tag);
     if (tagIndex < 0) throw fault(`unknown frame ${frame.tag}`);
-    if ((this.#header === null) !== (frame.tag === HEADER) || tagIndex < this.#counts.place)
+    if ((this.#header === null) !== (frame.tag === HEADER) || tagIndex < this.#counts.tagIndex)
       throw fault(`frame ${frame.tag} is out of order`);
-    this.#counts.place = tagIndex;
+    this.#counts.tagIndex = tagIndex;
     const reader = new MsgpackReader(frame.tag === ROWS ? NOTHING : frame.body);
     switch (frame.tag) {
       case HEADER:
@@ -240,8 +240,8 @@ class StateReader<V extends { readonly hash: number }> {
     const firstRecord = reader.number();
     this.#versions = this.#sinkOf({ revision, compactedRevision, firstRecord, leases: this.#leases });
     const [clockMs, hash] = [reader.number(), reader.number()];
-    const rules = format === SNAPSHOT_FORMAT_3 ? reader.number() : FIRST_RULES;
-    if (rules > RULES) throw errUnknownVersion(rules);
+    const rules = format === SNAPSHOT_FORMAT_3 ? reader.number() : FIRST_STATE_VERSION;
+    if (rules > LATEST_STATE_VERSION) throw errUnknownVersion(rules);
     this.#header = { ...tagIndex, revision, compactedRevision, clockMs, rules, hash };
   }
 
@@ -273,7 +273,7 @@ class StateReader<V extends { readonly hash: number }> {
   #readRows(body: Uint8Array, fault: (what: string) => QuorateError): void {
     const versions = this.#versions!;
     const isWhole = body.length % UNIT_BYTES === 0;
-    const taken = !isWhole ? NOT_WHOLE : (versions.copies?.(body, this.#isLocal) ?? takeEach(body, versions));
+    const taken = !isWhole ? TRUNCATED_VERSION : (versions.copies?.(body, this.#isLocal) ?? takeEach(body, versions));
     if (typeof taken === "string") throw fault(taken);
     this.#counts.versions += taken;
   }

@@ -4,7 +4,7 @@ import { crc32 } from "../../bytes/crc32.ts";
 import { MsgpackWriter } from "../../bytes/msgpack.ts";
 import { utf8Encode } from "../../bytes/utf8.ts";
 import { assert, verify } from "../../invariant.ts";
-import { type AuthState, authPieces } from "../auth/auth-state.ts";
+import { type AuthState, authChunks } from "../auth/auth-state.ts";
 import type { KeyValue } from "../command.ts";
 import { hashInSlices } from "../hash.ts";
 import type { Deletion } from "../mvcc/compacted-deletions.ts";
@@ -18,7 +18,7 @@ import { writeNote } from "../note-codec.ts";
 import { numberOf } from "../numbered-names.ts";
 import { PackedCopies } from "../packed-copies.ts";
 import { type PackedVersion, writeLease, writeNumbers, writePacked } from "../packed-version.ts";
-import { COMPACTED_DELETE_RULES, FIRST_RULES } from "../state-machine-version.ts";
+import { COMPACTED_DELETE_STATE_VERSION, FIRST_STATE_VERSION } from "../state-machine-version.ts";
 import {
   ALARMS,
   ALARM_NAMES,
@@ -106,15 +106,15 @@ function* frames(source: SnapshotContent, withCopies: boolean, counts: Counts): 
   const header = startFrame();
   header.bytes(MAGIC);
   header.number(formatFor(source));
-  header.bytes(ascii(source.place.clusterId));
-  header.number(source.place.index);
-  header.number(source.place.term);
+  header.bytes(ascii(source.position.clusterId));
+  header.number(source.position.index);
+  header.number(source.position.term);
   header.number(source.versions.revision);
   header.number(source.versions.compactedRevision);
   header.number(source.versions.firstRecord);
   header.number(source.clockMs);
   header.number(stateHash);
-  if (source.rules !== FIRST_RULES) header.number(source.rules);
+  if (source.rules !== FIRST_STATE_VERSION) header.number(source.rules);
   yield endFrame(HEADER, header, counts);
   yield* leaseFrames(source.leases, counts);
   const alarms = startFrame();
@@ -130,7 +130,7 @@ function* frames(source: SnapshotContent, withCopies: boolean, counts: Counts): 
   else if (copies && all.copier !== undefined) yield* copyFrames(all.copier(), counts);
   else yield* versionFrames(all, counts);
   yield* revisionFrames(source.versions, counts);
-  const deletions = source.rules >= COMPACTED_DELETE_RULES ? all.deletions?.() : undefined;
+  const deletions = source.rules >= COMPACTED_DELETE_STATE_VERSION ? all.deletions?.() : undefined;
   if (deletions !== undefined) yield* deletionFrames(deletions, counts);
   yield* sessionFrames(source.sessions, counts);
   if (source.auth !== null) yield* authFrame(source.auth, counts);
@@ -157,7 +157,7 @@ function* frames(source: SnapshotContent, withCopies: boolean, counts: Counts): 
 
 /** The oldest format that supports everything in the state. */
 function formatFor({ rules, sessions, auth }: SnapshotContent): number {
-  if (rules !== FIRST_RULES) return SNAPSHOT_FORMAT_3;
+  if (rules !== FIRST_STATE_VERSION) return SNAPSHOT_FORMAT_3;
   return sessions.length > 0 || auth !== null ? SNAPSHOT_FORMAT_2 : SNAPSHOT_FORMAT;
 }
 
@@ -171,8 +171,8 @@ const endFrame = (tag: number, writer: MsgpackWriter, counts: Counts): Uint8Arra
 
 /** Like `endFrame`, but the writer is reused. The result has its own buffer, which the consumer can free immediately. */
 function takeFrame(tag: number, writer: MsgpackWriter, counts: Counts): Uint8Array {
-  const frame = writer.taken();
-  writer.cut(FRAME_HEAD_BYTES);
+  const frame = writer.toArray();
+  writer.truncate(FRAME_HEAD_BYTES);
   return sealed(tag, frame, counts);
 }
 
@@ -181,9 +181,9 @@ function sealed(tag: number, frame: Uint8Array, counts: Counts): Uint8Array {
   const body = frame.subarray(FRAME_HEAD_BYTES);
   const tagIndex = ORDER.indexOf(tag);
   // A reader would reject the whole snapshot, possibly after the log has been truncated.
-  assert(tagIndex >= counts.place, () => `frame ${tag} of a snapshot is out of order`);
+  assert(tagIndex >= counts.tagIndex, () => `frame ${tag} of a snapshot is out of order`);
   assert(body.length <= FRAME_BYTES_MAX, () => `frame ${tag} of a snapshot has ${body.length} bytes`);
-  counts.place = tagIndex;
+  counts.tagIndex = tagIndex;
   const view = new DataView(frame.buffer, frame.byteOffset);
   const crc = crc32(body, crc32(Uint8Array.of(tag)));
   view.setUint8(0, tag);
@@ -248,7 +248,7 @@ function* sessionFrames(sessions: readonly SessionRow[], counts: Counts): Genera
 
 function* authFrame(auth: AuthState, counts: Counts): Generator<Uint8Array, void, void> {
   const parts: DataView[] = [];
-  for (const text of authPieces(auth)) {
+  for (const text of authChunks(auth)) {
     if (parts.length > 0) yield YIELD_POINT;
     const { buffer, byteOffset, length } = copyOf(utf8Encode(text));
     parts.push(new DataView(buffer, byteOffset, length));

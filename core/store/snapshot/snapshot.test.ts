@@ -10,7 +10,7 @@ import { isQuorateError } from "../../errors.ts";
 import { withoutVerify } from "../../invariant.ts";
 import type { Command, CommandBody } from "../command.ts";
 import { VersionBlocks } from "../mvcc/version-blocks.ts";
-import { RULES } from "../state-machine-version.ts";
+import { LATEST_STATE_VERSION } from "../state-machine-version.ts";
 import { SNAPSHOT_CHUNK_BYTES } from "./snapshot.ts";
 import { StateMachine } from "../state-machine.ts";
 
@@ -99,7 +99,7 @@ describe("a snapshot", () => {
         fc.array(command, { maxLength: 10 }),
         fc.integer({ min: 1, max: 3000 }),
         async (log, more, size) => {
-          const state = run([{ kind: "rules", rules: RULES }, ...log]);
+          const state = run([{ kind: "rules", rules: LATEST_STATE_VERSION }, ...log]);
           const data = write(state);
           const other = await read(data, size);
           other.check();
@@ -122,7 +122,7 @@ describe("a snapshot", () => {
     const puts = (round: number, count: number) =>
       Array.from({ length: count }, (_, at): CommandBody => ({ kind: "put", key: b(`key ${at % 300}`), value: b(`${round} `.repeat(2000)), lease: "0", prevKv: false, ignoreValue: false, ignoreLease: false })); // prettier-ignore
     const state = run([
-      { kind: "rules", rules: RULES },
+      { kind: "rules", rules: LATEST_STATE_VERSION },
       { kind: "leaseGrant", id: "7", ttlSeconds: 60 },
       ...puts(1, 900),
       { kind: "compact", revision: 800 },

@@ -54,7 +54,7 @@ export const ORDER = [HEADER, LEASES, ALARMS, VERSIONS, ROWS, REVISIONS, DELETIO
 export const ALARM_NAMES = ["nospace", "corrupt"] as const;
 
 /** Identifies the state: its cluster, and the last applied entry. */
-export interface SnapshotPlace {
+export interface SnapshotPosition {
   /** Decimal uint64. */
   readonly clusterId: string;
   /** Index of the last applied entry. */
@@ -63,7 +63,7 @@ export interface SnapshotPlace {
 }
 
 /** The metadata of a snapshot. */
-export interface SnapshotHeader extends SnapshotPlace {
+export interface SnapshotHeader extends SnapshotPosition {
   readonly revision: number;
   readonly compactedRevision: number;
   readonly clockMs: number;
@@ -75,7 +75,7 @@ export interface SnapshotHeader extends SnapshotPlace {
 
 /** The content of a snapshot. It must not change while it is being written. */
 export interface SnapshotContent {
-  readonly place: SnapshotPlace;
+  readonly position: SnapshotPosition;
   readonly versions: SnapshotVersions | VersionStream;
   readonly leases: readonly Lease[];
   readonly alarms: readonly Alarm[];
@@ -115,7 +115,7 @@ export interface SnapshotState<V = LoadedVersions> {
 /** The numbers in the trailer, while a snapshot is written or read. */
 export interface Counts {
   /** Index of the last frame's tag in `ORDER`. Not in the trailer. */
-  place: number;
+  tagIndex: number;
   frames: number;
   versions: number;
   revisions: number;
@@ -125,4 +125,4 @@ export interface Counts {
   hash: number;
 }
 
-export const noCounts = (): Counts => ({ place: 0, frames: 0, versions: 0, revisions: 0, leases: 0, alarms: 0, hash: 0 });
+export const noCounts = (): Counts => ({ tagIndex: 0, frames: 0, versions: 0, revisions: 0, leases: 0, alarms: 0, hash: 0 });

@@ -3,10 +3,10 @@ import { errStateReplaced } from "../../errors.ts";
 import { assert, verify } from "../../invariant.ts";
 import { frozenHash } from "../hash.ts";
 import type { FrozenVersions } from "../mvcc/frozen-versions.ts";
-import { ROW_RULES } from "../state-machine-version.ts";
+import { ROW_STATE_VERSION } from "../state-machine-version.ts";
 import { readable } from "./snapshot-reader.ts";
 import { writeSnapshot } from "./snapshot-writer.ts";
-import type { SnapshotHeader, SnapshotPlace, SnapshotSource, SnapshotState, StateWriter } from "./snapshot.ts";
+import type { SnapshotHeader, SnapshotPosition, SnapshotSource, SnapshotState, StateWriter } from "./snapshot.ts";
 import type { StorageTransaction, StoreState } from "../store-state.ts";
 
 /**
@@ -30,10 +30,10 @@ export interface ForeignState extends Omit<SnapshotState, "header"> {
 const writeReadable: StateWriter = (source) => readable(writeSnapshot(source));
 
 /** Writes a snapshot for the disk of a member. */
-export const writeForMembers: StateWriter = (source) => readable(writeSnapshot(source, source.rules >= ROW_RULES));
+export const writeForMembers: StateWriter = (source) => readable(writeSnapshot(source, source.rules >= ROW_STATE_VERSION));
 
 /** See `StateMachine.freeze`. */
-export function freezeState(state: StoreState, place: SnapshotPlace): FrozenState {
+export function freezeState(state: StoreState, place: SnapshotPosition): FrozenState {
   const frozen: FrozenVersions[] = [];
   const source = sourceOf(state, place, frozen);
   return {
@@ -52,7 +52,7 @@ function* unlessReplaced(state: StoreState, chunks: Iterable<Uint8Array>): Gener
 }
 
 /** @param frozen collects the frozen versions of the store and its namespaces */
-function sourceOf(state: StoreState, place: SnapshotPlace, frozen: FrozenVersions[]): SnapshotSource {
+function sourceOf(state: StoreState, place: SnapshotPosition, frozen: FrozenVersions[]): SnapshotSource {
   const versions = state.versions.freeze();
   frozen.push(versions);
   const leases = state.leases.all();
@@ -63,7 +63,7 @@ function sourceOf(state: StoreState, place: SnapshotPlace, frozen: FrozenVersion
   const hash = frozenHash({ ...state.hashed(), auth, leases, namespaces: namespaces.map(([name, source]) => [name, source.hash]) });
   const { clockMs, rules } = state;
   return {
-    place,
+    position: place,
     versions,
     leases,
     alarms: state.alarms.all,

@@ -4,7 +4,7 @@
  */
 import { EMPTY } from "../../bytes/bytes.ts";
 import type { KeyValue, LeaseId } from "../command.ts";
-import { foundAgain } from "../mvcc/long-range.ts";
+import { rereadKey } from "../mvcc/long-range.ts";
 import type { HeldRevision } from "../version-store-port.ts";
 import type { V2Node } from "./v2-command.ts";
 import { errV2ListingTooDeep } from "./v2-errors.ts";
@@ -98,7 +98,7 @@ export class LongListing implements V2Listing {
   withValue(node: V2Node): V2Node {
     if (node.value === null) return node;
     const { path, createdIndex, modifiedIndex, expiresAt } = node;
-    return { path, value: foundAgain(this.#held, path).value, createdIndex, modifiedIndex, expiresAt };
+    return { path, value: rereadKey(this.#held, path).value, createdIndex, modifiedIndex, expiresAt };
   }
 
   release(): void {

@@ -156,7 +156,7 @@ export function* readChildren(source: ListedSource, path: Bytes, { spend, show }
   for (let at: Bytes | undefined = successor(prefix); at !== undefined;) {
     let next: Bytes | undefined;
     let isSpent = false;
-    for (const kv of source.store.scan({ key: at, end }, { looksMax: SCAN_MAX })) {
+    for (const kv of source.store.scan({ key: at, end }, { scanMax: SCAN_MAX })) {
       isSpent = !isLive(kv) || spend(kv);
       if (!isLive(kv)) {
         next = successor(kv.key); // the tombstone only reports the scan's progress

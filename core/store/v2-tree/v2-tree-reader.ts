@@ -14,11 +14,11 @@ import { type Bytes, EMPTY, prefixEnd } from "../../bytes/bytes.ts";
 import type { QuorateError } from "../../errors.ts";
 import { assert } from "../../invariant.ts";
 import type { KeyRange } from "../command.ts";
-import { looksFor } from "../mvcc/read-budget.ts";
+import { costOfBytes } from "../mvcc/read-budget.ts";
 import type { RevisionRecord } from "../version-store-port.ts";
-import { Backlog, type Telling, type Waiting } from "../watch/backlog.ts";
+import { Backlog, type DispatchSteps, type JobOptions } from "../watch/backlog.ts";
 import { RangeIndex } from "../watch/range-index.ts";
-import { ToldRevision } from "../watch/told-revision.ts";
+import { PinnedRevision } from "../watch/pinned-revision.ts";
 import { WatchCount, weightOf } from "../watch/watch-count.ts";
 import { WATCH_LIMITS } from "../watch/watch-group.ts";
 import { type V2Node, isRemoval } from "./v2-command.ts";
@@ -59,13 +59,13 @@ export class V2Tree implements V2TreeView {
   readonly #ofMember: WatchCount;
   #expired = 0;
   /** Committed revisions that watches were not notified of yet. Only filled while there are watches. */
-  #pending: { readonly pinned: ToldRevision; readonly release: () => void }[] = [];
+  #pending: { readonly pinned: PinnedRevision; readonly release: () => void }[] = [];
   readonly #backlog: Backlog;
   /** The last revision that was passed to `committed`, or that existed before. */
   #known: number;
 
   /** @param slice see `Backlog` */
-  constructor(context: V2Context, slice = WATCH_LIMITS.historyLooksMax, ofMember = new WatchCount(WATCH_LIMITS.watchersMax)) {
+  constructor(context: V2Context, slice = WATCH_LIMITS.historyScanMax, ofMember = new WatchCount(WATCH_LIMITS.watchersMax)) {
     this.#ofMember = ofMember;
     this.#backlog = new Backlog(slice);
     this.#context = context;
@@ -109,8 +109,8 @@ export class V2Tree implements V2TreeView {
     if (record.note?.action === "expire") this.#expired++;
     this.#history.add(record);
     if (this.#watchCount === 0) return;
-    const pinned = new ToldRevision(this.#context.store, record);
-    this.#pending.push({ pinned, release: pinned.keep() });
+    const pinned = new PinnedRevision(this.#context.store, record);
+    this.#pending.push({ pinned, release: pinned.pin() });
   }
 
   /** Notifies watches of committed revisions for a few milliseconds. @returns whether it finished. If not, call it again soon */
@@ -120,7 +120,7 @@ export class V2Tree implements V2TreeView {
     this.#pending = [];
     for (const { pinned, release } of pending) {
       const isRare = pinned.record.parts !== undefined;
-      const wait = (): Waiting => ({ size: this.#sizeOf(pinned.record), bytes: pinned.bytes, isRare, release: pinned.keep() });
+      const wait = (): JobOptions => ({ size: this.#sizeOf(pinned.record), bytes: pinned.bytes, isRare, release: pinned.pin() });
       this.#backlog.add(this.#notifyAll(pinned), wait);
       release();
     }
@@ -190,7 +190,7 @@ export class V2Tree implements V2TreeView {
     return EVENT_COST * length + DELIVERY_COST * watches * (record.note === null && record.parts === undefined ? length : 1);
   }
 
-  *#notifyAll({ record, before }: ToldRevision): Telling {
+  *#notifyAll({ record, before }: PinnedRevision): DispatchSteps {
     for (const event of eventsOf(this.#context, record, before)) {
       if (this.#watchCount === 0) break;
       if (typeof event !== "number" && !event.note.silent) yield* this.#notify(event, record);
@@ -203,13 +203,13 @@ export class V2Tree implements V2TreeView {
     return this.#watches.containing(directoryKey(path));
   }
 
-  *#notify(event: V2Event, record: RevisionRecord): Telling {
+  *#notify(event: V2Event, record: RevisionRecord): DispatchSteps {
     const { note } = event;
     if (isRemoval(note.action)) for (const watched of yield* this.#removed(event, record)) yield* this.#notifyAt(watched, event, true);
     for (const watched of this.#atAndAbove(note.path)) yield* this.#notifyAt(watched, event, false);
   }
 
-  *#notifyAt({ path, watches }: Watched, event: V2Event, removed: boolean): Telling {
+  *#notifyAt({ path, watches }: Watched, event: V2Event, removed: boolean): DispatchSteps {
     const own = path === event.note.path;
     if (own || !isHiddenBelow(event.note.path, path)) {
       for (const watch of watches) {
@@ -218,7 +218,7 @@ export class V2Tree implements V2TreeView {
         yield DELIVERY_COST;
       }
     }
-    yield 1 + looksFor(event.note.path.length);
+    yield 1 + costOfBytes(event.note.path.length);
   }
 
   /** The watches of the paths that are removed together with the event's node, including the node itself. */
@@ -227,7 +227,7 @@ export class V2Tree implements V2TreeView {
     const removed = new Set<Watched>();
     if (record.note !== null) {
       for (const key of keysOf(record)) {
-        const size = 1 + looksFor(key.length);
+        const size = 1 + costOfBytes(key.length);
         yield size;
         const gone = pathOfKey(key);
         if (!isBelow(gone, path)) continue;

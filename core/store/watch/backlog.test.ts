@@ -1,12 +1,12 @@
 import { expect, test } from "vitest";
-import { Backlog, type Telling } from "./backlog.ts";
+import { Backlog, type DispatchSteps } from "./backlog.ts";
 
 const SLICE = 100;
 
 function queue() {
   const backlog = new Backlog(SLICE);
   const state = { steps: 0, done: [] as string[], released: [] as string[] };
-  const job = function* (name: string, size: number): Telling {
+  const job = function* (name: string, size: number): DispatchSteps {
     for (let left = size; left > 0; left--) yield (state.steps++, 1);
     state.done.push(name);
   };

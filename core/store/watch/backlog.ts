@@ -4,10 +4,10 @@
  */
 
 /** Incremental dispatch work. Each step yields its size (cost): about one per key or watched range scanned. */
-export type Telling = Generator<number, void, void>;
+export type DispatchSteps = Generator<number, void, void>;
 
 /** Describes a job that has to be queued. */
-export interface Waiting {
+export interface JobOptions {
   /** The job's estimated cost, and the memory that it retains. */
   readonly size: number;
   readonly bytes?: number | undefined;
@@ -26,8 +26,8 @@ const FULL_SLICES = 8_000;
 const FULL_BYTES = 64 * 1024 * 1024;
 const JOB_BYTES = 1_024;
 
-interface Job extends Waiting {
-  readonly steps: Telling;
+interface Job extends JobOptions {
+  readonly steps: DispatchSteps;
   /** The job's remaining cost. */
   remaining: number;
   next: Job | null;
@@ -58,7 +58,7 @@ export class Backlog {
   }
 
   /** Runs a job after all earlier ones, inline if it is small. @param wait called only if the job is queued */
-  add(steps: Telling, wait: () => Waiting): void {
+  add(steps: DispatchSteps, wait: () => JobOptions): void {
     const inline = this.#slice * INLINE_SLICES;
     const isFirst = this.isEmpty;
     if (isFirst && endsWithin(steps, inline)) return;
@@ -77,7 +77,7 @@ export class Backlog {
   }
 
   /** Queues a job without running any work. */
-  addLater(steps: Telling, waiting: Waiting): void {
+  addLater(steps: DispatchSteps, waiting: JobOptions): void {
     const job: Job = { ...waiting, steps, remaining: waiting.size, next: null };
     if (this.#last === null) this.#first = job;
     else this.#last.next = job;
@@ -109,7 +109,7 @@ export class Backlog {
 }
 
 /** Runs steps until their cost reaches `size`. @returns whether the job is done */
-function endsWithin(steps: Telling, size: number): boolean {
+function endsWithin(steps: DispatchSteps, size: number): boolean {
   for (let left = size; left > 0;) {
     const step = steps.next();
     if (step.done === true) return true;

@@ -26,7 +26,7 @@ describe.each<[string, (n: number) => KeyRange, (store: MemoryVersionStore) => u
     const store = new MemoryVersionStore(undefined, 100);
     for (let n = 0; n <= COUNT; n++) store.put(name(n), EMPTY, "0");
     store.commit(null, 0);
-    const hub = new WatchHub(store, { ...WATCH_LIMITS, historyLooksMax: SLICE });
+    const hub = new WatchHub(store, { ...WATCH_LIMITS, historyScanMax: SLICE });
     const got: number[] = [];
     const watchers = Array.from({ length: COUNT }, (__, n) => {
       const onReady = (): void => {
@@ -56,7 +56,7 @@ describe.each<[string, (n: number) => KeyRange, (store: MemoryVersionStore) => u
 
 test("while watchers lag, only writes that match thousands of ranges are refused", () => {
   const store = new MemoryVersionStore();
-  const hub = new WatchHub(store, { ...WATCH_LIMITS, historyLooksMax: SLICE });
+  const hub = new WatchHub(store, { ...WATCH_LIMITS, historyScanMax: SLICE });
   const quiet = { startRevision: 0, noPut: false, noDelete: false, prevKv: false, onReady: () => {} };
   for (let n = 1; n < COUNT; n++) hub.open({ key: name(n), end: ZERO, ...quiet });
   const admits = (n: number): boolean => hub.admit(() => [{ key: name(n) }]);
@@ -72,7 +72,7 @@ test("while watchers lag, only writes that match thousands of ranges are refused
 });
 
 test("a namespace stops counting admitted writes that were never applied", () => {
-  const machine = new StateMachine({ quotaBytes: 1e6, watchLimits: { ...WATCH_LIMITS, historyLooksMax: SLICE } });
+  const machine = new StateMachine({ quotaBytes: 1e6, watchLimits: { ...WATCH_LIMITS, historyScanMax: SLICE } });
   const quiet = { startRevision: 0, noPut: false, noDelete: false, prevKv: false, onReady: () => {} };
   for (let n = 1; n < COUNT; n++) machine.namespace("a").watch({ key: name(n), end: ZERO, ...quiet });
   const command = { kind: "txn", ...txnOf([], [putOp(name(COUNT), EMPTY)]) } as const;

@@ -3,13 +3,13 @@
  * take events, so each group gets all its events of a revision in one step.
  */
 import type { Bytes } from "../../bytes/bytes.ts";
-import { looksFor } from "../mvcc/read-budget.ts";
+import { costOfBytes } from "../mvcc/read-budget.ts";
 import type { RevisionRecord, VersionStore } from "../version-store-port.ts";
-import { Backlog, type Telling } from "./backlog.ts";
+import { Backlog, type DispatchSteps } from "./backlog.ts";
 import { LongRevision, type SortedKeys, sortedKeysOf } from "./long-revision.ts";
 import type { RangeIndex } from "./range-index.ts";
 import { NO_DELETE, PREV_KV, RecordEvents } from "./record-events.ts";
-import { ToldRevision } from "./told-revision.ts";
+import { PinnedRevision } from "./pinned-revision.ts";
 import type { WatchPosition, WatchGroup, WatchLimits } from "./watch-group.ts";
 import type { WatchEvent } from "./watcher.ts";
 
@@ -18,7 +18,7 @@ import type { WatchEvent } from "./watcher.ts";
  * and look up their ranges.
  */
 const RANGES_PER_KEY = 4;
-/** Limit for the (key, range) pairs that are queued eagerly: a multiple of `historyLooksMax`, plus `OVERLAP_USUAL` per key. */
+/** Limit for the (key, range) pairs that are queued eagerly: a multiple of `historyScanMax`, plus `OVERLAP_USUAL` per key. */
 const PAIRS_FACTOR = 2;
 const OVERLAP_USUAL = 4;
 /** Maximum number of long revisions whose events have yet to be created. */
@@ -49,18 +49,18 @@ export class Distributor<P extends WatchPosition> {
 
   constructor(options: DistributorOptions<P>) {
     this.#options = options;
-    this.#slice = options.limits.historyLooksMax / 2;
+    this.#slice = options.limits.historyScanMax / 2;
     this.backlog = new Backlog(this.#slice);
   }
 
   /** Must be called right after the revision was committed. */
   add(record: RevisionRecord): void {
     const { parts, revision } = record;
-    const pinned = new ToldRevision(this.#options.store(), record);
+    const pinned = new PinnedRevision(this.#options.store(), record);
     const events = new RecordEvents(record, pinned.before, parts);
     const steps = events.length === 1 ? this.#single(events) : this.#several(events, parts?.isSorted === true ? parts : null, pinned);
     this.backlog.add(steps, () => {
-      const release = pinned.keep();
+      const release = pinned.pin();
       const size = parts === undefined ? this.#sizeOf(record.kvs) : this.#searchSize(parts.length);
       this.#admitted = Math.max(0, this.#admitted - size);
       this.#waiting.push(revision);
@@ -105,7 +105,7 @@ export class Distributor<P extends WatchPosition> {
     return keys + SEARCH_COST * this.#options.ranges.size;
   }
 
-  *#single(events: RecordEvents): Telling {
+  *#single(events: RecordEvents): DispatchSteps {
     for (const first of this.#options.ranges.containing(events.key(0))) {
       for (let group: WatchGroup<P> | null = first; group !== null; group = group.sibling) {
         const batch = group.needs(events.revision) ? events.soleBatch(group.flags) : undefined;
@@ -118,10 +118,10 @@ export class Distributor<P extends WatchPosition> {
   }
 
   /** @param deleted the keys, if the revision only deleted keys, in byte order */
-  *#several(events: RecordEvents, deleted: SortedKeys | null, pinned: ToldRevision): Telling {
+  *#several(events: RecordEvents, deleted: SortedKeys | null, pinned: PinnedRevision): DispatchSteps {
     const { ranges, limits, onQueued } = this.#options;
     const { length, revision } = events;
-    const isLong = deleted !== null && length > limits.historyLooksMax && ranges.size <= RANGES_PER_KEY * length;
+    const isLong = deleted !== null && length > limits.historyScanMax && ranges.size <= RANGES_PER_KEY * length;
     const lists = isLong ? null : yield* this.#listsOf(events);
     if (lists === null)
       return yield* this.#long(events, deleted ?? (yield* sortedKeysOf(events)), deleted === null ? 0 : NO_DELETE, pinned);
@@ -137,7 +137,7 @@ export class Distributor<P extends WatchPosition> {
   *#listsOf(events: RecordEvents): Generator<number, Map<WatchGroup<P>, WatchEvent[]> | null, void> {
     const { ranges, limits } = this.#options;
     const lists = new Map<WatchGroup<P>, WatchEvent[]>();
-    let pairsLeft = PAIRS_FACTOR * limits.historyLooksMax + OVERLAP_USUAL * events.length;
+    let pairsLeft = PAIRS_FACTOR * limits.historyScanMax + OVERLAP_USUAL * events.length;
     for (let at = 0; at < events.length; at++) {
       let previousBytes = 0;
       const key = events.key(at);
@@ -153,14 +153,14 @@ export class Distributor<P extends WatchPosition> {
         }
         yield 1;
       }
-      yield 1 + looksFor(key.length + previousBytes);
+      yield 1 + costOfBytes(key.length + previousBytes);
     }
     return lists;
   }
 
   /** Finds the matching groups without creating their events. @param excluding groups with these flags are skipped */
-  *#long(record: RecordEvents, keys: SortedKeys, excluding: number, pinned: ToldRevision): Telling {
-    const long = new LongRevision(record, keys, pinned.keep());
+  *#long(record: RecordEvents, keys: SortedKeys, excluding: number, pinned: PinnedRevision): DispatchSteps {
+    const long = new LongRevision(record, keys, pinned.pin());
     for (const first of this.#options.ranges.items()) {
       for (let group: WatchGroup<P> | null = first; group !== null; group = group.sibling) {
         const events = group.needs(long.revision) && (group.flags & excluding) === 0 ? long.eventsFor(group) : undefined;
@@ -177,7 +177,7 @@ export class Distributor<P extends WatchPosition> {
   }
 
   /** Bounds lazy events, which the queue limits do not count. Watchers that lag too far read the history instead. */
-  *#limitUnread(): Telling {
+  *#limitUnread(): DispatchSteps {
     const readers = (): number => this.#unread.reduce((sum, { long }) => sum + long.readers, 0);
     while (this.#unread.length > UNREAD_MAX || (this.#unread.length > 1 && readers() > this.#options.limits.queuedEventsMax / 2))
       yield* this.#evict(this.#unread.shift()!.long);
@@ -193,7 +193,7 @@ export class Distributor<P extends WatchPosition> {
     for (const { long } of old) this.backlog.add(this.#evict(long), () => ({ size: ranges.size, isRare: true }));
   }
 
-  *#evict({ revision }: LongRevision): Telling {
+  *#evict({ revision }: LongRevision): DispatchSteps {
     for (const first of this.#options.ranges.items()) {
       for (let group: WatchGroup<P> | null = first; group !== null; group = group.sibling) {
         if (group.isReading(revision)) group.dropUpTo(revision);

@@ -6,7 +6,7 @@ import type { Bytes } from "../../bytes/bytes.ts";
 import { assert, verify } from "../../invariant.ts";
 import type { KeyRange } from "../command.ts";
 import { boundsOf, isInRange } from "../mvcc/key-range.ts";
-import { KeySlices, looksFor } from "../mvcc/read-budget.ts";
+import { KeySlices, costOfBytes } from "../mvcc/read-budget.ts";
 import { sortKeysOf } from "../mvcc/sliced-sort.ts";
 import { PREV_KV, type RecordEvents, eventBytes } from "./record-events.ts";
 import type { WatchEvent } from "./watcher.ts";
@@ -89,13 +89,13 @@ export class LongEvents {
       const key = this.#record.key(this.#next);
       const event = isInRange(key, this.#watched) ? this.#record.event(this.#next, flags) : undefined;
       if (event === undefined) {
-        left -= looksFor(key.length);
+        left -= costOfBytes(key.length);
         continue;
       }
       this.events.push(event);
       const bytes = eventBytes(event);
       this.bytes += bytes;
-      left -= EVENT_COST + looksFor(bytes);
+      left -= EVENT_COST + costOfBytes(bytes);
     }
     if (this.isWhole) this.drop();
     return this.isWhole;

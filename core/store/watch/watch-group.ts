@@ -31,7 +31,7 @@ export interface WatchLimits {
   /** Size of the slices in which history is read, in bytes. The last one is cached for other watchers at the same position. */
   readonly historySliceBytes: number;
   /** Maximum number of historical events that one `take` scans, whether they match or not. Also determines the slice size of `flush`. */
-  readonly historyLooksMax: number;
+  readonly historyScanMax: number;
 }
 
 export const WATCH_LIMITS: WatchLimits = {
@@ -40,7 +40,7 @@ export const WATCH_LIMITS: WatchLimits = {
   queueBytesMax: 8 * 1024 * 1024,
   queuedEventsMax: 1_000_000,
   historySliceBytes: 256 * 1024,
-  historyLooksMax: 10_000,
+  historyScanMax: 10_000,
 };
 
 /** The position of a watcher in its group. */
@@ -292,7 +292,7 @@ export class WatchGroup<P extends WatchPosition> implements KeyRange {
 
   /** @returns whether the events of the revision are complete */
   #makeMore(queue: Queue, long: LongEvents): boolean {
-    if (!long.step(this.#tally.limits.historyLooksMax)) return false;
+    if (!long.step(this.#tally.limits.historyScanMax)) return false;
     queue.events += long.events.length;
     queue.bytes += long.bytes;
     this.#tally.queuedEvents += long.events.length;

@@ -52,7 +52,7 @@ const TIGHT: WatchLimits = {
   queueBytesMax: 30,
   queuedEventsMax: 20,
   historySliceBytes: 10,
-  historyLooksMax: 2,
+  historyScanMax: 2,
 };
 /** Revisions with more keys are read in parts. */
 const KEYS_AT_ONCE = 2;

@@ -5,7 +5,7 @@ import { WATCH_LIMITS } from "./watch-group.ts";
 import { HISTORY_REVISIONS_MAX, HISTORY_SLICE_KEYS, WatchHub } from "./watch-hub.ts";
 import type { WatchOptions, Watcher } from "./watcher.ts";
 
-const { queueEventsMax: QUEUE_EVENTS_MAX, historyLooksMax: HISTORY_SCAN_MAX } = WATCH_LIMITS;
+const { queueEventsMax: QUEUE_EVENTS_MAX, historyScanMax: HISTORY_SCAN_MAX } = WATCH_LIMITS;
 const MUCH = Number.MAX_SAFE_INTEGER;
 
 let store: MemoryVersionStore;
@@ -319,7 +319,7 @@ describe("a deletion of many keys", () => {
 
   beforeEach(() => {
     store = new MemoryVersionStore(undefined, SCAN_MAX);
-    hub = new WatchHub(store, { ...WATCH_LIMITS, historyLooksMax: SCAN_MAX });
+    hub = new WatchHub(store, { ...WATCH_LIMITS, historyScanMax: SCAN_MAX });
     put(...Array.from({ length: 35 }, (_, n) => `a${n}`), "b");
     [prefix, other] = [openPrefix("a", { prevKv: true }), open("c")];
     store.deleteRange({ key: ascii("a"), end: ascii("c") });

@@ -10,7 +10,7 @@ import { type Bytes, EMPTY } from "../../bytes/bytes.ts";
 import { assert, must, verify } from "../../invariant.ts";
 import type { KeyRange } from "../command.ts";
 import { isInRange } from "../mvcc/key-range.ts";
-import { FEW_KEYS, ReadBudget, looksFor } from "../mvcc/read-budget.ts";
+import { FEW_KEYS, ReadBudget, costOfBytes } from "../mvcc/read-budget.ts";
 import type { RevisionRecord, VersionStore } from "../version-store-port.ts";
 import { Distributor } from "./distributor.ts";
 import { LongEvents } from "./long-revision.ts";
@@ -237,7 +237,7 @@ export class WatchHub {
   flushSlice(): boolean {
     if (this.#distributor.backlog.isEmpty) this.#distributor.forgetAdmitted();
     if (this.#isNotified) return true;
-    const slice = Math.ceil(this.#tally.limits.historyLooksMax / FLUSH_SLICES);
+    const slice = Math.ceil(this.#tally.limits.historyScanMax / FLUSH_SLICES);
     this.#distributor.backlog.work(slice / 2);
     for (const group of this.#dirty.splice(0, slice)) {
       group.dirty = false;
@@ -399,15 +399,15 @@ export class WatchHub {
     const before = watcher.next;
     const events: WatchEvent[] = [];
     let [bytes, revisions] = [0, 0];
-    const { historyLooksMax, historySliceBytes } = this.#tally.limits;
-    const search = new ReadBudget(0, 2 * historyLooksMax);
+    const { historyScanMax, historySliceBytes } = this.#tally.limits;
+    const search = new ReadBudget(0, 2 * historyScanMax);
     // The index no longer has the keys that the compacted revision has deleted.
     const changed = isAtCompaction || watcher.isDense || watcher.long !== null ? undefined : this.#store.changedIn?.(group, before, search);
-    let examined = Math.floor((2 * historyLooksMax - Math.max(0, search.looksLeft)) / SEARCH_STEPS); // at most half the budget
-    const enough = () => examined >= historyLooksMax || revisions >= HISTORY_REVISIONS_MAX || (events.length > 0 && bytes >= bytesMax);
+    let examined = Math.floor((2 * historyScanMax - Math.max(0, search.scanLeft)) / SEARCH_STEPS); // at most half the budget
+    const enough = () => examined >= historyScanMax || revisions >= HISTORY_REVISIONS_MAX || (events.length > 0 && bytes >= bytesMax);
     const batch = (): WatchTake => {
       watcher.isDense = events.length >= Math.max(DENSE, (watcher.next - before) / DENSE);
-      const keysSkipped = examined - events.length - looksFor(bytes);
+      const keysSkipped = examined - events.length - costOfBytes(bytes);
       return { kind: "events", events, revision: watcher.next - 1, ...(keysSkipped >= FEW_KEYS && { keysSkipped }) };
     };
     for (let passed = 0; watcher.next < group.from && !enough();) {
@@ -425,7 +425,7 @@ export class WatchHub {
           return this.#takeLong(watcher, group, record);
         }
         bytes += appendEvents(record, group, events);
-        examined += record.length + looksFor(record.readBytes);
+        examined += record.length + costOfBytes(record.readBytes);
         revisions++;
         watcher.next = record.revision + 1;
       }
@@ -452,7 +452,7 @@ export class WatchHub {
     if (watcher.long?.revision !== revision) watcher.long = new LongEvents(record, group);
     watcher.next = revision;
     const { long } = watcher;
-    if (!long.step(this.#tally.limits.historyLooksMax)) return { kind: "events", events: [], revision: revision - 1, isUnfinished: true };
+    if (!long.step(this.#tally.limits.historyScanMax)) return { kind: "events", events: [], revision: revision - 1, isUnfinished: true };
     watcher.long = null;
     watcher.next = revision + 1;
     return { kind: "events", events: long.events, revision };

@@ -202,8 +202,8 @@ function loginOf(user: string | undefined, password: string | undefined): Login 
 export async function withPassword(settings: ClientSettings): Promise<ClientSettings> {
   const { login } = settings;
   if (login === undefined || login.password !== undefined) return settings;
-  const { askPasswords } = await import("../commands/auth/password.ts");
+  const { promptPasswords } = await import("../commands/auth/password.ts");
   const otherwise = "--user requires a password: use --user NAME:PASSWORD or --password";
-  const [password] = await askPasswords([`Password of ${login.name}`], otherwise);
+  const [password] = await promptPasswords([`Password of ${login.name}`], otherwise);
   return { ...settings, login: { ...login, password: password! } };
 }

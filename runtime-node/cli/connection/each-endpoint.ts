@@ -5,7 +5,10 @@ export const CLUSTER = "use all members of the cluster instead of only --endpoin
 import { isQuorateError } from "../../../core/errors.ts";
 import type { Cluster, MembersReply } from "../commands/cluster/cluster.ts";
 
-export type Asked<T> = { readonly endpoint: string; readonly tookMs: number } & ({ readonly reply: T } | { readonly error: string });
+export type EndpointResult<T> = { readonly endpoint: string; readonly tookMs: number } & (
+  | { readonly reply: T }
+  | { readonly error: string }
+);
 
 /** The endpoints to use. @param all use the client URLs of all members, instead of the endpoints in the settings */
 export async function endpointsOf(cluster: Cluster, all: boolean): Promise<readonly string[]> {
@@ -18,15 +21,15 @@ export async function endpointsOf(cluster: Cluster, all: boolean): Promise<reado
  * Sends a request to all endpoints concurrently. The failure of one does not affect the others.
  * @param signal aborts the requests that are still open, with its reason
  */
-export function askEach<T>(
+export function callEach<T>(
   cluster: Cluster,
   endpoints: readonly string[],
   path: string,
   message: object,
   signal?: AbortSignal,
-): Promise<Asked<T>[]> {
+): Promise<EndpointResult<T>[]> {
   return Promise.all(
-    endpoints.map(async (endpoint): Promise<Asked<T>> => {
+    endpoints.map(async (endpoint): Promise<EndpointResult<T>> => {
       const startMs = performance.now();
       try {
         const reply = await cluster.callAt<T>(endpoint, path, message, { repeatable: true, signal });

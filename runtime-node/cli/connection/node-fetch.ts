@@ -7,7 +7,7 @@ import type { Agent as HttpAgent, ClientRequest, IncomingMessage, RequestOptions
 import type { Agent as HttpsAgent, AgentOptions } from "node:https";
 import type { Fetch } from "../../../client/http-store.ts";
 import { connectionProblem } from "./connection-problem.ts";
-import { placeOf } from "./socket-endpoint.ts";
+import { destinationOf } from "./socket-endpoint.ts";
 
 // An import evaluates the export `WebSocket`, which loads Node's `fetch`. Older versions of Deno and Bun lack this function, and that cost.
 const { Agent, request: requestHttp } = process.getBuiltinModule?.("node:http") ?? (await import("node:http"));
@@ -37,7 +37,7 @@ export function nodeFetch(tls: AgentOptions): NodeFetch {
     return (url, options, answered) => request(url, { ...options, agent: shared }, answered);
   };
   const fetch = async (requested: string, { method = "GET", headers = {}, body, signal }: RequestInit): Promise<Reply> => {
-    const { url, ...at } = placeOf(requested);
+    const { url, ...at } = destinationOf(requested);
     const secure = url.startsWith("https:");
     const send = secure ? await secureSender() : sendPlain;
     return new Promise((resolve, reject) => {

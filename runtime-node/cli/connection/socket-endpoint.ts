@@ -17,7 +17,7 @@ export function urlOfSocket(endpoint: string): string | undefined {
 }
 
 /** The destination of a request. @param url its host may encode a socket path */
-export function placeOf(url: string): { readonly url: string; readonly socketPath?: string } {
+export function destinationOf(url: string): { readonly url: string; readonly socketPath?: string } {
   const [whole = "", scheme, path] = HOST.exec(url) ?? [];
   if (path === undefined) return { url };
   return { url: `${scheme}localhost${url.slice(whole.length)}`, socketPath: Buffer.from(path, "hex").toString() };

@@ -10,7 +10,7 @@ import type { Finding } from "./finding.ts";
 const LISTENERS = ["listen-client-urls", "listen-peer-urls", "listen-metrics-urls"] as const;
 
 /** Checks each address on which a member with these settings would listen. */
-export async function ownAddresses(settings: Settings): Promise<Finding[]> {
+export async function listenAddresses(settings: Settings): Promise<Finding[]> {
   const wanted = LISTENERS.flatMap((flag) =>
     // Unix sockets need only write permission, not a free port.
     (settings[flag] ?? []).filter((url) => !url.startsWith("unix")).map((url) => ({ flag, ...hostAndPort(url) })),

@@ -94,8 +94,8 @@ async function moveLeases(mirror: Mirror, revision: number, allLeases: boolean, 
   const granted = async (id: LeaseId): Promise<boolean> => {
     let lease = terms.get(id);
     if (lease === undefined) {
-      terms.set(id, (lease = await source.untilAnswered(() => source.lease(id), signal)));
-      if (lease !== null) await dest.untilAnswered(() => dest.context.store.grant(lease!.id, lease!.ttlSeconds), signal);
+      terms.set(id, (lease = await source.retry(() => source.lease(id), signal)));
+      if (lease !== null) await dest.retry(() => dest.context.store.grant(lease!.id, lease!.ttlSeconds), signal);
     }
     return lease !== null;
   };
@@ -127,6 +127,6 @@ async function moveLeases(mirror: Mirror, revision: number, allLeases: boolean, 
   }
   await attach();
   // Renewed at the end, so that each starts with its full time to live.
-  for (const lease of terms.values()) if (lease !== null) await dest.untilAnswered(() => dest.context.store.keepAlive(lease.id), signal);
+  for (const lease of terms.values()) if (lease !== null) await dest.retry(() => dest.context.store.keepAlive(lease.id), signal);
   return [...terms.values()].filter((lease) => lease !== null).length;
 }

@@ -8,7 +8,7 @@
  */
 import { type Bytes, ZERO, ascii } from "../../../core/bytes/bytes.ts";
 import { utf8Encode } from "../../../core/bytes/utf8.ts";
-import { isCompacted } from "../../../core/recipes/repeat.ts";
+import { isCompacted } from "../../../core/recipes/retry.ts";
 import { deleteOp, keysUnder, oneKey, putOp } from "../../../core/recipes/requests.ts";
 import { type KeyRange, type KeyValue, NO_LEASE, type Operation } from "../../../core/store/command.ts";
 import type { WatchEvent } from "../../../core/store/watch/watcher.ts";

@@ -66,7 +66,7 @@ export class ProgressRecord {
     const readOp = rangeOp(oneKey(this.#key));
     const request = txnOf([modifiedAt(this.#key, this.#seen)], [...operations, putOp(this.#key, value)], [readOp]);
     const result = await this.#side
-      .untilAnswered(() => store.txn(request, { signal }), signal)
+      .retry(() => store.txn(request, { signal }), signal)
       .catch((error: unknown) => {
         throw isReason(error, "requestTooLarge") ? errTooLarge(operations) : error;
       });

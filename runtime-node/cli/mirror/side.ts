@@ -1,6 +1,6 @@
 /** The source or destination of a mirror, with the requests that a mirror needs. */
 import { isQuorateError } from "../../../core/errors.ts";
-import { repeat } from "../../../core/recipes/repeat.ts";
+import { withRetries } from "../../../core/recipes/retry.ts";
 import { type Bytes, ZERO, ascii } from "../../../core/bytes/bytes.ts";
 import type { KeyRange, KeyValue, LeaseId, RangeRequest, RangeResult, TxnRequest } from "../../../core/store/command.ts";
 import { createdAt, foundAt, oneKey, putOp, rangeOp, readOf, txnOf } from "../../../core/recipes/requests.ts";
@@ -55,12 +55,12 @@ export class Side {
    * Retries a request without a time limit, since members restart and leaders change.
    * @throws the signal's reason, or an error that is not temporary
    */
-  untilAnswered<T>(request: () => Promise<T>, signal: AbortSignal | undefined): Promise<T> {
-    return repeat(this.context, request, { signal, until: Infinity });
+  retry<T>(request: () => Promise<T>, signal: AbortSignal | undefined): Promise<T> {
+    return withRetries(this.context, request, { signal, until: Infinity });
   }
 
   read(request: RangeRequest, signal: AbortSignal | undefined): Promise<RangeResult & AsOf> {
-    return this.untilAnswered(() => this.context.store.range(request, { signal }), signal);
+    return this.retry(() => this.context.store.range(request, { signal }), signal);
   }
 
   async revision(signal: AbortSignal | undefined): Promise<number> {
@@ -135,7 +135,7 @@ async function identityOf(context: Side["context"]): Promise<string | null> {
   const made = Buffer.from(context.host.randomBytes(12)).toString("hex");
   const readOp = rangeOp(oneKey(IDENTITY));
   const found = async (request: TxnRequest): Promise<string | undefined> => {
-    const result = await repeat(context, () => context.store.txn(request));
+    const result = await withRetries(context, () => context.store.txn(request));
     return result.succeeded && request.compare.length > 0 ? made : foundAt(result, 0)[0]?.value;
   };
   try {

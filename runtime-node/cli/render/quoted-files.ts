@@ -1,5 +1,5 @@
 /** Escaping for formats with quoted words: nginx, HAProxy, shell, .env and TOML. */
-import { BEGIN, END, type Insert, Refusal, plainOnly, textOf } from "./inserted.ts";
+import { BEGIN, END, type Insert, UnsafeValueError, plainOnly, textOf } from "./escaping.ts";
 
 interface QuotingContext {
   /** The enclosing quote, `#` in a comment, or empty. */
@@ -44,7 +44,8 @@ function inserter({ between, onlyFirst, escapes, unclear, write }: Language): In
       const isFirst = written.length === word;
       written += char;
       if (char === "\\" && inside !== "#" && (inside === "" || escapes.includes(inside))) {
-        if (text[at + 1] === BEGIN) throw new Refusal(values[Number(text.slice(at + 2, text.indexOf(END, at)))], "comes after a backslash");
+        if (text[at + 1] === BEGIN)
+          throw new UnsafeValueError(values[Number(text.slice(at + 2, text.indexOf(END, at)))], "comes after a backslash");
         written += text.charAt(++at);
       } else if (inside === "#") {
         if (char === "\n") [inside, word] = ["", written.length];
@@ -59,7 +60,7 @@ function inserter({ between, onlyFirst, escapes, unclear, write }: Language): In
 
 function inComment(value: unknown): string {
   const text = textOf(value);
-  if (/[\r\n\0]/.test(text)) throw new Refusal(value, "has a line break, which would end the comment");
+  if (/[\r\n\0]/.test(text)) throw new UnsafeValueError(value, "has a line break, which would end the comment");
   return text;
 }
 
@@ -67,7 +68,7 @@ function inComment(value: unknown): string {
 const withBackslashes = (text: string, special: RegExp): string => text.replaceAll(special, "\\$&");
 
 function refuse(value: unknown, text: string, characters: RegExp, why: string): void {
-  if (characters.test(text)) throw new Refusal(value, why);
+  if (characters.test(text)) throw new UnsafeValueError(value, why);
 }
 
 /** Proxies copy quoted text into headers and health check requests, where a line break would allow injection. */
@@ -135,13 +136,13 @@ export const intoVariables: Insert = inserter({
     const fits = { '"': !/["\\$`\r\0]/.test(text), "'": !/['\r\0]|\\\\|\\$/.test(text) };
     if (inside === '"' || inside === "'") {
       if (fits[inside]) return text;
-      throw new Refusal(value, `has characters that not every program reads alike between ${inside}`);
+      throw new UnsafeValueError(value, `has characters that not every program reads alike between ${inside}`);
     }
     if (word !== "" || !/^\s?$/.test(next)) return plainOnly(value, "need quotes around the whole value");
     if (/^[\w./:@%+,=-]*$/.test(text)) return text;
     const quote = fits["'"] ? "'" : '"';
     if (fits[quote]) return quote + text + quote;
-    throw new Refusal(value, "has characters that not every program reads alike, whatever the quotes are");
+    throw new UnsafeValueError(value, "has characters that not every program reads alike, whatever the quotes are");
   },
 });
 

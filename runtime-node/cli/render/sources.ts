@@ -9,13 +9,13 @@ import { parseExactly } from "../../../core/exact-json.ts";
 import type { RecipeContext } from "../../../core/recipes/client-port.ts";
 import { configPrefix } from "../../../core/recipes/config/config.ts";
 import { nameOfKey, nameOfSegment } from "../../../core/recipes/names.ts";
-import { isCompacted, repeat } from "../../../core/recipes/repeat.ts";
+import { isCompacted, withRetries } from "../../../core/recipes/retry.ts";
 import { keysUnder, oneKey, readOf } from "../../../core/recipes/requests.ts";
 import { entryIn } from "../../../core/recipes/registry/registry.ts";
 import { type Instance, instanceOf, servicePrefix } from "../../../core/recipes/registry/services.ts";
 import { unsliced } from "../../../core/flow/steps.ts";
 import type { KeyRange, KeyValue } from "../../../core/store/command.ts";
-import { Refusal } from "./inserted.ts";
+import { UnsafeValueError } from "./escaping.ts";
 
 /** `under` is all keys with a prefix. */
 export const SOURCE_KINDS = ["services", "config", "keys", "under"] as const;
@@ -61,7 +61,7 @@ async function readOnce(context: RecipeContext, sources: readonly Source[], opti
   const data: Data = { services: named(), config: named(), keys: named(), under: named() };
   let revision = 0;
   for (const source of sources) {
-    const read = await repeat(context, () => context.store.range(readOf(rangeOf(source), { revision }), options), options);
+    const read = await withRetries(context, () => context.store.range(readOf(rangeOf(source), { revision }), options), options);
     revision ||= read.revision;
     add(data, source, read.kvs);
   }
@@ -163,7 +163,7 @@ function add(data: Data, { kind, name }: Source, kvs: readonly KeyValue[]): void
 /** A value that is not UTF-8. Only templates that output it fail. */
 class BinaryValue {
   toJSON(): never {
-    throw new Refusal(this, "is not text in UTF-8");
+    throw new UnsafeValueError(this, "is not text in UTF-8");
   }
 
   toString(): never {

@@ -1,6 +1,6 @@
 /** Escaping for YAML, JSON, XML and HTML. */
 import { type Scalar, parseAllDocuments, visit } from "yaml";
-import { BEGIN, type Insert, MARK, Refusal, plainOnly, textOf } from "./inserted.ts";
+import { BEGIN, type Insert, MARK, UnsafeValueError, plainOnly, textOf } from "./escaping.ts";
 
 /** Text that is safe without quotes in any position. */
 const PLAIN_YAML = /^[\p{L}\p{N}_./@+-]*[\p{L}\p{N}]$/u;
@@ -72,7 +72,7 @@ export const intoMarkup: Insert = (text, values) => {
 function entitiesFor(value: unknown): string {
   const text = textOf(value);
   // oxlint-disable-next-line no-control-regex
-  if (/[\0-\x08\x0b\x0c\x0e-\x1f]/.test(text)) throw new Refusal(value, "has a control character that XML does not allow");
-  if (/^\s*(javascript|vbscript|data):/i.test(text)) throw new Refusal(value, "would run as a script if used in a link");
+  if (/[\0-\x08\x0b\x0c\x0e-\x1f]/.test(text)) throw new UnsafeValueError(value, "has a control character that XML does not allow");
+  if (/^\s*(javascript|vbscript|data):/i.test(text)) throw new UnsafeValueError(value, "would run as a script if used in a link");
   return text.replaceAll(/[&<>"']/g, (one) => ENTITIES[one]!).replaceAll(/[\t\n\r]/g, (one) => `&#${one.charCodeAt(0)};`);
 }

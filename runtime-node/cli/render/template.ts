@@ -4,7 +4,7 @@ import { basename, dirname, resolve } from "node:path";
 import { CaptureTag, type Context, Liquid, LiquidError, type Template as Parsed, defaultOptions } from "liquidjs";
 import { CommandError } from "../exit-codes.ts";
 import { decodeText } from "../../config/saved-text.ts";
-import { BEGIN, END, type Insert, MARK, Refusal, textOf } from "./inserted.ts";
+import { BEGIN, END, type Insert, MARK, UnsafeValueError, textOf } from "./escaping.ts";
 import { type Data, SOURCE_KINDS, type Source } from "./sources.ts";
 
 /** Rendering failed because a value is missing or cannot be escaped safely. */
@@ -108,7 +108,7 @@ function sourceOf([root, name]: readonly unknown[]): Source[] {
 }
 
 function problem(error: unknown, data: object): string {
-  if (error instanceof Refusal) return `${nameIn(data, error.value) ?? shown(error.value)} ${error.message}`;
+  if (error instanceof UnsafeValueError) return `${nameIn(data, error.value) ?? shown(error.value)} ${error.message}`;
   if (!(error instanceof LiquidError)) return (error as Error).message;
   const [, missing, line] = /^undefined variable: (.*?),.* line:(\d+)/.exec(error.message) ?? [];
   return missing === undefined ? firstLine(error) : `${missing} is missing (line ${line})`;

@@ -1,8 +1,8 @@
 /** Supervises a program, running it with the newest working settings until it exits or is stopped. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Hold } from "../../../core/recipes/session/hold.ts";
-import { REFUSED_MS } from "../../../core/recipes/repeat.ts";
-import { passSignalsOn } from "../commands/recipes/hold-command.ts";
+import { REFUSED_MS } from "../../../core/recipes/retry.ts";
+import { forwardSignals } from "../commands/recipes/hold-command.ts";
 import type { LatestSettings } from "./latest-settings.ts";
 import { type ProgramSettings, isSame } from "./program-settings.ts";
 import { Program, type ProgramOptions } from "./program.ts";
@@ -29,7 +29,7 @@ export async function keepRunning(latest: LatestSettings, options: KeepRunningOp
   const { command, steadyMs, log, signal } = options;
   let tried = await latest.otherThan(undefined);
   const program = await Program.start(options, tried);
-  const stopPassing = passSignalsOn((one) => program.send(one));
+  const stopPassing = forwardSignals((one) => program.send(one));
   let permit: RestartPermit | undefined;
   const done = async (): Promise<void> => {
     await permit?.hold?.release();

@@ -1,6 +1,6 @@
 /** The newest usable settings of a program. They are retained while the store is unreachable. */
 import type { RecipeContext } from "../../../core/recipes/client-port.ts";
-import { REFUSED_MS } from "../../../core/recipes/repeat.ts";
+import { REFUSED_MS } from "../../../core/recipes/retry.ts";
 import { type Snapshot, type Source, followSources, readSources } from "../render/sources.ts";
 import { type ProgramSettings, UnusableSettings, type Wanted, isSame, settingsFor } from "./program-settings.ts";
 

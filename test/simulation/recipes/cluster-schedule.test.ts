@@ -10,7 +10,7 @@ import { CLUSTER_SEEDS } from "./actors.ts";
 import { runConfig } from "./config-schedule.ts";
 import { runLimits } from "./limit-schedule.ts";
 import { runQueue } from "./queue-schedule.ts";
-import { runRosters } from "./registry-schedule.ts";
+import { runRegistries } from "./registry-schedule.ts";
 import { runTask } from "./task-schedule.ts";
 import { runTicks } from "./tick-schedule.ts";
 import { runTopic } from "./topic-schedule.ts";
@@ -27,7 +27,7 @@ interface Outcome {
 const SCHEDULES: readonly (readonly [name: string, run: (seed: number) => Promise<Outcome>])[] = [
   ["limits", runLimits],
   ["config", runConfig],
-  ["groups", runRosters],
+  ["groups", runRegistries],
   ["topics", runTopic],
   ["tasks", runTask],
   ["schedules", runTicks],

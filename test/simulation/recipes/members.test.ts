@@ -6,7 +6,7 @@ import { describe, expect, test } from "vitest";
 import { scaled } from "../../helpers/depth.ts";
 import { runConfig } from "./config-schedule.ts";
 import { runLimits } from "./limit-schedule.ts";
-import { runRosters } from "./registry-schedule.ts";
+import { runRegistries } from "./registry-schedule.ts";
 import { runTask } from "./task-schedule.ts";
 import { runTicks } from "./tick-schedule.ts";
 import { runTopic } from "./topic-schedule.ts";
@@ -24,7 +24,7 @@ interface Outcome {
 const SCHEDULES: readonly (readonly [name: string, run: (seed: number) => Promise<Outcome>, least: Readonly<Record<string, number>>])[] = [
   ["limits", runLimits, { allowed: 100, refused: 20 }],
   ["config", runConfig, { published: 50, refused: 0, seen: 200 }],
-  ["groups", runRosters, { joins: 20, leaves: 20, fails: 5 }],
+  ["groups", runRegistries, { joins: 20, leaves: 20, fails: 5 }],
   ["topics", runTopic, { published: 100, received: 300, moved: 30 }],
   ["tasks", runTask, { directed: 30, ended: 10, lost: 1 }],
   ["schedules", runTicks, { ticks: 70 }],

@@ -14,7 +14,7 @@ const TTL_MS = 5_000;
 type State = ReadonlyMap<string, KeyValue>;
 
 /** @returns the violations, and the number of joined, departed and failed members */
-export async function runRosters(
+export async function runRegistries(
   seed: number,
 ): Promise<{ readonly faults: readonly string[]; joins: number; leaves: number; fails: number }> {
   const asked = new Set<string>();
@@ -49,7 +49,7 @@ export async function runRosters(
   const left = (await lab.run(readGroup(lab.client().context, "x"))).members.map(({ id }) => id);
   if (left.join() !== STEADY) faults.push(`members at the end: ${left.join(", ")}`);
   const states = statesOf(lab);
-  const { faults: wrong, leaves, fails } = checkRosters(states, seen, asked, lab.history, lab.cluster !== undefined);
+  const { faults: wrong, leaves, fails } = checkRegistries(states, seen, asked, lab.history, lab.cluster !== undefined);
   faults.push(...wrong);
   await lab.run((await steady!).leave());
   await lab.advance(TTL_MS);
@@ -74,7 +74,7 @@ function statesOf({ history }: Actors["lab"]): ReadonlyMap<number, State> {
   return states;
 }
 
-function checkRosters(
+function checkRegistries(
   states: ReadonlyMap<number, State>,
   seen: readonly { readonly who: string; readonly step: ViewStep }[],
   asked: ReadonlySet<string>,

@@ -165,6 +165,6 @@ test("a delayed request of an earlier start does not replace what the current on
   const current = published();
   expect(current.boot).toBeGreaterThan(boot!);
   const late = { op: "publish", id: restarted.id, name, clientUrls, peerUrls, boot, diskId, start };
-  await lab.done(asking.running!.raft.askLeader({ membership: late }, 5000));
+  await lab.done(asking.running!.raft.callLeader({ membership: late }, 5000));
   expect(published()).toEqual(current);
 });

@@ -259,8 +259,8 @@ export class RecordedConsensus implements Consensus {
     this.#inner.tick(ticks);
   }
 
-  askLeader(request: unknown, timeoutMs: number): Promise<unknown> {
-    return this.#inner.askLeader(request, timeoutMs);
+  callLeader(request: unknown, timeoutMs: number): Promise<unknown> {
+    return this.#inner.callLeader(request, timeoutMs);
   }
 
   members(): readonly ConsensusMember[] {

@@ -13,7 +13,7 @@ import { RaftConsensus } from "../../../core/replica/raft-consensus.ts";
 import { Replica } from "../../../core/replica/replica.ts";
 import type { Identity } from "../../../core/replica/log-storage-port.ts";
 import type { StateMachine } from "../../../core/store/state-machine.ts";
-import { FIRST_RULES, RULES } from "../../../core/store/state-machine-version.ts";
+import { FIRST_STATE_VERSION, LATEST_STATE_VERSION } from "../../../core/store/state-machine-version.ts";
 import { SimulatedDisk, hostError } from "../../helpers/simulated-disk.ts";
 import { SeededRandom } from "../../helpers/seeded-random.ts";
 import { Violation, demand } from "../violation.ts";
@@ -91,7 +91,8 @@ export class Member {
     this.wallOffset = drift === 0 ? 0 : this.#rng.int(-60_000, 60_000);
     this.#builds = new SeededRandom(simulation.seed, `builds of ${name}`);
     // New members get the newest build, because the cluster may already use its state-machine version.
-    this.rules = this.founder && simulation.swarm.oldBuilds ? this.#builds.int(FIRST_RULES, RULES) : RULES;
+    this.rules =
+      this.founder && simulation.swarm.oldBuilds ? this.#builds.int(FIRST_STATE_VERSION, LATEST_STATE_VERSION) : LATEST_STATE_VERSION;
   }
 
   /** Whether it may refuse to start, because a bit on its disk was flipped. */
@@ -126,7 +127,7 @@ export class Member {
   start(): void {
     const simulation = this.#simulation;
     const life = new Life(simulation.engine, ++this.lives);
-    if (this.lives > 1 && this.#builds.hit(0.5)) this.rules = this.#builds.int(this.rules, RULES);
+    if (this.lives > 1 && this.#builds.hit(0.5)) this.rules = this.#builds.int(this.rules, LATEST_STATE_VERSION);
     if (this.#recordedOn !== this.disk) {
       // The disk was replaced.
       this.#promises = new Promises();
@@ -163,7 +164,7 @@ export class Member {
     const simulation = this.#simulation;
     const { swarm, engine } = simulation;
     // The first builds predate state-machine versions, and announce none.
-    const announced = this.rules === FIRST_RULES ? {} : { rules: this.rules };
+    const announced = this.rules === FIRST_STATE_VERSION ? {} : { rules: this.rules };
     const latency = (): number => {
       const { diskMean, diskStall } = simulation.swarm;
       if (this.#rng.hit(diskStall)) {
@@ -267,7 +268,7 @@ export class Member {
   }
 
   /**
-   * Determines how to start, like runtime-node/cluster/beginning.ts. Founding members know each other, and a joining member asks an
+   * Determines how to start, like runtime-node/cluster/bootstrap.ts. Founding members know each other, and a joining member asks an
    * existing one.
    */
   async #begin(life: Life, known: Identity | null): Promise<Beginning> {

@@ -42,7 +42,7 @@ const SESSION_MS = 3_600_000;
 /** Clients whose names begin like this send a single command. */
 const SINGLE = "once ";
 /** From this state-machine version on, revisions record their author. */
-const AUTHOR_RULES = 4;
+const AUTHOR_STATE_VERSION = 4;
 
 /** What the store knows about the origin of a revision. */
 export interface ModelOrigin {
@@ -113,7 +113,7 @@ export class Model {
     const before = this.revision;
     const outcome = session === undefined ? this.#once(command, term) : this.#within(session, command, term);
     if (this.revision > before) {
-      const author = this.#rules < AUTHOR_RULES ? "" : (command.author ?? "");
+      const author = this.#rules < AUTHOR_STATE_VERSION ? "" : (command.author ?? "");
       this.#origins.set(this.revision, { time: this.#clock, author });
     }
     return outcome;

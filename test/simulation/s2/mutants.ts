@@ -171,7 +171,7 @@ export const S2_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: "core/store/alarms.ts",
-        find: 'if (this.has("nospace") && mayGrow(command) && !isRelief(command)) throw errNoSpace();',
+        find: 'if (this.has("nospace") && mayGrow(command) && !isSpaceFreeing(command)) throw errNoSpace();',
         replace: "",
       },
     ],

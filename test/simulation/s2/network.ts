@@ -10,7 +10,7 @@ import { decode, encode } from "@msgpack/msgpack";
 import { QuorateError, errTimeout, isQuorateError } from "../../../core/errors.ts";
 import type { NodeId } from "../../../core/raft/types.ts";
 import type {
-  Greeting,
+  JoinResponse,
   PeerAddress,
   PeerClaim,
   PeerRefusal,
@@ -263,7 +263,7 @@ export class SimulatedTransport implements Transport {
     if (this.#network.isCut(this.id, to) || this.#network.isCut(to, this.id)) return undefined;
     const theirs = target.#host?.admit(this.#claim()) ?? null;
     const ours = this.#host?.admit(target.#claim()) ?? null;
-    if (theirs !== null) this.#turnedAway(to, theirs, this.#claim().starts?.length ?? 0);
+    if (theirs !== null) this.#refusedByPeer(to, theirs, this.#claim().starts?.length ?? 0);
     if (ours !== null || theirs !== null) return undefined;
     this.#shaken.add(target);
     return target;
@@ -273,9 +273,9 @@ export class SimulatedTransport implements Transport {
     return this.#peers.some(({ id }) => id === target.id) || (ANSWERS_STRANGERS && target.#shaken.has(this));
   }
 
-  #turnedAway(by: NodeId, refusal: PeerRefusal, claimed: number): void {
+  #refusedByPeer(by: NodeId, refusal: PeerRefusal, claimed: number): void {
     this.#network.run.count(`turned away: ${refusal.kind}`);
-    this.life.after(1, () => this.#host?.turnedAway(by, refusal, claimed));
+    this.life.after(1, () => this.#host?.refusedByPeer(by, refusal, claimed));
   }
 
   send(to: NodeId, message: unknown): void {
@@ -398,7 +398,7 @@ export class SimulatedTransport implements Transport {
   }
 
   /** Replies to a process that is not a member yet. */
-  greet(): Greeting | undefined {
+  greet(): JoinResponse | undefined {
     return this.#host?.greet();
   }
 

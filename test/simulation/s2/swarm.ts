@@ -16,7 +16,7 @@ export const FULL_QUEUES: WatchLimits = {
   queueBytesMax: 100,
   queuedEventsMax: 10,
   historySliceBytes: 50,
-  historyLooksMax: 5,
+  historyScanMax: 5,
 };
 
 export interface Swarm {

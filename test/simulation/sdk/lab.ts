@@ -1,6 +1,6 @@
 /** The environment of one run: three Raft members behind v1, their faults, and the concurrent tasks of a workload. */
 import { type Outcome, type QuorateError, outcomeOf } from "../../../client/client.ts";
-import type { Answer } from "../../../testing/test-network.ts";
+import type { Handler } from "../../../testing/test-network.ts";
 import type { VirtualTime } from "../../../testing/virtual-time.ts";
 import { SeededRandom } from "../../helpers/seeded-random.ts";
 import type { Id, LabCluster } from "../../helpers/lab-cluster.ts";
@@ -39,7 +39,7 @@ export class Lab {
   readonly cluster: LabCluster;
   readonly report: Report;
   readonly nemesis: Nemesis;
-  readonly handlers: Readonly<Record<Id, Answer>>;
+  readonly handlers: Readonly<Record<Id, Handler>>;
   readonly #rng: SeededRandom;
   readonly #tasks: Promise<void>[] = [];
   readonly #observers: Promise<void>[] = [];

@@ -2,14 +2,14 @@
 import { nextTick } from "../../../adapters/cron/next-tick.ts";
 import { Authenticator } from "../../../core/api/auth/authenticator.ts";
 import { createApp } from "../../../core/api/app/create-app.ts";
-import { CheckDuty } from "../../../core/api/v1/jobs/health-check-job.ts";
+import { HealthCheckJob } from "../../../core/api/v1/jobs/health-check-job.ts";
 import { v1Routes } from "../../../core/api/v1/routes.ts";
-import { DUTY_LOOK_MS, ScheduleDuty } from "../../../core/api/v1/jobs/schedule-job.ts";
+import { JOB_TICK_MS, ScheduleJob } from "../../../core/api/v1/jobs/schedule-job.ts";
 import { type V1Deps, v1Services } from "../../../core/api/v1/framework/services.ts";
 import { Xoshiro128 } from "../../../core/raft/prng.ts";
 import type { SeenFacts } from "../../../core/replica/member-facts.ts";
 import { STARTED_AT, STORE_OPTIONS, randomBytes } from "../../../testing/memory-member.ts";
-import type { Answer } from "../../../testing/test-network.ts";
+import type { Handler } from "../../../testing/test-network.ts";
 import type { Id } from "../../helpers/lab-cluster.ts";
 import type { Lab } from "./lab.ts";
 import { instantScheduler } from "../../../testing/instant-scheduler.ts";
@@ -35,7 +35,7 @@ const FACTS: SeenFacts = {
 export const UNHEALTHY_URL = "http://unhealthy.test/";
 
 /** Starts the background jobs of a member. @returns its request handler */
-export function serveV1(lab: Lab, id: Id): Answer {
+export function serveV1(lab: Lab, id: Id): Handler {
   const { time, onError } = lab;
   const member = lab.cluster.replica(id);
   const prng = new Xoshiro128(lab.seed, `api ${id}`);
@@ -64,10 +64,10 @@ export function serveV1(lab: Lab, id: Id): Answer {
     },
     prober: { allows: () => true, probe: async ({ href }) => (href === UNHEALTHY_URL ? "status 500" : null) },
   };
-  const jobs = [new ScheduleDuty(v1Services(deps)), new CheckDuty(v1Services(deps))];
+  const jobs = [new ScheduleJob(v1Services(deps)), new HealthCheckJob(v1Services(deps))];
   const runJobs = (): void => {
     for (const job of jobs) void job.tick();
-    time.after(DUTY_LOOK_MS, runJobs);
+    time.after(JOB_TICK_MS, runJobs);
   };
   runJobs();
   const access = { corsOrigins: [], hosts: ["*"] };

@@ -3,7 +3,7 @@
  * Workloads reach the product only through its public entry points. Checkers compare what they saw with the committed history.
  */
 import { createHash } from "node:crypto";
-import { RULES } from "../../../core/store/state-machine-version.ts";
+import { LATEST_STATE_VERSION } from "../../../core/store/state-machine-version.ts";
 import { VirtualTime } from "../../../testing/virtual-time.ts";
 import { LabCluster } from "../../helpers/lab-cluster.ts";
 import { Lab, type RunOptions } from "./lab.ts";
@@ -40,7 +40,7 @@ export async function simulate(options: RunOptions): Promise<Report> {
   Object.defineProperty(crypto.subtle, "digest", { value: digestOnThisThread, configurable: true });
   try {
     const cluster = await LabCluster.start(time, options.seed, { quotaBytes: QUOTA_BYTES });
-    await time.run(cluster.replica(cluster.leader!).propose({ kind: "rules", rules: RULES })); // as in a new cluster
+    await time.run(cluster.replica(cluster.leader!).propose({ kind: "rules", rules: LATEST_STATE_VERSION })); // as in a new cluster
     await time.advance(1_000);
     const lab = new Lab(time, cluster, options);
     const { report } = lab;

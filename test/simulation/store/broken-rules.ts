@@ -65,8 +65,8 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
   {
     says: "is read after it was freed",
     file: COMPACTOR,
-    find: "looksFor(blocks.keyBytes(place))",
-    replace: "looksFor(blocks.key(place).length)",
+    find: "costOfBytes(blocks.keyBytes(place))",
+    replace: "costOfBytes(blocks.key(place).length)",
   },
   { says: "with a key of another length", file: BLOCKS, find: "= this.#keyLength(of);", replace: "= this.#keyLength(of) + 1;" },
   { says: "but versions up to", file: BLOCKS, find: "newest.end + size <=", replace: "newest.end <=" },

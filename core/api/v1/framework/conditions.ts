@@ -53,9 +53,9 @@ export interface Conditions {
   /** Operations to run together with the write. */
   readonly beside: readonly Operation[];
   /** Reads to run if the comparisons fail, to find out which condition was not met. */
-  readonly looks: readonly Operation[];
+  readonly failureReads: readonly Operation[];
   /** The error for the condition that was not met. @param results of `failureReads` */
-  why(results: readonly OperationResult[]): QuorateError;
+  errorFor(results: readonly OperationResult[]): QuorateError;
 }
 
 /**
@@ -69,8 +69,8 @@ export function conditionsOf(headers: ConditionHeaders, key: Bytes, clockMs: () 
   return {
     compares: all.map(({ compare }) => compare),
     beside: all.flatMap(({ beside }) => beside ?? []),
-    looks: all.map(({ compare }) => rangeOp({ key: compare.key, end: compare.end }, { keysOnly: true })),
-    why: (results) => {
+    failureReads: all.map(({ compare }) => rangeOp({ key: compare.key, end: compare.end }, { keysOnly: true })),
+    errorFor: (results) => {
       for (const [at, { failed }] of all.entries()) {
         const result = results[at];
         const kv = result?.op === "range" ? result.kvs[0] : undefined;

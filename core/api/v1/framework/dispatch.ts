@@ -12,14 +12,14 @@ import {
   errUserEmpty,
   isQuorateError,
 } from "../../../errors.ts";
-import { NOTES } from "../../../recipes/dedup.ts";
+import { DEDUP_PREFIX } from "../../../recipes/dedup.ts";
 import { keysUnder } from "../../../recipes/requests.ts";
 import type { Member } from "../../../replica/member.ts";
 import { type Caller, nameOf } from "../../auth/caller.ts";
 import type { ApiReply, ApiRequest } from "../../http/exchange.ts";
 import { NAMESPACE_HEADER } from "../../http/choose-namespace.ts";
 import { Router } from "../../http/router.ts";
-import { SERIALIZABLE, readAsAsked } from "../../local-reads.ts";
+import { SERIALIZABLE, withReadConsistency } from "../../local-reads.ts";
 import { CheckedCall } from "./checked-call.ts";
 import type { Steps } from "../../../flow/steps.ts";
 import { FIELD_MESSAGES, badField } from "./field-messages.ts";
@@ -87,7 +87,7 @@ export class Dispatcher {
       minLeaseTtlSeconds,
       pause,
       scheduler,
-      replyMemory: services.replyMemory,
+      memoryLimits: services.memoryLimits,
     };
   }
 
@@ -140,7 +140,7 @@ export class Dispatcher {
     const isLong = request.body.length > shortBytesOf(operation, this.#services.maxRequestBytes);
     if (isLong) request.keepOrder?.();
     const allowed = await memberFor(this.#services, request);
-    const member = entry.readsLocally ? readAsAsked(allowed, request) : allowed;
+    const member = entry.readsLocally ? withReadConsistency(allowed, request) : allowed;
     const params = check(operation.params, paramsOf(entry, request.path), "path");
     const query = checkedQuery(entry, request);
     const headers = check(operation.headers, headersOf(operation, request), "header");
@@ -148,9 +148,9 @@ export class Dispatcher {
     if (!isLong) return await this.#call(entry, head, bodyOf(operation, request));
     const read = (): Promise<unknown> => scheduleSteps(this.#services.scheduler, Infinity, this.#longBodyOf(operation, request), true);
     const use = (body: unknown): Promise<ApiReply> => this.#call(entry, head, body);
-    const { replyMemory, scheduler, after } = this.#services;
-    return replyMemory !== undefined && (await scheduleSteps(scheduler, 1, isDense(request.body), true))
-      ? replyMemory.handleDense(read, use, after)
+    const { memoryLimits, scheduler, after } = this.#services;
+    return memoryLimits !== undefined && (await scheduleSteps(scheduler, 1, isDense(request.body), true))
+      ? memoryLimits.handleDense(read, use, after)
       : use(await read());
   }
 
@@ -177,7 +177,7 @@ export class Dispatcher {
     if (policy !== "command" && auth.enabled && nameOf(caller) === "") throw errUserEmpty(); // a claim is a write
     // Until an upgrade is complete, request IDs need deduplication records too.
     const usesDedupRecord = (): boolean =>
-      !isRequestId(key) || (!recordsRequests && auth.permits(nameOf(caller), "write", keysUnder(NOTES)));
+      !isRequestId(key) || (!recordsRequests && auth.permits(nameOf(caller), "write", keysUnder(DEDUP_PREFIX)));
     const usesBoth = policy === "note" && isRequestId(key) && recordsReply !== undefined;
     if (policy === "command" || usesBoth || (policy === "note" && usesDedupRecord())) {
       // The session of a request ID holds the reply, so the commands need another one.
@@ -303,7 +303,7 @@ export async function manages({ request, services }: { request: ApiRequest; serv
 export async function memberFor({ authenticator }: Pick<V1Services, "authenticator">, request: ApiRequest): Promise<Member> {
   const credentials = new RequestCredentials(request);
   await authenticator.prepare(credentials);
-  return authenticator.lastingMemberFor(credentials);
+  return authenticator.longLivedMemberFor(credentials);
 }
 
 /** Returns the checked query of a request. @throws QuorateError badField */

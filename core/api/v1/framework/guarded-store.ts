@@ -4,7 +4,7 @@
  */
 import { EMPTY } from "../../../bytes/bytes.ts";
 import type { AsOf } from "../../../recipes/client-port.ts";
-import { checksNote } from "../../../recipes/dedup.ts";
+import { checksDedupRecord } from "../../../recipes/dedup.ts";
 import { txnOf } from "../../../recipes/requests.ts";
 import type { Member } from "../../../replica/member.ts";
 import type { TxnRequest, TxnResult } from "../../../store/command.ts";
@@ -24,11 +24,11 @@ export class GuardedStore extends MemberStore {
   /** @throws QuorateError staleHolder */
   override async txn(request: TxnRequest, options?: MemberTxnOptions): Promise<TxnResult & AsOf> {
     if (isReadOnly(request)) return super.txn(request, options);
-    const { compares, looks, why } = this.#conditions;
+    const { compares, failureReads: looks, errorFor: why } = this.#conditions;
     const { succeeded, responses, revision } = await super.txn(txnOf(compares, [{ op: "txn", ...request }], looks), options);
     if (succeeded) return { ...(responses[0] as TxnResult), revision };
     // An earlier delivery may have written while the guard was held. The recipe then finds its deduplication record.
-    const lookup = txnOf(request.compare.filter(checksNote), [], request.failure);
+    const lookup = txnOf(request.compare.filter(checksDedupRecord), [], request.failure);
     const found = lookup.compare.length > 0 && isReadOnly(lookup) ? await super.txn(lookup, options) : undefined;
     if (found?.succeeded === false) return found;
     throw why(responses);

@@ -4,7 +4,7 @@ import { utf8Decode, utf8Encode } from "../../../bytes/utf8.ts";
 import { type QuorateError, errBadField } from "../../../errors.ts";
 import { NESTING_MAX, isNestedDeeper } from "../../../json-text.ts";
 import type { Steps } from "../../../flow/steps.ts";
-import { STEP_CHARS, faultOf, parseInRuns, shapeOf } from "../../../json/dense-json.ts";
+import { STEP_CHARS, syntaxErrorOf, parseInRuns, shapeOf } from "../../../json/dense-json.ts";
 
 const errTooDeep = (field: string): QuorateError => errBadField(field, `${field}: must not be nested deeper than ${NESTING_MAX}`);
 const errInvalid = (field: string, why: string): QuorateError => errBadField(field, `${field}: must be valid JSON: ${why}`);
@@ -23,7 +23,7 @@ export function* parseJsonInSteps(text: Bytes, field: string): Steps<unknown> {
   const shape = yield* shapeOf(decoded, NESTING_MAX);
   if (shape.depth > NESTING_MAX) throw errTooDeep(field);
   if (!shape.isDense) return parsed(decoded, field);
-  const syntaxError = yield* faultOf(decoded);
+  const syntaxError = yield* syntaxErrorOf(decoded);
   if (syntaxError !== undefined) throw errInvalid(field, syntaxError);
   return yield* parseInRuns(decoded, shape.long);
 }
@@ -45,7 +45,7 @@ function parsed(text: string, field: string): unknown {
 export function* isJson(text: string): Steps<boolean> {
   const shape = text.length > STEP_CHARS ? yield* shapeOf(text, NESTING_MAX) : undefined;
   if (shape === undefined ? isNestedDeeper(text, NESTING_MAX) : shape.depth > NESTING_MAX) return false;
-  if (shape?.isDense === true) return (yield* faultOf(text)) === undefined;
+  if (shape?.isDense === true) return (yield* syntaxErrorOf(text)) === undefined;
   try {
     JSON.parse(text);
     return true;

@@ -1,7 +1,7 @@
 /** Converts and encodes JSON with long lists in time slices, yielding in between. */
 import type { Bytes } from "../../../bytes/bytes.ts";
 import { utf8Encode } from "../../../bytes/utf8.ts";
-import { isNoted, stringify } from "../../../json/dense-values.ts";
+import { hasCachedJson, stringify } from "../../../json/dense-values.ts";
 import type { ApiReply, ApiRequest } from "../../http/exchange.ts";
 import { hasLeft } from "../../requester.ts";
 import { type HeldContent, SlicedReply } from "../../sliced-reply.ts";
@@ -132,7 +132,7 @@ export class Listing {
     const fits = (value: unknown): boolean => {
       if (typeof value !== "object" || value === null)
         return (left -= typeof value === "string" ? value.length + VALUE_CHARS : VALUE_CHARS) >= 0;
-      if (isNoted(value)) return false;
+      if (hasCachedJson(value)) return false;
       for (const [name, part] of entriesOf(value)) if (!fits(name) || !fits(part)) return false;
       return true;
     };
@@ -166,7 +166,7 @@ const hasLong = (value: unknown): value is object =>
     ? true
     : value instanceof LazyList
       ? value.isLong
-      : typeof value === "object" && value !== null && !isNoted(value) && Object.values(value).some(hasLong);
+      : typeof value === "object" && value !== null && !hasCachedJson(value) && Object.values(value).some(hasLong);
 
 const hasOnlyShortLists = (value: unknown): boolean =>
   [value, ...(Object.values(value ?? {}) as unknown[])].every((one) => !(one instanceof LazyList) || one.isShort);
@@ -191,7 +191,7 @@ function* partsOf(value: unknown): Generator<string, void, void> {
 }
 
 /** Encodes a value. A long `LazyList` or a `Listing` in it may produce several chunks. */
-export function* jsonPieces(value: unknown): Generator<string, void, void> {
+export function* jsonChunks(value: unknown): Generator<string, void, void> {
   yield yield* jsonSteps(value);
 }
 
@@ -221,20 +221,20 @@ export async function longJson(
   revision?: number,
   headers?: ApiReply["headers"],
 ): Promise<ApiReply> {
-  const { pause, after, replyMemory } = services;
+  const { pause, after, memoryLimits } = services;
   const prepare = function* (): Steps {
     yield* content.prepare?.() ?? [];
   };
-  const reply = new SlicedReply({ isOfWrite: mayWrite(request), prepare, release: () => {} }, { pause, every: after, replyMemory });
+  const reply = new SlicedReply({ isOfWrite: mayWrite(request), prepare, release: () => {} }, { pause, every: after, memoryLimits });
   await reply.prepare(() => !hasLeft(request), request.source);
   const head = json(200, null, revision, headers);
   const encoded = function* (): Generator<Bytes, void, void> {
-    for (const chunk of jsonPieces(content.value())) yield utf8Encode(chunk);
+    for (const chunk of jsonChunks(content.value())) yield utf8Encode(chunk);
     yield utf8Encode("\n");
   };
-  if (request.method !== "HEAD") return { ...head, body: reply.pieces(encoded()) };
+  if (request.method !== "HEAD") return { ...head, body: reply.chunks(encoded()) };
   let body = "";
-  for await (const chunk of reply.pieces(encoded())) body += chunk; // for its length
+  for await (const chunk of reply.chunks(encoded())) body += chunk; // for its length
   return { ...head, body: body as Bytes };
 }
 
@@ -263,8 +263,8 @@ export async function listJson(
     for (const slice of listing.slices()) if ((text += slice).length >= SLICE_CHARS) return undefined;
     return text;
   };
-  const [asker, isOfWrite] = [call.request, mayWrite(call.request)];
-  const text = await scheduleRead(call.services, { read, isLight: () => listing.isShort, asker, isOfWrite });
+  const [requester, isOfWrite] = [call.request, mayWrite(call.request)];
+  const text = await scheduleRead(call.services, { read, isLight: () => listing.isShort, requester, isOfWrite });
   if (text === undefined) return longJson(call, { value: () => listing }, revision, headers);
   return { ...json(200, null, revision, headers), body: utf8Encode(`${text}\n`) };
 }

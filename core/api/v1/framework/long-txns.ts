@@ -4,7 +4,7 @@
  */
 import type * as z from "zod";
 import { utf8Encode } from "../../../bytes/utf8.ts";
-import { isNoted, namesOf } from "../../../json/dense-values.ts";
+import { hasCachedJson, namesOf } from "../../../json/dense-values.ts";
 import { errRequestTooLarge } from "../../../errors.ts";
 import type { Steps } from "../../../flow/steps.ts";
 import type { Compare, Operation, TxnRequest } from "../../../store/command.ts";
@@ -91,11 +91,11 @@ export function* checkTxnsSize(json: unknown, bytes: number, maxRequestBytes: nu
  * @throws QuorateError badField
  */
 export function* limitFields(json: unknown, path: Path = []): Steps<void> {
-  if (!isNoted(json)) return; // it is short
+  if (!hasCachedJson(json)) return; // it is short
   if (!Array.isArray(json)) limitEntries(json, path);
   for (const name of Array.isArray(json) ? json.keys() : namesOf(json)) {
     const part = (json as Fields)[name];
-    if (name !== "json" && isNoted(part)) yield* limitFields(part, [...path, name]);
+    if (name !== "json" && hasCachedJson(part)) yield* limitFields(part, [...path, name]);
     yield;
   }
 }

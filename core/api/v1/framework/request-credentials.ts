@@ -5,7 +5,7 @@ import { hasLeft } from "../../requester.ts";
 import { decodeBytes } from "./percent.ts";
 
 /** The query without the token, which may have changed by the time a request is repeated. */
-export function queryOfRest(query: string): string {
+export function queryWithoutToken(query: string): string {
   return query
     .split("&")
     .filter((part) => !part.startsWith("token="))
@@ -52,7 +52,7 @@ export class RequestCredentials implements Credentials {
 
   get act(): NonNullable<Credentials["act"]> {
     const { method, path, query } = this.#request;
-    const rest = queryOfRest(query);
+    const rest = queryWithoutToken(query);
     return { method: method === "HEAD" ? "GET" : method, path: rest === "" ? path : `${path}?${rest}` };
   }
 }

@@ -3,7 +3,7 @@ import { gate } from "../../../../test/helpers/gate.ts";
 import { settle } from "../../../../test/helpers/stream-call.ts";
 import type { ReplySink } from "../../http/exchange.ts";
 import { UNKNOWN_BYTES } from "../../chunk-throttle.ts";
-import { ReplyMemory } from "../../reply-memory.ts";
+import { MemoryLimits } from "../../memory-limits.ts";
 import { Listing } from "./long-json.ts";
 import type { V1Services } from "./services.ts";
 import { eventStream } from "./waiting.ts";
@@ -61,7 +61,7 @@ test("streams encode a large event one after another, and each gets all of it", 
 });
 
 test("while a large event holds a chunk, only small events start", async () => {
-  const services = { scheduler: instantScheduler(), replyMemory: new ReplyMemory(UNKNOWN_BYTES) };
+  const services = { scheduler: instantScheduler(), memoryLimits: new MemoryLimits(UNKNOWN_BYTES) };
   const started: string[] = [];
   const text = function* (name: string): Generator<string, string, void> {
     started.push(name);

@@ -23,17 +23,17 @@ export function scheduleEvent<T>(scheduler: Scheduler, encode: () => T, charsOf:
  * @returns a function that encodes the next chunk, after an optional wait
  */
 export function scheduleChunks(
-  { scheduler, replyMemory }: Pick<V1Deps, "scheduler" | "replyMemory">,
+  { scheduler, memoryLimits }: Pick<V1Deps, "scheduler" | "memoryLimits">,
   chunks: Iterator<string, string, void>,
   isLarge: boolean,
 ): (wait?: () => Promise<void>) => Chunk | Promise<Chunk> {
   const encode = (): Chunk => chunks.next();
   const next = (): Chunk | Promise<Chunk> => scheduleEvent(scheduler, encode, ({ value }) => value.length);
   if (!isLarge) return next;
-  const throttle = replyMemory?.throttleChunks() ?? UNTHROTTLED;
+  const throttle = memoryLimits?.throttleChunks() ?? UNTHROTTLED;
   return async (wait) => {
     const chunk = await throttle.next(() => wait?.().then(next) ?? next());
-    throttle.made(chunk.value.length);
+    throttle.encoded(chunk.value.length);
     return chunk;
   };
 }

@@ -9,15 +9,15 @@ import type { Authenticator } from "../../auth/authenticator.ts";
 import type { OnInternalError } from "../../http/error-table.ts";
 import type { HostWithSemaphore } from "../../../recipes/permits.ts";
 import { KeyedSemaphore } from "../../../flow/semaphore.ts";
-import type { Note } from "../history/cluster-event-log.ts";
+import type { ClusterEvent } from "../history/cluster-event-log.ts";
 import type { SchemaHost } from "../operations/config/schema-checks.ts";
-import type { ReplyMemory } from "../../reply-memory.ts";
+import type { MemoryLimits } from "../../memory-limits.ts";
 import type { MemberStoreOptions } from "../../member-store.ts";
 import type { Scheduler } from "../../../flow/scheduler.ts";
 import { scheduleSteps } from "../../scheduled-reads.ts";
 
 /** A background job that was denied permission. */
-export interface DutyRefusal {
+export interface JobRefusal {
   readonly job: "schedule" | "check";
   /** Name of the schedule. */
   readonly subject?: string | undefined;
@@ -42,7 +42,7 @@ export interface V1Deps extends MemberStoreOptions {
   /** Called if a handler throws an unexpected error. */
   readonly onInternalError: OnInternalError;
   /** Called if a background job is denied permission. */
-  readonly onDutyRefused?: ((refusal: DutyRefusal) => void) | undefined;
+  readonly onJobRefused?: ((refusal: JobRefusal) => void) | undefined;
   readonly version: string;
   /** Computes the next time of a schedule. */
   readonly nextTick: NextTick;
@@ -51,11 +51,11 @@ export interface V1Deps extends MemberStoreOptions {
   /** The connections to other members. Absent in a single-member store. */
   readonly links?: (() => readonly TransportStats[]) | undefined;
   /** The cluster event log: leader, membership and alarm changes seen by this member. */
-  readonly chronicle?: (() => readonly Note[]) | undefined;
+  readonly clusterLog?: (() => readonly ClusterEvent[]) | undefined;
   /** Requests a member's status. Resolves to undefined if it does not or cannot respond. Absent in a single-member store. */
   readonly factsOf?: ((memberId: string) => Promise<SeenFacts | undefined>) | undefined;
   /** Default: no limit on the memory of replies. */
-  readonly replyMemory?: ReplyMemory | undefined;
+  readonly memoryLimits?: MemoryLimits | undefined;
   /** Limits the time that checking values against a schema may take. Default: no limit. */
   readonly schemas?: SchemaHost | undefined;
 }

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { settle as turnOfLoop } from "../../../../test/helpers/stream-call.ts";
-import { TurnCounter } from "../../../../test/helpers/turn-counter.ts";
+import { IterationCounter } from "../../../../test/helpers/iteration-counter.ts";
 import type { Bytes } from "../../../bytes/bytes.ts";
 import type { ReplySink } from "../../http/exchange.ts";
 import { eventStream } from "./waiting.ts";
@@ -64,7 +64,7 @@ test("pings for thousands of streams are written in time slices, and none for a 
     after: (_ms: number, callback: () => void) => (timers.add(callback), () => timers.delete(callback)),
     monotonicMs: () => 0,
   } as unknown as V1Services;
-  const iterations = new TurnCounter();
+  const iterations = new IterationCounter();
   const hangUps: (() => void)[] = [];
   for (let n = 0; n < 2_000; n++) {
     const { body } = eventStream(services, async function* (signal) {

@@ -8,15 +8,15 @@ import type { TransportStats } from "../../../replica/transport-port.ts";
 import type { Alarm } from "../../../store/command.ts";
 
 /** Number of events retained. */
-export const NOTES_MAX = 500;
+export const CLUSTER_EVENTS_MAX = 500;
 /** Suggested polling interval. Most events get their exact time regardless of it. */
-export const CHRONICLE_LOOK_MS = 1_000;
+export const CLUSTER_POLL_MS = 1_000;
 
 /** Severity of an event. */
 export type Tone = "good" | "warn" | "bad";
 
 /** An entry of the cluster event log. */
-export interface Note {
+export interface ClusterEvent {
   /** In milliseconds since 1970. */
   readonly time: number;
   readonly kind: "leader" | "member" | "alarm";
@@ -29,7 +29,7 @@ export interface Note {
   readonly namespace?: string;
 }
 
-export interface ChronicleOptions {
+export interface ClusterEventLogOptions {
   readonly member: Pick<Member, "memberId" | "status" | "members"> & { readonly store: Pick<Member["store"], "alarms"> };
   readonly namespaces?: () => readonly { readonly name: string; readonly store: Pick<Member["store"], "alarms"> }[];
   /** The connections to the other members. */
@@ -37,9 +37,9 @@ export interface ChronicleOptions {
   readonly wallMs: () => number;
   readonly version: string;
   /** Events from earlier runs of this member, oldest first. */
-  readonly earlier?: readonly Note[];
+  readonly earlier?: readonly ClusterEvent[];
   /** Persists an event for the next run. */
-  readonly keep?: (note: Note) => void;
+  readonly keep?: (note: ClusterEvent) => void;
 }
 
 /** The cluster state at the last poll. */
@@ -50,7 +50,7 @@ interface ClusterState {
   readonly alarms: readonly KeyspaceAlarm[];
 }
 
-type KeyspaceAlarm = Alarm & Pick<Note, "namespace">;
+type KeyspaceAlarm = Alarm & Pick<ClusterEvent, "namespace">;
 
 const ALARMS: Readonly<Record<Alarm["alarm"], string>> = {
   nospace: "is full: the alarm NOSPACE was raised",
@@ -58,7 +58,7 @@ const ALARMS: Readonly<Record<Alarm["alarm"], string>> = {
 };
 
 /** When the oldest active alarm was raised; undefined if unknown. @param names the members with an active alarm */
-export function alarmedSince(events: readonly Note[], names: readonly string[]): number | undefined {
+export function alarmedSince(events: readonly ClusterEvent[], names: readonly string[]): number | undefined {
   const raised = names.map((name) => events.findLast((note) => note.kind === "alarm" && note.name === name));
   return raised
     .flatMap((note) => (note?.tone === "bad" ? note.time : []))
@@ -66,25 +66,25 @@ export function alarmedSince(events: readonly Note[], names: readonly string[]):
     .at(0);
 }
 
-export class Chronicle {
-  readonly #options: ChronicleOptions;
-  readonly #events: Note[];
+export class ClusterEventLog {
+  readonly #options: ClusterEventLogOptions;
+  readonly #events: ClusterEvent[];
   #seen: ClusterState | undefined;
   /** Whether each peer was connected at the last poll. Peers that never connected are absent. */
   readonly #connected = new Map<string, boolean>();
 
-  constructor(options: ChronicleOptions) {
+  constructor(options: ClusterEventLogOptions) {
     this.#options = options;
-    this.#events = (options.earlier ?? []).slice(-NOTES_MAX);
+    this.#events = (options.earlier ?? []).slice(-CLUSTER_EVENTS_MAX);
   }
 
   /** Oldest first, at most `CLUSTER_EVENTS_MAX`. */
-  get notes(): readonly Note[] {
+  get events(): readonly ClusterEvent[] {
     return this.#events;
   }
 
   /** Logs the changes since the last call. */
-  look(): void {
+  poll(): void {
     const { member } = this.#options;
     const { leaderId, term, leaderSince, startedAt } = member.status();
     const namespaces = this.#options.namespaces?.() ?? [];
@@ -112,7 +112,7 @@ export class Chronicle {
       const name = this.#nameOf(before.leaderId);
       return this.#append({ time: since, kind: "leader", name, text: "no longer leads, and no other member does yet", tone: "bad" });
     }
-    const note: Note = { time: since, kind: "leader", name: this.#nameOf(leaderId), text: `leads in term ${term}`, tone: "good" };
+    const note: ClusterEvent = { time: since, kind: "leader", name: this.#nameOf(leaderId), text: `leads in term ${term}`, tone: "good" };
     // Do not log the same leader again after a restart.
     const last = this.#events.findLast(({ kind }) => kind === "leader");
     if (before !== undefined || last?.name !== note.name || last.text !== note.text) this.#append(note);
@@ -159,10 +159,10 @@ export class Chronicle {
     return name === "" ? hexId(id) : name;
   }
 
-  #append(note: Note): void {
+  #append(note: ClusterEvent): void {
     const whole = { ...note, time: Math.floor(note.time) };
     this.#events.push(whole);
-    if (this.#events.length > NOTES_MAX) this.#events.shift();
+    if (this.#events.length > CLUSTER_EVENTS_MAX) this.#events.shift();
     this.#options.keep?.(whole);
   }
 }

@@ -6,7 +6,7 @@ import type { KeyRange, KeyValue } from "../../../store/command.ts";
 import { KeyMap } from "../../../store/mvcc/key-map.ts";
 import { KeySlices } from "../../../store/mvcc/read-budget.ts";
 import { sortInSlices } from "../../../store/mvcc/sliced-sort.ts";
-import { type Reader, eachStep, mayRead } from "./past-changes.ts";
+import { type Reader, scanHistory, mayRead } from "./past-changes.ts";
 import { type PastState, stateAt } from "./since.ts";
 
 /** Maximum number of keys that are compared. */
@@ -70,7 +70,7 @@ export async function differences<T>(
   const slices = new KeySlices(SLICE_KEYS);
   const changed = new KeyMap<number>();
   let isCompared = isWanted;
-  const isComplete = await eachStep(call, { ...range, noPut: false, after: state.revision, revision }, async (events) => {
+  const isComplete = await scanHistory(call, { ...range, noPut: false, after: state.revision, revision }, async (events) => {
     for (const { kv } of events) {
       if (slices.endsWith(kv.key.length)) await yieldOrAbort();
       if (!isCompared(kv.key) || changed.set(kv.key, kv.modRevision).size <= KEYS_MAX) continue;

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { PeerInfo } from "../../../replica/member.ts";
-import { type IncidentFacts, incidentReport } from "./incident-report.ts";
+import { type IncidentInput, incidentReport } from "./incident-report.ts";
 
 const STATUS = {
   leaderId: "1",
@@ -14,11 +14,11 @@ const STATUS = {
   leaderSince: 5,
 };
 const member = (id: string, learner = false): PeerInfo => ({ id, name: "abcde"[Number(id) - 1]!, peerUrls: [], clientUrls: [], learner });
-const link = (peer: string, problem: string | null = null, changedAt = 7): IncidentFacts["links"][number] => {
+const link = (peer: string, problem: string | null = null, changedAt = 7): IncidentInput["links"][number] => {
   const counts = { sentBytes: 0, sentFrames: 0, receivedBytes: 0, dropped: 0, reconnects: 0, roundTripMs: null };
   return { peer, connected: problem === null, problem, changedAt, ...counts };
 };
-const facts = (more: Partial<IncidentFacts> = {}): IncidentFacts => ({
+const facts = (more: Partial<IncidentInput> = {}): IncidentInput => ({
   memberId: "1",
   status: STATUS,
   members: ["1", "2", "3"].map((id) => member(id)),
@@ -27,7 +27,7 @@ const facts = (more: Partial<IncidentFacts> = {}): IncidentFacts => ({
   ...more,
 });
 
-test.each<readonly [string, Partial<IncidentFacts>, string, RegExp]>([
+test.each<readonly [string, Partial<IncidentInput>, string, RegExp]>([
   ["a healthy cluster", {}, "ok", /^Nothing is wrong/],
   ["a single member", { members: [member("1")], links: [] }, "ok", /^Nothing is wrong/],
   ["a member that is away", { links: [link("2"), link("3", "refused")] }, "warning", /^c cannot be reached from a\. .*cannot lose another/],

@@ -9,7 +9,7 @@ import type { MemberStatus, PeerInfo } from "../../../replica/member.ts";
 import { NO_ANSWER, type TransportStats } from "../../../replica/transport-port.ts";
 import type { Alarm } from "../../../store/command.ts";
 
-export interface IncidentFacts {
+export interface IncidentInput {
   /** The reporting member. */
   readonly memberId: string;
   readonly status: MemberStatus;
@@ -77,7 +77,7 @@ const SILENT_MS = 900;
 
 type Diagnosis = Omit<IncidentReport, "members">;
 
-export function incidentReport(facts: IncidentFacts): IncidentReport {
+export function incidentReport(facts: IncidentInput): IncidentReport {
   const members = seenMembers(facts);
   return { ...(withoutQuorum(facts, members) ?? brokenStore(facts, members) ?? atRisk(facts, members) ?? HEALTHY), members };
 }
@@ -93,7 +93,7 @@ function faultTolerance(members: readonly SeenMember[]): number {
   return Math.ceil(voters.length / 2) - 1 - unreachableVoters(members).length;
 }
 
-function withoutQuorum({ memberId }: IncidentFacts, members: readonly SeenMember[]): Diagnosis | undefined {
+function withoutQuorum({ memberId }: IncidentInput, members: readonly SeenMember[]): Diagnosis | undefined {
   if (faultTolerance(members) >= 0) return undefined;
   const unreachable = unreachableVoters(members);
   const here = nameOf(members, memberId);
@@ -113,7 +113,7 @@ function withoutQuorum({ memberId }: IncidentFacts, members: readonly SeenMember
 }
 
 function brokenStore(
-  { status, alarms, alarmedSince: since, memberId }: IncidentFacts,
+  { status, alarms, alarmedSince: since, memberId }: IncidentInput,
   members: readonly SeenMember[],
 ): Diagnosis | undefined {
   const problems = withoutAlarms(status.problems);
@@ -179,7 +179,7 @@ function brokenStore(
 }
 
 /** Problems that do not affect service yet. */
-function atRisk({ memberId }: IncidentFacts, members: readonly SeenMember[]): Diagnosis | undefined {
+function atRisk({ memberId }: IncidentInput, members: readonly SeenMember[]): Diagnosis | undefined {
   const warning = (summary: string, next: string, since?: number): Diagnosis => ({
     state: "warning",
     summary,
@@ -226,7 +226,7 @@ function atRisk({ memberId }: IncidentFacts, members: readonly SeenMember[]): Di
 /** Alarms are reported separately. */
 const withoutAlarms = (problems: readonly string[]): readonly string[] => problems.filter((problem) => !problem.startsWith("alarm "));
 
-function seenMembers({ memberId, status, members, links, facts, askedMs = 0, nowMs = 0 }: IncidentFacts): readonly SeenMember[] {
+function seenMembers({ memberId, status, members, links, facts, askedMs = 0, nowMs = 0 }: IncidentInput): readonly SeenMember[] {
   const newest = Math.max(status.raftIndex, ...[...(facts?.values() ?? [])].map(({ raftIndex }) => raftIndex));
   const seen = members.map(({ id, name, learner }): SeenMember => {
     const link = links.find(({ peer }) => peer === id);

@@ -5,7 +5,7 @@
 import { type Bytes, prefixEnd } from "../../../bytes/bytes.ts";
 import { isQuorateError } from "../../../errors.ts";
 import type { RecipeContext } from "../../../recipes/client-port.ts";
-import { type Kind, type Line, linesOf, waitsIn } from "../../../recipes/locks/holders.ts";
+import { type Kind, type WaitQueueState, waitQueuesOf, waitsIn } from "../../../recipes/locks/holders.ts";
 import { withPermit } from "../../../recipes/permits.ts";
 import { kindPrefix, nameOfSegment, prefixOf, segmentOf } from "../../../recipes/names.ts";
 import { gateIn } from "../../../recipes/queues/queue-gate.ts";
@@ -21,7 +21,7 @@ import type { StoreView } from "../../../store/store-view.ts";
 import type { Caller } from "../../auth/caller.ts";
 import { mayRead } from "../../auth/authorised-member.ts";
 import { MemberStore } from "../../member-store.ts";
-import { LineHistory, placeKey } from "./lock-history.ts";
+import { WaitQueueHistory, participantKey } from "./lock-history.ts";
 import { writtenAt } from "./revisions.ts";
 import { parsedKeys } from "../../../recipes/registry/parsed-store.ts";
 import type { V1Services } from "../framework/services.ts";
@@ -68,7 +68,7 @@ export interface LongHold {
   readonly deadlock: boolean;
 }
 
-export interface StillConsumer {
+export interface StalledConsumer {
   readonly kind: "queues" | "topics" | "config";
   readonly name: string;
   /** Missing for a queue, where no consumer takes the messages. */
@@ -81,7 +81,7 @@ export interface StillConsumer {
 export interface Work {
   readonly failing: Listed<FailingInstance>;
   readonly held: Listed<LongHold>;
-  readonly still: Listed<StillConsumer>;
+  readonly still: Listed<StalledConsumer>;
 }
 
 /** Each scan holds all instances in memory, and an incident brings many requests. */
@@ -132,11 +132,11 @@ class Scan {
   }
 
   async held(): Promise<readonly LongHold[]> {
-    const queues: Line[] = [];
-    for (const kind of HELD_KINDS) queues.push(...linesOf(kind, (await this.#readable(kindPrefix(kind))).map(placeKey)));
+    const queues: WaitQueueState[] = [];
+    for (const kind of HELD_KINDS) queues.push(...waitQueuesOf(kind, (await this.#readable(kindPrefix(kind))).map(participantKey)));
     const acquired = await this.#acquisitions(queues);
     const stuck = new Set(waitsIn(queues).rings.flatMap((ring) => ring.map(({ whom }) => whom.session)));
-    const found = queues.flatMap(({ kind, name, places }) => {
+    const found = queues.flatMap(({ kind, name, participants: places }) => {
       const waiting = places.filter(({ holds }) => !holds).length;
       return places.flatMap(({ owner, session, stored }): LongHold[] => {
         const since = acquired.get(stored.key)?.since;
@@ -149,18 +149,18 @@ class Scan {
   }
 
   /** When each holder acquired its lock, except for recent requests. */
-  async #acquisitions(queues: readonly Line[]): Promise<ReadonlyMap<Bytes, Acquisition>> {
+  async #acquisitions(queues: readonly WaitQueueState[]): Promise<ReadonlyMap<Bytes, Acquisition>> {
     const { store } = this.#services.member;
     const before = acquisitionCache.get(store);
     const found = new Map<Bytes, Acquisition>();
-    for (const { kind, places } of queues) {
-      const history = new LineHistory(store, kind, places[0]!.stored.key);
+    for (const { kind, participants: places } of queues) {
+      const history = new WaitQueueHistory(store, kind, places[0]!.stored.key);
       let last = 0;
       for (const { holds, number: requested, since: reported, stored } of places) {
         if (!holds || this.#isFresh({ since: writtenAt(store, requested) ?? reported ?? 0 })) continue;
         let acquired = before?.get(stored.key);
         if (acquired?.requested !== requested) {
-          const revision = history.gotAt(stored, last);
+          const revision = history.acquiredAt(stored, last);
           acquired = { requested, revision, since: writtenAt(store, revision) ?? reported };
           await this.#services.pause();
         }
@@ -172,8 +172,8 @@ class Scan {
     return found;
   }
 
-  async still(): Promise<readonly StillConsumer[]> {
-    const found: (readonly StillConsumer[])[] = [];
+  async still(): Promise<readonly StalledConsumer[]> {
+    const found: (readonly StalledConsumer[])[] = [];
     for (const name of await this.#names("queues")) found.push(await this.#stalledQueue(name).catch(unlessForeign));
     for (const name of await this.#names("topics")) found.push(await this.#stalledReaders(name).catch(unlessForeign));
     for (const name of await this.#names("config-acks")) found.push(await this.#outdated(name).catch(unlessForeign));
@@ -181,7 +181,7 @@ class Scan {
   }
 
   /** A queue with deliverable messages that no consumer takes. */
-  async #stalledQueue(name: string): Promise<readonly StillConsumer[]> {
+  async #stalledQueue(name: string): Promise<readonly StalledConsumer[]> {
     const { visible, inFlight, oldestAtMs } = await queueState(this.#context, name, LOCAL);
     if (visible === 0 || inFlight > 0 || (oldestAtMs !== null && this.#nowMs - oldestAtMs < STALLED_MS)) return [];
     const [condition] = (await this.#range(oneKey(queueKey(name, "condition")))).kvs;
@@ -189,7 +189,7 @@ class Scan {
     return [{ kind: "queues", name, behind: visible, ...(oldestAtMs === null ? {} : { since: oldestAtMs }) }];
   }
 
-  async #stalledReaders(name: string): Promise<readonly StillConsumer[]> {
+  async #stalledReaders(name: string): Promise<readonly StalledConsumer[]> {
     const all = await topicProgress(this.#context, name, LOCAL);
     const still = converted(all, ({ consumer, behind, next, modRevision }) => {
       if (next === undefined) return undefined;
@@ -201,7 +201,7 @@ class Scan {
   }
 
   /** Consumers that use an old configuration. */
-  async #outdated(name: string): Promise<readonly StillConsumer[]> {
+  async #outdated(name: string): Promise<readonly StalledConsumer[]> {
     const { consumers } = await configRollout(this.#context, name, LOCAL);
     const values = await this.#range(keysUnder(prefixOf("config", name)), { keysOnly: true });
     const target = Math.max(0, ...values.kvs.filter(({ key }) => !key.endsWith("/.schema")).map(({ modRevision }) => modRevision));

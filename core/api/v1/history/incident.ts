@@ -84,7 +84,7 @@ const incident = operation({
       members,
       links: services.links?.() ?? [],
       alarms,
-      alarmedSince: alarmedSince(services.chronicle?.() ?? [], alarmed),
+      alarmedSince: alarmedSince(services.clusterLog?.() ?? [], alarmed),
       facts: new Map(responses),
       askedMs,
       nowMs: services.wallMs(),

@@ -1,6 +1,6 @@
 /** Finds when clients acquired a lock, from the history of its wait queue. */
 import type { Bytes } from "../../../bytes/bytes.ts";
-import { type Kind, type PlaceKey, linesOf } from "../../../recipes/locks/holders.ts";
+import { type Kind, type ParticipantKey, waitQueuesOf } from "../../../recipes/locks/holders.ts";
 import { kindPrefix } from "../../../recipes/names.ts";
 import { keysUnder, readOf } from "../../../recipes/requests.ts";
 import { type KeyRange, type KeyValue, NO_LEASE } from "../../../store/command.ts";
@@ -9,7 +9,7 @@ import type { StoreView } from "../../../store/store-view.ts";
 /** Maximum history searches per wait queue. A lock can have thousands of readers. */
 const SEARCHES_MAX = 50;
 
-export class LineHistory {
+export class WaitQueueHistory {
   readonly #store: StoreView;
   readonly #kind: Kind;
   readonly #range: KeyRange;
@@ -29,7 +29,7 @@ export class LineHistory {
    * has held the lock continuously since then, so binary search works.
    * @param before the acquisition revision of the holder ahead of it, a lower bound; 0 if there is none
    */
-  gotAt({ key, created }: PlaceKey, before: number): number {
+  acquiredAt({ key, created }: ParticipantKey, before: number): number {
     const earliest = Math.max(created, before);
     if (++this.#searches > SEARCHES_MAX) return earliest;
     let [from, to] = [Math.max(earliest, this.#store.compactedRevision), this.#store.revision];
@@ -47,15 +47,15 @@ export class LineHistory {
     let found = this.#holders.get(revision);
     if (found === undefined) {
       // The holders do not depend on the values, which are slow to read.
-      const keys = this.#store.range(readOf(this.#range, { revision, keysOnly: true })).kvs.map(placeKey);
-      const holding = linesOf(this.#kind, keys).flatMap(({ places }) => places.filter(({ holds }) => holds));
+      const keys = this.#store.range(readOf(this.#range, { revision, keysOnly: true })).kvs.map(participantKey);
+      const holding = waitQueuesOf(this.#kind, keys).flatMap(({ participants: places }) => places.filter(({ holds }) => holds));
       this.#holders.set(revision, (found = new Set(holding.map(({ stored }) => stored.key))));
     }
     return found;
   }
 }
 
-export const placeKey = ({ key, value, createRevision, lease }: KeyValue): PlaceKey => ({
+export const participantKey = ({ key, value, createRevision, lease }: KeyValue): ParticipantKey => ({
   key,
   value,
   created: createRevision,

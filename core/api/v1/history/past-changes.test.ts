@@ -3,7 +3,7 @@ import { ascii, successor } from "../../../bytes/bytes.ts";
 import { putOp, txnOf } from "../../../recipes/requests.ts";
 import type { CommandBody } from "../../../store/command.ts";
 import { StateMachine } from "../../../store/state-machine.ts";
-import { ReplyMemory } from "../../reply-memory.ts";
+import { MemoryLimits } from "../../memory-limits.ts";
 import type { Call } from "../framework/operation.ts";
 import { pastChanges } from "./past-changes.ts";
 
@@ -86,8 +86,8 @@ test("readers of a long history start through the scheduler, and only within the
     if (yields++ === 0) expect(machine.watchStats().historyReads).toBe(0);
     most = Math.max(most, machine.watchStats().watchers);
   });
-  const replyMemory = new ReplyMemory(1024 * 1024);
-  Object.assign(call.services, { replyMemory });
+  const memoryLimits = new MemoryLimits(1024 * 1024);
+  Object.assign(call.services, { memoryLimits });
   const found = await Promise.all(Array.from({ length: 10 }, () => pastChanges(call, range, { max: 1 })));
-  expect([found.flatMap(revisions), most <= 3, replyMemory.budget.used]).toEqual([Array(10).fill(201), true, 0]);
+  expect([found.flatMap(revisions), most <= 3, memoryLimits.budget.used]).toEqual([Array(10).fill(201), true, 0]);
 });

@@ -4,7 +4,7 @@ import type { KeyRange } from "../../../store/command.ts";
 import { KeySlices } from "../../../store/mvcc/read-budget.ts";
 import type { WatchEvent, Watcher } from "../../../store/watch/watcher.ts";
 import { readOf } from "../../../recipes/requests.ts";
-import { errBrokenOff } from "../../sliced-reply.ts";
+import { errResponseAborted } from "../../sliced-reply.ts";
 import { PAGE_BYTES_MAX, flagParam } from "../framework/fields.ts";
 import type { Call } from "../framework/operation.ts";
 
@@ -52,7 +52,7 @@ export async function pastChanges(
     const compactRevision = Math.max(0, store.compactedRevision); // negative before the first compaction
     let changes: WatchEvent[] = [];
     const wanted = { ...range, noPut, after: Math.max(after, compactRevision), revision };
-    const isComplete = await eachStep(call, wanted, (events) => {
+    const isComplete = await scanHistory(call, wanted, (events) => {
       changes = firstOf([...events.filter(isWanted).slice(-max).toReversed().map(withoutValue), ...changes], max);
     });
     if (isComplete) return { changes, compactRevision, revision };
@@ -86,14 +86,14 @@ interface HistoryRange extends KeyRange {
  * @returns false if a compaction overtook the scan, which must then restart
  * @throws QuorateError timeout if the scan was aborted for lack of memory
  */
-export async function eachStep(
+export async function scanHistory(
   { member, services, signal }: Reader,
   { after, revision, ...range }: HistoryRange,
   onBatch: (events: readonly WatchEvent[]) => unknown,
 ): Promise<boolean> {
   if (after >= revision) return true;
   await member.store.untilEventsQueued?.(); // otherwise the last changes might seem not to exist
-  const reservation = revision - after > FEW_REVISIONS ? services.replyMemory?.budget.reserve(() => {}) : undefined;
+  const reservation = revision - after > FEW_REVISIONS ? services.memoryLimits?.budget.reserve(() => {}) : undefined;
   let watcher: Watcher | undefined;
   try {
     if (reservation !== undefined) {
@@ -103,7 +103,7 @@ export async function eachStep(
     }
     watcher = member.store.watch({ ...range, startRevision: after + 1, noDelete: false, prevKv: false, isBrief: true, onReady: () => {} });
     for (let step = watcher.take(STEP_BYTES_MAX); step !== undefined; step = watcher.take(STEP_BYTES_MAX)) {
-      if (step.kind !== "events" && step.compactRevision > member.store.compactedRevision) throw errBrokenOff();
+      if (step.kind !== "events" && step.compactRevision > member.store.compactedRevision) throw errResponseAborted();
       if (step.kind !== "events") return false;
       for (const [at, events] of slicesOf(step.events, revision)) {
         if (at > 0) await services.pause();

@@ -13,18 +13,18 @@ import { keysUnder, oneKey, readOf } from "../../../recipes/requests.ts";
 import { LEFT, entryIn } from "../../../recipes/registry/registry.ts";
 import { instanceOf } from "../../../recipes/registry/services.ts";
 import { inSlices } from "../../../flow/steps.ts";
-import { objectIn, saidIn } from "../../../recipes/stored.ts";
+import { objectIn, ownerDetailsIn } from "../../../recipes/stored.ts";
 import { type KeyRange, type KeyValue, NO_LEASE } from "../../../store/command.ts";
 import type { StoreView } from "../../../store/store-view.ts";
 import type { WatchEvent } from "../../../store/watch/watcher.ts";
 import type { Tone } from "./cluster-event-log.ts";
 import { isLongEntry, parsedKey } from "../../../recipes/registry/parsed-store.ts";
 
-export const HAPPENING_KINDS = ["lock", "election", "config", "rollout", "queue", "schedule", "service"] as const;
-export type HappeningKind = (typeof HAPPENING_KINDS)[number];
+export const RECIPE_EVENT_KINDS = ["lock", "election", "config", "rollout", "queue", "schedule", "service"] as const;
+export type RecipeEventKind = (typeof RECIPE_EVENT_KINDS)[number];
 
-export interface Happening {
-  readonly kind: HappeningKind;
+export interface RecipeEvent {
+  readonly kind: RecipeEventKind;
   /** Name of the lock, queue or other resource. */
   readonly name: string;
   /** Completes a sentence that starts with `name`. */
@@ -43,10 +43,10 @@ export interface HistoryView {
   count(range: KeyRange, revision: number): Promise<number>;
 }
 
-export type Emit = (event: Happening) => void;
+export type Emit = (event: RecipeEvent) => void;
 
 /** Reads the changes of one kind. */
-export interface HappeningReader {
+export interface RecipeEventReader {
   /** Consumes a change under the reader's prefix. @param segment the resource name, as encoded in the key */
   take(event: WatchEvent, segment: Bytes): void | Promise<void>;
   /** Called after the last change. */
@@ -54,7 +54,7 @@ export interface HappeningReader {
 }
 
 /** The readers by the segment of a key after `/quorate/`. */
-export function readersFor(view: HistoryView, emit: Emit): Readonly<Record<string, HappeningReader>> {
+export function readersFor(view: HistoryView, emit: Emit): Readonly<Record<string, RecipeEventReader>> {
   const rollouts = new RolloutReader(view, emit);
   const config = new ConfigReader(emit);
   return {
@@ -83,7 +83,7 @@ const NAME_MAX = 100;
 const truncate = (text: string): string => (text.length > NAME_MAX ? `${text.slice(0, NAME_MAX)}…` : text);
 
 /** Locks and elections: the head of the wait queue is the holder. */
-class HolderReader implements HappeningReader {
+class HolderReader implements RecipeEventReader {
   readonly #view: HistoryView;
   readonly #emit: Emit;
   readonly #kind: "lock" | "election";
@@ -126,7 +126,7 @@ class HolderReader implements HappeningReader {
 
 /** The client's owner name, or else its session. An election candidate's value is arbitrary text, such as an address. */
 function holderIn(kv: KeyValue): string {
-  const owner = saidIn(kv).owner ?? (objectIn(kv.value) === undefined ? utf8Decode(kv.value).trim() : "");
+  const owner = ownerDetailsIn(kv).owner ?? (objectIn(kv.value) === undefined ? utf8Decode(kv.value).trim() : "");
   if (owner !== "") return truncate(owner);
   return kv.lease === NO_LEASE ? "somebody" : `session ${hexId(kv.lease)}`;
 }
@@ -180,7 +180,7 @@ interface Consumers {
 }
 
 /** Rollouts: reports when the last consumer reaches the published revision. */
-class RolloutReader implements HappeningReader {
+class RolloutReader implements RecipeEventReader {
   readonly #view: HistoryView;
   readonly #emit: Emit;
   readonly #rollouts = new Map<Bytes, Consumers>();
@@ -240,7 +240,7 @@ const DEAD = [1, 10, 100, 1_000, 10_000, 100_000, 1_000_000];
 type Steps = (readonly [revision: number, by: 1 | -1])[];
 
 /** Queues: when messages pile up, and when they cannot be processed. */
-class QueueReader implements HappeningReader {
+class QueueReader implements RecipeEventReader {
   readonly #view: HistoryView;
   readonly #emit: Emit;
   readonly #queues = new Map<Bytes, { readonly waiting: Steps; readonly dead: Steps }>();
@@ -294,7 +294,7 @@ class QueueReader implements HappeningReader {
 }
 
 /** Schedules that stop, because they cannot run. */
-class ScheduleReader implements HappeningReader {
+class ScheduleReader implements RecipeEventReader {
   readonly #emit: Emit;
 
   constructor(emit: Emit) {
@@ -318,7 +318,7 @@ class ScheduleReader implements HappeningReader {
 }
 
 /** Services: instances that register, deregister, or change status. */
-class ServiceReader implements HappeningReader {
+class ServiceReader implements RecipeEventReader {
   readonly #view: HistoryView;
   readonly #emit: Emit;
   /** The last instance that deregistered itself, and the revision at which it did. */
@@ -337,7 +337,7 @@ class ServiceReader implements HappeningReader {
     }
   }
 
-  #gone({ key, modRevision }: KeyValue, prefix: Bytes): Pick<Happening, "text" | "tone"> | undefined {
+  #gone({ key, modRevision }: KeyValue, prefix: Bytes): Pick<RecipeEvent, "text" | "tone"> | undefined {
     const id = key.slice(prefix.length) as Bytes;
     if (id === LEFT || id.includes("/")) return undefined;
     const name = truncate(nameOfSegment(id));
@@ -345,7 +345,7 @@ class ServiceReader implements HappeningReader {
     return hasLeft ? { text: `no longer has ${name}, which has left` } : { text: `lost ${name}, which did not deregister`, tone: "bad" };
   }
 
-  async #changed(kv: KeyValue, prefix: Bytes): Promise<Pick<Happening, "text" | "tone"> | undefined> {
+  async #changed(kv: KeyValue, prefix: Bytes): Promise<Pick<RecipeEvent, "text" | "tone"> | undefined> {
     if (kv.key === prefix + LEFT) this.#left = kv;
     const now = await stateIn(this.#view.host, prefix, kv);
     if (now === undefined) return undefined;

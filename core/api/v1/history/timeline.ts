@@ -3,7 +3,7 @@ import * as z from "zod";
 import { type Bytes, ascii } from "../../../bytes/bytes.ts";
 import { errBadField, errCompacted } from "../../../errors.ts";
 import { nameOfSegment } from "../../../recipes/names.ts";
-import { isCompacted } from "../../../recipes/repeat.ts";
+import { isCompacted } from "../../../recipes/retry.ts";
 import { keysUnder, readOf } from "../../../recipes/requests.ts";
 import { converted, inSlices } from "../../../flow/steps.ts";
 import type { KeyRange } from "../../../store/command.ts";
@@ -12,16 +12,16 @@ import { checkCurrent, mayRead } from "../../auth/authorised-member.ts";
 import { checkUser } from "../../auth/before-proposing.ts";
 import { nameOf } from "../../auth/caller.ts";
 import { MemberStore } from "../../member-store.ts";
-import type { Note } from "./cluster-event-log.ts";
+import type { ClusterEvent } from "./cluster-event-log.ts";
 import { callerOf } from "../framework/dispatch.ts";
-import { HAPPENING_KINDS, type Happening, readersFor } from "./recipe-events.ts";
+import { RECIPE_EVENT_KINDS, type RecipeEvent, readersFor } from "./recipe-events.ts";
 import { authorOut, authorToJson } from "./history.ts";
 import { type Call, operation } from "../framework/operation.ts";
-import { eachStep } from "./past-changes.ts";
+import { scanHistory } from "./past-changes.ts";
 import { json } from "../framework/reply.ts";
 import { STATE, stateAt, timeOf } from "./since.ts";
 
-const KINDS = ["leader", "member", "alarm", ...HAPPENING_KINDS] as const;
+const KINDS = ["leader", "member", "alarm", ...RECIPE_EVENT_KINDS] as const;
 const ENTRIES_MAX = 1_000;
 const ENTRIES = 100;
 /** Revisions scanned per segment, and per page. */
@@ -138,10 +138,10 @@ type TimelineCall = Call<unknown, PageQuery>;
 async function pageOf(call: TimelineCall, span: Span): Promise<{ readonly entries: readonly Entry[]; readonly next: number | null }> {
   const { services, query } = call;
   const { kind, name, limit } = query;
-  const isWanted = (one: Note | Happening): boolean => (kind ?? one.kind) === one.kind && (name ?? one.name) === one.name;
-  const isOfCluster = kind !== undefined && !HAPPENING_KINDS.some((one) => one === kind);
+  const isWanted = (one: ClusterEvent | RecipeEvent): boolean => (kind ?? one.kind) === one.kind && (name ?? one.name) === one.name;
+  const isOfCluster = kind !== undefined && !RECIPE_EVENT_KINDS.some((one) => one === kind);
   const { found, readTo } = await recipeEvents(call, isOfCluster ? { ...span, endRevision: span.afterRevision } : span, isWanted);
-  const clusterEvents = (services.chronicle?.() ?? []).filter(
+  const clusterEvents = (services.clusterLog?.() ?? []).filter(
     (event) => event.time > Math.max(span.after, readTo - 1) && event.time <= span.end && isWanted(event),
   );
   const all = [...found, ...clusterEvents.map((event) => withState(services.member.store, event))].toSorted(
@@ -154,7 +154,7 @@ async function pageOf(call: TimelineCall, span: Span): Promise<{ readonly entrie
 }
 
 /** A cluster event, with the store's revision at its time. */
-function withState(store: StoreView, { time, kind, name, text, tone }: Note): Entry {
+function withState(store: StoreView, { time, kind, name, text, tone }: ClusterEvent): Entry {
   const revision = lastUntil(store, time);
   const isRetained = revision > Math.max(1, store.compactedRevision);
   return { time, kind, name, text, ...(tone === undefined ? {} : { tone }), ...(isRetained ? { revision } : {}) };
@@ -167,11 +167,11 @@ interface Found {
 }
 
 /** Scans the history in segments, newest first, until a page is full. */
-async function recipeEvents(call: TimelineCall, span: Span, isWanted: (one: Happening) => boolean): Promise<Found> {
+async function recipeEvents(call: TimelineCall, span: Span, isWanted: (one: RecipeEvent) => boolean): Promise<Found> {
   const { store } = call.services.member;
   let found: Entry[] = [];
   const caller = await callerOf(call.request, call.services);
-  const shown = (one: Happening): Entry | undefined =>
+  const shown = (one: RecipeEvent): Entry | undefined =>
     isWanted(one) && mayRead(store.auth, caller, one.range) ? entryOf(call, one) : undefined;
   let [end, first] = [span.endRevision, span.afterRevision];
   while (end > first && found.length < call.query.limit && span.endRevision - end < PAGE_REVISIONS) {
@@ -191,7 +191,7 @@ async function recipeEvents(call: TimelineCall, span: Span, isWanted: (one: Happ
   return { found, readTo: end > first ? store.origin(end + 1).time : 0 };
 }
 
-function entryOf({ member }: TimelineCall, { kind, name, text, tone, revision }: Happening): Entry {
+function entryOf({ member }: TimelineCall, { kind, name, text, tone, revision }: RecipeEvent): Entry {
   const { time, author } = member.store.origin(revision);
   const by = author === null ? {} : { by: authorToJson(author) };
   return { time, kind, name, text, ...(tone === undefined ? {} : { tone }), revision, ...by };
@@ -201,16 +201,16 @@ function entryOf({ member }: TimelineCall, { kind, name, text, tone, revision }:
 const RECIPES = ascii("/quorate/");
 
 /** @throws QuorateError compacted */
-async function recipeEventsIn(call: TimelineCall, after: number, revision: number): Promise<readonly Happening[]> {
+async function recipeEventsIn(call: TimelineCall, after: number, revision: number): Promise<readonly RecipeEvent[]> {
   const { services, signal } = call;
-  const found: Happening[] = [];
+  const found: RecipeEvent[] = [];
   // Scan with full permissions, because readable and unreadable locks share the range. The results are filtered afterwards.
   const unrestricted = new MemberStore(services.member, services);
   const count = async (range: KeyRange, at: number): Promise<number> =>
     (await unrestricted.range(readOf(range, { countOnly: true, revision: at }), { signal, serializable: true, bytesMax: 0 })).count;
   const readers = readersFor({ store: services.member.store, host: services.host, count }, (one) => void found.push(one));
   const { name } = call.query;
-  const isComplete = await eachStep(
+  const isComplete = await scanHistory(
     { member: services.member, store: unrestricted, services, signal },
     { ...keysUnder(RECIPES), noPut: false, after, revision },
     async (events) => {

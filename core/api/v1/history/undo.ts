@@ -8,11 +8,11 @@ import * as z from "zod";
 import { type Bytes, EMPTY } from "../../../bytes/bytes.ts";
 import { errBadField, errCompacted, errConflict, errResultNotKept, isQuorateError } from "../../../errors.ts";
 import { isPlain } from "../../../recipes/names.ts";
-import { isCompacted } from "../../../recipes/repeat.ts";
+import { isCompacted } from "../../../recipes/retry.ts";
 import { deleteOp, modifiedAt, oneKey, putOp, txnOf } from "../../../recipes/requests.ts";
 import { type KeyRange, NO_LEASE, type Operation as StoreOperation, type TxnResult, type CommandSession } from "../../../store/command.ts";
 import { MemberStore } from "../../member-store.ts";
-import { beginningOf, revisionOfStep, stepOf } from "../idempotency/start-revision.ts";
+import { recordStart, revisionOfStep, stepOf } from "../idempotency/start-revision.ts";
 import { type ConditionHeaders, conditionHeaders, conditionsOf } from "../framework/conditions.ts";
 import { type Difference, type Differences, KEYS_MAX, differences, lengthOf } from "./differences.ts";
 import { flagParam, optionalBytesParam } from "../framework/fields.ts";
@@ -127,7 +127,7 @@ async function startOf({ store }: Pick<UndoCall, "store">, session: CommandSessi
     if (!isQuorateError(error) || !isCompacted(error)) throw error;
     compacted = error; // it may have been compacted only after the first delivery
   }
-  const { revision, number } = await beginningOf(store, session, key, encoded);
+  const { revision, number } = await recordStart(store, session, key, encoded);
   if (number === 0) throw compacted;
   return { revision, since: { revision: Math.floor(number / 2), isOldest: number % 2 === 1 } };
 }
@@ -275,9 +275,9 @@ async function restore(
   );
   const conditions = conditionsOf({ "quorate-guard": headers["quorate-guard"] }, EMPTY, context.host.clockMs);
   const store = new MemberStore(member, { ...services, maxTxnOps: KEYS_MAX + 1 });
-  const request = txnOf(conditions.compares, [{ op: "txn", ...inner }], conditions.looks);
+  const request = txnOf(conditions.compares, [{ op: "txn", ...inner }], conditions.failureReads);
   const { succeeded, responses, revision } = await store.txn(request, { signal, session });
-  if (!succeeded) throw conditions.why(responses);
+  if (!succeeded) throw conditions.errorFor(responses);
   return (responses[0] as TxnResult).succeeded ? revision : undefined;
 }
 

@@ -4,12 +4,12 @@ import { utf8Encode } from "../../../bytes/utf8.ts";
 import { errBadField } from "../../../errors.ts";
 import { REQUEST_ID_PREFIX } from "../../../recipes/request-id.ts";
 import type { LeaseId, CommandSession } from "../../../store/command.ts";
-import { ownLeaseId } from "../../../store/lease/shared-lease-ids.ts";
+import { unsharedLeaseId } from "../../../store/lease/shared-lease-ids.ts";
 import { finishHash, hashBytes } from "../../../store/mvcc/version.ts";
 import { ONE_COMMAND, ONE_REQUEST, isRequestSession } from "../../../store/sessions.ts";
 import type { Caller } from "../../auth/caller.ts";
 import type { ApiRequest } from "../../http/exchange.ts";
-import { queryOfRest } from "../framework/request-credentials.ts";
+import { queryWithoutToken } from "../framework/request-credentials.ts";
 
 export const IDEMPOTENCY_KEY = "idempotency-key";
 const KEY_CHARS_MAX = 256;
@@ -65,11 +65,11 @@ export function leaseOfSession({ client, sequence }: CommandSession): LeaseId {
   const random = isRequestSession(client)
     ? BigInt(`0x${client.slice(ONE_REQUEST.length, ONE_REQUEST.length + 16)}`)
     : [...atob(client.slice(ONE_COMMAND.length)).slice(0, 8)].reduce((number, byte) => (number << 8n) | BigInt(byte.charCodeAt(0)), 0n);
-  return ownLeaseId(BigInt.asUintN(63, random ^ BigInt(sequence)) || 1n);
+  return unsharedLeaseId(BigInt.asUintN(63, random ^ BigInt(sequence)) || 1n);
 }
 
 function contentOf({ method, path, query, body }: Pick<ApiRequest, "method" | "path" | "query" | "body">): Bytes {
-  return [method, path, queryOfRest(query), body].join("\n") as Bytes;
+  return [method, path, queryWithoutToken(query), body].join("\n") as Bytes;
 }
 
 function checksum(bytes: Bytes): number {

@@ -10,7 +10,7 @@ import type { RecipeContext } from "../../../recipes/client-port.ts";
 import { receiptIn } from "../../../recipes/queues/queue-flight.ts";
 import { heldIn, itemIn, queueKey } from "../../../recipes/queues/queue-keys.ts";
 import type { Message, TakenMessages } from "../../../recipes/queues/queue-take.ts";
-import { isCompacted, readKeys } from "../../../recipes/repeat.ts";
+import { isCompacted, readKeys } from "../../../recipes/retry.ts";
 import { keysUnder, oneKey, readOf } from "../../../recipes/requests.ts";
 import type { ApiReply } from "../../http/exchange.ts";
 import { LazyList, lazyJson } from "../framework/long-json.ts";

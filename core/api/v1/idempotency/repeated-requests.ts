@@ -9,7 +9,7 @@
 import { type Bytes, EMPTY, ascii } from "../../../bytes/bytes.ts";
 import { utf8Decode, utf8Encode } from "../../../bytes/utf8.ts";
 import { errSessionLost, errTimeout, isQuorateError, isReason } from "../../../errors.ts";
-import { isTransient, isUnknown } from "../../../recipes/repeat.ts";
+import { isTransient, isUnknown } from "../../../recipes/retry.ts";
 import { oneKey, readOf, txnOf } from "../../../recipes/requests.ts";
 import { isStoreFull } from "../../../replica/capacity.ts";
 import type { RequestResult, CommandSession } from "../../../store/command.ts";

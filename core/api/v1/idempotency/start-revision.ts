@@ -7,7 +7,7 @@ import { deleteOp, isAt, oneKey, txnOf } from "../../../recipes/requests.ts";
 import type { Operation, TxnResult, CommandSession } from "../../../store/command.ts";
 import type { MemberStore } from "../../member-store.ts";
 
-export interface Beginning {
+export interface RequestStart {
   /** The store's revision at the first delivery. */
   readonly revision: number;
   /** The number passed by the first delivery. */
@@ -25,7 +25,7 @@ export function stepOf(once: CommandSession, at: number): CommandSession {
  * @param number an integer to record, such as the revision that a relative time resolved to
  * @throws QuorateError `keyReused`, `permissionDenied`
  */
-export async function beginningOf(store: MemberStore, session: CommandSession, key: Bytes, number = 0): Promise<Beginning> {
+export async function recordStart(store: MemberStore, session: CommandSession, key: Bytes, number = 0): Promise<RequestStart> {
   // The session table stores only results, so each bit is encoded as the `succeeded` flag of an empty transaction.
   const bits = Array.from(number.toString(2), (bit): Operation => {
     return { op: "txn", ...txnOf(bit === "1" ? [] : [isAt("version", oneKey(key), -1)], []) };

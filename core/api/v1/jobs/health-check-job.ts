@@ -17,7 +17,7 @@ import type { V1Services } from "../framework/services.ts";
 
 const SERVICES = keysUnder("/quorate/services/" as Bytes);
 
-export class CheckDuty {
+export class HealthCheckJob {
   readonly #services: V1Services;
   readonly #checks: ServiceChecks;
   /** Revision up to which all instances are known. */
@@ -37,7 +37,7 @@ export class CheckDuty {
 
   /** Call this several times a second. Never throws. */
   tick(): void {
-    const { member, onInternalError, onDutyRefused } = this.#services;
+    const { member, onInternalError, onJobRefused } = this.#services;
     if (member.status().leaderId !== member.memberId) {
       this.#checks.clear();
       this.#seen = 0;
@@ -47,7 +47,7 @@ export class CheckDuty {
     this.#checks.tick((error) => {
       // Without a leader or a quorum, results cannot be written. The member reports that itself.
       if (!isQuorateError(error)) onInternalError(error);
-      else if (error.code === "permissionDenied") onDutyRefused?.({ job: "check", user: ROOT, error });
+      else if (error.code === "permissionDenied") onJobRefused?.({ job: "check", user: ROOT, error });
     });
   }
 

@@ -9,26 +9,26 @@ import { type Schedule, putSchedule, readSchedule } from "../../../recipes/queue
 import type { AuthChange } from "../../../store/auth/auth-change.ts";
 import type { PermissionType } from "../../../store/auth/permissions.ts";
 import { type CommandBody, NO_LEASE } from "../../../store/command.ts";
-import { LOOKS_AT_ONCE } from "../../../store/mvcc/long-range.ts";
+import { SYNC_SCAN_MAX } from "../../../store/mvcc/long-range.ts";
 import { Scope } from "../../../tokens/scope.ts";
 import { AuthorisedMember } from "../../auth/authorised-member.ts";
-import { CheckDuty } from "./health-check-job.ts";
+import { HealthCheckJob } from "./health-check-job.ts";
 import { contextAs } from "./job-context.ts";
-import { LATE_TIMER_TOLERANCE_MS, ScheduleDuty } from "./schedule-job.ts";
-import type { V1Services, DutyRefusal } from "../framework/services.ts";
+import { LATE_TIMER_TOLERANCE_MS, ScheduleJob } from "./schedule-job.ts";
+import type { V1Services, JobRefusal } from "../framework/services.ts";
 
 const EVERY: Schedule = { everyMs: 1_000, queue: "q", body: "tick", catchUp: "one" };
 const SCHEDULE = "/quorate/schedules/s" as Bytes;
 
 let member: LocalMember;
 let services: V1Services;
-let refusals: DutyRefusal[];
+let refusals: JobRefusal[];
 beforeEach(() => {
   member = new LocalMember();
   refusals = [];
   services = localServices(member, {
     onInternalError: (error) => expect.unreachable(String(error)),
-    onDutyRefused: (refusal) => refusals.push(refusal),
+    onJobRefused: (refusal) => refusals.push(refusal),
     prober: { allows: () => true, probe: () => Promise.resolve("connection refused") },
   });
 });
@@ -64,7 +64,7 @@ const putOf = (key: Bytes, value: Bytes): CommandBody => ({
   ignoreLease: false,
 });
 
-async function run(job: ScheduleDuty, seconds: number): Promise<void> {
+async function run(job: ScheduleJob, seconds: number): Promise<void> {
   for (let n = 0; n <= seconds * 2; n++) {
     await job.tick();
     member.advance(500);
@@ -81,7 +81,7 @@ describe("a schedule", () => {
   ] as const)(
     "with catchUp %s and an interval of %i ms, whose first alarm is %i ms late, sends %i",
     async (catchUp, everyMs, lateMs, count) => {
-      const job = new ScheduleDuty(services, { toleranceMs: LATE_TIMER_TOLERANCE_MS });
+      const job = new ScheduleJob(services, { toleranceMs: LATE_TIMER_TOLERANCE_MS });
       await putSchedule(contextAs(services, "root"), "s", { ...EVERY, everyMs, catchUp });
       member.advance(everyMs + lateMs);
       for (let n = 0; n < 3; n++) await job.tick();
@@ -93,7 +93,7 @@ describe("a schedule", () => {
     await enable("/quorate/schedules/", "/quorate/queues/q/");
     const declare = (author: string) => putSchedule(contextAs(services, author), "s", EVERY, { author });
     await declare("root");
-    await new ScheduleDuty(services).tick();
+    await new ScheduleJob(services).tick();
     const { nextAtMs } = stored();
     const first = await declare("u");
     expect(stored()).toMatchObject({ by: "u", nextAtMs });
@@ -102,7 +102,7 @@ describe("a schedule", () => {
 
   test("runs with its author's permissions, until these are revoked", async () => {
     await enable("/quorate/schedules/", "/quorate/queues/q/");
-    const job = new ScheduleDuty(services);
+    const job = new ScheduleJob(services);
     await putSchedule(contextAs(services, "u"), "s", EVERY);
     await run(job, 3);
     const before = messages();
@@ -126,7 +126,7 @@ describe("a schedule", () => {
     await enable("/quorate/");
     await putSchedule(contextAs(services, "u"), "s", EVERY);
     await change({ op: "userDelete", name: "u" });
-    await run(new ScheduleDuty(services), 3);
+    await run(new ScheduleJob(services), 3);
     expect(messages()).toBe(0);
     expect(refusals).toHaveLength(1);
   });
@@ -143,7 +143,7 @@ describe("a schedule", () => {
     ];
     for (const write of writes) {
       await asU.propose(write);
-      await run(new ScheduleDuty(services), 2);
+      await run(new ScheduleJob(services), 2);
       expect(messages()).toBe(0);
     }
     expect(refusals.map(({ user }) => user)).toEqual(["u", "u", "u"]);
@@ -161,7 +161,7 @@ describe("a schedule", () => {
       success: [putOp(SCHEDULE, utf8Encode(JSON.stringify({ ...EVERY, nextAtMs: null, problem: null })))],
       failure: [],
     });
-    await run(new ScheduleDuty(services), 3);
+    await run(new ScheduleJob(services), 3);
     expect(messages()).toBe(0);
     expect(stored()["problem"]).toContain("token");
   });
@@ -173,7 +173,7 @@ describe("a schedule", () => {
   ])("that was written before authentication was enabled %s", async (_, prefixes, least) => {
     await putSchedule(contextAs(services, ""), "s", EVERY);
     await enable(...prefixes);
-    await run(new ScheduleDuty(services), 3);
+    await run(new ScheduleJob(services), 3);
     expect(Math.min(1, messages())).toBe(least);
     expect(refusals).toHaveLength(1 - least);
     expect((await readSchedule(contextAs(services, "root"), "s"))!.problem === null).toBe(least === 1);
@@ -186,7 +186,7 @@ test("the result of a health check is written", async () => {
   const check = { url: "tcp://127.0.0.1:1", interval: "1s", failAfter: 2 };
   const value = utf8Encode(JSON.stringify({ address: "a", check }));
   await new AuthorisedMember(member, { user: "root" }).propose(putOf(key, value));
-  const job = new CheckDuty(services);
+  const job = new HealthCheckJob(services);
   for (let n = 0; n < 5; n++) {
     job.tick();
     member.advance(1_000);
@@ -197,11 +197,11 @@ test("the result of a health check is written", async () => {
 
 test("a health check is found among more instances than one time slice scans", async () => {
   const keyOf = (name: string | number) => `/quorate/services/web/${name}` as Bytes;
-  const others = Array.from({ length: LOOKS_AT_ONCE + 1 }, (_, n) => putOp(keyOf(n), ascii('{"address":"a"}')));
+  const others = Array.from({ length: SYNC_SCAN_MAX + 1 }, (_, n) => putOp(keyOf(n), ascii('{"address":"a"}')));
   const checked = putOp(keyOf("last"), ascii('{"address":"a","check":{"url":"tcp://127.0.0.1:1","interval":"1s"}}'));
   await member.propose({ kind: "txn", ...txnOf([], [...others, checked]) });
   let yields = 0;
-  const job = new CheckDuty({ ...services, pause: () => Promise.resolve(void yields++) });
+  const job = new HealthCheckJob({ ...services, pause: () => Promise.resolve(void yields++) });
   for (let n = 0; n < 8; n++) {
     job.tick();
     member.advance(1_000);

@@ -15,11 +15,11 @@ export { SCHEDULES };
 /** Delay before a failed run is retried. */
 const RETRY_MS = 1_000;
 /** Interval between calls of `tick`, for all background jobs. */
-export const DUTY_LOOK_MS = 200;
+export const JOB_TICK_MS = 200;
 /** Tolerance where timers can be a minute late in normal operation: alarms of Durable Objects, and hidden pages. */
 export const LATE_TIMER_TOLERANCE_MS = 90_000;
 
-export class ScheduleDuty {
+export class ScheduleJob {
   readonly #services: V1Services;
   readonly #context: RecipeContext;
   /** When the next schedule is due; null if nothing is due until a schedule is written. */
@@ -56,7 +56,7 @@ export class ScheduleDuty {
   }
 
   /** Makes the next tick rescan all schedules. */
-  lookAgain(): void {
+  rescan(): void {
     this.#nextAtMs = 0;
   }
 
@@ -77,7 +77,7 @@ export class ScheduleDuty {
       writtenAtMs: (schedule: ScheduleState) => this.#writtenAtMs(schedule),
       contextOf: (schedule: ScheduleState) => this.#contextOf(schedule),
       onRefused: ({ name, by }: ScheduleState, error: Error) =>
-        this.#services.onDutyRefused?.({ job: "schedule", subject: name, user: by, error }),
+        this.#services.onJobRefused?.({ job: "schedule", subject: name, user: by, error }),
     };
     return fireSchedules(this.#context, this.#services.nextTick, options)
       .then(

@@ -103,7 +103,7 @@ async function readOne(call: ReadCall): Promise<ApiReply> {
   } = call;
   checkKey(key);
   const known = headers["if-none-match"] === undefined ? undefined : matcherOf(headers["if-none-match"]);
-  const options = { serializable: query.serializable, asker: call.request };
+  const options = { serializable: query.serializable, requester: call.request };
   const readKey = async (): Promise<{ kv: KeyValue | undefined; revision: number }> => {
     const { kvs, revision } = await store.range(readOf(oneKey(key), { revision: query.revision ?? 0 }), options);
     return { kv: kvs[0], revision };
@@ -138,7 +138,7 @@ function headOf({ modRevision, createRevision, version, lease }: KeyValue): Reco
   };
 }
 
-async function list({ params: { key: prefix }, query, store, request: asker }: ReadCall): Promise<ApiReply> {
+async function list({ params: { key: prefix }, query, store, request: requester }: ReadCall): Promise<ApiReply> {
   if (query.wait !== undefined) throw errBadField("wait", "wait: is not supported with prefix; use /v1/watch instead");
   const page = query.cursor === undefined ? null : readCursor(query.cursor, prefix);
   const limit = query.limit ?? PAGE;
@@ -155,7 +155,7 @@ async function list({ params: { key: prefix }, query, store, request: asker }: R
   } = await store.range(request, {
     serializable: query.serializable,
     bytesMax: PAGE_BYTES,
-    asker,
+    requester,
   });
   const revision = request.revision === 0 ? now : request.revision;
   const before = page?.before ?? 0;
@@ -229,8 +229,8 @@ const put = operation({
     };
     try {
       const writing = [{ ...putOp(key, body, lease), prevKv: true, ...typeOf(headers) } as StoreOperation, ...conditions.beside];
-      const result = await store.txn(txnOf(conditions.compares, writing, conditions.looks), { session: once, keepsPrevious: true });
-      if (!result.succeeded) throw conditions.why(result.responses);
+      const result = await store.txn(txnOf(conditions.compares, writing, conditions.failureReads), { session: once, hidesPrevious: true });
+      if (!result.succeeded) throw conditions.errorFor(result.responses);
       const [first] = result.responses;
       return written(result.revision, first?.op === "put" && first.prev === null);
     } catch (error) {
@@ -337,10 +337,10 @@ const remove = operation({
     if (key === EMPTY) throw errBadField("key", "key: must not be empty; to delete all keys, use POST /v1/txn");
     const conditions = conditionsOf(headers, key, context.host.clockMs);
     const range = query.prefix ? keysUnder(key) : oneKey(key);
-    const result = await store.txn(txnOf(conditions.compares, [deleteOp(range), ...conditions.beside], conditions.looks), {
+    const result = await store.txn(txnOf(conditions.compares, [deleteOp(range), ...conditions.beside], conditions.failureReads), {
       session: once,
     });
-    if (!result.succeeded) throw conditions.why(result.responses);
+    if (!result.succeeded) throw conditions.errorFor(result.responses);
     const [first] = result.responses;
     return json(200, { deleted: first?.op === "delete" ? first.deleted : 0, revision: result.revision }, result.revision);
   },

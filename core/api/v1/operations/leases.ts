@@ -5,9 +5,9 @@ import { type ErrorDetails, errBadField, errLeaseNotFound, errStaleHolder, isRea
 import { oneKey, txnOf } from "../../../recipes/requests.ts";
 import { randomLease } from "../../../recipes/session/session.ts";
 import type { Compare, LeaseId } from "../../../store/command.ts";
-import { LateLease } from "../../../store/lease/lease-keys.ts";
+import { LazyLease } from "../../../store/lease/lease-keys.ts";
 import { ONE_COMMAND } from "../../../store/sessions.ts";
-import { beginningOf } from "../idempotency/start-revision.ts";
+import { recordStart } from "../idempotency/start-revision.ts";
 import { conditionHeaders, conditionsOf } from "../framework/conditions.ts";
 import { durationField, leaseParam } from "../framework/fields.ts";
 import { LazyList, lazyJson, longJson } from "../framework/long-json.ts";
@@ -81,7 +81,7 @@ const get = operation({
       remaining,
       keys: new LazyList(known.keys, bytesToJson, (key) => key.length),
     });
-    if (!(known instanceof LateLease)) return lazyJson(call, value());
+    if (!(known instanceof LazyLease)) return lazyJson(call, value());
     const prepare = function* (): Steps {
       yield* known.list();
       if (known.hasEnded) throw errLeaseNotFound();
@@ -124,7 +124,7 @@ const revoke = operation({
 async function wasHeldAtFirst({ store }: Pick<Call, "store">, lease: LeaseId, { key, value }: Compare, isHeld: boolean): Promise<boolean> {
   const session = { client: `${ONE_COMMAND}end ${lease}@${value}`, sequence: 1 };
   try {
-    return (await beginningOf(store, session, key, Number(isHeld))).number === 1;
+    return (await recordStart(store, session, key, Number(isHeld))).number === 1;
   } catch (error) {
     if (isReason(error, "permissionDenied") || isReason(error, "resultNotKept")) return false; // a guard only requires read permission
     throw error;

@@ -46,7 +46,7 @@ const create = operation({
   handle: async ({ body: { allow, ttl, act }, request, services }) => {
     if (ttl === 0) throw errBadField("ttl", "ttl: must be above 0, or the token has expired before you get it");
     const caller = await callerOf(request, services);
-    const given = await new TokenIssuer(services).give(caller, { allow, ttlMs: ttl, act });
+    const given = await new TokenIssuer(services).issue(caller, { allow, ttlMs: ttl, act });
     return json(201, { token: given.token, id: given.id, expiresAt: given.expiresAtMs });
   },
 });
@@ -85,7 +85,7 @@ const revokeAll = operation({
   summary: "Revokes all existing scoped tokens. Requires the role `root`.",
   replies: { 204: { description: "All tokens created so far are invalid." } },
   handle: async ({ member, services }) => {
-    await new TokenIssuer(services).voidAll(member);
+    await new TokenIssuer(services).revokeAll(member);
     return empty(204);
   },
 });

@@ -4,7 +4,7 @@ import { type Bytes, EMPTY } from "../../../bytes/bytes.ts";
 import { errBadField, isQuorateError } from "../../../errors.ts";
 import { txnOf } from "../../../recipes/requests.ts";
 import type { KeyList, TxnRequest, TxnResult } from "../../../store/command.ts";
-import { isUnread, listsOf, mayBeLong, prepareAll, replacedBy } from "../../../store/long-result.ts";
+import { hasLazyList, listsOf, mayBeLong, prepareAll, replacedBy } from "../../../store/long-result.ts";
 import { LIGHT_KEYS } from "../../../replica/heavy-writes.ts";
 import type { Member } from "../../../replica/member.ts";
 import { FEW_KEYS } from "../../../store/mvcc/read-budget.ts";
@@ -112,9 +112,9 @@ const deletesRange = ({ success, failure }: TxnRequest): boolean =>
 async function guarded(call: Call<unknown, unknown, unknown, TxnRequest>, conditions: Conditions, { lists, ...options }: RunOptions) {
   const { store, signal, body } = call;
   const inner = { ...body, success: [...body.success, ...conditions.beside] };
-  const around = txnOf(conditions.compares, [{ op: "txn", ...inner }], conditions.looks);
-  const { succeeded, responses, revision } = await store.txn(around, { signal, ...options, leavesUnread: true });
-  if (!succeeded) throw conditions.why(responses);
+  const around = txnOf(conditions.compares, [{ op: "txn", ...inner }], conditions.failureReads);
+  const { succeeded, responses, revision } = await store.txn(around, { signal, ...options, leavesLazy: true });
+  if (!succeeded) throw conditions.errorFor(responses);
   const result = responses[0] as TxnResult;
   lists.push(...listsOf(result), replacedBy(result));
   const requested = (result.succeeded ? body.success : body.failure).length;
@@ -133,7 +133,7 @@ async function run(
   request: TxnRequest,
   { lists, ...options }: RunOptions,
 ): Promise<z.infer<typeof txnOut>> {
-  const result = await store.txn(request, { signal, ...options, leavesUnread: true });
+  const result = await store.txn(request, { signal, ...options, leavesLazy: true });
   lists.push(...listsOf(result), replacedBy(result));
   return { ...txnToJson(result, request), revision: result.revision };
 }
@@ -147,9 +147,9 @@ function replyWith(
 ): ApiReply | Promise<ApiReply> {
   if (mayBeLong(lists)) return longJson(call, { prepare: () => prepareAll(lists), value: () => value }, revision);
   const read = (): ApiReply => json(200, value, revision);
-  if (!isUnread(lists)) return read();
+  if (!hasLazyList(lists)) return read();
   const bytesOf = ({ body }: ApiReply): number => (body as Bytes).length;
-  return scheduleRead(call.services, { read, bytesOf, asker: call.request, isOfWrite: true });
+  return scheduleRead(call.services, { read, bytesOf, requester: call.request, isOfWrite: true });
 }
 
 function asProblem(error: unknown): { problem: z.infer<typeof problemSchema> } {

@@ -28,7 +28,7 @@ import { FIELD_MESSAGES, badField } from "../framework/field-messages.ts";
 import { isLarge, jsonSteps } from "../framework/long-json.ts";
 import { problemOf } from "../../http/problem.ts";
 import type { ServerEvent } from "../framework/waiting.ts";
-import { type WatchAsked, type Watching, changesOf, checkWatch, isLongAgo } from "./watch.ts";
+import { type WatchParams, type Watching, changesOf, checkWatch, isLongAgo } from "./watch.ts";
 import { bytesField } from "../framework/wire.ts";
 import { scheduleChunks } from "../framework/scheduled-events.ts";
 import type { TextSocket } from "../../http/text-socket.ts";
@@ -39,19 +39,19 @@ export interface ResumableSocket extends TextSocket {
    * Stores what the socket watches, on hosts that can suspend a member while its sockets stay open. `resume` gets the last stored value.
    * @throws QuorateError badField if it is too large to be stored
    */
-  keep?(watches: readonly KeptWatch[]): void;
+  keep?(watches: readonly PersistedWatch[]): void;
 }
 
 /** A running watch. Everything up to `asked.after` has been sent. Hosts persist this, so its field names must not change. */
-export interface KeptWatch {
+export interface PersistedWatch {
   readonly id: string;
-  readonly asked: WatchAsked;
+  readonly asked: WatchParams;
 }
 
-type SocketServices = Pick<V1Services, "onInternalError" | "pause" | "scheduler" | "replyMemory">;
+type SocketServices = Pick<V1Services, "onInternalError" | "pause" | "scheduler" | "memoryLimits">;
 
 interface OpenWatch {
-  asked: WatchAsked;
+  asked: WatchParams;
   readonly canceled: AbortController;
 }
 
@@ -110,13 +110,13 @@ export class WatchSocket {
   }
 
   /** Starts serving the socket. @param first the watch in the query of the URL */
-  run(first: WatchAsked | undefined): void {
+  run(first: WatchParams | undefined): void {
     this.#listen();
     if (first !== undefined && !this.#isClosed) this.#open("", first);
   }
 
   /** Continues the watches that the socket had before the member was suspended. */
-  resume(watches: readonly KeptWatch[]): void {
+  resume(watches: readonly PersistedWatch[]): void {
     this.#listen();
     if (this.#isClosed) return;
     for (const { id: name, asked: params } of watches) this.#start(name, params, true);
@@ -170,7 +170,7 @@ export class WatchSocket {
   }
 
   /** Opens a watch. @throws QuorateError badField, permissionDenied, … */
-  #open(name: string, params: WatchAsked): void {
+  #open(name: string, params: WatchParams): void {
     if (this.#watches.has(name)) throw errBadField("id", `id: must be unique; the watch ${JSON.stringify(name)} already exists`);
     if (this.#watches.size >= SOCKET_WATCHES_MAX)
       throw errBadField("watch", `watch: a socket can have at most ${SOCKET_WATCHES_MAX} watches`);
@@ -182,7 +182,7 @@ export class WatchSocket {
    * @param resumed whether it was open before, so that the client needs no `open` event.
    * @throws QuorateError badField if it cannot be stored
    */
-  #start(name: string, params: WatchAsked, resumed: boolean): void {
+  #start(name: string, params: WatchParams, resumed: boolean): void {
     const canceled = new AbortController();
     this.#watches.set(name, { asked: params, canceled });
     try {
@@ -210,7 +210,7 @@ export class WatchSocket {
   }
 
   /** Sends the events of a watch. Never rejects. */
-  async #pump(name: string, params: WatchAsked, resumed: boolean, signal: AbortSignal): Promise<void> {
+  async #pump(name: string, params: WatchParams, resumed: boolean, signal: AbortSignal): Promise<void> {
     const changes = changesOf(this.#watching, params, signal);
     const send = async (step: IteratorResult<ServerEvent>): Promise<Sent> => {
       if (step.done === true || signal.aborted) return "end";

@@ -80,7 +80,7 @@ const watch = operation({
 type WatchCall = Call<unknown, z.output<typeof watchQuery>>;
 
 /** Parameters of a watch, from a query or a message. */
-export interface WatchAsked extends Keys {
+export interface WatchParams extends Keys {
   /** Revision after which changes are sent. Default: the current one. */
   readonly after?: number | undefined;
   readonly noPut: boolean;
@@ -97,13 +97,13 @@ function rangeOf({ key, prefix, from, to }: Keys): KeyRange {
   return rangeIn({ key, prefix, from, to });
 }
 
-function requestOf(params: WatchAsked, startRevision: number, signal: AbortSignal): WatchRequest {
+function requestOf(params: WatchParams, startRevision: number, signal: AbortSignal): WatchRequest {
   const { noPut, noDelete, prev } = params;
   return { ...rangeOf(params), startRevision, noPut, noDelete, prevKv: prev, signal };
 }
 
 /** Checks a watch before anything is sent, so that a refusal comes first. @throws QuorateError badField, permissionDenied, … */
-export function checkWatch({ member }: Pick<Watching, "member">, params: WatchAsked): void {
+export function checkWatch({ member }: Pick<Watching, "member">, params: WatchParams): void {
   member.store.range(readOf(rangeOf(params), { limit: 1, countOnly: true }));
 }
 
@@ -113,7 +113,7 @@ export function checkWatch({ member }: Pick<Watching, "member">, params: WatchAs
  */
 export async function* changesOf(
   { member, store }: Watching,
-  params: WatchAsked,
+  params: WatchParams,
   signal: AbortSignal,
   heartbeatMs?: number,
 ): AsyncGenerator<ServerEvent> {

@@ -22,7 +22,7 @@ const limitFor = (operations: number, error: () => QuorateError): PartsLimit => 
 });
 
 /** For requests other than transactions, which have a few dozen elements unless fields are duplicated. */
-export const USUAL_PARTS = limitFor(allTxnOpsMax(), errTooManyParts);
+export const DEFAULT_PARTS = limitFor(allTxnOpsMax(), errTooManyParts);
 /** For replies and files. */
 export const ANY_PARTS = limitFor(Infinity, errTooManyParts);
 /** For a transaction. */

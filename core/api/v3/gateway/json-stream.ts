@@ -1,6 +1,6 @@
 /** Reads the messages of a streaming request as they arrive. They are consecutive JSON values, with or without white space between them. */
 import { type Bytes, EMPTY, fromUint8Array } from "../../../bytes/bytes.ts";
-import { addPiece, joinBytes } from "../../../bytes/chunks.ts";
+import { appendChunk, joinBytes } from "../../../bytes/chunks.ts";
 import { errBadJson, errRequestTooLarge, errTooManyRequests } from "../../../errors.ts";
 import { Reservation, type MemoryBudget } from "../../../flow/memory-budget.ts";
 import type { JsonDecoder } from "../codec/json-codec.ts";
@@ -40,7 +40,7 @@ export async function* jsonMessages<T>(
       if (reservation.bytes + text.length > bytesMax) throw errRequestTooLarge();
       if (!scanner.started) continue;
       if (!reservation.tryGrow(text.length)) throw errTooManyRequests();
-      addPiece(buffered, text, joinBytes);
+      appendChunk(buffered, text, joinBytes);
     }
     if (scanner.finish()) yield decode(take(EMPTY));
     else if (scanner.started) throw errBadJson(scanner.error === "" ? "unexpected EOF" : scanner.error);

@@ -13,7 +13,7 @@ import { decodePath, redirectTo, redirectUnclean } from "../../http/url-path.ts"
 import { repliesOf } from "./gateway-release.ts";
 import { withTimeout } from "./grpc-timeout.ts";
 import { bidiStreamHandler } from "./bidi-stream.ts";
-import { methodsOfGateway } from "./plain-refusals.ts";
+import { methodsOfGateway } from "./legacy-access.ts";
 import { serverStreamHandler } from "./server-stream.ts";
 import type { Method, Service } from "../services/services.ts";
 import { type JsonOptions, unaryHandler, waitingHandler } from "./unary.ts";
@@ -72,7 +72,7 @@ export function v3Routes({ services, watch, every, scheduler, ...options }: V3De
 /** Authenticates a request before its handler runs. */
 function authenticated(handle: Handler, { authenticator, onInternalError }: JsonOptions): Handler {
   return (request) => {
-    if (authenticator.isMistakenForUser(request)) return CERTIFICATE_IGNORED;
+    if (authenticator.hasUserCertificate(request)) return CERTIFICATE_IGNORED;
     const preparing = authenticator.prepare(request);
     if (preparing === undefined) return handle(request);
     return preparing.then(

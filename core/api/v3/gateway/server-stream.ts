@@ -16,7 +16,7 @@ export function serverStreamHandler<Request, Reply>(method: ServerStreamMethod<R
     try {
       const message = decode(request);
       const cancellation = new Cancellation();
-      const call = { member: authenticator.memberFor(request), credentials: request, asker: request, bytesAtMost: request.body.length };
+      const call = { member: authenticator.memberFor(request), credentials: request, requester: request, bytesAtMost: request.body.length };
       const replies = method.call(message, call, cancellation);
       return {
         status: 200,

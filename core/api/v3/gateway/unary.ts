@@ -6,8 +6,8 @@ import type { Authenticator } from "../../auth/authenticator.ts";
 import type { OnInternalError } from "../../http/error-table.ts";
 import { v3Error } from "./error-reply.ts";
 import type { ApiReply, ApiRequest, Handler } from "../../http/exchange.ts";
-import { encodeLate, forgetful } from "../../http/late-replies.ts";
-import { readAsAsked } from "../../local-reads.ts";
+import { encodeLate, releasedWhenSent } from "../../http/late-replies.ts";
+import { withReadConsistency } from "../../local-reads.ts";
 import { hasLeft } from "../../requester.ts";
 import { Cancellation } from "../services/cancellation.ts";
 import { type GatewayRelease, inRelease } from "./gateway-release.ts";
@@ -15,7 +15,7 @@ import { type JsonEncoder, jsonDecoder, jsonEncoder } from "../codec/json-codec.
 import { LongReply } from "../services/long-reply.ts";
 import { checkMessageSize, checkRequestSize } from "../codec/message-size.ts";
 import type { MessageTable } from "../codec/message-table.ts";
-import { type PartsLimit, USUAL_PARTS } from "../codec/request-parts.ts";
+import { type PartsLimit, DEFAULT_PARTS } from "../codec/request-parts.ts";
 import { type UnaryMethod, type WaitingMethod, waitingError } from "../services/services.ts";
 
 export interface JsonOptions {
@@ -36,13 +36,13 @@ export function unaryHandler<Request, Reply>(method: UnaryMethod<Request, Reply>
     try {
       const message = decode(request);
       // JSON with base64 is never shorter than protobuf.
-      const member = readAsAsked(authenticator.memberFor(request), request);
-      const call = { member, credentials: request, asker: request, bytesAtMost: request.body.length };
+      const member = withReadConsistency(authenticator.memberFor(request), request);
+      const call = { member, credentials: request, requester: request, bytesAtMost: request.body.length };
       const answer = method.call(message, call);
       if (!(answer instanceof Promise) && !(answer instanceof LongReply)) return replyOf(answer, encode);
       return Promise.resolve(answer)
         .then((reply) =>
-          reply instanceof LongReply ? longReplyOf(reply, request) : forgetful(replyOf(reply, (one) => encodeLate(one, encode))),
+          reply instanceof LongReply ? longReplyOf(reply, request) : releasedWhenSent(replyOf(reply, (one) => encodeLate(one, encode))),
         )
         .catch((error: unknown) => v3Error(error, onInternalError, request));
     } catch (error) {
@@ -78,7 +78,7 @@ export function waitingHandler<Request, Reply>(method: WaitingMethod<Request, Re
 
 /** Decodes a message and checks its size. @throws QuorateError badJson, messageTooLarge */
 export function requestDecoder<Request>(
-  { request: table, parts = USUAL_PARTS }: { readonly request: MessageTable<Request>; readonly parts?: PartsLimit },
+  { request: table, parts = DEFAULT_PARTS }: { readonly request: MessageTable<Request>; readonly parts?: PartsLimit },
   { maxRequestBytes }: Pick<JsonOptions, "maxRequestBytes">,
 ): (request: ApiRequest) => Request {
   const decode = jsonDecoder(table, parts);

@@ -26,7 +26,7 @@ import type {
 import type { LongReply } from "./long-reply.ts";
 import type { HeaderOnly } from "../codec/messages.ts";
 import { headerOf } from "./response-header.ts";
-import type { Asker } from "../../requester.ts";
+import type { Requester } from "../../requester.ts";
 
 /** A stored bcrypt or scrypt hash. bcrypt's cost ranges from 4 to 31. */
 const PASSWORD_HASH =
@@ -68,8 +68,8 @@ export class AuthService {
   }
 
   /** @throws QuorateError authNotEnabled, authFailed */
-  async authenticate({ name, password }: NamePasswordMessage, asker?: Asker): Promise<AuthenticateResponseMessage> {
-    const token = await this.#authenticator.authenticate(name, password, asker);
+  async authenticate({ name, password }: NamePasswordMessage, requester?: Requester): Promise<AuthenticateResponseMessage> {
+    const token = await this.#authenticator.authenticate(name, password, requester);
     return { header: headerOf(this.#member), token };
   }
 

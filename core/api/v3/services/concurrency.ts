@@ -29,7 +29,7 @@ import type { Every } from "../watch/watch.ts";
 const SESSION_TTL_SECONDS = 60;
 
 /** A key in a wait queue. */
-export interface Place {
+export interface WaitQueueEntry {
   readonly key: Bytes;
   /** The key's create revision, which determines its position in the queue. */
   readonly created: number;
@@ -37,7 +37,7 @@ export interface Place {
 
 /** The result of joining a queue, with the revision for the reply header. */
 export interface Joined extends AsOf {
-  readonly place: Place;
+  readonly entry: WaitQueueEntry;
   /** The caller's key. Unchanged if the lease was already queued. */
   readonly own: KeyValue;
   readonly isFirst: boolean;
@@ -59,19 +59,19 @@ export interface Session {
 /** Operations per transaction, independent of the limit for client transactions. */
 const OPS_MAX = 3;
 
-export interface LeaseLinesOptions extends Omit<MemberStoreOptions, "maxTxnOps"> {
+export interface LeaseWaitQueuesOptions extends Omit<MemberStoreOptions, "maxTxnOps"> {
   readonly every: Every;
   /** Used in error messages. */
   readonly kind: "mutex" | "election";
 }
 
-export class LeaseLines {
+export class LeaseWaitQueues {
   readonly #member: Member;
   readonly #store: MemberStore;
-  readonly #options: LeaseLinesOptions;
+  readonly #options: LeaseWaitQueuesOptions;
   readonly #read = (request: TxnRequest): Promise<TxnResult & AsOf> => this.#store.txn(request);
 
-  constructor(member: Member, options: LeaseLinesOptions) {
+  constructor(member: Member, options: LeaseWaitQueuesOptions) {
     this.#member = member;
     this.#store = new MemberStore(member, { ...options, maxTxnOps: OPS_MAX });
     this.#options = options;
@@ -94,7 +94,7 @@ export class LeaseLines {
     const result = await this.#store.txn(joining(prefixOf(name), lease, value));
     const { own, first } = afterJoining(result);
     const entry = { key: own.key, created: own.createRevision };
-    return { revision: result.revision, own, place: entry, isFirst: first.key === own.key };
+    return { revision: result.revision, own, entry, isFirst: first.key === own.key };
   }
 
   /**
@@ -102,7 +102,7 @@ export class LeaseLines {
    * @returns the revision as of which it was first
    * @throws QuorateError sessionExpired, waitCanceled; the caller must remove the key
    */
-  async untilFirst(name: Bytes, entry: Place, cancellation: Cancellation): Promise<number> {
+  async untilFirst(name: Bytes, entry: WaitQueueEntry, cancellation: Cancellation): Promise<number> {
     const signal = signalOf(cancellation);
     signal.throwIfAborted();
     const ahead = aheadOp(prefixOf(name), entry.created);
@@ -112,9 +112,9 @@ export class LeaseLines {
   }
 
   /** Leaves the queue after a failure, and revokes a lease that was created for the request. */
-  async giveUp(session: Session, joined: Joined | null): Promise<void> {
+  async abandon(session: Session, joined: Joined | null): Promise<void> {
     try {
-      if (joined !== null) await this.leave(joined.place);
+      if (joined !== null) await this.leave(joined.entry);
       await session.abandon();
     } catch (error) {
       // The client gets the original error. Anything left over is deleted when the lease expires.
@@ -123,7 +123,7 @@ export class LeaseLines {
   }
 
   /** Changes an entry's value. @throws QuorateError electionNotLeader if the entry no longer exists, emptyKey */
-  async proclaim({ key, created }: Place, lease: LeaseId, value: Bytes): Promise<number> {
+  async proclaim({ key, created }: WaitQueueEntry, lease: LeaseId, value: Bytes): Promise<number> {
     if (key === EMPTY) throw errEmptyKey();
     const { succeeded, revision } = await this.#store.txn(txnOf([createdAt(key, created)], [putOp(key, value, lease)]));
     if (!succeeded) throw errElectionNotLeader();
@@ -131,7 +131,7 @@ export class LeaseLines {
   }
 
   /** Removes an entry from its queue, if it still exists. @throws QuorateError emptyKey */
-  async leave({ key, created }: Place): Promise<number> {
+  async leave({ key, created }: WaitQueueEntry): Promise<number> {
     if (key === EMPTY) throw errEmptyKey();
     return (await this.#store.txn(txnOf([createdAt(key, created)], [deleteOp(oneKey(key))]))).revision;
   }

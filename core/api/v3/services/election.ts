@@ -6,7 +6,7 @@
 import { errElectionNoKey } from "../../../errors.ts";
 import type { Member } from "../../../replica/member.ts";
 import type { Cancellation } from "./cancellation.ts";
-import { type Joined, LeaseLines, type LeaseLinesOptions } from "./concurrency.ts";
+import { type Joined, LeaseWaitQueues, type LeaseWaitQueuesOptions } from "./concurrency.ts";
 import type { HeaderOnly } from "../codec/messages.ts";
 import type {
   CampaignRequestMessage,
@@ -21,11 +21,11 @@ import { headerOf } from "./response-header.ts";
 
 export class ElectionService {
   readonly #member: Member;
-  readonly #queues: LeaseLines;
+  readonly #queues: LeaseWaitQueues;
 
-  constructor(member: Member, options: Omit<LeaseLinesOptions, "kind">) {
+  constructor(member: Member, options: Omit<LeaseWaitQueuesOptions, "kind">) {
     this.#member = member;
-    this.#queues = new LeaseLines(member, { ...options, kind: "election" });
+    this.#queues = new LeaseWaitQueues(member, { ...options, kind: "election" });
   }
 
   /** The header has the revision at which the candidate joined, even after a long wait, as in etcd. */
@@ -34,13 +34,13 @@ export class ElectionService {
     let joined: Joined | null = null;
     try {
       joined = await this.#queues.join(name, session.lease, value);
-      const { place: entry, own } = joined;
+      const { entry, own } = joined;
       if (own.value !== value) await this.#queues.proclaim(entry, session.lease, value);
       if (!joined.isFirst) await this.#queues.untilFirst(name, entry, cancellation);
       const leader = { name, key: entry.key, rev: entry.created, lease: session.lease };
       return { header: headerOf(this.#member, joined.revision), leader };
     } catch (error) {
-      await this.#queues.giveUp(session, joined);
+      await this.#queues.abandon(session, joined);
       throw error;
     } finally {
       session.release();
@@ -54,7 +54,7 @@ export class ElectionService {
       const revision = await this.#queues.proclaim({ key, created: rev }, session.lease, value);
       return { header: headerOf(this.#member, revision) };
     } catch (error) {
-      await this.#queues.giveUp(session, null);
+      await this.#queues.abandon(session, null);
       throw error;
     } finally {
       session.release();

@@ -23,7 +23,7 @@ import {
   type TxnResult,
 } from "../../../store/command.ts";
 import { checkDelete, checkPut, checkRange, checkTxn, isReadOnly } from "../../../store/mvcc/transaction.ts";
-import { isLong, isUnread, listsOf, mayBeLong, replacedBy } from "../../../store/long-result.ts";
+import { isLong, hasLazyList, listsOf, mayBeLong, replacedBy } from "../../../store/long-result.ts";
 import { LongRange } from "../../../store/mvcc/long-range.ts";
 import { isFiltered } from "../../../store/mvcc/range-request.ts";
 import { type LongMessage, LongReply, deletedKeys, executedTxn, foundKeys, longRange, longTxn } from "./long-reply.ts";
@@ -53,7 +53,7 @@ import {
   type TxnResponseMessage,
 } from "../codec/messages.ts";
 import { headerOf, innerHeader } from "./response-header.ts";
-import type { Asker } from "../../requester.ts";
+import type { Requester } from "../../requester.ts";
 
 export interface RequestLimits {
   /** Maximum number of operations, and of comparisons, in a transaction. */
@@ -81,20 +81,20 @@ export class KvService {
     this.#host = host;
   }
 
-  range(message: RangeRequestMessage, asker?: Asker): Answer<RangeResponseMessage> {
+  range(message: RangeRequestMessage, requester?: Requester): Answer<RangeResponseMessage> {
     const request = rangeOf(message);
     checkRange(request);
     const barrier = message.serializable ? undefined : this.#member.readBarrier();
-    return barrier === undefined ? this.#range(request, asker) : barrier.then(() => this.#range(request, asker));
+    return barrier === undefined ? this.#range(request, requester) : barrier.then(() => this.#range(request, requester));
   }
 
-  #range(request: RangeRequest, asker: Asker | undefined): Answer<RangeResponseMessage> {
+  #range(request: RangeRequest, requester: Requester | undefined): Answer<RangeResponseMessage> {
     const { store } = this.#member;
     return scheduleRead(this.#host, {
       read: () => this.#rangeReply(store.openRange(request)),
       isLight: () => store.isLight?.(request) !== false,
       bytesOf: (reply) => (reply instanceof LongReply ? BUDGET_BYTES : replyBytes([reply.kvs])),
-      asker,
+      requester,
       heedsBacklog: true,
     });
   }
@@ -148,14 +148,14 @@ export class KvService {
     return { header, deleted: result.deleted, prevKvs: result.prev };
   }
 
-  txn(message: TxnRequestMessage, bytesAtMost: number, asker?: Asker): Answer<TxnResponseMessage> {
+  txn(message: TxnRequestMessage, bytesAtMost: number, requester?: Requester): Answer<TxnResponseMessage> {
     const request = this.#checkedTxn(message);
     if (isReadOnly(request)) {
       const barrier = isSerializable(message) ? undefined : this.#member.readBarrier();
-      return barrier === undefined ? this.#readTxn(request, asker) : barrier.then(() => this.#readTxn(request, asker));
+      return barrier === undefined ? this.#readTxn(request, requester) : barrier.then(() => this.#readTxn(request, requester));
     }
     checkRequestSize(TXN_REQUEST, message, bytesAtMost, this.#limits.maxRequestBytes);
-    return this.#writeTxn(request, asker);
+    return this.#writeTxn(request, requester);
   }
 
   #checkedTxn(message: TxnRequestMessage): TxnRequest {
@@ -170,9 +170,9 @@ export class KvService {
     return request;
   }
 
-  #readTxn(request: TxnRequest, asker: Asker | undefined): Answer<TxnResponseMessage> {
+  #readTxn(request: TxnRequest, requester: Requester | undefined): Answer<TxnResponseMessage> {
     const isLight = (): boolean => this.#member.store.isLight?.(request) !== false;
-    return scheduleRead(this.#host, { read: () => this.#readAtOnce(request), isLight, bytesOf: txnBytes, asker, heedsBacklog: true });
+    return scheduleRead(this.#host, { read: () => this.#readAtOnce(request), isLight, bytesOf: txnBytes, requester, heedsBacklog: true });
   }
 
   #readAtOnce(request: TxnRequest): TxnResponseMessage | LongReply {
@@ -181,12 +181,12 @@ export class KvService {
     return result.op === "longTxn" ? this.#long(longTxn(headerOf(this.#member), result)) : this.#txnReply(store.revision, result, false);
   }
 
-  async #writeTxn(request: TxnRequest, asker: Asker | undefined): Promise<TxnResponseMessage | LongReply> {
+  async #writeTxn(request: TxnRequest, requester: Requester | undefined): Promise<TxnResponseMessage | LongReply> {
     checkPrevious(this.#member.store, request);
     const { revision, result } = await this.#member.propose({ ...request, kind: "txn" });
-    if (!isUnread(listsOf(result))) return this.#txnReply(revision, result);
+    if (!hasLazyList(listsOf(result))) return this.#txnReply(revision, result);
     const read = () => this.#txnReply(revision, result);
-    return scheduleRead(this.#host, { read, bytesOf: txnBytes, asker, isOfWrite: true });
+    return scheduleRead(this.#host, { read, bytesOf: txnBytes, requester, isOfWrite: true });
   }
 
   #txnReply(revision: number, result: TxnResult, isOfWrite = true): TxnResponseMessage | LongReply {

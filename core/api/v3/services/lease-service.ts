@@ -6,7 +6,7 @@ import { errLeaseTtlTooLarge, errPermissionDenied, isQuorateError } from "../../
 import type { Member } from "../../../replica/member.ts";
 import type { Bytes } from "../../../bytes/bytes.ts";
 import { type LeaseId, NO_LEASE } from "../../../store/command.ts";
-import { LateLease } from "../../../store/lease/lease-keys.ts";
+import { LazyLease } from "../../../store/lease/lease-keys.ts";
 import type { LeaseList } from "../../../store/lease/lease-list.ts";
 import type { StoreView } from "../../../store/store-view.ts";
 import type { SlicingHost } from "../../sliced-reply.ts";
@@ -23,7 +23,7 @@ import type {
 } from "../codec/messages.ts";
 import { headerOf } from "./response-header.ts";
 import { scheduleRead, BUDGET_BYTES } from "../../scheduled-reads.ts";
-import type { Asker } from "../../requester.ts";
+import type { Requester } from "../../requester.ts";
 import type { Steps } from "../../../flow/steps.ts";
 
 /** In seconds, about 285 years. This is etcd's limit. */
@@ -88,7 +88,7 @@ export class LeaseService {
     }
     const lease = this.#member.store.lease(id);
     if (lease === undefined) return this.#unknown(id);
-    if (keys && lease instanceof LateLease) {
+    if (keys && lease instanceof LazyLease) {
       let head: LeaseTimeToLiveResponseMessage | undefined;
       const before = (): LeaseTimeToLiveResponseMessage =>
         (head ??= { ...this.#unknown(id), ...(lease.hasEnded ? {} : { ttl, grantedTtl: lease.ttlSeconds }) });
@@ -103,9 +103,9 @@ export class LeaseService {
   }
 
   /** @param unrestricted see `timeToLive` @throws QuorateError permissionDenied */
-  leases(unrestricted: StoreView | null, asker?: Asker): Leases | Promise<Leases> {
+  leases(unrestricted: StoreView | null, requester?: Requester): Leases | Promise<Leases> {
     const bytesOf = (reply: Leases): number => (reply instanceof LongReply ? BUDGET_BYTES : reply.leases.length * LISTED_BYTES);
-    return scheduleRead(this.#host, { read: () => this.#leases(unrestricted), bytesOf, asker });
+    return scheduleRead(this.#host, { read: () => this.#leases(unrestricted), bytesOf, requester });
   }
 
   #leases(unrestricted: StoreView | null): Leases {
@@ -124,7 +124,7 @@ export class LeaseService {
 type Leases = LeaseLeasesResponseMessage | LongReply;
 
 /** @throws QuorateError permissionDenied, if all keys are wanted but some may not be read */
-function* keysOf(lease: LateLease, wantsAll: boolean): Steps<readonly Bytes[]> {
+function* keysOf(lease: LazyLease, wantsAll: boolean): Steps<readonly Bytes[]> {
   yield* lease.list();
   if (wantsAll && lease.isPartial) throw errPermissionDenied();
   return lease.keys;

@@ -6,18 +6,18 @@ import { EMPTY } from "../../../bytes/bytes.ts";
 import { errEmptyKey } from "../../../errors.ts";
 import type { Member } from "../../../replica/member.ts";
 import type { Cancellation } from "./cancellation.ts";
-import { type Joined, LeaseLines, type LeaseLinesOptions } from "./concurrency.ts";
+import { type Joined, LeaseWaitQueues, type LeaseWaitQueuesOptions } from "./concurrency.ts";
 import type { HeaderOnly } from "../codec/messages.ts";
 import type { LockRequestMessage, LockResponseMessage, UnlockRequestMessage } from "../codec/recipe-messages.ts";
 import { headerOf } from "./response-header.ts";
 
 export class LockService {
   readonly #member: Member;
-  readonly #queues: LeaseLines;
+  readonly #queues: LeaseWaitQueues;
 
-  constructor(member: Member, options: Omit<LeaseLinesOptions, "kind">) {
+  constructor(member: Member, options: Omit<LeaseWaitQueuesOptions, "kind">) {
     this.#member = member;
-    this.#queues = new LeaseLines(member, { ...options, kind: "mutex" });
+    this.#queues = new LeaseWaitQueues(member, { ...options, kind: "mutex" });
   }
 
   async lock({ name, lease }: LockRequestMessage, cancellation: Cancellation): Promise<LockResponseMessage> {
@@ -25,10 +25,10 @@ export class LockService {
     let joined: Joined | null = null;
     try {
       joined = await this.#queues.join(name, session.lease, EMPTY);
-      const revision = joined.isFirst ? joined.revision : await this.#queues.untilFirst(name, joined.place, cancellation);
-      return { header: headerOf(this.#member, revision), key: joined.place.key };
+      const revision = joined.isFirst ? joined.revision : await this.#queues.untilFirst(name, joined.entry, cancellation);
+      return { header: headerOf(this.#member, revision), key: joined.entry.key };
     } catch (error) {
-      await this.#queues.giveUp(session, joined);
+      await this.#queues.abandon(session, joined);
       throw error;
     } finally {
       session.release();

@@ -17,7 +17,7 @@ import {
   type TxnResult,
 } from "../../../store/command.ts";
 import { slicesOfKeys } from "../../../store/lease/lease-keys.ts";
-import { KeptKeys, type LongList, type LongRange, SLICE_LIMITS } from "../../../store/mvcc/long-range.ts";
+import { BufferedKeys, type LongList, type LongRange, SLICE_LIMITS } from "../../../store/mvcc/long-range.ts";
 import type { LongRangeOp, LongTxn } from "../../../store/mvcc/transaction.ts";
 import type { RequestSource } from "../../http/exchange.ts";
 import { type HeldContent, SlicedReply, type SlicingHost } from "../../sliced-reply.ts";
@@ -316,12 +316,12 @@ export function longRange(header: ResponseHeader, range: LongRange): LongMessage
 
 /** The reply to a range request with many keys, or large ones. */
 export function foundKeys(header: ResponseHeader, found: RangeResult): LongMessage {
-  return new ListMessage(RANGE, new KeptKeys(found.kept ?? found.kvs), { header }, () => ({ more: found.more, count: found.count }));
+  return new ListMessage(RANGE, new BufferedKeys(found.kept ?? found.kvs), { header }, () => ({ more: found.more, count: found.count }));
 }
 
 /** The reply to a deletion that returns many keys, or large ones. */
 export function deletedKeys(header: ResponseHeader, result: DeleteResult): LongMessage {
-  return new ListMessage(DELETED, new KeptKeys(result.kept ?? result.prev), { header, deleted: result.deleted });
+  return new ListMessage(DELETED, new BufferedKeys(result.kept ?? result.prev), { header, deleted: result.deleted });
 }
 
 /** The reply about a lease with many keys. */
@@ -419,11 +419,11 @@ export class LongReply {
 
   /** The message as JSON chunks. */
   json(): AsyncGenerator<Bytes, void, void> {
-    return this.#reply.pieces(this.#message!.json());
+    return this.#reply.chunks(this.#message!.json());
   }
 
   /** The message as protobuf chunks. */
   protobuf(): AsyncGenerator<Bytes, void, void> {
-    return this.#reply.pieces(this.#message!.protobuf());
+    return this.#reply.chunks(this.#message!.protobuf());
   }
 }

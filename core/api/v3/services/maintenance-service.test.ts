@@ -9,7 +9,7 @@ test("no snapshot is taken for a disconnected client", async () => {
   const methods = localV3(member).services.flatMap((service) => service.methods);
   const snapshot = methods.find(({ name }) => name === "Snapshot") as ServerStreamMethod<object, unknown>;
   const first = (isGone: boolean) => {
-    const call: Call = { member, credentials: { header: () => undefined }, asker: { isGone: () => isGone }, bytesAtMost: 0 };
+    const call: Call = { member, credentials: { header: () => undefined }, requester: { isGone: () => isGone }, bytesAtMost: 0 };
     return snapshot.call({}, call, new Cancellation())[Symbol.asyncIterator]().next();
   };
   expect(await first(false)).toMatchObject({ done: false });

@@ -14,7 +14,7 @@ import {
 } from "../../../errors.ts";
 import { hashInSlices } from "../../../store/hash.ts";
 import { LongRange } from "../../../store/mvcc/long-range.ts";
-import { hasLeft, type Asker } from "../../requester.ts";
+import { hasLeft, type Requester } from "../../requester.ts";
 import type { Member } from "../../../replica/member.ts";
 import type { Alarm, AlarmType } from "../../../store/command.ts";
 import {
@@ -34,7 +34,7 @@ import {
 } from "../codec/cluster-messages.ts";
 import { type Hasher, hashed, sealed } from "../../../store/snapshot/snapshot-seal.ts";
 import type { StateWriter } from "../../../store/snapshot/snapshot.ts";
-import { passwordsOnlyHere } from "../../auth/bcrypt-hashes.ts";
+import { usersWithoutBcrypt } from "../../auth/bcrypt-hashes.ts";
 import { writeEtcdSnapshot } from "../../etcd-file/etcd-snapshot.ts";
 import { historyHash } from "../../etcd-file/history-hash.ts";
 import type { HeaderOnly } from "../codec/messages.ts";
@@ -123,15 +123,15 @@ export class MaintenanceService {
   }
 
   /** A hash of the whole state. @throws QuorateError waitCanceled */
-  async hash(asker?: Asker): Promise<HashResponseMessage> {
+  async hash(requester?: Requester): Promise<HashResponseMessage> {
     const { store } = this.#member;
     const read = () => ({ header: headerOf(this.#member), slices: hashInSlices(store.freezeHash?.() ?? store.hash()) });
-    const { header, slices } = await scheduleRead(this.#deps, { read, asker });
+    const { header, slices } = await scheduleRead(this.#deps, { read, requester });
     for (;;) {
       const step = slices.next();
       if (step.done === true) return { header, hash: step.value };
       await this.#deps.pause();
-      if (hasLeft(asker)) throw errWaitCanceled();
+      if (hasLeft(requester)) throw errWaitCanceled();
     }
   }
 
@@ -139,7 +139,7 @@ export class MaintenanceService {
    * Hashes the history up to a revision. etcd computes the same hash for the same history.
    * @throws QuorateError compacted, futureRevision, waitCanceled
    */
-  async hashKv({ revision }: HashKvRequestMessage, asker?: Asker): Promise<HashKvResponseMessage> {
+  async hashKv({ revision }: HashKvRequestMessage, requester?: Requester): Promise<HashKvResponseMessage> {
     const { store } = this.#member;
     const at = revision <= 0 ? store.revision : revision;
     if (at < store.compactedRevision) throw errCompacted();
@@ -150,7 +150,7 @@ export class MaintenanceService {
       const hashing = historyHash(versions, at, isEmpty);
       for (;;) {
         await this.#deps.pause();
-        if (hasLeft(asker)) throw errWaitCanceled();
+        if (hasLeft(requester)) throw errWaitCanceled();
         const step = hashing.next();
         const { compactedRevision: compactRevision } = versions;
         if (step.done === true) return { header: headerOf(this.#member), hash: step.value, compactRevision, hashRevision: at };
@@ -177,19 +177,19 @@ export class MaintenanceService {
   }
 
   /** Errors are thrown while iterating. */
-  snapshot(format: SnapshotFormat, asker?: Asker): AsyncIterable<SnapshotResponseMessage> {
+  snapshot(format: SnapshotFormat, requester?: Requester): AsyncIterable<SnapshotResponseMessage> {
     const hasher = this.#deps.sha256();
-    if (format === "quorate") return snapshotMessages(sealed(this.#chunks(asker), hasher), "");
-    const users = passwordsOnlyHere(this.#member.store.auth);
+    if (format === "quorate") return snapshotMessages(sealed(this.#chunks(requester), hasher), "");
+    const users = usersWithoutBcrypt(this.#member.store.auth);
     if (users.length > 0)
       this.#deps.onNotice?.("etcd cannot verify all passwords in this snapshot: after a restore into etcd, reset them for these users", {
         users,
       });
-    return snapshotMessages(hashed(this.#chunks(asker, whileConnected(writeEtcdSnapshot, asker)), hasher), this.#storageVersion);
+    return snapshotMessages(hashed(this.#chunks(requester, whileConnected(writeEtcdSnapshot, requester)), hasher), this.#storageVersion);
   }
 
-  async *#chunks(asker: Asker | undefined, write?: StateWriter): AsyncIterable<Uint8Array> {
-    await scheduleRead(this.#deps, { read: () => {}, bytesOf: () => BUDGET_BYTES, asker });
+  async *#chunks(requester: Requester | undefined, write?: StateWriter): AsyncIterable<Uint8Array> {
+    await scheduleRead(this.#deps, { read: () => {}, bytesOf: () => BUDGET_BYTES, requester });
     yield* this.#member.snapshot(write);
   }
 
@@ -241,10 +241,10 @@ function alarmText({ memberId, alarm }: Alarm): string {
 }
 
 /** An etcd snapshot takes many steps before its first bytes, so no failed write would reveal that the client disconnected. */
-const whileConnected = (write: StateWriter, asker: Asker | undefined): StateWriter =>
+const whileConnected = (write: StateWriter, requester: Requester | undefined): StateWriter =>
   function* (source) {
     for (const chunk of write(source)) {
-      if (asker?.isGone?.() === true) throw errWaitCanceled();
+      if (requester?.isGone?.() === true) throw errWaitCanceled();
       yield chunk;
     }
   };

@@ -2,7 +2,7 @@
  * Replies of `RangeStream`: a range's keys in batches, with backpressure. The revision stays pinned, so that the batches are consistent.
  */
 import type { RangeResult } from "../../../store/command.ts";
-import { KeptKeys, LongRange } from "../../../store/mvcc/long-range.ts";
+import { BufferedKeys, LongRange } from "../../../store/mvcc/long-range.ts";
 import { HOLD_MS_MAX, type SlicingHost } from "../../sliced-reply.ts";
 import type { RangeResponseMessage, RangeStreamResponseMessage, ResponseHeader } from "../codec/messages.ts";
 
@@ -22,7 +22,7 @@ export async function* rangeParts(
   { pause, every }: SlicingHost,
 ): AsyncGenerator<RangeStreamResponseMessage, void, void> {
   const { header, found } = await open();
-  const keys = found instanceof LongRange ? found : new KeptKeys(found.kvs);
+  const keys = found instanceof LongRange ? found : new BufferedKeys(found.kvs);
   const letGo = every(HOLD_MS_MAX, () => keys.release());
   try {
     for (const _ of keys.prepare(() => 0)) await pause();

@@ -35,7 +35,7 @@ import { type PartsLimit, txnParts } from "../codec/request-parts.ts";
 import * as recipe from "../codec/recipe-messages.ts";
 import { snapshotFormatOf } from "./snapshot-format.ts";
 import type { Every } from "../watch/watch.ts";
-import type { Asker } from "../../requester.ts";
+import type { Requester } from "../../requester.ts";
 
 /** One call of a method, with the caller and its permissions. */
 export interface Call {
@@ -43,7 +43,7 @@ export interface Call {
   readonly member: Member;
   readonly credentials: Credentials;
   /** Identifies the client if the reply has to queue in the scheduler. */
-  readonly asker?: Asker;
+  readonly requester?: Requester;
   /** Upper bound for the size of the request in protobuf. */
   readonly bytesAtMost: number;
   /** The etcd release to emulate for callers with limited permissions, where releases differ. Default: 3.7. */
@@ -69,7 +69,7 @@ interface MethodBase<Request, Reply> {
   readonly paths: readonly string[];
   readonly request: MessageTable<Request>;
   readonly reply: MessageTable<Reply>;
-  /** Default: `USUAL_PARTS`. */
+  /** Default: `DEFAULT_PARTS`. */
   readonly parts?: PartsLimit;
 }
 
@@ -116,7 +116,7 @@ export interface Service {
   readonly methods: readonly Method[];
 }
 
-export interface ServiceDeps extends Pick<SlicingHost, "scheduler" | "replyMemory"> {
+export interface ServiceDeps extends Pick<SlicingHost, "scheduler" | "memoryLimits"> {
   readonly member: Member;
   readonly authenticator: Authenticator;
   readonly limits: RequestLimits;
@@ -182,7 +182,7 @@ const WATCH: WatchMethod = { kind: "watch", name: "Watch", paths: ["/watch"], re
 function kvMethods(deps: ServiceDeps): Method[] {
   const kv = serviceOf(deps, (member) => new KvService(member, deps.limits, deps));
   return [
-    unary("Range", ["/kv/range"], m.RANGE_REQUEST, m.RANGE_RESPONSE, (request, call) => kv(call).range(request, call.asker)),
+    unary("Range", ["/kv/range"], m.RANGE_REQUEST, m.RANGE_RESPONSE, (request, call) => kv(call).range(request, call.requester)),
     erased({
       kind: "serverStream",
       name: "RangeStream",
@@ -196,7 +196,9 @@ function kvMethods(deps: ServiceDeps): Method[] {
       kv(call).deleteRange(request, call.bytesAtMost),
     ),
     {
-      ...unary("Txn", ["/kv/txn"], m.TXN_REQUEST, m.TXN_RESPONSE, (request, call) => kv(call).txn(request, call.bytesAtMost, call.asker)),
+      ...unary("Txn", ["/kv/txn"], m.TXN_REQUEST, m.TXN_RESPONSE, (request, call) =>
+        kv(call).txn(request, call.bytesAtMost, call.requester),
+      ),
       parts: txnParts(deps.limits.maxTxnOps),
     },
     unary("Compact", ["/kv/compaction"], m.COMPACTION_REQUEST, m.COMPACTION_RESPONSE, (request, call) =>
@@ -226,7 +228,7 @@ function leaseMethods(deps: ServiceDeps): Method[] {
       lease(call).timeToLive(request, unrestrictedFor(call)),
     ),
     unary("LeaseLeases", paths("leases"), m.LEASE_LEASES_REQUEST, m.LEASE_LEASES_RESPONSE, (_, call) =>
-      lease(call).leases(unrestrictedFor(call), call.asker),
+      lease(call).leases(unrestrictedFor(call), call.requester),
     ),
   ];
 }
@@ -284,9 +286,9 @@ function maintenanceMethods(deps: ServiceDeps): Method[] {
     unary("Defragment", paths("defragment"), cluster.DEFRAGMENT_REQUEST, cluster.DEFRAGMENT_RESPONSE, (_, call) =>
       admin(call).defragment(),
     ),
-    unary("Hash", paths("hash"), cluster.HASH_REQUEST, cluster.HASH_RESPONSE, (_, call) => admin(call).hash(call.asker)),
+    unary("Hash", paths("hash"), cluster.HASH_REQUEST, cluster.HASH_RESPONSE, (_, call) => admin(call).hash(call.requester)),
     unary("HashKV", paths("hashkv"), cluster.HASH_KV_REQUEST, cluster.HASH_KV_RESPONSE, (request, call) =>
-      admin(call).hashKv(request, call.asker),
+      admin(call).hashKv(request, call.requester),
     ),
     erased({
       kind: "serverStream",
@@ -294,7 +296,7 @@ function maintenanceMethods(deps: ServiceDeps): Method[] {
       paths: paths("snapshot"),
       request: cluster.SNAPSHOT_REQUEST,
       reply: cluster.SNAPSHOT_RESPONSE,
-      call: (_, call) => admin(call).snapshot(snapshotFormatOf(call.credentials), call.asker),
+      call: (_, call) => admin(call).snapshot(snapshotFormatOf(call.credentials), call.requester),
     }),
     unary("MoveLeader", paths("transfer-leadership"), cluster.MOVE_LEADER_REQUEST, cluster.MOVE_LEADER_RESPONSE, (request, call) =>
       service(call).moveLeader(request),
@@ -313,7 +315,7 @@ function authMethods(deps: ServiceDeps): Method[] {
     unary("AuthDisable", ["/auth/disable"], auth.AUTH_DISABLE_REQUEST, auth.AUTH_DISABLE_RESPONSE, (_, call) => service(call).disable()),
     unary("AuthStatus", ["/auth/status"], auth.AUTH_STATUS_REQUEST, auth.AUTH_STATUS_RESPONSE, (_, call) => service(call).status()),
     unary("Authenticate", ["/auth/authenticate"], auth.AUTHENTICATE_REQUEST, auth.AUTHENTICATE_RESPONSE, (request, call) =>
-      service(call).authenticate(request, call.asker),
+      service(call).authenticate(request, call.requester),
     ),
     ...userMethods(service),
     ...roleMethods(service),

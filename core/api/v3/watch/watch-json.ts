@@ -6,7 +6,7 @@ import type { OnInternalError } from "../../http/error-table.ts";
 import type { ApiReply, ApiRequest, Handler, ReplySink } from "../../http/exchange.ts";
 import { jsonDecoder } from "../codec/json-codec.ts";
 import { WATCH_REQUEST, type WatchRequestMessage } from "../codec/messages.ts";
-import { USUAL_PARTS } from "../codec/request-parts.ts";
+import { DEFAULT_PARTS } from "../codec/request-parts.ts";
 import { StreamBody } from "../gateway/stream-body.ts";
 import { STREAM_HEADERS, refusedStream, streamError, unreadableStream } from "../gateway/stream.ts";
 import { JSON_WATCH } from "./watch-format.ts";
@@ -21,7 +21,7 @@ const HEADERS = Object.freeze({
   "x-accel-buffering": "no",
 });
 
-const decode = jsonDecoder(WATCH_REQUEST, USUAL_PARTS);
+const decode = jsonDecoder(WATCH_REQUEST, DEFAULT_PARTS);
 
 export function watchHandler(service: WatchService, onInternalError: OnInternalError, scheduler: Scheduler): Handler {
   const open = (request: ApiRequest, body: StreamBody<WatchRequestMessage>, sink: ReplySink): void => {

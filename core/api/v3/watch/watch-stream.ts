@@ -12,7 +12,7 @@ import { isQuorateError } from "../../../errors.ts";
 import type { KeyRange } from "../../../store/command.ts";
 import type { StoreView } from "../../../store/store-view.ts";
 import type { Watcher } from "../../../store/watch/watcher.ts";
-import type { LastingRight } from "../../auth/lasting-right.ts";
+import type { WatchPermission } from "../../auth/watch-permission.ts";
 import type { ReplySink } from "../../http/exchange.ts";
 import { FILTER_TYPE, type WatchCreateRequestMessage, type WatchRequestMessage } from "../codec/messages.ts";
 import type { WatchEncoder } from "./watch-encoder.ts";
@@ -73,10 +73,10 @@ export interface WatchStreamDeps {
   /** @throws QuorateError if the client may not read the whole range */
   readonly permit: (range: KeyRange) => void;
   /** Whether the client may still read what it watches. */
-  readonly right: LastingRight;
+  readonly permission: WatchPermission;
   readonly encoder: WatchEncoder;
   /** Bytes per poll for a watch with fragments, so that events are only split because of their size. */
-  readonly fragmentTurnBytes: number;
+  readonly fragmentPollBytes: number;
   /** Requests a call of `send` soon. Further requests before that call have no effect. */
   readonly schedule: (stream: WatchStream) => void;
   /** Yields to the event loop. */
@@ -239,7 +239,7 @@ export class WatchStream {
     if (watch.checked === this.#authEpoch) return;
     watch.checked = this.#authEpoch;
     this.#spent += CHECK_COST;
-    const denial = denialBy(() => this.#deps.right.check(watch.range));
+    const denial = denialBy(() => this.#deps.permission.check(watch.range));
     if (denial !== null && this.#watches.get(watch.id) === watch) this.#cancel(watch.id, denial);
   }
 
@@ -310,7 +310,7 @@ export class WatchStream {
   send(budget: number): number {
     this.#spent = 0;
     this.#budget = budget;
-    if (this.#deps.right.isInDoubt()) {
+    if (this.#deps.permission.needsRecheck()) {
       this.#authEpoch++;
       this.#unchecked = this.#watches.values();
     }
@@ -390,9 +390,9 @@ export class WatchStream {
 
   /** Takes and encodes the events of one watch, as part of a round. */
   #poll(watch: Watch): Bytes {
-    const { encoder, fragmentTurnBytes } = this.#deps;
+    const { encoder, fragmentPollBytes } = this.#deps;
     this.#checkAgain(watch);
-    const taken = watch.watcher.take(watch.fragment ? fragmentTurnBytes : POLL_BYTES_MAX);
+    const taken = watch.watcher.take(watch.fragment ? fragmentPollBytes : POLL_BYTES_MAX);
     watch.isUnfinished = taken?.kind === "events" && taken.isUnfinished === true;
     if (taken === undefined) {
       watch.isReady = false;

@@ -5,7 +5,7 @@
 import { errNotForLearner } from "../../../errors.ts";
 import type { Member } from "../../../replica/member.ts";
 import type { Authenticator } from "../../auth/authenticator.ts";
-import { LastingRight } from "../../auth/lasting-right.ts";
+import { WatchPermission } from "../../auth/watch-permission.ts";
 import type { Credentials, ReplySink } from "../../http/exchange.ts";
 import { WatchEncoder } from "./watch-encoder.ts";
 import type { WatchFormat } from "./watch-format.ts";
@@ -84,9 +84,9 @@ export class WatchService {
     const stream = new WatchStream(sink, {
       store: member.store,
       permit: (range) => authenticator.checkRead(credentials, range),
-      right: new LastingRight(member.store.auth, authenticator.callerOf(credentials)),
+      permission: new WatchPermission(member.store.auth, authenticator.callerOf(credentials)),
       encoder: this.#encoderOf(format),
-      fragmentTurnBytes: this.messageBytesMax,
+      fragmentPollBytes: this.messageBytesMax,
       schedule: (one) => this.#schedule(one),
       pause: this.#deps.pause,
       fail,

@@ -11,7 +11,7 @@ import type { Input } from "../../standard-input.ts";
  * @returns an answer to each question
  * @throws CommandError
  */
-export async function askPasswords(questions: readonly string[], otherwise: string): Promise<string[]> {
+export async function promptPasswords(questions: readonly string[], otherwise: string): Promise<string[]> {
   if (!process.stdin.isTTY) throw new CommandError(otherwise, EXIT.usage);
   const lines = createInterface({ input: process.stdin, terminal: true });
   // While the echo is off, ctrl-C is only an event here and sends no signal.

@@ -5,7 +5,7 @@ import type { Header } from "../cluster/cluster.ts";
 import { CommandError, EXIT } from "../../exit-codes.ts";
 import { headerFields } from "../../connection/messages.ts";
 import type { FieldLine, Shown } from "../../output/printer.ts";
-import { askPasswords, readPassword } from "./password.ts";
+import { promptPasswords, readPassword } from "./password.ts";
 import { type RoleReply, roleLines } from "./role.ts";
 
 interface Reply {
@@ -48,7 +48,7 @@ async function newPassword(name: string, interactive: boolean): Promise<string> 
   if (!interactive) return readPassword();
   const otherwise =
     "cannot prompt for a password without a terminal: use NAME:PASSWORD, or --interactive=false to read it from standard input";
-  const [typed, again] = await askPasswords([`Password of ${name}`, `Type password of ${name} again for confirmation`], otherwise);
+  const [typed, again] = await promptPasswords([`Password of ${name}`, `Type password of ${name} again for confirmation`], otherwise);
   if (typed !== again) throw new CommandError("the passwords do not match", EXIT.usage);
   return typed!;
 }

@@ -9,12 +9,12 @@ import { Client, type OpenOptions, openStore } from "../../../../client/connect.
 import { etcdWire } from "../../../../client/etcd.ts";
 import type { Fetch, HttpStore, Token } from "../../../../client/http-store.ts";
 import { isUnknown } from "../../../../client/outcome.ts";
-import { onceHeader } from "../../../../client/operations/operation.ts";
+import { idempotencyHeader } from "../../../../client/operations/operation.ts";
 import { v1Wire } from "../../../../client/v1.ts";
 import type { Call } from "../../../../client/wire.ts";
 import { QuorateError, errNoLeader, errTimeout, isQuorateError } from "../../../../core/errors.ts";
-import { tell } from "../../../visible-text.ts";
-import { fetchWhoAnswers } from "../../connection/answering-members.ts";
+import { printError } from "../../../visible-text.ts";
+import { fetchFromHealthy } from "../../connection/healthy-members.ts";
 import { type ClientSettings, isSecure, urlOf, withPassword } from "../../connection/client-settings.ts";
 import { type NodeFetch, nodeFetch } from "../../connection/node-fetch.ts";
 
@@ -52,7 +52,7 @@ export class Cluster {
     this.settings = settings;
     this.#net = net;
     const urls = settings.endpoints.map((one) => this.#urlOf(one));
-    this.#fetch = urls.length === 1 ? net.fetch : fetchWhoAnswers(net.fetch, urls, settings.dialTimeoutMs);
+    this.#fetch = urls.length === 1 ? net.fetch : fetchFromHealthy(net.fetch, urls, settings.dialTimeoutMs);
   }
 
   /** etcd's protocol at any endpoint, for watches and for recipes with etcd's own keys. */
@@ -143,7 +143,7 @@ export class Cluster {
       () => (alone = undefined),
       () => {},
     );
-    if (alone !== undefined) tell(`Note: there is no leader. This is what ${alone} still knows.`);
+    if (alone !== undefined) printError(`Note: there is no leader. This is what ${alone} still knows.`);
     return alone;
   }
 
@@ -154,7 +154,7 @@ export class Cluster {
       method,
       path,
       ...body,
-      ...(method === "GET" ? { repeatable: true } : onceHeader(key)),
+      ...(method === "GET" ? { repeatable: true } : idempotencyHeader(key)),
       decode: (text) => (text === "" ? undefined : JSON.parse(text)) as T,
     });
   }

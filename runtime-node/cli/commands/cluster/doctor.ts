@@ -7,12 +7,12 @@ import { dirname, join, resolve } from "node:path";
 import type { Command } from "commander";
 import { readSettings } from "../../../config/config.ts";
 import { readConfigFile } from "../../../config/config-file.ts";
-import { ownAddresses, peerAddresses } from "../../doctor/addresses.ts";
+import { listenAddresses, peerAddresses } from "../../doctor/addresses.ts";
 import { clocks } from "../../doctor/clocks.ts";
 import type { Finding } from "../../doctor/finding.ts";
 import { readTlsFiles } from "../../../tls/tls-files.ts";
 import { newCommand, onCluster, type Run } from "../../client-command.ts";
-import { type Asked, askEach } from "../../connection/each-endpoint.ts";
+import { type EndpointResult, callEach } from "../../connection/each-endpoint.ts";
 import { type Incident, incidentLines, lineText } from "../../../../client/incident.ts";
 import { utf8Encode } from "../../../../core/bytes/utf8.ts";
 import { CommandError } from "../../exit-codes.ts";
@@ -59,7 +59,7 @@ async function checkMachine({ settings }: Run, { dataDir, configFile }: DoctorFl
     ...(directory === undefined ? [] : [disk(directory)]),
     openFiles(),
     ...[...new Set(certificates)].flatMap((path) => (path === undefined ? [] : [certificate(path)])),
-    ...(member === undefined ? [] : await ownAddresses(member)),
+    ...(member === undefined ? [] : await listenAddresses(member)),
   ];
 }
 
@@ -67,7 +67,7 @@ async function checkMachine({ settings }: Run, { dataDir, configFile }: DoctorFl
 async function checkCluster({ cluster, settings }: Run, early: boolean): Promise<Finding[]> {
   const { endpoints } = settings;
   const [results, reports] = await Promise.all([
-    askEach<StatusReply>(cluster, endpoints, "maintenance/status", {}),
+    callEach<StatusReply>(cluster, endpoints, "maintenance/status", {}),
     reportsOf(cluster, endpoints),
   ]);
   // Members without a leader cannot list the cluster.
@@ -139,7 +139,7 @@ function certificate(path: string): Finding {
 
 const LEADERLESS = "has no leader. Check that a majority of the members is running and can reach each other";
 
-function members(results: readonly Asked<StatusReply>[], reports: ReadonlyMap<string, Incident>, early: boolean): Finding[] {
+function members(results: readonly EndpointResult<StatusReply>[], reports: ReadonlyMap<string, Incident>, early: boolean): Finding[] {
   const leaders = new Set(results.flatMap((one) => ("reply" in one ? [one.reply.leader ?? "0"] : [])));
   const each = results.map((one): Finding => {
     const what = `member ${one.endpoint}`;

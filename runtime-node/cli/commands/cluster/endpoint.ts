@@ -3,10 +3,10 @@ import { setTimeout as pause } from "node:timers/promises";
 import { type Command, Option } from "commander";
 import { parseDuration } from "../../../../core/recipes/durations.ts";
 import { humanBytes } from "../../../snapshot/status.ts";
-import { tell } from "../../../visible-text.ts";
+import { printError } from "../../../visible-text.ts";
 import { hexOf, newCommand, onCluster, wholeOf } from "../../client-command.ts";
 import type { Cluster, Header, StatusReply } from "./cluster.ts";
-import { type Asked, CLUSTER, askEach, endpointsOf } from "../../connection/each-endpoint.ts";
+import { type EndpointResult, CLUSTER, callEach, endpointsOf } from "../../connection/each-endpoint.ts";
 import { CommandError, EXIT } from "../../exit-codes.ts";
 import { headerFields } from "../../connection/messages.ts";
 import { type FieldLine, base64Of } from "../../output/printer.ts";
@@ -33,9 +33,12 @@ export function command(): Command {
 }
 
 /** Reports endpoints that failed, and sets the exit code 1 if there are any. @returns the others */
-function reportFailures<T>(results: readonly Asked<T>[], what: string): readonly { readonly endpoint: string; readonly reply: T }[] {
+function reportFailures<T>(
+  results: readonly EndpointResult<T>[],
+  what: string,
+): readonly { readonly endpoint: string; readonly reply: T }[] {
   const answered = results.flatMap((one) => ("reply" in one ? [one] : []));
-  for (const one of results) if ("error" in one) tell(`Failed to get the ${what} of endpoint ${one.endpoint} (${one.error})`);
+  for (const one of results) if ("error" in one) printError(`Failed to get the ${what} of endpoint ${one.endpoint} (${one.error})`);
   if (answered.length < results.length) process.exitCode = 1;
   return answered;
 }
@@ -44,7 +47,7 @@ function reportFailures<T>(results: readonly Asked<T>[], what: string): readonly
  * Checks each endpoint with a linearizable read. "permission denied" counts as healthy: the member had to reach a majority to decide it.
  */
 async function healthOf(cluster: Cluster, everywhere: boolean) {
-  const results = await askEach(cluster, await endpointsOf(cluster, everywhere), "kv/range", { key: base64Of("health") });
+  const results = await callEach(cluster, await endpointsOf(cluster, everywhere), "kv/range", { key: base64Of("health") });
   return results.map((one) => ({ ...one, why: "error" in one && one.error !== "etcdserver: permission denied" ? one.error : "" }));
 }
 
@@ -118,7 +121,7 @@ function status(): Command {
     newCommand("status", "show the version, database size, leader and log position of each member"),
     async ({ cluster, print }, _, flags) => {
       const endpoints = await endpointsOf(cluster, flags.cluster === true);
-      const all = reportFailures(await askEach<StatusReply>(cluster, endpoints, "maintenance/status", {}), "status");
+      const all = reportFailures(await callEach<StatusReply>(cluster, endpoints, "maintenance/status", {}), "status");
       print.show({
         simple: () => all.map(({ endpoint, reply }) => `${rowOf(endpoint, reply).join(", ")}\n`).join(""),
         json: () => all.map(({ endpoint, reply }) => ({ Endpoint: endpoint, Status: reply })),
@@ -150,7 +153,7 @@ function hashKv(): Command {
   command.addOption(new Option("--rev <N>", "hash the history up to this revision").default("0", "the latest"));
   return onCluster<ClusterFlags & { rev: string }>(command, async ({ cluster, print }, _, { cluster: everywhere = false, rev }) => {
     const endpoints = await endpointsOf(cluster, everywhere);
-    const results = await askEach<HashReply>(cluster, endpoints, "maintenance/hashkv", { revision: wholeOf(rev, "--rev") });
+    const results = await callEach<HashReply>(cluster, endpoints, "maintenance/hashkv", { revision: wholeOf(rev, "--rev") });
     const all = reportFailures(results, "hash");
     print.show({
       simple: () => all.map(({ endpoint, reply }) => `${endpoint}, ${reply.hash ?? 0}\n`).join(""),

@@ -1,6 +1,6 @@
 /** `quorate member`: lists and changes the members of the cluster. */
 import type { Command } from "commander";
-import { tell } from "../../../visible-text.ts";
+import { printError } from "../../../visible-text.ts";
 import { hexOf, idOf, newCommand, onCluster } from "../../client-command.ts";
 import type { Cluster, MemberMessage, MembersReply } from "./cluster.ts";
 import { CommandError, EXIT } from "../../exit-codes.ts";
@@ -104,9 +104,9 @@ function add(): Command {
     const others = (reply.members ?? [])
       .filter((one) => one.ID !== id && (one.name ?? "") !== "") // members that have not started have no name
       .map((one) => ({ name: one.name!, peerUrls: one.peerURLs ?? [], clientUrls: one.clientURLs ?? [] }));
-    tell("Start the new member on its machine, with an empty data directory:\n");
-    tell(`  ${startCommand(name!, reply.member?.peerURLs ?? urls, others)}\n`);
-    for (const advice of startAdvice(urls, others)) tell(advice);
+    printError("Start the new member on its machine, with an empty data directory:\n");
+    printError(`  ${startCommand(name!, reply.member?.peerURLs ?? urls, others)}\n`);
+    for (const advice of startAdvice(urls, others)) printError(advice);
   });
 }
 

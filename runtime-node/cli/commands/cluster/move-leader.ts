@@ -1,7 +1,7 @@
 /** `quorate move-leader`: transfers leadership to another member. */
 import type { Command } from "commander";
 import { hexOf, newCommand, onCluster } from "../../client-command.ts";
-import { askEach } from "../../connection/each-endpoint.ts";
+import { callEach } from "../../connection/each-endpoint.ts";
 import { CommandError, EXIT } from "../../exit-codes.ts";
 import { memberId } from "./member.ts";
 import type { StatusReply } from "./cluster.ts";
@@ -14,7 +14,7 @@ export function command(): Command {
   return onCluster(command, async ({ cluster, print }, [id]) => {
     const targetID = await memberId(cluster, id!, "member ID");
     // Only the leader can transfer leadership.
-    const results = await askEach<StatusReply>(cluster, cluster.settings.endpoints, "maintenance/status", {});
+    const results = await callEach<StatusReply>(cluster, cluster.settings.endpoints, "maintenance/status", {});
     const leader = results.flatMap((one) => ("reply" in one && one.reply.leader === one.reply.header?.member_id ? [one] : []))[0];
     if (leader === undefined) throw new CommandError(`no leader endpoint given at [${cluster.settings.endpoints.join(" ")}]`, EXIT.usage);
     await cluster.callAt(leader.endpoint, "maintenance/transfer-leadership", { targetID });

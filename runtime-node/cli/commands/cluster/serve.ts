@@ -2,7 +2,7 @@
 import { Command, Option } from "commander";
 import { ConfigError } from "../../../config/config-error.ts";
 import { readSettings } from "../../../config/config.ts";
-import { withoutMet } from "../../../config/etcd-flags.ts";
+import { withoutSatisfiedFlags } from "../../../config/etcd-flags.ts";
 import { withoutQuotes } from "../../../config/quotes.ts";
 import { SETTING_NAMES, type SettingName, type Settings, defaultOf, isBoolean, metaOf, variableOf } from "../../../config/settings.ts";
 
@@ -56,7 +56,7 @@ async function printConfig(settings: Settings): Promise<void> {
 /** Accepts flags with a single dash, as Go does. @throws ConfigError for a flag of etcd that is not supported */
 export function serveArguments(given: readonly string[]): string[] {
   const names = new Set<string>([...SETTING_NAMES, "config-file"]);
-  const args = withoutMet(given, (name, reason) => {
+  const args = withoutSatisfiedFlags(given, (name, reason) => {
     throw new ConfigError(`--${name} is not supported: ${reason}`);
   });
   return args.map((arg) => (/^-[a-z]/.test(arg) && names.has(arg.slice(1).split("=")[0]!) ? "-" + arg : arg));

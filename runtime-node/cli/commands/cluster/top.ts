@@ -3,8 +3,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { type Command, Option } from "commander";
 import { humanBytes } from "../../../snapshot/status.ts";
 import { newCommand, onCluster, wholeOf } from "../../client-command.ts";
-import { type Asked, CLUSTER, askEach, endpointsOf } from "../../connection/each-endpoint.ts";
-import { untilTold } from "../recipes/hold-command.ts";
+import { type EndpointResult, CLUSTER, callEach, endpointsOf } from "../../connection/each-endpoint.ts";
+import { shutdownSignal } from "../recipes/hold-command.ts";
 import type { Table } from "../../output/printer.ts";
 import { tableOf } from "../../output/table.ts";
 import type { StatusReply } from "./cluster.ts";
@@ -12,7 +12,7 @@ import type { StatusReply } from "./cluster.ts";
 const EVERY_MS = 1_000;
 const HEADS = ["ENDPOINT", "ROLE", "APPLIED", "LAG", "WRITES/S", "SIZE", "TOOK"];
 
-type Answers = readonly Asked<StatusReply>[];
+type Answers = readonly EndpointResult<StatusReply>[];
 
 interface Sample {
   readonly atMs: number;
@@ -37,7 +37,7 @@ export function command(): Command {
         const atMs = performance.now();
         // A slow member does not delay the table.
         const late = AbortSignal.any([ended, AbortSignal.timeout(EVERY_MS)]);
-        const sample = { atMs, answers: await askEach<StatusReply>(cluster, endpoints, "maintenance/status", {}, late) };
+        const sample = { atMs, answers: await callEach<StatusReply>(cluster, endpoints, "maintenance/status", {}, late) };
         if (ended.aborted) return;
         const table = tableFrom(sample, before);
         // On a terminal, each table replaces the previous one.
@@ -60,7 +60,7 @@ export function command(): Command {
 
 /** Returns a signal that fires on q, ctrl-C or a signal to the process, and a function that restores the terminal. */
 function untilKey(): { readonly ended: AbortSignal; readonly forget: () => void } {
-  const shutdown = untilTold();
+  const shutdown = shutdownSignal();
   const { stdin, stdout } = process;
   if (!stdin.isTTY || !stdout.isTTY) return { ended: shutdown, forget: () => {} };
   const key = new AbortController();
@@ -71,7 +71,7 @@ function untilKey(): { readonly ended: AbortSignal; readonly forget: () => void 
   return { ended: AbortSignal.any([key.signal, shutdown]), forget: () => void stdin.off("data", typed).setRawMode(false).pause() };
 }
 
-const applied = (one: Asked<StatusReply> | undefined): number | undefined =>
+const applied = (one: EndpointResult<StatusReply> | undefined): number | undefined =>
   one !== undefined && "reply" in one ? Number(one.reply.raftAppliedIndex ?? 0) : undefined;
 
 function summaryOf({ answers }: Sample): string {
@@ -85,7 +85,7 @@ function summaryOf({ answers }: Sample): string {
 
 function tableFrom({ atMs, answers }: Sample, before: Sample | undefined): Table {
   const newest = Math.max(0, ...answers.map((one) => ("reply" in one ? Number(one.reply.raftIndex ?? 0) : 0)));
-  const rate = (one: Asked<StatusReply>): string => {
+  const rate = (one: EndpointResult<StatusReply>): string => {
     const [then, now] = [applied(before?.answers.find(({ endpoint }) => endpoint === one.endpoint)), applied(one)];
     return then === undefined || now === undefined ? "-" : (((now - then) * 1_000) / (atMs - before!.atMs)).toFixed(0);
   };
@@ -95,12 +95,12 @@ function tableFrom({ atMs, answers }: Sample, before: Sample | undefined): Table
   return { heads: [...HEADS, "ERROR"], rows };
 }
 
-function wrongWith(one: Asked<StatusReply>): string {
+function wrongWith(one: EndpointResult<StatusReply>): string {
   if ("reply" in one) return (one.reply.errors ?? []).join(", ");
   return one.tookMs >= EVERY_MS ? `no response within ${EVERY_MS / 1_000} s` : one.error;
 }
 
-function cellsOf(one: Asked<StatusReply>, newest: number, rate: string): string[] {
+function cellsOf(one: EndpointResult<StatusReply>, newest: number, rate: string): string[] {
   const took = `${one.tookMs.toFixed(0)} ms`;
   if (!("reply" in one)) return [one.endpoint, "", "", "", "", "", took];
   const { header, leader = "0", isLearner = false, raftAppliedIndex = "0", dbSize = "0" } = one.reply;

@@ -7,7 +7,7 @@ import { visible } from "../../../visible-text.ts";
 import type { Cluster } from "../cluster/cluster.ts";
 import { newCommand, onCluster } from "../../client-command.ts";
 import { type By, timeIn, whoIn } from "./history.ts";
-import { type PastFlags, type Since, type Text, askedFor, lineOf, stateOf, warnIfOldest, withPast } from "./past.ts";
+import { type PastFlags, type Since, type Text, requestFields, lineOf, stateOf, warnIfOldest, withPast } from "./past.ts";
 
 /** As in `GET /v1/diff`. */
 interface Diff {
@@ -40,7 +40,7 @@ export function command(): Command {
   return onCluster<DiffFlags>(command, async ({ cluster, print }, [key], flags) => {
     const { until, keysOnly } = flags;
     const query = new URLSearchParams({
-      ...askedFor(key, flags),
+      ...requestFields(key, flags),
       ...(until === undefined ? {} : { until: stateOf("--until", until) }),
       ...(keysOnly === true ? { keysOnly: "" } : {}),
     });

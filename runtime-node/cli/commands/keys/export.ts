@@ -1,7 +1,7 @@
 /** `quorate export`: prints keys and values of one revision as JSON lines, which `quorate import` reads. */
 import { once } from "node:events";
 import { type Command, Option } from "commander";
-import { forEachAtOnce } from "../../at-once.ts";
+import { forEachConcurrently } from "../../concurrently.ts";
 import { newCommand, onCluster } from "../../client-command.ts";
 import type { Cluster } from "../cluster/cluster.ts";
 import { rangeOf } from "./key-range.ts";
@@ -32,7 +32,7 @@ export function command(): Command {
       progress.total ??= Number(reply.count ?? 0);
       const kvs = reply.kvs ?? [];
       const leases = new Set(kvs.flatMap(({ lease }) => (lease === undefined || terms.has(lease) ? [] : lease)));
-      await forEachAtOnce([...leases], async (lease) => void terms.set(lease, await grantedTtl(cluster, lease)));
+      await forEachConcurrently([...leases], async (lease) => void terms.set(lease, await grantedTtl(cluster, lease)));
       const lines = kvs.map((kv) => `${JSON.stringify(lineOf(kv, terms))}\n`).join("");
       if (lines !== "" && !(await writeLines(lines))) return;
       progress.add(kvs.length);

@@ -31,7 +31,7 @@ export function withPast(command: Command): Command {
 }
 
 /** The fields of the request. @throws CommandError */
-export function askedFor(key: string | undefined, { prefix, since }: PastFlags): Readonly<Record<string, string>> {
+export function requestFields(key: string | undefined, { prefix, since }: PastFlags): Readonly<Record<string, string>> {
   const keys: Record<string, string> = key === undefined ? { prefix: "" } : prefix === true ? { prefix: key } : { key };
   return { ...keys, since: stateOf("--since", since!) };
 }

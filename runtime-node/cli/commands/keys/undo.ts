@@ -3,7 +3,7 @@ import { randomUUID } from "node:crypto";
 import type { Command } from "commander";
 import { utf8Encode } from "../../../../core/bytes/utf8.ts";
 import { newCommand, onCluster, wholeOf } from "../../client-command.ts";
-import { type PastFlags, type Since, type Text, askedFor, bytesIn, lineOf, warnIfOldest, withPast } from "./past.ts";
+import { type PastFlags, type Since, type Text, requestFields, bytesIn, lineOf, warnIfOldest, withPast } from "./past.ts";
 
 interface UndoFlags extends PastFlags {
   readonly yes?: boolean;
@@ -39,7 +39,7 @@ export function command(): Command {
   return onCluster<UndoFlags>(command, async ({ cluster, print }, [key], flags) => {
     const { yes = false, seen } = flags;
     const revision = seen === undefined ? {} : { revision: wholeOf(seen, "--seen") };
-    const done = await cluster.v1<Undone>("POST", "/v1/undo", { ...askedFor(key, flags), ...revision, dryRun: !yes }, randomUUID());
+    const done = await cluster.v1<Undone>("POST", "/v1/undo", { ...requestFields(key, flags), ...revision, dryRun: !yes }, randomUUID());
     warnIfOldest(done.since);
     const isConfig = (one: Undone["keys"][number]): boolean => one.action === "keepRecipe" && bytesIn(one.key).startsWith(CONFIG);
     const rows = done.keys.map((one) => [isConfig(one) ? "keep (configuration)" : ACTIONS[one.action], lineOf(one.key)]);

@@ -10,7 +10,7 @@ import { type Bytes, EMPTY } from "../../../../core/bytes/bytes.ts";
 import { isQuorateError } from "../../../../core/errors.ts";
 import type { WatchBatch } from "../../../../core/recipes/client-port.ts";
 import type { KeyValue as StoredKeyValue } from "../../../../core/store/command.ts";
-import { tell } from "../../../visible-text.ts";
+import { printError } from "../../../visible-text.ts";
 import { newCommand, onCluster, type Run, wholeOf } from "../../client-command.ts";
 import type { Header } from "../cluster/cluster.ts";
 import { CommandError, EXIT } from "../../exit-codes.ts";
@@ -18,7 +18,7 @@ import { goQuote } from "../../output/go-quote.ts";
 import { END, rangeOf } from "./key-range.ts";
 import { type KeyValue, headerFields, kvFields, kvLines } from "../../connection/messages.ts";
 import { type FieldLine, type Printer, bytesOf } from "../../output/printer.ts";
-import { type Parted, partedArguments } from "../../separator.ts";
+import { type SplitArguments, splitArguments } from "../../separator.ts";
 import { wordsOf } from "./txn.ts";
 
 interface WatchFlags {
@@ -64,12 +64,12 @@ export function command(): Command {
   const syntax = watchSyntax();
   return onCluster<WatchFlags>(syntax, async (run, _, flags) => {
     if (flags.interactive === true) return interactive(run);
-    return follow(run, watchedOf(partedArguments(process.argv, syntax.args), flags));
+    return follow(run, watchedOf(splitArguments(process.argv, syntax.args), flags));
   });
 }
 
 /** @throws CommandError */
-function watchedOf({ before: keys, behind: command }: Parted, flags: WatchFlags): Watched {
+function watchedOf({ before: keys, behind: command }: SplitArguments, flags: WatchFlags): Watched {
   if (command !== undefined && command.length === 0) {
     throw new CommandError("bad number of arguments (found separator --, but no commands)", EXIT.usage);
   }
@@ -97,7 +97,7 @@ async function interactive(run: Run): Promise<void> {
         if (watched !== undefined) void follow(run, watched).catch(fail);
       } catch (error) {
         if (!(error instanceof CommandError || error instanceof CommanderError)) throw error;
-        tell(error.message);
+        printError(error.message);
       }
     }
     throw new CommandError("Error reading watch request line: EOF", EXIT.input);
@@ -115,7 +115,7 @@ function parseLine(line: string): Watched | undefined {
     .configureOutput({ writeErr: () => {} })
     .action(() => {});
   syntax.parse(words.slice(1), { from: "user" });
-  return watchedOf(partedArguments(words, syntax.args), syntax.opts<WatchFlags>());
+  return watchedOf(splitArguments(words, syntax.args), syntax.opts<WatchFlags>());
 }
 
 async function follow({ cluster, print, signal }: Run, { key, end, command, flags }: Watched): Promise<void> {
@@ -138,7 +138,7 @@ async function follow({ cluster, print, signal }: Run, { key, end, command, flag
     }
   } catch (error) {
     if (!isQuorateError(error) || error.reason !== "compacted") throw error;
-    tell(`watch was canceled (${error.message})`);
+    printError(`watch was canceled (${error.message})`);
     throw new CommandError("watch is canceled by the server", EXIT.interrupted);
   }
 }
@@ -204,6 +204,6 @@ async function runFor(command: readonly string[], revision: number, event: Event
     child.once("exit", (code, signal) => resolve(code === 0 ? undefined : signal === null ? `exit status ${code}` : `signal: ${signal}`));
   });
   if (why === undefined) return;
-  tell(`command ${JSON.stringify(command)} error (${why})`);
+  printError(`command ${JSON.stringify(command)} error (${why})`);
   throw new CommandError("", EXIT.failed);
 }

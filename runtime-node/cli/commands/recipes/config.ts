@@ -6,7 +6,7 @@ import { type ConfigSnapshot, readConfig, subscribeConfig } from "../../../../co
 import { parseExactly } from "../../../../core/exact-json.ts";
 import { newCommand, onCluster, wholeOf } from "../../client-command.ts";
 import { CommandError, EXIT } from "../../exit-codes.ts";
-import { untilTold } from "./hold-command.ts";
+import { shutdownSignal } from "./hold-command.ts";
 import type { Shown } from "../../output/printer.ts";
 
 /** Description of the argument `<namespace>`. */
@@ -80,7 +80,7 @@ function watch(): Command {
   return onCluster(
     newCommand("watch", "print the values now and after each change").argument("<namespace>", NAMESPACE),
     async (run, [namespace]) => {
-      for await (const step of subscribeConfig(run.cluster.client(), namespace!, { signal: untilTold() })) {
+      for await (const step of subscribeConfig(run.cluster.client(), namespace!, { signal: shutdownSignal() })) {
         run.print.show(shown(step));
         if (run.print.format === "simple") run.print.write("\n");
       }

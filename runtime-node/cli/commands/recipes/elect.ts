@@ -5,9 +5,9 @@ import { utf8Encode } from "../../../../core/bytes/utf8.ts";
 import { campaign, campaignUnder, observeElection, observeUnder } from "../../../../core/recipes/locks/election.ts";
 import { newCommand, onCluster } from "../../client-command.ts";
 import { CommandError, EXIT } from "../../exit-codes.ts";
-import { runWhileHeld, untilTold, waitPatiently, whileHeld } from "./hold-command.ts";
+import { runWhileHeld, shutdownSignal, acquireWithRetry, whileHeld } from "./hold-command.ts";
 import { holdSeconds } from "./hold-flags.ts";
-import { partedArguments } from "../../separator.ts";
+import { splitArguments } from "../../separator.ts";
 
 interface ElectFlags {
   readonly listen?: boolean;
@@ -35,7 +35,7 @@ export function command(): Command {
   const runsProgram = ([, , ...words]: readonly string[]): boolean => words.length > 0;
   const action: Parameters<typeof onCluster<ElectFlags>>[1] = async ({ cluster, print }, [name, value, ...words], flags) => {
     const { listen = false, ttl, etcd = false } = flags;
-    const shutdown = untilTold();
+    const shutdown = shutdownSignal();
     const show = (key: string, proposal: Bytes): void => print.write(`${print.bytes(btoa(key))}\n${print.bytes(btoa(proposal))}\n`);
     const prefix = utf8Encode(`${name}/`);
     if (listen) {
@@ -44,14 +44,14 @@ export function command(): Command {
       for await (const { leader } of seen) if (leader !== null) show(leader.key, leader.value);
       return;
     }
-    const { before, behind } = partedArguments(process.argv, command.args);
+    const { before, behind } = splitArguments(process.argv, command.args);
     // Otherwise the first word of the command would be taken for the value.
     if (behind !== undefined && before.length < 2)
       throw new CommandError("missing value of the leader: quorate elect NAME VALUE -- COMMAND", EXIT.usage);
     if (value === undefined) throw new CommandError("no proposal argument but -l not set", EXIT.usage);
     const options = { ttl: holdSeconds(ttl), signal: shutdown };
     const proposal = utf8Encode(value);
-    const hold = await waitPatiently({ wait: undefined, signal: shutdown }, () =>
+    const hold = await acquireWithRetry({ wait: undefined, signal: shutdown }, () =>
       etcd ? campaignUnder(cluster.etcdClient(), prefix, proposal, options, name!) : campaign(cluster.client(), name!, proposal, options),
     );
     try {

@@ -7,7 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { isQuorateError } from "../../../../core/errors.ts";
 import { type Duration, milliseconds } from "../../../../core/recipes/durations.ts";
 import type { Hold } from "../../../../core/recipes/session/hold.ts";
-import { isTransient } from "../../../../core/recipes/repeat.ts";
+import { isTransient } from "../../../../core/recipes/retry.ts";
 import { CommandError, RUNNER_EXIT } from "../../exit-codes.ts";
 import { startJob } from "./job.ts";
 
@@ -24,7 +24,7 @@ const FORWARDED_SIGNALS = (
 ).filter((signal) => signal in constants.signals);
 
 /** Forwards the signals that would otherwise kill this process but not the command. @returns a function that stops forwarding */
-export function passSignalsOn(send: (signal: NodeJS.Signals) => void): () => void {
+export function forwardSignals(send: (signal: NodeJS.Signals) => void): () => void {
   for (const signal of FORWARDED_SIGNALS) process.on(signal, send);
   return () => {
     for (const signal of FORWARDED_SIGNALS) process.off(signal, send);
@@ -42,7 +42,7 @@ const ignoreSuspend = (): void => {};
  * timeout expires.
  * @param acquire joins the wait queue, and waits for at most the given time
  */
-export async function waitPatiently<T>(
+export async function acquireWithRetry<T>(
   { wait, signal }: { readonly wait: Duration | undefined; readonly signal: AbortSignal },
   acquire: (wait: Duration | undefined) => Promise<T>,
 ): Promise<T> {
@@ -72,7 +72,7 @@ export async function runWhileHeld(hold: Hold, command: readonly string[], env: 
   if (hold.signal.aborted) throw lostError(hold, `${command[0]} was about to start`);
   const send = (signal: NodeJS.Signals): void => job.send(signal);
   // Installed before the command starts, since a signal can arrive at any time.
-  const stopPassing = passSignalsOn(send);
+  const stopPassing = forwardSignals(send);
   process.on("SIGTSTP", ignoreSuspend);
   // After ctrl-Z and fg, the hold is renewed first. If it was lost, the command is terminated before it resumes.
   const job = startJob(command, { ...process.env, ...env }, () => hold.renew().catch(() => {}));
@@ -103,7 +103,7 @@ function lostError({ signal }: Hold, what: string): CommandError {
 }
 
 /** An AbortSignal that fires on SIGINT, SIGTERM, SIGHUP or SIGQUIT, which then no longer terminate the process. */
-export function untilTold(signals: readonly NodeJS.Signals[] = SHUTDOWN_SIGNALS): AbortSignal {
+export function shutdownSignal(signals: readonly NodeJS.Signals[] = SHUTDOWN_SIGNALS): AbortSignal {
   const shutdown = new AbortController();
   for (const signal of signals) process.once(signal, () => shutdown.abort(new CommandError("", 128 + constants.signals[signal])));
   return shutdown.signal;

@@ -7,7 +7,7 @@ import { readFileSync } from "node:fs";
 import { constants } from "node:os";
 import { createInterface } from "node:readline";
 import type { Duplex } from "node:stream";
-import { startGuard } from "../../end-with-this.ts";
+import { startGuard } from "../../process-guard.ts";
 import { CommandError, RUNNER_EXIT } from "../../exit-codes.ts";
 
 export interface Job {

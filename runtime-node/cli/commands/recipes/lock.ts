@@ -6,12 +6,12 @@ import { utf8Encode } from "../../../../core/bytes/utf8.ts";
 import type { Bytes } from "../../../../core/bytes/bytes.ts";
 import { acquireLock, acquireLockUnder, lockState } from "../../../../core/recipes/locks/lock.ts";
 import type { RecipeContext } from "../../../../core/recipes/client-port.ts";
-import { tell } from "../../../visible-text.ts";
+import { printError } from "../../../visible-text.ts";
 import { hexOf, newCommand, onCluster } from "../../client-command.ts";
 import { CommandError, EXIT } from "../../exit-codes.ts";
-import { runWhileHeld, untilTold, waitPatiently, whileHeld } from "./hold-command.ts";
+import { runWhileHeld, shutdownSignal, acquireWithRetry, whileHeld } from "./hold-command.ts";
 import { holdSeconds, waitDuration } from "./hold-flags.ts";
-import { partedArguments } from "../../separator.ts";
+import { splitArguments } from "../../separator.ts";
 
 interface LockFlags {
   readonly ttl: string;
@@ -56,11 +56,11 @@ export function command(): Command {
     command,
     async ({ cluster, print }, [name, ...words], { ttl, wait, owner = `${hostname()}:${process.pid}`, etcd }) => {
       // Otherwise the first word of the command would be taken for the name.
-      if (partedArguments(process.argv, command.args).before.length === 0)
+      if (splitArguments(process.argv, command.args).before.length === 0)
         throw new CommandError("missing name of the lock: quorate lock NAME -- COMMAND", EXIT.usage);
-      const shutdown = untilTold();
+      const shutdown = shutdownSignal();
       const options = { ttl: holdSeconds(ttl), owner, signal: shutdown };
-      const hold = await waitPatiently({ wait: waitDuration(wait), signal: shutdown }, (left) =>
+      const hold = await acquireWithRetry({ wait: waitDuration(wait), signal: shutdown }, (left) =>
         etcd === true
           ? acquireLockUnder(cluster.etcdClient(), utf8Encode(`${name}/`), { ...options, wait: left }, name!)
           : reportHolder(cluster.client(), name!, acquireLock(cluster.client(), name!, { ...options, wait: left })),
@@ -92,7 +92,7 @@ async function reportHolder<T>(context: RecipeContext, name: string, acquired: P
       (state) => state.holder,
       () => null,
     );
-    if (holder !== null) tell(`waiting for lock ${name}, held by ${holder.owner ?? `lease ${hexOf(holder.lease)}`}`);
+    if (holder !== null) printError(`waiting for lock ${name}, held by ${holder.owner ?? `lease ${hexOf(holder.lease)}`}`);
   }
   return acquired;
 }

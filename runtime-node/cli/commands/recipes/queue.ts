@@ -8,7 +8,7 @@ import { queueState } from "../../../../core/recipes/queues/queue-state.ts";
 import { type Message, takeMessages, waitForMessages } from "../../../../core/recipes/queues/queue-take.ts";
 import { durationOf, newCommand, onCluster, type Run, wholeOf } from "../../client-command.ts";
 import { CommandError } from "../../exit-codes.ts";
-import { passSignalsOn, untilTold } from "./hold-command.ts";
+import { forwardSignals, shutdownSignal } from "./hold-command.ts";
 import { inBackground } from "./job.ts";
 import { readStandardInput } from "../../standard-input.ts";
 
@@ -66,7 +66,7 @@ function take(): Command {
     "The exit code is 1 if there is no message. If the program fails, its exit code is returned and the message is delivered again. Signals are passed on to the program, and it is ended if this process is killed.",
   );
   return onCluster<TakeFlags>(command, async (run, [queue, ...words], { follow = false, visibility }) => {
-    const shutdown = untilTold();
+    const shutdown = shutdownSignal();
     const options = { visibilityMs: durationOf(visibility, "--visibility") };
     const context = run.cluster.client();
     while (!shutdown.aborted) {
@@ -110,7 +110,7 @@ async function notRun(error: Error, reject: (reason: string) => Promise<unknown>
 /** Runs the program. It must not outlive this process, since its message is then redelivered to another consumer. */
 async function runWith(words: readonly string[], { id, deliveries, body }: Message): Promise<number> {
   const env = { ...process.env, QUORATE_MESSAGE_ID: id, QUORATE_DELIVERIES: String(deliveries) };
-  const stopPassing = passSignalsOn((signal) => job.send(signal));
+  const stopPassing = forwardSignals((signal) => job.send(signal));
   const job = inBackground(words, env, toUint8Array(body));
   try {
     return await job.ended;

@@ -6,12 +6,12 @@ import { KIND_NAMES, insertFor } from "../../render/file-kinds.ts";
 import { replaceFile } from "../../render/replace-file.ts";
 import { type Data, followSources, readSources } from "../../render/sources.ts";
 import { NotRendered, Template } from "../../render/template.ts";
-import { tell } from "../../../visible-text.ts";
+import { printError } from "../../../visible-text.ts";
 import { durationOf, newCommand, onCluster } from "../../client-command.ts";
 import { CommandError, EXIT } from "../../exit-codes.ts";
-import { untilTold } from "./hold-command.ts";
+import { shutdownSignal } from "./hold-command.ts";
 import { inBackground } from "./job.ts";
-import { partedArguments } from "../../separator.ts";
+import { splitArguments } from "../../separator.ts";
 
 interface RenderFlags {
   readonly as?: string;
@@ -54,7 +54,7 @@ export function command(): Command {
   syntax.option("--quiet <DURATION>", "write when nothing has changed for this long, or after ten times as long", "200ms");
   syntax.option("--timeout <DURATION>", "time after which the command is ended (default: no limit)");
   syntax.withNotes(NOTES);
-  const parted = () => partedArguments(process.argv, syntax.args);
+  const parted = () => splitArguments(process.argv, syntax.args);
   return onCluster<RenderFlags>(
     syntax,
     async ({ cluster, print }, _, { as, once = false, dryRun = false, quiet, timeout }) => {
@@ -71,7 +71,7 @@ export function command(): Command {
         }
         return changes.length === 0 || program.length === 0 ? 0 : run(program, signal, timeoutMs);
       };
-      const shutdown = untilTold();
+      const shutdown = shutdownSignal();
       if (once || dryRun) {
         const { data } = await readSources(cluster.client(), sources, { signal: shutdown });
         try {
@@ -86,11 +86,11 @@ export function command(): Command {
       for await (const { data } of followSources(cluster.client(), sources, { quietMs, signal: shutdown })) {
         try {
           const code = await write(data, shutdown);
-          if (code !== 0 && !shutdown.aborted) tell(`${program[0]} failed with exit code ${code}`);
+          if (code !== 0 && !shutdown.aborted) printError(`${program[0]} failed with exit code ${code}`);
           problem = "";
         } catch (error) {
           if (!(error instanceof NotRendered)) throw error;
-          if (error.message !== problem) tell(`nothing is written: ${error.message}`);
+          if (error.message !== problem) printError(`nothing is written: ${error.message}`);
           problem = error.message;
         }
       }
@@ -150,11 +150,13 @@ async function run(program: readonly string[], signal: AbortSignal, timeoutMs: n
   const timers: NodeJS.Timeout[] = [];
   const after = (ms: number, action: () => void): void => void (ms <= TIMER_MS_MAX && timers.push(setTimeout(action, ms)));
   after(timeoutMs, () => {
-    tell(`${program[0]} takes longer than --timeout and is ended`);
+    printError(`${program[0]} takes longer than --timeout and is ended`);
     end();
     after(GRACE_MS, () => job.send("SIGKILL"));
   });
-  after(LONG_MS, () => tell(`${program[0]} still runs after ${LONG_MS / 1_000} s: changes are written when it has ended (see --timeout)`));
+  after(LONG_MS, () =>
+    printError(`${program[0]} still runs after ${LONG_MS / 1_000} s: changes are written when it has ended (see --timeout)`),
+  );
   signal.addEventListener("abort", end);
   try {
     return await job.ended;

@@ -8,11 +8,11 @@ import type { Hold } from "../../../../core/recipes/session/hold.ts";
 import { acquirePermits, setSemaphoreLimit } from "../../../../core/recipes/locks/semaphore.ts";
 import { keepRunning } from "../../run/keep-running.ts";
 import { LatestSettings } from "../../run/latest-settings.ts";
-import { tell } from "../../../visible-text.ts";
+import { printError } from "../../../visible-text.ts";
 import { durationOf, newCommand, onCluster, wholeOf } from "../../client-command.ts";
 import { CommandError, EXIT } from "../../exit-codes.ts";
-import { untilTold, waitPatiently } from "./hold-command.ts";
-import { partedArguments } from "../../separator.ts";
+import { shutdownSignal, acquireWithRetry } from "./hold-command.ts";
+import { splitArguments } from "../../separator.ts";
 
 interface RunFlags {
   readonly config?: readonly string[];
@@ -54,16 +54,16 @@ export function command(): Command {
   return onCluster<RunFlags>(
     syntax,
     async ({ cluster }, _, flags) => {
-      const { behind: program = [] } = partedArguments(process.argv, syntax.args);
+      const { behind: program = [] } = splitArguments(process.argv, syntax.args);
       const { config: namespaces = [], file: fileKeys = [] } = flags;
       if (namespaces.length === 0 || program.length === 0)
         throw new CommandError("a namespace and a program are needed: quorate run --config NAMESPACE -- COMMAND", EXIT.usage);
       const [steadyMs, graceMs] = [durationOf(flags.steady, "--steady"), durationOf(flags.grace, "--grace")];
       const reload = signalOf(flags.signal);
-      const signal = untilTold(SHUTDOWN_SIGNALS);
+      const signal = shutdownSignal(SHUTDOWN_SIGNALS);
       const context = cluster.client();
       const acquirePermit = await restartSemaphore(context, namespaces, flags.atOnce);
-      const latest = new LatestSettings(context, { namespaces, fileKeys, environment: process.env }, signal, tell);
+      const latest = new LatestSettings(context, { namespaces, fileKeys, environment: process.env }, signal, printError);
       const directory = mkdtempSync(join(process.env["XDG_RUNTIME_DIR"] ?? tmpdir(), "quorate-run-"));
       try {
         process.exitCode = await keepRunning(latest, {
@@ -74,7 +74,7 @@ export function command(): Command {
           reload,
           signal,
           acquirePermit,
-          log: tell,
+          log: printError,
         });
       } finally {
         latest.close();
@@ -100,5 +100,5 @@ async function restartSemaphore(context: RecipeContext, namespaces: readonly str
   const limit = wholeOf(atOnce, "--at-once");
   const name = `run ${namespaces.join(" ")}`;
   await setSemaphoreLimit(context, name, limit);
-  return (signal) => waitPatiently({ wait: undefined, signal }, (wait) => acquirePermits(context, name, { wait, signal }));
+  return (signal) => acquireWithRetry({ wait: undefined, signal }, (wait) => acquirePermits(context, name, { wait, signal }));
 }

@@ -16,7 +16,7 @@ import {
 } from "../../../../core/recipes/registry/services.ts";
 import { newCommand, onCluster, wholeOf } from "../../client-command.ts";
 import { CommandError, EXIT } from "../../exit-codes.ts";
-import { untilTold } from "./hold-command.ts";
+import { shutdownSignal } from "./hold-command.ts";
 import { holdSeconds } from "./hold-flags.ts";
 import { lineOf } from "../keys/past.ts";
 import type { Shown } from "../../output/printer.ts";
@@ -57,7 +57,7 @@ function register(): Command {
     .option("--ttl <SECONDS>", "seconds after which the instance is removed if this process dies", "15");
   command.withNotes(NOTES);
   return onCluster<RegisterFlags>(command, async ({ cluster, print }, [name, id, address], { port, zone, weight, tag, ttl }) => {
-    const shutdown = untilTold();
+    const shutdown = shutdownSignal();
     const info = {
       address: address!,
       ...(port === undefined ? {} : { port: wholeOf(port, "--port") }),
@@ -155,7 +155,7 @@ function watch(): Command {
     newCommand("watch", "print the instances of a service now and after each change").argument("<name>", "name of the service"),
   );
   return onCluster<FilterFlags>(command, async ({ cluster, print }, [name], flags) => {
-    const signal = untilTold();
+    const signal = shutdownSignal();
     for await (const { instances } of watchServices(cluster.client(), name!, filterOf(flags), { signal })) {
       print.show(shown(instances));
       if (print.format === "simple") print.write("\n");

@@ -3,7 +3,7 @@
  * user types, `quorate` itself runs only to list the names of contexts.
  */
 import { Argument, type Command } from "commander";
-import { newCommand, told } from "../../client-command.ts";
+import { newCommand, reportErrors } from "../../client-command.ts";
 import { FORMATS } from "../../connection/client-settings.ts";
 import { SORT_TARGETS } from "../keys/get.ts";
 
@@ -17,7 +17,7 @@ export function command(): Command {
   ]);
   command.addArgument(new Argument("<shell>", SHELLS.join(", ")).choices(SHELLS));
   return command.action(() =>
-    told(async () => {
+    reportErrors(async () => {
       const { programWithAll } = await import("../../../main.ts");
       const nodes = nodesOf(await programWithAll());
       const [shell] = command.args;

@@ -1,6 +1,6 @@
 /** `quorate context`: saves the connection settings of clusters under names. */
 import type { Command } from "commander";
-import { newCommand, told } from "../../client-command.ts";
+import { newCommand, reportErrors } from "../../client-command.ts";
 import { type GivenSettings, readClientSettings } from "../../connection/client-settings.ts";
 import { type ContextValues, asStored, readContexts, unknownContext, writeContexts } from "../../connection/contexts.ts";
 import { CommandError, EXIT } from "../../exit-codes.ts";
@@ -21,7 +21,7 @@ export function command(): Command {
 }
 
 function onContexts(command: Command, action: (args: readonly string[], given: GivenSettings) => void): Command {
-  return command.action(() => told(async () => action(command.args, command.optsWithGlobals<GivenSettings>())));
+  return command.action(() => reportErrors(async () => action(command.args, command.optsWithGlobals<GivenSettings>())));
 }
 
 function add(): Command {

@@ -4,7 +4,7 @@ import { basename, dirname, join, resolve } from "node:path";
 import type { Command } from "commander";
 import { makeFolder } from "../../../make-folder.ts";
 import { packageVersion } from "../../../package-version.ts";
-import { newCommand, told } from "../../client-command.ts";
+import { newCommand, reportErrors } from "../../client-command.ts";
 import { CommandError, EXIT } from "../../exit-codes.ts";
 
 export function command(): Command {
@@ -12,7 +12,7 @@ export function command(): Command {
   group.addCommand(
     newCommand("worker", "a Cloudflare Worker with a store of its own")
       .argument("[directory]", "where to write the files", ".")
-      .action((directory: string) => told(async () => initWorker(directory))),
+      .action((directory: string) => reportErrors(async () => initWorker(directory))),
   );
   return group;
 }

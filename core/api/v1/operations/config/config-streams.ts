@@ -6,7 +6,7 @@ import type { Bytes } from "../../../../bytes/bytes.ts";
 import type { RecipeContext } from "../../../../recipes/client-port.ts";
 import { type ConfigSnapshot, configPrefix, keyIn, readConfig } from "../../../../recipes/config/config.ts";
 import { byRevision, isHistoryGone } from "../../../../recipes/follow.ts";
-import { isCompacted, readKeys } from "../../../../recipes/repeat.ts";
+import { isCompacted, readKeys } from "../../../../recipes/retry.ts";
 import { keysUnder, oneKey, readOf } from "../../../../recipes/requests.ts";
 import { type Steps, inSlices } from "../../../../flow/steps.ts";
 import type { WatchEvent } from "../../../../store/watch/watcher.ts";

@@ -26,7 +26,7 @@ export interface SchemaHost {
   /** Starts a time budget. The returned function runs tasks without side effects, and throws `TooSlow` once the budget is spent. */
   readonly timeBudget: (ms: number) => <T>(task: () => T) => T;
   /** Validates in another thread. @throws TooSlow, and what the validator throws */
-  readonly validateAside: (validation: Validation, msMax: number) => Promise<{ readonly verdict: Verdict; readonly tookMs: number }>;
+  readonly validateOffThread: (validation: Validation, msMax: number) => Promise<{ readonly verdict: Verdict; readonly tookMs: number }>;
 }
 
 /** A computation exceeded its time budget. */
@@ -69,7 +69,7 @@ export async function withSchemaCheck<T>(host: SchemaHost | undefined, work: (ch
       } catch (error) {
         if (!(error instanceof TooSlow)) throw errUnusable(error);
         retry = async () => {
-          const { verdict, tookMs } = await host!.validateAside(validation, leftMs);
+          const { verdict, tookMs } = await host!.validateOffThread(validation, leftMs);
           known.set(key, verdict);
           leftMs -= tookMs;
         };

@@ -8,13 +8,13 @@
 import { ascii } from "../../../../bytes/bytes.ts";
 import { isReason } from "../../../../errors.ts";
 import type { Hold } from "../../../../recipes/session/hold.ts";
-import { repeat } from "../../../../recipes/repeat.ts";
+import { withRetries } from "../../../../recipes/retry.ts";
 import { createdAt, deleteOp, oneKey, txnOf } from "../../../../recipes/requests.ts";
 import { whenAborted } from "../../../../recipes/when-aborted.ts";
 import type { LeaseId, CommandSession } from "../../../../store/command.ts";
 import { ONE_COMMAND } from "../../../../store/sessions.ts";
 import type { ApiReply, ReplySink } from "../../../http/exchange.ts";
-import { beginningOf, revisionOfStep } from "../../idempotency/start-revision.ts";
+import { recordStart, revisionOfStep } from "../../idempotency/start-revision.ts";
 import type { Call } from "../../framework/operation.ts";
 import { type ServerEvent, eventStream } from "../../framework/waiting.ts";
 
@@ -112,16 +112,16 @@ function onceFor(hold: Hold, step: "claim" | "release"): CommandSession {
 async function claim({ context, store }: Call, hold: Hold, revision: number): Promise<boolean> {
   const nonce = context.host.randomBytes(4).reduce((sum, byte) => sum * 256 + byte, 0);
   // The store forgets a claim after an hour, but the age of the hold still shows that it has an earlier request.
-  const first = hold.fence > revision && (await repeat(context, () => beginningOf(store, onceFor(hold, "claim"), hold.key, nonce)));
+  const first = hold.fence > revision && (await withRetries(context, () => recordStart(store, onceFor(hold, "claim"), hold.key, nonce)));
   if (first && first.number === nonce) return true;
-  const released = await repeat(context, () => revisionOfStep(store, onceFor(hold, "release"), hold.key));
+  const released = await withRetries(context, () => revisionOfStep(store, onceFor(hold, "release"), hold.key));
   if (released !== undefined) hold.session.lose("it was released");
   return false;
 }
 
 async function releaseUnlessShared({ context, store }: Call, hold: Hold): Promise<void> {
   const request = txnOf([createdAt(hold.key, hold.toJSON().created)], [deleteOp(oneKey(hold.key))]);
-  const { succeeded, responses } = await repeat(context, () => store.txn(request, { session: onceFor(hold, "release") }));
+  const { succeeded, responses } = await withRetries(context, () => store.txn(request, { session: onceFor(hold, "release") }));
   const isShared = succeeded && responses.length === 0; // the recorded result of `revisionOfStep`
   if (!isShared) await hold.release();
 }

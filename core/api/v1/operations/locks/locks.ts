@@ -12,7 +12,7 @@ import {
   tryLock,
 } from "../../../../recipes/locks/lock.ts";
 import { prefixOf } from "../../../../recipes/names.ts";
-import { beginningOf } from "../../idempotency/start-revision.ts";
+import { recordStart } from "../../idempotency/start-revision.ts";
 import { sessionOf } from "../../framework/dispatch.ts";
 import { flagParam, leaseParam } from "../../framework/fields.ts";
 import {
@@ -100,7 +100,7 @@ const force = operation({
   },
   handle: async ({ services, request, context, store, params: { name }, query: { id } }) => {
     // A retry targets the holder that the first delivery found.
-    const start = id && (await beginningOf(store, await sessionOf(request, services, `force ${id}`), prefixOf("locks", name)));
+    const start = id && (await recordStart(store, await sessionOf(request, services, `force ${id}`), prefixOf("locks", name)));
     const broken = await breakLock(context, name, start ? start.revision : undefined);
     return broken === null ? empty(204) : json(200, entryToJson(broken));
   },

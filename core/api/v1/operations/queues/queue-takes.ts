@@ -15,7 +15,7 @@ const BATCH_MESSAGES_MAX = 100;
 const CONCURRENT_TAKES = 2;
 
 /** Limits the concurrent takes of a queue. */
-export const inTakeLine = <T>({ host }: RecipeContext, name: string, take: () => Promise<T>): Promise<T> =>
+export const withTakePermit = <T>({ host }: RecipeContext, name: string, take: () => Promise<T>): Promise<T> =>
   withPermit(host, `take ${name}`, take, { permits: CONCURRENT_TAKES });
 
 export class QueueTakes {
@@ -34,7 +34,7 @@ export class QueueTakes {
   ): Promise<TakenMessages> {
     const { max = 1, visibilityMs, consumer, pop, client } = options;
     const send: SendBatch<number, TakenMessages> = (take) =>
-      inTakeLine(context, name, async () => {
+      withTakePermit(context, name, async () => {
         let wanted = 0;
         const batch = take((count) => (wanted += count) <= BATCH_MESSAGES_MAX);
         if (batch.length === 0) return;

@@ -5,7 +5,7 @@
 import type { RecipeContext } from "../../../../recipes/client-port.ts";
 import { rejectMessage } from "../../../../recipes/queues/queue-flight.ts";
 import { type TakeMessagesOptions, type TakenMessages, takeMessages, waitForMessages } from "../../../../recipes/queues/queue-take.ts";
-import { inTakeLine } from "./queue-takes.ts";
+import { withTakePermit } from "./queue-takes.ts";
 import { leave, within } from "../../framework/waiting.ts";
 import type { V1Services } from "../../framework/services.ts";
 
@@ -71,7 +71,7 @@ export class QueueWaiters {
       const [first] = waiting;
       if (first === undefined) return void this.#waiters.delete(key);
       try {
-        const taken = await inTakeLine(first.context, name, async () => {
+        const taken = await withTakePermit(first.context, name, async () => {
           first.over.throwIfAborted();
           first.isServed = true;
           const sinceMs = first.context.host.monotonicMs();

@@ -10,11 +10,11 @@ import { type Gate, readGate, removeGate, setGate } from "../../../../recipes/qu
 import { errKeyAbsent } from "../../../../errors.ts";
 import type { MemberTxnOptions } from "../../../member-store.ts";
 import { withoutAuthor } from "../../../auth/authored-member.ts";
-import { beginningOf } from "../../idempotency/start-revision.ts";
+import { recordStart } from "../../idempotency/start-revision.ts";
 import { idempotencyKey } from "../../framework/conditions.ts";
 import { PAGE_BYTES_MAX, durationField, nameParam, waitParam } from "../../framework/fields.ts";
 import { GuardedStore } from "../../framework/guarded-store.ts";
-import { countedJson } from "../../framework/kept-lists.ts";
+import { countedJson } from "../../framework/lazy-lists.ts";
 import { BYTES, type Call, operation } from "../../framework/operation.ts";
 import { bodyBytes, messageOut, takeReply } from "../../idempotency/queue-replies.ts";
 import { QueueTakes } from "./queue-takes.ts";
@@ -332,7 +332,7 @@ const countOut = z.object({ count: z.int() });
 
 /** @returns the number of messages. A retry counts those that were dead at the first delivery */
 function redrive({ params: { name, id }, store, context, once, signal }: Call<{ name: string; id?: string }>): Promise<number> {
-  const asOf = once && (async () => (await beginningOf(store, once, queueKey(name, "x/"))).revision);
+  const asOf = once && (async () => (await recordStart(store, once, queueKey(name, "x/"))).revision);
   return redriveDead(context, name, { id, asOf, signal });
 }
 

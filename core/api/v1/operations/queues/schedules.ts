@@ -11,7 +11,7 @@ import {
   scheduleKey,
   stateIn,
 } from "../../../../recipes/queues/schedule.ts";
-import { readKeys } from "../../../../recipes/repeat.ts";
+import { readKeys } from "../../../../recipes/retry.ts";
 import { oneKey, rangeOp, readOf } from "../../../../recipes/requests.ts";
 import { objectIn } from "../../../../recipes/stored.ts";
 import type { StoreView } from "../../../../store/store-view.ts";
@@ -19,7 +19,7 @@ import { idempotencyKey } from "../../framework/conditions.ts";
 import { callerOf } from "../../framework/dispatch.ts";
 import { durationField, nameParam } from "../../framework/fields.ts";
 import { SCHEDULES } from "../../../auth/schedule-author.ts";
-import { keptKeys } from "../../framework/kept-lists.ts";
+import { lazyKeys } from "../../framework/lazy-lists.ts";
 import { LazyList, lazyJson } from "../../framework/long-json.ts";
 import { operation } from "../../framework/operation.ts";
 import { empty, etagOf, json } from "../../framework/reply.ts";
@@ -131,7 +131,7 @@ const list = operation({
   replies: { 200: { description: "The schedules.", schema: z.array(scheduleOut) } },
   handle: async ({ request, context, member, services, signal }) => {
     await readKeys(context, readOf(SCHEDULES, { countOnly: true }), { signal }); // waits until the member is up to date
-    const read = () => keptKeys(member.store, rangeOp(SCHEDULES)).kvs;
+    const read = () => lazyKeys(member.store, rangeOp(SCHEDULES)).kvs;
     const all = await scheduleRead(services, { read });
     // The caller may read these keys, and a long reply must not be aborted because its token expires.
     const list = new LazyList(

@@ -10,15 +10,15 @@ import {
   eventsAfter,
   gapReads,
   mayHaveGap,
-  readKeptEvents,
+  readRetainedEvents,
 } from "../../../../recipes/queues/topic.ts";
 import type { AsOf } from "../../../../recipes/client-port.ts";
 import type { KeyList } from "../../../../store/command.ts";
 import { ReadBudget } from "../../../../store/mvcc/read-budget.ts";
 import type { StoreView } from "../../../../store/store-view.ts";
-import { keptKeys } from "../../framework/kept-lists.ts";
+import { lazyKeys } from "../../framework/lazy-lists.ts";
 import type { Call } from "../../framework/operation.ts";
-import { type Reader, eachStep } from "../../history/past-changes.ts";
+import { type Reader, scanHistory } from "../../history/past-changes.ts";
 import { scheduleRead } from "../../../scheduled-reads.ts";
 
 /** Selects the events of a page. */
@@ -30,7 +30,7 @@ export interface PageOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-export interface KeptPage extends AsOf {
+export interface LazyPage extends AsOf {
   /** An array if they are few. */
   readonly events: Iterable<TopicEvent>;
   /** Revision of the last event; undefined if there is none. */
@@ -38,30 +38,30 @@ export interface KeptPage extends AsOf {
   readonly more: boolean;
 }
 
-/** Like `readKeptEvents`. */
-export async function readPage(call: Pick<Call, "context" | "member" | "services">, name: string, options: PageOptions): Promise<KeptPage> {
+/** Like `readRetainedEvents`. */
+export async function readPage(call: Pick<Call, "context" | "member" | "services">, name: string, options: PageOptions): Promise<LazyPage> {
   // A database-backed store has no lazy ranges, and its host has no memory budget for replies.
-  const isLazy = call.services.replyMemory !== undefined;
-  const first = await readKeptEvents(call.context, name, isLazy ? { ...options, limit: 1 } : options);
+  const isLazy = call.services.memoryLimits !== undefined;
+  const first = await readRetainedEvents(call.context, name, isLazy ? { ...options, limit: 1 } : options);
   if (!isLazy || !first.more) return { ...first, last: first.events.at(-1)?.revision };
-  const read = (): KeptPage => lazyPage(call.member.store, name, options);
+  const read = (): LazyPage => lazyPage(call.member.store, name, options);
   return scheduleRead(call.services, { read });
 }
 
 /** Whether events that belong on a page were deleted before it was read. Also true if compaction has made that unknown. */
-export async function hasGap(call: Reader, name: string, after: number, { last, revision }: KeptPage): Promise<boolean> {
+export async function hasGap(call: Reader, name: string, after: number, { last, revision }: LazyPage): Promise<boolean> {
   if (after === 0 || after >= revision) return false;
   // The read of the page has passed the barrier.
   if (!mayHaveGap(await call.store.txn(txnOf([], gapReads(name, after)), { serializable: true }), after)) return false;
   if (after < call.member.store.compactedRevision) return true;
   const range = { ...eventsAfter(name, after), ...(last !== undefined && { end: eventsAfter(name, last).key }) };
   let deleted = 0;
-  const isKnown = await eachStep(call, { ...range, noPut: true, after, revision }, (events) => (deleted += events.length));
+  const isKnown = await scanHistory(call, { ...range, noPut: true, after, revision }, (events) => (deleted += events.length));
   return deleted > 0 || !isKnown;
 }
 
-function lazyPage(store: StoreView, name: string, { after, limit = EVENTS_DEFAULT, bytesMax = Infinity }: PageOptions): KeptPage {
-  const { kvs, more } = keptKeys(store, rangeOp(eventsAfter(name, after), { limit }));
+function lazyPage(store: StoreView, name: string, { after, limit = EVENTS_DEFAULT, bytesMax = Infinity }: PageOptions): LazyPage {
+  const { kvs, more } = lazyKeys(store, rangeOp(eventsAfter(name, after), { limit }));
   const budget = new ReadBudget(bytesMax);
   let [length, last]: [number, number | undefined] = [0, undefined];
   for (const kv of kvs.sized?.() ?? kvs) {

@@ -3,14 +3,14 @@
  * core/recipes/registry/registration.ts. For manual requests, each kind has its own operations, which also validate the entry.
  */
 import * as z from "zod";
-import { ROSTER_KINDS, register, unregister } from "../../../../recipes/registry/registration.ts";
+import { REGISTRY_KINDS, register, unregister } from "../../../../recipes/registry/registration.ts";
 import { leaseParam, nameParam, objectField, ttlParam } from "../../framework/fields.ts";
 import { operation } from "../../framework/operation.ts";
 import { empty, etagOf, json } from "../../framework/reply.ts";
 
 const params = z.object({ lease: leaseParam });
 const entryId = {
-  kind: z.enum(ROSTER_KINDS).describe("Kind of registry."),
+  kind: z.enum(REGISTRY_KINDS).describe("Kind of registry."),
   name: nameParam.describe("Name of the service, group or pool."),
   id: nameParam.describe("ID of the entry."),
 };

@@ -7,17 +7,17 @@ import type { Bytes } from "../../../../bytes/bytes.ts";
 import { isQuorateError, isReason } from "../../../../errors.ts";
 import type { RecipeContext } from "../../../../recipes/client-port.ts";
 import { type LongestTtl, holdTtlSeconds } from "../../../../recipes/durations.ts";
-import { isCompacted } from "../../../../recipes/repeat.ts";
+import { isCompacted } from "../../../../recipes/retry.ts";
 import { keysUnder } from "../../../../recipes/requests.ts";
 import {
   type Entry,
-  type RosterPlace,
+  type RegistryTarget,
   type Value,
   enroll,
   ownEntry,
   ownerOf,
   randomSecret,
-  withdraw,
+  deregister,
 } from "../../../../recipes/registry/registry.ts";
 import { Session, renewOnce } from "../../../../recipes/session/session.ts";
 import type { KeyValue } from "../../../../store/command.ts";
@@ -67,7 +67,7 @@ interface EntryOptions {
 /** Adds an entry, or renews an existing one. @param value creates the new value from the existing one, if there is one */
 export async function enterReply(
   { context, headers, signal }: Call<unknown, unknown, z.output<typeof newSecretHeader>>,
-  at: Omit<RosterPlace, "secret">,
+  at: Omit<RegistryTarget, "secret">,
   options: EntryOptions,
   value: (before: Value | undefined) => Value,
 ): Promise<ApiReply> {
@@ -131,16 +131,19 @@ async function knownOwner(secret: string): Promise<string> {
 }
 
 /** Renews the lease of an entry without writing it. Returns 410 if the entry no longer exists. */
-async function heartbeatReply({ context, headers, signal }: OwnerCall, target: Pick<RosterPlace, "prefix" | "id">): Promise<ApiReply> {
+async function heartbeatReply({ context, headers, signal }: OwnerCall, target: Pick<RegistryTarget, "prefix" | "id">): Promise<ApiReply> {
   const { lease } = await ownEntry(context, target, await knownOwner(headers["quorate-secret"]), { signal });
   return json(200, { ttl: await renewOnce(context, lease, signal) });
 }
 
 /** Removes an entry, if it still exists. */
-export async function leaveReply({ context, headers, signal }: OwnerCall, target: Pick<RosterPlace, "prefix" | "id">): Promise<ApiReply> {
+export async function leaveReply(
+  { context, headers, signal }: OwnerCall,
+  target: Pick<RegistryTarget, "prefix" | "id">,
+): Promise<ApiReply> {
   const entry = await unlessGone(ownEntry(context, target, await ownerOf(headers["quorate-secret"]), { signal }));
   if (entry !== undefined) {
-    await withdraw(context, target, entry.lease);
+    await deregister(context, target, entry.lease);
     await context.store.revoke(entry.lease);
   }
   return empty(204);
@@ -220,7 +223,7 @@ function mayConcern(events: readonly WatchEvent[], mayShow: (kv: KeyValue) => bo
 }
 
 /** Creates the operation that renews an entry without changing it. @param prefixOf returns the prefix for the entries of a name */
-export function heartbeatOperation<Kind extends string>(kind: Kind, summary: string, prefixOf: (name: string) => RosterPlace["prefix"]) {
+export function heartbeatOperation<Kind extends string>(kind: Kind, summary: string, prefixOf: (name: string) => RegistryTarget["prefix"]) {
   return operation({
     method: "POST",
     path: `/v1/${kind}/{name}/{id}/heartbeat`,
@@ -235,7 +238,7 @@ export function heartbeatOperation<Kind extends string>(kind: Kind, summary: str
 }
 
 /** Creates the operation that removes an entry. */
-export function leaveOperation<Kind extends string>(kind: Kind, summary: string, prefixOf: (name: string) => RosterPlace["prefix"]) {
+export function leaveOperation<Kind extends string>(kind: Kind, summary: string, prefixOf: (name: string) => RegistryTarget["prefix"]) {
   return operation({
     method: "DELETE",
     path: `/v1/${kind}/{name}/{id}`,

@@ -14,10 +14,10 @@ import {
   listServices,
   pickFrom,
   servicePrefix,
-  takes,
+  matchesFilter,
   watchServices,
 } from "../../../../recipes/registry/services.ts";
-import { type Prober, type ServiceCheck, keepVerdict, termsOf } from "../../../../recipes/registry/service-check.ts";
+import { type Prober, type ServiceCheck, keepVerdict, checkSettingsOf } from "../../../../recipes/registry/service-check.ts";
 import { errBadField, errNothingThere } from "../../../../errors.ts";
 import { milliseconds } from "../../../../recipes/durations.ts";
 import { isLongEntry } from "../../../../recipes/registry/parsed-store.ts";
@@ -27,7 +27,7 @@ import { Listing, listJson } from "../../framework/long-json.ts";
 import { operation } from "../../framework/operation.ts";
 import { FORMATS_OUT, formatParam, writeAs } from "./service-formats.ts";
 import { empty, etagOf, json } from "../../framework/reply.ts";
-import { placed } from "./service-url.ts";
+import { withAddress } from "./service-url.ts";
 import {
   type ListKeys,
   enterReply,
@@ -125,7 +125,7 @@ const register = operation({
   handle: async (call) => {
     const { name, id } = call.params;
     const { ttl = TTL } = call.query;
-    const value = checkService(placed(call.body));
+    const value = checkService(withAddress(call.body));
     refuseCheck(value, call.services.prober);
     refuseRareChecks(value["check"] as ServiceCheck | undefined, ttl);
     const target = { prefix: servicePrefix(name), id, merge: keepVerdict };
@@ -152,7 +152,7 @@ const change = operation({
   handle: async ({ params: { name, id }, headers, body, context, services, signal }) => {
     const target = { prefix: servicePrefix(name), id, secret: headers["quorate-secret"] };
     const merged = (value: Value, { lease }: Entry) => {
-      const next = checkService(placed({ ...value, ...body }));
+      const next = checkService(withAddress({ ...value, ...body }));
       if (body.check !== undefined) {
         refuseCheck(next, services.prober);
         refuseRareChecks(next["check"] as ServiceCheck, `${services.member.store.lease(lease)?.ttlSeconds ?? 0}s`);
@@ -240,7 +240,7 @@ function keysOf(name: string, filter: ServiceFilter): ListKeys {
     if (isLongEntry(kv)) return true; // the read of the list parses it in steps
     const entry = entryIn(prefix, kv);
     const instance = entry && instanceOf(entry);
-    return instance !== undefined && takes(filter, instance);
+    return instance !== undefined && matchesFilter(filter, instance);
   };
   return { prefix, mayShow };
 }
@@ -323,7 +323,7 @@ async function* events(
 /** @throws QuorateError badField if this server is not allowed to check the address */
 function refuseCheck({ check }: Value, prober: Prober | undefined): void {
   if (check === undefined) return;
-  const { url } = termsOf(check as ServiceCheck);
+  const { url } = checkSettingsOf(check as ServiceCheck);
   if (prober === undefined)
     throw errBadField("check", "check: this store checks no services. A member on Node does if it is started with --service-check-hosts");
   if (!prober.allows(url))
@@ -332,7 +332,7 @@ function refuseCheck({ check }: Value, prober: Prober | undefined): void {
 
 /** @throws QuorateError badField if the registration would expire between two checks that should renew it */
 function refuseRareChecks(check: ServiceCheck | undefined, ttl: string): void {
-  if (check?.renews === true && milliseconds(ttl, "ttl") < CHECKS_IN_TTL * termsOf(check).intervalMs)
+  if (check?.renews === true && milliseconds(ttl, "ttl") < CHECKS_IN_TTL * checkSettingsOf(check).intervalMs)
     throw errBadField("ttl", `ttl: must be at least ${CHECKS_IN_TTL} times check.interval, because only checks renew the registration`);
 }
 

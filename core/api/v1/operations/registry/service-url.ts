@@ -15,7 +15,7 @@ export interface SentService extends Omit<ResolvedService, "address"> {
  * Adds the address, port and scheme that follow from the URL, if there is one. The URL of the check may be relative to it.
  * @throws QuorateError `badField` if there is neither an address nor a valid URL, or both and they differ
  */
-export function placed(sent: SentService): ResolvedService {
+export function withAddress(sent: SentService): ResolvedService {
   if (sent.url === undefined) {
     if (sent.address === undefined) throw errBadField("address", "address: is required, or url");
     return { ...sent, address: sent.address };

@@ -1,0 +1,102 @@
+/**
+ * The key ranges that a restricted user may read. Pages show these instead of an error, and are hidden if there are none. The server still
+ * authorises every request.
+ */
+import { type Bytes, EMPTY, ZERO, prefixEnd, successor } from "../../../core/bytes/bytes.ts";
+import { utf8Encode } from "../../../core/bytes/utf8.ts";
+import { isQuorateError } from "../../../client/client.ts";
+import { v3Read, send } from "../../api.ts";
+import { bytesOf, rangeUnder } from "../../key-value.ts";
+import { token, user } from "../../state.ts";
+import type { Permission } from "../auth/permission.ts";
+import { type Range, disjoint } from "./ranges.ts";
+
+const ALL: Range = { key: ZERO, end: ZERO };
+
+/** The keys that the user may read, for each token. */
+const known = new Map<string, Promise<readonly Range[]>>();
+
+function readableRanges(): Promise<readonly Range[]> {
+  const of = token.value;
+  let found = known.get(of);
+  if (found === undefined) {
+    known.clear();
+    known.set(of, (found = of === "" ? Promise.resolve([ALL]) : findRanges()));
+    // Failures are not cached.
+    found.catch(() => void known.delete(of));
+  }
+  return found;
+}
+
+/** @throws QuorateError */
+async function findRanges(): Promise<readonly Range[]> {
+  try {
+    await send(v3Read("kv/range", { ...rangeUnder(EMPTY), count_only: true }));
+    return [ALL];
+  } catch (error) {
+    if (!isQuorateError(error) || error.reason !== "permissionDenied") throw error;
+  }
+  if (user.value === "") return scopeOf(token.value);
+  const permissions = await ownPermissions();
+  return permissions
+    .filter(({ permType }) => permType !== "WRITE")
+    .map(({ key = "", range_end = "" }) => rangeOf(bytesOf(key), bytesOf(range_end)));
+}
+
+const rangeOf = (key: Bytes, end: Bytes): Range => ({ key, end: end === EMPTY ? successor(key) : end });
+
+/** Users may always read their own roles. @throws QuorateError */
+export async function ownPermissions(signal?: AbortSignal): Promise<readonly Permission[]> {
+  if (user.value === "") return [];
+  const { roles = [] } = await send<{ readonly roles?: readonly string[] }>(v3Read("auth/user/get", { name: user.value }), signal);
+  const all = await Promise.all(
+    roles.map((role) => send<{ readonly perm?: readonly Permission[] }>(v3Read("auth/role/get", { role }), signal)),
+  );
+  return all.flatMap(({ perm = [] }) => perm);
+}
+
+/** Key prefixes of the recipes whose prefix differs from their kind in a scoped token. */
+const RECIPE_PREFIXES: Readonly<Record<string, readonly string[]>> = {
+  rwlocks: ["rw"],
+  semaphores: ["sem"],
+  config: ["config", "config-acks"],
+};
+
+/** The key ranges of a scoped token: see docs/tokens.md. If it was narrowed several times, its last restriction is the narrowest. */
+async function scopeOf(text: string): Promise<readonly Range[]> {
+  const { isScopedToken, readToken } = await import("../../../client/tokens.ts");
+  if (!isScopedToken(text)) return [];
+  const allowed = readToken(text).restrictions.findLast(({ allow }) => allow !== undefined)?.allow ?? [];
+  return allowed.flatMap((entry) => {
+    const [kind, name] = [entry.slice(0, entry.indexOf(":")), entry.slice(entry.indexOf(":") + 1, entry.lastIndexOf(":"))];
+    const isWild = name.endsWith("*");
+    const decoded = decodeURIComponent(name.replace(/\*$/, ""));
+    if (kind === "kv") return isWild ? under(utf8Encode(decoded)) : rangeOf(utf8Encode(decoded), EMPTY);
+    return (RECIPE_PREFIXES[kind] ?? [kind]).map((at) =>
+      under(utf8Encode(`/quorate/${at}/${encodeURIComponent(decoded)}${isWild ? "" : "/"}`)),
+    );
+  });
+}
+
+const under = (prefix: Bytes): Range => ({ key: prefix || ZERO, end: prefixEnd(prefix) });
+
+/**
+ * The readable ranges under a prefix.
+ * @returns the whole prefix if none is readable, so that the request fails with a permission error
+ * @throws QuorateError
+ */
+export async function readableUnder(prefix: Bytes): Promise<readonly [Range, ...Range[]]> {
+  const [first, ...rest] = await readableIn(prefix);
+  return first === undefined ? [under(prefix)] : [first, ...rest];
+}
+
+/** @throws QuorateError */
+export async function readableIn(prefix: Bytes): Promise<readonly Range[]> {
+  const whole = under(prefix);
+  const isBefore = (a: Bytes, b: Bytes): boolean => (a === ZERO ? false : b === ZERO || a < b); // compares range ends
+  const parts = (await readableRanges()).map(({ key, end }) => ({
+    key: key > whole.key ? key : whole.key,
+    end: isBefore(end, whole.end) ? end : whole.end,
+  }));
+  return disjoint(parts.filter(({ key, end }) => end === ZERO || key < end));
+}

@@ -1,0 +1,38 @@
+/**
+ * State that etcd's format cannot represent: sessions, the signing key for scoped tokens, and namespaces. etcd preserves unknown buckets,
+ * so this state goes into an extra bucket, as a Quorate snapshot without keys. A file that passed through etcd's tools can therefore be
+ * fully restored here.
+ */
+import type { AuthState } from "../../store/auth/auth-state.ts";
+import { frozenHash } from "../../store/hash.ts";
+import { MemoryVersionStore } from "../../store/mvcc/memory-version-store.ts";
+import { MemorySessionTable } from "../../store/sessions.ts";
+import type { SnapshotSource } from "../../store/snapshot/snapshot.ts";
+
+/** Name of the bucket, which holds the snapshot's chunks in order. */
+export const EXTENSION_BUCKET = "quorate";
+
+/** @returns null if etcd's format can represent the whole state */
+export function extensionStateOf(source: SnapshotSource): SnapshotSource | null {
+  const { sessions, namespaces, clockMs, rules } = source;
+  const tokenKey = source.auth?.tokenKey;
+  if (sessions.length === 0 && namespaces.length === 0 && tokenKey === undefined) return null;
+  const auth: AuthState | null = tokenKey === undefined ? null : { enabled: false, revision: 1, users: [], roles: [], tokenKey };
+  const table = new MemorySessionTable();
+  for (const row of sessions) table.add(row);
+  const versions = new MemoryVersionStore().freeze();
+  const { revision, compactedRevision } = versions;
+  const hash = frozenHash({
+    versions: 0,
+    revision,
+    compactedRevision,
+    clockMs,
+    leases: [],
+    alarms: [],
+    sessions: table,
+    auth,
+    rules,
+    namespaces: namespaces.map(([name, within]) => [name, within.hash]),
+  });
+  return { ...source, versions, leases: [], alarms: [], auth, hash };
+}

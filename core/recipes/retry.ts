@@ -1,0 +1,114 @@
+/**
+ * Retries. All calls of recipes are safe to repeat, so an unknown outcome is resolved by calling again, and a call that failed for lack of
+ * a leader may succeed a moment later.
+ */
+import { type QuorateError, isQuorateError, isReason } from "../errors.ts";
+import type { RangeRequest, RangeResult, TxnRequest, TxnResult } from "../store/command.ts";
+import type { AsOf, CallOptions, Host, ReadOptions, RecipeContext } from "./client-port.ts";
+
+/**
+ * Reasons after which the outcome is unknown. `stopped` does not say how far the server got, and neither does `unavailable` of a Worker whose
+ * Durable Object does not respond.
+ */
+const UNKNOWN: ReadonlySet<string> = new Set(["leaderChanged", "timeout", "connectionLost", "stopped", "unavailable"]);
+/** Reasons after which a retry may succeed. The ones that are not in `UNKNOWN` had no effect. */
+const TRANSIENT: ReadonlySet<string> = new Set([...UNKNOWN, "unreachable", "noLeader", "behind", "tooManyRequests"]);
+
+const FIRST_BACKOFF_MS = 50;
+const BACKOFF_MS_MAX = 2_000;
+/** Default for how long to retry. */
+const TIMEOUT_MS = 5_000;
+
+/** Delay before retrying a request that the store has rejected, such as a watch without read permission. */
+export const REFUSED_MS = 5_000;
+
+export interface RecipeRetryOptions extends CallOptions {
+  /** Deadline for retries, on the host's monotonic clock. Default: 5 s from now. Infinity: until the store responds. */
+  readonly until?: number | undefined;
+  /** Whether to retry after this error. Default: after transient errors. */
+  readonly shouldRetry?: (error: unknown) => boolean;
+  /** @deprecated Use `shouldRetry`. */
+  readonly isPassing?: (error: unknown) => boolean;
+}
+
+/**
+ * For errors of a store that retries by itself: how many requests it has sent for the call, and the maximum. Recipes add no retries to
+ * these, except for writes with an unknown outcome, which the store cannot know to be idempotent.
+ */
+export const requestsFor = {
+  get: (error: object): RequestCount | undefined => (error as { readonly [REQUEST_COUNT]?: RequestCount })[REQUEST_COUNT],
+  set: (error: object, value: RequestCount): void => void Reflect.defineProperty(error, REQUEST_COUNT, { value, configurable: true }),
+};
+
+interface RequestCount {
+  readonly sent: number;
+  readonly max: number;
+}
+
+/** A registered symbol, because the store may be from the package `quorate` and the recipe from `quorate-client`. */
+const REQUEST_COUNT = /* @__PURE__ */ Symbol.for("quorate.requestCount");
+
+/** Whether an error is transient, so that a retry may succeed. */
+export function isTransient(error: unknown): boolean {
+  return isQuorateError(error) && TRANSIENT.has(error.reason);
+}
+
+/** Whether a write failed with an unknown outcome. A server that does not know the outcome either says so in `details.outcome`. */
+export function isUnknown(error: unknown): error is QuorateError {
+  return isQuorateError(error) && (UNKNOWN.has(error.reason) || error.details["outcome"] === "unknown");
+}
+
+/** Whether a watch failed because its history has been compacted. Read the current state, and watch from there. */
+export function isCompacted(error: unknown): boolean {
+  return isReason(error, "compacted");
+}
+
+/**
+ * Calls `attempt`, and retries transient errors with exponential backoff.
+ * @param attempt gets true if an earlier attempt had an unknown outcome, and so may have succeeded
+ * @throws the last error, or instead of a transient one the last with an unknown outcome; the signal's reason
+ */
+export async function withRetries<T>(
+  { host }: RecipeContext,
+  attempt: (isAgain: boolean) => Promise<T>,
+  options: RecipeRetryOptions = {},
+): Promise<T> {
+  const { signal, until = host.monotonicMs() + TIMEOUT_MS, shouldRetry = options.isPassing ?? isTransient } = options;
+  let requests = 0;
+  /** A later refusal does not show that this attempt had no effect. */
+  let unknown: QuorateError | undefined;
+  for (let backoffMs = FIRST_BACKOFF_MS; ; backoffMs = Math.min(2 * backoffMs, BACKOFF_MS_MAX)) {
+    signal?.throwIfAborted();
+    try {
+      return await attempt(unknown !== undefined);
+    } catch (error) {
+      const next = jittered(host, backoffMs);
+      if (!shouldRetry(error)) throw error;
+      if (isUnknown(error)) unknown = error;
+      if (host.monotonicMs() + next > until) throw unknown ?? error;
+      const { sent, max } = requestsFor.get(error as object) ?? { sent: 0, max: Infinity };
+      requests += sent;
+      if (requests >= max && until !== Infinity) throw unknown ?? error;
+      await host.sleep(next, signal);
+    }
+  }
+}
+
+/** Runs an idempotent transaction, with retries. */
+export function commit(context: RecipeContext, request: TxnRequest, options?: RecipeRetryOptions & ReadOptions): Promise<TxnResult & AsOf> {
+  return withRetries(context, () => context.store.txn(request, options), options);
+}
+
+/** Reads keys, with retries. */
+export function readKeys(
+  context: RecipeContext,
+  request: RangeRequest,
+  options?: RecipeRetryOptions & ReadOptions,
+): Promise<RangeResult & AsOf> {
+  return withRetries(context, () => context.store.range(request, options), options);
+}
+
+/** Varies a delay by ±50 %, so that clients that failed together do not retry together. */
+export function jittered(host: Host, ms: number): number {
+  return ms * (0.5 + host.randomBytes(1)[0]! / 256);
+}

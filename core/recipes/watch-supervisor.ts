@@ -1,0 +1,171 @@
+/**
+ * Supervises the background watch of a cache, and restarts it when it fails.
+ *
+ * The store can reject the watch, and the host can stop it silently: Workers do so when the request that started it ends, and other hosts
+ * freeze a process for hours while its connections are closed. An overdue heartbeat timer detects this.
+ */
+import type { Host } from "./client-port.ts";
+import { REFUSED_MS } from "./retry.ts";
+
+/** The timer fires soon at first, because a short request may have ended already. */
+const FIRST_HEARTBEAT_MS = 50;
+const HEARTBEAT_MS_MAX = 500;
+/** After this many missed heartbeats, the work counts as stopped by the host. */
+const MISSED_MAX = 4;
+/** A longer gap between heartbeats is a freeze, and not just a busy event loop. */
+const FROZEN_MS = 1_500;
+/** How long to wait for the current state if an earlier one is available. */
+const CURRENT_MS = 1_000;
+
+/** Options for the watch of one attempt. */
+export interface Attempt {
+  readonly signal: AbortSignal;
+  readonly onFollowing: (isFollowing: boolean) => void;
+}
+
+/** Runs a watch, and restarts it after failures and freezes. */
+export class WatchSupervisor {
+  readonly #host: Host;
+  readonly #work: (attempt: Attempt) => Promise<void>;
+  #over = new AbortController();
+  /** The time of the last heartbeat, on the monotonic clock and on the wall clock. */
+  #heartbeatAtMs = 0;
+  #heartbeatAtWallMs = 0;
+  /** This long after the last heartbeat, the next use restarts the work. Infinity: it was closed, or the host never stops it. */
+  #timeoutMs = Infinity;
+  /** Whether the timer has restarted the work, and has not been on time with a current state since. */
+  #isRecovering = false;
+  #isCurrent = false;
+  #hasState = false;
+  #wasRestarted = false;
+  #failure: { readonly error: unknown } | undefined;
+  #waiting: (() => void)[] = [];
+
+  /** @param work calls `arrived` for each state until the signal fires */
+  constructor(host: Host, work: (attempt: Attempt) => Promise<void>) {
+    this.#host = host;
+    this.#work = work;
+    this.#begin();
+  }
+
+  /** Whether the state is up to date. Restarts the work if the host has stopped it. */
+  get isCurrent(): boolean {
+    this.revive();
+    return this.#isCurrent;
+  }
+
+  /** Why the last attempt has failed, until a later one succeeds. */
+  get failure(): { readonly error: unknown } | undefined {
+    return this.#failure;
+  }
+
+  /** Restarts the work if the host has stopped it. */
+  revive(): void {
+    if (this.#sinceHeartbeatMs > this.#timeoutMs) this.#restart();
+  }
+
+  /** Records that the current state has arrived. */
+  arrived(): void {
+    this.#isCurrent = this.#hasState = true;
+    this.#wasRestarted = false;
+    this.#failure = undefined;
+    this.changed();
+  }
+
+  /** Wakes the callers of `untilChange`. */
+  changed(): void {
+    for (const wake of this.#waiting.splice(0)) wake();
+  }
+
+  /** Waits for a change, or until the next liveness check is due. */
+  async untilChange(): Promise<void> {
+    const change = new Promise<void>((resolve) => this.#waiting.push(resolve));
+    if (!this.#host.endsWork) return change;
+    const waited = new AbortController();
+    await Promise.race([change, this.#host.sleep(Math.min(this.#timeoutMs, CURRENT_MS), waited.signal).catch(() => {})]);
+    waited.abort();
+  }
+
+  /**
+   * Waits until a state is available. After a restart, also waits briefly for the current state.
+   * @param hasState whether one is available; throws to end the wait
+   */
+  async untilAvailable(hasState: () => boolean): Promise<void> {
+    const until = this.#host.monotonicMs() + CURRENT_MS;
+    for (;;) {
+      this.revive();
+      if (hasState() && !(this.#wasRestarted && this.#host.monotonicMs() < until)) return;
+      await this.untilChange();
+    }
+  }
+
+  end(): void {
+    this.#timeoutMs = Infinity;
+    this.#isCurrent = this.#wasRestarted = false;
+    try {
+      this.#over.abort();
+    } catch {
+      // In a Worker, one request cannot abort the work of another.
+    }
+  }
+
+  get #sinceHeartbeatMs(): number {
+    return Math.max(this.#host.monotonicMs() - this.#heartbeatAtMs, (this.#host.wallMs?.() ?? 0) - this.#heartbeatAtWallMs);
+  }
+
+  #expectHeartbeat(timeoutMs: number): void {
+    this.#heartbeatAtMs = this.#host.monotonicMs();
+    this.#heartbeatAtWallMs = this.#host.wallMs?.() ?? 0;
+    this.#timeoutMs = timeoutMs;
+  }
+
+  #restart(): void {
+    this.end(); // after a freeze, the work is still there
+    this.#wasRestarted = true;
+    this.#failure = undefined;
+    this.#begin();
+  }
+
+  #begin(): void {
+    const { signal } = (this.#over = new AbortController());
+    if (this.#host.endsWork) void this.#heartbeat(signal);
+    this.#host.background(this.#run(signal));
+  }
+
+  async #run(signal: AbortSignal): Promise<void> {
+    const onFollowing = (isFollowing: boolean): void => {
+      if (!signal.aborted) this.#isCurrent = isFollowing && this.#hasState && !this.#wasRestarted && this.#failure === undefined;
+    };
+    while (!signal.aborted) {
+      try {
+        return await this.#work({ signal, onFollowing });
+      } catch (error) {
+        if (signal.aborted) return;
+        this.#isCurrent = false;
+        this.#failure = { error };
+        this.changed();
+      }
+      if (this.#hasState) await this.#host.sleep(REFUSED_MS, signal).catch(() => {});
+      else {
+        // A program may drop a cache that never worked without closing it. Only its next use tries again, so that the program can exit.
+        this.end();
+        this.#expectHeartbeat(REFUSED_MS);
+      }
+    }
+  }
+
+  async #heartbeat(signal: AbortSignal): Promise<void> {
+    for (let intervalMs = FIRST_HEARTBEAT_MS; ; intervalMs = Math.min(2 * intervalMs, HEARTBEAT_MS_MAX)) {
+      this.#expectHeartbeat(Math.min(MISSED_MAX * intervalMs, FROZEN_MS));
+      await this.#host.sleep(intervalMs, signal).catch(() => {}); // the work is over
+      if (signal.aborted) return;
+      if (this.#sinceHeartbeatMs <= FROZEN_MS) this.#isRecovering &&= !this.#isCurrent;
+      else if (!this.#isRecovering) {
+        this.#isRecovering = true;
+        return this.#restart();
+      }
+      // Loading the state may itself block this long, and must not restart forever. The timer stays overdue for the next use.
+      else if (this.#isCurrent) return;
+    }
+  }
+}

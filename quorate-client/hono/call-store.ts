@@ -1,0 +1,130 @@
+/** Shared by all middleware: resolves the client, and applies `timeout` and `onError` to calls to the store. */
+import type { Context } from "hono";
+import { HTTPException } from "hono/http-exception";
+import { type Client, type ConnectOptions, type Duration, fromEnv, isQuorateError } from "../../client/client.ts";
+import { isReason } from "../../core/errors.ts";
+import { timeoutOption } from "../../core/recipes/durations.ts";
+import { isTransient } from "../../core/recipes/retry.ts";
+import { openScope, unlessAborted, within } from "../../core/recipes/scope.ts";
+
+/** A client, or a function that returns the one for a request, such as `fromContext`. */
+export type ClientOf = Client | ((c: Context) => Client);
+
+export interface ReachOptions {
+  /** Fallback while the store is unavailable: `"deny"` responds with 503, `"allow"` runs the handler without this middleware. */
+  readonly onError?: "allow" | "deny" | undefined;
+  /** How long to try to reach the store before `onError` applies. Default 2 s. */
+  readonly timeout?: Duration | undefined;
+  /** @deprecated Use `timeout`. */
+  readonly patience?: Duration | undefined;
+}
+
+/** The shared client, on hosts with a process-wide environment. */
+let processClient: Client | undefined;
+
+/**
+ * Returns a client for `QUORATE_URL` and `QUORATE_TOKEN`, wherever they are: in the bindings of a Worker, or in the environment of the process.
+ * @throws QuorateError `badField` if there is no address
+ */
+export function fromContext(c: Context): Client {
+  const bindings = c.env as { readonly QUORATE_URL?: unknown } | undefined;
+  if (bindings?.QUORATE_URL === undefined) return (processClient ??= fromEnv());
+  // In a Worker, a request must not use the connections of another one.
+  return fromEnv(bindings, { waitUntil: waitUntilOf(c) });
+}
+
+/** @returns undefined if the request has no execution context, as under `app.request()` */
+function waitUntilOf(c: Context): ConnectOptions["waitUntil"] {
+  try {
+    return c.executionCtx.waitUntil.bind(c.executionCtx);
+  } catch {
+    return undefined; // Hono's getter throws, and there is no other way to check
+  }
+}
+
+/** Returns the client for a request. */
+export function clientFor(client: ClientOf, c: Context): Client {
+  return typeof client === "function" ? client(c) : client;
+}
+
+/** Fraction of the timeout that is reserved for cleanup. */
+const CLEAN_UP_FRACTION = 0.1;
+
+interface StoreCallOptions {
+  readonly signal?: AbortSignal;
+  /** Duration of a server-side wait, which is added to the timeout. */
+  readonly waitMs?: number;
+  /** Whether the call undoes its writes when its signal fires. The signal then fires early, so that this is done before the response. */
+  readonly cleansUp?: boolean;
+}
+
+/**
+ * Calls the store with a timeout.
+ * @returns undefined if the store is unavailable and `onError` is `"allow"`
+ * @throws HTTPException with status 503 if it is unavailable otherwise; other errors of `call`
+ */
+export async function callStore<T>(
+  { host }: Client,
+  options: ReachOptions,
+  call: (signal: AbortSignal) => Promise<T>,
+  { signal, waitMs = 0, cleansUp = false }: StoreCallOptions = {},
+): Promise<T | undefined> {
+  const timeoutMs = storeTimeoutMs(options) + waitMs;
+  const scope = openScope(host, [signal], timeoutMs - (cleansUp ? storeTimeoutMs(options) * CLEAN_UP_FRACTION : 0));
+  try {
+    const pending = call(scope.signal);
+    return await (cleansUp ? within(host, [], timeoutMs, (deadline) => unlessAborted(pending, deadline)) : pending);
+  } catch (error) {
+    const isUnavailable = scope.timedOut() || isTransient(error) || isUnresponsive(error);
+    if (isUnavailable && options.onError === "allow") return undefined;
+    // A grant that expired before it arrived fails even with "allow", because another request may hold the lock.
+    if (!isUnavailable && !isReason(error, "sessionLost")) throw error;
+    throw httpError(503, "the store does not respond; try again later", { cause: error });
+  } finally {
+    scope.close();
+  }
+}
+
+/** How long to try to reach the store. */
+export function storeTimeoutMs(options: ReachOptions): number {
+  return timeoutOption(options, 2_000);
+}
+
+/** Whether the store did not respond to a lock request, or cannot reach the token issuer. */
+function isUnresponsive(error: unknown): boolean {
+  return isQuorateError(error) && (error.details["answered"] === false || error.reason === "issuerAway");
+}
+
+/** A body that has not ended after this time is a stream, for which its response must not wait. */
+export const WHOLE_BODY_MS = 10;
+
+/** Waits up to `ms` for work, which then continues in the background. Ignores its error. @returns whether it settled in time */
+export function atMost({ host }: Client, ms: number, work: Promise<unknown>): Promise<boolean> {
+  const ended = work.catch(() => {}).then(() => true);
+  host.background(ended);
+  return within(
+    host,
+    [],
+    ms,
+    (signal) => unlessAborted(ended, signal),
+    () => false,
+  );
+}
+
+/** Replaces the body of the response, and keeps its status and headers. */
+export function replaceBody(c: Context, body: BodyInit | null): void {
+  const { res } = c;
+  c.res = undefined; // otherwise Hono merges the two responses, which turns any body into a stream
+  c.res = new Response(body, res);
+}
+
+/** An error that Hono turns into a response with this status and message, unless `app.onError` handles it. */
+export function httpError(
+  status: 400 | 409 | 410 | 422 | 423 | 500 | 503,
+  message: string,
+  { cause }: { readonly cause?: unknown } = {},
+): HTTPException {
+  const isTemporary = [409, 423, 503].includes(status);
+  const res = new Response(`${message}\n`, { status, ...(isTemporary && { headers: { "retry-after": "1" } }) });
+  return new HTTPException(status, { message, res, cause });
+}

@@ -1,0 +1,54 @@
+/**
+ * Context-aware escaping for rendered files. Templates emit a placeholder for each value. Once the text is complete, each value is escaped
+ * according to the file type and its position, so that it cannot inject syntax.
+ */
+
+/** Both are Unicode noncharacters, which do not occur in ordinary text. */
+export const BEGIN = "\uFDD0";
+export const END = "\uFDD1";
+
+/** A placeholder, with the index of its value. */
+export const MARK = new RegExp(`${BEGIN}(\\d+)${END}`, "g");
+
+/** Replaces placeholders with escaped values. @throws UnsafeValueError */
+export type Insert = (text: string, values: readonly unknown[]) => string;
+
+/** A value cannot be inserted at its position without changing the meaning of the file. */
+export class UnsafeValueError extends Error {
+  readonly value: unknown;
+
+  /** @param why follows the name of the value in the message */
+  constructor(value: unknown, why: string) {
+    super(why);
+    this.value = value;
+  }
+}
+
+/** Returns the text of a value. @throws UnsafeValueError for lists and objects */
+export function textOf(value: unknown): string {
+  if (typeof value !== "object") return String(value);
+  // Large numbers are objects too, and serialise with their original digits.
+  const json = JSON.stringify(value);
+  if (/^[[{]/.test(json)) throw new UnsafeValueError(value, "is a list or an object: write its parts, or use the filter json");
+  return json;
+}
+
+/** Characters that are safe in every file type, or a bracketed IPv6 address. */
+const PLAIN = /^([\p{L}\p{N}_.:/@%+,=-]+|\[[\da-f:.]+\](:\d+)?)$/iu;
+
+/** Inserts a value where no escaping is possible. @param where continues "has characters that …" @throws UnsafeValueError */
+export function plainOnly(value: unknown, where: string): string {
+  const text = textOf(value);
+  if (PLAIN.test(text)) return text;
+  throw new UnsafeValueError(value, text === "" ? "is empty, which needs quotes around it" : `has characters that ${where}`);
+}
+
+/** For plain text: only line breaks and other control characters are refused. */
+export const intoText: Insert = (text, values) =>
+  text.replaceAll(MARK, (_, number: string) => {
+    const value = values[Number(number)];
+    const written = textOf(value);
+    // oxlint-disable-next-line no-control-regex
+    if (/[\0-\x08\x0a-\x1f\x7f]/.test(written)) throw new UnsafeValueError(value, "has a line break or another control character");
+    return written;
+  });

@@ -1,0 +1,141 @@
+/**
+ * How a member without a log starts: it forms a new cluster with the other members in `--initial-cluster`, or joins an existing cluster to
+ * which it was added before (`member add`). The same as etcd's static bootstrap: https://etcd.io/docs/v3.4/op-guide/clustering/#static
+ */
+import { hexId } from "../../core/bytes/hex-id.ts";
+import { QuorateError } from "../../core/errors.ts";
+import type { ConsensusMember } from "../../core/replica/consensus-port.ts";
+import type { Identity } from "../../core/replica/log-storage-port.ts";
+import type { Beginning } from "../../core/replica/log-beginning.ts";
+import type { JoinResponse } from "../../core/replica/transport-port.ts";
+import { clusterIdOf, memberIdOf } from "./ids.ts";
+import { type NamedMember, sameUrls } from "./initial-cluster.ts";
+
+export interface BootstrapOptions {
+  readonly state: "new" | "existing";
+  /** Includes this member. */
+  readonly initialCluster: readonly NamedMember[];
+  readonly name: string;
+  readonly token: string;
+  readonly peerUrls: readonly string[];
+  /** Fetches the member list from a peer. @throws if it does not respond */
+  readonly fetchMembers: (url: string) => Promise<JoinResponse>;
+  readonly newDiskId: () => string;
+  readonly sleep: (ms: number) => Promise<void>;
+  readonly onNotice: (message: string, details: Record<string, unknown>) => void;
+}
+
+/** How many times a joining member tries to reach the cluster, and the pause between attempts. */
+const JOIN_ATTEMPTS = 30;
+const JOIN_RETRY_MS = 1_000;
+
+/**
+ * Determines identity and first configuration of a member without a log.
+ * @param known the identity in the data directory, if it has one
+ * @throws QuorateError notAdded, alreadyStarted, noPeer
+ */
+export function bootstrapMember(options: BootstrapOptions, known: Identity | null): Promise<Beginning> {
+  return options.state === "new" ? found(options, known) : join(options, known);
+}
+
+async function found(options: BootstrapOptions, known: Identity | null): Promise<Beginning> {
+  const { initialCluster, token, name } = options;
+  const founding = initialCluster.map((one) => ({
+    id: memberIdOf(one.peerUrls, token),
+    meta: { name: one.name, peerUrls: one.peerUrls, clientUrls: [] },
+  }));
+  const clusterId = clusterIdOf(founding.map(({ id }) => id));
+  const memberId = founding.find(({ meta }) => meta.name === name)!.id;
+  if (known !== null && (known.memberId !== memberId || known.clusterId !== clusterId)) {
+    throw new QuorateError(
+      "failedPrecondition",
+      "otherCluster",
+      "the data directory was created with another --initial-cluster or --initial-cluster-token; it holds no data yet, so delete it",
+    );
+  }
+  if (known === null) await refuseSecondBootstrap(options, clusterId, memberId);
+  return { identity: known ?? { clusterId, memberId, diskId: options.newDiskId() }, founding, joinIndex: 0, bootstrapPeers: [] };
+}
+
+/**
+ * Refuses a founding member that has run before and now has an empty disk: it has lost its votes and acknowledged entries. Reachable
+ * members report this now; the others detect the new disk later (`MemberMeta.diskId`).
+ */
+async function refuseSecondBootstrap(options: BootstrapOptions, clusterId: string, memberId: string): Promise<void> {
+  const others = options.initialCluster.filter(({ name }) => name !== options.name).flatMap(({ peerUrls }) => peerUrls);
+  const responses = await Promise.allSettled(others.map((url) => options.fetchMembers(url)));
+  for (const answer of responses) {
+    if (answer.status === "rejected" || answer.value.clusterId !== clusterId) continue;
+    const self = membersIn(answer.value).find(({ id }) => id === memberId);
+    if (self !== undefined && self.meta.boot === undefined) continue;
+    throw new QuorateError(
+      "failedPrecondition",
+      "alreadyStarted",
+      `member ${hexId(memberId)} has already been bootstrapped, but its data directory is empty: remove the member and add it as a new one`,
+      { memberId },
+    );
+  }
+}
+
+async function join(options: BootstrapOptions, known: Identity | null): Promise<Beginning> {
+  const response = await fetchFromAnyPeer(options);
+  const members = membersIn(response);
+  const self =
+    known === null
+      ? members.find(({ meta }) => sameUrls(meta.peerUrls, options.peerUrls))
+      : members.find(({ id }) => id === known.memberId);
+  if (self === undefined || (known !== null && known.clusterId !== response.clusterId)) {
+    throw new QuorateError(
+      "failedPrecondition",
+      "notAdded",
+      `the cluster has no member at ${options.peerUrls.join(",")}: add it first (quorate member add), with the addresses in --initial-advertise-peer-urls`,
+    );
+  }
+  if (known === null && self.meta.boot !== undefined) {
+    throw new QuorateError(
+      "failedPrecondition",
+      "alreadyStarted",
+      `member ${hexId(self.id)} has been started before, but its data directory is empty: remove the member and add it as a new one`,
+    );
+  }
+  return {
+    identity: known ?? { clusterId: response.clusterId, memberId: self.id, diskId: options.newDiskId() },
+    founding: [],
+    joinIndex: response.configIndex,
+    bootstrapPeers: members.filter(({ id }) => id !== self.id).map(({ id, meta }) => ({ id, urls: meta.peerUrls })),
+  };
+}
+
+/** Fetches the member list from the first peer in `--initial-cluster` that responds. Peers may still be starting. */
+async function fetchFromAnyPeer(options: BootstrapOptions): Promise<JoinResponse> {
+  const urls = options.initialCluster.filter(({ name }) => name !== options.name).flatMap(({ peerUrls }) => peerUrls);
+  if (urls.length === 0) {
+    throw new QuorateError(
+      "failedPrecondition",
+      "noPeer",
+      "--initial-cluster-state is existing, but --initial-cluster names no other member of that cluster",
+    );
+  }
+  const problems: string[] = [];
+  for (let attempt = 1; attempt <= JOIN_ATTEMPTS; attempt++) {
+    problems.length = 0;
+    for (const url of urls) {
+      try {
+        return await options.fetchMembers(url);
+      } catch (error) {
+        problems.push(`${url}: ${error instanceof Error ? error.message : String(error)}`);
+      }
+    }
+    options.onNotice("no member in --initial-cluster responds yet; trying again", { problems });
+    await options.sleep(JOIN_RETRY_MS);
+  }
+  throw new QuorateError("unavailable", "noPeer", `no member in --initial-cluster responded: ${problems.join("; ")}`);
+}
+
+/** The valid members in a received list. */
+function membersIn({ members }: JoinResponse): ConsensusMember[] {
+  return members.filter((value): value is ConsensusMember => {
+    const { id, meta } = (value ?? {}) as { id?: unknown; meta?: { peerUrls?: unknown } };
+    return typeof id === "string" && Array.isArray(meta?.peerUrls) && meta.peerUrls.every((url) => typeof url === "string");
+  });
+}
