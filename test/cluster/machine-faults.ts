@@ -87,7 +87,7 @@ export async function upgrade({ cluster, scripts, random }: NemesisOptions, curr
   for (const name of names) {
     const before = scripts.get(name);
     await change(name, current);
-    if (before === undefined || name === names.at(-1) || random.rng(60)) continue;
+    if (before === undefined || name === names.at(-1) || random.chance(60)) continue;
     await change(name, before);
     await change(name, current);
   }
