@@ -1,9 +1,9 @@
 /**
- * The end of `.ci/run`: the failures of all its commands with their messages, and how many tests passed, failed and were skipped.
+ * The summary of `.ci/run`: the failures of all its commands with their messages, and how many tests passed, failed and were skipped.
  *
- * It stands at the end because only the end of a long output is kept and read. Usage: `node test/closing-report.ts FOLDER`, where the folder has
- * two or three files a command: `NAME.code` with its exit code, `NAME.log` with its output, and `NAME.json` with the report of the test runner if
- * that came to write one.
+ * It is printed last because long logs are truncated to their end. Usage: `node test/closing-report.ts FOLDER`, where the folder has two or
+ * three files per command: `NAME.code` with its exit code, `NAME.log` with its output, and `NAME.json` with the test runner's report, if it
+ * wrote one.
  */
 import { existsSync, readFileSync, readdirSync } from "node:fs";
 import { join } from "node:path";
@@ -33,7 +33,7 @@ export interface CommandOutcome {
   readonly report?: TestReport | undefined;
 }
 
-/** Lines of a failure that are shown. The whole of it is further up. */
+/** Number of lines shown for each failure. The full text is earlier in the log. */
 const MESSAGE_LINES = 15;
 /** Lines of output that are shown of a command that failed without a failed test. */
 const LOG_LINES = 40;

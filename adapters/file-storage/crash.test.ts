@@ -74,7 +74,7 @@ async function run(storage: LogStorage, operations: readonly Operation[], acknow
       const batch = { entries: entriesAt(operation), ...(operation.hard && { hard: operation.hard }) };
       waiting.push(inOrder(storage.append(batch, true)));
       // So that the operation overlaps with earlier writes in different states.
-      for (let turn = 0; turn < (operation.turns ?? 0); turn++) await Promise.resolve();
+      for (let microtask = 0; microtask < (operation.turns ?? 0); microtask++) await Promise.resolve();
       if (!operation.wait) continue;
       await Promise.all(waiting.splice(0));
     } else if (operation.kind === "snapshot") {

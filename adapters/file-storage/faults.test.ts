@@ -23,7 +23,7 @@ async function fresh(disk: SimulatedDisk, retryMs?: number): Promise<FileLogStor
 
 /** Waits until all pending operations of the simulated disk have settled. */
 async function rest(): Promise<void> {
-  for (let turn = 0; turn < 5; turn++) await new Promise((resolve) => setImmediate(resolve));
+  for (let iteration = 0; iteration < 5; iteration++) await new Promise((resolve) => setImmediate(resolve));
 }
 
 async function snapshotAt(storage: LogStorage, index: number, bytes = 1000): Promise<void> {

@@ -105,7 +105,7 @@ test("everything appended during a write is combined into the next write", async
   const storage = new FileLogStorage({ directory: "/data", segmentBytes: 1 << 20, fileSystem: disk });
   await storage.open();
   await storage.initialise({ clusterId: "1", memberId: "2", diskId: "33" });
-  for (let turn = 0; turn < 20; turn++) await new Promise((resolve) => setImmediate(resolve));
+  for (let iteration = 0; iteration < 20; iteration++) await new Promise((resolve) => setImmediate(resolve));
   let syncs = 0;
   disk.fault = ({ call }) => {
     if (call === "sync") syncs++;

@@ -25,9 +25,9 @@ async function open(
   const storage = new FileLogStorage({ directory: "/data", fileSystem, segmentBytes: 64 << 10, schedule, trustsCopies });
   const recovered = await storage.open(7);
   const pass = async () => {
-    for (let turn = 0; turn < 10; turn++) await new Promise((resolve) => setImmediate(resolve));
+    for (let iteration = 0; iteration < 10; iteration++) await new Promise((resolve) => setImmediate(resolve));
     for (const act of pauses.splice(0)) act();
-    for (let turn = 0; turn < 10; turn++) await new Promise((resolve) => setImmediate(resolve));
+    for (let iteration = 0; iteration < 10; iteration++) await new Promise((resolve) => setImmediate(resolve));
   };
   return { storage, recovered, pass };
 }

@@ -11,7 +11,7 @@ class SlowDisk extends SimulatedDisk {
   override async open(path: string, mode: OpenMode): Promise<OpenFile> {
     const file = await super.open(path, mode);
     const sync = async (): Promise<void> => {
-      for (let turn = 0; turn < 100; turn++) await Promise.resolve();
+      for (let microtask = 0; microtask < 100; microtask++) await Promise.resolve();
       await file.sync();
     };
     return path.endsWith(SPARE_NAME) ? { ...file, sync } : file;

@@ -9,10 +9,10 @@ test("shutdown does not wait for a collector that has rejected the last export",
   const server = createServer((_, response) => void (requests++ === 0 && response.writeHead(400).end())); // all other requests stay open
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-  const onNotice = vi.fn<() => void>();
-  const collector = openCollector({ url, instanceName: "m1", version: "0", samplingRatio: 1, onLog: onNotice });
+  const onLog = vi.fn<() => void>();
+  const collector = openCollector({ url, instanceName: "m1", version: "0", samplingRatio: 1, onLog: onLog });
   for (let n = 0; n < 512; n++) collector.spans.startSpan("one of a whole batch").end();
-  await expect.poll(() => onNotice).toHaveBeenCalledOnce();
+  await expect.poll(() => onLog).toHaveBeenCalledOnce();
   collector.spans.startSpan("one that waits").end();
   const beganMs = performance.now();
   await collector.close();

@@ -40,7 +40,7 @@ export async function generate(order: LoadOrder): Promise<LoadResult> {
     const socket = await open(order.port);
     return new Promise((resolve, reject) => {
       let begun = 0;
-      let acts = 0;
+      let cycles = 0;
       let rest: Buffer[] = [];
       const next = (): void => {
         if (rest.length > 0) return void socket.write(rest.shift()!);
@@ -51,7 +51,7 @@ export async function generate(order: LoadOrder): Promise<LoadResult> {
         }
         begun = performance.now();
         if (order.cycle === undefined) return void socket.write(requests[sent++ % requests.length]!);
-        rest = cycleOf(order.cycle, number, acts++).map((request) => toBytes(request, `127.0.0.1:${order.port}`));
+        rest = cycleOf(order.cycle, number, cycles++).map((request) => toBytes(request, `127.0.0.1:${order.port}`));
         next();
       };
       const framer = new ResponseFramer((status) => {

@@ -12,7 +12,7 @@ import type { ThroughputOptions } from "./throughput.ts";
 
 const CONNECTIONS = 64;
 const WARM_UP_SECONDS = 1;
-const ACTS = { lock: "taken and released/s", queue: "messages put and taken/s" } as const;
+const MEASURES = { lock: "taken and released/s", queue: "messages put and taken/s" } as const;
 
 export async function recipes({ rounds, seconds, progress }: ThroughputOptions): Promise<Row[]> {
   const list = contenders();
@@ -41,7 +41,7 @@ export async function recipes({ rounds, seconds, progress }: ThroughputOptions):
       for (const [at, title] of ["v1", "v3 JSON"].entries()) {
         const workload = `${kind} over ${title}, ${CONNECTIONS} connections`;
         const other = at === 0 ? sides.length - 1 : 2;
-        rows.push({ workload, measure: ACTS[kind], ours: rate(at), etcd: etcd === undefined ? undefined : rate(other) });
+        rows.push({ workload, measure: MEASURES[kind], ours: rate(at), etcd: etcd === undefined ? undefined : rate(other) });
         rows.push({ workload, measure: "p99 ms", ours: p99(at), etcd: etcd === undefined ? undefined : p99(other) });
       }
     }

@@ -157,11 +157,11 @@ describe("commands of a session", () => {
     const copy = new Machine();
     copy.index = index - 1;
     copy.apply({ kind: "hashMark", term: 1 });
-    const told: unknown[] = [];
-    copy.state.onHashMismatch((mismatch) => told.push(mismatch));
+    const mismatches: unknown[] = [];
+    copy.state.onHashMismatch((mismatch) => mismatches.push(mismatch));
     await copyOf(m, copy);
     copy.apply({ kind: "hashVerify", index, hash, term: 1 });
-    expect(told).toEqual([]);
+    expect(mismatches).toEqual([]);
     m.index = copy.index;
     const [one, two] = [m, copy].map((machine) => machine.apply({ kind: "hashMark", term: 1 }));
     expect(two).toEqual(one);
@@ -242,8 +242,8 @@ describe("MemorySessionTable", () => {
       fc.property(lists, fc.integer({ min: -3, max: 3 }), fc.boolean(), (parts, around, escapes) => {
         // Filled almost to the limit, with characters that need one or six characters in JSON.
         const sample = (filler: string) => ({ op: "done", parts, filler });
-        const room = SESSION_RESULT_CHARS_MAX - JSON.stringify({ result: sample("") }).length + around;
-        const result = sample(escapes ? "\0".repeat(room / 6) + "x".repeat(room % 6) : "x".repeat(room));
+        const available = SESSION_RESULT_CHARS_MAX - JSON.stringify({ result: sample("") }).length + around;
+        const result = sample(escapes ? "\0".repeat(available / 6) + "x".repeat(available % 6) : "x".repeat(available));
         const table = new MemorySessionTable();
         table.keep({ client: "c", sequence: 1 }, { ok: true, revision: 1, result: result as unknown as Result }, 0);
         const text = JSON.stringify({ result });

@@ -1,8 +1,8 @@
 /**
- * `npm run example -- NAME` plays an example: the session of its page, command by command, with its edge functions in workerd.
+ * `npm run example -- NAME` runs the shell session of an example's page, command by command, with its edge functions in workerd.
  *
- * `Q` is the address of the store: a server with empty data, started for this, or what `QUORATE_URL` says; `EDGE` is that of the edge
- * function, and `EDGE_STOCK` that of `edge-stock.ts`.
+ * `Q` is the address of the store: `QUORATE_URL`, or else a new, empty server. `EDGE` is the address of the edge function, and `EDGE_STOCK`
+ * that of `edge-stock.ts`.
  */
 import { existsSync, readFileSync, readdirSync } from "node:fs";
 import { join } from "node:path";
@@ -14,7 +14,7 @@ import { blocksOf, playSession } from "./session.ts";
 const FOLDER = import.meta.dirname;
 const names = readdirSync(FOLDER).filter((name) => existsSync(join(FOLDER, name, "edge.ts")));
 
-/** @throws Error when something is not as the page says */
+/** @throws Error if a command fails, or its output differs from the page */
 async function play(name: string): Promise<void> {
   const given = process.env["QUORATE_URL"]?.replace(/\/$/, "");
   await using started = new AsyncDisposableStack();
@@ -27,8 +27,8 @@ async function play(name: string): Promise<void> {
     env[file.slice(0, -".ts".length).replace("-", "_").toUpperCase()] = worker.url;
     workers.push(worker);
   }
-  const said = Object.entries(env).map(([variable, value]) => `${variable}=${value}`);
-  show(`# ${name}: ${said.join(" ")}\n\n`);
+  const output = Object.entries(env).map(([variable, value]) => `${variable}=${value}`);
+  show(`# ${name}: ${output.join(" ")}\n\n`);
   try {
     await playSession(blocksOf(readFileSync(join(FOLDER, name, "README.md"), "utf8")), { env, show });
   } catch (error) {

@@ -1,6 +1,6 @@
 /**
- * A page's session: the commands it tells its reader to type, and what it says that they print. A block of text behind a block of commands
- * is all that those print, with `…` for what differs from time to time.
+ * The shell session of a page: its commands and their expected output. A text block after a command block is the complete output of those
+ * commands, with `…` for parts that vary.
  */
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
@@ -8,11 +8,11 @@ import { setTimeout as pause } from "node:timers/promises";
 import { atEnd } from "../../test/helpers/at-end.ts";
 
 export interface Block {
-  /** As the page has it, with its line breaks. */
+  /** As written on the page, including line breaks. */
   readonly code: string;
-  /** What all of its commands print together; undefined: the page does not say. */
+  /** Expected output of all its commands; undefined if the page shows none. */
   readonly prints: string | undefined;
-  /** Where the block begins in the page, from 1. */
+  /** Line of the page at which the block begins, counted from 1. */
   readonly line: number;
 }
 
@@ -38,43 +38,43 @@ export function commandsOf(code: string): string[] {
   return open === "" ? commands : [...commands, open];
 }
 
-/** Whether bash would not ask for more. */
+/** Whether bash considers the command complete. */
 function isWhole(command: string): boolean {
   if (command.endsWith("\\")) return false;
   if (!/[({'"`]|<<|\b(do|then|in)\b/.test(command)) return true;
   const { status, stderr } = spawnSync("bash", ["-n"], { input: command, encoding: "utf8" });
-  return status === 0 && stderr === ""; // of a text that is to follow (<<) it only warns
+  return status === 0 && stderr === ""; // an unterminated here-document (<<) causes only a warning
 }
 
-/** Whether a text is what a page says, whose `…` stands for anything. */
+/** Whether a text matches the expected output, in which `…` is a wildcard. */
 export function isAsShown(printed: string, shown: string): boolean {
   const parts = shown.split("…").map((part) => part.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&"));
   return new RegExp(`^${parts.join("[^]*?")}$`).test(printed);
 }
 
 export interface SessionOptions {
-  /** For the shell, besides this process's. */
+  /** Additional environment variables for the shell. */
   readonly env: Readonly<Record<string, string>>;
   readonly cwd?: string;
   /** Called with text for the terminal. */
   readonly show?: (text: string) => void;
   /** Typed before each block, and not shown. */
   readonly before?: (block: Block) => string;
-  /** What other terminals have said since the block began; a page shows it behind what the commands print. */
+  /** Output of other terminals since the block began. A page shows it after the output of the commands. */
   readonly otherTerminals?: () => string;
-  /** What a reader sees of a printed text. */
+  /** Converts raw output to the text that a reader sees. */
   readonly seen?: (text: string) => string;
-  /** Whether a block without a text behind it may print what it likes. Default: it prints nothing. */
+  /** Whether a block without expected output may print anything. By default, it must print nothing. */
   readonly mayPrint?: boolean;
-  /** How long one command may take. Default: as long as it takes. */
+  /** Timeout of each command. Default: none. */
   readonly commandMs?: number;
-  /** How long what goes on in the background has to print what a block shows. Default: no longer than the block's last command. */
+  /** How long to wait for expected output from background processes. Default: only until the block's last command ends. */
   readonly lateMs?: number;
 }
 
 /**
- * Types the commands into one bash, shows each with what it prints, and compares. What they leave running ends with the session.
- * @throws Error when a command fails or does not end, or a block prints something else than the page says
+ * Runs the commands in one bash, shows each with its output, and compares that with the page. Background processes end with the session.
+ * @throws Error if a command fails or times out, or the output of a block differs from the page
  */
 export async function playSession(blocks: readonly Block[], options: SessionOptions): Promise<void> {
   const { env, cwd, show = () => {}, before = () => ":", otherTerminals = () => "", seen = (text) => text, mayPrint = false } = options;
@@ -83,22 +83,22 @@ export async function playSession(blocks: readonly Block[], options: SessionOpti
     ...(cwd === undefined ? {} : { cwd }),
     env: { ...process.env, ...env },
     stdio: ["pipe", "pipe", "inherit"],
-    detached: true, // a group of its own, with all that the page starts
+    detached: true, // a separate process group, for all processes that the page starts
   });
   const endAll = (): void => endGroup(shell.pid!);
   const forget = atEnd(endAll);
   const closed = once(shell, "close");
-  shell.stdin.on("error", () => {}); // a shell that has ended at a failed command reads no further: its output tells
+  shell.stdin.on("error", () => {}); // after a failed command the shell has exited, and its output shows why
   let output = "";
   shell.stdout.setEncoding("utf8").on("data", (text: string) => (output += text));
 
-  /** @returns whether it came true before the end of the shell, and in time */
+  /** @returns whether the condition was met before the timeout and before the shell exited */
   async function until(condition: () => boolean, timeoutMs: number): Promise<boolean> {
     const endMs = performance.now() + timeoutMs;
     while (!condition() && performance.now() <= endMs) {
       if (shell.exitCode !== null) {
         endAll();
-        await closed; // what it printed is there
+        await closed; // its output has arrived
         break;
       }
       await pause(5);
@@ -106,7 +106,7 @@ export async function playSession(blocks: readonly Block[], options: SessionOpti
     return condition();
   }
 
-  /** What was printed since then, command by command, each of which ends with a NUL. */
+  /** The output since then. That of each command ends with a NUL. */
   const printedSince = (from: number, more = ""): string => {
     const texts = seen(`${output.slice(from)}\0${more}`)
       .replaceAll("\r\n", "\n")

@@ -8,7 +8,7 @@ import type { ServerProcess } from "../helpers/start-server.ts";
 import { chromiumProgram, startChromium } from "../helpers/chromium.ts";
 
 const title = `a page${chromiumProgram === undefined ? " (there is no chromium on this machine)" : ""}`;
-/** All names lead to this machine. */
+/** All host names resolve to this machine. */
 const NAMES = "--host-resolver-rules=MAP *.example 127.0.0.1, MAP *.internal 127.0.0.1";
 
 describe.skipIf(chromiumProgram === undefined)(title, () => {

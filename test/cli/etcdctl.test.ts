@@ -41,12 +41,12 @@ interface Side {
 function run({ env }: Side, text: string): Promise<string> {
   return new Promise((resolve, reject) => {
     const child = spawn("bash", ["-c", PRELUDE + text], { env: { ...process.env, ...env }, stdio: ["ignore", "pipe", "pipe"] });
-    const [out, told]: [Buffer[], Buffer[]] = [[], []];
+    const [out, errors]: [Buffer[], Buffer[]] = [[], []];
     child.stdout.on("data", (chunk: Buffer) => out.push(chunk));
-    child.stderr.on("data", (chunk: Buffer) => told.push(chunk));
+    child.stderr.on("data", (chunk: Buffer) => errors.push(chunk));
     child.once("error", reject);
     child.once("close", (code) => {
-      if (process.env["CLI_TEST_VERBOSE"] !== undefined) console.log(Buffer.concat(told).toString());
+      if (process.env["CLI_TEST_VERBOSE"] !== undefined) console.log(Buffer.concat(errors).toString());
       resolve(`${comparable(Buffer.concat(out).toString("latin1"))}ended with ${code}\n`);
     });
   });

@@ -352,7 +352,7 @@ describe("serializable reads", () => {
     expect((await kv.get(`${prefix}a`, { serializable: true }))?.value).toBe("1");
     expect(asked).toEqual([null, `${revision}`]);
     await expect(kv.get("a", { serializable: true, minRevision: revision + 1000 })).rejects.toMatchObject({ reason: "behind" });
-    // Several calls of one moment share a request.
+    // Simultaneous calls share a request.
     const revisions = await Promise.all(["b", "c"].map((key) => kv.put(prefix + key, "1")));
     await kv.get(`${prefix}b`, { serializable: true });
     expect(asked.at(-1)).toBe(`${Math.max(...revisions)}`);
@@ -449,7 +449,7 @@ describe("connect()", () => {
       return new Response("404 page not found\n", { status: 404 });
     };
     const q = connectAll({ url: "http://x", wire: etcdWire(), fetch });
-    const acts = [
+    const operations = [
       () => q.semaphore("a", 2).acquire(),
       () => q.semaphore("a", 2).tryAcquire(),
       () => q.rwlock("a").read(),
@@ -458,7 +458,7 @@ describe("connect()", () => {
       () => q.queue("a").take(),
       () => q.topic("a").publish("1"),
     ];
-    for (const act of acts) await expect(act()).rejects.toMatchObject({ reason: "unsupported" });
+    for (const operation of operations) await expect(operation()).rejects.toMatchObject({ reason: "unsupported" });
     expect(new Set(asked)).toEqual(new Set(["/v1/"]));
   });
 

@@ -48,7 +48,7 @@ async function storedWith(clockOffMs: number): Promise<readonly Record<string, s
 }
 
 test("what a client stores does not depend on its clock", async () => {
-  const right = await storedWith(10); // as good as right, and estimated in the same way as the others
+  const right = await storedWith(10); // nearly accurate, and estimated in the same way as the others
   expect(Object.keys(right[0]!).length).toBeGreaterThan(12);
   expect(await storedWith(HOUR)).toEqual(right);
   expect(await storedWith(-HOUR)).toEqual(right);

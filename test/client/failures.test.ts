@@ -1,4 +1,6 @@
-/** How calls of the client end when the store hangs, loses its replies or refuses: in time, by name, and after a limited number of requests. */
+/**
+ * When the store hangs, loses replies or refuses, client calls fail in time, with a specific error, and after a limited number of requests.
+ */
 import { describe, expect, test } from "vitest";
 import { TestStore } from "../../testing/test-store.ts";
 import {
@@ -15,7 +17,7 @@ import {
   withLock,
 } from "../../client/all.ts";
 
-/** Made while the store works, for the calls that need something. */
+/** Created while the store works, for the calls that depend on it. */
 interface Before {
   readonly hold: Hold;
   readonly shared: Hold;

@@ -152,10 +152,10 @@ describe("with three members", () => {
   test("serializable reads of a client never go back, whichever member answers", async () => {
     const writer = connect({ endpoints: cluster.urls });
     // Each call goes to the next member.
-    let turn = 0;
+    let requestCount = 0;
     const anyone = connect({
       url: "http://any",
-      fetch: (url, init) => fetch(url.replace("http://any", cluster.urls[turn++ % 3]!), init),
+      fetch: (url, init) => fetch(url.replace("http://any", cluster.urls[requestCount++ % 3]!), init),
     });
     let last = 0;
     for (let n = 0; n < 50; n++) {

@@ -1,4 +1,4 @@
-/** What a program without types can get wrong: the client refuses it by name, instead of storing or reading something else. */
+/** Mistakes of untyped programs: the client rejects them with a specific error, instead of storing or reading the wrong data. */
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { type FullClient, bytes, connect, json } from "../../client/all.ts";
 import { errAuthFailed } from "../../core/errors.ts";

@@ -1,9 +1,9 @@
-/** A protocol that a program has written itself, with all that a wire had in the first release, and nothing else. */
+/** A user-defined protocol that implements exactly the wire interface of the first release. */
 import type { QuorateError, Wire } from "../../client/client.ts";
 import { etcdWire } from "../../client/etcd.ts";
 import type { Call } from "../../client/wire.ts";
 
-/** The requests are those of etcd, which this project's server takes, too. */
+/** It sends etcd's requests, which Quorate accepts too. */
 export function ownWire(): Wire {
   const etcd = etcdWire();
   return {

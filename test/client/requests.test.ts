@@ -90,7 +90,7 @@ test("twenty concurrent clients take one request each, and none is refused below
   const taken = await store.run(Promise.all(clients.map(({ q }) => q.queue("q").take())));
   expect(taken.map(([message]) => Number(message?.value)).sort((a, b) => a - b)).toEqual(clients.map((_, n) => n));
   expect(requests() - before).toBe(20);
-  // The store takes the first message alone, and all others, which were asked for in the meantime, with one write.
+  // The store takes the first message alone, and batches all takes that arrived in the meantime into one write.
   expect(store.revision - revision).toBe(2);
   const limited = await store.run(Promise.all(clients.map(({ q }) => q.limiter("l", { limit: 20, per: "1m" }).take("me"))));
   expect(limited.every(({ ok }) => ok)).toBe(true);

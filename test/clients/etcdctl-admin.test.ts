@@ -165,7 +165,7 @@ describe.skipIf(!CAN_COMPARE)("etcdctl", () => {
         await shell.run("etcdctl alarm disarm");
         await shell.run("etcdctl put a 1");
       },
-      // Without the second flag, the history of the key would give way.
+      // Without the second flag, the history of the key would be compacted to free space.
       { flags: ["--quota-backend-bytes=1000000", "--auto-compaction-retention=0"] },
     );
     expect(shown).toContain("alarm:NOSPACE");

@@ -168,7 +168,7 @@ describe("etcdctl 3.7", () => {
     const shown = await same(async (shell) => {
       const file = `${tempDir("etcdutl")}/saved`;
       await shell.quietly("etcdctl put a 1; etcdctl put a 2; etcdctl put b x; etcdctl del b");
-      // etcd notes the version of its storage some time after it starts to serve, and names it with a snapshot only then.
+      // etcd records its storage version some time after it starts to serve, and only then reports it with a snapshot.
       await untilTrue(async () => (await shell.quietly("etcdctl endpoint status -w json")).stdout.includes('"storageVersion":"3.7'), {
         what: () => "the server names no version of its storage",
       });

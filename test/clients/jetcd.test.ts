@@ -9,7 +9,7 @@ import { SIDES, startSide } from "./sides.ts";
 
 const FOLDER = join(import.meta.dirname, "jetcd");
 
-/** @returns the paths of the libraries, or why they cannot be had here */
+/** @returns the paths of the libraries, or why they are unavailable */
 async function libraries(): Promise<string | Error> {
   const list = join(tempDir("jetcd"), "libraries");
   const pom = join(FOLDER, "pom.xml");

@@ -8,7 +8,7 @@ import { tempDir } from "../helpers/temp-dir.ts";
 import { startSide } from "./sides.ts";
 import { Transcript } from "./transcript.ts";
 
-/** Those about Go, the proxy, and parts of etcd that are built otherwise here: its file, its index and the loop that sends watch events. */
+/** Metrics about Go, the proxy, and etcd internals that differ here: its database file, its index and the loop that sends watch events. */
 const OTHERS = new RegExp(
   [
     "^(etcd_grpc_proxy_|go_|promhttp_|process_virtual_memory_max_bytes",
@@ -33,7 +33,7 @@ afterAll(() => Promise.all(servers.map((server) => server.stop())));
 /** The names of all metrics, with those of their labels. */
 async function metricsOf({ url }: ServerProcess): Promise<string[]> {
   const shell = new Transcript({ url, env: { PATH } });
-  // As root, it would put a file in the place of /dev/null.
+  // As root, it would replace /dev/null with a file.
   const saved = join(tempDir("metrics"), "saved");
   await shell.quietly(`etcdctl put a 1; etcdctl get a; etcdctl get a --rev 100; etcdctl lease grant 100; etcdctl snapshot save ${saved}`);
   const page = await (await fetch(`${url}/metrics`)).text();
@@ -63,7 +63,7 @@ test("all metrics of etcd 3.7, except for those of its internals", async (contex
 /** etcd also counts the end of a stream of requests as a message. */
 const ENDS_COUNT = /^grpc_server_msg_received_total.*"bidi_stream"/;
 
-/** What the same load has counted, without zeros. */
+/** The non-zero counts after the same load. */
 async function countsOf({ url }: ServerProcess): Promise<Record<string, number>> {
   const shell = new Transcript({ url, env: { PATH } });
   const watch = new AbortController();

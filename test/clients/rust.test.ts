@@ -8,11 +8,11 @@ import type { ServerProcess } from "../helpers/start-server.ts";
 import { SIDES, startSide } from "./sides.ts";
 
 const FOLDER = join(import.meta.dirname, "rust");
-/** Cargo keeps here what it has compiled, so that only the first run takes minutes. */
+/** Cargo's build cache, so that only the first run takes minutes. */
 const TARGET = join(tmpdir(), "quorate-rust");
 const BUILD_MS = 20 * 60_000;
 
-/** @returns the path of the program, or why it cannot be had here */
+/** @returns the path of the program, or why it is unavailable */
 async function build(): Promise<string | Error> {
   try {
     const args = ["build", "--locked", "--quiet", "--manifest-path", join(FOLDER, "Cargo.toml"), "--target-dir", TARGET];

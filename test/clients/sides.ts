@@ -66,7 +66,7 @@ export async function transcripts(
 
 /**
  * Checks that a script has the same output with both servers.
- * @param later what the installed etcd says otherwise than a later one, by which Quorate goes there
+ * @param later differences between the installed etcd and a later release, which Quorate follows
  * @returns the output
  */
 export async function expectSame(

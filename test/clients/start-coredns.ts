@@ -12,7 +12,7 @@ export interface RunningCoredns {
   readonly port: number;
 }
 
-/** @returns the path of the program, or an error that says why it cannot be had here */
+/** @returns the path of the program, or an error that explains why it is unavailable */
 export function buildCoredns(): Promise<string | Error> {
   return buildGo(".", { folder: join(import.meta.dirname, "coredns") }).catch((reason: Error) => reason);
 }

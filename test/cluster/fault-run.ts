@@ -66,7 +66,7 @@ const SINGLE_KEY_CLIENTS = 2;
  * Limit for the search of a key. It counts how often the search checks its clock instead of measuring time, so that it is the same on every
  * machine.
  */
-const SEARCH_LOOKS_MAX = 2_000;
+const SEARCH_CLOCK_READS_MAX = 2_000;
 const WATCHES: Readonly<Record<string, Wanted>> = {
   "all keys": ALL_KEYS,
   "all keys again": ALL_KEYS,
@@ -193,7 +193,7 @@ class ResumingWatches {
   readonly #cluster: Cluster;
   readonly #watches: readonly RecordedWatch[];
   #timer: NodeJS.Timeout | undefined;
-  #turn = 0;
+  #memberIndex = 0;
 
   constructor(cluster: Cluster, wanted: Readonly<Record<string, Wanted>>) {
     this.#cluster = cluster;
@@ -210,7 +210,7 @@ class ResumingWatches {
   #move(watch: RecordedWatch): void {
     watch.stop();
     const { urls } = this.#cluster;
-    watch.start(urls[++this.#turn % urls.length]!);
+    watch.start(urls[++this.#memberIndex % urls.length]!);
   }
 
   /** @param revision revision of a change that all watches receive */
@@ -256,8 +256,8 @@ function search(operations: readonly Operation[], placed: ReadonlyMap<number, Op
 }
 
 function limits(): SearchOptions {
-  let looks = 0;
-  return { now: () => ++looks, limit: SEARCH_LOOKS_MAX };
+  let clockReads = 0;
+  return { now: () => ++clockReads, limit: SEARCH_CLOCK_READS_MAX };
 }
 
 function firstKeyOf(request: Request): string {

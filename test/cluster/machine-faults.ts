@@ -10,7 +10,7 @@ const DAY_MS = 24 * 60 * MINUTE_MS;
 /** By how much a wall clock can be wrong. */
 const CLOCK_ERRORS = [0, -DAY_MS, DAY_MS, -10 * MINUTE_MS, 10 * MINUTE_MS, 2_000, -2_000];
 
-/** A member that has to end must start by itself once there is free space. */
+/** A member that had to exit must start without intervention once there is free space. */
 export async function fillDisk({ cluster, disks }: NemesisOptions, name: string): Promise<void> {
   disks.get(name)?.fill();
   await pause(3_000);

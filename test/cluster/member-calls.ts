@@ -1,4 +1,4 @@
-/** Short forms of the calls with which tests ask the members of a cluster. */
+/** Shorthands for the requests that tests send to the members of a cluster. */
 import { Agent } from "node:http";
 import type { Cluster } from "../helpers/start-cluster.ts";
 import { untilTrue } from "../helpers/until-ready.ts";

@@ -173,7 +173,7 @@ export const FAULTS = [
 ] as const;
 export type Fault = (typeof FAULTS)[number];
 
-/** The faults that can happen to a member that has no others. */
+/** The faults that apply to a single-member cluster. */
 export const FAULTS_ALONE: readonly Fault[] = [
   "kill all",
   "stop in order",

@@ -69,12 +69,12 @@ describe("locks on a cluster", () => {
 
   test.concurrent("clients of different members share one queue", async () => {
     const fences: bigint[] = [];
-    const turn = async (url: string): Promise<void> => {
+    const contend = async (url: string): Promise<void> => {
       const hold = await acquireLock(connect(url), "members", { ttl: "30s" });
       fences.push(hold.fence);
       await hold.release();
     };
-    await Promise.all(cluster.urls.map(turn));
+    await Promise.all(cluster.urls.map(contend));
     expect(fences).toHaveLength(3);
     expect(fences).toEqual(fences.toSorted((a, b) => (a < b ? -1 : 1)));
   });

@@ -11,7 +11,7 @@ import { untilTrue } from "../helpers/until-ready.ts";
 import { ask, base64 } from "./http.ts";
 
 const RESOURCE_EXHAUSTED = 8;
-/** The heap would be full before. */
+/** The heap would fill up first. */
 const KEYS_MAX = 2_000_000;
 const CONTAINER_BYTES = 300 * 2 ** 20;
 const ALL = { key: base64("k"), range_end: base64("l") };

@@ -33,7 +33,7 @@ async function everything(url: string): Promise<Kept> {
 
 test("the data of a single member from before clusters existed continues as a cluster of one, which can grow", async () => {
   const { directory, kept } = unpack("alone");
-  // The port is that of every default, so another test may have it. On Linux, each loopback address has ports of its own.
+  // This is the default port, so another test may be using it. On Linux, each loopback address has ports of its own.
   const flags = process.platform === "linux" ? ["--listen-peer-urls", "http://127.0.0.24:2380"] : [];
   for (const time of ["first", "second"]) {
     const server = await startQuorate({ dataDir: join(directory, "alone"), flags });

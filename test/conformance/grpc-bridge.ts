@@ -1,6 +1,6 @@
 /**
- * A gateway like etcd's in front of a server that is spoken to over gRPC: the recorded cases of the v3 API, which are about the gateway,
- * run over gRPC by way of it. What is no method of the API goes to the server as it came.
+ * A JSON-to-gRPC gateway like etcd's, through which the recorded cases of the v3 API run over gRPC. Requests that are not for an API method
+ * are forwarded unchanged.
  */
 import { type IncomingMessage, type Server, type ServerResponse, createServer, request as httpRequest } from "node:http";
 import type { AddressInfo } from "node:net";

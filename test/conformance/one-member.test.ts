@@ -1,4 +1,4 @@
-/** The cases recorded from etcd, on a member alone. */
+/** The cases recorded from etcd, on a single member. */
 import { testCases } from "./targets.ts";
 
 testCases(["a member alone"]);

@@ -1,4 +1,4 @@
-/** The recorded cases of one suite, asked of one running server: for the tests, and for the page of what passes on which runtime. */
+/** Runs the recorded cases of one suite against a running server. Used by the tests and for docs/compatibility.md. */
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { WAIT_TIMEOUT_MS } from "../helpers/wait-timeout.ts";
@@ -7,7 +7,7 @@ import type { ServerProcess } from "../helpers/start-server.ts";
 
 export type Suite = "v2" | "v3";
 
-/** The whole of one suite takes about a minute, since cases about expiry wait for real seconds. A busy machine takes many times as long. */
+/** A suite takes about a minute, because cases about expiry wait in real time. A busy machine takes many times as long. */
 export const SUITE_MS = 900_000;
 
 /** Cases that the bridge cannot send over gRPC: JSON that is not a message, gateway headers, and messages that share one chunk. */
@@ -32,9 +32,9 @@ export interface CaseResult {
 export interface SuiteOptions {
   readonly suite: Suite;
   readonly server: ServerProcess;
-  /** Where the cases are asked: the server, or a bridge to it. */
+  /** Target of the requests: the server, or a bridge to it. */
   readonly url: string;
-  /** Names of cases, or beginnings of names with a star. */
+  /** Case names, or prefixes followed by `*`. */
   readonly skip: readonly string[];
   /** Names of the cases to run. Default: all. */
   readonly only?: readonly string[];
@@ -47,7 +47,7 @@ export function casesOf(suite: Suite): string[] {
     .map((file) => file.slice(0, -".json".length));
 }
 
-/** @returns results by name of the case. @throws Error when the server ended meanwhile, or the runner did */
+/** @returns results by case name. @throws Error if the server or the runner exits during the run */
 export async function runCases({ suite, server, url, skip, only = [] }: SuiteOptions): Promise<ReadonlyMap<string, CaseResult>> {
   const args = [
     join(import.meta.dirname, "run.mjs"),

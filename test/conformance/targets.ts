@@ -1,8 +1,8 @@
 /**
- * The recorded cases (README.md beside this file) as tests of this project's server as real processes: a member alone, the leader of three,
- * and a follower of three; those of v3 also over gRPC, by way of a bridge. One test a case, so that a failure has the case's name.
+ * Runs the recorded cases (see README.md) against real Quorate processes: a single member, the leader of three, and a follower of three.
+ * The v3 cases also run over gRPC, through a bridge. Each case is one test, so that a failure names the case.
  *
- * `CONFORMANCE_TARGET=etcd` runs them against a real etcd instead, which shows that the cases themselves are right.
+ * `CONFORMANCE_TARGET=etcd` runs them against a real etcd instead, which validates the cases themselves.
  */
 import { beforeAll, describe, expect, test } from "vitest";
 import { Cluster } from "../helpers/start-cluster.ts";
@@ -12,12 +12,12 @@ import { peerPortFlags, startQuorate } from "../helpers/start-quorate.ts";
 import type { ServerProcess } from "../helpers/start-server.ts";
 import { type CaseResult, OF_JSON, SUITE_MS, casesOf, runCases } from "./run-suite.ts";
 
-/** Cases that are not asked of the server yet, by name or by the beginning of one, with the reason. */
+/** Skipped cases, by name or prefix, with the reason. */
 const NOT_YET: readonly { readonly name: string; readonly reason: string }[] = [];
 
-/** Cases that were recorded from a member alone and say so. */
+/** Cases whose recorded responses are specific to a single member. */
 const OF_ONE: readonly string[] = ["v2-members-list", "v3-cluster-member-list"];
-/** Cases that were recorded from a leader and say so. */
+/** Cases whose recorded responses are specific to a leader. */
 const OF_A_LEADER: readonly string[] = ["v2-stats-leader", "v2-stats-self", "v3-gateway-metrics-server"];
 
 export type Target = "a member alone" | "the leader of three" | "a follower of three" | "a member alone, over gRPC";
@@ -25,14 +25,14 @@ const OVER_GRPC: Target = "a member alone, over gRPC";
 
 interface Started {
   readonly server: ServerProcess;
-  /** Where the cases are asked. */
+  /** Target of the requests. */
   readonly url: string;
   readonly stop: () => Promise<void>;
-  /** The term in which the members of a cluster agree on a leader; 0 for a member alone. */
+  /** The term in which the members of a cluster agree on a leader; 0 for a single member. */
   readonly term: () => Promise<number>;
 }
 
-/** A member alone loses no leader. */
+/** A single member never loses its leader. */
 const alone = (): Promise<number> => Promise.resolve(0);
 
 async function startTarget(target: Target): Promise<Started> {
@@ -87,7 +87,7 @@ export function testCases(targets: readonly Target[]): void {
     (target === OVER_GRPC ? (["v3"] as const) : (["v2", "v3"] as const)).map((suite) => ({ target, suite })),
   );
   let running: readonly Promise<ReadonlyMap<string, CaseResult>>[] | undefined;
-  /** Starts all suites with the first that is asked for; a failure shows in each suite's hook. */
+  /** The first suite that runs starts all of them. A failure is reported by each suite's hook. */
   const outcome = (nth: number): Promise<ReadonlyMap<string, CaseResult>> => {
     if (running === undefined) {
       running = suites.map(({ suite, target }) => runSuite(suite, target));

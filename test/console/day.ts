@@ -1,10 +1,10 @@
-/** The work of a day without the shell: the timeline, schedules, single messages, backups and merges. */
+/** Routine operations in the console: the timeline, schedules, single messages, backups and merges. */
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import { connectAll } from "../../client/all.ts";
 import type { ConsoleLab } from "./lab.ts";
 
-/** Names that could change a page or leave their place in it. */
+/** Names that could inject markup or escape from their context. */
 const HURTING = ["a / b", "<script>alert(1)</script>", "👩‍💻", "שלום עולם", "\u202egpj.exe", "x".repeat(80)];
 
 export function daySuite(lab: () => ConsoleLab): void {

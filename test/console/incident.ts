@@ -3,7 +3,7 @@ import { readFile } from "node:fs/promises";
 import { describe, expect, test } from "vitest";
 import type { ConsoleLab } from "./lab.ts";
 
-/** Names that hurt. */
+/** Names that are hard to display safely. */
 export const NAMES = ["<script>alert(1)</script>", "a/b c", "👩‍💻", "שלום עולם", "x".repeat(1_000)];
 
 export function incidentSuite(lab: () => ConsoleLab): void {

@@ -52,7 +52,7 @@ describe.skipIf(chromiumProgram === undefined)("with a keyboard", () => {
     await lab?.stop();
   });
 
-  /** Numbers what can be used in the page, to recognise it. */
+  /** Numbers the interactive elements of the page, to identify them later. */
   const number = (): Promise<number> =>
     lab.page.evaluate((usable) => {
       const all = [...document.querySelectorAll<HTMLElement>(`main :is(${usable})`)].filter((one) => one.checkVisibility());
@@ -60,7 +60,7 @@ describe.skipIf(chromiumProgram === undefined)("with a keyboard", () => {
       return all.length;
     }, USABLE);
 
-  /** Notes in the page, whenever an element gets the focus, whether it is the next one then. A page can get more while it is used. */
+  /** Records on each focus change whether the element is the next one in order. A page can gain elements while it is used. */
   const noteSteps = (): Promise<void> =>
     lab.page.evaluate((usable) => {
       let before: EventTarget | null = null;
@@ -74,7 +74,7 @@ describe.skipIf(chromiumProgram === undefined)("with a keyboard", () => {
       });
     }, USABLE);
 
-  /** Number of the element that has the focus, and whether one sees that it has. */
+  /** Number of the focused element, and whether its focus is visible. */
   const focused = () =>
     lab.page.evaluate(() => {
       const element = document.activeElement as HTMLElement;
@@ -132,7 +132,7 @@ describe.skipIf(chromiumProgram === undefined)("with a keyboard", () => {
     const { page } = lab;
     const ids: string[] = [];
     let direction = 1;
-    // Each has little of its time left, so the page asks again soon.
+    // Each expires soon, so the page polls again soon.
     await page.route("**/v3/lease/timetolive", (route) => {
       const { ID } = route.request().postDataJSON() as { readonly ID: string };
       if (!ids.includes(ID)) ids.push(ID);

@@ -91,7 +91,7 @@ export function longValuesSuite(lab: () => ConsoleLab, violations: (...rules: st
       await open("long/typed", text);
       await page.keyboard.type("a"); // the first letter creates the draft
       await lab().button("Discard").waitFor();
-      // Counts what is done with large texts.
+      // Counts operations on large strings.
       await page.evaluate((large) => {
         const counts: string[] = [];
         Object.assign(globalThis, { counts });

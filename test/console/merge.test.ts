@@ -28,9 +28,9 @@ test("the result equals one side if the other is unchanged, or if all conflicts 
       expect(merged(base, mine, base)).toBe(mine);
       expect(merged(base, base, theirs)).toBe(theirs);
       expect(merged(base, mine, mine)).toBe(mine);
-      const [pieces, other] = [merge(base, mine, theirs)!, merge(base, theirs, mine)!];
-      const flipped = other.map((piece) => (isConflict(piece) ? { mine: piece.theirs, theirs: piece.mine } : piece));
-      expect(pieces).toEqual(flipped);
+      const [chunks, other] = [merge(base, mine, theirs)!, merge(base, theirs, mine)!];
+      const flipped = other.map((chunk) => (isConflict(chunk) ? { mine: chunk.theirs, theirs: chunk.mine } : chunk));
+      expect(chunks).toEqual(flipped);
     }),
   );
 });

@@ -1,4 +1,4 @@
-/** The time machine: earlier states, what has changed since, and the way back. */
+/** Browsing history: earlier states, the changes since then, and undoing them. */
 import { describe, expect, test } from "vitest";
 import { NAMES } from "./incident.ts";
 import type { ConsoleLab } from "./lab.ts";

@@ -109,7 +109,7 @@ export function recipesSuite(lab: () => ConsoleLab): void {
         page.locator(`[data-line="${line}"] tr[data-place=${place}][data-session="${hex(session)}"]`);
       await q.lock("first", { session: one, owner: "ann" });
       await q.lock("second/é", { session: two, owner: "bob" });
-      const office = await q.election("office").campaign("10.0.0.9", { session: one });
+      const leadership = await q.election("office").campaign("10.0.0.9", { session: one });
       await lab().open("locks");
       await row("locks/first", "holder", one).getByText("ann").waitFor();
       await row("elections/office", "holder", one).getByText("10.0.0.9").waitFor();
@@ -120,7 +120,7 @@ export function recipesSuite(lab: () => ConsoleLab): void {
       await row("locks/second/é", "waiting", one).waitFor();
       await page.getByText("Deadlock.").waitFor();
       await page.getByText("bob is waiting for first, held by ann").waitFor();
-      await office.resign();
+      await leadership.resign();
       await page.locator('[data-line="elections/office"]').waitFor({ state: "detached" });
       await lab().confirm(lab().button("End session …", row("locks/first", "holder", one)), "End session");
       await row("locks/first", "holder", two).waitFor();

@@ -1,4 +1,4 @@
-/** Tabs of one browser, of which one asks for all. Node.js has the same channels between its threads as browsers have between tabs. */
+/** One tab of a browser polls on behalf of all. Node.js has the same channels between its threads as browsers have between tabs. */
 import { afterEach, expect, test } from "vitest";
 import { SharedPoll } from "../../console/parts/shared-poll.ts";
 
@@ -18,7 +18,7 @@ const mustNotAsk = () => Promise.reject(new Error("asked, although another tab d
 
 test("the first tab polls and shares its responses, and the others poll once it stops", async () => {
   const [first, second] = [open(1), open(2)];
-  // Each tab asks until it hears an older one.
+  // Each tab polls until it gets a message from an older one.
   const both = async () => [await first.get("all", says("a"), signal), await second.get("all", says("second"), signal)];
   await expect.poll(both).toEqual(["a", "a"]);
   for (const text of ["b", "c"]) {

@@ -224,9 +224,9 @@ export function truthSuite(lab: () => ConsoleLab): void {
     test("tabs beyond the browser's connection limit are all live, and one polls for all", async () => {
       const { page } = lab();
       await lab().put("tabs/now", "0");
-      await page.goto("about:blank"); // it was opened first, so it would ask for the others
+      await page.goto("about:blank"); // it was opened first, so it would poll for the others
       const tabs = await Promise.all(Array.from({ length: TABS }, () => page.context().newPage()));
-      /** Number of times that each tab asked who responds. */
+      /** Number of times that each tab polled the members. */
       const asked = tabs.map(() => 0);
       for (const [at, tab] of tabs.entries()) {
         tab.on("request", (request) => void (request.url().includes("/cluster/member/list") && asked[at]!++));
@@ -246,7 +246,7 @@ export function truthSuite(lab: () => ConsoleLab): void {
       const before = [...asked];
       const since = (): number[] => asked.map((count, at) => count - before[at]!);
       await expect.poll(() => Math.max(...since())).toBeGreaterThanOrEqual(LOOKS);
-      // If each tab asked for itself, all would have asked about as often. On a busy machine, a few ask when they have not heard for long.
+      // If each tab polled for itself, the counts would be about equal. On a busy machine, a few poll after a long time without updates.
       expect(since().reduce((sum, count) => sum + count)).toBeLessThan((LOOKS * TABS) / 2);
       await Promise.all(tabs.map((tab) => tab.close()));
     });

@@ -13,7 +13,7 @@ import type { ServerProcess } from "../helpers/start-server.ts";
 type Json = Readonly<Record<string, unknown>>;
 
 const CALLERS = ["nobody", "user"] as const;
-/** Leases by the right of the user to their keys. The last one has none, and there is none with the number after it. */
+/** Leases by the user's permission for their keys. The last one has none, and no lease has the ID after it. */
 const LEASES = { readwrite: 11, read: 12, none: 13, empty: 14 };
 const IDS = [...Object.values(LEASES), 15];
 

@@ -22,7 +22,7 @@ const MAX_REQUEST_BYTES = 1_572_864;
  */
 export const GROWTH_BYTES_MAX = 1_000 * 1024 * 1024;
 /** Interval at which memory is measured during an attack. */
-const LOOK_MS = 100;
+const SAMPLE_MS = 100;
 /** Timeout of the normal client after an attack. The machine may be busy. */
 const SERVED_MS = 20_000;
 
@@ -64,7 +64,7 @@ export async function fuzz({ seed, first, more, onAttack = () => {} }: FuzzOptio
     await isServed(server);
     const before = residentBytes(server) ?? 0;
     const look = (): void => void (growthBytes = Math.max(growthBytes, (residentBytes(server) ?? 0) - before));
-    looking = setInterval(look, LOOK_MS);
+    looking = setInterval(look, SAMPLE_MS);
     const once = async (attack: Attack): Promise<void> => {
       try {
         const sent = await attack.run(target, random);

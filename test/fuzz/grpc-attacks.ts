@@ -100,7 +100,7 @@ const cutOff = calls("truncated messages", 6, 8, async (client, random) => {
   expectStatus(await outcomeOf(client, RANGE, body), INTERNAL, () => `a message truncated to ${body.toString("hex")}`);
 });
 
-const pieces = calls("messages in pieces", 6, 8, async (client, random) => {
+const chunked = calls("messages in pieces", 6, 8, async (client, random) => {
   const call = client.call(RANGE);
   const whole = grpcFrame(REQUEST);
   for (let at = 0; at < whole.length;) {
@@ -205,7 +205,7 @@ export const GRPC_ATTACKS: readonly Attack[] = [
   randomBodies,
   tooLong,
   cutOff,
-  pieces,
+  chunked,
   bombs,
   manyPacked,
   badCompression,

@@ -72,7 +72,7 @@ interface Damage {
   readonly to: (files: MemoryFiles) => void;
 }
 
-/** The same log without the segment that was prepared in advance, because the process was killed before. */
+/** The same log without the preallocated segment, as if the process was killed before it created that. */
 export function withoutSpare({ files, ...log }: WrittenLog): WrittenLog {
   const less = files.copy();
   less.delete(segmentsOf(less).at(-1)!);
@@ -90,7 +90,7 @@ function segmentsOf(files: MemoryFiles): string[] {
   return files.paths().filter((path) => path.endsWith(".log"));
 }
 
-/** All ways to damage the file at `path`. Of unused space, each sector has the same few, near its borders. */
+/** All ways to damage the file at `path`. In unused space, only a few positions near the borders of each sector are damaged. */
 function* damagesOf({ files, isOfFirstRelease }: WrittenLog, path: string): Generator<Damage> {
   const content = files.content(path);
   const used = content.findLastIndex((byte) => byte !== 0) + 1;
@@ -119,7 +119,7 @@ function* damagesOf({ files, isOfFirstRelease }: WrittenLog, path: string): Gene
   }
 }
 
-/** @returns what a start does wrong, or undefined; and whether it serves */
+/** @returns the violation at startup, or undefined; and whether the member serves */
 async function start(files: MemoryFiles, { entries }: WrittenLog): Promise<{ fault?: string; serves: boolean }> {
   const storage = open(files);
   let recovered: Recovered;

@@ -1,4 +1,4 @@
-/** A promise that a test settles. The core's library of types has no `Promise.withResolvers`. */
+/** A promise that a test settles. The core's TypeScript `lib` has no `Promise.withResolvers`. */
 
 export interface Gate {
   readonly promise: Promise<void>;

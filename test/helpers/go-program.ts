@@ -1,6 +1,6 @@
 /**
- * Programs and tests in Go: ours in `test/go`, and etcd 3.7 with its tools, which Debian does not have. They are built when they are first
- * needed, from modules of the public proxy. Go keeps what it has compiled.
+ * Go programs and tests: ours in `test/go`, and etcd 3.7 with its tools, which Debian lacks. They are built on first use, from modules of
+ * the public proxy. Go caches the results.
  */
 import { spawn } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
@@ -23,11 +23,11 @@ export const GO_BUILD_MS = 30 * 60_000;
 const built = new Map<string, Promise<string>>();
 
 /**
- * Builds something once.
+ * Builds a package once.
  * @param source a package, such as `./load`
- * @param folder of the module that names its dependencies
+ * @param folder of the module that declares its dependencies
  * @returns the path of the program
- * @throws Error that says why it cannot be had here, such as that Go is not installed
+ * @throws Error that explains why it is unavailable, for example because Go is not installed
  */
 export function buildGo(source: string, { folder = GO_FOLDER, tests = false } = {}): Promise<string> {
   const path = join(tempDir("go"), basename(join(folder, source)));
@@ -44,7 +44,7 @@ export function etcdProgram(name: keyof typeof OF_ETCD): Promise<string> {
   return once(name, () => (existsSync(path) ? Promise.resolve(path) : build()));
 }
 
-/** Compiling takes longer than the tests, so nothing is made for debuggers. Only what benchmarks use needs inlining, for its full speed. */
+/** Compiling takes longer than the tests, so debug information is omitted. Only programs for benchmarks need inlining. */
 function flagsIn(folder: string): string[] {
   return [`-gcflags=all=-dwarf=false${folder === GO_FOLDER ? "" : " -l"}`, "-ldflags=-w"];
 }
@@ -55,7 +55,7 @@ function once(name: string, build: () => Promise<string>): Promise<string> {
   return program;
 }
 
-/** Runs Go in the folder of a module. @returns what it prints @throws Error with the end of its complaint */
+/** Runs Go in the folder of a module. @returns its output @throws Error with the end of its error output */
 export async function go(folder: string, args: readonly string[]): Promise<string> {
   const { code, stdout, stderr } = await run("go", args, { cwd: folder, env: { GOGC: "400" } }); // the compiler is a tenth quicker
   if (code !== 0) throw new Error(`go ${args.join(" ")}: ${stderr.trim().split("\n").slice(-3).join("\n")}`);
@@ -66,7 +66,7 @@ export interface GoResults {
   readonly passed: readonly string[];
   readonly failed: readonly string[];
   readonly skipped: readonly string[];
-  /** All that the tests printed. */
+  /** The complete output of the tests. */
   readonly output: string;
 }
 
@@ -81,11 +81,11 @@ export async function runGoTests(program: string, args: readonly string[], optio
   const output = stdout + stderr;
   const of = (mark: string): string[] => [...output.matchAll(new RegExp(`^--- ${mark}: (\\S+)`, "gm"))].map(([, name]) => name!);
   const failed = of("FAIL");
-  // A panic ends all of them, and names none.
+  // A panic aborts all tests without naming one.
   return { passed: of("PASS"), failed: code !== 0 && failed.length === 0 ? ["the program"] : failed, skipped: of("SKIP"), output };
 }
 
-/** Runs a command, whose own processes end with it. */
+/** Runs a command, and kills its child processes when it exits. */
 function run(
   command: string,
   args: readonly string[],

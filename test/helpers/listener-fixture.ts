@@ -22,7 +22,7 @@ import { IterationCounter } from "./iteration-counter.ts";
 import { untilTrue } from "./until-ready.ts";
 import { nodeScheduler } from "../../runtime-node/timing.ts";
 
-/** Makes a request one that Node's server handles; see fast-path-request.ts. */
+/** Forces a request off the fast path, to Node's server; see fast-path-request.ts. */
 export const UNUSUAL = "Trailer: a\r\n";
 export const HEAD = "Host: x\r\n";
 export const BODY_MAX = 10_000;

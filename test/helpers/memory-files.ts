@@ -95,7 +95,7 @@ export class MemoryFiles implements FileSystem {
     return () => {};
   }
 
-  /** Makes the content of a file changeable, with this length. */
+  /** Returns a writable buffer of this length with the file's content. */
   #resize(path: string, length: number): void {
     const before = this.content(path);
     if (this.#own.has(path) && before.length === length) return;

@@ -1,10 +1,10 @@
-/** A control group of the system that limits the memory of servers, as containers do. Needs Linux and root. */
+/** A cgroup that limits the memory of servers, as containers do. Needs Linux and root. */
 import { mkdirSync, rmdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { atEnd } from "./at-end.ts";
 import { tempDir } from "./temp-dir.ts";
 
-/** Where the limit is, in version 1 and 2 of control groups. */
+/** Location of the limit in cgroup v1 and v2. */
 const LIMITS = [
   ["/sys/fs/cgroup/memory", "memory.limit_in_bytes"],
   ["/sys/fs/cgroup", "memory.max"],

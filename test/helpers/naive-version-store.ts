@@ -216,7 +216,7 @@ export class NaiveVersionStore implements VersionStore {
         return reverse ? found.reverse() : found;
       },
       *count(range) {
-        yield; // as a store does that has much to count
+        yield; // as a real store does for a large count
         return kvs.filter((kv) => inside(kv.key, range)).length;
       },
       counted: () => {},

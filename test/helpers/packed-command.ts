@@ -1,6 +1,6 @@
 /**
- * Runs before every suite but the quick one. They start hundreds of servers, and one from the package needs a third less processor time for that.
- * It is also what people install; the quick suite runs the sources.
+ * Runs before every suite but the quick one. They start hundreds of servers, and the packaged server needs a third less CPU time to start.
+ * It is also what users install; the quick suite runs the sources.
  */
 import { execFileSync } from "node:child_process";
 import { cpSync, readFileSync, symlinkSync } from "node:fs";

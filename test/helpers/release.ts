@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { PROJECT_ROOT } from "./start-quorate.ts";
 import { tempDir } from "./temp-dir.ts";
 
-/** The first release. What its members have stored must mean the same for ever. */
+/** The first release. Data stored by its members must keep its meaning in all later releases. */
 export const FIRST_RELEASE = "c2d043e";
 
 /**

@@ -33,17 +33,17 @@ class Inode {
   /** Sectors written since the last sync. */
   dirty = new Set<number>();
   /** Begins with `cache`, and continues with zeros, so that a file can grow in small steps without being copied each time. */
-  #room: Buffer = this.cache;
+  #backing: Buffer = this.cache;
 
   /** Makes the file at least this long. */
   grow(length: number): void {
     if (length <= this.cache.length) return;
-    const isRoom = this.cache.buffer === this.#room.buffer && this.cache.byteOffset === this.#room.byteOffset;
-    if (!isRoom || length > this.#room.length) {
-      this.#room = Buffer.alloc(isRoom ? 2 * length : length);
-      this.cache.copy(this.#room);
+    const isBacked = this.cache.buffer === this.#backing.buffer && this.cache.byteOffset === this.#backing.byteOffset;
+    if (!isBacked || length > this.#backing.length) {
+      this.#backing = Buffer.alloc(isBacked ? 2 * length : length);
+      this.cache.copy(this.#backing);
     }
-    this.cache = this.#room.subarray(0, length);
+    this.cache = this.#backing.subarray(0, length);
   }
 
   sync(): void {

@@ -1,7 +1,7 @@
-/** Takes a snapshot apart and puts it together again, to change what is in it. */
+/** Splits a snapshot into frames and reassembles it, so that tests can modify its content. */
 import { crc32 } from "../../core/bytes/crc32.ts";
 
-/** Copies of the frames of a snapshot, each with its head. */
+/** Copies of the frames of a snapshot, including their headers. */
 export function framesOf(data: Uint8Array): Uint8Array[] {
   const frames: Uint8Array[] = [];
   for (let at = 0; at < data.length; at += frames.at(-1)!.length) {

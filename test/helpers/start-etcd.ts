@@ -5,7 +5,7 @@ import { startServer, type ServerProcess } from "./start-server.ts";
 import { tempDir } from "./temp-dir.ts";
 
 export interface EtcdOptions {
-  /** Default: the installed one, which is of 3.4 on Debian. that of `etcdProgram` is of 3.7. */
+  /** Default: the installed etcd, which is 3.4 on Debian. `etcdProgram` builds 3.7. */
   readonly program?: string;
   /** Default: a new temporary directory. */
   readonly dataDir?: string;

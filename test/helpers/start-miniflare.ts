@@ -1,4 +1,4 @@
-/** Workers in miniflare, as their authors develop them. */
+/** Runs Workers in miniflare, as in local development. */
 import type { Miniflare } from "miniflare";
 import { type MiniflareOptions, startMiniflare as start } from "../../runtime-worker/local/miniflare.ts";
 import type { ServerProcess } from "./start-server.ts";
@@ -9,7 +9,7 @@ export function startMiniflare({ directory, ...options }: Partial<MiniflareOptio
   return start({ ...options, directory: directory ?? tempDir("miniflare"), isDurable: directory !== undefined });
 }
 
-/** Starts this project's Worker for requests over the network. It answers everybody. */
+/** Starts this project's Worker for requests over the network, without authentication. */
 export async function serveMiniflare(vars: Readonly<Record<string, string>> = {}): Promise<Pick<ServerProcess, "url" | "output" | "stop">> {
   let output = "";
   const worker = await startMiniflare({ vars: { OPEN: "true", ...vars }, onOutput: (text) => void (output += text) });

@@ -8,7 +8,7 @@ import { tempDir } from "./temp-dir.ts";
 export const PROJECT_ROOT = join(import.meta.dirname, "..", "..");
 
 const SOURCE_SCRIPT = join(PROJECT_ROOT, "runtime-node", "quorate.js");
-/** The `quorate` command, for every runtime: the sources of this clone, or what packed-command.ts has made of them. */
+/** The `quorate` command, for every runtime: the sources of this clone, or the package that packed-command.ts has built. */
 export const QUORATE_SCRIPT = process.env["QUORATE_TEST_SCRIPT"] ?? SOURCE_SCRIPT;
 
 export interface QuorateOptions {
@@ -48,10 +48,7 @@ export async function startQuorate(options: QuorateOptions = {}): Promise<Server
   });
 }
 
-/**
- * Flags that give a server its own port for peers. A member that other members are added to listens on 2380 by default, which only one
- * server of a machine can have.
- */
+/** Flags that give a server its own peer port. Once members are added, it listens on 2380 by default, which only one server can use. */
 export async function peerPortFlags(): Promise<readonly string[]> {
   return ["--listen-peer-urls", `http://127.0.0.1:${await freePort()}`];
 }

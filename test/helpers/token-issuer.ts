@@ -9,7 +9,7 @@ interface Pair {
   readonly published: JWK;
 }
 
-/** What is not as the issuer does it. */
+/** Deviations from the issuer's normal behaviour. */
 export interface Signing {
   readonly algorithm?: string;
   readonly key?: CryptoKey | Uint8Array;

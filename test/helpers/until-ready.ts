@@ -3,8 +3,8 @@ import { request } from "node:http";
 import { WAIT_TIMEOUT_MS } from "./wait-timeout.ts";
 
 /**
- * Shortest interval between attempts, and the part of the time so far that it grows to. Callers also measure how long a server takes to
- * become ready, to about one percent. Each attempt takes time from a server that is still starting.
+ * Minimum interval between attempts, and the fraction of the elapsed time that it grows to. Callers also measure the startup time, to about
+ * one percent. Each attempt slows down a server that is still starting.
  */
 const POLL_MS = 2;
 const POLL_SHARE = 0.01;

@@ -7,9 +7,9 @@ import { WatchTruth, checkWatch, truthOf } from "./watch-check.ts";
 import { checkWitness } from "./witness-check.ts";
 
 const SEEDS = Array.from({ length: 100 }, (_, at) => at + 1);
-let looks = 0;
+let clockReads = 0;
 /** The limit counts checks of the clock instead of time, so that the result does not depend on the speed of the machine. */
-const LIMIT = { now: () => ++looks, limit: 5_000 };
+const LIMIT = { now: () => ++clockReads, limit: 5_000 };
 
 const several = (seed: number) => generateHistory({ seed, operations: 120, clients: 6, keys: ["a", "b", "c"] });
 const single = (seed: number) => generateHistory({ seed, operations: 40, clients: 5, keys: ["a"], singleKey: true, lost: 10 });

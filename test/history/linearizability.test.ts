@@ -3,9 +3,9 @@ import { describe, expect, test } from "vitest";
 import type { KeyValue, Operation, Request, Response } from "./history.ts";
 import { checkLinearizable, partitionByKey, searchRegister } from "./linearizability.ts";
 
-let looks = 0;
+let clockReads = 0;
 /** The limit counts checks of the clock instead of time, so that the result does not depend on the speed of the machine. */
-const LIMIT = { now: () => ++looks, limit: 1_000 };
+const LIMIT = { now: () => ++clockReads, limit: 1_000 };
 const op = (call: number, returned: number | null, request: Request, response: Response | null): Operation => ({
   client: "c",
   call,

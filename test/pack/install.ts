@@ -26,7 +26,7 @@ function npm(cwd: string, ...args: string[]): string {
   return execFileSync("npm", args, { cwd, encoding: "utf8", env: SHELL, stdio: ["ignore", "pipe", "pipe"] });
 }
 
-/** Returns a function that does the work at its first call, and returns that result ever after. */
+/** Returns a function that does the work at its first call, and caches the result. */
 function once<T>(work: () => T): () => T {
   let result: T | undefined;
   return () => (result ??= work());
@@ -87,7 +87,7 @@ export function expectTypes(folder: string, name: string, entries: readonly stri
   expect(entries.length).toBeGreaterThan(3);
   const lines = entries.map((entry, n) => `export * as entry${n} from "${name}${entry.slice(1)}";`);
   writeFileSync(join(folder, "entries.mts"), [...lines, wrong].join("\n"));
-  writeFileSync(join(folder, "one.mts"), lines[0]!); // each entry has to bring what it needs
+  writeFileSync(join(folder, "one.mts"), lines[0]!); // each entry must include its own type dependencies
   for (const at of [PROJECT_ROOT, toolsFolder()]) {
     for (const mode of [["esnext", "--moduleResolution", "bundler"], ["node16"], ["nodenext"]]) {
       // The older compiler takes most of the time.

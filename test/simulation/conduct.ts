@@ -1,8 +1,8 @@
 /**
- * Checks that a healthy cluster stays as it is, and that it can do without any one of its members.
+ * Checks that a healthy cluster is stable, and that it tolerates the loss of any one member.
  *
- * A cluster can be safe and still be of little use: because its members disturb each other with elections, or because a leader that has lost
- * its disk or its peers never gives way. After the faults of a run, one such situation is tried, with a quick network and quick disks.
+ * A cluster can be safe and still be of little use: because its members disrupt each other with elections, or because a leader that has
+ * lost its disk or its peers never steps down. After the faults of a run, one such situation is tested, with a fast network and fast disks.
  */
 import { membersOf } from "../../core/raft/config-change.ts";
 import type { Config, NodeId } from "../../core/raft/types.ts";
@@ -28,7 +28,7 @@ export class Conduct {
   run(): void {
     const simulation = this.#simulation;
     simulation.swarm = { ...simulation.swarm, delayMean: 5, diskMean: 1, lazy: 0, writesPerTick: 0.5 };
-    this.#pass(2); // until messages of slower times have arrived
+    this.#pass(2); // until earlier, delayed messages have arrived
     const leader = simulation.leader();
     const config = leader?.node?.inspect().configs.at(-1)?.config;
     if (leader === undefined || config === undefined) return;
@@ -90,7 +90,7 @@ export class Conduct {
     this.#until(`${to} leads`, 3, () => this.#simulation.leader()?.id === to);
   }
 
-  /** Without a majority, a leader must give up (§6.2), and the others elect another one. */
+  /** Without a majority, a leader must step down (§6.2), and the others elect another one. */
   #isCutOff(leader: Host): void {
     const { network, swarm } = this.#simulation;
     this.#simulation.count("conduct: leader cut off");

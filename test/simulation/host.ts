@@ -163,7 +163,7 @@ export class Host {
     this.#copy = null;
   }
 
-  /** Tells this process that another one has acted as the same member, and may have promised something else. */
+  /** Notifies this process that another one has run as the same member, and may have promised something else. */
   displace(): void {
     this.isDisplaced = true;
     this.input((node) => node.displaced());

@@ -349,7 +349,7 @@ describe.skipIf(!hasOpenssl())("--auto-tls", () => {
   });
 
   test("the suggested command includes the certificate, and a client certificate if one is required", async () => {
-    const greetingWith = async (...flags: string[]): Promise<string> => {
+    const clientHelloWith = async (...flags: string[]): Promise<string> => {
       const port = await freePort();
       const process = await startQuorate({
         port,
@@ -360,8 +360,8 @@ describe.skipIf(!hasOpenssl())("--auto-tls", () => {
       await untilTrue(() => process.output().includes("Console: "), { what: process.output });
       return process.output().replaceAll(process.dataDir, "DIR");
     };
-    expect(await greetingWith("--auto-tls")).toContain("Try: curl --cacert DIR/fixtures/client/cert.pem https://");
-    expect(await greetingWith(...withCertificate(), ...withAuthority())).toContain(
+    expect(await clientHelloWith("--auto-tls")).toContain("Try: curl --cacert DIR/fixtures/client/cert.pem https://");
+    expect(await clientHelloWith(...withCertificate(), ...withAuthority())).toContain(
       "--cacert CA.pem --cert CLIENT.pem --key CLIENT.key https://",
     );
   });

@@ -14,19 +14,19 @@ afterAll(() => server.stop());
 const ask = asking(() => server);
 
 test("a page of keys ends early if their values are large", async () => {
-  const roomy = await startQuorate();
-  const askRoomy = asking(() => roomy);
+  const largeServer = await startQuorate();
+  const requestLarge = asking(() => largeServer);
   const value = "v".repeat(1024 * 1024);
-  for (const key of ["a", "b", "c", "d", "e"]) await askRoomy("PUT", `/v1/kv/large/${key}`, { body: value });
+  for (const key of ["a", "b", "c", "d", "e"]) await requestLarge("PUT", `/v1/kv/large/${key}`, { body: value });
   const pages: string[] = [];
   for (let cursor: string | undefined = ""; cursor !== undefined;) {
-    const { json: page } = await askRoomy("GET", `/v1/kv/large/?prefix${cursor && `&cursor=${cursor}`}`);
+    const { json: page } = await requestLarge("GET", `/v1/kv/large/?prefix${cursor && `&cursor=${cursor}`}`);
     const { kvs, count, cursor: next } = page as { kvs: { key: string }[]; count: number; cursor?: string };
     pages.push(`${kvs.map(({ key }) => key.slice(-1)).join("")} of ${count}`);
     cursor = next;
   }
   expect(pages).toEqual(["abcd of 5", "e of 5"]);
-  await roomy.stop();
+  await largeServer.stop();
 });
 
 /** Answered before the body is sent. */

@@ -53,8 +53,8 @@ export async function acknowledgeAll(
   { signal }: CallOptions = {},
 ): Promise<void> {
   const all = receipts.map((receipt) => useOf(context, name, receipt));
-  const acts = all.map((used): Operation => ({ op: "txn", ...acknowledgement(name, used) }));
-  const { responses } = await commit(context, txnOf([], acts), { signal });
+  const operations = all.map((used): Operation => ({ op: "txn", ...acknowledgement(name, used) }));
+  const { responses } = await commit(context, txnOf([], operations), { signal });
   const late: string[] = [];
   for (const [at, receipt] of receipts.entries()) {
     if (!(await isAcknowledged(context, name, all[at]!, responses[at] as TxnResult, { signal }))) late.push(receipt);

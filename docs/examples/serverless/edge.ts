@@ -1,9 +1,9 @@
-/** Tells how many pieces of an article are left, and what one costs. Both are known by others, which are found with one request. */
+/** Returns the stock and the price of an article. They come from two other services, which are looked up with one request. */
 import { type Instance, instanceUrl } from "quorate/client";
 
 export default {
   async fetch(request: Request, env: { readonly QUORATE_URL: string }): Promise<Response> {
-    // `cf` lets Cloudflare's cache answer. It keeps the list for as long as the store says, and asks again behind the scenes.
+    // `cf` enables Cloudflare's cache, which keeps the list for as long as the store allows, and revalidates it in the background.
     const options = { cf: { cacheEverything: true } } as RequestInit;
     const found = await fetch(`${env.QUORATE_URL}/v1/services?status=passing`, options);
     if (!found.ok) return new Response("the store does not answer\n", { status: 503 });

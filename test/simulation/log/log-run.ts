@@ -27,7 +27,7 @@ const VALUE_BYTES = [5, 100, 400, 3000] as const;
 /** Number of writes in progress, as in the Raft core. */
 const PENDING_MAX = 4;
 
-/** What each run draws, so that no fault hides another. */
+/** Options drawn for each run, so that no fault hides another. */
 interface Mix {
   readonly segmentBytes: number;
   readonly valueBytes: number;

@@ -13,7 +13,7 @@ import { demand } from "../violation.ts";
  * Limit for the search of a key. It counts how often the search checks its clock instead of measuring time, so that a run is the same on
  * every machine. Most keys need far less.
  */
-const LOOKS_MAX = 200;
+const CLOCK_READS_MAX = 200;
 
 /** The parts of a key-value pair that the simulated clients keep. */
 export type FoundWhole = Found & { readonly createRevision: number };
@@ -65,8 +65,8 @@ export class BlackBox {
 }
 
 function limits(): SearchOptions {
-  let looks = 0;
-  return { now: () => ++looks, limit: LOOKS_MAX };
+  let clockReads = 0;
+  return { now: () => ++clockReads, limit: CLOCK_READS_MAX };
 }
 
 /**

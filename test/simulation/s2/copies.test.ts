@@ -1,6 +1,6 @@
 /**
- * Copies of disks (trap T29): a copied member votes only when it knows again what was committed, moving members needs no help, and no
- * acknowledged write disappears without a word.
+ * Copies of disks (trap T29): a copied member votes only after it has recovered the committed entries, moving members needs no
+ * intervention, and no acknowledged write is silently lost.
  */
 import { afterEach, expect, test } from "vitest";
 import type { SimulatedDisk } from "../../helpers/simulated-disk.ts";

@@ -45,7 +45,7 @@ interface Snapshot {
   readonly chunks: readonly Uint8Array[];
 }
 
-/** What each run draws, so that one kind of step does not hide another. */
+/** Options drawn for each run, so that one kind of step does not hide another. */
 interface Mix {
   readonly sessions: boolean;
   readonly alarms: boolean;

@@ -1,6 +1,6 @@
 /**
- * Uses all that a store can do, with few names and tiny limits, so that its invariants have many occasions to break. Whether the answers are
- * right is checked elsewhere: see store-run.ts.
+ * Exercises every feature of a store, with few names and tiny limits, so that invariants are likely to break. store-run.ts checks whether
+ * the responses are correct.
  */
 import type * as errorsModule from "../../../core/errors.ts";
 import type * as invariantModule from "../../../core/invariant.ts";
@@ -67,7 +67,7 @@ function rangeOf(key: string, end = "", more: Partial<RangeRequest> = {}): Range
   return { ...plainRange(key as Bytes, end as Bytes), ...more };
 }
 
-/** Plays one run. The same seed gives the same run. @throws InvariantError if the build has a bug that breaks a rule */
+/** Plays one run. The same seed gives the same run. @throws InvariantError if the build violates an invariant */
 export function useWholeStore(build: StoreBuild, seed: number): Promise<void> {
   return new WholeStore(build, seed).play();
 }
@@ -245,7 +245,7 @@ class WholeStore {
     this.#reading = null;
   }
 
-  /** Restores a snapshot that was written while the store went on. */
+  /** Restores a snapshot that was written while the store applied further commands. */
   async #copy(): Promise<void> {
     const frozen = this.#state.freeze({ clusterId: "7", index: this.#index, term: 1 });
     this.#applyNext();
