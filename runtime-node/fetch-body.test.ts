@@ -1,5 +1,5 @@
 /** How the core reads a body with Node's `Request`. */
-import { setImmediate as nextTurn } from "node:timers/promises";
+import { setImmediate as nextIteration } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { readBody } from "../core/api/http/exchange-fetch.ts";
 import { collectGarbage } from "./process/memory-poller.ts";
@@ -15,7 +15,7 @@ test("body chunks are not retained, since even a one-byte chunk costs a hundred 
     sender.enqueue(chunk);
     return new WeakRef(chunk);
   });
-  await nextTurn();
+  await nextIteration();
   collectGarbage();
   expect(sent.filter((chunk) => chunk.deref() !== undefined).length).toBeLessThan(5);
   sender.close();

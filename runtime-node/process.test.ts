@@ -66,9 +66,9 @@ test.skipIf(!hasOpenssl())("unusable TLS files for members are reported with the
       `--peer-key-file is "${file("b.key")}", which is not the key of the certificate in --peer-cert-file "${file("a.pem")}"`,
     ],
   ] as const;
-  for (const [{ status, stdout, stderr }, told] of cases) {
+  for (const [{ status, stdout, stderr }, expected] of cases) {
     expect([status, stdout, stderr]).toEqual([2, "", expect.stringMatching(/^quorate: .*\n$/)]);
-    expect(stderr).toContain(told);
+    expect(stderr).toContain(expected);
   }
   expect(existsSync(file("data"))).toBe(false);
   await rm(directory, { recursive: true });
@@ -257,8 +257,8 @@ describe("a server", () => {
   });
 
   test("advertises its listen addresses, or those in the settings", async () => {
-    const told = await start({ flags: ["--advertise-client-urls", "http://elsewhere.example:1234"] });
-    expect(await (await fetch(`${told.url}/v2/machines`)).text()).toBe("http://elsewhere.example:1234");
+    const advertising = await start({ flags: ["--advertise-client-urls", "http://elsewhere.example:1234"] });
+    expect(await (await fetch(`${advertising.url}/v2/machines`)).text()).toBe("http://elsewhere.example:1234");
   });
 
   test("serves metrics and health on a separate address", async () => {

@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 /**
  * The `quorate` command. It is plain JavaScript, so that an old version of Node can report what it lacks. In a clone it runs the TypeScript
- * sources, in the published package the bundle that pack.ts makes of them.
+ * sources, in the published package the bundle that scripts/pack-command.ts builds from them.
  */
 const WANTED = [22, 18];
 

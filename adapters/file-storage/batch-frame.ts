@@ -75,9 +75,9 @@ export function batchLength(bodyLength: number): number {
   let left = bytes;
   while (left > 0) {
     if (end % SECTOR_BYTES === 0) end += 2;
-    const room = Math.min(left, SECTOR_BYTES - (end % SECTOR_BYTES));
-    end += room;
-    left -= room;
+    const chunkBytes = Math.min(left, SECTOR_BYTES - (end % SECTOR_BYTES));
+    end += chunkBytes;
+    left -= chunkBytes;
   }
   return Math.ceil((end + FOOTER_BYTES) / SECTOR_BYTES) * SECTOR_BYTES;
 }

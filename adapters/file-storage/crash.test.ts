@@ -18,7 +18,7 @@ const EXHAUSTIVE_UP_TO = 6;
 const RANDOM_CHOICES = 8;
 
 type Operation =
-  | { kind: "append"; hard?: HardState; first: number; count: number; bytes: number; term: number; wait: boolean; turns?: number }
+  | { kind: "append"; hard?: HardState; first: number; count: number; bytes: number; term: number; wait: boolean; microtasks?: number }
   | { kind: "snapshot"; meta: SnapshotMeta; chunks: number }
   | { kind: "compact"; index: number };
 
@@ -74,7 +74,7 @@ async function run(storage: LogStorage, operations: readonly Operation[], acknow
       const batch = { entries: entriesAt(operation), ...(operation.hard && { hard: operation.hard }) };
       waiting.push(inOrder(storage.append(batch, true)));
       // So that the operation overlaps with earlier writes in different states.
-      for (let microtask = 0; microtask < (operation.turns ?? 0); microtask++) await Promise.resolve();
+      for (let microtask = 0; microtask < (operation.microtasks ?? 0); microtask++) await Promise.resolve();
       if (!operation.wait) continue;
       await Promise.all(waiting.splice(0));
     } else if (operation.kind === "snapshot") {
@@ -115,7 +115,7 @@ function* choices(count: number, random: () => number): Generator<(n: number) =>
   }
 }
 
-/** Runs `turn` until nothing changes. All promises of the simulated disk settle within microtasks. */
+/** Waits until nothing changes. All promises of the simulated disk settle within microtasks. */
 async function settle(disk: SimulatedDisk, running: Promise<void>): Promise<void> {
   let over = false;
   running.then(
@@ -230,7 +230,7 @@ test("a crash in any step of initialise, appends and replaced entries", async ()
 
 test("a crash in any step while appends overlap", async () => {
   const operations: Operation[] = [append(1, 0, { hard: hard(1) })];
-  for (let index = 1; index <= 9; index++) operations.push(append(index, 1, { bytes: 300 * index, wait: index === 9, turns: index }));
+  for (let index = 1; index <= 9; index++) operations.push(append(index, 1, { bytes: 300 * index, wait: index === 9, microtasks: index }));
   operations.push(append(8, 2, { term: 2 }));
   await crashEverywhere(operations);
 });
@@ -275,11 +275,11 @@ test("a crash in any step while a received snapshot replaces the log", async () 
 });
 
 test("a crash in any step of a compaction while the log continues in the next segment", async () => {
-  for (let turns = 1; turns <= 4; turns++) {
+  for (let microtasks = 1; microtasks <= 4; microtasks++) {
     await crashEverywhere([
       append(1, 4, { hard: hard(1), bytes: 14_000 }),
       { kind: "snapshot", meta: metaOf(50, 3), chunks: 1 },
-      append(51, 1, { hard: hard(3), term: 3, bytes: 14_000, wait: false, turns }),
+      append(51, 1, { hard: hard(3), term: 3, bytes: 14_000, wait: false, microtasks }),
       { kind: "compact", index: 50 },
     ]);
   }

@@ -2,10 +2,10 @@
  * The durable log of one member in a directory: identity, lock, log segments and snapshots.
  *
  *     DIRECTORY/identity   identity, and number of openings            identity-file.ts
- *     DIRECTORY/origin     tells whether the directory is a copy       origin-file.ts
+ *     DIRECTORY/origin     shows whether the directory is a copy       origin-file.ts
  *     DIRECTORY/lock       empty file, locked while the log is open
  *     DIRECTORY/log/       segments                                    segment.ts, batch-frame.ts, records.ts
- *     DIRECTORY/log/latest tells whether the log is an older copy      latest-file.ts
+ *     DIRECTORY/log/latest shows whether the log is an older copy      latest-file.ts
  *     DIRECTORY/snapshots/ the two newest snapshots                    snapshot-file.ts
  *
  * Group commit: only one durable write is in progress at a time. Everything appended in the meantime forms the next write. A batch is never

@@ -16,9 +16,9 @@ export interface OpenFile {
   truncate(length: number): Promise<void>;
   size(): Promise<number>;
   /**
-   * Marks that tell this file from every copy of it, on the same or another device. They stay the same when it is written or renamed, and
-   * when its device is mounted elsewhere. Each consists of letters and digits, and begins with a letter for its kind. The strongest kind is
-   * first. Runtimes and file systems do not have the same kinds, and some have none.
+   * Marks that distinguish this file from every copy of it, on any device. They stay the same when it is written or renamed, and when its
+   * device is mounted elsewhere. Each consists of letters and digits, and begins with a letter for its kind. The strongest kind is first.
+   * Runtimes and file systems support different kinds, and some support none.
    */
   marks(): Promise<readonly string[]>;
   /** Whether the file was written before it existed: a tool has copied it with its times. False if that cannot be known. */

@@ -186,7 +186,7 @@ test("no file of the log vanishes when the latest file is replaced", async () =>
   await storage.close();
 });
 
-test("where copies cannot be told from originals, one of a running member starts with what it has", async () => {
+test("where copies are indistinguishable from originals, one of a running member starts with what it has", async () => {
   const withoutMarks = (disk: SimulatedDisk): SimulatedDisk => {
     const open = disk.open.bind(disk);
     disk.open = async (path, mode) => ({ ...(await open(path, mode)), marks: async () => [] });

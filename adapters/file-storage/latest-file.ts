@@ -46,7 +46,7 @@ function format(marks: readonly string[], batches: number): string {
   return `${body}crc32 ${crc32(body).toString(16).padStart(8, "0")}\n`;
 }
 
-/** Reads the file, and compares it with what it says about itself. @param directory directory of the log */
+/** Reads the file, and compares its actual marks with the recorded ones. @param directory directory of the log */
 export async function readLatestFile(fileSystem: FileSystem, directory: string): Promise<FoundLatest> {
   const path = `${directory}/${NAME}`;
   if (!(await fileSystem.list(directory)).includes(NAME)) return NOTHING_KNOWN;

@@ -1,5 +1,5 @@
 /**
- * The origin file tells whether the directory is still the one that the member last used, or a copy of it. A copy may be older than what the
+ * The origin file shows whether the directory is still the one that the member last used, or a copy of it. A copy may be older than what the
  * member has promised since (core/raft/amnesia.ts). The file describes itself: a copy has the same text, but is another file.
  *
  *     quorate origin 1
@@ -70,7 +70,7 @@ export function openOrigin(
   const amnesiac = isCopied || wasAmnesiac;
   // If the boot number of the identity is higher, an earlier release, which does not write this file, has used the directory since.
   const isCurrent = origin.boot >= boot - 1;
-  // If only the log was copied, nobody knows when.
+  // If only the log was copied, the time of the copy is unknown.
   const isComplete = isCurrent && (isCopied ? isCopy && origin.stopped : origin.intact);
   // Releases without this file do not note whether they have stopped in order.
   const mayBeComplete = isCopied && isCopy && origin.boot === 0;
@@ -141,7 +141,7 @@ export async function withoutOriginFile(fileSystem: FileSystem, directory: strin
   }
 }
 
-/** Reads the file, and compares it with what it says about itself. */
+/** Reads the file, and compares its actual marks with the recorded ones. */
 export async function readOriginFile(fileSystem: FileSystem, directory: string): Promise<FoundOrigin> {
   const file = await fileSystem.open(`${directory}/${ORIGIN_NAME}`, "read");
   try {

@@ -63,7 +63,7 @@ export class RecordWriter {
     this.#endRun();
     const vote = hard.vote === null ? "" : hard.vote;
     assert(vote.length < NO_VOTE, () => `vote of ${vote.length} bytes`);
-    this.#room(20 + vote.length);
+    this.#reserve(20 + vote.length);
     const buffer = this.#buffer;
     buffer.writeUInt32LE(HARD | ((hard.vote === null ? NO_VOTE : vote.length) << 8), this.#at);
     buffer.writeUInt16LE(hard.amnesiac === true ? HARD_AMNESIAC : 0, this.#at + 2);
@@ -76,7 +76,7 @@ export class RecordWriter {
   entries(entries: readonly Entry[]): void {
     for (const entry of entries) {
       const { data } = entry;
-      this.#room(24 + 4 + data.length);
+      this.#reserve(24 + 4 + data.length);
       if (this.#run === 0 || entry.term !== this.#runTerm || entry.index !== this.#runNext) this.#beginRun(entry);
       assert(data.length <= LENGTH_MASK, () => `entry of ${data.length} bytes`);
       this.#buffer.writeUInt32LE(KINDS.indexOf(entry.kind) * 2 ** LENGTH_BITS + data.length, this.#at);
@@ -91,7 +91,7 @@ export class RecordWriter {
     this.#endRun();
     const text = JSON.stringify(mark.meta);
     const bytes = Buffer.byteLength(text);
-    this.#room(8 + bytes);
+    this.#reserve(8 + bytes);
     this.#buffer.writeUInt32LE(MARK | ((mark.resets ? MARK_RESETS : 0) << 8), this.#at);
     this.#buffer.writeUInt32LE(bytes, this.#at + 4);
     this.#buffer.write(text, this.#at + 8, "utf8");
@@ -124,7 +124,7 @@ export class RecordWriter {
     this.#run = 0;
   }
 
-  #room(bytes: number): void {
+  #reserve(bytes: number): void {
     if (this.#at + bytes > this.#buffer.length) this.#grow(this.#at + bytes);
   }
 

@@ -421,7 +421,7 @@ class Recovery {
       }
       const whole = segment.size - (segment.size % SECTOR_BYTES);
       const isUnaligned = segment.size !== whole;
-      // The last sector of a file that became shorter stays empty. Otherwise a full one could not be told from one that was cut off.
+      // The last sector of a shortened file stays empty. Otherwise a full file would be indistinguishable from a truncated one.
       segment.size = whole < (header.length ?? this.#segmentBytes) ? whole - SECTOR_BYTES : whole;
       if (leftovers === undefined && !isUnaligned) continue;
       const file = await this.#fileSystem.open(path, "write");

@@ -112,7 +112,7 @@ export class SegmentPool {
       await this.#making;
       this.#awaited = null;
       if (this.#spare === null) throw this.#full ?? new Error("no segment could be created");
-      await this.#makeRoom(this.#spare, bytes);
+      await this.#ensureSpace(this.#spare, bytes);
       return this.#spare;
     });
     const before = this.file;
@@ -128,7 +128,7 @@ export class SegmentPool {
    * Makes space for a batch of `bytes` in the current segment, which is empty because its first batch was torn. Waits like `advance`.
    */
   enlarge(bytes: number): Promise<void> {
-    return this.#onceThereIsSpace(bytes, () => this.#makeRoom(this.current, bytes));
+    return this.#onceThereIsSpace(bytes, () => this.#ensureSpace(this.current, bytes));
   }
 
   /** Makes writes fail with `stopped` instead of waiting for space. */
@@ -231,7 +231,7 @@ export class SegmentPool {
   }
 
   /** Extends a segment if a batch is larger than the usual size. */
-  async #makeRoom(segment: Segment, bytes: number): Promise<void> {
+  async #ensureSpace(segment: Segment, bytes: number): Promise<void> {
     const size = SEGMENT_HEADER_BYTES + bytes;
     if (size <= segment.size) return;
     const file = await this.#options.fileSystem.open(segment.path, "write");

@@ -22,7 +22,7 @@ class SlowDisk extends NodeFileSystem {
     const write = file.write.bind(file);
     file.write = async (data, position) => {
       await new Promise((resolve) => setImmediate(resolve));
-      if (++this.writes === this.fullAt) throw new Error("no room");
+      if (++this.writes === this.fullAt) throw new Error("no space");
       return write(data, position);
     };
     return file;
@@ -49,5 +49,5 @@ test("gathering chunks gives the same file in fewer writes", async () => {
 });
 
 test.each([2, 3, 4, 5, 6, 7])("the failure of write %i is reported, although nobody waited for it", async (fullAt) => {
-  await expect(written(Object.assign(new SlowDisk(), { fullAt }), GATHERING)).rejects.toThrow("no room");
+  await expect(written(Object.assign(new SlowDisk(), { fullAt }), GATHERING)).rejects.toThrow("no space");
 });

@@ -26,7 +26,7 @@ const TRAILER_BYTES = 28;
 const TRAILER_MARK = 0xffff_ffff;
 const META_BYTES_MAX = 16 << 20;
 /** Amount of data that is read at once. */
-const PIECE_BYTES = 1 << 20;
+const READ_BLOCK_BYTES = 1 << 20;
 
 /** In which steps a snapshot goes to the disk. */
 export interface SnapshotPace {
@@ -94,7 +94,7 @@ export class SnapshotFileWriter {
     assert(chunk.length <= CHUNK_BYTES_MAX, () => `snapshot chunk of ${chunk.length} bytes`);
     if (chunk.length === 0) return;
     const size = CHUNK_HEADER_BYTES + chunk.length;
-    const framed = this.#room(size);
+    const framed = this.#reserve(size);
     framed.writeUInt32LE(chunk.length, 0);
     framed.writeUInt32LE(crc32(chunk), 4);
     framed.set(chunk, CHUNK_HEADER_BYTES);
@@ -107,7 +107,7 @@ export class SnapshotFileWriter {
   }
 
   /** Adds memory to what was gathered. */
-  #room(bytes: number): Buffer {
+  #reserve(bytes: number): Buffer {
     const [from, old] = [this.#gathered, this.#framed];
     this.#gathered += bytes;
     if (old.length < this.#gathered) {
@@ -135,7 +135,7 @@ export class SnapshotFileWriter {
     writeU64(trailer, this.#bytes, 12);
     trailer.writeUInt32LE(this.#crcs, 20);
     trailer.writeUInt32LE(crc32(trailer.subarray(0, 24)), 24);
-    this.#room(TRAILER_BYTES).set(trailer);
+    this.#reserve(TRAILER_BYTES).set(trailer);
     await this.#writeGathered();
     await this.#writing;
     await this.#syncing;
@@ -214,7 +214,7 @@ export async function* readSnapshotFile(
   }
 }
 
-/** Reads a file from one place on, and ahead of its caller, who would otherwise wait for the disk twice for each chunk. */
+/** Reads a file sequentially from an offset, with read-ahead. The caller would otherwise wait for the disk twice for each chunk. */
 class ContentReader {
   readonly #file: OpenFile;
   readonly #path: string;
@@ -224,7 +224,7 @@ class ContentReader {
   #at: number;
   #buffer: Buffer = Buffer.alloc(0);
   /** What is left of the buffer. */
-  #piece: Buffer = this.#buffer;
+  #unread: Buffer = this.#buffer;
   /** Holds bytes that span two chunks, if memory is reused. */
   #seam: Buffer = this.#buffer;
   #next: Promise<Buffer>;
@@ -236,17 +236,17 @@ class ContentReader {
     this.#at = from;
     this.#size = size;
     this.#reuses = reuses;
-    this.#next = this.#readPiece();
+    this.#next = this.#readBlock();
   }
 
   /** Returns the next bytes, which are valid until the next call if memory is reused. @throws QuorateError `damaged` if the file ends before */
   async read(bytes: number): Promise<Buffer> {
-    if (this.#piece.length >= bytes) return this.#take(bytes);
+    if (this.#unread.length >= bytes) return this.#take(bytes);
     const joined = this.#seam.length >= bytes ? this.#seam.subarray(0, bytes) : Buffer.allocUnsafe(bytes);
     if (this.#reuses && joined.length > this.#seam.length) this.#seam = joined;
     for (let at = 0; at < bytes;) {
-      if (this.#piece.length === 0) await this.#advance();
-      at += this.#take(Math.min(this.#piece.length, bytes - at)).copy(joined, at);
+      if (this.#unread.length === 0) await this.#advance();
+      at += this.#take(Math.min(this.#unread.length, bytes - at)).copy(joined, at);
     }
     return joined;
   }
@@ -257,8 +257,8 @@ class ContentReader {
   }
 
   #take(bytes: number): Buffer {
-    const taken = this.#piece.subarray(0, bytes);
-    this.#piece = this.#piece.subarray(bytes);
+    const taken = this.#unread.subarray(0, bytes);
+    this.#unread = this.#unread.subarray(bytes);
     return taken;
   }
 
@@ -266,22 +266,22 @@ class ContentReader {
     const next = await this.#next;
     if (next.length === 0) throw errDataLoss(this.#path, this.#size, "a snapshot is truncated");
     const used = this.#buffer;
-    this.#buffer = this.#piece = next;
-    this.#next = this.#readPiece(this.#reuses ? used : undefined);
+    this.#buffer = this.#unread = next;
+    this.#next = this.#readBlock(this.#reuses ? used : undefined);
   }
 
-  #readPiece(into?: Buffer): Promise<Buffer> {
+  #readBlock(into?: Buffer): Promise<Buffer> {
     const at = this.#at;
-    const bytes = Math.min(PIECE_BYTES, this.#size - at);
+    const bytes = Math.min(READ_BLOCK_BYTES, this.#size - at);
     if (bytes <= 0) return Promise.resolve(Buffer.alloc(0));
     this.#at += bytes;
-    const piece = readExactly(this.#file, this.#path, at, bytes, into);
-    piece.catch(() => undefined); // the caller who needs it gets the error
-    return piece;
+    const block = readExactly(this.#file, this.#path, at, bytes, into);
+    block.catch(() => undefined); // the caller who needs it gets the error
+    return block;
   }
 }
 
-/** Reads what a snapshot says about itself, without its chunks. @returns undefined if that is damaged */
+/** Reads the metadata of a snapshot, without its chunks. @returns undefined if the metadata is damaged */
 export async function readSnapshotMeta(fileSystem: FileSystem, path: string): Promise<SnapshotMeta | undefined> {
   const file = await fileSystem.open(path, "read");
   try {

@@ -16,12 +16,12 @@ export const AHEAD_AT_START = 12;
 /** One store takes half of this in smaller blocks. More is for several namespaces, which may never need a large one. */
 const SMALLER_BYTES_MAX = 2 * BLOCK_BYTES_MAX;
 
-/** @param bytes size of the snapshot. The state needs a little more @returns what ends this, and frees what nobody has taken */
+/** @param bytes size of the snapshot. The state needs a little more @returns a function that ends this and frees unused memory */
 export function touchMemory(fileSystem: FileSystem, bytes: number, ahead = AHEAD): () => Promise<void> {
   // The first blocks of a store are smaller, and together as large as one of these.
   const count = Math.floor(bytes / BLOCK_BYTES_MAX) - 1;
   if (count < 1) return () => Promise.resolve();
-  // All at once, because V8 looks for garbage each time that so much is allocated.
+  // All at once, because each allocation of this size triggers a garbage collection in V8.
   const untouched = Array.from({ length: count }, () => new ArrayBuffer(BLOCK_BYTES_MAX));
   const touched: ArrayBuffer[] = [];
   let goOn = (): void => {};

@@ -463,7 +463,7 @@ describe("deadlines and cancellation", () => {
     expect((await call.until(1)).length).toBe(1);
     const waiting = client.call("/v3lockpb.Lock/Lock");
     waiting.send(grpcMessage("\n\x01n" as Bytes));
-    await untilTrue(() => member.store.keyCount() === 2, { what: () => "the second stands in line" });
+    await untilTrue(() => member.store.keyCount() === 2, { what: () => "the second is queued" });
     waiting.cancel();
     await untilTrue(() => member.store.keyCount() === 1, { what: () => "it has left" });
   });

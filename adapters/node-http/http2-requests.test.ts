@@ -190,20 +190,20 @@ test("a handler learns that the client has cancelled, whatever it waits for", as
   const ended: string[] = [];
   const endless = (): AsyncIterator<Bytes> => ({
     next: () => new Promise(() => {}),
-    return: () => (ended.push("pieces"), Promise.resolve({ done: true, value: undefined })),
+    return: () => (ended.push("iterator"), Promise.resolve({ done: true, value: undefined })),
   });
   handler = async (request) => {
     const { query } = request;
     if (query === "sink") return ok((sink) => sink.onClose(() => ended.push(query)));
     if (query === "reply") return ok(() => request.onHangUp!(() => ended.push(query)));
-    if (query === "pieces") return ok({ [Symbol.asyncIterator]: endless });
+    if (query === "iterator") return ok({ [Symbol.asyncIterator]: endless });
     if (query === "work") await new Promise<unknown>((resolve) => request.onHangUp!(resolve));
-    if (query === "turn") await request.whenReading!();
+    if (query === "whenReading") await request.whenReading!();
     if (query === "chunks") for await (const _ of request.chunks!) continue;
     ended.push(`${query}${request.isGone!() ? "" : " too early"}`);
     return ok(EMPTY);
   };
-  const all = ["chunks", "pieces", "reply", "sink", "turn", "work"];
+  const all = ["chunks", "iterator", "reply", "sink", "whenReading", "work"];
   for (const query of all) {
     const cancel = new AbortController();
     const stream = session.request({ ":method": "POST", ":path": `/stream?${query}` }, { signal: cancel.signal }).on("error", () => {});
@@ -253,7 +253,7 @@ test("chunks are generated only as fast as the client reads", async () => {
   }
   handler = () => ok(chunks());
   const stream = session.request({ ":path": "/whole/" });
-  await untilTrue(() => unreadBytes > 0, { what: () => "an unread piece" });
+  await untilTrue(() => unreadBytes > 0, { what: () => "an unread chunk" });
   await roundTrip();
   expect(made).toBeLessThan(3);
   expect([(await text(stream)).length, unreadBytes]).toEqual([3_000_000, 0]);

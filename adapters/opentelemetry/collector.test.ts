@@ -10,7 +10,7 @@ test("shutdown does not wait for a collector that has rejected the last export",
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   const onLog = vi.fn<() => void>();
-  const collector = openCollector({ url, instanceName: "m1", version: "0", samplingRatio: 1, onLog: onLog });
+  const collector = openCollector({ url, instanceName: "m1", version: "0", samplingRatio: 1, onLog });
   for (let n = 0; n < 512; n++) collector.spans.startSpan("one of a whole batch").end();
   await expect.poll(() => onLog).toHaveBeenCalledOnce();
   collector.spans.startSpan("one that waits").end();

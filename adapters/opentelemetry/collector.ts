@@ -48,9 +48,9 @@ const LOG_INTERVAL_MS = 10 * 60_000;
 const CLOSE_MS = 5_000;
 
 export function openCollector(options: CollectorOptions): Collector {
-  const { url, serviceName, instanceId, instanceName, version, samplingRatio, onLog: onNotice } = options;
+  const { url, serviceName, instanceId, instanceName, version, samplingRatio, onLog } = options;
   const exporter = new OTLPTraceExporter(url === undefined ? {} : { url: `${url.replace(/\/$/, "")}/v1/traces` });
-  const logging = new LoggingExporter(exporter, onNotice);
+  const logging = new LoggingExporter(exporter, onLog);
   const provider = new TracerProvider({
     resource: defaultResource()
       .merge(resourceFromAttributes({ "service.name": "quorate", "service.version": version, "service.instance.id": instanceName }))

@@ -137,8 +137,8 @@ export class TracedLog {
     const awaited = this.#awaited.get(index);
     if (awaited === undefined) return;
     this.#awaited.delete(index);
-    const { active: place, sinceMs, log } = awaited;
-    const past = (name: string, fromMs: number, untilMs: number): void => this.#tracer.past(place, name, fromMs, untilMs);
+    const { active, sinceMs, log } = awaited;
+    const past = (name: string, fromMs: number, untilMs: number): void => this.#tracer.past(active, name, fromMs, untilMs);
     if (log === undefined) return past("catch up", sinceMs, endMs);
     past("queue", sinceMs, log.takenMs);
     past("write log", log.takenMs, log.writtenMs);

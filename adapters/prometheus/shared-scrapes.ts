@@ -1,5 +1,5 @@
 /** Rendering the metrics takes milliseconds, so concurrent scrapes share one result. */
-import { setImmediate as nextTurn } from "node:timers/promises";
+import { setImmediate as nextIteration } from "node:timers/promises";
 
 /** @returns a function whose page is rendered after the call, and never in the same event-loop iteration as another */
 export function sharedPage(render: () => Promise<string>): () => Promise<string> {
@@ -7,7 +7,7 @@ export function sharedPage(render: () => Promise<string>): () => Promise<string>
   let next: Promise<string> | null = null;
   const make = async (before: Promise<unknown>): Promise<string> => {
     await before;
-    await nextTurn();
+    await nextIteration();
     next = null;
     return render();
   };

@@ -71,7 +71,7 @@ export function mayPledge(state: RaftState): boolean {
   return mayHope(state) && [...voters, ...outgoing].every((id) => id === state.id || state.boots.has(id));
 }
 
-/** Whether this member may look for an election in which all voters agree. A sole voter has nobody to ask; see `regainAlone`. */
+/** Whether this member may start an election that needs all voters to agree. For a sole voter, see `regainAlone`. */
 export function mayHope(state: RaftState): boolean {
   return state.amnesiac && state.intact && !isAlone(currentConfig(state), state.id);
 }
@@ -81,8 +81,8 @@ function isAlone({ voters, outgoing }: Config, id: NodeId): boolean {
 }
 
 /**
- * A sole voter has nobody who could remember more, so it simply continues. It waits for a moment, because the copy may be older than the
- * other members of its cluster: if it hears one, it is not alone.
+ * A sole voter has no peer that could remember more, so it simply continues. It waits for a moment, because the copy may be older than the
+ * other members of its cluster: a message from one shows that it is not alone.
  */
 export function regainAlone(state: RaftState): void {
   if (!state.regainable || !isAlone(currentConfig(state), state.id)) return;

@@ -156,9 +156,9 @@ export class RaftLog {
       const found = (this.entry(at) as Entry).term;
       if (found <= term) return { index: at, term: found };
     }
-    const place = Math.min(index, this.#offset);
-    if (place === this.#offset && this.#offsetTerm <= term) return { index: place, term: this.#offsetTerm };
-    return { index: place, term: 0 };
+    const clamped = Math.min(index, this.#offset);
+    if (clamped === this.#offset && this.#offsetTerm <= term) return { index: clamped, term: this.#offsetTerm };
+    return { index: clamped, term: 0 };
   }
 
   /** Copies the log. The immutable entries are shared. */

@@ -16,7 +16,7 @@ import { feedAll } from "./replication.ts";
 import { type RaftState, type ReadFailure, configAt, currentConfig, currentConfigIndex, pruneConfigs } from "./state.ts";
 import type { Config, Entry, HardState, Index, NodeId, SnapshotMeta, Term, Role } from "./types.ts";
 
-/** Work for the host. docs/raft.md lists its duties. */
+/** Work for the host. docs/raft.md lists its responsibilities. */
 export interface Ready {
   readonly seq: number;
   /** Role, leader and term, if one of them changed. Need not be stored. */
@@ -94,8 +94,8 @@ export function hasReady(state: RaftState): boolean {
 
 function takeApply(state: RaftState): readonly Entry[] {
   if (!mayApply(state)) return NOTHING;
-  const room = Math.max(0, state.limits.maxApplyBytes - state.applyingBytes);
-  const entries = state.log.slice(state.applyCursor + 1, applicable(state), room);
+  const budgetBytes = Math.max(0, state.limits.maxApplyBytes - state.applyingBytes);
+  const entries = state.log.slice(state.applyCursor + 1, applicable(state), budgetBytes);
   for (const entry of entries) state.applyingBytes += entryBytes(entry);
   assert(entries[0]?.index === state.applyCursor + 1, () => `entry ${entries[0]?.index} is to be applied after ${state.applyCursor}`);
   state.applyCursor += entries.length;
@@ -162,11 +162,11 @@ export function takeReady(state: RaftState): Ready {
     state.softLeader = state.leader;
     state.softTerm = state.term;
   }
-  takeNotices(state, ready);
+  takeEvents(state, ready);
   return ready;
 }
 
-function takeNotices(state: RaftState, ready: { -readonly [K in keyof Ready]: Ready[K] }): void {
+function takeEvents(state: RaftState, ready: { -readonly [K in keyof Ready]: Ready[K] }): void {
   const offer = state.installOffer;
   if (offer !== null && mayInstall(state)) {
     state.installOffer = null;

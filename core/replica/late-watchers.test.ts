@@ -1,4 +1,4 @@
-/** When a member tells its watchers of a write. */
+/** When a member notifies its watchers of a write. */
 import { expect, onTestFinished, test, vi } from "vitest";
 import { MemoryLogDisk, MemoryLogStorage } from "../../adapters/memory/log-storage.ts";
 import { EMPTY, ascii } from "../bytes/bytes.ts";

@@ -37,7 +37,7 @@ class World {
     for (const end = this.now + ms; this.now < end;) {
       this.now += 1_000;
       beforeEach();
-      this.leader.keeper.lead(this.term, this.now, 1_000);
+      this.leader.lessor.lead(this.term, this.now, 1_000);
       await this.leader.apply();
     }
   }
@@ -52,7 +52,7 @@ class World {
 
 class Leader {
   readonly state = new StateMachine({ quotaBytes: 1e9 });
-  readonly keeper: Lessor;
+  readonly lessor: Lessor;
   readonly #world: World;
   readonly #term: number;
   readonly #waiting = new Map<number, () => void>();
@@ -64,7 +64,7 @@ class Leader {
     this.#world = world;
     this.#term = world.term;
     const inherited = world.log.length;
-    this.keeper = new Lessor({
+    this.lessor = new Lessor({
       table: this.state.leaseTable,
       v2: this.state.v2,
       isFull: (reserve) => this.state.leaseTable.size >= world.leasesMax + reserve,
@@ -83,7 +83,7 @@ class Leader {
       onNotice: () => {},
     });
     this.#advance(applied);
-    this.keeper.leadershipChanged();
+    this.lessor.leadershipChanged();
   }
 
   propose(body: CommandBody): Promise<unknown> {
@@ -113,7 +113,7 @@ class Leader {
   }
 
   async renew(id: string): Promise<void> {
-    const renewed = this.keeper.keepAlive(id);
+    const renewed = this.lessor.keepAlive(id);
     await this.apply();
     expect(await renewed).toBe(TTL);
   }
@@ -136,7 +136,7 @@ describe("Lessor", () => {
     const next = world.replaceLeader(before);
     for (let late = 0; late < 5 * 60; late++) {
       world.now += 1_000;
-      next.keeper.lead(world.term, world.now, 1_000);
+      next.lessor.lead(world.term, world.now, 1_000);
       await next.apply(before);
     }
     await next.apply();
@@ -149,9 +149,9 @@ describe("Lessor", () => {
     const before = world.log.length;
     while (world.log.length === before) {
       world.now += 1_000;
-      world.leader.keeper.lead(world.term, world.now, 1_000);
+      world.leader.lessor.lead(world.term, world.now, 1_000);
     }
-    const renewed = world.leader.keeper.keepAlive("9");
+    const renewed = world.leader.lessor.keepAlive("9");
     await world.leader.apply(before); // the leader still leads, but the checkpoint is not committed yet
     await world.leader.apply();
     expect(await renewed).toBe(TTL);
@@ -163,11 +163,11 @@ describe("Lessor", () => {
     const world = await withLease();
     await world.run(6 * MINUTE);
     expect(world.leader.state.leaseTable.get("9")?.remainingMs).not.toBeNull();
-    const renewed = world.leader.keeper.keepAlive("9");
+    const renewed = world.leader.lessor.keepAlive("9");
     const before = world.log.length;
     await world.leader.apply(before);
     expect(world.log.length).toBe(before + 1); // removes the checkpoint, and is not applied yet
-    for (; world.log.length === before + 1; world.now += 1_000) world.leader.keeper.lead(world.term, world.now, 1_000);
+    for (; world.log.length === before + 1; world.now += 1_000) world.leader.lessor.lead(world.term, world.now, 1_000);
     await world.leader.apply();
     expect(await renewed).toBe(TTL);
     world.replaceLeader();
@@ -181,9 +181,9 @@ describe("Lessor", () => {
     await world.run(59_000);
     while (world.log.length === 1) {
       world.now += 1_000;
-      world.leader.keeper.lead(world.term, world.now, 1_000);
+      world.leader.lessor.lead(world.term, world.now, 1_000);
     }
-    const renewed = world.leader.keeper.keepAlive("9").catch((error: Error) => error.message);
+    const renewed = world.leader.lessor.keepAlive("9").catch((error: Error) => error.message);
     await world.leader.apply(1); // the revocation is not committed yet
     expect(await renewed).toBe("etcdserver: requested lease not found");
     await world.leader.apply();
@@ -226,7 +226,7 @@ describe("Lessor", () => {
     await world.run(6 * MINUTE);
     const before = world.log.length;
     expect(before).toBe(ids.length + 1);
-    const renewed = Promise.all(ids.map((id) => world.leader.keeper.keepAlive(id)));
+    const renewed = Promise.all(ids.map((id) => world.leader.lessor.keepAlive(id)));
     await world.leader.apply();
     expect(new Set(await renewed)).toEqual(new Set([TTL]));
     expect(world.log.length).toBeLessThanOrEqual(before + 2);
@@ -238,13 +238,13 @@ describe("Lessor", () => {
     const count = 2 * LEASE_SCAN_BATCH + 1;
     for (let id = 1; id <= count; id++) void world.leader.propose({ kind: "leaseGrant", id: String(id), ttlSeconds: TTL });
     await world.leader.apply();
-    world.leader.keeper.lead(world.term, world.now, 1_000); // catches up with earlier terms
+    world.leader.lessor.lead(world.term, world.now, 1_000); // catches up with earlier terms
     await world.leader.apply();
     world.now += 6 * MINUTE;
     const parts: number[] = [];
     for (let calls = 0; calls < 4; calls++) {
       const before = world.log.length;
-      world.leader.keeper.lead(world.term, world.now, 100);
+      world.leader.lessor.lead(world.term, world.now, 100);
       const commands = world.log.slice(before).map(({ command }) => command);
       parts.push(commands.reduce((sum, one) => sum + (one.kind === "leaseCheckpoint" ? one.remainingMs.length : 0), 0));
     }
@@ -280,7 +280,7 @@ describe("Lessor", () => {
     const { leader } = world;
     const step = gate();
     const propose = leader.propose.bind(leader);
-    leader.propose = async (body) => (await step.promise, leader.keeper.admit(body as StoreCommand), propose(body));
+    leader.propose = async (body) => (await step.promise, leader.lessor.admit(body as StoreCommand), propose(body));
     await world.run((TTL + 2) * 1_000);
     void propose({ kind: "leaseRevoke", id: "9", term: 0 });
     void propose({ kind: "leaseGrant", id: "9", ttlSeconds: 60 });
@@ -311,10 +311,10 @@ describe("Lessor", () => {
     void leader.propose({ ...node, method: "delete", path: ascii("/d"), ttlSeconds: null });
     void leader.propose({ kind: "leaseGrant", id, ttlSeconds: 60 });
     await leader.apply();
-    expect(leader.keeper.nextTickDueMs).toBe(world.now + 30_000);
+    expect(leader.lessor.nextTickDueMs).toBe(world.now + 30_000);
     pause.resolve();
     await leader.apply();
-    expect(leader.keeper.nextTickDueMs).toBe(world.now + 60_000);
+    expect(leader.lessor.nextTickDueMs).toBe(world.now + 60_000);
   });
 
   test("the leader enforces the lease limit, except for shared leases and replaced v2 TTLs", async () => {
@@ -325,7 +325,7 @@ describe("Lessor", () => {
     const grantOf = (id: string): StoreCommand => ({ kind: "leaseGrant", id, ttlSeconds: 60 });
     const isAllowed = (command: StoreCommand): boolean => {
       try {
-        new Leader(world, world.log.length).keeper.admit(command);
+        new Leader(world, world.log.length).lessor.admit(command);
         return true;
       } catch (error) {
         expect(error).toMatchObject({ reason: "tooManyLeases" });
@@ -347,14 +347,14 @@ describe("Lessor", () => {
       false,
       true,
     ]);
-    const { keeper } = new Leader(world, world.log.length);
+    const { lessor } = new Leader(world, world.log.length);
     world.term++; // another member decides
-    expect(() => keeper.admit(grantOf("8"))).not.toThrow();
+    expect(() => lessor.admit(grantOf("8"))).not.toThrow();
   });
 
   test("a lagging member knows a lease after requesting its remaining time", async () => {
     const state = new StateMachine({ quotaBytes: 1e9 });
-    const keeper = new Lessor({
+    const lessor = new Lessor({
       table: state.leaseTable,
       v2: state.v2,
       isFull: () => false,
@@ -370,12 +370,12 @@ describe("Lessor", () => {
       stats: { leasesExpired: 0, leasesGranted: 0, leasesRevoked: 0, leasesRenewed: 0, leasesRefused: 0 },
       onNotice: () => {},
     });
-    expect([await keeper.remainingSeconds("9"), state.lease("9")?.ttlSeconds]).toEqual([7, TTL]);
+    expect([await lessor.remainingSeconds("9"), state.lease("9")?.ttlSeconds]).toEqual([7, TTL]);
   });
 });
 
 test.each([0x51, 0xd1])("a new id is never that of a shared lease (first byte %i)", (first) => {
   const world = new World();
   world.random = [first, 0x53, 1, 2, 3, 4, 5, 6];
-  expect(isSharedLease(world.leader.keeper.newId())).toBe(false);
+  expect(isSharedLease(world.leader.lessor.newId())).toBe(false);
 });

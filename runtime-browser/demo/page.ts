@@ -45,8 +45,8 @@ element("form").addEventListener("submit", (event) => {
   const [key, value] = [element<HTMLInputElement>("key").value, element<HTMLInputElement>("value").value];
   // A plain request, as with curl. The service worker handles it.
   fetch(`/v1/kv/${encodeURIComponent(key)}`, { method: "PUT", body: value, headers: { "content-type": "text/plain" } }).then(
-    async (reply) => void (element("told").textContent = reply.ok ? "" : await reply.text()),
-    (error: unknown) => void (element("told").textContent = String(error)),
+    async (reply) => void (element("error").textContent = reply.ok ? "" : await reply.text()),
+    (error: unknown) => void (element("error").textContent = String(error)),
   );
 });
 element("persist").addEventListener("click", () => {

@@ -120,7 +120,7 @@ test("leases and watches beyond their limits are refused in each API, and the li
     [...metrics.matchAll(new RegExp(`^${name}\\{of="(\\w+)"`, "gm"))].map(([, of]) => of!).toSorted();
   expect(kindsOf("quorate_limit_used")).toEqual(kindsOf("quorate_limit"));
   ending.abort();
-  await untilTrue(async () => !(await openWatch()).includes("canceled"), { what: () => "room for a watch" });
+  await untilTrue(async () => !(await openWatch()).includes("canceled"), { what: () => "capacity for a watch" });
 });
 
 test("a v2 watch and a lease in a namespace count against the shared limits until they end", async () => {
@@ -198,7 +198,7 @@ test.runIf(process.platform === "linux")(
     for (const socket of idle) socket.destroy();
     agent.destroy();
     await untilTrue(async () => (await fetch(`${server.url}/health`).catch(() => null))?.ok === true, {
-      what: () => "room for a connection",
+      what: () => "capacity for a connection",
     });
     expect(server.output().match(/closed new client connections at once/g)).toHaveLength(1);
   },

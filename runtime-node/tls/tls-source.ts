@@ -45,19 +45,15 @@ export class TlsSource {
     const seen = this.#fingerprint();
     if (seen === this.#seen) return;
     this.#seen = seen;
-    const { files, base, name, log: notice, nowMs } = this.#options;
+    const { files, base, name, log, nowMs } = this.#options;
     try {
       this.#material = readTlsFiles(files, base, nowMs());
     } catch (error) {
-      notice("error", `cannot use the changed certificates for ${name}, keeping the previous ones: ${(error as Error).message}`);
+      log("error", `cannot use the changed certificates for ${name}, keeping the previous ones: ${(error as Error).message}`);
       return;
     }
-    notice(
-      "info",
-      `reloaded the certificates for ${name}`,
-      this.#material.certificate === undefined ? {} : { ...this.#material.certificate },
-    );
-    for (const warning of this.#material.warnings) notice("warn", warning);
+    log("info", `reloaded the certificates for ${name}`, this.#material.certificate === undefined ? {} : { ...this.#material.certificate });
+    for (const warning of this.#material.warnings) log("warn", warning);
   }
 
   /** Identifies the state of the files. It also changes if a symbolic link is switched to another file, as Kubernetes does with secrets. */

@@ -16,7 +16,7 @@ const TEXTS: Readonly<Record<Right, string>> = {
 
 const HEAD = `# Who may do what
 
-<!-- Made from test/auth/access-table.ts by \`npm run docs:access\`; a test tries every call with and without the right. -->
+<!-- Made from test/auth/access-table.ts by \`npm run docs:access\`; a test tries every call with and without the permission. -->
 
 What each call needs while authentication is on; while it is off, everybody may do everything. [v1](v1.md) has its own list. The actions of the [console](../console.md) are these calls.
 
@@ -26,7 +26,7 @@ What each call needs while authentication is on; while it is off, everybody may 
 - **permissions for the keys**: a role or a scoped token for all keys that the call reads and writes. Recipes store theirs under \`/quorate/KIND/NAME\`.
 - **\`root\`**: the role \`root\`, and no scoped token.
 
-Renewing or revoking a lease needs the right to write all its keys. Listing leases needs the right to read the keys of all of them; JSON in the form of etcd 3.4 leaves out those that the user may not read.
+Renewing or revoking a lease needs permission to write all its keys. Listing leases needs permission to read the keys of all of them; JSON in the form of etcd 3.4 leaves out those that the user may not read.
 
 Recipes share the leases with IDs from 5860027540139147264 to 5860309015115857919 (0x5153…). Every user may grant and renew those, and add keys to them in a transaction. Do not choose such an ID: if its TTL is not the one that a recipe expects, that recipe fails with 409 until the lease is revoked. Leases that are imported from etcd keep their IDs, also in this range.
 `;

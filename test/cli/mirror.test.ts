@@ -77,7 +77,7 @@ class Writer {
   readonly unsure = new Set<string>();
   writes = 0;
   /** Resolves when it may write. */
-  turn = Promise.resolve();
+  gate = Promise.resolve();
   readonly #store: ClientStore;
   readonly #name: string;
 
@@ -92,7 +92,7 @@ class Writer {
       // Most keys are written once, so that a later write does not hide a lost change.
       const key = `app/${this.#name}/${isDelete ? n - 4 : n}`;
       const at = oneKey(utf8Encode(key));
-      await this.turn;
+      await this.gate;
       const both = oneKey(utf8Encode(`app/${this.#name}/last`));
       try {
         const write = isDelete ? deleteOp(at) : putOp(at.key, utf8Encode(`${n} é`));
@@ -142,7 +142,7 @@ describe.concurrent(`a mirror that is killed, seed ${SEED}`, () => {
     // Replicated changes alone must make the destination equal to the source, without the full comparison of a cut-over.
     let resume = (): void => {};
     const paused = new Promise<void>((resolve) => (resume = resolve));
-    for (const writer of writers) writer.turn = paused;
+    for (const writer of writers) writer.gate = paused;
     const mirror = new Program(process.execPath, [QUORATE_SCRIPT, ...mirrorArgs(source, dest)]);
     const isSame = async () => JSON.stringify([...(await contentOf(dest))]) === JSON.stringify([...(await contentOf(source))]);
     await untilTrue(isSame, { what: () => `the destination has what the source has ${mirror.stderr}` });

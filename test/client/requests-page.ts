@@ -19,18 +19,18 @@ const UPSTASH: Readonly<Record<string, string>> = {
   "q.limiter(name, rule).take(subject)": "1, paid as [2 to 5 commands](https://upstash.com/docs/redis/sdks/ratelimit-ts/costs)",
 };
 
-const HEAD = `# Requests of each act
+const HEAD = `# Requests per operation
 
 <!-- Made by counting: \`npm run docs:requests\`; a test compares them. -->
 
-How many requests each act of the [JavaScript client](../client.md) takes, and how many \`@upstash/redis\`, \`@upstash/lock\` and \`@upstash/ratelimit\` take for the same, by their documents.
+How many requests each operation of the [JavaScript client](../client.md) takes, and how many \`@upstash/redis\`, \`@upstash/lock\` and \`@upstash/ratelimit\` take for the same, by their documents.
 `;
 
 /** The whole page. */
 export async function requestsPage(): Promise<string> {
   const counted = new Map((await countRequests()).map(({ code, requests }) => [code, requests]));
   const rows = [...counted].map(([code, requests]) => [`\`${code}\``, `${requests}`, UPSTASH[code] ?? ""]);
-  const all = [["act", "requests", "with Upstash"], ...rows];
+  const all = [["operation", "requests", "with Upstash"], ...rows];
   const widths = [0, 1, 2].map((at) => Math.max(...all.map((row) => row[at]!.length)));
   const lineOf = (row: readonly string[]): string => `| ${row.map((cell, at) => cell.padEnd(widths[at]!)).join(" | ")} |`;
   const rule = `| ${widths.map((width) => "-".repeat(width)).join(" | ")} |`;

@@ -65,6 +65,6 @@ test.runIf(defaultRuntime().title === "Node").each([
     deleted += Number(answer["deleted"] ?? 0);
   }
   expect(deleted).toBe(written);
-  await untilTrue(async () => (await put(0)).status === 200, { what: () => `there is room again: ${again.output()}` });
+  await untilTrue(async () => (await put(0)).status === 200, { what: () => `there is free space again: ${again.output()}` });
   await again.kill("SIGTERM");
 });

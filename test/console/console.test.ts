@@ -60,7 +60,7 @@ const PLACES: readonly { readonly place: string; readonly picture?: Appearance }
 ];
 
 /** Buttons that change nothing. They are available in read-only mode. */
-const LOOKING = [
+const READ_ONLY_BUTTONS = [
   "Copy as curl",
   "Show earlier",
   "Take a backup",
@@ -230,7 +230,7 @@ describe.skipIf(chromiumProgram === undefined)(title, () => {
     async ({ place, picture }) => {
       const { page } = lab;
       await lab.open(place);
-      await page.locator("main :is(table, textarea, .chart, .happenings, .button, .nothing:not(.loading))").first().waitFor();
+      await page.locator("main :is(table, textarea, .chart, .timeline-events, .button, .nothing:not(.loading))").first().waitFor();
       await page.waitForFunction(() => document.querySelector("main .loading") === null); // it fades in, with less contrast until then
       for (const look of ["light", "dark"] as const) {
         await page.getByLabel("Appearance").selectOption(look);
@@ -245,7 +245,7 @@ describe.skipIf(chromiumProgram === undefined)(title, () => {
       await page.getByLabel("Read-only").check();
       const names = await page.locator("main button").allTextContents();
       expect(
-        names.filter((name) => !LOOKING.some((looking) => (typeof looking === "string" ? looking === name : looking.test(name)))),
+        names.filter((name) => !READ_ONLY_BUTTONS.some((pattern) => (typeof pattern === "string" ? pattern === name : pattern.test(name)))),
       ).toEqual([]);
       expect(await page.locator("main textarea:not([readonly])").count()).toBe(0);
       await page.getByLabel("Read-only").uncheck();

@@ -5,7 +5,7 @@ import type { ConsoleLab } from "./lab.ts";
 
 /** Browsers open six HTTP/1.1 connections to a server. */
 const TABS = 10;
-const LOOKS = 5;
+const POLLS = 5;
 
 export function truthSuite(lab: () => ConsoleLab): void {
   const v1 = async (method: string, path: string, body?: object): Promise<Record<string, unknown>> => {
@@ -245,9 +245,9 @@ export function truthSuite(lab: () => ConsoleLab): void {
       for (const tab of tabs) await tab.waitForFunction(isNew, undefined, { polling: 100 });
       const before = [...asked];
       const since = (): number[] => asked.map((count, at) => count - before[at]!);
-      await expect.poll(() => Math.max(...since())).toBeGreaterThanOrEqual(LOOKS);
+      await expect.poll(() => Math.max(...since())).toBeGreaterThanOrEqual(POLLS);
       // If each tab polled for itself, the counts would be about equal. On a busy machine, a few poll after a long time without updates.
-      expect(since().reduce((sum, count) => sum + count)).toBeLessThan((LOOKS * TABS) / 2);
+      expect(since().reduce((sum, count) => sum + count)).toBeLessThan((POLLS * TABS) / 2);
       await Promise.all(tabs.map((tab) => tab.close()));
     });
 

@@ -100,7 +100,7 @@ const cutOff = calls("truncated messages", 6, 8, async (client, random) => {
   expectStatus(await outcomeOf(client, RANGE, body), INTERNAL, () => `a message truncated to ${body.toString("hex")}`);
 });
 
-const chunked = calls("messages in pieces", 6, 8, async (client, random) => {
+const chunked = calls("messages in chunks", 6, 8, async (client, random) => {
   const call = client.call(RANGE);
   const whole = grpcFrame(REQUEST);
   for (let at = 0; at < whole.length;) {
@@ -110,7 +110,7 @@ const chunked = calls("messages in pieces", 6, 8, async (client, random) => {
     await new Promise((resolve) => setImmediate(resolve));
   }
   call.end();
-  expectStatus(await call.outcome, OK, () => "a message sent in pieces");
+  expectStatus(await call.outcome, OK, () => "a message sent in chunks");
 });
 
 /** Zeros, which gzip compresses by a factor of 1,000. */

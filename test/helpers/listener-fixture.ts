@@ -26,7 +26,7 @@ import { nodeScheduler } from "../../runtime-node/timing.ts";
 export const UNUSUAL = "Trailer: a\r\n";
 export const HEAD = "Host: x\r\n";
 export const BODY_MAX = 10_000;
-const PIECE_BYTES = 100_000;
+const CHUNK_BYTES = 100_000;
 const TEXT = Object.freeze({ "content-type": "text/plain" });
 
 type FixtureOptions = Partial<HttpListenerOptions & { access: Access; bodyBytesMax: number }>;
@@ -156,7 +156,7 @@ export class Fixture {
     this.chunks = chunks;
     try {
       for (; chunks.made < Math.abs(count); chunks.made++) {
-        yield ascii(`<${chunks.made}>`.padEnd(PIECE_BYTES, "."));
+        yield ascii(`<${chunks.made}>`.padEnd(CHUNK_BYTES, "."));
         await turnOfLoop();
       }
       if (count < 0) throw new Error("planted");

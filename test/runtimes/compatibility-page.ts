@@ -63,7 +63,7 @@ After \`npm ci\`, \`bun run start:bun\` serves v1, v2 and v3 JSON. It can be a m
 
 - **No gRPC**: Bun's HTTP server cannot share a port with HTTP/2.
 - **No TLS**: Bun's checks of certificates do not pass our tests. An \`https\` address is refused.
-- **Disconnected clients are not always noticed**, and keep a lock or their place in line. Use locks with a TTL.
+- **Disconnected clients are not always noticed**, and keep a lock or their position in its wait queue. Use locks with a TTL.
 
 ## Workers
 

@@ -55,7 +55,7 @@ Brackets have the verb that a [scoped token](../tokens.md) needs, as in \`locks:
 - **Headers**: \`Quorate-Revision\` is the state that a reply shows, \`Quorate-Time\` the store's clock. \`Quorate-Min-Revision\` in a request refuses an older state (503).
 - **Transactions**: a comparison is \`{"key":"a","target":"modRevision","is":"equal","than":17}\`; with \`key\` alone, it has to exist. Operations are \`get\`, \`put\`, \`append\`, \`delete\` and \`txn\`, such as \`{"op":"put","key":"a","value":"1"}\`. Bytes that are no text are \`{"base64":"…"}\`.
 - **Lists and objects** in a body have at most 10,000 entries, except within values and messages.
-- **Errors** are JSON with \`status\`, \`detail\` (an explanation), \`code\` (for programs), \`field\` (what is invalid), \`retryAfterMs\`, and \`outcome\`: \`none\`, or \`unknown\` if the write may have happened. 404: there is none. 409: somebody else has it. 410: it has ended, or is compacted. 412: a condition is not met. 423: the wait ended first. 429: a limit is reached. Removing what does not exist is no error.
+- **Errors** are JSON with \`status\`, \`detail\` (an explanation), \`code\` (for programs), \`field\` (what is invalid), \`retryAfterMs\`, and \`outcome\`: \`none\`, or \`unknown\` if the write may have happened. 404: there is none. 409: another client has it. 410: it has ended, or is compacted. 412: a condition is not met. 423: the wait ended first. 429: a limit is reached. Removing what does not exist is no error.
 
 Braces have the fields of the body. Operations only name these parameters and headers, and those whose names say enough:
 `;

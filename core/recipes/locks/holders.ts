@@ -55,7 +55,7 @@ export function waitQueuesOf<K extends ParticipantKey>(kind: Kind, keys: readonl
     else own.push(stored);
   }
   const queues = [...byName].map(([segment, own]) => waitQueueOf(kind, nameOfSegment(segment), own));
-  return queues.filter(({ participants: places }) => places.length > 0);
+  return queues.filter(({ participants }) => participants.length > 0);
 }
 
 function waitQueueOf<K extends ParticipantKey>(kind: Kind, name: string, keys: readonly K[]): WaitQueueState<K> {
@@ -67,10 +67,10 @@ function waitQueueOf<K extends ParticipantKey>(kind: Kind, name: string, keys: r
     const admitted = Number.parseInt(keys.find(({ key }) => key.endsWith("/admitted"))?.value ?? "0");
     let taken = 0;
     const fits = (own: Details): boolean => (taken += permitsOf(own)) <= limit;
-    const places = keys
+    const participants = keys
       .filter(({ key }) => key.includes("/h/"))
       .map((stored) => participantOf(stored, (own) => fits(own) || stored.created <= admitted));
-    return { kind, name, participants: places, limit };
+    return { kind, name, participants, limit };
   }
   // The key created first is the holder's.
   const inOrder = keys.filter(({ key }) => key.split("/").length >= 5).toSorted((a, b) => a.created - b.created);
@@ -133,16 +133,14 @@ export interface Waits {
  * permits that a waiter needs, and candidates are not blocked while they wait.
  */
 export function waitsIn(queues: readonly WaitQueueState[]): Waits {
-  const taking = queues.filter(
-    ({ kind, participants: places }) => (kind === "locks" || kind === "rw") && places.some(({ holds }) => !holds),
-  );
+  const taking = queues.filter(({ kind, participants }) => (kind === "locks" || kind === "rw") && participants.some(({ holds }) => !holds));
   /** Sessions that others wait for. Only their own waits matter here, and most clients that wait hold nothing. */
-  const blocking = new Set(taking.flatMap(({ participants: places }) => places.filter(({ holds }) => holds).map(({ session }) => session)));
+  const blocking = new Set(taking.flatMap(({ participants }) => participants.filter(({ holds }) => holds).map(({ session }) => session)));
   blocking.delete(""); // without a lease, the session is unknown
-  const waits = taking.flatMap((line) => {
-    const holders = line.participants.filter(({ holds, session }) => holds && session !== "");
-    const waiting = line.participants.filter(({ holds, session }) => !holds && blocking.has(session));
-    return waiting.flatMap((who) => holders.map((whom): Wait => ({ who, whom, queue: line })));
+  const waits = taking.flatMap((queue) => {
+    const holders = queue.participants.filter(({ holds, session }) => holds && session !== "");
+    const waiting = queue.participants.filter(({ holds, session }) => !holds && blocking.has(session));
+    return waiting.flatMap((who) => holders.map((whom): Wait => ({ who, whom, queue })));
   });
   const from = new Map<string, Wait[]>();
   for (const wait of waits) from.set(wait.who.session, [...(from.get(wait.who.session) ?? []), wait]);

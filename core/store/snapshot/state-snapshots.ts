@@ -33,9 +33,9 @@ const writeReadable: StateWriter = (source) => readable(writeSnapshot(source));
 export const writeForMembers: StateWriter = (source) => readable(writeSnapshot(source, source.rules >= ROW_STATE_VERSION));
 
 /** See `StateMachine.freeze`. */
-export function freezeState(state: StoreState, place: SnapshotPosition): FrozenState {
+export function freezeState(state: StoreState, position: SnapshotPosition): FrozenState {
   const frozen: FrozenVersions[] = [];
-  const source = sourceOf(state, place, frozen);
+  const source = sourceOf(state, position, frozen);
   return {
     chunks: (write = writeReadable) => unlessReplaced(state, write(source)),
     release: () => frozen.forEach((versions) => versions.release()),
@@ -52,18 +52,18 @@ function* unlessReplaced(state: StoreState, chunks: Iterable<Uint8Array>): Gener
 }
 
 /** @param frozen collects the frozen versions of the store and its namespaces */
-function sourceOf(state: StoreState, place: SnapshotPosition, frozen: FrozenVersions[]): SnapshotSource {
+function sourceOf(state: StoreState, position: SnapshotPosition, frozen: FrozenVersions[]): SnapshotSource {
   const versions = state.versions.freeze();
   frozen.push(versions);
   const leases = state.leases.all();
   const auth = state.auth.freeze();
   const namespaces = state.namespaces
     .replicated()
-    .map(([name, store]) => [name, sourceOf(store.state, { ...place, index: store.appliedIndex }, frozen)] as const);
+    .map(([name, store]) => [name, sourceOf(store.state, { ...position, index: store.appliedIndex }, frozen)] as const);
   const hash = frozenHash({ ...state.hashed(), auth, leases, namespaces: namespaces.map(([name, source]) => [name, source.hash]) });
   const { clockMs, rules } = state;
   return {
-    position: place,
+    position,
     versions,
     leases,
     alarms: state.alarms.all,

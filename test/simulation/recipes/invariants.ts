@@ -38,7 +38,7 @@ export function checkLine(history: readonly Revision[], prefix: string, data: st
     const line = under(keys, prefix).toSorted((a, b) => a.createRevision - b.createRevision);
     const first = line[0]?.createRevision ?? 0;
     if (new Set(line.map(({ createRevision }) => createRevision)).size < line.length)
-      faults.push(`revision ${change.revision}: two clients are first in line`);
+      faults.push(`revision ${change.revision}: two clients are first in the queue`);
     if (first !== 0 && first < before) faults.push(`revision ${change.revision}: ${first} is the holder after ${before}`);
     if (first !== 0) before = first;
     const fence = written(change, data);
@@ -67,7 +67,7 @@ export function checkReadersAndWriters(history: readonly Revision[], prefix: str
     const ahead = places.filter(({ key }) => key < own.key);
     const writes = own.key.endsWith("w");
     if (writes ? ahead.length > 0 : ahead.some(({ key }) => key.endsWith("w")))
-      faults.push(`revision ${change.revision}: ${own.key} wrote before its turn`);
+      faults.push(`revision ${change.revision}: ${own.key} wrote before it held the lock`);
   }
   return [...faults, ...checkNumbers(history, prefix)];
 }

@@ -212,7 +212,7 @@ export class Faults {
     simulation.note(`the disk of ${victim.name} is full`);
     victim.fill(this.#rng.int(0, SEGMENTS_LEFT_MAX * simulation.swarm.segmentBytes));
     this.#later(this.#rng.exponential(3 * this.#electionMs), () => {
-      simulation.note(`there is room again on ${victim.name}`);
+      simulation.note(`there is free space again on ${victim.name}`);
       victim.clear();
       const up = simulation.members.filter((member) => member.up);
       if (up.length > 0) simulation.disarm(this.#rng.pick(up));

@@ -24,13 +24,13 @@ export class GuardedStore extends MemberStore {
   /** @throws QuorateError staleHolder */
   override async txn(request: TxnRequest, options?: MemberTxnOptions): Promise<TxnResult & AsOf> {
     if (isReadOnly(request)) return super.txn(request, options);
-    const { compares, failureReads: looks, errorFor: why } = this.#conditions;
-    const { succeeded, responses, revision } = await super.txn(txnOf(compares, [{ op: "txn", ...request }], looks), options);
+    const { compares, failureReads, errorFor } = this.#conditions;
+    const { succeeded, responses, revision } = await super.txn(txnOf(compares, [{ op: "txn", ...request }], failureReads), options);
     if (succeeded) return { ...(responses[0] as TxnResult), revision };
     // An earlier delivery may have written while the guard was held. The recipe then finds its deduplication record.
     const lookup = txnOf(request.compare.filter(checksDedupRecord), [], request.failure);
     const found = lookup.compare.length > 0 && isReadOnly(lookup) ? await super.txn(lookup, options) : undefined;
     if (found?.succeeded === false) return found;
-    throw why(responses);
+    throw errorFor(responses);
   }
 }

@@ -35,8 +35,8 @@ class Scene {
   }
 }
 
-const logged = ({ events: notes }: ClusterEventLog, from = 0): string[] =>
-  notes.slice(from).map(({ time, name, text }) => `${time} ${name} ${text}`);
+const logged = ({ events }: ClusterEventLog, from = 0): string[] =>
+  events.slice(from).map(({ time, name, text }) => `${time} ${name} ${text}`);
 
 test("a leader change is logged with its time, as is a period without a leader", () => {
   const scene = new Scene();

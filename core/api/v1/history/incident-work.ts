@@ -136,9 +136,9 @@ class Scan {
     for (const kind of HELD_KINDS) queues.push(...waitQueuesOf(kind, (await this.#readable(kindPrefix(kind))).map(participantKey)));
     const acquired = await this.#acquisitions(queues);
     const stuck = new Set(waitsIn(queues).rings.flatMap((ring) => ring.map(({ whom }) => whom.session)));
-    const found = queues.flatMap(({ kind, name, participants: places }) => {
-      const waiting = places.filter(({ holds }) => !holds).length;
-      return places.flatMap(({ owner, session, stored }): LongHold[] => {
+    const found = queues.flatMap(({ kind, name, participants }) => {
+      const waiting = participants.filter(({ holds }) => !holds).length;
+      return participants.flatMap(({ owner, session, stored }): LongHold[] => {
         const since = acquired.get(stored.key)?.since;
         if (since === undefined || this.#isFresh({ since })) return [];
         return [{ kind, name, owner: owner || session || "unknown", since, waiting, deadlock: waiting > 0 && stuck.has(session) }];
@@ -153,10 +153,10 @@ class Scan {
     const { store } = this.#services.member;
     const before = acquisitionCache.get(store);
     const found = new Map<Bytes, Acquisition>();
-    for (const { kind, participants: places } of queues) {
-      const history = new WaitQueueHistory(store, kind, places[0]!.stored.key);
+    for (const { kind, participants } of queues) {
+      const history = new WaitQueueHistory(store, kind, participants[0]!.stored.key);
       let last = 0;
-      for (const { holds, number: requested, since: reported, stored } of places) {
+      for (const { holds, number: requested, since: reported, stored } of participants) {
         if (!holds || this.#isFresh({ since: writtenAt(store, requested) ?? reported ?? 0 })) continue;
         let acquired = before?.get(stored.key);
         if (acquired?.requested !== requested) {

@@ -48,7 +48,7 @@ export class WaitQueueHistory {
     if (found === undefined) {
       // The holders do not depend on the values, which are slow to read.
       const keys = this.#store.range(readOf(this.#range, { revision, keysOnly: true })).kvs.map(participantKey);
-      const holding = waitQueuesOf(this.#kind, keys).flatMap(({ participants: places }) => places.filter(({ holds }) => holds));
+      const holding = waitQueuesOf(this.#kind, keys).flatMap(({ participants }) => participants.filter(({ holds }) => holds));
       this.#holders.set(revision, (found = new Set(holding.map(({ stored }) => stored.key))));
     }
     return found;
