@@ -20,13 +20,17 @@ const PROBE_TIMEOUT_MS = 3_000;
 /** Resolves if the member serves requests. Rejects if it does not, or when the signal fires. */
 export type Probe = (endpoint: Endpoint, signal: AbortSignal) => Promise<unknown>;
 
+type Timing = Pick<Call<unknown>, "waitMs" | "checkMs">;
+
 /** The health checks of one client. */
 export interface HealthChecks {
   /**
    * Resolves when another member is known to serve and this one does not.
    * @param signal fires when the request is over @throws the signal's reason
    */
-  untilUnresponsive(endpoint: Endpoint, call: Pick<Call<unknown>, "waitMs" | "checkMs">, signal: AbortSignal): Promise<void>;
+  untilUnresponsive(endpoint: Endpoint, call: Timing, signal: AbortSignal): Promise<void>;
+  /** Checks a member in the background after a cancelled request. A caller with a short timeout never has an overdue response. */
+  cancelled(endpoint: Endpoint, call: Timing): void;
   /** Probes the suspended endpoints that are due, in the background. */
   recheck(): void;
 }
@@ -54,26 +58,33 @@ export function healthChecks(host: Host, endpoints: Endpoints, probe: Probe): He
     return Promise.any([probe(endpoint, signal).then(() => false), anotherAnswers()]);
   };
 
+  /** Checks a member, unless a check has begun within the interval and after `sinceMs`. */
+  const check = async (endpoint: Endpoint, { waitMs = 0, checkMs = Infinity }: Timing, sinceMs = -Infinity): Promise<void> => {
+    const now = host.monotonicMs();
+    const intervalMs = Math.min(checkMs, CHECK_INTERVAL_MS);
+    if (endpoint.checkedAt > Math.max(sinceMs, now - intervalMs)) return;
+    endpoint.checkedAt = now;
+    // A long poll is not urgent, and should not be abandoned because of a GC pause.
+    const graceMs = Math.max(OVERDUE_MS, Math.min(waitMs, intervalMs) / 2) + Math.min(endpoint.latencyMs, OVERDUE_MS);
+    // Outlives the request: other requests rely on this check, and so does the next call of a caller that cancels early.
+    const done = within(host, [], PROBE_TIMEOUT_MS, async (over) => {
+      if (!(await isSilent(endpoint, graceMs, over))) return;
+      endpoint.silentAt = host.monotonicMs();
+      endpoints.suspend(endpoint);
+    }).catch(() => {}); // no member is better
+    host.background(done);
+    await done;
+  };
+
   return {
-    untilUnresponsive: async (endpoint, { waitMs = 0, checkMs = Infinity }, signal) => {
+    untilUnresponsive: async (endpoint, call, signal) => {
       const sentMs = host.monotonicMs();
-      const intervalMs = Math.min(checkMs, CHECK_INTERVAL_MS);
-      // A long poll is not urgent, and should not be abandoned because of a GC pause.
-      const graceMs = Math.max(OVERDUE_MS, Math.min(waitMs, intervalMs) / 2) + Math.min(endpoint.latencyMs, OVERDUE_MS);
       while (endpoint.silentAt <= sentMs) {
         await host.sleep(OVERDUE_MS, signal);
-        const now = host.monotonicMs();
-        if (endpoint.silentAt > sentMs || endpoint.checkedAt > Math.max(sentMs, now - intervalMs)) continue;
-        endpoint.checkedAt = now;
-        // Outlives the request: other requests rely on this check, and so does the next call of a caller that cancels early.
-        const check = within(host, [], PROBE_TIMEOUT_MS, async (over) => {
-          if (!(await isSilent(endpoint, graceMs, over))) return;
-          endpoint.silentAt = host.monotonicMs();
-          endpoints.suspend(endpoint);
-        });
-        await check.catch(() => {}); // no member is better
+        if (endpoint.silentAt <= sentMs) await check(endpoint, call, sentMs);
       }
     },
+    cancelled: (endpoint, call) => void check(endpoint, call),
     recheck: () => {
       for (const endpoint of endpoints.all) {
         if (!endpoint.isSuspended || endpoint.bannedUntil > host.monotonicMs()) continue;

@@ -6,7 +6,7 @@
  * unknown, the caller has to decide what to do: the call fails with `connectionLost`, `timeout`, `stopped` or `leaderChanged`.
  * With several endpoints, a write that has a request ID is safe to repeat too, and continues at another member.
  */
-import { type QuorateError, errConnectionLost, errNoResponse, errUnreachable, isQuorateError, isReason } from "../core/errors.ts";
+import { QuorateError, errBadField, errConnectionLost, errNoResponse, errUnreachable, isQuorateError, isReason } from "../core/errors.ts";
 import type { AsOf, Host, WatchRequest } from "../core/recipes/client-port.ts";
 import { isTransient, isUnknown, jittered, requestsFor } from "../core/recipes/retry.ts";
 import { openScope, unlessAborted } from "../core/recipes/scope.ts";
@@ -103,6 +103,8 @@ export function httpStore({ wire, endpoints, fetch, host, clock, socketBody, tok
     const { method, path, headers, body } = request;
     const used = currentToken();
     const secret = await unlessAborted(used, signal);
+    // `fetch` would reject the header with an error that looks like a network failure.
+    if (/[^\t\n\r -\xff]|[\n\r]\s*\S/.test(secret)) throw errBadField("token", "token has characters that a header cannot contain");
     const all = {
       ...(typeof body === "string" && { "content-type": "application/json" }),
       ...(secret && { authorization: wire.authorization(secret) }),
@@ -120,9 +122,7 @@ export function httpStore({ wire, endpoints, fetch, host, clock, socketBody, tok
     prefersSockets ||= response.headers.get("quorate-watch") === "websocket";
     if (response.ok) return response;
     const text = await response.text();
-    const error =
-      wire.errorOf(response.status, text, path) ??
-      errConnectionLost(endpoint.url, `unexpected response ${response.status} ${text.slice(0, 200)}`);
+    const error = wire.errorOf(response.status, text, path) ?? foreignError(endpoint.url, response, text);
     if (isAgain || !renews(error, used)) throw error;
     return send(endpoint, request, signal, true);
   };
@@ -143,6 +143,7 @@ export function httpStore({ wire, endpoints, fetch, host, clock, socketBody, tok
     recipes: wire.methods ? undefined : (wire.recipes ?? (true as const)),
     seen: 0,
     call: async <T>(call: Call<T>, signal?: AbortSignal): Promise<T> => {
+      signal?.throwIfAborted();
       const { waitMs = 0 } = call;
       const attempts = retry?.attempts ?? Math.max(6, 2 * endpoints.count);
       const attemptMs = retry?.attemptMs ?? ATTEMPT_MS;
@@ -178,6 +179,7 @@ export function httpStore({ wire, endpoints, fetch, host, clock, socketBody, tok
           if (waitMs === 0) endpoints.responded(endpoint, host.monotonicMs() - sentMs);
           return result;
         } catch (thrown) {
+          if (signal?.aborted) health?.cancelled(endpoint, attempt);
           signal?.throwIfAborted();
           const known = isQuorateError(thrown) ? thrown : errConnectionLost(endpoint.url, thrown);
           const error = scope.timedOut() || isAbandoned ? errNoResponse({ url: endpoint.url }) : known;
@@ -228,6 +230,16 @@ export function httpStore({ wire, endpoints, fetch, host, clock, socketBody, tok
     },
   };
   return Object.assign(store, callMethods(wire, store), wire.methods?.(store, host));
+}
+
+/** The error for a response from a proxy or middleware. Rejected credentials are not an outage, so no retry or fallback applies. */
+function foreignError(url: string, { status, headers }: Response, body: string): QuorateError {
+  const text = `response ${status} ${body.slice(0, 200)}`;
+  if (status === 403) return new QuorateError("permissionDenied", "permissionDenied", `${url} denied access: ${text}`);
+  // A malformed bearer token gets 400 with a challenge (RFC 6750).
+  if (status === 401 || (status === 400 && headers.get("www-authenticate")))
+    return new QuorateError("unauthenticated", "invalidAuthToken", `${url} requires a valid token: ${text}`);
+  return errConnectionLost(url, `unexpected ${text}`);
 }
 
 /** How Node, Deno and Bun report that there was no connection. Other hosts do not report it. */

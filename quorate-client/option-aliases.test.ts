@@ -74,3 +74,16 @@ test("deprecated exports equal their replacements", () => {
   expectTypeOf<sdk.Flying>().toEqualTypeOf<sdk.InFlightMessage>();
   expectTypeOf<sdk.Act>().toEqualTypeOf<sdk.AllowedRequest>();
 });
+
+test.each([
+  [0, "at least 1ms"],
+  [NaN, "it is NaN"],
+  [Infinity, "it is Infinity"],
+])("the timeout %d is rejected", (timeout, message) => {
+  expect(() => client.q.limiter("a", { timeout })).toThrow(message);
+});
+
+test("a limiter with a patience of 0 still sends its request", async () => {
+  client.network.latencyMs = () => 10;
+  expect(await store.run(client.q.limiter("a", { limit: 1, per: "1s", patience: 0 }).take("me"))).toMatchObject({ by: "store" });
+});

@@ -102,7 +102,7 @@ function asFlags(given: readonly string[]): readonly string[] {
   const args = given[0] === "help" ? [...given.slice(1), "--help"] : given;
   const name = nameIn(args);
   if (name === "compaction") return args.with(args.indexOf(name), "compact"); // etcdctl's name
-  return name === undefined || CATALOGUE[name] !== undefined ? args : [name];
+  return name === undefined || Object.hasOwn(CATALOGUE, name) ? args : [name];
 }
 
 /** The first argument that is neither a flag nor the value of a connection setting. */

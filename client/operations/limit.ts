@@ -9,11 +9,16 @@ import { within } from "../../core/recipes/scope.ts";
 import { runOperation, parseResponse, callOf, pathWith } from "./operation.ts";
 import { keyOrRequestId } from "./request-id.ts";
 
+/** `until` limits retries, so a call whose deadline has already passed still gets this long. */
+const LAST_ATTEMPT_MS = 1_000;
+
 /**
  * Takes tokens from a subject's rate limit. If too few are left, none is taken, and the result says when to retry.
  *
  * If a response is lost, the request is retried, and counted once. With etcd or an earlier server release, that needs an `idempotencyKey`;
  * without one the tokens may be counted twice, but are never undercounted.
+ *
+ * `shouldRetry` applies only if the recipe runs in the client, as with etcd. Otherwise the `retry` option of `connect` does.
  * @throws QuorateError `conflict` if there is no rule; `badField`
  */
 export function takeFromLimit(context: RecipeContext, name: string, subject: string, options: TakeOptions = {}): Promise<Taken> {
@@ -36,12 +41,12 @@ export function takeFromLimit(context: RecipeContext, name: string, subject: str
       }),
     });
     const { host } = context;
-    const left = until === Infinity ? undefined : Math.max(0, until - host.monotonicMs());
+    const left = until - host.monotonicMs();
     try {
       return await within(
         host,
         [signal],
-        left,
+        left === Infinity ? undefined : left > 0 ? left : LAST_ATTEMPT_MS,
         (over) => store.call(call, over),
         () => {
           throw errNoResponse();

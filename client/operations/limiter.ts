@@ -17,7 +17,7 @@ export interface LimiterOptions extends Partial<Rule> {
   readonly for?: Duration | undefined;
   /** Fallback while the store is unavailable. A `local` rule applies to this process alone. Default `"deny"`. */
   readonly onError?: "allow" | "deny" | { readonly local: Rule } | undefined;
-  /** How long to try to reach the store before `onError` applies. Default 1 s. */
+  /** How long to try to reach the store before `onError` applies. At least 1 ms; default 1 s. */
   readonly timeout?: Duration | undefined;
   /** @deprecated Use `timeout`. */
   readonly patience?: Duration | undefined;
@@ -67,7 +67,7 @@ export class Limiter {
 
   /**
    * Takes `n` tokens from a subject's limit. If the store is unavailable, `onError` decides.
-   * @throws QuorateError `badField`; `conflict` if there is no rule
+   * @throws QuorateError `badField`; `conflict` if there is no rule; `invalidAuthToken`, `permissionDenied`
    */
   async take(subject: string, n = 1, signal?: AbortSignal): Promise<LimiterAnswer> {
     const { reserve } = this.#options;

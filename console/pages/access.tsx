@@ -9,7 +9,7 @@ type View = keyof typeof VIEWS;
 
 /** Paths: `access/users`, `access/roles`, `access/tokens`. */
 export function Access({ rest }: { readonly rest: string }) {
-  const shown: View = rest in VIEWS ? (rest as View) : "users";
+  const shown: View = Object.hasOwn(VIEWS, rest) ? (rest as View) : "users";
   return (
     <>
       <Tabs label="View" current={shown} tabs={VIEWS} pathFor={(name) => `access/${name}`} />

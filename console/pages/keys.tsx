@@ -17,7 +17,7 @@ export function Keys({ rest }: { readonly rest: string }) {
   const slash = rest.indexOf("/");
   const [form, at] = slash < 0 ? [rest || "tree", ""] : [rest.slice(0, slash), rest.slice(slash + 1)];
   if (form === "key") return <KeyEditor key={at} name={keyAt(at)} />;
-  const shown: View = form in FORMS ? (form as View) : "tree";
+  const shown: View = Object.hasOwn(FORMS, form) ? (form as View) : "tree";
   const prefix = shown === "search" ? ("" as Bytes) : keyAt(at);
   return (
     <>

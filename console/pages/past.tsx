@@ -37,7 +37,7 @@ const SHORTCUTS = ["10m ago", "1h ago", "yesterday"];
 export function Past({ rest }: { readonly rest: string }) {
   const slash = rest.indexOf("/");
   const [form, of] = slash < 0 ? [rest || "changes", ""] : [rest.slice(0, slash), rest.slice(slash + 1)];
-  const shown: View = form === "key" ? "keys" : form in VIEWS ? (form as View) : "changes";
+  const shown: View = form === "key" ? "keys" : Object.hasOwn(VIEWS, form) ? (form as View) : "changes";
   const { query } = currentRoute();
   /** Each submission reloads the data, because the store may have changed. */
   const [reloads, setReloads] = useState(0);

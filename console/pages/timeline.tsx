@@ -58,7 +58,7 @@ type Kind = keyof typeof KINDS;
 export function Timeline({ rest }: { readonly rest: string }) {
   const name = nameAt(rest);
   const requested = currentRoute().query.get("kind") ?? "";
-  const kind = requested in KINDS ? requested : "";
+  const kind = Object.hasOwn(KINDS, requested) ? requested : "";
   const pathFor = (of: string): string => `timeline${rest === "" ? "" : `/${nameSegment(name)}`}${of === "" ? "" : `?kind=${of}`}`;
   return (
     <>

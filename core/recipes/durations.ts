@@ -48,7 +48,7 @@ export function milliseconds(duration: Duration, field: string): number {
   if (Number.isSafeInteger(ms)) return ms;
   throw errBadField(
     field,
-    `${field} must be a duration such as "15s", "250ms" or a number of milliseconds; it is ${JSON.stringify(duration)}`,
+    `${field} must be a duration such as "15s", "250ms" or a number of milliseconds; it is ${typeof duration === "number" ? duration : JSON.stringify(duration)}`,
   );
 }
 
@@ -72,5 +72,8 @@ export function timeoutOption(
   { timeout, patience }: Partial<Record<"timeout" | "patience", Duration | undefined>>,
   defaultMs: number,
 ): number {
-  return timeout === undefined ? milliseconds(patience ?? defaultMs, "patience") : milliseconds(timeout, "timeout");
+  if (timeout === undefined) return milliseconds(patience ?? defaultMs, "patience");
+  const ms = milliseconds(timeout, "timeout");
+  if (ms < 1) throw errBadField("timeout", `timeout must be at least 1ms; it is ${timeout}`);
+  return ms;
 }

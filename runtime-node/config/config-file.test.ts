@@ -220,3 +220,8 @@ test("a settings file can have aliases and merge keys", () => {
   ].join("\n");
   expect(settingsOf(text)).toMatchObject({ "initial-cluster-token": "a", "peer-cert-file": "b.pem", "peer-key-file": "a.key" });
 });
+
+test("a member of Object.prototype is an unknown setting", () => {
+  for (const text of ["constructor:", "client-transport-security:\n  constructor: 1"])
+    expect(() => settingsOf(text)).toThrow(/q\.yaml.*constructor/);
+});

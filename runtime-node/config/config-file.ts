@@ -24,7 +24,7 @@ const OTHER_NAMES: Readonly<Record<string, string>> = {
 };
 const flagOf = (prefix: string, written: string): string => {
   const name = `${prefix}${plainName(written)}`;
-  return presentName(OTHER_NAMES[name] ?? name);
+  return presentName(Object.hasOwn(OTHER_NAMES, name) ? OTHER_NAMES[name]! : name);
 };
 
 /** @throws ConfigError with file and line; for an unknown name, also with the most similar setting */
@@ -68,7 +68,7 @@ export function parseConfig(text: string, path: string): FileSettings {
     for (const { key, value } of map.items) {
       const name = isScalar(key) ? String(key.value) : "";
       const offset = isScalar(key) ? key.range?.[0] : undefined;
-      const section = SECTIONS[plainName(name)];
+      const section = Object.hasOwn(SECTIONS, plainName(name)) ? SECTIONS[plainName(name)] : undefined;
       if (!inSection && section !== undefined) {
         // All lines of a section may be comments.
         if (!isNothing(value)) take(value, section, true);

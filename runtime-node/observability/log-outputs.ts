@@ -12,8 +12,8 @@ export class LogOutputs {
 
   /** @param names `stdout`, `stderr`, `default` for the latter, or files @throws ConfigError for a file that cannot be opened */
   constructor(names: readonly string[]) {
-    this.#streams = new Set(names.flatMap((name) => STREAMS[name] ?? []));
-    this.#files = names.filter((name) => !(name in STREAMS)).map(opened);
+    this.#streams = new Set(names.flatMap((name) => (Object.hasOwn(STREAMS, name) ? STREAMS[name]! : [])));
+    this.#files = names.filter((name) => !Object.hasOwn(STREAMS, name)).map(opened);
   }
 
   get hasStandardOutput(): boolean {

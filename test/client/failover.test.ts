@@ -88,11 +88,11 @@ describe.each([
   });
 });
 
-test("a caller that cancels early avoids the unresponsive member afterwards", async () => {
+test.each([20, 300])("a caller that cancels after %d ms avoids the unresponsive member afterwards", async (ms) => {
   const { q, time, fail, timed } = await started("follower", "black-holed");
   fail();
   const early = new AbortController();
-  time.after(300, () => early.abort(new Error("too slow")));
+  time.after(ms, () => early.abort(new Error("too slow")));
   await expect(time.run(q.kv.get("a", { signal: early.signal, serializable: true }))).rejects.toThrow("too slow");
   await time.advance(1_000);
   expect(await timed(q.kv.get("a"))).toBeLessThan(200);
@@ -129,4 +129,23 @@ test("a write whose response was lost stays unknown if its retries are refused",
   const { client, networks, time, leader } = await threeMembers();
   networks[leader].fault = ({ number }) => (number === 1 ? "loseReply" : "unreachable");
   expect(await time.run(outcomeOf(client([leader]).kv.put("a", "1", { idempotencyKey: "k" })))).toMatchObject({ kind: "unknown" });
+});
+
+test.each(["black-holed", "partitioned"] as const)("a limiter with a short timeout leaves a %s member", async (fault) => {
+  const { q, time, fail } = await started("follower", fault);
+  const limiter = q.limiter("a", { limit: 9, per: "1s", timeout: 190 });
+  fail();
+  expect(await time.run(limiter.take("me"))).toMatchObject({ by: "error" });
+  await time.advance(1_000);
+  expect(await time.run(limiter.take("me"))).toMatchObject({ by: "store" });
+});
+
+test("cancelled calls share one health check, and keep a healthy member", async () => {
+  const { q, time, near } = await started("follower", "black-holed");
+  near.latencyMs = () => 10;
+  const before = near.requests.length;
+  for (let count = 0; count < 10; count++) await time.run(q.limiter("a", { limit: 9, per: "1s", timeout: 5 }).take("me"));
+  await time.advance(1_000);
+  await time.run(q.kv.get("a"));
+  expect(near.requests.length - before).toBe(10 + 1 + 1);
 });

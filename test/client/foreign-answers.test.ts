@@ -1,7 +1,10 @@
 /** Whatever answers instead of the store, such as a proxy, may say it with status 200 and in JSON. No call takes that for an answer. */
-import { describe, expect, test } from "vitest";
+import { Hono } from "hono";
+import { bearerAuth } from "hono/bearer-auth";
+import { describe, expect, test, vi } from "vitest";
 import {
   type Client,
+  Limiter,
   acknowledge,
   acknowledgeConfig,
   acquireLock,
@@ -205,5 +208,23 @@ describe("responses that do not come from the store", () => {
       break;
     }
     expect(answers).toEqual([]);
+  });
+});
+
+describe("authentication in front of the store", () => {
+  const app = new Hono().use(bearerAuth({ token: "right" })).all("*", (c) => c.text("Forbidden", 403));
+
+  test.each([
+    ["wrong", "invalidAuthToken", 1],
+    ["mal formed", "invalidAuthToken", 1],
+    [() => "renewed", "invalidAuthToken", 2],
+    ["“quoted”", "badField", 0],
+    ["right", "permissionDenied", 1],
+  ])("the token %s fails with %s, and is not an outage", async (token, reason, requests) => {
+    const fetch = vi.fn(async (url: string, init: RequestInit) => app.request(url, init));
+    const q = connect({ url: "http://store.test", fetch, token });
+    await expect(new Limiter(q, "a", { onError: "allow", timeout: "1m" }).take("me")).rejects.toMatchObject({ reason });
+    expect(fetch).toHaveBeenCalledTimes(requests);
+    await expect(q.kv.watch({ after: 1 })[Symbol.asyncIterator]().next()).rejects.toMatchObject({ reason });
   });
 });

@@ -47,6 +47,11 @@ test("a time range that ends before it starts is refused", async () => {
   }
 });
 
+test.each(["constructor", "__proto__"])("keys under /quorate/%s/ are ignored", async (name) => {
+  await q.kv.put(`/quorate/${name}/x`, "1");
+  expect(await reported("x")).toEqual([]);
+});
+
 test("changes of a lock's holder, but not its waiters", async () => {
   const name = "deploy / <b>";
   const first = await q.lock(name, { owner: "ann" });

@@ -4,7 +4,7 @@ import { type LabClient, RecipeLab } from "../../../test/helpers/recipe-lab.ts";
 import { ascii } from "../../bytes/bytes.ts";
 import { deleteOp, oneKey, putOp, txnOf } from "../requests.ts";
 import { registerService } from "../../../client/operations/services.ts";
-import { type ServiceStep, listServices, watchServices } from "./services.ts";
+import { type ServiceStep, instanceOf, listServices, watchServices } from "./services.ts";
 
 let lab: RecipeLab;
 beforeEach(async () => {
@@ -293,4 +293,9 @@ describe("a watch", () => {
     }
     expect(tags.size).toBe(8); // the first list is empty, and so is the one after all have left
   });
+});
+
+test("an instance may have fields named like members of Object.prototype", () => {
+  const value = { ...INFO, ["__proto__"]: 1, __defineGetter__: 1 };
+  expect(instanceOf({ id: "a", value } as never)).toMatchObject(INFO);
 });

@@ -277,7 +277,9 @@ const TYPE_CHECKS: Readonly<Record<string, (value: unknown) => boolean>> = {
 /** undefined if the value is not an instance. Descriptive fields with a wrong type are omitted, so that the instance stays usable. */
 export function instanceOf({ id, value, revision, incarnation }: Entry): Instance | undefined {
   try {
-    const fields = Object.entries(userFields(value)).filter(([name, field]) => TYPE_CHECKS[name]?.(field) ?? true);
+    const fields = Object.entries(userFields(value)).filter(
+      ([name, field]) => !Object.hasOwn(TYPE_CHECKS, name) || TYPE_CHECKS[name]!(field),
+    );
     const instance = checkService(Object.fromEntries(fields) as unknown as ServiceInfo) as unknown as Instance;
     return { ...instance, status: statusWith(instance.status, instance.checked), id, revision, incarnation };
   } catch {

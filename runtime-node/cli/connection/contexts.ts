@@ -36,7 +36,7 @@ export function readContexts(environment: Environment): Contexts {
     // No prototype, so that `constructor` is not mistaken for a context.
     return { ...found, contexts: Object.assign(Object.create(null) as Record<string, ContextValues>, found?.contexts) };
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "ENOENT") return { contexts: {} };
+    if ((error as NodeJS.ErrnoException).code === "ENOENT") return { contexts: Object.create(null) as Contexts["contexts"] };
     throw new CommandError(`cannot read the contexts in ${path}: ${(error as Error).message}`, EXIT.usage);
   }
 }

@@ -216,7 +216,8 @@ async function recipeEventsIn(call: TimelineCall, after: number, revision: numbe
     async (events) => {
       for (const event of events) {
         const [, , kind = "", segment = ""] = event.kv.key.split("/", 4);
-        if (name === undefined || nameOfSegment(segment as Bytes) === name) await readers[kind]?.take(event, segment as Bytes);
+        if (!Object.hasOwn(readers, kind)) continue;
+        if (name === undefined || nameOfSegment(segment as Bytes) === name) await readers[kind]!.take(event, segment as Bytes);
       }
     },
   );

@@ -50,7 +50,7 @@ function publish(): Command {
     .argument("<namespace>", NAMESPACE)
     .argument("<key=value...>", "values as JSON or plain text (1.10 stays text, because JSON would drop the zero); KEY= deletes the key");
   return onCluster(command, async ({ cluster, print }, [namespace, ...pairs]) => {
-    const change: { set: Record<string, unknown>; delete: string[] } = { set: {}, delete: [] };
+    const change = { set: Object.create(null) as Record<string, unknown>, delete: [] as string[] };
     for (const pair of pairs) {
       const at = pair.indexOf("=");
       if (at < 1) throw new CommandError(`invalid argument ${JSON.stringify(pair)}; expected KEY=VALUE`, EXIT.usage);
