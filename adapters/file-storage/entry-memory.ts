@@ -19,11 +19,11 @@ export function freeSparse(memories: readonly ArrayBufferLike[], entries: Entry[
   // Buffers, from which strings are read fastest.
   let shared = Buffer.alloc(0);
   let at = 0;
-  entries.forEach(({ term, index, kind, data }, place) => {
+  entries.forEach(({ term, index, kind, data }, position) => {
     if (!sparse.has(data.buffer)) return;
     if (at + data.length > shared.length) [shared, at] = [Buffer.allocUnsafeSlow(Math.max(SHARED_BYTES, data.length)), 0];
     shared.set(data, at);
-    entries[place] = { term, index, kind, data: shared.subarray(at, (at += data.length)) };
+    entries[position] = { term, index, kind, data: shared.subarray(at, (at += data.length)) };
   });
   sparse.forEach(freeMemory);
 }

@@ -61,11 +61,11 @@ export class SegmentPool {
 
   /**
    * Takes over the segments found by recovery.
-   * @param place position of the segment to append to. Later segments are unused
+   * @param position index of the segment to append to. Later segments are unused
    */
-  async adopt(segments: readonly Segment[], place: number): Promise<void> {
-    this.#segments = segments.slice(0, place + 1);
-    this.#spare = segments[place + 1] ?? null;
+  async adopt(segments: readonly Segment[], position: number): Promise<void> {
+    this.#segments = segments.slice(0, position + 1);
+    this.#spare = segments[position + 1] ?? null;
     this.#file = await this.#options.fileSystem.open(this.current.path, "log");
   }
 

@@ -132,7 +132,7 @@ function Entries({ kind, name }: { readonly kind: string; readonly name: string 
               : "Nothing has happened lately."}
         </Nothing>
       ) : (
-        <ol class="happenings" aria-label="What happened">
+        <ol class="timeline-events" aria-label="What happened">
           {found.map((one) => (
             <EventRow key={keyOf(one)} of={one} />
           ))}

@@ -54,13 +54,13 @@ export function leaderGone(state: RaftState, peer: NodeId): void {
   if (state.role !== "follower" || state.leader !== peer) return;
   const { electionTicks, heartbeatTicks } = state.limits;
   const { voters, outgoing } = currentConfig(state);
-  const place = [...new Set([...voters, ...outgoing])]
+  const rank = [...new Set([...voters, ...outgoing])]
     .filter((id) => id !== peer)
     .toSorted()
     .indexOf(state.id);
   state.leader = null;
   state.leaderSilence = electionTicks;
-  if (place >= 0) state.electionElapsed = Math.max(state.electionElapsed, state.electionTimeout - 1 - place * heartbeatTicks);
+  if (rank >= 0) state.electionElapsed = Math.max(state.electionElapsed, state.electionTimeout - 1 - rank * heartbeatTicks);
 }
 
 /**

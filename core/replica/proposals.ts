@@ -183,16 +183,16 @@ export class Proposals {
 
   /** Forwarding holds no permit: after a change of leader, two members would deadlock. */
   async #proposeHeavy(body: Proposal, cost: number): Promise<Applied> {
-    const here = this.#options.leadership.leading ? await this.#inTurn(body, cost) : undefined;
+    const here = this.#options.leadership.leading ? await this.#enqueueHeavy(body, cost) : undefined;
     return here?.applied ?? this.#forward(body);
   }
 
   #proposeHere(body: Proposal): Promise<Forwarded | undefined> {
     const cost = this.#costOf(body);
-    return cost > LIGHT_KEYS ? this.#inTurn(body, cost) : this.#proposeNow(body);
+    return cost > LIGHT_KEYS ? this.#enqueueHeavy(body, cost) : this.#proposeNow(body);
   }
 
-  #inTurn(body: Proposal, cost: number): Promise<Forwarded | undefined> {
+  #enqueueHeavy(body: Proposal, cost: number): Promise<Forwarded | undefined> {
     return this.#heavy.run(cost, async () => {
       if (cost >= HEAVY_BATCH_KEYS)
         for (const _ of this.#options.keyspaceOf(body).store.cost.prepare(unwrap(body))) await this.#options.pause();

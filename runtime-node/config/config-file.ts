@@ -56,7 +56,7 @@ export function parseConfig(text: string, path: string): FileSettings {
   const [broken] = document.errors;
   if (broken !== undefined) throw new ConfigError(`${location(broken.pos[0])}: ${problemIn(text, lineAt(broken.pos[0]), broken)}`);
   const values: Partial<Record<SettingName, string>> = {};
-  const places = new Map<SettingName, string>();
+  const locations = new Map<SettingName, string>();
   // Collected and reported together, since a file written for etcd may have several.
   const problems: string[] = [];
   const unset: string[] = [];
@@ -83,10 +83,10 @@ export function parseConfig(text: string, path: string): FileSettings {
           unset.push(name); // as in etcd's sample of such a file, which has all settings
           continue;
         }
-        const before = places.get(setting);
+        const before = locations.get(setting);
         if (before !== undefined) throw new ConfigError(`${location(offset)}: ${name} is already set: ${before}`);
         const at = `${location(offset)}: ${name}`;
-        places.set(setting, at);
+        locations.set(setting, at);
         const text = isNested(setting) ? JSON.stringify(partsOf(value, at)) : valueOf(value, at);
         // As in etcd, whose files have nanoseconds where flags have a unit.
         values[setting] = isDuration(setting) && /^[0-9]+$/.test(text) ? `${text}ns` : text;
@@ -99,9 +99,8 @@ export function parseConfig(text: string, path: string): FileSettings {
   const [contents] = expandAliases([document], (offset, why) => new ConfigError(problemAt(offset, why)));
   if (!isNothing(contents)) take(contents, "", false);
   if (problems.length > 0) throw new ConfigError(problems.join("\n"));
-  if (unset.length > 0)
-    return { values, locations: places, warnings: [`${path} has no value for ${unset.join(", ")}: the defaults apply`] };
-  return { values, locations: places, warnings: places.size === 0 ? [`${path} has no settings, only comments: the defaults apply`] : [] };
+  if (unset.length > 0) return { values, locations, warnings: [`${path} has no value for ${unset.join(", ")}: the defaults apply`] };
+  return { values, locations, warnings: locations.size === 0 ? [`${path} has no settings, only comments: the defaults apply`] : [] };
 }
 
 const isNothing = (value: unknown): boolean => value === null || (isScalar(value) && value.value === null);

@@ -25,7 +25,7 @@ type Notice = (level: "info" | "warn", message: string, details: Record<string, 
 const same = <T>(one: T): T => one;
 const OFF: Tracing = { storage: same, consensus: same, member: same, views: same, close: () => Promise.resolve() };
 
-export async function openTracing(settings: Settings, onNotice: Notice): Promise<Tracing> {
+export async function openTracing(settings: Settings, onLog: Notice): Promise<Tracing> {
   if (!settings["enable-distributed-tracing"]) return OFF;
   const [{ openCollector }, { Tracer }, { TracedLog, tracedMember }, { tracedRoutes, tracedServices }] = await Promise.all([
     import("../../adapters/opentelemetry/collector.ts"),
@@ -40,7 +40,7 @@ export async function openTracing(settings: Settings, onNotice: Notice): Promise
     instanceName: settings.name,
     version: packageVersion(),
     samplingRatio: settings["distributed-tracing-sampling-rate"] / 1_000_000,
-    onLog: onNotice,
+    onLog,
   });
   const tracer = new Tracer(collector.spans);
   const log = new TracedLog(tracer);

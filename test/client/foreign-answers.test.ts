@@ -1,4 +1,4 @@
-/** Whatever answers instead of the store, such as a proxy, may say it with status 200 and in JSON. No call takes that for an answer. */
+/** A proxy or another server may respond instead of the store, even with status 200 and JSON. No call accepts such a response. */
 import { Hono } from "hono";
 import { bearerAuth } from "hono/bearer-auth";
 import { describe, expect, test, vi } from "vitest";
@@ -148,7 +148,7 @@ const STORE: Readonly<Record<Exclude<keyof Store, "opsMax" | "watch" | "revokeWi
   revoke: ({ store }) => store.revoke("7"),
 };
 
-/** Those of the store itself, for what has to happen before the call. */
+/** The store's real responses, for the setup before the call. */
 const FIRST_ANSWERS: Readonly<Record<string, string>> = { toReader: '{"lease":"7","ttl":15}' };
 
 async function expectLost(

@@ -269,11 +269,11 @@ test("schema validation runs only when the host schedules it", async () => {
   const { store, host } = context();
   const steps: string[] = [];
   const inTurns = <T>(entries: number, work: Steps<T>): Promise<T> => {
-    steps.push(`scheduled with${entries}`);
+    steps.push(`scheduled with ${entries}`);
     return Promise.resolve(unsliced(work));
   };
   const check = (): null => (steps.push("check"), null);
   await lab.run(setConfigSchema(context(), "app", {}));
   await lab.run(publishConfig({ store, host: overlay(host, { inTurns }) }, "app", changes({ a: "1" }), { check }));
-  expect(steps).toEqual(["scheduled withInfinity", "check"]);
+  expect(steps).toEqual(["scheduled with Infinity", "check"]);
 });
