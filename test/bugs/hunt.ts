@@ -1,26 +1,23 @@
 /**
  * Searches for injected bugs, one at a time: first with all simulation levels that contain the changed code, interleaved, then with the
  * tests next to it, and then with the simulation again. Schedules, checks and seeds are the same for every bug.
- *
- * Each `*.patch` here contains one bug. Its first line says what the bug breaks. A patch that no longer applies is an error, because it
- * would otherwise count as found or go stale unnoticed.
  */
 import { type SpawnOptionsWithoutStdio, spawn } from "node:child_process";
 import { once } from "node:events";
-import { copyFileSync, existsSync, mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync } from "node:fs";
+import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, dirname, join, resolve } from "node:path";
-import { fileURLToPath } from "node:url";
 import { ROOT, bundle, reaches } from "./changed.ts";
+import { type Mutant, writeEdited } from "./mutant.ts";
 
-const PATCHES = fileURLToPath(new URL(".", import.meta.url));
-
+/** A mutant or a patch file to search for. */
 export interface Bug {
   readonly name: string;
   readonly what: string;
-  readonly patch: string;
   /** The files that it changes. */
   readonly files: readonly string[];
+  /** Writes the changed files to a directory. @throws Error if the change does not apply */
+  write(directory: string): Promise<void> | void;
 }
 
 /** How a bug was found; null if it was not. */
@@ -33,64 +30,50 @@ export interface Find {
   readonly seconds: number;
 }
 
-const SUFFIX = ".patch";
-
-/** All bugs, by name. */
-export function readBugs(): Bug[] {
-  const names = readdirSync(PATCHES).filter((name) => name.endsWith(SUFFIX));
-  return names.toSorted().map((name) => readBug(join(PATCHES, name)));
+/** The bug that a mutant adds. */
+export function bugOf({ id, what, edits }: Mutant): Bug {
+  return { name: id, what, files: edits.map(({ file }) => file), write: (directory) => writeEdited(edits, directory) };
 }
 
-/** @param patch path of a file like those here */
-export function readBug(patch: string): Bug {
+/** @param patch path of a file with the output of `git diff`, after a first line that describes the bug */
+export function readPatch(patch: string): Bug {
   const text = readFileSync(patch, "utf8");
   const files = [...text.matchAll(/^\+\+\+ b\/(.+)$/gm)].map((match) => match[1]!);
-  return { name: basename(patch, SUFFIX), what: text.slice(0, text.indexOf("\n")), patch: resolve(patch), files };
+  const write = async (directory: string): Promise<void> => {
+    for (const path of files) cpSync(join(ROOT, path), join(directory, path));
+    // A repository around the directory would make git skip all files.
+    const env = { ...process.env, GIT_CEILING_DIRECTORIES: dirname(directory) };
+    const { code, stderr } = await run("git", ["apply", resolve(patch)], { cwd: directory, env });
+    if (code !== 0) throw new Error(`${patch} does not apply: ${stderr}`);
+  };
+  return { name: basename(patch, ".patch"), what: text.slice(0, text.indexOf("\n")), files, write };
 }
 
 /** Runs a program to its end. */
 async function run(command: string, args: readonly string[], options: SpawnOptionsWithoutStdio): Promise<Ended> {
   const child = spawn(command, args, options);
-  const [out, faults]: [Buffer[], Buffer[]] = [[], []];
-  child.stdout.on("data", (data: Buffer) => out.push(data));
-  child.stderr.on("data", (data: Buffer) => faults.push(data));
+  const [stdout, stderr]: [Buffer[], Buffer[]] = [[], []];
+  child.stdout.on("data", (data: Buffer) => stdout.push(data));
+  child.stderr.on("data", (data: Buffer) => stderr.push(data));
   const [code, signal] = (await once(child, "close")) as [number | null, string | null];
-  return { code, signal, out: Buffer.concat(out).toString(), faults: Buffer.concat(faults).toString() };
+  return { code, signal, stdout: Buffer.concat(stdout).toString(), stderr: Buffer.concat(stderr).toString() };
 }
 
 interface Ended {
   readonly code: number | null;
   readonly signal: string | null;
-  readonly out: string;
-  readonly faults: string;
-}
-
-/**
- * Applies the patch of a bug to the sources in a directory.
- * @param check only finds out whether that is possible
- * @returns null, or why the patch no longer applies
- */
-export async function apply(bug: Bug, directory: string, check = false): Promise<string | null> {
-  const args = ["apply", ...(check ? ["--check"] : []), bug.patch];
-  // A repository around the directory would make git skip all files.
-  const env = { ...process.env, GIT_CEILING_DIRECTORIES: dirname(directory) };
-  const { code, faults } = await run("git", args, { cwd: directory, env });
-  return code === 0 ? null : `${bug.name} no longer applies: ${faults}`;
+  readonly stdout: string;
+  readonly stderr: string;
 }
 
 /**
  * Calls a function with a directory that contains the changed files.
- * @throws Error if the patch no longer applies
+ * @throws Error if the change does not apply
  */
 async function withBug<T>(bug: Bug, work: (directory: string) => Promise<T>): Promise<T> {
   const directory = mkdtempSync(join(tmpdir(), `bug-${bug.name}-`));
   try {
-    for (const path of bug.files) {
-      mkdirSync(dirname(join(directory, path)), { recursive: true });
-      copyFileSync(join(ROOT, path), join(directory, path));
-    }
-    const fault = await apply(bug, directory);
-    if (fault !== null) throw new Error(fault);
+    await bug.write(directory);
     return await work(directory);
   } finally {
     rmSync(directory, { recursive: true, force: true });
@@ -132,14 +115,14 @@ async function failingTest(directory: string, tests: readonly string[]): Promise
     const vitest = join(ROOT, "node_modules/vitest/vitest.mjs");
     const flags = ["--config", "test/bugs/vitest.config.ts", "--reporter=json", `--outputFile=${report}`, "--bail=1"];
     const options = { cwd: ROOT, env: { ...process.env, QUORATE_CHANGED: directory } };
-    const { code, out, faults } = await run(process.execPath, [vitest, "run", ...tests, ...flags], options);
+    const { code, stdout, stderr } = await run(process.execPath, [vitest, "run", ...tests, ...flags], options);
     if (code === 0) return null;
-    if (!existsSync(report)) throw new Error(`${tests.join(" ")} did not run: ${(faults + out).slice(0, 2000)}`);
+    if (!existsSync(report)) throw new Error(`${tests.join(" ")} did not run: ${(stderr + stdout).slice(0, 2000)}`);
     const { testResults } = JSON.parse(readFileSync(report, "utf8")) as { testResults: TestFile[] };
     const failedIn = ({ assertionResults }: TestFile) => assertionResults.find(({ status }) => status === "failed");
     // After the first failure, the other files end as failed too, without a failed test.
     const file = testResults.find(failedIn) ?? testResults.find(({ status }) => status === "failed");
-    if (file === undefined) throw new Error(`${tests.join(" ")} ended with ${code}: ${(faults + out).slice(0, 2000)}`);
+    if (file === undefined) throw new Error(`${tests.join(" ")} ended with ${code}: ${(stderr + stdout).slice(0, 2000)}`);
     return { file: file.name, name: failedIn(file)?.fullName ?? file.name };
   } finally {
     rmSync(reports, { recursive: true, force: true });
@@ -196,10 +179,10 @@ async function simulated(program: string, { levels, seed, seconds }: Search): Pr
   const flags = ["--level", `${levels.join()},`, "--seed", String(seed), "--seconds", String(seconds), "--json"];
   // A bug can also cause an endless loop. The operating system then kills the process.
   const limited = `ulimit -t ${Math.ceil(2 * seconds + 30)}; exec "$0" "$@"`;
-  const { code, signal, out, faults } = await run("sh", ["-c", limited, process.execPath, program, ...flags], {});
-  const line = out.trim().split("\n").at(-1) ?? "";
+  const { code, signal, stdout, stderr } = await run("sh", ["-c", limited, process.execPath, program, ...flags], {});
+  const line = stdout.trim().split("\n").at(-1) ?? "";
   if (signal !== null) return { level: levels.join(), check: `a run does not end: ${signal}`, runs: 1, seconds };
-  if (!line.startsWith("{")) throw new Error(`the simulation did not run, and ended with ${code}: ${faults.slice(0, 2000)}`);
+  if (!line.startsWith("{")) throw new Error(`the simulation did not run, and ended with ${code}: ${stderr.slice(0, 2000)}`);
   const found = JSON.parse(line) as { level: string; tried: number; check: string | null; seconds: number };
   return found.check === null ? null : { level: found.level, check: found.check, runs: found.tried, seconds: found.seconds };
 }

@@ -4,7 +4,8 @@
  */
 import { availableParallelism } from "node:os";
 import { scriptArguments } from "../../scripts/script-arguments.ts";
-import { type Bug, type Find, hunt, readBug, readBugs } from "./hunt.ts";
+import { type Bug, type Find, bugOf, hunt, readPatch } from "./hunt.ts";
+import { BUGS } from "./mutants.ts";
 
 const { values, positionals } = scriptArguments(import.meta.filename, {
   allowPositionals: true,
@@ -17,8 +18,8 @@ const { values, positionals } = scriptArguments(import.meta.filename, {
 
 const files = positionals.filter((name) => name.endsWith(".patch"));
 const names = positionals.filter((name) => !files.includes(name));
-const all = readBugs();
-const wanted = [...all.filter(({ name }) => positionals.length === 0 || names.includes(name)), ...files.map(readBug)];
+const all = BUGS.map(bugOf);
+const wanted = [...all.filter(({ name }) => positionals.length === 0 || names.includes(name)), ...files.map(readPatch)];
 const unknown = names.filter((name) => !all.some((bug) => bug.name === name));
 if (unknown.length > 0) throw new Error(`there is no bug ${unknown.join()}; available: ${all.map(({ name }) => name).join(", ")}`);
 

@@ -1,10 +1,11 @@
 /** Creates a copy of core/raft with a bug added on purpose (a mutant), and runs the general simulation on it. */
 import { spawnSync } from "node:child_process";
-import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { MUTANTS, type Mutant } from "./mutants.ts";
+import { type Mutant, writeEdited } from "../bugs/mutant.ts";
+import { MUTANTS } from "./mutants.ts";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 
@@ -14,28 +15,6 @@ export interface Trial {
   readonly tried: number;
   /** Name of the check that failed, or null if none did. */
   readonly check: string | null;
-}
-
-/**
- * Returns the source files that contain the mutant.
- * @throws Error if a text to replace does not occur exactly once
- */
-export function mutated(mutant: Mutant, read: (file: string) => string): Map<string, string> {
-  const files = new Map<string, string>();
-  for (const { file, find, replace } of mutant.edits) {
-    const text = files.get(file) ?? read(file);
-    const count = text.split(find).length - 1;
-    if (count !== 1) throw new Error(`${mutant.id}: "${find}" occurs ${count} times in core/raft/${file}, expected once`);
-    files.set(
-      file,
-      text.replace(find, () => replace),
-    );
-  }
-  return files;
-}
-
-export function readSource(file: string): string {
-  return readFileSync(join(ROOT, "core/raft", file), "utf8");
 }
 
 /** A failing run before and after minimizing. */
@@ -61,19 +40,19 @@ export function minimiseMutant(mutant: Mutant, seed: number, steps: number): Min
 
 /** Runs a function in a copy of the core that contains the mutant. */
 function inCopy<T>(mutant: Mutant, work: (directory: string) => T): T {
-  const files = mutated(mutant, readSource);
   const directory = mkdtempSync(join(tmpdir(), `raft-mutant-${mutant.id}-`));
   try {
     for (const path of [
       "core/raft",
       "core/invariant.ts",
       "scripts/script-arguments.ts",
+      "test/bugs/mutant.ts",
       "test/helpers/seeded-random.ts",
       "test/simulation",
     ])
       cpSync(join(ROOT, path), join(directory, path), { recursive: true });
     writeFileSync(join(directory, "package.json"), JSON.stringify({ type: "module" }));
-    for (const [file, text] of files) writeFileSync(join(directory, "core/raft", file), text);
+    writeEdited(mutant.edits, directory);
     return work(directory);
   } finally {
     rmSync(directory, { recursive: true, force: true });

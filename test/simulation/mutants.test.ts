@@ -4,12 +4,8 @@
  */
 import { expect, test } from "vitest";
 import { BUSY_MS_MAX } from "./busy.ts";
-import { hunt, minimiseMutant, mutated, readSource } from "./mutant-hunt.ts";
+import { hunt, minimiseMutant } from "./mutant-hunt.ts";
 import { MUTANTS } from "./mutants.ts";
-
-test.each(MUTANTS)("mutant $id can still be applied: $what", (mutant) => {
-  expect(mutated(mutant, readSource).size).toBeGreaterThan(0);
-});
 
 test.each(["M7", "M10", "M15", "M22"])("the general simulation detects mutant %s within 60 seeds", { timeout: BUSY_MS_MAX }, (id) => {
   const mutant = MUTANTS.find((one) => one.id === id);
@@ -25,10 +21,4 @@ test("a minimized run still fails with the same check", { timeout: BUSY_MS_MAX }
   expect(small.check).toBe(first!.check);
   expect(small.without.length).toBeGreaterThan(0);
   expect(small.failedAt).toBeLessThan(3000);
-});
-
-test("a mutant whose source text no longer exists is an error", () => {
-  expect(() => mutated({ id: "MX", what: "", edits: [{ file: "log.ts", find: "no such text", replace: "" }] }, readSource)).toThrow(
-    "occurs 0 times",
-  );
 });

@@ -1,33 +1,22 @@
 /**
  * Bugs that are added to core/raft on purpose (mutants).
  *
- * The general simulation must detect each of them without a scenario written for it, which shows that it can detect real bugs. Every `find`
- * must occur exactly once in its file; a mutant that can no longer be applied fails a test.
+ * The general simulation must detect each of them without a scenario written for it, which shows that it can detect real bugs.
  */
-export interface Edit {
-  readonly file: string;
-  readonly find: string;
-  readonly replace: string;
-}
-
-export interface Mutant {
-  readonly id: string;
-  readonly what: string;
-  readonly edits: readonly Edit[];
-}
+import type { Mutant } from "../bugs/mutant.ts";
 
 export const MUTANTS: readonly Mutant[] = [
   {
     id: "M1",
     what: "the leader commits entries of older terms by counting replicas",
-    edits: [{ file: "leader.ts", find: "if (state.log.term(index) !== state.term) return;", replace: "" }],
+    edits: [{ file: "core/raft/leader.ts", find: "if (state.log.term(index) !== state.term) return;", replace: "" }],
   },
   {
     id: "M2",
     what: "a vote is sent before it is durable",
     edits: [
       {
-        file: "election.ts",
+        file: "core/raft/election.ts",
         find: 'sendAfterPersist(state, { kind: "voteReply", to: request.from, granted, removed',
         replace: 'send(state, { kind: "voteReply", to: request.from, granted, removed',
       },
@@ -36,32 +25,32 @@ export const MUTANTS: readonly Mutant[] = [
   {
     id: "M4",
     what: "a read is confirmed without asking a quorum",
-    edits: [{ file: "reads.ts", find: "if (read.seq > seq) break;", replace: "if (read.seq < 0) break;" }],
+    edits: [{ file: "core/raft/reads.ts", find: "if (read.seq > seq) break;", replace: "if (read.seq < 0) break;" }],
   },
   {
     id: "M5",
     what: "a read is confirmed before the leader has committed an entry of its own term",
     edits: [
-      { file: "reads.ts", find: " || state.commit < state.termStart) return;", replace: ") return;" },
-      { file: "reads.ts", find: "index: Math.max(state.commit, state.termStart) }", replace: "index: state.commit }" },
+      { file: "core/raft/reads.ts", find: " || state.commit < state.termStart) return;", replace: ") return;" },
+      { file: "core/raft/reads.ts", find: "index: Math.max(state.commit, state.termStart) }", replace: "index: state.commit }" },
     ],
   },
   {
     id: "M6",
     what: "a read is confirmed by replies to an earlier round of heartbeats",
-    edits: [{ file: "reads.ts", find: "seq: state.readSeq, index:", replace: "seq: state.readSeq - 1, index:" }],
+    edits: [{ file: "core/raft/reads.ts", find: "seq: state.readSeq, index:", replace: "seq: state.readSeq - 1, index:" }],
   },
   {
     id: "M7",
     what: "the leader counts its own copy of an entry before it is durable",
-    edits: [{ file: "state.ts", find: "return state.amnesiac ? 0 : state.stable;", replace: "return state.log.last;" }],
+    edits: [{ file: "core/raft/state.ts", find: "return state.amnesiac ? 0 : state.stable;", replace: "return state.log.last;" }],
   },
   {
     id: "M8",
     what: "an append is acknowledged before it is durable",
     edits: [
       {
-        file: "follower.ts",
+        file: "core/raft/follower.ts",
         find: '${state.log.last}`);\n  sendAfterPersist(state, {\n    kind: "appendReply",',
         replace: '${state.log.last}`);\n  send(state, {\n    kind: "appendReply",',
       },
@@ -72,7 +61,7 @@ export const MUTANTS: readonly Mutant[] = [
     what: "logs are compared by their length only",
     edits: [
       {
-        file: "log.ts",
+        file: "core/raft/log.ts",
         find: "return term > this.lastTerm || (term === this.lastTerm && index >= this.last);",
         replace: "return term >= 0 && index >= this.last;",
       },
@@ -83,7 +72,7 @@ export const MUTANTS: readonly Mutant[] = [
     what: "every append truncates the log, even without a conflict",
     edits: [
       {
-        file: "follower.ts",
+        file: "core/raft/follower.ts",
         find: "if (state.log.term(entry.index) !== entry.term) return entry;",
         replace: "if (entry.index > state.commit) return entry;",
       },
@@ -93,9 +82,13 @@ export const MUTANTS: readonly Mutant[] = [
     id: "M11",
     what: "a heartbeat carries a commit index beyond what the follower has acknowledged",
     edits: [
-      { file: "replication.ts", find: "const commit = Math.min(state.commit, progress.match);", replace: "const { commit } = state;" },
       {
-        file: "follower.ts",
+        file: "core/raft/replication.ts",
+        find: "const commit = Math.min(state.commit, progress.match);",
+        replace: "const { commit } = state;",
+      },
+      {
+        file: "core/raft/follower.ts",
         find: "if (message.commit > state.log.last) markAmnesiac(state);",
         replace: "if (message.commit > state.log.last) setCommit(state, Math.max(state.commit, state.log.last));",
       },
@@ -106,7 +99,7 @@ export const MUTANTS: readonly Mutant[] = [
     what: "in a joint configuration, only the new majority is needed to commit",
     edits: [
       {
-        file: "quorum.ts",
+        file: "core/raft/quorum.ts",
         find: "Math.min(majorityIndex(config.voters, durable), majorityIndex(config.outgoing, durable));",
         replace: "majorityIndex(config.voters, durable);",
       },
@@ -115,37 +108,43 @@ export const MUTANTS: readonly Mutant[] = [
   {
     id: "M13",
     what: "a membership change is accepted while another one is uncommitted",
-    edits: [{ file: "leader.ts", find: "if (currentConfigIndex(state) > state.commit || isJoint", replace: "if (isJoint" }],
+    edits: [{ file: "core/raft/leader.ts", find: "if (currentConfigIndex(state) > state.commit || isJoint", replace: "if (isJoint" }],
   },
   {
     id: "M14",
     what: "a configuration stays in effect when its entry is truncated",
-    edits: [{ file: "state.ts", find: "if (kept.length < state.configs.length) {", replace: "if (kept.length > state.configs.length) {" }],
+    edits: [
+      {
+        file: "core/raft/state.ts",
+        find: "if (kept.length < state.configs.length) {",
+        replace: "if (kept.length > state.configs.length) {",
+      },
+    ],
   },
   {
     id: "M15",
     what: "a completed write counts for the entries that replaced it",
     edits: [
       {
-        file: "ready.ts",
+        file: "core/raft/ready.ts",
         find: "let stable = Math.min(done.last, state.handed);",
         replace: "const stable = Math.min(done.last, state.log.last);",
       },
-      { file: "ready.ts", find: "for (const later of state.inflight) stable = Math.min(stable, later.first - 1);", replace: "" },
+      { file: "core/raft/ready.ts", find: "for (const later of state.inflight) stable = Math.min(stable, later.first - 1);", replace: "" },
     ],
   },
   {
     id: "M22",
     what: "a reply to a heartbeat does not resume a paused probe",
-    edits: [{ file: "leader.ts", find: "progress.paused = false;\n", replace: "\n" }],
+    edits: [{ file: "core/raft/leader.ts", find: "progress.paused = false;\n", replace: "\n" }],
   },
   {
     id: "M23",
     what: "the log is trimmed past a snapshot that is being sent",
     edits: [
-      { file: "ready.ts", find: "if (isAround(progress))", replace: 'if (isAround(progress) && progress.state !== "snapshot")' },
+      { file: "core/raft/ready.ts", find: "if (isAround(progress))", replace: 'if (isAround(progress) && progress.state !== "snapshot")' },
       {
-        file: "replication.ts",
+        file: "core/raft/replication.ts",
         find: "if (offered !== null && offered.index >= state.log.missing) sendOffer",
         replace: "if (offered === null) sendOffer",
       },
@@ -156,7 +155,7 @@ export const MUTANTS: readonly Mutant[] = [
     what: "a new member cannot campaign until the entry that added it is committed",
     edits: [
       {
-        file: "election.ts",
+        file: "core/raft/election.ts",
         find: "if (state.log.last < state.options.restored.joinIndex) return false;",
         replace: "if (state.commit < state.options.restored.joinIndex) return false;",
       },
@@ -165,21 +164,23 @@ export const MUTANTS: readonly Mutant[] = [
   {
     id: "M32",
     what: "a message with a newer term resets the election timer",
-    edits: [{ file: "node.ts", find: 'if (role === "leader") return;', replace: "if (role !== undefined) return;" }],
+    edits: [{ file: "core/raft/node.ts", find: 'if (role === "leader") return;', replace: "if (role !== undefined) return;" }],
   },
   {
     id: "M34",
     what: "an append is accepted while a snapshot is being installed",
-    edits: [{ file: "follower.ts", find: "if (isInstalling(state)) return dropped", replace: "if (state.term < 0) return dropped" }],
+    edits: [
+      { file: "core/raft/follower.ts", find: "if (isInstalling(state)) return dropped", replace: "if (state.term < 0) return dropped" },
+    ],
   },
   {
     id: "M35",
     what: "right after a quorum check, all members count as inactive, and the log is trimmed too far",
-    edits: [{ file: "progress.ts", find: "return progress.active || progress.wasActive;", replace: "return progress.active;" }],
+    edits: [{ file: "core/raft/progress.ts", find: "return progress.active || progress.wasActive;", replace: "return progress.active;" }],
   },
   {
     id: "M36",
     what: "the reply to a message of an earlier term contains that message's read number",
-    edits: [{ file: "node.ts", find: "message.prevIndex, 0, 0, 0);", replace: "message.prevIndex, message.readSeq, 0, 0);" }],
+    edits: [{ file: "core/raft/node.ts", find: "message.prevIndex, 0, 0, 0);", replace: "message.prevIndex, message.readSeq, 0, 0);" }],
   },
 ];

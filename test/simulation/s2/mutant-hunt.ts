@@ -1,14 +1,23 @@
 /** Creates a copy of the sources with a bug added on purpose (a mutant), and runs the simulation of whole members on it. */
 import { spawnSync } from "node:child_process";
-import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { cpSync, mkdtempSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import type { Mutant } from "../mutants.ts";
+import { type Mutant, writeEdited } from "../../bugs/mutant.ts";
 
 const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
 /** All folders that the simulation imports from. */
-const COPIED = ["core", "adapters", "test/simulation", "test/history", "test/helpers", "scripts/script-arguments.ts", "package.json"];
+const COPIED = [
+  "core",
+  "adapters",
+  "test/simulation",
+  "test/history",
+  "test/helpers",
+  "test/bugs/mutant.ts",
+  "scripts/script-arguments.ts",
+  "package.json",
+];
 
 /** Result of one run of `run.ts --level s2 --json`. */
 export interface Trial {
@@ -18,32 +27,13 @@ export interface Trial {
   readonly check: string | null;
 }
 
-/**
- * Returns the changed files.
- * @throws Error if a text to replace does not occur exactly once
- */
-export function mutatedFiles(mutant: Mutant): Map<string, string> {
-  const files = new Map<string, string>();
-  for (const { file, find, replace } of mutant.edits) {
-    const text = files.get(file) ?? readFileSync(join(ROOT, file), "utf8");
-    const count = text.split(find).length - 1;
-    if (count !== 1) throw new Error(`${mutant.id}: "${find}" occurs ${count} times in ${file}, expected once`);
-    files.set(
-      file,
-      text.replace(find, () => replace),
-    );
-  }
-  return files;
-}
-
 /** Runs the simulation from each of the first seeds on, until a check fails or a limit is reached. */
 export function huntS2(mutant: Mutant, bounds: { firstSeeds: readonly number[]; seedsMax: number; secondsMax: number }): Trial[] {
-  const files = mutatedFiles(mutant);
   const directory = mkdtempSync(join(tmpdir(), `s2-mutant-${mutant.id}-`));
   try {
     for (const path of COPIED) cpSync(join(ROOT, path), join(directory, path), { recursive: true });
     symlinkSync(join(ROOT, "node_modules"), join(directory, "node_modules"));
-    for (const [file, text] of files) writeFileSync(join(directory, file), text);
+    writeEdited(mutant.edits, directory);
     return bounds.firstSeeds.map((first) => {
       const flags = ["--seed", first, "--seeds", bounds.seedsMax, "--seconds", bounds.secondsMax].map(String);
       const run = spawnSync(process.execPath, ["test/simulation/run.ts", "--level", "s2", ...flags, "--json"], {

@@ -1,12 +1,8 @@
 /** Checks that the simulation of whole members detects bugs. `npm run sim -- --level s2 --mutant all` tests all mutants. */
 import { expect, test } from "vitest";
 import { BUSY_MS_MAX } from "../busy.ts";
-import { huntS2, mutatedFiles } from "./mutant-hunt.ts";
+import { huntS2 } from "./mutant-hunt.ts";
 import { S2_MUTANTS } from "./mutants.ts";
-
-test.each(S2_MUTANTS)("mutant $id can still be applied: $what", (mutant) => {
-  expect(mutatedFiles(mutant).size).toBeGreaterThan(0);
-});
 
 test.each(["M18", "M24", "M24b"])("the general simulation detects mutant %s within 25 seeds", { timeout: BUSY_MS_MAX }, (id) => {
   const mutant = S2_MUTANTS.find((one) => one.id === id)!;

@@ -1,9 +1,8 @@
 /**
  * Bugs that are added on purpose to the replica, the log on disk and the store (mutants). The general simulation of whole members must
- * detect them. ../mutants.ts explains the format; here `file` is relative to the root of the repository. The bugs from F1 on were real
- * ones, which this simulation found.
+ * detect them. The bugs from F1 on were real ones, which this simulation found.
  */
-import type { Mutant } from "../mutants.ts";
+import type { Mutant } from "../../bugs/mutant.ts";
 
 export const S2_MUTANTS: readonly Mutant[] = [
   {
@@ -62,8 +61,8 @@ export const S2_MUTANTS: readonly Mutant[] = [
       },
       {
         file: "core/replica/proposals.ts",
-        find: "    if (isLeaderCommand(within(body))) throw errNotLeader();",
-        replace: "    if (isLeaderCommand(within(body)) && this.pending < 0) throw errNotLeader();",
+        find: "    if (isLeaderCommand(unwrap(body))) throw errNotLeader();",
+        replace: "    if (isLeaderCommand(unwrap(body)) && this.pending < 0) throw errNotLeader();",
       },
     ],
   },
@@ -102,8 +101,8 @@ export const S2_MUTANTS: readonly Mutant[] = [
   },
   {
     id: "M25",
-    what: "the answers of sessions are not restored from a snapshot",
-    edits: [{ file: "core/store/state-machine.ts", find: "    this.#sessions.adopt(read.sessions);\n", replace: "" }],
+    what: "session results are not restored from a snapshot",
+    edits: [{ file: "core/store/snapshot/state-snapshots.ts", find: "state.sessions.adopt(read.sessions);", replace: "" }],
   },
   {
     id: "W1",
@@ -112,7 +111,7 @@ export const S2_MUTANTS: readonly Mutant[] = [
       {
         file: "core/store/state-machine.ts",
         find: "if (repeated !== undefined) return repeated;",
-        replace: "if (repeated !== undefined) return { ...repeated, revision: this.#versions.revision };",
+        replace: "if (repeated !== undefined) return { ...repeated, revision: this.state.versions.revision };",
       },
     ],
   },
@@ -167,7 +166,7 @@ export const S2_MUTANTS: readonly Mutant[] = [
   },
   {
     id: "D3",
-    what: "what the alarm of a full disk refuses is applied nevertheless",
+    what: "writes are applied despite the nospace alarm",
     edits: [
       {
         file: "core/store/alarms.ts",
@@ -206,7 +205,7 @@ export const S2_MUTANTS: readonly Mutant[] = [
   },
   {
     id: "F4",
-    what: "a request to a member that has ended throws",
+    what: "a request to a stopped member throws",
     edits: [
       {
         file: "core/replica/raft-consensus.ts",
@@ -219,8 +218,8 @@ export const S2_MUTANTS: readonly Mutant[] = [
     id: "F3",
     what: "watchers are not told about a snapshot until the next entry",
     edits: [
-      { file: "core/replica/replica.ts", find: "this.#telling.run(); // notify watchers now", replace: "// notify watchers now" },
-      { file: "core/replica/replica.ts", find: "if (this.#telling.rest === null) this.#telling.run();", replace: "" },
+      { file: "core/replica/replica.ts", find: "this.#time.restored();\n    this.#notifying.run();", replace: "this.#time.restored();" },
+      { file: "core/replica/replica.ts", find: "if (this.#notifying.pending === null) this.#notifying.run();", replace: "" },
     ],
   },
 ];

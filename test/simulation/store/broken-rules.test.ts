@@ -1,8 +1,9 @@
 /** Each invariant of the store reports the bug that breaks it, and none reports anything without a bug. */
-import { cpSync, readFileSync, writeFileSync } from "node:fs";
+import { cpSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { describe, expect, test } from "vitest";
+import { writeEdited } from "../../bugs/mutant.ts";
 import { PROJECT_ROOT } from "../../helpers/start-quorate.ts";
 import { removeTempDir, tempDir } from "../../helpers/temp-dir.ts";
 import { BROKEN_RULES, type BrokenRule } from "./broken-rules.ts";
@@ -10,7 +11,7 @@ import { STORE_MODULES, type StoreBuild, useWholeStore } from "./whole-store.ts"
 
 const SEEDS = 12;
 /** What the store imports. */
-const SOURCES = ["bytes", "store", "errors.ts", "first-index.ts", "invariant.ts"];
+const SOURCES = ["bytes", "store", "errors.ts", "first-index.ts", "flow", "invariant.ts"];
 
 /** Loads the store from a copy of its sources. */
 async function load(directory: string): Promise<StoreBuild> {
@@ -18,18 +19,12 @@ async function load(directory: string): Promise<StoreBuild> {
   return Object.assign({}, ...(await Promise.all(modules))) as StoreBuild;
 }
 
-async function withBug({ file, find, replace, quick }: BrokenRule, work: (build: StoreBuild) => Promise<void>): Promise<void> {
+async function withBug(rule: BrokenRule, work: (build: StoreBuild) => Promise<void>): Promise<void> {
   const directory = tempDir("broken-rule");
-  for (const path of SOURCES) cpSync(join(PROJECT_ROOT, "core", path), join(directory, path), { recursive: true });
-  const path = join(directory, "store", file);
-  const text = readFileSync(path, "utf8");
-  expect(text.split(find).length - 1, `"${find}" in ${file}`).toBe(1);
-  writeFileSync(
-    path,
-    text.replace(find, () => replace),
-  );
-  const build = await load(directory);
-  await work(quick === true ? { ...build, enableVerify: () => {} } : build);
+  for (const path of SOURCES) cpSync(join(PROJECT_ROOT, "core", path), join(directory, "core", path), { recursive: true });
+  writeEdited([rule], directory);
+  const build = await load(join(directory, "core"));
+  await work(rule.quick === true ? { ...build, enableVerify: () => {} } : build);
   removeTempDir(directory);
 }
 

@@ -2,38 +2,35 @@
  * For each invariant of the store, a bug that violates it. An invariant that no bug can violate checks nothing, and one that reports the
  * wrong fault misleads debugging.
  */
+import type { Edit } from "../../bugs/mutant.ts";
 
 /** A bug, and what has to be reported. */
-export interface BrokenRule {
+export interface BrokenRule extends Edit {
   /** A part of the message of the invariant. */
   readonly says: string;
-  /** Below `core/store`. */
-  readonly file: string;
-  /** Occurs once in the file. */
-  readonly find: string;
-  readonly replace: string;
   /** Turns off the expensive checks, which would report the bug earlier. */
   readonly quick?: true;
 }
 
-const TREE = "mvcc/counted-tree.ts";
-const BLOCKS = "mvcc/version-blocks.ts";
-const VERSIONS = "mvcc/memory-version-store.ts";
-const COMPACTOR = "mvcc/compactor.ts";
-const COUNTS = "mvcc/past-counts.ts";
-const LOADER = "mvcc/version-loader.ts";
-const LOG = "mvcc/log-segment.ts";
-const TXN = "mvcc/transaction.ts";
-const LONG = "mvcc/long-range.ts";
-const KEYS = "lease/leased-keys.ts";
-const LEASES = "lease/lease-table.ts";
-const HUB = "watch/watch-hub.ts";
-const GROUP = "watch/watch-group.ts";
-const USERS = "auth/auth-store.ts";
-const PERMISSIONS = "auth/permissions.ts";
-const V2 = "v2-tree/v2-tree.ts";
-const V2_WATCHES = "v2-tree/v2-tree-reader.ts";
-const MACHINE = "state-machine.ts";
+const TREE = "core/store/mvcc/counted-tree.ts";
+const BLOCKS = "core/store/mvcc/version-blocks.ts";
+const VERSIONS = "core/store/mvcc/memory-version-store.ts";
+const COMPACTOR = "core/store/mvcc/compactor.ts";
+const COUNTS = "core/store/mvcc/past-counts.ts";
+const LOADER = "core/store/mvcc/version-loader.ts";
+const LOG = "core/store/mvcc/log-segment.ts";
+const TXN = "core/store/mvcc/transaction.ts";
+const LONG = "core/store/mvcc/long-range.ts";
+const KEYS = "core/store/lease/leased-keys.ts";
+const LEASES = "core/store/lease/lease-table.ts";
+const HUB = "core/store/watch/watch-hub.ts";
+const GROUP = "core/store/watch/watch-group.ts";
+const USERS = "core/store/auth/auth-store.ts";
+const PERMISSIONS = "core/store/auth/permissions.ts";
+const V2 = "core/store/v2-tree/v2-tree.ts";
+const V2_WATCHES = "core/store/v2-tree/v2-tree-reader.ts";
+const SNAPSHOTS = "core/store/snapshot/state-snapshots.ts";
+const MACHINE = "core/store/state-machine.ts";
 
 export const BROKEN_RULES: readonly BrokenRule[] = [
   // ---- index
@@ -44,7 +41,7 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
     replace: "get(key);\n    if (old === undefined ||",
   },
   { says: "a leaf counts", file: TREE, find: "leaf.counted += change;", replace: "leaf.counted += 2 * change;" },
-  { says: "that counts fewer", file: TREE, find: "counts[turn]! -= replaced;", replace: "counts[turn]! -= 2 * replaced;", quick: true },
+  { says: "that counts fewer", file: TREE, find: "counts[slot]! -= replaced;", replace: "counts[slot]! -= 2 * replaced;", quick: true },
   {
     says: "cannot remove a key that is not",
     file: COMPACTOR,
@@ -59,14 +56,14 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
   {
     says: "follows one of revision",
     file: VERSIONS,
-    find: "const previous = old === undefined ? NOWHERE : again ? blocks.previous(old) : old;",
-    replace: "const previous = old ?? NOWHERE;",
+    find: "const previous = old === undefined ? NO_REF : again ? blocks.previous(old) : old;",
+    replace: "const previous = old ?? NO_REF;",
   },
   {
     says: "is read after it was freed",
     file: COMPACTOR,
-    find: "costOfBytes(blocks.keyBytes(place))",
-    replace: "costOfBytes(blocks.key(place).length)",
+    find: "costOfBytes(blocks.keyBytes(ref))",
+    replace: "costOfBytes(blocks.key(ref).length)",
   },
   { says: "with a key of another length", file: BLOCKS, find: "= this.#keyLength(of);", replace: "= this.#keyLength(of) + 1;" },
   { says: "but versions up to", file: BLOCKS, find: "newest.end + size <=", replace: "newest.end <=" },
@@ -74,37 +71,37 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
   {
     says: "is removed twice",
     file: COMPACTOR,
-    find: "place = this.#dead.pop()!",
-    replace: "place = this.#dead.at(-1)!",
+    find: "ref = this.#dead.pop()!",
+    replace: "ref = this.#dead.at(-1)!",
     quick: true,
   },
   { says: "bytes of versions", file: BLOCKS, find: "    block.used -= size;", replace: "    block.used -= size + 8;", quick: true },
   { says: "were not found in block", file: BLOCKS, find: "block.used += size;", replace: "block.used += size + 8;", quick: true },
   {
-    says: "writes of a revision are in",
+    says: "writes of a revision have",
     file: VERSIONS,
-    find: "this.#pendingPlaces.push(place) - 1]",
-    replace: "this.#pendingPlaces.push(place)]",
+    find: "this.#pendingRefs.push(ref) - 1]",
+    replace: "this.#pendingRefs.push(ref)]",
   },
   {
     says: "refs cannot address a block",
-    file: "mvcc/version-block.ts",
-    find: "BLOCK_BYTES_MAX = 1 << (PLACE_BITS + UNIT_BITS);",
-    replace: "BLOCK_BYTES_MAX = 2 << (PLACE_BITS + UNIT_BITS);",
+    file: "core/store/mvcc/version-block.ts",
+    find: "BLOCK_BYTES_MAX = 1 << (POSITION_BITS + UNIT_BITS);",
+    replace: "BLOCK_BYTES_MAX = 2 << (POSITION_BITS + UNIT_BITS);",
   },
   {
     says: "a read finds something else",
-    file: "mvcc/version-block.ts",
+    file: "core/store/mvcc/version-block.ts",
     find: "words[word + 9] = valueLength;",
     replace: "words[word + 9] = valueLength >>> 1;",
   },
   {
     says: "is removed, but others refer to it",
     file: BLOCKS,
-    find: "if (next !== NOWHERE) this.#setPrevious(next, to);",
+    find: "if (next !== NO_REF) this.#setPrevious(next, to);",
     replace: "",
   },
-  { says: "while a response still needs it", file: BLOCKS, find: "block.isKept = true;", replace: "" },
+  { says: "while a response still needs it", file: BLOCKS, find: "block.isRetained = true;", replace: "" },
   {
     says: "has changed while it moved",
     file: BLOCKS,
@@ -114,8 +111,8 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
   // ---- history
   {
     says: "finds a version of revision",
-    file: "mvcc/key-histories.ts",
-    find: "found = next === NOWHERE ? newest : this.#blocks.previous(next)",
+    file: "core/store/mvcc/key-histories.ts",
+    find: "found = next === NO_REF ? newest : this.#blocks.previous(next)",
     replace: "found = newest",
   },
   {
@@ -128,23 +125,23 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
   {
     says: "is compacted with revision",
     file: COMPACTOR,
-    find: "places = placesOf(log.entry(revision))",
-    replace: "places = placesOf(log.entry(Math.min(revision + 1, to)))",
+    find: "refs = refsOf(log.entry(revision))",
+    replace: "refs = refsOf(log.entry(Math.min(revision + 1, to)))",
   },
   { says: "would never be freed", file: VERSIONS, find: "this.compactStep(Infinity)", replace: "this.compactStep(1)" },
   {
     says: "the history has a version of revision",
-    file: "mvcc/frozen-versions.ts",
-    find: "placesOf(log.entry(at))) {",
-    replace: "placesOf(log.entry(Math.max(at - 1, log.first)))) {",
+    file: "core/store/mvcc/frozen-versions.ts",
+    find: "refsOf(log.entry(at))) {",
+    replace: "refsOf(log.entry(Math.max(at - 1, log.first)))) {",
   },
   {
     says: "is read after it was released",
-    file: MACHINE,
+    file: SNAPSHOTS,
     find: "frozen.push(versions);",
     replace: "frozen.push(versions);\n    versions.release();",
   },
-  { says: "seem to be by", file: "mvcc/authors.ts", find: "this.#end = end;", replace: "this.#end = end - 1;" },
+  { says: "seem to be by", file: "core/store/mvcc/authors.ts", find: "this.#end = end;", replace: "this.#end = end - 1;" },
   {
     says: "a revision counts as sorted",
     file: VERSIONS,
@@ -168,15 +165,15 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
   { says: "are remembered", file: VERSIONS, find: "result.count - result.kvs.length", replace: "result.count" },
   {
     says: "the value of",
-    file: "mvcc/logged-note.ts",
-    find: "valuesOf(note, places, blocks);\n    return {",
-    replace: "valuesOf(note, places.slice(1), blocks);\n    return {",
+    file: "core/store/mvcc/logged-note.ts",
+    find: "valuesOf(note, refs, blocks);\n    return {",
+    replace: "valuesOf(note, refs.slice(1), blocks);\n    return {",
   },
   {
     says: "the value before that of",
-    file: "mvcc/logged-note.ts",
-    find: "valuesOf(note, places, blocks);\n    return {",
-    replace: "[valuesOf(note, places, blocks)[0], undefined];\n    return {",
+    file: "core/store/mvcc/logged-note.ts",
+    find: "valuesOf(note, refs, blocks);\n    return {",
+    replace: "[valuesOf(note, refs, blocks)[0], undefined];\n    return {",
   },
 
   {
@@ -197,12 +194,12 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
   },
   {
     says: "out of order",
-    file: "mvcc/range-request.ts",
+    file: "core/store/mvcc/range-request.ts",
     find: "return { reverse: descending, wanted",
     replace: "return { reverse: !descending, wanted",
   },
-  { says: "elements were sorted", file: "mvcc/sliced-sort.ts", find: "right.subarray(b);", replace: "right.subarray(b + 1);" },
-  { says: "of a sorted list", file: "mvcc/sliced-sort.ts", find: "left[a]!) < 0 ?", replace: "left[a]!) > 0 ?" },
+  { says: "elements were sorted", file: "core/store/mvcc/sliced-sort.ts", find: "right.subarray(b);", replace: "right.subarray(b + 1);" },
+  { says: "of a sorted list", file: "core/store/mvcc/sliced-sort.ts", find: "left[a]!) < 0 ?", replace: "left[a]!) > 0 ?" },
   {
     says: "a long read lacks",
     file: LONG,
@@ -238,7 +235,7 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
   },
   {
     says: "is forgotten at once",
-    file: "sessions.ts",
+    file: "core/store/sessions.ts",
     find: "usedAt >= now - SESSION_IDLE_MS_MAX) break;",
     replace: "usedAt > now) break;",
   },
@@ -256,17 +253,17 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
     find: "if (ttlSeconds > LEASE_TTL_SECONDS_MAX) throw errLeaseTtlTooLarge();",
     replace: "",
   },
-  { says: "is not where its neighbours have it", file: "sessions.ts", find: "place.older = this.#newest;", replace: "" },
+  { says: "is not where its neighbours have it", file: "core/store/sessions.ts", find: "node.older = this.#newest;", replace: "" },
   {
     says: "the results of all sessions have",
-    file: "sessions.ts",
-    find: "this.#newest = place;\n    this.#chars +=",
-    replace: "this.#newest = place;\n    this.#chars = 0 *",
+    file: "core/store/sessions.ts",
+    find: "this.#newest = node;\n    this.#chars +=",
+    replace: "this.#newest = node;\n    this.#chars = 0 *",
     quick: true,
   },
   {
     says: "would get another result",
-    file: "sessions.ts",
+    file: "core/store/sessions.ts",
     find: "? { result: outcome.result }",
     replace: '? { result: { ...outcome.result, op: "done" } }',
   },
@@ -282,18 +279,18 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
   {
     says: "is not saved",
     file: MACHINE,
-    find: "this.auth.apply(command.change);\n        this.#savedAuth = undefined;",
+    find: "this.auth.apply(command.change);\n        this.state.savedAuth = undefined;",
     replace: "this.auth.apply(command.change);",
   },
   {
     says: "have changed",
     file: USERS,
-    find: "this.#rights.forget(change.name);",
+    find: "this.#permissions.forget(change.name);",
     replace: ";",
   },
   {
     says: "without a permission check",
-    file: "auth/touched-keys.ts",
+    file: "core/store/auth/touched-keys.ts",
     find: "end: prefixEnd(operation.prefix) }, operation);",
     replace: "end: EMPTY }, operation);",
   },
@@ -305,16 +302,21 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
   },
 
   // ---- watches
-  { says: "a watch gets", file: "watch/long-revision.ts", find: "? this.#parts.length :", replace: "? this.#parts.length - 1 :" },
   {
-    says: "but a watch would be told",
+    says: "a watch gets",
+    file: "core/store/watch/long-revision.ts",
+    find: "? this.#parts.length :",
+    replace: "? this.#parts.length - 1 :",
+  },
+  {
+    says: "but a watch would receive",
     file: VERSIONS,
-    find: "length: places.length,\n      isSorted",
-    replace: "length: places.length - 1, isSorted",
+    find: "length: refs.length,\n      isSorted",
+    replace: "length: refs.length - 1, isSorted",
   },
   {
     says: "is queued for others",
-    file: "watch/interval-tree.ts",
+    file: "core/store/watch/interval-tree.ts",
     find: "if (key === null || node.to === null || node.to > key) into",
     replace: "into",
   },
@@ -333,16 +335,16 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
   {
     says: "was not notified of its events",
     file: HUB,
-    find: "|| place.isDue) continue;",
-    replace: "|| place.isDue || place.at > 0) continue;",
+    find: "|| watcher.isDue) continue;",
+    replace: "|| watcher.isDue || watcher.at > 0) continue;",
   },
   {
     says: "are not notified of that key",
-    file: "watch/range-index.ts",
+    file: "core/store/watch/range-index.ts",
     find: "if (length > key.length) break;",
     replace: "if (length >= key.length) break;",
   },
-  { says: "by more watchers than there are", file: "watch/long-revision.ts", find: "    this.#readers++;\n", replace: "" },
+  { says: "by more watchers than there are", file: "core/store/watch/long-revision.ts", find: "    this.#readers++;\n", replace: "" },
   {
     says: "all queues together have",
     file: GROUP,
@@ -353,14 +355,14 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
   {
     says: "gets nothing, although",
     file: GROUP,
-    find: "queue === null || place.next > this.#lastRevision",
-    replace: "queue === null || place.next >= this.#lastRevision",
+    find: "queue === null || watcher.next > this.#lastRevision",
+    replace: "queue === null || watcher.next >= this.#lastRevision",
   },
   {
     says: "was committed after",
     file: MACHINE,
-    find: "this.#hub.committed(record);",
-    replace: "if (record.note === null) this.#hub.committed(record);",
+    find: "this.state.hub.committed(record);",
+    replace: "if (record.note === null) this.state.hub.committed(record);",
   },
   {
     says: "begins with",
@@ -375,64 +377,84 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
     replace: ".filter(({ revision: at }) => at % 7 !== 0)\n      .map((record) => new",
   },
   { says: "the next flush passes it over", file: HUB, find: "this.#dirty.push(group);", replace: "" },
-  { says: "another watcher is at index", file: GROUP, find: "last.at = place.at;", replace: "", quick: true },
+  { says: "another watcher is at index", file: GROUP, find: "last.at = watcher.at;", replace: "", quick: true },
   {
     says: "prefixes have length",
-    file: "watch/range-index.ts",
+    file: "core/store/watch/range-index.ts",
     find: "this.#countPrefix(range.key.length, -1);",
     replace: "for (let twice = 2; twice > 0; twice--) this.#countPrefix(range.key.length, -1);",
     quick: true,
   },
   {
     says: "is inserted twice",
-    file: "watch/range-index.ts",
+    file: "core/store/watch/range-index.ts",
     find: "this.#others.delete(range.key, endOf(range));\n      this.#others.insert",
     replace: "this.#others.insert",
   },
 
   // ---- what is stored
-  { says: "no member could read a transaction", file: "command-codec.ts", find: "const DEPTH_MAX = 128;", replace: "const DEPTH_MAX = 0;" },
-  { says: "no member could read a command", file: "author.ts", find: "AUTHOR_BYTES_MAX = 1_024;", replace: "AUTHOR_BYTES_MAX = 2;" },
-  { says: "cannot be stored", file: "command-codec.ts", find: '  "hashVerify",\n', replace: "" },
-  { says: "reads differently from the log", file: "command-codec.ts", find: "const REFRESH = 4;", replace: "const REFRESH = 2;" },
+  {
+    says: "no member could read a transaction",
+    file: "core/store/command-codec.ts",
+    find: "const DEPTH_MAX = 128;",
+    replace: "const DEPTH_MAX = 0;",
+  },
+  {
+    says: "no member could read a command",
+    file: "core/store/author.ts",
+    find: "AUTHOR_BYTES_MAX = 1_024;",
+    replace: "AUTHOR_BYTES_MAX = 2;",
+  },
+  { says: "cannot be stored", file: "core/store/command-codec.ts", find: '  "hashVerify",\n', replace: "" },
+  {
+    says: "reads differently from the log",
+    file: "core/store/command-codec.ts",
+    find: "const REFRESH = 4;",
+    replace: "const REFRESH = 2;",
+  },
   {
     says: "reads differently from a snapshot",
-    file: "note-codec.ts",
+    file: "core/store/note-codec.ts",
     find: "writer.number(node.createdIndex);",
     replace: "writer.number(node.modifiedIndex);",
   },
   {
     says: "a snapshot has",
-    file: "snapshot-writer.ts",
+    file: "core/store/snapshot/snapshot-writer.ts",
     find: "let revision = versions.firstRecord;",
     replace: "let revision = versions.firstRecord + 1;",
   },
-  { says: "leases", file: "snapshot-writer.ts", find: "for (const lease of leases) {", replace: "for (const lease of leases.slice(1)) {" },
+  {
+    says: "leases",
+    file: "core/store/snapshot/snapshot-writer.ts",
+    find: "for (const lease of leases) {",
+    replace: "for (const lease of leases.slice(1)) {",
+  },
   {
     says: "of a snapshot is out of order",
-    file: "snapshot-writer.ts",
+    file: "core/store/snapshot/snapshot-writer.ts",
     find: "yield endFrame(AUTH, frame, counts);",
     replace: "yield endFrame(LEASES, frame, counts);",
   },
   {
     says: "that cannot be read",
-    file: "snapshot-writer.ts",
+    file: "core/store/snapshot/snapshot-writer.ts",
     find: "frame.number(lease.v2.expiresAt);",
     replace: "frame.number(lease.v2.expiresAt + 1);",
   },
   {
     says: "is out of order in a snapshot",
-    file: MACHINE,
-    find: "sessions: [...this.#sessions.rows()],",
-    replace: "sessions: [...this.#sessions.rows()].toReversed(),",
+    file: SNAPSHOTS,
+    find: "sessions: [...state.sessions.rows()],",
+    replace: "sessions: [...state.sessions.rows()].toReversed(),",
   },
-  { says: "does not consist of pages", file: "snapshot-seal.ts", find: "PAGE_BYTES - over)", replace: "PAGE_BYTES)" },
-  { says: "gives a state with hash", file: MACHINE, find: "this.#sessions.adopt(read.sessions);", replace: "" },
+  { says: "does not consist of pages", file: "core/store/snapshot/snapshot-seal.ts", find: "PAGE_BYTES - over)", replace: "PAGE_BYTES)" },
+  { says: "gives a state with hash", file: SNAPSHOTS, find: "state.sessions.adopt(read.sessions);", replace: "" },
 
   // ---- v2
   {
     says: "is listed twice",
-    file: "v2-tree/v2-nodes.ts",
+    file: "core/store/v2-tree/v2-nodes.ts",
     find: "    if (files[at]?.path === directory.path) at++;\n",
     replace: "",
   },
@@ -451,7 +473,7 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
   { says: "a read finds other indexes", file: V2, find: "if (wanted.old !== null) deleteKey(path, context);", replace: "" },
   {
     says: "the listing of",
-    file: "v2-tree/v2-nodes.ts",
+    file: "core/store/v2-tree/v2-nodes.ts",
     find: "next = prefixEnd(kv.key.slice(0, slash + 1) as Bytes);",
     replace: "next = kv.key.slice(0, slash) as Bytes;",
   },
@@ -469,20 +491,20 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
   {
     says: "the time of the store went back",
     file: MACHINE,
-    find: "this.#clockMs = Math.max(this.#clockMs, command.time);",
-    replace: "this.#clockMs = command.time;",
+    find: "this.state.clockMs = Math.max(this.state.clockMs, command.time);",
+    replace: "this.state.clockMs = command.time;",
   },
   {
     says: "the state-machine version fell",
     file: MACHINE,
-    find: "this.#rules = Math.max(before, command.rules);",
-    replace: "this.#rules = command.rules;",
+    find: "this.state.setVersion(Math.max(before, command.rules));",
+    replace: "this.state.setVersion(command.rules);",
   },
   {
     says: "was refused, but has changed the state",
     file: MACHINE,
     find: "this.leaseTable.grant(command.id,",
-    replace: 'this.#alarms.set("activate", { memberId: command.id, alarm: "nospace" });\n        this.leaseTable.grant(command.id,',
+    replace: 'this.state.alarms.set("activate", { memberId: command.id, alarm: "nospace" });\n        this.leaseTable.grant(command.id,',
   },
   {
     says: "but deletes",
@@ -490,8 +512,8 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
     find: "end: prefixEnd(prefix) }, (key)",
     replace: 'end: "\\0" as Bytes }, (key)',
   },
-  { says: "that may be corrupt", file: "alarms.ts", find: 'if (this.has("corrupt")) throw errCorrupt();', replace: "" },
-  { says: "is raised twice", file: "alarms.ts", find: "if (raised === undefined) this.#raised =", replace: "this.#raised =" },
+  { says: "that may be corrupt", file: "core/store/alarms.ts", find: 'if (this.has("corrupt")) throw errCorrupt();', replace: "" },
+  { says: "is raised twice", file: "core/store/alarms.ts", find: "if (raised === undefined) this.#raised =", replace: "this.#raised =" },
   {
     says: "but no earlier one",
     file: VERSIONS,
