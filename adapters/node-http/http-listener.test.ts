@@ -9,6 +9,7 @@ import { untilTrue } from "../../test/helpers/until-ready.ts";
 import { type Bytes, ascii } from "../../core/bytes/bytes.ts";
 import { HEADER_BYTES_MAX, HEADER_LINES_MAX, PIPELINED_MAX } from "./limits.ts";
 import { WORK_CLASSES } from "../../core/flow/scheduler.ts";
+import { schedulerOn } from "../../test/helpers/manual-loop.ts";
 
 let fixture = new Fixture();
 const open = (): Client => fixture.open();
@@ -407,6 +408,16 @@ describe("limits", () => {
     await idle.until(() => fixture.chunks.ended, "the end of the reply");
     await idle.send(`GET /echo?second HTTP/1.1\r\n${HEAD}\r\n`).receive("GET second");
     expect(fixture.chunks.made).toBeLessThan(100_000);
+  });
+
+  test.each(["the fast path", "node:http", "middleware"])("a pipelined read does not overtake a small write: %s", async (path) => {
+    const scheduler = schedulerOn(turnOfLoop); // its clock stands still, so that no request is queued by chance
+    scheduler.connectionAccepted = () => {};
+    await fixture.start({ scheduler, fastPath: path === "the fast path" });
+    if (path === "middleware") fixture.middleware = (_, next) => next();
+    const pair = `POST /echo?write HTTP/1.1\r\n${HEAD}Content-Length: 1\r\n\r\nvGET /echo?read HTTP/1.1\r\n${HEAD}\r\n`;
+    await open().send(`${pair}${pair}GET /large?3 HTTP/1.1\r\n${HEAD}\r\n`).receive("xxx");
+    expect(fixture.seen.map(({ query }) => query)).toEqual(["write", "read", "write", "read"]);
   });
 
   test("pipelined requests wait for the reply to a large one whose handler asks for that", async () => {

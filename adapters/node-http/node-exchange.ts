@@ -55,12 +55,12 @@ export class NodeExchange extends Http1Exchange {
     }
     const length = Number(this.header("content-length") ?? (this.header("transfer-encoding") === undefined ? 0 : Number.NaN));
     if (length > pipeline.bodyBytesMax) return this.#refuseBody(bodyTooLargeReply(this.path));
-    const isLarge = length > SMALL_REQUEST_BYTES;
     // Middleware can delay a request for any time, so that later ones would overtake it.
     this.#keepsOrder = this.isIntercepted;
-    if (isLarge || Number.isNaN(length) || this.#keepsOrder) this.#releaseOrder = order.hold(this.socket);
+    // Node emits even a buffered body asynchronously, possibly after it has emitted the next request.
+    if (length !== 0 || this.#keepsOrder) this.#releaseOrder = order.hold(this.socket);
     if (length === 0) return this.#handle(destination);
-    if (!isLarge) return this.#readBody(destination, length);
+    if (length <= SMALL_REQUEST_BYTES || Number.isNaN(length)) return this.#readBody(destination, length);
     // The permit covers only what has already arrived, so that a slow sender delays nobody.
     largeRequests.run(this.socket, length, (release) => {
       release();

@@ -45,7 +45,7 @@ export class PipelineOrder {
   #goOn(connection: object, queue: Queue): void {
     queue.isHeld = false;
     if (queue.behind.length === 0) this.#queues.delete(connection);
-    // One per iteration, because a request with a body is handled only after that was read.
+    // Deferred, so that the microtasks of the previous handler run first.
     else setImmediate(() => this.#begin(connection, queue, queue.behind.shift()!));
   }
 }

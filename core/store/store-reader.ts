@@ -69,6 +69,10 @@ export class StoreReader implements StoreView {
     return this.state.rules;
   }
 
+  get isPersistent(): boolean {
+    return this.state.isPersistent;
+  }
+
   /** A state in persistent storage has no log that an earlier release could read, and every release can read the sessions that result. */
   get recordsRequests(): boolean {
     return this.state.rules >= REQUEST_STATE_VERSION || this.state.isPersistent;

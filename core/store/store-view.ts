@@ -43,6 +43,8 @@ export interface StoreView {
   readonly clockMs: number;
   /** The active state-machine version, see state-machine-version.ts. */
   readonly rules: number;
+  /** Whether the state is in a database rather than in memory. */
+  readonly isPersistent: boolean;
   /** Whether the command `request` may be proposed. */
   readonly recordsRequests?: boolean;
   /** Reads a range of keys. @param budget see `VersionStore.range` @throws QuorateError compacted, futureRevision */

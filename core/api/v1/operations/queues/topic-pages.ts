@@ -40,8 +40,8 @@ export interface LazyPage extends AsOf {
 
 /** Like `readRetainedEvents`. */
 export async function readPage(call: Pick<Call, "context" | "member" | "services">, name: string, options: PageOptions): Promise<LazyPage> {
-  // A database-backed store has no lazy ranges, and its host has no memory budget for replies.
-  const isLazy = call.services.memoryLimits !== undefined;
+  // A database-backed store has no lazy ranges, so it would load all `limit` events, whatever their size.
+  const isLazy = !call.member.store.isPersistent;
   const first = await readRetainedEvents(call.context, name, isLazy ? { ...options, limit: 1 } : options);
   if (!isLazy || !first.more) return { ...first, last: first.events.at(-1)?.revision };
   const read = (): LazyPage => lazyPage(call.member.store, name, options);
