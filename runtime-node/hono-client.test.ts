@@ -50,6 +50,12 @@ test("the status selects the type of the body", async () => {
   expect((await lock[":lease"].$delete({ param: { name: "a", lease: (await first.json()).lease } })).status).toBe(204);
 });
 
+test("an event stream among the responses does not hide the type of the others", async () => {
+  const response = await v1.locks[":name"].$post({ param: { name: "b" } });
+  assert(response.ok);
+  expectTypeOf((await response.json()).lease).toEqualTypeOf<string>();
+});
+
 test("an app that mounts the store inherits its types", async () => {
   const app = new Hono().route("/store", server.app);
   const queue = hc<typeof app>("http://localhost", { fetch: app.request }).store.v1.queues[":name"];

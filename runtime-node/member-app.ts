@@ -14,6 +14,16 @@ export interface AppOptions {
   readonly upgradeWebSocket?: WebSocketHelper;
 }
 
+/** A factory that was passed without being called looks like middleware until it returns a function. */
+function rejectFactory(handler: MiddlewareHandler): MiddlewareHandler {
+  return (context, next) => {
+    const result = handler(context, next);
+    if (typeof result === "function")
+      throw new TypeError(`middleware returned a function: pass the result of ${handler.name || "factory"}()`);
+    return result;
+  };
+}
+
 export class MemberApp {
   readonly hono: QuorateApp;
   /** Serves the client APIs. */
@@ -37,8 +47,8 @@ export class MemberApp {
         isSecure: false,
         upgrade,
       });
-    });
-    for (const handler of middleware) this.hono.use(handler);
+    }, clientApis.onError);
+    for (const handler of middleware) this.hono.use(rejectFactory(handler));
   }
 
   /** Creates a pipeline for listeners. Its requests go through the app whenever that has middleware or routes of the user. */

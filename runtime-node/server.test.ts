@@ -1,14 +1,17 @@
 import { once } from "node:events";
 import type { AddressInfo } from "node:net";
+import { monitorEventLoopDelay } from "node:perf_hooks";
 import { serve } from "@hono/node-server";
 import { Hono, type MiddlewareHandler } from "hono";
-import { expect, onTestFinished, test } from "vitest";
+import { compress } from "hono/compress";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { connect, registerService } from "../client/client.ts";
 import { EMPTY } from "../core/bytes/bytes.ts";
 import { freePort } from "../test/helpers/free-port.ts";
 import { GrpcClient } from "../test/helpers/grpc-client.ts";
 import { tempDir } from "../test/helpers/temp-dir.ts";
 import type { Settings } from "./config/settings.ts";
+import { createLogger } from "./observability/logger.ts";
 import { type RunningServer, type ServerOptions, startServer } from "./server.ts";
 
 const ANY_PORT = ["http://127.0.0.1:0"];
@@ -68,6 +71,34 @@ test("with only listen-client-http-urls, nothing bypasses the middleware", async
   const { urls } = await start({ "listen-client-http-urls": ANY_PORT }, { middleware: [forbid] });
   expect((await fetch(`${urls[0]}/v2/keys`)).status).toBe(403);
   expect(await servesGrpc(urls[0]!)).toBe(false);
+});
+
+test.each<[object, object, string]>([
+  [{ middleware: [forbid] }, {}, '"middleware" belongs in the second argument'],
+  [{}, { middlewares: [forbid] }, 'unknown option "middlewares"'],
+  [{}, { middleware: [undefined] }, "array of functions"],
+  [{}, { middleware: forbid }, "array of functions"],
+])("startServer(%o, %o) throws", async (settings, options, message) => {
+  await expect(start(settings, options)).rejects.toThrow(message);
+});
+
+test("the log names unknown settings, and a middleware factory that was not called", async () => {
+  const logger = createLogger("warn", false);
+  const [warn, error] = [vi.spyOn(logger, "warn").mockReturnValue(), vi.spyOn(logger, "error").mockReturnValue()];
+  const { app } = await start({ dataDir: "a", logger: "zap" } as object, { logger, middleware: [compress as never] });
+  expect(warn).toHaveBeenCalledWith(expect.stringContaining('"dataDir"'));
+  expect((await app.request("/v1/kv/a")).status).toBe(500);
+  expect(error.mock.calls[0]?.[0]).toMatchObject({ error: { message: expect.stringContaining("compress()") } });
+});
+
+test("close() stops sampling the event loop", async () => {
+  const enable = vi.spyOn(Object.getPrototypeOf(monitorEventLoopDelay()), "enable");
+  onTestFinished(() => enable.mockRestore());
+  const server = await start();
+  await server.app.request("/metrics");
+  await server.close();
+  const wasRunning = (enable.mock.contexts.at(-1) as ReturnType<typeof monitorEventLoopDelay>).disable();
+  expect(wasRunning).toBe(false);
 });
 
 test("a foreign bearer token is ignored only while authentication is off", async () => {

@@ -10,7 +10,8 @@ import { type Apis, buildApis } from "./apis.ts";
 import { CleanupStack } from "./cleanup-stack.ts";
 import { formatUrl } from "./config/client-url.ts";
 import { readSettings } from "./config/config.ts";
-import type { Settings } from "./config/settings.ts";
+import { ConfigError } from "./config/config-error.ts";
+import { SETTING_NAMES, type Settings } from "./config/settings.ts";
 import { hostOf, missingFeatures, refuseOn } from "./host.ts";
 import { type Listeners, openListeners } from "./listening.ts";
 import { type AppOptions, MemberApp } from "./member-app.ts";
@@ -26,6 +27,7 @@ import { sleepMs } from "./timing.ts";
 export type { QuorateApp };
 
 const SERVING_POLL_MS = 100;
+const APP_OPTIONS: readonly string[] = ["middleware", "upgradeWebSocket"] satisfies (keyof AppOptions)[];
 
 export interface ServerOptions extends AppOptions {
   /** By default, warnings and errors go to standard error. */
@@ -56,11 +58,13 @@ export interface RunningServer {
  * Starts a member.
  * @param given omitted settings have their defaults. With `"listen-client-urls": []`, no client port is opened
  * @param options or just a logger
- * @throws ConfigError for invalid settings, unusable certificates or the data directory of an etcd, QuorateError `damaged`, `locked` and others
- *   of the storage, or the system's error if it cannot listen on an address. Nothing is left running then.
+ * @throws ConfigError for invalid settings or options, unusable certificates or the data directory of an etcd, QuorateError `damaged`,
+ *   `locked` and others of the storage, or the system's error if it cannot listen on an address. Nothing is left running then.
  */
 export async function startServer(given: Partial<Settings>, options: ServerOptions | Logger = {}): Promise<RunningServer> {
+  if (typeof options === "function") throw new ConfigError("the options must be an object, such as { middleware: [handler] }");
   const { logger = createLogger("warn", false), ...appOptions } = "warn" in options ? { logger: options } : options;
+  checkArguments(given, appOptions, logger);
   const settings = settingsOf(given);
   useFastBytes();
   const host = hostOf(process.versions);
@@ -70,7 +74,7 @@ export async function startServer(given: Partial<Settings>, options: ServerOptio
   const cleanup = new CleanupStack();
   try {
     const local = await openMember(settings, resolveLimits(settings, logger), logger, cleanup);
-    const metrics = lazyMetrics(local.scheduler, async () => metricsSources(local, apis, await listening));
+    const metrics = lazyMetrics(local.scheduler, cleanup, async () => metricsSources(local, apis, await listening));
     const apis: Apis = buildApis(local, metrics, cleanup);
     const app = new MemberApp({ ...apis.http, store: apis.main.served, namespaces: apis.namespaces }, appOptions);
     const listening: Promise<Listeners> = openListeners(local, apis, app, cleanup);
@@ -102,6 +106,19 @@ export async function startServer(given: Partial<Settings>, options: ServerOptio
     await cleanup.close();
     throw error;
   }
+}
+
+/** Ignored middleware could leave the store unprotected. Unknown settings only get a warning, because earlier releases accepted them. */
+function checkArguments(given: Partial<Settings>, options: AppOptions, logger: Logger): void {
+  for (const name of Object.keys(given)) {
+    if (APP_OPTIONS.includes(name)) throw new ConfigError(`"${name}" belongs in the second argument: startServer(settings, { ${name} })`);
+    if (!SETTING_NAMES.some((known) => known === name)) logger.warn(`the unknown setting "${name}" is ignored`);
+  }
+  const unknown = Object.keys(options).find((name) => !APP_OPTIONS.includes(name));
+  if (unknown !== undefined) throw new ConfigError(`unknown option "${unknown}"; expected ${APP_OPTIONS.join(", ")} or logger`);
+  const { middleware = [] } = options;
+  if (!Array.isArray(middleware) || middleware.some((handler) => typeof handler !== "function"))
+    throw new ConfigError('the option "middleware" must be an array of functions');
 }
 
 /** Validates the settings. Only an embedded member may have no client address, so the schema of the flags rejects that. */

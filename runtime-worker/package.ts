@@ -9,6 +9,7 @@
  */
 import type { ObjectBinding } from "../client/binding.ts";
 import { type QuorateApp, mountable } from "../core/api/app/mountable.ts";
+import { log } from "./log.ts";
 import type { Env } from "./settings.ts";
 import worker, { QuorateDirectory as Directory, QuorateNamespace as Namespace } from "./worker.ts";
 
@@ -38,6 +39,8 @@ export function fetchStore(request: Request, bindings: StoreBindings): Promise<R
 }
 
 /** All APIs of the store as a Hono app, to be mounted at any path. */
-export const store: QuorateApp<{ Bindings: StoreBindings }> = mountable<{ Bindings: StoreBindings }>(fetchStore);
+export const store: QuorateApp<{ Bindings: StoreBindings }> = mountable<{ Bindings: StoreBindings }>(fetchStore, (error, { path }) =>
+  log("error", "a request failed", { url: path, error }),
+);
 
 export default { fetch: fetchStore };

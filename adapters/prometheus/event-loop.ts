@@ -24,12 +24,12 @@ const USUAL: Readonly<Record<string, (delay: IntervalHistogram) => number>> = {
 };
 
 /** @param registry has the default metrics of prom-client, of which some are replaced @param measure another one for tests */
-export function addEventLoop(registry: Registry, page: Page, measure = monitorEventLoopDelay): void {
+export function addEventLoop(registry: Registry, page: Page, measure = monitorEventLoopDelay): IntervalHistogram | undefined {
   let delay: IntervalHistogram;
   try {
     delay = measure({ resolution: RESOLUTION_MS });
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "ERR_NOT_IMPLEMENTED") return; // not supported by every runtime
+    if ((error as NodeJS.ErrnoException).code === "ERR_NOT_IMPLEMENTED") return undefined; // not supported by every runtime
     throw error;
   }
   delay.enable();
@@ -55,4 +55,5 @@ export function addEventLoop(registry: Registry, page: Page, measure = monitorEv
     setTimeout(() => (firstLate = Math.max(firstLate, (performance.now() - dueMs) / 1000)), RESOLUTION_MS).unref();
     return values;
   });
+  return delay;
 }

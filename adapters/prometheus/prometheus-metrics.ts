@@ -9,6 +9,7 @@ import type { MethodCounts } from "../grpc/served-method.ts";
 import { OK, codeName } from "../grpc/grpc-status.ts";
 import type { Metrics } from "../../core/api/metrics-port.ts";
 import { CODES } from "../../core/errors.ts";
+import { whenAborted } from "../../core/recipes/when-aborted.ts";
 import type { TransportStats } from "../../core/replica/transport-port.ts";
 import { addDebuggingNames } from "./debugging-names.ts";
 import { addEtcdNames } from "./etcd-names.ts";
@@ -22,7 +23,8 @@ import { addProcess } from "./process-usage.ts";
 import type { MetricsSources } from "./metrics-sources.ts";
 import { addKeyspaces } from "./keyspace-metrics.ts";
 
-export function prometheusMetrics(sources: MetricsSources): Metrics {
+/** @param closed stops sampling the event loop. prom-client has no way to stop its observer of garbage collections */
+export function prometheusMetrics(sources: MetricsSources, closed?: AbortSignal): Metrics {
   const registry = new Registry();
   const page = new Page(registry);
   collectDefaultMetrics({ register: registry, eventLoopMonitoringPrecision: PROM_CLIENT_RESOLUTION_MS });
@@ -43,7 +45,8 @@ export function prometheusMetrics(sources: MetricsSources): Metrics {
     "Longest time in the last minute in which this member served no requests, because of one long task or a busy machine.",
     () => sources.longestPauseMs() / 1_000,
   );
-  addEventLoop(registry, page);
+  const sampler = addEventLoop(registry, page);
+  whenAborted(closed, () => sampler?.disable());
   return { contentType: registry.contentType, render: sharedPage(() => page.render()) };
 }
 

@@ -186,7 +186,7 @@ const SETTINGS = {
     "client-cert-auth": flag()
       .default(false)
       .describe(
-        "Accept only clients with a certificate of --trusted-ca-file. With authentication, its common name is the user name for gRPC and v2.",
+        "Accept only clients with a certificate of --trusted-ca-file. With authentication, its common name is the user name for gRPC, v1 and v2.",
       ),
     "trusted-ca-file": path().optional().describe("Certificate authorities (PEM) for clients, which are then asked for a certificate."),
     "client-crl-file": path().optional().describe("Revoked certificates of clients (PEM or DER)."),

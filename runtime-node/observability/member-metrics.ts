@@ -3,6 +3,7 @@ import type { Usage } from "../../adapters/prometheus/limit-metrics.ts";
 import { ETCD_VERSION } from "../../core/api/app/create-app.ts";
 import type { Metrics } from "../../core/api/metrics-port.ts";
 import type { Apis } from "../apis.ts";
+import type { CleanupStack } from "../cleanup-stack.ts";
 import type { HttpListener } from "../../adapters/node-http/http-listener.ts";
 import type { Listeners } from "../listening.ts";
 import type { LocalMember } from "../open-member.ts";
@@ -14,13 +15,15 @@ import type { Scheduler } from "../../core/flow/scheduler.ts";
 const METRICS_CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8";
 
 /** Loads the metrics library on the first scrape, which shortens startup. */
-export function lazyMetrics(scheduler: Scheduler, sources: () => Promise<MetricsSources>): Metrics {
+export function lazyMetrics(scheduler: Scheduler, cleanup: CleanupStack, sources: () => Promise<MetricsSources>): Metrics {
+  const closed = new AbortController();
+  cleanup.defer(() => closed.abort());
   let loading: Promise<Metrics> | undefined;
   // Loading, setting up and the first page take tens of milliseconds each.
   const load = async (): Promise<Metrics> => {
     const { prometheusMetrics } = await import("../../adapters/prometheus/prometheus-metrics.ts");
     await yieldAfterLoading();
-    const metrics = prometheusMetrics(await sources());
+    const metrics = prometheusMetrics(await sources(), closed.signal);
     await yieldAfterLoading();
     return metrics;
   };

@@ -77,7 +77,9 @@ for (const [name, mode] of [
         ["POST", "/unknown", 404],
       ])("bearerAuth guards %s %s", async (method, path, status) => {
         const init = { method, body: '{"key":"Yg=="}' };
-        expect((await send(path, { ...init, headers: {} })).status).toBe(401);
+        const refused = await send(path, { ...init, headers: { origin: ORIGIN } });
+        expect([refused.status, refused.headers.get("access-control-allow-origin")]).toEqual([401, ORIGIN]);
+        expect(refused.headers.get("www-authenticate")).toContain("Bearer");
         expect((await send(path, init)).status).toBe(status);
       });
 
@@ -99,6 +101,34 @@ for (const [name, mode] of [
         expect((await put("limited", large)).status).toBe(413);
         expect(await (await send("/v1/kv/limited")).text()).toBe("small");
       });
+
+      const isOnOuterApp = mode === "mounted" && name !== "workerd";
+
+      test("middleware that reads the body as text never changes a value", async () => {
+        expect((await put("read-as-text", "ü")).status).toBe(201);
+        for (const hex of ["ff0080", "efbbbf61"]) {
+          const { ok } = await send("/v1/kv/read-as-text", { method: "PUT", body: Buffer.from(hex, "hex") });
+          const stored = Buffer.from(await (await send("/v1/kv/read-as-text")).arrayBuffer());
+          expect(stored.toString("hex")).toBe(ok ? hex : "c3bc");
+          expect(ok || isOnOuterApp).toBe(true);
+        }
+      });
+
+      test("middleware can replace a response with a longer one", async () => {
+        const response = await send("/version?pretty", { headers: { ...AUTHORIZED, "accept-encoding": "identity" } });
+        expect(await response.json()).toHaveProperty("etcdserver");
+      });
+
+      if (!isOnOuterApp)
+        test("an error of middleware goes to the store's log", async () => {
+          expect(await (await send("/throws")).text()).toContain("the log of the server");
+          await untilTrue(() => /a request (handler )?failed/.test(host.output()), { what: () => host.output() });
+        });
+
+      if (mode === "own")
+        test("compress skips a small response", async () => {
+          expect((await send("/version")).headers.get("content-encoding")).toBeNull();
+        });
 
       test("compress compresses a large response", async () => {
         const value = "x".repeat(4_000);

@@ -1,4 +1,4 @@
-import { Hono } from "hono";
+import { Hono, type HonoRequest } from "hono";
 import { expect, test } from "vitest";
 import { hasUserHandlers, mountOf, mountable } from "./mountable.ts";
 
@@ -23,6 +23,45 @@ test.each([
 test("a mounted app gets a body that middleware has read", async () => {
   const app = new Hono().use((context, next) => context.req.text().then(next)).route("/store", echo);
   expect(await (await app.request("/store/a", { method: "PUT", body: "Grüße" })).json()).toEqual(["/store", "/a", "Grüße"]);
+});
+
+const READERS = {
+  text: (request) => request.text(),
+  json: (request) => request.json(),
+  formData: (request) => request.formData(),
+  blob: (request) => request.blob(),
+  "bytes, then text": (request) => request.arrayBuffer().then(() => request.text()),
+  "text, then bytes": (request) => request.text().then(() => request.arrayBuffer()),
+  "json of Hono 4.2": (request) => (request.bodyCache.json = request.raw.json()),
+  raw: (request) => request.raw.text(),
+} satisfies Record<string, (request: HonoRequest) => Promise<unknown>>;
+const BOM = "\xef\xbb\xbf";
+
+test.each([
+  ["own", "text", "\xff\x00\x80", "kept"],
+  ["own", "json", `${BOM}{ }`, "kept"],
+  ["own", "formData", "a=1", "kept"],
+  ["own", "raw", "a", "refused"],
+  ["outer", "json", '[ "\xc3\xbc" ]', "kept"],
+  ["outer", "blob", "\xff", "kept"],
+  ["outer", "bytes, then text", "\xff", "kept"],
+  ["outer", "text, then bytes", "\xff", "refused"],
+  ["outer", "text", "\xf0\x90\x80", "refused"], // as long as its replacement character
+  ["outer", "text", `${BOM}a`, "refused"],
+  ["outer, without a length", "text", `${BOM}a`, "refused"],
+  ["outer", "formData", "a=1", "refused"],
+  ["outer", "json of Hono 4.2", "1e2", "refused"],
+] as const)("after middleware (%s) has read %s, the body %j is %s", async (where, reader, sent, outcome) => {
+  const received: Uint8Array[] = [];
+  const own = mountable(async (request) => (received.push(new Uint8Array(await request.arrayBuffer())), new Response()));
+  const outer = new Hono();
+  (where === "own" ? (own as Hono) : outer).use((context, next) => READERS[reader](context.req).then(next));
+  const body = Uint8Array.from(sent, (char) => char.charCodeAt(0));
+  const headers = new Headers({ host: "localhost", "content-type": "application/x-www-form-urlencoded" });
+  if (where === "outer") headers.set("content-length", String(body.length));
+  const response = await outer.route("/store", own).request("/store/v1/kv/a", { method: "PUT", headers, body });
+  expect([response.status, received]).toEqual(outcome === "kept" ? [200, [body]] : [500, []]);
+  if (outcome === "refused") expect(await response.text()).toContain("c.req.arrayBuffer()");
 });
 
 test("v1 operations are routes, and middleware sees which one handled a request", async () => {

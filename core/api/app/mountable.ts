@@ -7,10 +7,15 @@
  */
 import { type Context, type Env, Hono, type HonoRequest } from "hono";
 import { TrieRouter } from "hono/router/trie-router";
+import { type Bytes, toUint8Array } from "../../bytes/bytes.ts";
+import type { ApiReply, ApiRequest } from "../http/exchange.ts";
 import { atPath, pathAndQuery, withBase } from "../http/exchange-fetch.ts";
+import { internalErrorReply } from "../http/pages.ts";
+import { faultProblem } from "../http/problem.ts";
 import { description } from "../v1/framework/description.ts";
 import { type HonoSchema, honoPath } from "../v1/framework/hono-schema.ts";
 import { OPERATIONS, type V1Operation } from "../v1/operations.ts";
+import { BODY_LOST, cacheBytesFirst, withOriginalBody } from "./original-body.ts";
 
 /** The Hono app of a store. `hc<QuorateApp>(url)` is a typed client for the v1 API. */
 export type QuorateApp<E extends Env = {}> = Hono<E, HonoSchema<V1Operation | typeof description>>;
@@ -34,19 +39,37 @@ export const mountOf = (request: Request): string => mounts.get(request) ?? "";
 /** Whether middleware or routes were added to an app from `mountable`. Cheap enough to call for every request. */
 export const hasUserHandlers = (app: Pick<Hono, "routes">): boolean => app.routes.length > STORE_ROUTES.length;
 
-/** Creates the app. It serves requests by itself, or as part of another app: `outer.route("/store", mountable(handle))`. */
-export function mountable<E extends Env = {}>(handle: StoreHandler<E>): QuorateApp<E> {
+/**
+ * Creates the app. It serves requests by itself, or as part of another app: `outer.route("/store", mountable(handle))`.
+ * @param onError logs an error that middleware threw. Default: Hono prints it
+ */
+export function mountable<E extends Env = {}>(
+  handle: StoreHandler<E>,
+  onError?: (error: Error, request: Pick<ApiRequest, "method" | "path">) => void,
+): QuorateApp<E> {
   const app: Hono<E> = new Hono<E>({ router: lazyRouter(() => app.routes) });
   for (const { method, path } of STORE_ROUTES) app.on(method, path, (context) => forward(context, path, handle));
+  // Installed with the first handler of the user, so that it costs nothing without one.
+  const firstRoute = app.use(cacheBytesFirst).routes.pop()!;
   // `outer.route()` copies this array in order, and apps from `basePath()` share it, so the array itself has to keep the order.
   const { routes } = app;
   Object.defineProperty(routes, "push", {
     value: (...added: Hono["routes"]): number => {
+      if (routes.length === STORE_ROUTES.length) routes.unshift(firstRoute);
       routes.splice(-STORE_ROUTES.length, 0, ...added);
       return routes.length;
     },
   });
-  return app;
+  if (onError === undefined) return app;
+  return app.onError((error, context) => {
+    const { method, path } = context.req;
+    // Not `instanceof HTTPException`: it may be from another copy of Hono.
+    const isHttp = "getResponse" in error;
+    if (!isHttp) onError(error, { method, path });
+    void context.res; // keeps the headers that middleware has set, as in `forward`
+    context.header("content-length", undefined); // of a response that this one replaces
+    return isHttp ? error.getResponse() : errorResponse(internalErrorReply(path));
+  });
 }
 
 /**
@@ -73,7 +96,8 @@ async function forward<E extends Env>(context: Context<E>, ownPath: string, hand
   // Once `res` has been read, Hono copies our response and adds the headers that middleware has set. The copy's headers are mutable,
   // unlike those of a response from a Durable Object.
   if (context.req.routeIndex > 0) void context.res;
-  const request = await withUnreadBody(context.req);
+  const request = await withOriginalBody(context);
+  if (request === undefined) return errorResponse(faultProblem(500, "internal", BODY_LOST));
   const segments = pathAndQuery(request.url).path.split("/");
   const depth = mountDepth(context.req, ownPath, segments);
   if (depth === 0) return handle(request, context.env, context);
@@ -83,11 +107,8 @@ async function forward<E extends Env>(context: Context<E>, ownPath: string, hand
   return withBase(await handle(inner, context.env, context), mount);
 }
 
-/** If middleware has read the body, Hono has a copy of it. */
-async function withUnreadBody(request: HonoRequest): Promise<Request> {
-  const { bodyUsed, url, method, headers, signal } = request.raw;
-  return bodyUsed ? new Request(url, { method, headers, signal, body: await request.arrayBuffer() }) : request.raw;
-}
+/** Converts one of the store's error replies, whose bodies are never streams. */
+const errorResponse = ({ status, headers, body }: ApiReply): Response => new Response(toUint8Array(body as Bytes), { status, headers });
 
 /** One part of a route: a parameter with a pattern, such as `:path{.+}`, or any other segment. */
 const ROUTE_PART = /:([^/{]+)\{.*?\}(?=\/|$)|[^/]+/g;

@@ -176,6 +176,9 @@ class FetchExchange extends Exchange {
     for (let at = 0; at < list.length; at += 2) headers.set(list[at]!, list[at + 1]!);
     if (listener !== undefined) listener.isFinite = typeof body !== "function";
     if (typeof body === "string") {
+      // For the threshold of compression middleware. Hono keeps the header when middleware replaces the body, and only our own listeners
+      // correct it then.
+      if (listener !== undefined && body !== EMPTY) headers.set("content-length", String(body.length));
       // The host would add a content type to an empty body.
       return new Response(body === EMPTY || isBodiless(this.method, status) ? null : toUint8Array(body), { status, headers });
     }

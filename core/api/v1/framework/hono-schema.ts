@@ -37,11 +37,13 @@ export type ClientInput<P extends z.ZodObject, Q extends z.ZodObject, H extends 
   Fields<"param", P> & Fields<"query", Q> & Fields<"header", H> & JsonBody<B>
 >;
 
-/** The union of the declared responses, in Hono's form. */
+/** The union of the declared responses, in Hono's form. `json()` is `unknown` until the caller has ruled out those with bytes or no body. */
 export type ClientOutput<Replies, Status extends keyof Replies = keyof Replies> = Status extends unknown
   ? Replies[Status] extends { schema: infer S }
     ? { status: Status; output: z.output<S>; outputFormat: "json" }
-    : { status: Status; output: null; outputFormat: "body" }
+    : Replies[Status] extends { events: object }
+      ? { status: Status; output: string; outputFormat: "text" }
+      : { status: Status; output: null; outputFormat: "body" }
   : never;
 
 /** What an operation contributes to the type of the app. */
