@@ -4,7 +4,7 @@ import { nextTick } from "../adapters/cron/next-tick.ts";
 import { IdbLogStorage, type LockPort, storageEstimate } from "../adapters/idb-storage/idb-log-storage.ts";
 import { after, every, randomBytes, randomId } from "../adapters/web-platform/host.ts";
 import { Authenticator } from "../core/api/auth/authenticator.ts";
-import { createApp } from "../core/api/app/create-app.ts";
+import { createApp, bodyBytesMaxFor } from "../core/api/app/create-app.ts";
 import { storeApis } from "../core/api/app/store-apis.ts";
 import { JOB_TICK_MS, LATE_TIMER_TOLERANCE_MS, ScheduleJob } from "../core/api/v1/jobs/schedule-job.ts";
 import { type V1Deps, v1Services } from "../core/api/v1/framework/services.ts";
@@ -18,7 +18,6 @@ const SNAPSHOT_ENTRIES = 10_000;
 const MIN_LEASE_TTL_SECONDS = 2;
 const MAX_TXN_OPS = 128;
 const MAX_REQUEST_BYTES = 1_572_864;
-const BODY_BYTES_MAX = 3 * MAX_REQUEST_BYTES + 512 * 1024;
 
 export interface BrowserMemberOptions {
   /** Name of the database. */
@@ -90,7 +89,6 @@ export class BrowserMember {
       maxRequestBytes: MAX_REQUEST_BYTES,
       minLeaseTtlSeconds: MIN_LEASE_TTL_SECONDS,
       scheduler,
-      pause: scheduler.pause,
       after,
       randomBytes,
       wallMs,
@@ -103,7 +101,7 @@ export class BrowserMember {
       member,
       routes: storeApis({ v1, every, sha256: () => sha256.create() }).routes,
       access: { corsOrigins: [], hosts: ["*"] },
-      bodyBytesMax: BODY_BYTES_MAX,
+      bodyBytesMax: bodyBytesMaxFor(MAX_REQUEST_BYTES),
       onError,
     });
     this.#answer = (request) => app.fetch(request);

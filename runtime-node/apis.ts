@@ -4,7 +4,7 @@ import { nextTick } from "../adapters/cron/next-tick.ts";
 import { matchesBcrypt } from "../adapters/node-crypto/bcrypt-thread.ts";
 import { passwords, randomToken } from "../adapters/node-crypto/passwords.ts";
 import { consoleRoutes } from "../core/api/app/console.ts";
-import { type App, type AppDeps, createApp } from "../core/api/app/create-app.ts";
+import { type App, type AppDeps, createApp, bodyBytesMaxFor } from "../core/api/app/create-app.ts";
 import { storeApis } from "../core/api/app/store-apis.ts";
 import { Authenticator, type AuthenticatorOptions } from "../core/api/auth/authenticator.ts";
 import { withBcrypt } from "../core/api/auth/bcrypt-hashes.ts";
@@ -28,7 +28,6 @@ import { fetchMemberFacts } from "./cluster/member-facts.ts";
 import { minLeaseTtlSeconds, watchProgressMs } from "./config/config.ts";
 import type { Settings } from "./config/settings.ts";
 import { consoleFiles } from "./console-files.ts";
-import { bodyBytesMaxFor, namespacesMaxFor } from "./limits.ts";
 import { type OpenNamespace, ServedNamespaces } from "./namespaces.ts";
 import { NotesFile } from "./observability/cluster-event-file.ts";
 import { debugVarsRoute } from "./observability/debug-vars-route.ts";
@@ -109,7 +108,7 @@ function serveNamespaces({ settings, replica, limits }: LocalMember, open: (name
     names: namespaces.includes("*") ? null : new Set(["default", ...namespaces]),
     hostSuffix: suffix === undefined ? null : `.${suffix.toLowerCase().replace(/^\./, "")}`,
     open,
-    max: namespacesMaxFor(limits.shares.dataBytes),
+    max: limits.namespacesMax,
   });
 }
 
@@ -186,7 +185,6 @@ function sharedV1Deps(local: LocalMember, cleanup: CleanupStack): SharedV1Deps {
     maxRequestBytes: settings["max-request-bytes"],
     minLeaseTtlSeconds: minLeaseTtlSeconds(settings),
     scheduler: local.scheduler,
-    pause: local.scheduler.pause,
     after,
     randomBytes,
     wallMs: () => clock.wallMs(),

@@ -37,6 +37,8 @@ export function resolveLimits(settings: Settings, logger: Logger) {
     descriptors,
     quota,
     namespaceQuota: settings["namespace-quota-bytes"] || quota,
+    /** How many namespaces requests can create. Each takes memory, even one that was only read. */
+    namespacesMax: Math.max(10, Math.min(1_000, Math.floor(shares.dataBytes / 2 ** 20))),
     /** Keyed by the label that each limit has in the metrics. */
     max,
   };

@@ -44,12 +44,6 @@ export function randomBytes(count: number): Uint8Array {
   return bytes;
 }
 
-/** A random uint64 in decimal digits. Never zero, which means "none". */
-export function randomId(): string {
-  const id = webcrypto.getRandomValues(new BigUint64Array(1))[0]!;
-  return id === 0n ? randomId() : id.toString();
-}
-
 /** A seed for random numbers that need not be secret, such as election timeouts. */
 export function randomSeed(): number {
   return webcrypto.getRandomValues(new Uint32Array(1))[0]!;

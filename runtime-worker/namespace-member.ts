@@ -14,7 +14,7 @@ import { passwords, randomToken } from "../adapters/node-crypto/passwords.ts";
 import type { Audit } from "../core/api/auth/audited-member.ts";
 import { Authenticator } from "../core/api/auth/authenticator.ts";
 import { withBcrypt } from "../core/api/auth/bcrypt-hashes.ts";
-import { type App, createApp } from "../core/api/app/create-app.ts";
+import { type App, createApp, bodyBytesMaxFor } from "../core/api/app/create-app.ts";
 import { type StoreApis, storeApis } from "../core/api/app/store-apis.ts";
 import type { V1Sockets } from "../core/api/v1/routes.ts";
 import { LATE_TIMER_TOLERANCE_MS, SCHEDULES, ScheduleJob } from "../core/api/v1/jobs/schedule-job.ts";
@@ -36,8 +36,6 @@ import { Scheduler } from "../core/flow/scheduler.ts";
 
 /** The same as in etcd with its default election timeout. */
 const MIN_LEASE_TTL_SECONDS = 2;
-/** Maximum size of a request body. Larger than a command, because base64 adds a third, and JSON escapes and form encoding even more. */
-const bodyBytesMaxFor = (requestBytesMax: number): number => 3 * requestBytesMax + 512 * 1024;
 /** Interval of background jobs during a backup. */
 const BACKUP_TICK_MS = 500;
 /** Number of revisions after which maintenance runs without an alarm. */
@@ -210,7 +208,6 @@ export class NamespaceMember {
       maxRequestBytes: settings.maxRequestBytes,
       minLeaseTtlSeconds: MIN_LEASE_TTL_SECONDS,
       scheduler: this.#scheduler,
-      pause: this.#scheduler.pause,
       after,
       randomBytes,
       wallMs: () => clock.wallMs(),

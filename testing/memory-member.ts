@@ -14,11 +14,12 @@ import type { KeyValue, LeaseId } from "../core/store/command.ts";
 import { LATEST_STATE_VERSION } from "../core/store/state-machine-version.ts";
 import type { WatchEvent } from "../core/store/watch/watcher.ts";
 import type { VirtualTime } from "./virtual-time.ts";
+import { instantScheduler } from "./instant-scheduler.ts";
 
 /** Wall clock time at the start. */
 export const STARTED_AT = Date.UTC(2026, 0, 1);
 const TICK_MS = 100;
-export const STORE_OPTIONS: MemberStoreOptions = { maxTxnOps: 128, minLeaseTtlSeconds: 2, pause: () => Promise.resolve() };
+export const storeOptions = (): MemberStoreOptions => ({ maxTxnOps: 128, minLeaseTtlSeconds: 2, scheduler: instantScheduler() });
 
 /** All changes of one revision. */
 export interface Revision {
@@ -64,7 +65,7 @@ export class MemoryMember {
       diskBytes: () => 0,
       logReserve: () => "ok",
     });
-    this.store = new MemberStore(this.replica, STORE_OPTIONS);
+    this.store = new MemberStore(this.replica, storeOptions());
   }
 
   /** @param seed for all random bytes */

@@ -14,10 +14,9 @@ import { v1Routes } from "../core/api/v1/routes.ts";
 import { utf8Decode } from "../core/bytes/utf8.ts";
 import { Xoshiro128 } from "../core/raft/prng.ts";
 import type { LeaseId } from "../core/store/command.ts";
-import { MemoryMember, STARTED_AT, STORE_OPTIONS, randomBytes } from "./memory-member.ts";
+import { MemoryMember, STARTED_AT, storeOptions, randomBytes } from "./memory-member.ts";
 import { type Handler, TestNetwork } from "./test-network.ts";
 import { VirtualTime } from "./virtual-time.ts";
-import { instantScheduler } from "./instant-scheduler.ts";
 
 export { type Fault, TestNetwork, type TestRequest } from "./test-network.ts";
 export { VirtualTime } from "./virtual-time.ts";
@@ -63,8 +62,7 @@ export class TestStore implements AsyncDisposable {
       wallMs,
     });
     const deps: V1Deps = {
-      ...STORE_OPTIONS,
-      scheduler: instantScheduler(),
+      ...storeOptions(),
       member: member.replica,
       authenticator,
       wallMs,

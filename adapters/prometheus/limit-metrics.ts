@@ -1,5 +1,5 @@
 /** Metrics of a member's limits and queues. */
-import type { QueueStats } from "../../core/flow/fair-queue.ts";
+import type { QueueMeter } from "../../core/flow/queue-meter.ts";
 import type { Scheduler } from "../../core/flow/scheduler.ts";
 import type { Page } from "./page.ts";
 
@@ -40,7 +40,7 @@ export function addLimits(page: Page, { limits, usage }: LimitSources): void {
 
 /** Adds the length and the waiting time of the queues of the scheduler, the semaphores and the memory budgets. */
 export function addFlowControl(page: Page, { scheduler }: LimitSources): void {
-  const add = (kind: "gauge" | "counter", name: string, help: string, read: (stats: QueueStats) => number): void =>
+  const add = (kind: "gauge" | "counter", name: string, help: string, read: (stats: QueueMeter) => number): void =>
     page.labelled(kind, name, help, ["queue"], () => [
       ...Object.entries(scheduler.stats()).map(([work, stats]) => [{ queue: `scheduler_${work}` }, read(stats)] as const),
       ...Object.entries(scheduler.meters).map(([queue, stats]) => [{ queue }, read(stats)] as const),

@@ -8,6 +8,7 @@ import { MemoryLimits } from "./memory-limits.ts";
 import { v1Routes } from "./v1/routes.ts";
 import { LongReply, listedLeases } from "./v3/services/long-reply.ts";
 import { innerHeader } from "./v3/services/response-header.ts";
+import { instantScheduler } from "../../testing/instant-scheduler.ts";
 
 const LARGE = JSON.stringify("x".repeat(600_000));
 
@@ -45,7 +46,7 @@ test("so does the long reply to a write of v3, but not that to a read", async ()
         return [];
       })(),
     );
-    const reply = new LongReply(message, { pause: () => Promise.resolve(), every: () => () => {}, memoryLimits }, isOfWrite);
+    const reply = new LongReply(message, { scheduler: instantScheduler(), every: () => () => {}, memoryLimits }, isOfWrite);
     await reply.prepare(() => true);
     await textOf(reply.json());
     arrived.push(isOfWrite);

@@ -5,11 +5,13 @@ import { ascii } from "../bytes/bytes.ts";
 import { keysUnder, oneKey, putOp, readOf, txnOf } from "../recipes/requests.ts";
 import { MemberStore } from "./member-store.ts";
 import { MemoryLimits } from "./memory-limits.ts";
+import { instantScheduler } from "../../testing/instant-scheduler.ts";
+import { schedulerOn } from "../../test/helpers/manual-loop.ts";
 
 clientContract("on a member", async () => {
   const member = new LocalMember();
   return {
-    store: new MemberStore(member, { maxTxnOps: 128, minLeaseTtlSeconds: 2, pause: () => Promise.resolve() }),
+    store: new MemberStore(member, { maxTxnOps: 128, minLeaseTtlSeconds: 2, scheduler: instantScheduler() }),
     compact: async (revision) => void (await member.propose({ kind: "compact", revision })),
     close: () => Promise.resolve(),
   };
@@ -19,7 +21,7 @@ test("a watch that replays history yields to other work", async () => {
   const member = new LocalMember();
   let yields = 0;
   const pause = async (): Promise<void> => void yields++;
-  const store = new MemberStore(member, { maxTxnOps: 128, minLeaseTtlSeconds: 2, pause });
+  const store = new MemberStore(member, { maxTxnOps: 128, minLeaseTtlSeconds: 2, scheduler: schedulerOn(pause) });
   for (let at = 0; at < 20; at++) await store.txn(txnOf([], [putOp(ascii("a"), ascii("x".repeat(50_000)), "0")]));
   let seen = 0;
   for await (const { events } of store.watch({ ...oneKey(ascii("a")), startRevision: 2 })) if ((seen += events.length) === 20) break;
@@ -29,7 +31,12 @@ test("a watch that replays history yields to other work", async () => {
 test("long lists that do not fit in the memory budget together are read sequentially", async () => {
   let yields = 0;
   const pause = (): Promise<void> => new Promise((resolve) => setImmediate(() => resolve(void yields++)));
-  const store = new MemberStore(new LocalMember(), { maxTxnOps: 128, minLeaseTtlSeconds: 2, pause, memoryLimits: new MemoryLimits(1) });
+  const store = new MemberStore(new LocalMember(), {
+    maxTxnOps: 128,
+    minLeaseTtlSeconds: 2,
+    scheduler: schedulerOn(pause),
+    memoryLimits: new MemoryLimits(1),
+  });
   for (let at = 0; at < 100; at++) await store.txn(txnOf([], [putOp(ascii(`k${at}`), ascii("x".repeat(50_000)), "0")]));
   const read = async (): Promise<number> => {
     expect((await store.range(readOf(keysUnder(ascii("k"))))).kvs).toHaveLength(100);

@@ -27,7 +27,7 @@ import { checkPrevious } from "./auth/previous-values.ts";
 import { eventsBytes } from "../store/watch/record-events.ts";
 import { searchInSlices, unlimitedRanges } from "./sliced-search.ts";
 import { WatchReader } from "./watch-reader.ts";
-import type { Scheduler, Pause } from "../flow/scheduler.ts";
+import type { Scheduler } from "../flow/scheduler.ts";
 import type { Requester } from "./requester.ts";
 import type { Steps } from "../flow/steps.ts";
 
@@ -36,11 +36,8 @@ export interface MemberStoreOptions {
   readonly maxTxnOps: number;
   /** Shorter TTLs are raised to this, as in the v3 API. */
   readonly minLeaseTtlSeconds: number;
-  /** Yields to the event loop of the host while a long history is read. */
-  readonly pause: Pause;
-  /** Schedules reads. Default: they run immediately. */
-  readonly scheduler?: Scheduler | undefined;
-  /** Default: any number of long lists are read at the same time. */
+  readonly scheduler: Scheduler;
+  /** Default: no limit on the memory of responses and long lists. */
   readonly memoryLimits?: MemoryLimits | undefined;
 }
 
@@ -141,8 +138,8 @@ export class MemberStore implements Store {
 
   /** See `MemoryLimits.readList`. For callers that put a long list together from short ones. */
   readList<T>(read: ListRead<T>): T | Promise<T> {
-    const { memoryLimits, pause } = this.#options;
-    return memoryLimits === undefined ? read.read() : memoryLimits.readList(read, () => pause("lists"));
+    const { memoryLimits, scheduler } = this.#options;
+    return memoryLimits === undefined ? read.read() : memoryLimits.readList(read, () => scheduler.pause("lists"));
   }
 
   /** A page takes long only at an earlier revision, at which many of the keys may not have existed. */
@@ -189,7 +186,7 @@ export class MemberStore implements Store {
     throttle = UNTHROTTLED,
   ): Promise<{ kvs: KeyValue[]; isCut: boolean }> {
     const pause = async (): Promise<void> => {
-      await this.#options.pause();
+      await this.#options.scheduler.pause();
       signal?.throwIfAborted();
     };
     for (const _ of preparing) await pause();
@@ -224,7 +221,7 @@ export class MemberStore implements Store {
         return await (leavesLazy ? scheduled() : this.#asList(request, { signal, read: scheduled, entriesOf: entriesIn }));
       } catch (error) {
         if (!isQuorateError(error) || error.reason !== "tooManyKeys" || unlimitedRanges(request) > 1) throw error;
-        return searchInSlices(store, request, this.#options.pause, signal);
+        return searchInSlices(store, request, this.#options.scheduler.pause, signal);
       }
     }
     if (!hidesPrevious) checkPrevious(this.#member.store, request);
@@ -243,7 +240,7 @@ export class MemberStore implements Store {
 
   /** Opens a watch at once. Its caller must end it. */
   batches(request: WatchRequest): WatchBatches {
-    return new WatchBatches(this.#member, request, this.#options.pause);
+    return new WatchBatches(this.#member, request, this.#options.scheduler.pause);
   }
 
   /** Creates a lease. If the ID exists with the same TTL, renews it, so that a repeated request counts from the repetition. */

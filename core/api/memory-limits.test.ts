@@ -4,6 +4,7 @@ import { type Bytes, ascii } from "../bytes/bytes.ts";
 import { gate } from "../../test/helpers/gate.ts";
 import { ENTRIES_PER_SLICE, LIST_READS_MAX, MemoryLimits } from "./memory-limits.ts";
 import { SlicedReply } from "./sliced-reply.ts";
+import { schedulerOn } from "../../test/helpers/manual-loop.ts";
 
 const MIB = 2 ** 20;
 
@@ -18,7 +19,7 @@ function replies() {
     const prepare = function* (): Generator<number, void, void> {
       for (let at = 0; at < slices; at++) yield bytes;
     };
-    return new SlicedReply({ prepare, release: () => {} }, { pause, every, memoryLimits });
+    return new SlicedReply({ prepare, release: () => {} }, { scheduler: schedulerOn(pause), every, memoryLimits });
   };
   return { memoryLimits, timers, open, most: () => most };
 }

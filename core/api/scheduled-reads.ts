@@ -32,8 +32,7 @@ const FEW_ENTRIES = 32;
 
 /** What `scheduleRead` depends on. */
 export interface ReadHost {
-  /** Default: reads never wait. */
-  readonly scheduler?: Scheduler | undefined;
+  readonly scheduler: Scheduler;
   readonly memoryLimits?: Pick<MemoryLimits, "backlog"> | undefined;
 }
 
@@ -54,12 +53,11 @@ export interface Read<T> {
 /** Runs a read now if the budget allows, and otherwise from the queue. @throws QuorateError waitCanceled, or the error of the read */
 export function scheduleRead<T>(host: ReadHost, read: Read<T>): T | Promise<T> {
   const { scheduler } = host;
-  if (scheduler === undefined) return read.read();
   if (backpressure(host, read) === undefined) {
-    if (scheduler.tryRun("read", 0)) return runAndCharge(scheduler, host, read, 0);
-    if (scheduler.spentMs("read") < BYPASS_MS_MAX && read.isLight?.() === true) return runAndCharge(scheduler, host, read, LIGHT_MS);
+    if (scheduler.tryRun("read", 0)) return runAndCharge(host, read, 0);
+    if (scheduler.spentMs("read") < BYPASS_MS_MAX && read.isLight?.() === true) return runAndCharge(host, read, LIGHT_MS);
   }
-  return enqueue(scheduler, host, read);
+  return enqueue(host, read);
 }
 
 function backpressure<T>({ memoryLimits }: ReadHost, { heedsBacklog, isLight }: Read<T>): Promise<void> | undefined {
@@ -67,14 +65,14 @@ function backpressure<T>({ memoryLimits }: ReadHost, { heedsBacklog, isLight }: 
   return drained === undefined || isLight?.() === true ? undefined : drained;
 }
 
-async function enqueue<T>(scheduler: Scheduler, host: ReadHost, read: Read<T>): Promise<T> {
+async function enqueue<T>(host: ReadHost, read: Read<T>): Promise<T> {
   const { requester, isOfWrite } = read;
   for (;;) {
-    const attempt = await scheduler.runLater("read", flowOf(requester?.source, isOfWrite), () => {
+    const attempt = await host.scheduler.runLater("read", flowOf(requester?.source, isOfWrite), () => {
       // The response to a write is produced as long as it might arrive.
       if (isOfWrite === true ? requester?.isGone?.() === true : hasLeft(requester)) throw errWaitCanceled();
       const blocked = requester?.whenReading?.() ?? backpressure(host, read);
-      return blocked === undefined ? { result: runAndCharge(scheduler, host, read, 0) } : { blocked };
+      return blocked === undefined ? { result: runAndCharge(host, read, 0) } : { blocked };
     });
     if (attempt.blocked === undefined) return attempt.result;
     await attempt.blocked;
@@ -82,13 +80,13 @@ async function enqueue<T>(scheduler: Scheduler, host: ReadHost, read: Read<T>): 
 }
 
 /** @param freeMs a cost up to this is not charged */
-function runAndCharge<T>(scheduler: Scheduler, host: ReadHost, { read, isLight, bytesOf, heedsBacklog }: Read<T>, freeMs: number): T {
+function runAndCharge<T>({ scheduler, memoryLimits }: ReadHost, { read, isLight, bytesOf, heedsBacklog }: Read<T>, freeMs: number): T {
   const beganMs = scheduler.monotonicMs();
   let bytes = 0;
   try {
     const result = read();
     bytes = bytesOf?.(result) ?? 0;
-    if (heedsBacklog === true && bytes > FEW_BYTES) host.memoryLimits?.backlog?.encoded(bytes);
+    if (heedsBacklog === true && bytes > FEW_BYTES) memoryLimits?.backlog?.encoded(bytes);
     return result;
   } finally {
     const tookMs = scheduler.monotonicMs() - beganMs;

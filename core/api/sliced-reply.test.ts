@@ -5,6 +5,7 @@ import { MemoryLimits } from "./memory-limits.ts";
 import { SlicedReply } from "./sliced-reply.ts";
 import type { Pause } from "../flow/scheduler.ts";
 import { flowOf } from "./requester.ts";
+import { schedulerOn } from "../../test/helpers/manual-loop.ts";
 
 test("shed() aborts responses at every stage", async () => {
   const memoryLimits = new MemoryLimits(1);
@@ -17,7 +18,7 @@ test("shed() aborts responses at every stage", async () => {
         },
         release: () => released++,
       },
-      { pause: settle, every: () => () => {}, memoryLimits },
+      { scheduler: schedulerOn(settle), every: () => () => {}, memoryLimits },
     );
   const [ended, waiting, sending, queued] = [0, 1e6, 1e6, 0].map(replyOf) as [SlicedReply, SlicedReply, SlicedReply, SlicedReply];
   ended.end();
@@ -37,7 +38,7 @@ test("a response queues in its client's flow, both to start and for each slice",
   const prepare = function* () {
     yield;
   };
-  const reply = new SlicedReply({ prepare, release: () => {} }, { pause, every: () => () => {}, memoryLimits });
+  const reply = new SlicedReply({ prepare, release: () => {} }, { scheduler: schedulerOn(pause), every: () => () => {}, memoryLimits });
   await reply.prepare(() => true, { from: "10.0.0.1:5000" });
   await reply.chunks([ascii("a")]).next();
   const flow = flowOf({ from: "10.0.0.1:6000" });

@@ -5,7 +5,7 @@ import type { ResponseReservation } from "../flow/memory-budget.ts";
 import type { RequestSource } from "./http/exchange.ts";
 import { UNTHROTTLED } from "./chunk-throttle.ts";
 import type { MemoryLimits } from "./memory-limits.ts";
-import type { Scheduler, Pause } from "../flow/scheduler.ts";
+import type { Scheduler } from "../flow/scheduler.ts";
 import type { Flow } from "../flow/fair-queue.ts";
 import { flowOf } from "./requester.ts";
 import type { Steps } from "../flow/steps.ts";
@@ -25,13 +25,11 @@ export const errResponseAborted = (): QuorateError =>
 
 /** What the host provides for work in slices. */
 export interface SlicingHost {
-  readonly pause: Pause;
   /** Calls a function at regular intervals. @returns a function that stops it */
   readonly every: (intervalMs: number, call: () => void) => () => void;
   /** Default: no memory limit. */
   readonly memoryLimits?: MemoryLimits | undefined;
-  /** For reads that are not cut into slices. Default: they never wait. */
-  readonly scheduler?: Scheduler | undefined;
+  readonly scheduler: Scheduler;
 }
 
 /** The data of a response. */
@@ -74,12 +72,12 @@ export class SlicedReply {
    * @throws QuorateError compacted, waitCanceled, timeout
    */
   async prepare(isWanted: () => boolean, source?: RequestSource): Promise<void> {
-    const { pause, memoryLimits } = this.#host;
+    const { scheduler, memoryLimits } = this.#host;
     this.#flow = flowOf(source, this.#content?.isOfWrite);
     try {
       for (const bytes of this.#content?.prepare() ?? []) {
         if (typeof bytes === "number") await (this.#reservation ??= memoryLimits?.budget.reserve(() => this.#abort()))?.grow(bytes);
-        await pause(this.#flow);
+        await scheduler.pause(this.#flow);
         if (!isWanted()) throw errWaitCanceled();
         if (this.#content === null) break;
       }
@@ -119,12 +117,12 @@ export class SlicedReply {
   }
 
   async *#chunks(): AsyncGenerator<Bytes, void, void> {
-    const { pause, memoryLimits } = this.#host;
+    const { scheduler, memoryLimits } = this.#host;
     const throttle =
       memoryLimits === undefined || this.#content?.isOfWrite === true ? UNTHROTTLED : memoryLimits.throttleChunks(this.#flow);
     try {
       for (;;) {
-        await throttle.next(() => pause(this.#flow));
+        await throttle.next(() => scheduler.pause(this.#flow));
         const next = this.#encoded?.next();
         if (next === undefined) throw errResponseAborted();
         if (next.done === true) return;

@@ -3,16 +3,6 @@
 /** Identifies work that shares a FIFO queue: a name, such as a client address, or the object that owns the work. */
 export type Flow = string | object;
 
-/** What every flow-control mechanism reports about its wait queue. */
-export interface QueueStats {
-  /** Items that are waiting now. */
-  readonly queued: number;
-  /** Items that have left the queue since the start. Work that never had to wait is not counted. */
-  readonly waits: number;
-  /** Total time that items have spent in the queue. */
-  readonly waitedMs: number;
-}
-
 /** A queue that is FIFO within a flow and round-robin between flows. */
 export class FairQueue<T> {
   /** In the order of service. No array is empty. */
@@ -35,12 +25,6 @@ export class FairQueue<T> {
     if (items === undefined) this.#flows.set(flow, [item]);
     else items.push(item);
     this.#size++;
-  }
-
-  /** The item that `shift` would return. */
-  peek(): T | undefined {
-    for (const items of this.#flows.values()) return items[0];
-    return undefined;
   }
 
   /** Removes the oldest item of the next flow, and moves that flow to the back. */

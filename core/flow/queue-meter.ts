@@ -1,9 +1,10 @@
 /** Measures the length and the waiting time of queues. Work that does not wait never reaches a meter, so it costs no clock read. */
-import type { QueueStats } from "./fair-queue.ts";
 
 /** Statistics of one queue, or the sum of several queues with the same purpose. */
-export class QueueMeter implements QueueStats {
+export class QueueMeter {
+  /** Items that are waiting now. */
   queued = 0;
+  /** Items that have left the queue since the start. */
   waits = 0;
   readonly #nowMs: () => number;
   #waitedMs = 0;

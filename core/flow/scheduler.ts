@@ -8,7 +8,7 @@
  * Budgets are charged with estimated costs, since much of a task's work follows an `await`, and a Worker's clock stands still during work.
  */
 import { QueueMeter, type QueueMeters, queueMeters } from "./queue-meter.ts";
-import { FairQueue, type Flow, type QueueStats } from "./fair-queue.ts";
+import { FairQueue, type Flow } from "./fair-queue.ts";
 
 /** The budget of each class per iteration. A write needs about four iterations. */
 export const BUDGET_MS = 4;
@@ -187,11 +187,8 @@ export class Scheduler {
   }
 
   /** Queue length and waiting time by class. */
-  stats(): Record<WorkClass, QueueStats> {
-    return byClass((kind) => {
-      const { queued, waits, waitedMs } = this.#classes[kind].meter;
-      return { queued, waits, waitedMs };
-    });
+  stats(): Record<WorkClass, QueueMeter> {
+    return byClass((kind) => this.#classes[kind].meter);
   }
 
   #admit(state: ClassState, tasks: number): boolean {

@@ -9,7 +9,8 @@ import { initialCluster } from "../config/config.ts";
 import { type Logger, logCallback } from "../observability/logger.ts";
 import type { Settings } from "../config/settings.ts";
 import type { MemberTls } from "../tls/member-tls.ts";
-import { clock, sleepMs, randomId, randomSeed } from "../timing.ts";
+import { clock, sleepMs, randomSeed } from "../timing.ts";
+import { randomId } from "../../adapters/web-platform/host.ts";
 
 /** @param bytes memory for the log since the last snapshot */
 function logLimitsOf(bytes: number): Pick<Limits, "logCacheBytes" | "maxUncommittedBytes" | "maxInflightBytes"> {

@@ -28,10 +28,10 @@ import type { Identity, Recovered } from "../../core/replica/log-storage-port.ts
 import { decodeCommand } from "../../core/store/command-codec.ts";
 import { StateMachine } from "../../core/store/state-machine.ts";
 import { clusterIdOf } from "../cluster/ids.ts";
-import { randomId } from "../timing.ts";
 import { refuseMountPoint, removeLeftover, renameDurably } from "./directory-swap.ts";
 import { BUMP_REVISION_DEFAULT } from "./limits.ts";
 import { type RevisionChange, resetForNewCluster, snapshotOf, writeNewMember } from "./new-cluster.ts";
+import { randomId } from "../../adapters/web-platform/host.ts";
 
 export interface ForceNewClusterOptions {
   /** Data directory of the remaining member. No process may have it open. */

@@ -14,12 +14,12 @@ import type { FileSystem } from "../../adapters/file-storage/file-system.ts";
 import { QuorateError } from "../../core/errors.ts";
 import { clusterIdOf, memberIdOf } from "../cluster/ids.ts";
 import { type NamedMember, sameUrls } from "../cluster/initial-cluster.ts";
-import { randomId } from "../timing.ts";
 import { partOf, refuseMountPoint, removeLeftover, renameDurably } from "./directory-swap.ts";
 import { BUMP_REVISION_DEFAULT } from "./limits.ts";
 import { type RevisionChange, raisedRevision, writeNewMember } from "./new-cluster.ts";
 import { withSavedState } from "./open-saved.ts";
 import type { SavedState } from "./saved-state.ts";
+import { randomId } from "../../adapters/web-platform/host.ts";
 
 export interface RestoreOptions {
   /** See open-saved.ts. */

@@ -6,12 +6,11 @@ import { createApp } from "../../core/api/app/create-app.ts";
 import { v1Routes } from "../../core/api/v1/routes.ts";
 import { Xoshiro128 } from "../../core/raft/prng.ts";
 import { LATEST_STATE_VERSION } from "../../core/store/state-machine-version.ts";
-import { STARTED_AT, STORE_OPTIONS, randomBytes } from "../../testing/memory-member.ts";
+import { STARTED_AT, storeOptions, randomBytes } from "../../testing/memory-member.ts";
 import { TestNetwork } from "../../testing/test-network.ts";
 import { VirtualTime } from "../../testing/virtual-time.ts";
 import { IDS, type Id, LabCluster } from "../helpers/lab-cluster.ts";
 import { localAuthenticator } from "../helpers/local-authenticator.ts";
-import { instantScheduler } from "../../testing/instant-scheduler.ts";
 
 const BODY_BYTES_MAX = 1 << 20;
 
@@ -38,8 +37,7 @@ export async function threeMembers(options: { readonly quotaBytes?: number } = {
   const serve = (id: Id): TestNetwork => {
     const member = cluster.replica(id);
     const routes = v1Routes({
-      ...STORE_OPTIONS,
-      scheduler: instantScheduler(),
+      ...storeOptions(),
       ...platform,
       member,
       authenticator: localAuthenticator(member),

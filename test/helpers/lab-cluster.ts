@@ -19,7 +19,7 @@ import { RaftConsensus } from "../../core/replica/raft-consensus.ts";
 import { Replica } from "../../core/replica/replica.ts";
 import type { KeyValue, LeaseId } from "../../core/store/command.ts";
 import type { RevisionRecord } from "../../core/store/version-store-port.ts";
-import { type Revision, STARTED_AT, STORE_OPTIONS, randomBytes } from "../../testing/memory-member.ts";
+import { type Revision, STARTED_AT, storeOptions, randomBytes } from "../../testing/memory-member.ts";
 import type { VirtualTime } from "../../testing/virtual-time.ts";
 import { SeededRandom } from "./seeded-random.ts";
 
@@ -120,7 +120,7 @@ export class LabCluster {
     let die = (): void => {};
     const dies = new Promise<never>((_, reject) => (die = () => reject(errTimeout())));
     dies.catch(() => {}); // the callers that race against it handle the error
-    this.#up.set(id, { replica, consensus, transport, store: new MemberStore(replica, STORE_OPTIONS), dies, die });
+    this.#up.set(id, { replica, consensus, transport, store: new MemberStore(replica, storeOptions()), dies, die });
     await replica.start();
   }
 

@@ -4,9 +4,10 @@ import { type V1Deps, type V1Services, v1Services } from "../../core/api/v1/fram
 import { localAuthenticator } from "./local-authenticator.ts";
 import type { LocalMember } from "./local-member.ts";
 import { schedulerOn } from "./manual-loop.ts";
+import type { Pause } from "../../core/flow/scheduler.ts";
 
 /** Timers never fire. Random numbers are zero. */
-export function localServices(member: LocalMember, more: Partial<V1Deps> = {}): V1Services {
+export function localServices(member: LocalMember, more: Partial<V1Deps & { pause: Pause }> = {}): V1Services {
   return v1Services({
     member,
     authenticator: localAuthenticator(member),
@@ -14,7 +15,6 @@ export function localServices(member: LocalMember, more: Partial<V1Deps> = {}): 
     maxRequestBytes: 1e6,
     minLeaseTtlSeconds: 2,
     scheduler: schedulerOn(more.pause ?? (() => Promise.resolve()), more.monotonicMs),
-    pause: () => Promise.resolve(),
     after: () => () => {},
     randomBytes: (count) => new Uint8Array(count),
     wallMs: () => member.nowMs,

@@ -6,10 +6,11 @@ import { RouteTable } from "../../core/api/http/route-table.ts";
 import { v3Routes } from "../../core/api/v3/gateway/routes.ts";
 import type { JsonOptions } from "../../core/api/v3/gateway/unary.ts";
 import { type Service, type ServiceDeps, v3Services } from "../../core/api/v3/services/services.ts";
-import { type WatchDeps, WatchService } from "../../core/api/v3/watch/watch.ts";
+import { WatchService } from "../../core/api/v3/watch/watch.ts";
 import { localAuthenticator } from "./local-authenticator.ts";
 import type { LocalMember } from "./local-member.ts";
 import { schedulerOn } from "./manual-loop.ts";
+import type { Pause } from "../../core/flow/scheduler.ts";
 
 export const MAX_REQUEST_BYTES = 1.5 * 1024 * 1024;
 
@@ -25,7 +26,7 @@ export interface LocalV3 {
 }
 
 export type LocalV3Options = Partial<
-  Pick<ServiceDeps, "limits" | "authenticator" | "quotaBytes"> & Pick<WatchDeps, "every" | "pause"> & Pick<JsonOptions, "release">
+  Pick<ServiceDeps, "maxTxnOps" | "authenticator" | "quotaBytes" | "every"> & { pause: Pause } & Pick<JsonOptions, "release">
 >;
 
 export function localV3(member: LocalMember, options: LocalV3Options = {}): LocalV3 {
@@ -34,29 +35,18 @@ export function localV3(member: LocalMember, options: LocalV3Options = {}): Loca
     member,
     authenticator: options.authenticator ?? localAuthenticator(member), // the state machine supports a single listener, so tests share the authenticator
     maxRequestBytes: MAX_REQUEST_BYTES,
-    limits: { maxTxnOps: 128, maxRequestBytes: MAX_REQUEST_BYTES },
+    maxTxnOps: 128,
     version: ETCD_VERSION.server,
     minLeaseTtlSeconds: 2,
     progressIntervalMs: 600_000,
     every: () => () => {},
-    pause: () => Promise.resolve(),
+    scheduler: schedulerOn(options.pause ?? (() => Promise.resolve())),
     sha256: () => createHash("sha256"),
     ...options,
   };
   const watch = new WatchService(deps);
   const services = v3Services(deps);
-  const { authenticator, maxRequestBytes, every, pause } = deps;
-  const { release } = options;
-  const routes = v3Routes({
-    services,
-    watch,
-    every,
-    scheduler: schedulerOn(pause),
-    authenticator,
-    maxRequestBytes,
-    release,
-    onInternalError: (error) => bugs.push(error),
-  });
+  const routes = v3Routes({ ...deps, services, watch, onInternalError: (error) => bugs.push(error) });
   const table = new RouteTable(routes);
   return { services, watch, routes, table, bugs, handler: (path) => table.find("POST", path)!.handle };
 }

@@ -29,9 +29,9 @@ export class ManualLoop {
   }
 }
 
-/** A scheduler that calls `pause` once per iteration, and starts the iteration when that resolves. */
+/** A scheduler that calls `pause` once per iteration, and starts the iteration when that resolves. Time slices call it directly. */
 export function schedulerOn(pause: () => Promise<unknown>, monotonicMs = (): number => 0): Scheduler {
   let iteration: Promise<unknown> | undefined;
   const defer = (call: () => void): void => void (iteration ??= pause().then(() => (iteration = undefined))).then(call);
-  return new Scheduler({ monotonicMs, defer, after: (_ms, call) => defer(call) });
+  return Object.assign(new Scheduler({ monotonicMs, defer, after: (_ms, call) => defer(call) }), { pause });
 }

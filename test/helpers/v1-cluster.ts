@@ -6,11 +6,10 @@ import { v1Routes } from "../../core/api/v1/routes.ts";
 import { Xoshiro128 } from "../../core/raft/prng.ts";
 import type { Replica } from "../../core/replica/replica.ts";
 import { LATEST_STATE_VERSION } from "../../core/store/state-machine-version.ts";
-import { STARTED_AT, STORE_OPTIONS, randomBytes } from "../../testing/memory-member.ts";
+import { STARTED_AT, storeOptions, randomBytes } from "../../testing/memory-member.ts";
 import { VirtualTime } from "../../testing/virtual-time.ts";
 import { LabCluster } from "./lab-cluster.ts";
 import { localAuthenticator } from "./local-authenticator.ts";
-import { instantScheduler } from "../../testing/instant-scheduler.ts";
 
 const ORIGIN = "http://store.test";
 const BODY_BYTES_MAX = 2 * 1024 * 1024;
@@ -35,8 +34,7 @@ export class V1Cluster implements AsyncDisposable {
     this.#apps = this.members.map((member) => {
       const platform = this.#platform(`member ${member.memberId}`);
       const routes = v1Routes({
-        ...STORE_OPTIONS,
-        scheduler: instantScheduler(),
+        ...storeOptions(),
         ...platform,
         member,
         authenticator: localAuthenticator(member, platform.wallMs),

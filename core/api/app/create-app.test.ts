@@ -9,6 +9,7 @@ import { consoleRoutes } from "./console.ts";
 import { type AppDeps, createApp } from "./create-app.ts";
 import type { ReplySink, Route } from "../http/exchange.ts";
 import { v2Routes } from "../v2/routes.ts";
+import { instantScheduler } from "../../../testing/instant-scheduler.ts";
 
 const BODY_MAX = 1_000;
 const ANY: AccessOptions = { corsOrigins: ["*"], hosts: ["*"] };
@@ -165,7 +166,13 @@ describe("access", () => {
 
   test("the list of origins replaces CORS headers of a route", async () => {
     const member = await startMember();
-    const routes = v2Routes({ member, authenticator: localAuthenticator(member), now: () => 0 });
+    const routes = v2Routes({
+      member,
+      authenticator: localAuthenticator(member),
+      now: () => 0,
+      scheduler: instantScheduler(),
+      every: () => () => {},
+    });
     const { ask: send } = await setUp({ member, routes, access: { corsOrigins: ["http://good"], hosts: ["*"] } });
     expect((await send("GET", "/v2/keys/a", { headers: { origin: "http://bad" } })).headers["access-control-allow-origin"]).toBeUndefined();
     const good = await send("GET", "/v2/keys/a", { headers: { origin: "http://good" } });

@@ -14,6 +14,9 @@ import type { GatewayRelease } from "../v3/gateway/gateway-release.ts";
 /** The etcd release whose API this server implements. Clients parse it and adapt to it. */
 export const ETCD_VERSION = { server: "3.7.4", cluster: "3.7.0" } as const;
 
+/** The body limit for a given request limit: base64 adds a third, JSON escapes and form encoding more. */
+export const bodyBytesMaxFor = (requestBytesMax: number): number => 3 * requestBytesMax + 512 * 1024;
+
 export interface AppDeps extends Pick<PipelineOptions, "bodyBytesMax" | "onError" | "monotonicMs"> {
   readonly member: Member;
   /** Routes of the views: v1, v2, v3. */

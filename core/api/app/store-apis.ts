@@ -38,35 +38,16 @@ export interface StoreApis {
   readonly v2Counters: StoreCounters;
 }
 
-export function storeApis({ every, sha256, quotaBytes, onNotice, release, ...options }: StoreApisOptions): StoreApis {
-  const memoryLimits = options.v1.memoryLimits ?? new MemoryLimits();
-  const v1 = { ...options.v1, memoryLimits };
-  const { member, authenticator, maxRequestBytes, maxTxnOps, minLeaseTtlSeconds, pause, scheduler } = v1;
-  const { onInternalError = v1.onInternalError, watchProgressMs = WATCH_PROGRESS_MS, hasV2 = true } = options;
-  const watch = new WatchService({ member, authenticator, maxRequestBytes, progressIntervalMs: watchProgressMs, every, pause });
-  const limits = { maxTxnOps, maxRequestBytes };
-  const version = ETCD_VERSION.server;
-  const services = v3Services({
-    member,
-    authenticator,
-    limits,
-    version,
-    quotaBytes,
-    minLeaseTtlSeconds,
-    pause,
-    every,
-    scheduler,
-    memoryLimits,
-    sha256,
-    onNotice,
-  });
+export function storeApis({ watchProgressMs = WATCH_PROGRESS_MS, hasV2 = true, ...options }: StoreApisOptions): StoreApis {
+  const v1 = { ...options.v1, memoryLimits: options.v1.memoryLimits ?? new MemoryLimits() };
+  const etcd = { ...v1, ...options, version: ETCD_VERSION.server };
+  const watch = new WatchService({ ...etcd, progressIntervalMs: watchProgressMs });
+  const services = v3Services(etcd);
   const v2Counters = new StoreCounters();
   const routes = [
-    ...v3Routes({ services, watch, every, scheduler, authenticator, maxRequestBytes, onInternalError, release }),
+    ...v3Routes({ ...etcd, services, watch }),
     ...v1Routes(v1),
-    ...(hasV2
-      ? v2Routes({ member, authenticator, now: v1.wallMs, maxRequestBytes, pause, every, scheduler, memoryLimits, counters: v2Counters })
-      : []),
+    ...(hasV2 ? v2Routes({ ...etcd, now: v1.wallMs, counters: v2Counters }) : []),
   ];
   return { routes, services, watch, sockets: v1Sockets(v1), v2Counters };
 }

@@ -12,6 +12,7 @@ import type { Authenticator } from "./authenticator.ts";
 import { v2Routes } from "../v2/routes.ts";
 import { expiryIn, revokeToken } from "./revoked-tokens.ts";
 import { TokenIssuer } from "./token-issuer.ts";
+import { instantScheduler } from "../../../testing/instant-scheduler.ts";
 
 let member: LocalMember;
 let authenticator: Authenticator;
@@ -137,7 +138,7 @@ describe("while authentication is off", () => {
     const { root } = readToken(first);
     // The time of the store is ahead, because a clock was wrong.
     const host = { clockMs: () => wallMs + 86_400_000, randomBytes: (count: number) => new Uint8Array(count).fill(9) } as Host;
-    const store = new MemberStore(member, { maxTxnOps: 8, minLeaseTtlSeconds: 2, pause: () => Promise.resolve() });
+    const store = new MemberStore(member, { maxTxnOps: 8, minLeaseTtlSeconds: 2, scheduler: instantScheduler() });
     await revokeToken({ store, host }, root.jti, expiryIn(root.jti), wallMs, "root");
     expect([(await get(first, "a")).status, (await get(second, "a")).status]).toEqual([401, 200]);
     member.advance(60_000);
@@ -167,7 +168,7 @@ describe("while authentication is off", () => {
   });
 
   test("v2 enforces it too", async () => {
-    const [keys] = v2Routes({ member, authenticator, now: () => wallMs });
+    const [keys] = v2Routes({ member, authenticator, now: () => wallMs, scheduler: instantScheduler(), every: () => () => {} });
     const token = await tokenFor("kv:/a/*:read,write");
     const send = async (method: string, path: string): Promise<number> => {
       const header = (name: string): string | undefined => (name === "authorization" ? `Bearer ${token}` : undefined);

@@ -33,6 +33,7 @@ import { deleteCursor, moveCursor, publish, setRetention } from "../../recipes/q
 import { Scope } from "../../tokens/scope.ts";
 import { MemberStore } from "../member-store.ts";
 import { AuthorisedMember } from "./authorised-member.ts";
+import { instantScheduler } from "../../../testing/instant-scheduler.ts";
 
 let member: LocalMember;
 beforeEach(() => void (member = new LocalMember()));
@@ -41,7 +42,7 @@ beforeEach(() => void (member = new LocalMember()));
 function clientOf(allow?: string): RecipeContext {
   const scope = allow === undefined ? undefined : new Scope({ restrictions: [{ allow: [allow] }] });
   const store = new MemberStore(scope === undefined ? member : new AuthorisedMember(member, { user: "", scope }), {
-    pause: () => Promise.resolve(),
+    scheduler: instantScheduler(),
     maxTxnOps: 128,
     minLeaseTtlSeconds: 2,
   });

@@ -14,6 +14,7 @@ import { MemberStore } from "../member-store.ts";
 import { WatchReader } from "../watch-reader.ts";
 import type { Authenticator } from "./authenticator.ts";
 import { TokenIssuer } from "./token-issuer.ts";
+import { instantScheduler } from "../../../testing/instant-scheduler.ts";
 
 let member: LocalMember;
 beforeEach(() => {
@@ -46,7 +47,7 @@ function set(value: string): Promise<unknown> {
 }
 
 function v2Watch(authenticator = localAuthenticator(member), header: ApiRequest["header"] = () => undefined): StreamCall {
-  const [route] = v2Routes({ member, authenticator, now: () => member.nowMs });
+  const [route] = v2Routes({ member, authenticator, now: () => member.nowMs, scheduler: instantScheduler(), every: () => () => {} });
   const params = { method: "GET", path: "/v2/keys/b", query: "wait=true&stream=true&recursive=true", header };
   return new StreamCall((request) => route!.handle({ ...request, ...params }));
 }
@@ -136,7 +137,7 @@ describe("watches of a scoped token end before the next event", () => {
     await v3.until(1);
     await v2.reply;
     const v1 = new WatchReader(authenticator.memberFor(request).store, { range: { key: ascii("/a"), end: EMPTY }, startRevision: 0 });
-    const options = { maxTxnOps: 128, minLeaseTtlSeconds: 1, pause: () => Promise.resolve() };
+    const options = { maxTxnOps: 128, minLeaseTtlSeconds: 1, scheduler: instantScheduler() };
     const params = { key: ascii("/a"), end: EMPTY, startRevision: 0 };
     const waiting = new MemberStore(authenticator.memberFor(request), options).watch(params)[Symbol.asyncIterator]();
     await change({ op: "userAdd", name: "somebody else", hash: null });

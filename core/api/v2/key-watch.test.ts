@@ -13,7 +13,7 @@ function watched() {
   const member = new LocalMember();
   const yields: (() => void)[] = [];
   const pause = (): Promise<void> => new Promise((resolve) => yields.push(resolve));
-  const host = { pause, every: () => () => {}, scheduler: schedulerOn(pause) };
+  const host = { every: () => () => {}, scheduler: schedulerOn(pause) };
   const unsent = new UnsentEvents();
   const put = (key: string, bytes: number) => member.propose({ kind: "txn", ...txnOf([], [putOp(ascii(key), ascii("v".repeat(bytes)))]) });
   const watch = (path: string, more: Partial<KeyWatchOptions> = {}) => {

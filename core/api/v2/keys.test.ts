@@ -10,6 +10,7 @@ import { MemoryVersionStore } from "../../store/mvcc/memory-version-store.ts";
 import { StateMachine } from "../../store/state-machine.ts";
 import type { ApiReply, ApiRequest, ReplySink } from "../http/exchange.ts";
 import { v2Routes } from "./routes.ts";
+import { instantScheduler } from "../../../testing/instant-scheduler.ts";
 
 const FORM = "application/x-www-form-urlencoded";
 
@@ -50,7 +51,13 @@ beforeEach(() => {
   const time = () => ({ commandMs: Math.max(now, machine.clockMs), dueMs: now });
   const member = { time, clusterId: "255", memberId: "17", store: machine, propose, status, members, readBarrier, reconfigure };
   const whole = member as unknown as Member;
-  handle = v2Routes({ member: whole, authenticator: localAuthenticator(whole), now: () => now })[0]!.handle;
+  handle = v2Routes({
+    member: whole,
+    authenticator: localAuthenticator(whole),
+    now: () => now,
+    scheduler: instantScheduler(),
+    every: () => () => {},
+  })[0]!.handle;
 });
 
 interface Sent {

@@ -22,7 +22,7 @@ import { StoreCounters } from "./store-counters.ts";
 import { UnsentEvents } from "./unsent-events.ts";
 import { decodePath, redirectUnclean } from "../http/url-path.ts";
 
-export interface V2Deps extends Partial<SlicingHost> {
+export interface V2Deps extends SlicingHost {
   readonly member: Member;
   readonly authenticator: Authenticator;
   /** The wall clock in milliseconds since 1970, from which remaining TTLs are calculated. */
@@ -41,16 +41,9 @@ const AUTH = ["/v2/auth/enable", "/v2/auth/users", "/v2/auth/roles"];
 
 /** Returns the routes of the v2 API. All are `unary`: a watch has no request body, and its reply is a stream. */
 export function v2Routes(deps: V2Deps): Route[] {
-  const { now, authenticator, scheduler, memoryLimits, maxRequestBytes = Number.POSITIVE_INFINITY } = deps;
-  const host: SlicingHost = {
-    pause: deps.pause ?? (() => Promise.resolve()),
-    every: deps.every ?? (() => () => undefined),
-    scheduler,
-    memoryLimits,
-  };
-  const { counters = new StoreCounters() } = deps;
+  const { now, authenticator, memoryLimits, maxRequestBytes = Number.POSITIVE_INFINITY, counters = new StoreCounters() } = deps;
   const unsent = new UnsentEvents(memoryLimits?.budget.limit);
-  const shared = new KeysHandler({ member: deps.member, isRestricted: false, now, counters, maxRequestBytes, host, unsent });
+  const shared = new KeysHandler({ member: deps.member, isRestricted: false, now, counters, maxRequestBytes, host: deps, unsent });
 
   const handle = (request: ApiRequest): ApiReply | Promise<ApiReply> => {
     if (deps.member.store.auth.enabled && isMembersRequest(request)) return forUsers(request);
@@ -82,7 +75,7 @@ export function v2Routes(deps: V2Deps): Route[] {
     const { method } = request;
     const isRestricted = withoutAuthor(member) !== deps.member;
     const isShared = !isRestricted && method === "GET"; // writes must record the client as their author
-    const keys = isShared ? shared : new KeysHandler({ member, isRestricted, now, counters, maxRequestBytes, host, unsent });
+    const keys = isShared ? shared : new KeysHandler({ member, isRestricted, now, counters, maxRequestBytes, host: deps, unsent });
     if (method === "OPTIONS") return preflight();
     const path = decodePath(request.path);
     if (path === undefined) return textReply(400, "400 Bad Request");

@@ -234,7 +234,7 @@ class StateReader<V extends { readonly hash: number }> {
     if (reader.bytes() !== MAGIC) throw errMalformed("not a snapshot: it does not begin with QSNP");
     const format = reader.number();
     if (![SNAPSHOT_FORMAT, SNAPSHOT_FORMAT_2, SNAPSHOT_FORMAT_3].includes(format)) throw errUnknownSnapshot(format);
-    const tagIndex = { clusterId: reader.bytes() as string, index: reader.number(), term: reader.number() };
+    const position = { clusterId: reader.bytes() as string, index: reader.number(), term: reader.number() };
     const revision = reader.number();
     const compactedRevision = reader.number();
     const firstRecord = reader.number();
@@ -242,7 +242,7 @@ class StateReader<V extends { readonly hash: number }> {
     const [clockMs, hash] = [reader.number(), reader.number()];
     const rules = format === SNAPSHOT_FORMAT_3 ? reader.number() : FIRST_STATE_VERSION;
     if (rules > LATEST_STATE_VERSION) throw errUnknownVersion(rules);
-    this.#header = { ...tagIndex, revision, compactedRevision, clockMs, rules, hash };
+    this.#header = { ...position, revision, compactedRevision, clockMs, rules, hash };
   }
 
   #readLease(reader: MsgpackReader): void {

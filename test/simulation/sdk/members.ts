@@ -8,11 +8,10 @@ import { JOB_TICK_MS, ScheduleJob } from "../../../core/api/v1/jobs/schedule-job
 import { type V1Deps, v1Services } from "../../../core/api/v1/framework/services.ts";
 import { Xoshiro128 } from "../../../core/raft/prng.ts";
 import type { SeenFacts } from "../../../core/replica/member-facts.ts";
-import { STARTED_AT, STORE_OPTIONS, randomBytes } from "../../../testing/memory-member.ts";
+import { STARTED_AT, storeOptions, randomBytes } from "../../../testing/memory-member.ts";
 import type { Handler } from "../../../testing/test-network.ts";
 import type { Id } from "../../helpers/lab-cluster.ts";
 import type { Lab } from "./lab.ts";
-import { instantScheduler } from "../../../testing/instant-scheduler.ts";
 
 const BODY_BYTES_MAX = 2 * 1024 * 1024;
 const FACTS_TIMEOUT_MS = 1_000;
@@ -41,8 +40,7 @@ export function serveV1(lab: Lab, id: Id): Handler {
   const prng = new Xoshiro128(lab.seed, `api ${id}`);
   const clocks = { wallMs: () => STARTED_AT + time.now, monotonicMs: () => time.now };
   const deps: V1Deps = {
-    ...STORE_OPTIONS,
-    scheduler: instantScheduler(),
+    ...storeOptions(),
     ...clocks,
     member,
     authenticator: new Authenticator({

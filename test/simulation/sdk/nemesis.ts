@@ -8,7 +8,7 @@ import { isQuorateError } from "../../../core/errors.ts";
 import { MemberStore } from "../../../core/api/member-store.ts";
 import { deleteOp, keysUnder, putOp, txnOf } from "../../../core/recipes/requests.ts";
 import type { Replica } from "../../../core/replica/replica.ts";
-import { STORE_OPTIONS } from "../../../testing/memory-member.ts";
+import { storeOptions } from "../../../testing/memory-member.ts";
 import { SeededRandom } from "../../helpers/seeded-random.ts";
 import { IDS, type Id } from "../../helpers/lab-cluster.ts";
 import type { Lab } from "./lab.ts";
@@ -157,7 +157,7 @@ export class Nemesis {
       const { leader } = cluster;
       if (leader === undefined) continue;
       try {
-        return await operation(cluster.replica(leader), new MemberStore(cluster.replica(leader), STORE_OPTIONS));
+        return await operation(cluster.replica(leader), new MemberStore(cluster.replica(leader), storeOptions()));
       } catch (error) {
         if (!isQuorateError(error)) throw error;
       }

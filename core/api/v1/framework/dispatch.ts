@@ -81,14 +81,7 @@ export class Dispatcher {
     this.#router = router;
     this.#services = services;
     this.#repeatedRequests = new RepeatedRequests(services);
-    const { maxTxnOps, minLeaseTtlSeconds, pause, scheduler } = services;
-    this.#recipeOptions = {
-      maxTxnOps: Math.max(maxTxnOps, RECIPE_OPS_MAX),
-      minLeaseTtlSeconds,
-      pause,
-      scheduler,
-      memoryLimits: services.memoryLimits,
-    };
+    this.#recipeOptions = { ...services, maxTxnOps: Math.max(services.maxTxnOps, RECIPE_OPS_MAX) };
   }
 
   /** Handles a request. Never throws: errors become replies. */

@@ -63,7 +63,9 @@ export const leaseParam = z
   .regex(/^[1-9]\d{0,18}$/, "must be a lease ID: a decimal number from 1 to 2^63 - 1")
   .describe("ID of a lease, in decimal.");
 
-const isObject = (value: unknown): value is Record<string, unknown> => typeof value === "object" && value !== null && !Array.isArray(value);
+/** Whether a value is a JSON object. */
+export const isObject = (value: unknown): value is Record<string, unknown> =>
+  typeof value === "object" && value !== null && !Array.isArray(value);
 
 /** A list of messages or events ends early at this size. */
 export const PAGE_BYTES_MAX = 8 * 1024 * 1024;

@@ -221,11 +221,11 @@ export async function longJson(
   revision?: number,
   headers?: ApiReply["headers"],
 ): Promise<ApiReply> {
-  const { pause, after, memoryLimits } = services;
+  const { scheduler, after, memoryLimits } = services;
   const prepare = function* (): Steps {
     yield* content.prepare?.() ?? [];
   };
-  const reply = new SlicedReply({ isOfWrite: mayWrite(request), prepare, release: () => {} }, { pause, every: after, memoryLimits });
+  const reply = new SlicedReply({ isOfWrite: mayWrite(request), prepare, release: () => {} }, { scheduler, every: after, memoryLimits });
   await reply.prepare(() => !hasLeft(request), request.source);
   const head = json(200, null, revision, headers);
   const encoded = function* (): Generator<Bytes, void, void> {

@@ -11,6 +11,7 @@ import type { Compare, Operation, TxnRequest } from "../../../store/command.ts";
 import { FIELD_MESSAGES, badField } from "./field-messages.ts";
 import { limitEntries } from "./long-lists.ts";
 import { TXN_NESTING, compareIn, operationIn, txnIn } from "./wire.ts";
+import { isObject } from "./fields.ts";
 
 type Path = readonly (string | number)[];
 type Fields = Readonly<Record<string, unknown>>;
@@ -18,8 +19,6 @@ type Fields = Readonly<Record<string, unknown>>;
 /** Maximum number of transactions in a batch. */
 export const BATCH_MAX = 128;
 const LISTS = ["compare", "success", "failure"] as const;
-
-const isObject = (json: unknown): json is Fields => typeof json === "object" && json !== null && !Array.isArray(json);
 
 function checked<T>(schema: z.ZodType<T>, json: unknown, path: Path): T {
   const result = schema.safeParse(json, FIELD_MESSAGES);

@@ -11,9 +11,7 @@ import type { HostWithSemaphore } from "../../../recipes/permits.ts";
 import { KeyedSemaphore } from "../../../flow/semaphore.ts";
 import type { ClusterEvent } from "../history/cluster-event-log.ts";
 import type { SchemaHost } from "../operations/config/schema-checks.ts";
-import type { MemoryLimits } from "../../memory-limits.ts";
 import type { MemberStoreOptions } from "../../member-store.ts";
-import type { Scheduler } from "../../../flow/scheduler.ts";
 import { scheduleSteps } from "../../scheduled-reads.ts";
 
 /** A background job that was denied permission. */
@@ -28,7 +26,6 @@ export interface JobRefusal {
 
 export interface V1Deps extends MemberStoreOptions {
   readonly member: Member;
-  readonly scheduler: Scheduler;
   readonly authenticator: Authenticator;
   /** Maximum size of a request body; for transactions, of its decoded content. */
   readonly maxRequestBytes: number;
@@ -54,8 +51,6 @@ export interface V1Deps extends MemberStoreOptions {
   readonly clusterLog?: (() => readonly ClusterEvent[]) | undefined;
   /** Requests a member's status. Resolves to undefined if it does not or cannot respond. Absent in a single-member store. */
   readonly factsOf?: ((memberId: string) => Promise<SeenFacts | undefined>) | undefined;
-  /** Default: no limit on the memory of replies. */
-  readonly memoryLimits?: MemoryLimits | undefined;
   /** Limits the time that checking values against a schema may take. Default: no limit. */
   readonly schemas?: SchemaHost | undefined;
 }

@@ -64,7 +64,7 @@ export async function differences<T>(
   const revision = until === undefined ? store.revision : stateAt(store, until, nowMs, "until").revision;
   if (revision < state.revision) throw errBadField("until", "until: must not be before since");
   const yieldOrAbort = async (): Promise<void> => {
-    await call.services.pause();
+    await call.services.scheduler.pause();
     call.signal.throwIfAborted();
   };
   const slices = new KeySlices(SLICE_KEYS);

@@ -126,7 +126,7 @@ class Scan {
           found.push({ service, id, status, output: checked?.output ?? "", ...this.#since(revision) });
         }
       }
-      await this.#services.pause();
+      await this.#services.scheduler.pause();
     }
     return found.toSorted((a, b) => a.status.localeCompare(b.status) || bySince(a, b));
   }
@@ -162,7 +162,7 @@ class Scan {
         if (acquired?.requested !== requested) {
           const revision = history.acquiredAt(stored, last);
           acquired = { requested, revision, since: writtenAt(store, revision) ?? reported };
-          await this.#services.pause();
+          await this.#services.scheduler.pause();
         }
         found.set(stored.key, acquired);
         last = acquired.revision;
@@ -251,7 +251,7 @@ class Scan {
       const name = nameOfSegment(segment);
       if (isSegmentOf(segment, name) && this.#mayRead(keysUnder(namePrefix))) names.push(name);
       rest = { ...rest, key: prefixEnd(namePrefix) };
-      await this.#services.pause();
+      await this.#services.scheduler.pause();
     }
     return names;
   }

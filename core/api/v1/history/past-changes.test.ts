@@ -26,7 +26,7 @@ function storeWith(
   const call = {
     member: { store: machine },
     store: { range: () => Promise.resolve() },
-    services: { pause: () => Promise.resolve(onYield({ put, compact })) },
+    services: { scheduler: { pause: () => Promise.resolve(onYield({ put, compact })) } },
     signal: new AbortController().signal,
   } as unknown as Call;
   const range = { key, end: successor(key) };

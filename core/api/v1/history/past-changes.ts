@@ -56,7 +56,7 @@ export async function pastChanges(
       changes = firstOf([...events.filter(isWanted).slice(-max).toReversed().map(withoutValue), ...changes], max);
     });
     if (isComplete) return { changes, compactRevision, revision };
-    await call.services.pause();
+    await call.services.scheduler.pause();
   }
 }
 
@@ -98,7 +98,7 @@ export async function scanHistory(
   try {
     if (reservation !== undefined) {
       await reservation.grow(READER_BYTES);
-      await services.pause();
+      await services.scheduler.pause();
       signal.throwIfAborted();
     }
     watcher = member.store.watch({ ...range, startRevision: after + 1, noDelete: false, prevKv: false, isBrief: true, onReady: () => {} });
@@ -106,12 +106,12 @@ export async function scanHistory(
       if (step.kind !== "events" && step.compactRevision > member.store.compactedRevision) throw errResponseAborted();
       if (step.kind !== "events") return false;
       for (const [at, events] of slicesOf(step.events, revision)) {
-        if (at > 0) await services.pause();
+        if (at > 0) await services.scheduler.pause();
         signal.throwIfAborted();
         await onBatch(events);
       }
       if (step.revision >= revision) break;
-      await services.pause();
+      await services.scheduler.pause();
       signal.throwIfAborted();
     }
   } finally {

@@ -68,7 +68,7 @@ export class HealthCheckJob {
   }
 
   async #seeInSlices(range: LongRange): Promise<void> {
-    const { pause } = this.#services;
+    const { pause } = this.#services.scheduler;
     for (const _ of range.prepare(() => 0)) await pause();
     for (const slice of range.slices()) {
       if (this.#seen === 0) return; // no longer the leader

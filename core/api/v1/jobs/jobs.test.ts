@@ -16,6 +16,7 @@ import { HealthCheckJob } from "./health-check-job.ts";
 import { contextAs } from "./job-context.ts";
 import { LATE_TIMER_TOLERANCE_MS, ScheduleJob } from "./schedule-job.ts";
 import type { V1Services, JobRefusal } from "../framework/services.ts";
+import { schedulerOn } from "../../../../test/helpers/manual-loop.ts";
 
 const EVERY: Schedule = { everyMs: 1_000, queue: "q", body: "tick", catchUp: "one" };
 const SCHEDULE = "/quorate/schedules/s" as Bytes;
@@ -201,7 +202,7 @@ test("a health check is found among more instances than one time slice scans", a
   const checked = putOp(keyOf("last"), ascii('{"address":"a","check":{"url":"tcp://127.0.0.1:1","interval":"1s"}}'));
   await member.propose({ kind: "txn", ...txnOf([], [...others, checked]) });
   let yields = 0;
-  const job = new HealthCheckJob({ ...services, pause: () => Promise.resolve(void yields++) });
+  const job = new HealthCheckJob({ ...services, scheduler: schedulerOn(() => Promise.resolve(void yields++)) });
   for (let n = 0; n < 8; n++) {
     job.tick();
     member.advance(1_000);

@@ -82,7 +82,7 @@ const batch = operation({
     const results: Promise<object>[] = [];
     const lists: KeyList[] = [];
     for (const [at, one] of body.txns.entries()) {
-      if (groups > 1 && at % perGroup === 0) await call.services.pause(flowOf(call.request.source, true));
+      if (groups > 1 && at % perGroup === 0) await call.services.scheduler.pause(flowOf(call.request.source, true));
       const result = run(call, one, { session: session(at), lists }).catch(asProblem);
       result.catch(() => {}); // awaited below
       results.push(result);

@@ -6,6 +6,7 @@ import type { Watching } from "./watch.ts";
 import { WatchSocket } from "./watch-socket.ts";
 import type { TextSocket } from "../../http/text-socket.ts";
 import { instantScheduler } from "../../../../testing/instant-scheduler.ts";
+import { schedulerOn } from "../../../../test/helpers/manual-loop.ts";
 
 const scheduler = instantScheduler();
 
@@ -19,9 +20,7 @@ test.each(["ping", "nonsense"])("a client that keeps sending %s without reading 
       onMessage: (listener) => (say = listener),
       onClose: () => {},
     };
-    new WatchSocket(socket, { member: {} } as Watching, { scheduler, onInternalError: () => {}, pause: () => Promise.resolve() }).run(
-      undefined,
-    );
+    new WatchSocket(socket, { member: {} } as Watching, { scheduler, onInternalError: () => {} }).run(undefined);
   });
   for (let n = 0; n < 1_000; n++) say(text);
   expect(await closed).toBe(1008);
@@ -47,9 +46,7 @@ test("changes that the host's sockets cannot carry end the watch with an error",
     };
     const watching = { store, member: { store: { revision: 5 } } } as unknown as Watching;
     const asked = { prefix: EMPTY, after: 5, noPut: false, noDelete: false, prev: false };
-    new WatchSocket(socket, watching, { scheduler, onInternalError: () => {}, pause: () => Promise.resolve() }).resume([
-      { id: "x", asked },
-    ]);
+    new WatchSocket(socket, watching, { scheduler, onInternalError: () => {} }).resume([{ id: "x", asked }]);
   });
   await refused;
   expect(sent.map(({ event }) => event)).toEqual(["change", "error"]);
@@ -75,7 +72,9 @@ test("watches that replay history fetch no events for a stalled client, and then
   const watching = { store, member: { store: { revision: 100 } } } as unknown as Watching;
   const asked = { prefix: EMPTY, after: 1, noPut: false, noDelete: false, prev: false };
   const pause = (): Promise<void> => new Promise((resolve) => void settle().then(resolve));
-  new WatchSocket(socket, watching, { scheduler, onInternalError: () => {}, pause }).resume([..."abc"].map((id) => ({ id, asked })));
+  new WatchSocket(socket, watching, { scheduler: schedulerOn(pause), onInternalError: () => {} }).resume(
+    [..."abc"].map((id) => ({ id, asked })),
+  );
   for (let count = 1; count <= 5; count++, read()) {
     while (sent.length < count) await settle();
     expect(taken).toBe(count);
@@ -106,7 +105,7 @@ test("a long message is sent in parts, as fast as the client reads", async () =>
   };
   const watching = { store, member: { store: { revision: 5 } } } as unknown as Watching;
   const asked = { prefix: EMPTY, after: 5, noPut: false, noDelete: false, prev: false };
-  new WatchSocket(socket, watching, { scheduler, onInternalError: () => {}, pause: () => Promise.resolve() }).resume([{ id: "x", asked }]);
+  new WatchSocket(socket, watching, { scheduler, onInternalError: () => {} }).resume([{ id: "x", asked }]);
   for (let count = 1; count <= 5; count++) {
     await settle();
     expect([parts.length, isWhole]).toEqual([count, count === 5]);

@@ -48,7 +48,7 @@ export interface PersistedWatch {
   readonly asked: WatchParams;
 }
 
-type SocketServices = Pick<V1Services, "onInternalError" | "pause" | "scheduler" | "memoryLimits">;
+type SocketServices = Pick<V1Services, "onInternalError" | "scheduler" | "memoryLimits">;
 
 interface OpenWatch {
   asked: WatchParams;
@@ -148,7 +148,7 @@ export class WatchSocket {
       for (const { canceled } of watches) canceled.abort(why);
     };
     if (watches.length <= SYNC_CANCEL_MAX) end();
-    else void this.#services.pause().then(end);
+    else void this.#services.scheduler.pause().then(end);
   }
 
   #message(text: string): void {
@@ -217,7 +217,7 @@ export class WatchSocket {
       const { event, id: revision, data } = step.value;
       const beginsInPast = event === "open" && isLongAgo(this.#watching, revision);
       // Even one revision can be long.
-      if (event === "open" && !beginsInPast && revision! < this.#watching.member.store.revision) await this.#services.pause();
+      if (event === "open" && !beginsInPast && revision! < this.#watching.member.store.revision) await this.#services.scheduler.pause();
       if (resumed && event === "open") return beginsInPast ? "behind" : "sent";
       const chars = await this.#send({ id: name, event }, data, revision!);
       const open = this.#watches.get(name);
@@ -232,7 +232,7 @@ export class WatchSocket {
         let next: Promise<IteratorResult<ServerEvent>> | undefined;
         let sent: Sent | undefined = isBehind
           ? await this.#enqueue(async () => {
-              await this.#services.pause();
+              await this.#services.scheduler.pause();
               const step = await Promise.race([(next = changes.next()), this.#yieldTwice()]);
               return step && send(step);
             })
@@ -263,8 +263,8 @@ export class WatchSocket {
 
   /** Yields long enough for a watch to fetch events that are already available. */
   async #yieldTwice(): Promise<undefined> {
-    await this.#services.pause();
-    await this.#services.pause();
+    await this.#services.scheduler.pause();
+    await this.#services.scheduler.pause();
   }
 
   /** @throws QuorateError replyTooLarge */
@@ -281,7 +281,7 @@ export class WatchSocket {
     let text = `${JSON.stringify(message).slice(0, -1)},"data":`;
     let sent = 0;
     const nextChunk = scheduleChunks(this.#services, jsonSteps(data), isLarge(data));
-    for (let next = await nextChunk(); ; next = await nextChunk(() => this.#services.pause())) {
+    for (let next = await nextChunk(); ; next = await nextChunk(() => this.#services.scheduler.pause())) {
       if (this.#isClosed) return sent;
       text += next.value;
       if (next.done === true) break;

@@ -163,7 +163,7 @@ export const isLongAgo = ({ member }: Pick<Watching, "member">, after: number | 
 
 /** Yields first. Otherwise hundreds of reconnecting clients would all start reading history in one event-loop iteration. */
 async function yieldIfBehind(call: WatchCall, after: number | undefined): Promise<void> {
-  if (isLongAgo(call, after)) await call.services.pause();
+  if (isLongAgo(call, after)) await call.services.scheduler.pause();
 }
 
 async function poll(call: WatchCall): Promise<ApiReply> {
@@ -185,7 +185,7 @@ async function poll(call: WatchCall): Promise<ApiReply> {
       () => json(200, changes, batch.revision),
       ({ body }) => (typeof body === "string" ? body.length : 0),
     );
-  await call.services.pause();
+  await call.services.scheduler.pause();
   return longJson(call, { value: () => changes }, batch.revision);
 }
 

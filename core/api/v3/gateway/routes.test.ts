@@ -15,7 +15,7 @@ let v3: LocalV3;
 
 beforeEach(() => {
   member = new LocalMember();
-  v3 = localV3(member, { limits: { maxTxnOps: 4, maxRequestBytes: MAX_REQUEST_BYTES } });
+  v3 = localV3(member, { maxTxnOps: 4 });
 });
 
 function handle(

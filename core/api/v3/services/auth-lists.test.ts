@@ -7,9 +7,10 @@ import { LongReply } from "./long-reply.ts";
 import type { MessageTable } from "../codec/message-table.ts";
 import { protobufEncoder } from "../codec/protobuf-codec.ts";
 import { innerHeader } from "./response-header.ts";
+import { instantScheduler } from "../../../../testing/instant-scheduler.ts";
 
 const header = innerHeader(7);
-const host = { pause: () => Promise.resolve(), every: () => () => {} };
+const host = { scheduler: instantScheduler(), every: () => () => {} };
 
 /** Expects small chunks that concatenate to the encoding of the whole message. */
 async function expectSliced<T>(reply: () => unknown, table: MessageTable<T>, whole: T): Promise<void> {

@@ -72,12 +72,10 @@ const TARGETS: readonly CompareTarget[] = ["version", "create", "mod", "value", 
 /** Replies with many or large keys are generated in time slices. */
 export class KvService {
   readonly #member: Member;
-  readonly #limits: RequestLimits;
-  readonly #host: SlicingHost;
+  readonly #host: SlicingHost & RequestLimits;
 
-  constructor(member: Member, limits: RequestLimits, host: SlicingHost) {
+  constructor(member: Member, host: SlicingHost & RequestLimits) {
     this.#member = member;
-    this.#limits = limits;
     this.#host = host;
   }
 
@@ -132,7 +130,7 @@ export class KvService {
 
   async put(message: PutRequestMessage, bytesAtMost: number): Promise<PutResponseMessage> {
     checkPut(message);
-    checkRequestSize(PUT_REQUEST, message, bytesAtMost, this.#limits.maxRequestBytes);
+    checkRequestSize(PUT_REQUEST, message, bytesAtMost, this.#host.maxRequestBytes);
     const { key, value, lease, prevKv, ignoreValue, ignoreLease } = message;
     const { revision, result } = await this.#member.propose({ kind: "put", key, value, lease, prevKv, ignoreValue, ignoreLease });
     return { header: headerOf(this.#member, revision), prevKv: result.prev };
@@ -141,7 +139,7 @@ export class KvService {
   async deleteRange(message: DeleteRangeRequestMessage, bytesAtMost: number): Promise<DeleteRangeResponseMessage | LongReply> {
     const { key, rangeEnd, prevKv } = message;
     checkDelete({ key, end: rangeEnd });
-    checkRequestSize(DELETE_RANGE_REQUEST, message, bytesAtMost, this.#limits.maxRequestBytes);
+    checkRequestSize(DELETE_RANGE_REQUEST, message, bytesAtMost, this.#host.maxRequestBytes);
     const { revision, result } = await this.#member.propose({ kind: "delete", key, end: rangeEnd, prevKv });
     const header = headerOf(this.#member, revision);
     if (isLong(listsOf(result))) return this.#long(deletedKeys(header, result), true);
@@ -154,7 +152,7 @@ export class KvService {
       const barrier = isSerializable(message) ? undefined : this.#member.readBarrier();
       return barrier === undefined ? this.#readTxn(request, requester) : barrier.then(() => this.#readTxn(request, requester));
     }
-    checkRequestSize(TXN_REQUEST, message, bytesAtMost, this.#limits.maxRequestBytes);
+    checkRequestSize(TXN_REQUEST, message, bytesAtMost, this.#host.maxRequestBytes);
     return this.#writeTxn(request, requester);
   }
 
@@ -163,10 +161,10 @@ export class KvService {
     try {
       request = txnOf(message);
     } catch (error) {
-      checkInOrder(message, this.#limits.maxTxnOps);
+      checkInOrder(message, this.#host.maxTxnOps);
       throw error;
     }
-    checkTxn(request, this.#limits.maxTxnOps);
+    checkTxn(request, this.#host.maxTxnOps);
     return request;
   }
 

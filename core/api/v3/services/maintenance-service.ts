@@ -55,10 +55,7 @@ export interface MaintenanceDeps {
   readonly version: string;
   /** Space quota for keys, values and history. Default: none. */
   readonly quotaBytes?: number | undefined;
-  /** Yields to the event loop of the host. */
-  readonly pause: () => Promise<void>;
-  /** Schedules work that scans all leases in one step. Default: it runs immediately. */
-  readonly scheduler?: Scheduler | undefined;
+  readonly scheduler: Scheduler;
   readonly sha256: () => Hasher;
   /** Writes a log entry. */
   readonly onNotice?: ((message: string, details: Record<string, unknown>) => void) | undefined;
@@ -130,7 +127,7 @@ export class MaintenanceService {
     for (;;) {
       const step = slices.next();
       if (step.done === true) return { header, hash: step.value };
-      await this.#deps.pause();
+      await this.#deps.scheduler.pause();
       if (hasLeft(requester)) throw errWaitCanceled();
     }
   }
@@ -149,7 +146,7 @@ export class MaintenanceService {
     try {
       const hashing = historyHash(versions, at, isEmpty);
       for (;;) {
-        await this.#deps.pause();
+        await this.#deps.scheduler.pause();
         if (hasLeft(requester)) throw errWaitCanceled();
         const step = hashing.next();
         const { compactedRevision: compactRevision } = versions;
@@ -164,7 +161,7 @@ export class MaintenanceService {
     const found = this.#member.store.openRange({ ...COUNT, revision });
     if (!(found instanceof LongRange)) return found.count === 0;
     try {
-      for (const _ of found.prepare(() => 0)) await this.#deps.pause();
+      for (const _ of found.prepare(() => 0)) await this.#deps.scheduler.pause();
       return found.count === 0;
     } finally {
       found.release();

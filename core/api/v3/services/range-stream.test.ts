@@ -4,8 +4,9 @@ import { localV3 } from "../../../../test/helpers/local-v3.ts";
 import { type Bytes, EMPTY, ascii } from "../../../bytes/bytes.ts";
 import { KvService } from "./kv-service.ts";
 import * as m from "../codec/messages.ts";
+import { instantScheduler } from "../../../../testing/instant-scheduler.ts";
 
-const HOST = { pause: () => Promise.resolve(), every: () => () => {} };
+const HOST = { scheduler: instantScheduler(), every: () => () => {} };
 const ALL = { ...m.RANGE_REQUEST.defaults, key: ascii("k"), rangeEnd: ascii("l") };
 
 async function filled(keys: number): Promise<{ member: LocalMember; kv: KvService }> {
@@ -22,7 +23,7 @@ async function filled(keys: number): Promise<{ member: LocalMember; kv: KvServic
     }));
     await member.propose({ kind: "txn", compare: [], success, failure: [] });
   }
-  return { member, kv: new KvService(member, { maxTxnOps: 1, maxRequestBytes: 1 }, HOST) };
+  return { member, kv: new KvService(member, { maxTxnOps: 1, maxRequestBytes: 1, ...HOST }) };
 }
 
 async function partsOf(kv: KvService, request: m.RangeRequestMessage): Promise<m.RangeResponseMessage[]> {

@@ -19,13 +19,13 @@ const part = (rangeResponse: RangeResponseMessage): RangeStreamResponseMessage =
  */
 export async function* rangeParts(
   open: () => Promise<Opened>,
-  { pause, every }: SlicingHost,
+  { scheduler, every }: SlicingHost,
 ): AsyncGenerator<RangeStreamResponseMessage, void, void> {
   const { header, found } = await open();
   const keys = found instanceof LongRange ? found : new BufferedKeys(found.kvs);
   const letGo = every(HOLD_MS_MAX, () => keys.release());
   try {
-    for (const _ of keys.prepare(() => 0)) await pause();
+    for (const _ of keys.prepare(() => 0)) await scheduler.pause();
     // The last message has extra fields, so each batch is held back until it is known whether another follows.
     let next: RangeResponseMessage["kvs"] = [];
     for (const slice of keys.slices()) {
@@ -33,7 +33,7 @@ export async function* rangeParts(
         if (next.length > 0) yield part({ header: null, kvs: next, more: false, count: 0 });
         next = slice;
       }
-      await pause();
+      await scheduler.pause();
     }
     yield part({ header, kvs: next, more: found.more, count: found.count });
   } finally {

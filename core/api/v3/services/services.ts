@@ -9,7 +9,6 @@
 import { QuorateError, errNotForLearner, isQuorateError } from "../../../errors.ts";
 import type { Member } from "../../../replica/member.ts";
 import type { SlicingHost } from "../../sliced-reply.ts";
-import type { Hasher } from "../../../store/snapshot/snapshot-seal.ts";
 import type { StoreView } from "../../../store/store-view.ts";
 import type { Authenticator } from "../../auth/authenticator.ts";
 import { checkAdmin } from "../../auth/authorised-member.ts";
@@ -27,14 +26,13 @@ import { KvService, type RequestLimits } from "./kv-service.ts";
 import type { LongReply } from "./long-reply.ts";
 import { LeaseService } from "./lease-service.ts";
 import { LockService } from "./lock.ts";
-import { MaintenanceService } from "./maintenance-service.ts";
+import { MaintenanceService, type MaintenanceDeps } from "./maintenance-service.ts";
 import { checkRequestSize } from "../codec/message-size.ts";
 import type { MessageTable } from "../codec/message-table.ts";
 import * as m from "../codec/messages.ts";
 import { type PartsLimit, txnParts } from "../codec/request-parts.ts";
 import * as recipe from "../codec/recipe-messages.ts";
 import { snapshotFormatOf } from "./snapshot-format.ts";
-import type { Every } from "../watch/watch.ts";
 import type { Requester } from "../../requester.ts";
 
 /** One call of a method, with the caller and its permissions. */
@@ -116,23 +114,11 @@ export interface Service {
   readonly methods: readonly Method[];
 }
 
-export interface ServiceDeps extends Pick<SlicingHost, "scheduler" | "memoryLimits"> {
+export interface ServiceDeps extends SlicingHost, RequestLimits, MaintenanceDeps {
   readonly member: Member;
   readonly authenticator: Authenticator;
-  readonly limits: RequestLimits;
-  /** Dotted version of etcd, which `status` returns and clients compare. */
-  readonly version: string;
-  /** Space quota for keys, values and history. Default: none. */
-  readonly quotaBytes?: number | undefined;
   /** Shorter TTLs are raised to this. */
   readonly minLeaseTtlSeconds: number;
-  /** Yields to the event loop of the host during long work. */
-  readonly pause: () => Promise<void>;
-  readonly every: Every;
-  /** Creates a SHA-256 hasher, for snapshots. */
-  readonly sha256: () => Hasher;
-  /** Writes to the member's log. */
-  readonly onNotice?: ((message: string, details: Record<string, unknown>) => void) | undefined;
 }
 
 export function v3Services(deps: ServiceDeps): Service[] {
@@ -140,9 +126,9 @@ export function v3Services(deps: ServiceDeps): Service[] {
     { name: "etcdserverpb.KV", methods: kvMethods(deps) },
     { name: "etcdserverpb.Watch", methods: [WATCH] },
     { name: "etcdserverpb.Lease", methods: leaseMethods(deps) },
-    { name: "etcdserverpb.Cluster", methods: clusterMethods(deps).map((method) => withSizeLimit(method, deps.limits)) },
+    { name: "etcdserverpb.Cluster", methods: clusterMethods(deps).map((method) => withSizeLimit(method, deps)) },
     { name: "etcdserverpb.Maintenance", methods: maintenanceMethods(deps) },
-    { name: "etcdserverpb.Auth", methods: authMethods(deps).map((method) => withSizeLimit(method, deps.limits)) },
+    { name: "etcdserverpb.Auth", methods: authMethods(deps).map((method) => withSizeLimit(method, deps)) },
     { name: "v3lockpb.Lock", methods: lockMethods(deps) },
     { name: "v3electionpb.Election", methods: electionMethods(deps) },
   ];
@@ -180,7 +166,7 @@ export function waitingError(error: unknown): unknown {
 const WATCH: WatchMethod = { kind: "watch", name: "Watch", paths: ["/watch"], request: m.WATCH_REQUEST, reply: m.WATCH_RESPONSE };
 
 function kvMethods(deps: ServiceDeps): Method[] {
-  const kv = serviceOf(deps, (member) => new KvService(member, deps.limits, deps));
+  const kv = serviceOf(deps, (member) => new KvService(member, deps));
   return [
     unary("Range", ["/kv/range"], m.RANGE_REQUEST, m.RANGE_RESPONSE, (request, call) => kv(call).range(request, call.requester)),
     erased({
@@ -199,7 +185,7 @@ function kvMethods(deps: ServiceDeps): Method[] {
       ...unary("Txn", ["/kv/txn"], m.TXN_REQUEST, m.TXN_RESPONSE, (request, call) =>
         kv(call).txn(request, call.bytesAtMost, call.requester),
       ),
-      parts: txnParts(deps.limits.maxTxnOps),
+      parts: txnParts(deps.maxTxnOps),
     },
     unary("Compact", ["/kv/compaction"], m.COMPACTION_REQUEST, m.COMPACTION_RESPONSE, (request, call) =>
       caughtUp(call, deps, (now) => kv(now).compact(request)),
@@ -234,17 +220,7 @@ function leaseMethods(deps: ServiceDeps): Method[] {
 }
 
 function clusterMethods(deps: ServiceDeps): Method[] {
-  const service = serviceOf(deps, (member) => new ClusterService(member));
-  const { member, authenticator } = deps;
-  const known = (call: Call): ClusterService => {
-    checkUser(member.store.auth, nameOf(authenticator.callerOf(call.credentials)));
-    return service(call);
-  };
-  /** Checked before the request, so that other users do not learn which members exist. */
-  const admin = (call: Call): ClusterService => {
-    checkAdmin(member, authenticator.callerOf(call.credentials));
-    return service(call);
-  };
+  const { known, admin } = guardedServiceOf(deps, (member) => new ClusterService(member));
   const paths = (name: string): string[] => [`/cluster/member/${name}`];
   return [
     unary("MemberAdd", paths("add"), cluster.MEMBER_ADD_REQUEST, cluster.MEMBER_ADD_RESPONSE, (request, call) => admin(call).add(request)),
@@ -263,16 +239,7 @@ function clusterMethods(deps: ServiceDeps): Method[] {
 
 /** `hash` covers the whole store, as in etcd 3.4. `hashkv` is a path of etcd 3.5. */
 function maintenanceMethods(deps: ServiceDeps): Method[] {
-  const { member, authenticator } = deps;
-  const service = serviceOf(deps, (restricted) => new MaintenanceService(restricted, deps));
-  const admin = (call: Call): MaintenanceService => {
-    checkAdmin(member, authenticator.callerOf(call.credentials));
-    return service(call);
-  };
-  const known = (call: Call): MaintenanceService => {
-    checkUser(member.store.auth, nameOf(authenticator.callerOf(call.credentials)));
-    return service(call);
-  };
+  const { service, known, admin } = guardedServiceOf(deps, (member) => new MaintenanceService(member, deps));
   const paths = (name: string): string[] => [`/maintenance/${name}`];
   return [
     unary("Alarm", paths("alarm"), cluster.ALARM_REQUEST, cluster.ALARM_RESPONSE, (request, call) =>
@@ -416,6 +383,21 @@ async function caughtUp<T>(call: Call, { member, authenticator }: ServiceDeps, r
 function serviceOf<S>(deps: ServiceDeps, create: (member: Member) => S): (call: Call) => S {
   const shared = create(deps.member);
   return ({ member }) => (member === deps.member ? shared : create(member));
+}
+
+/** Like `serviceOf`. `known` first requires a user, and `admin` the role `root`, so that validation errors reveal nothing to others. */
+function guardedServiceOf<S>(deps: ServiceDeps, create: (member: Member) => S): Record<"service" | "known" | "admin", (call: Call) => S> {
+  const { member, authenticator } = deps;
+  const service = serviceOf(deps, create);
+  const known = (call: Call): S => {
+    checkUser(member.store.auth, nameOf(authenticator.callerOf(call.credentials)));
+    return service(call);
+  };
+  const admin = (call: Call): S => {
+    checkAdmin(member, authenticator.callerOf(call.credentials));
+    return service(call);
+  };
+  return { service, known, admin };
 }
 
 function unary<Request, Reply>(

@@ -10,6 +10,7 @@ import type { Credentials, ReplySink } from "../../http/exchange.ts";
 import { WatchEncoder } from "./watch-encoder.ts";
 import type { WatchFormat } from "./watch-format.ts";
 import { ROUND_BYTES_MAX, WatchStream } from "./watch-stream.ts";
+import type { Scheduler } from "../../../flow/scheduler.ts";
 
 /** Calls a function repeatedly, the first time after one interval. @returns a function that stops the timer */
 export type Every = (intervalMs: number, call: () => void) => () => void;
@@ -22,8 +23,7 @@ export interface WatchDeps {
   /** Interval at which idle watches with `progress_notify` receive the current revision. etcd's interval is ten minutes. */
   readonly progressIntervalMs: number;
   readonly every: Every;
-  /** Yields to the event loop of the host between large rounds. */
-  readonly pause: () => Promise<void>;
+  readonly scheduler: Pick<Scheduler, "pause">;
 }
 
 /** The client, format and connection of a stream. */
@@ -88,7 +88,7 @@ export class WatchService {
       encoder: this.#encoderOf(format),
       fragmentPollBytes: this.messageBytesMax,
       schedule: (one) => this.#schedule(one),
-      pause: this.#deps.pause,
+      pause: this.#deps.scheduler.pause,
       fail,
     });
     this.#streams.add(stream);
@@ -123,7 +123,7 @@ export class WatchService {
   }
 
   #roundLater(): void {
-    void this.#deps.pause().then(() => {
+    void this.#deps.scheduler.pause().then(() => {
       this.#spent = 0;
       this.#round();
     });
