@@ -374,7 +374,7 @@ describe("wait", () => {
     read.mockRestore();
     slow.slow = false;
     slow.drain();
-    expect(slow.events).toEqual(Array.from({ length: 21 }, (_, n) => `set ${n + 2}`));
+    await expect.poll(() => slow.events).toEqual(Array.from({ length: 21 }, (_, n) => `set ${n + 2}`));
   });
 
   test("ends with an error, and without a gap, if a compaction overtakes the client", async () => {
