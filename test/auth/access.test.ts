@@ -155,8 +155,8 @@ test("every action of the console is in the table, and nothing else", () => {
     (name) => /\.tsx?$/.test(name) && name !== "api.ts",
   )) {
     const text = readFileSync(join(folder, file), "utf8");
-    if (text.includes("actIfUnchanged(")) found.add("KV.Txn");
-    for (const [, path] of text.matchAll(/\bact\("([^"]+)"/g)) {
+    if (text.includes("writeIfUnchanged(")) found.add("KV.Txn");
+    for (const [, path] of text.matchAll(/\bv3Write\("([^"]+)"/g)) {
       found.add(methods().find(([, , { paths }]) => paths.includes(`/${path}`))?.[0] ?? path!);
     }
     for (const [, method, path] of text.matchAll(/method: "(POST|PUT|PATCH|DELETE)",\s*path: ["`]([^"`?]+)/g)) {

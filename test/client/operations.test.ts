@@ -207,6 +207,7 @@ test("a forced release that is repeated takes the lock only from the holder that
   await using store = await TestStore.start();
   const { q, network } = store.client();
   const [first, second] = [await store.run(q.lock("l")), store.client().q.lock("l", { ttl: "1h" })];
+  await expect.poll(async () => (await store.run(q.lockState("l"))).line).toHaveLength(1);
   network.fault = () => "twice";
   const headers = { "quorate-guard": first.guardHeader };
   const reply = await store.run(network.fetch("http://store.test/v1/locks/l?force", { method: "DELETE", headers }));
