@@ -56,11 +56,11 @@ export * from "./client.ts";
 /** A schedule that adds messages to a queue, by a cron expression or at a fixed interval. */
 export interface ScheduleSpec extends Pick<Schedule, "cron" | "tz" | "queue"> {
   /** Interval between messages, instead of `cron`. At least 1 s. */
-  readonly every?: Duration;
+  every?: Duration;
   /** Body of each message. Default: empty. */
-  readonly body?: string;
+  body?: string;
   /** How many of the runs missed during an outage to send afterwards: none, one or all. Default `one`. */
-  readonly catchUp?: Schedule["catchUp"];
+  catchUp?: Schedule["catchUp"];
 }
 
 function scheduleOf({ every, body = "", catchUp = "one", ...rest }: ScheduleSpec): Schedule {

@@ -14,7 +14,7 @@ import type { Codec } from "./values.ts";
 
 export interface ConfigOptions {
   /** Validates values against the schema in the client. Required with etcd, which does not validate. */
-  readonly check?: SchemaCheck;
+  check?: SchemaCheck;
 }
 
 export type ChangeOptions = Pick<ConfigChange, "ifRevision">;
@@ -22,20 +22,20 @@ export type ChangeOptions = Pick<ConfigChange, "ifRevision">;
 export type ConfigPublishOptions = Omit<PublishOptions, "check">;
 
 export interface ConfigValue<T> {
-  readonly value: T;
+  value: T;
   /** Revision of the last change. */
-  readonly revision: number;
+  revision: number;
 }
 
 /** A namespace as of one revision. */
 export interface ConfigView<T> {
-  readonly entries: ReadonlyMap<string, ConfigValue<T>>;
-  readonly revision: number;
+  entries: ReadonlyMap<string, ConfigValue<T>>;
+  revision: number;
 }
 
 export interface ConfigUpdate<T> extends ConfigView<T> {
   /** Keys that changed. `reset`: the namespace was reloaded, so any key may have changed. */
-  readonly changed: readonly string[] | "reset";
+  changed: readonly string[] | "reset";
 }
 
 /** Collects changes that are published together. */

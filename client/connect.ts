@@ -20,25 +20,25 @@ import type { HttpWire, Wire, ClientStore } from "./wire.ts";
 
 export interface ConnectOptions {
   /** URL of the store. For a cluster, list the URLs of its members in `endpoints` instead. */
-  readonly url?: string | undefined;
+  url?: string | undefined;
   /** URLs of the members of one cluster. */
-  readonly endpoints?: readonly string[] | undefined;
+  endpoints?: readonly string[] | undefined;
   /** `env.NAMESPACES` of a Worker with its own store, instead of a URL. Requests bypass the network and have the owner's permissions. */
-  readonly binding?: ObjectBinding | undefined;
+  binding?: ObjectBinding | undefined;
   /** Namespace to use with `binding`. Default: `default`. With a URL, it is part of the path: `https://…/ns/orders`. */
-  readonly namespace?: string | undefined;
+  namespace?: string | undefined;
   /** Access token, or a function that returns one. */
-  readonly token?: Token | undefined;
+  token?: Token | undefined;
   /** Function that sends all requests. Default: the global `fetch`. */
-  readonly fetch?: Fetch | undefined;
+  fetch?: Fetch | undefined;
   /** Number of attempts for each request, and their timeout. */
-  readonly retry?: RetryOptions | undefined;
+  retry?: RetryOptions | undefined;
   /** `waitUntil` of an edge function's context. It keeps the function alive for renewals and releases after the response. */
-  readonly waitUntil?: ((work: Promise<unknown>) => void) | undefined;
+  waitUntil?: ((work: Promise<unknown>) => void) | undefined;
   /** Protocol to use. Default: the v1 API. For etcd, pass `etcdWire()` of `quorate/client/etcd`. */
-  readonly wire?: Wire | undefined;
+  wire?: Wire | undefined;
   /** Clock, timers and random numbers, for tests. */
-  readonly platform?: Platform | undefined;
+  platform?: Platform | undefined;
 }
 
 /** A client of the store. Pass it to the recipes. */

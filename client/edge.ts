@@ -15,15 +15,15 @@ import { storeUrl } from "./store-url.ts";
 
 export interface EdgeOptions {
   /** URL of the store. */
-  readonly url: string;
+  url: string;
   /** Function that sends requests to the store. Default: the global `fetch`. */
-  readonly fetch?: (url: string, init: RequestInit) => Promise<Response>;
+  fetch?: (url: string, init: RequestInit) => Promise<Response>;
   /** Maximum age of a cached response to a `?serializable` read. Default 2 s. */
-  readonly maxAge?: Duration;
+  maxAge?: Duration;
   /** Maximum size of all cached bodies, in bytes. Default 8 MiB. Bodies larger than an eighth of this are not cached. */
-  readonly bytesMax?: number;
+  bytesMax?: number;
   /** Current time in milliseconds. Default: `Date.now`. */
-  readonly now?: () => number;
+  now?: () => number;
 }
 
 /** Context of an edge function. */

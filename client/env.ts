@@ -4,8 +4,8 @@ import { type Client, type ConnectOptions, connect } from "./connect.ts";
 
 /** The variables that are read. */
 interface Variables {
-  readonly QUORATE_URL?: unknown;
-  readonly QUORATE_TOKEN?: unknown;
+  QUORATE_URL?: unknown;
+  QUORATE_TOKEN?: unknown;
 }
 
 /** The part of `process` that is used. */

@@ -24,9 +24,9 @@ export interface RetryOptions {
    * Maximum number of requests for a call. Default: two per endpoint, and at least six. Retries also stop once a call has lasted one
    * timeout per endpoint (at least two timeouts).
    */
-  readonly attempts?: number;
+  attempts?: number;
   /** Timeout of each attempt, in milliseconds. Default 5 s. */
-  readonly attemptMs?: number;
+  attemptMs?: number;
 }
 
 /** The part of `fetch` that the client uses. */

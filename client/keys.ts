@@ -20,63 +20,61 @@ import type { OperationStore, TxnOptions, ClientStore } from "./wire.ts";
 /** A key with its value. */
 export interface Entry<T> {
   /** Key without the prefix. */
-  readonly key: string;
-  readonly value: T;
+  key: string;
+  value: T;
   /** Revision of the last change. */
-  readonly revision: number;
+  revision: number;
   /** Revision at which the key was created. */
-  readonly created: number;
+  created: number;
   /** Number of writes since the key was created, including the first. */
-  readonly version: number;
+  version: number;
   /** Lease that the key is attached to. */
-  readonly lease: LeaseId | null;
+  lease: LeaseId | null;
 }
 
 export interface GetOptions extends ReadOptions {
   /** Read the state as of this revision. Fails with `compacted` if that history is gone. */
-  readonly atRevision?: number;
+  atRevision?: number;
 }
 
 export interface WriteOptions extends TxnOptions {
   /** Write only if the key was last changed at this revision; 0: only if it does not exist. */
-  readonly ifRevision?: number | undefined;
+  ifRevision?: number | undefined;
 }
 
 export interface PutOptions extends WriteOptions {
   /** Lease or session to attach the key to. The key is deleted when it expires or is revoked. Cannot be combined with `ttl`. */
-  readonly lease?: LeaseId | { readonly id: LeaseId } | undefined;
+  lease?: LeaseId | { id: LeaseId } | undefined;
   /** Delete the key after this time, at least 1 s. The key gets a lease of its own. */
-  readonly ttl?: Duration | undefined;
+  ttl?: Duration | undefined;
 }
 
 export interface Listing<T> {
-  readonly entries: readonly Entry<T>[];
+  entries: readonly Entry<T>[];
   /** Revision as of which the list is complete. */
-  readonly revision: number;
+  revision: number;
 }
 
 export interface ListOptions extends GetOptions {
   /** Number of entries per request. Default 500. */
-  readonly pageSize?: number;
+  pageSize?: number;
 }
 
 export interface WatchOptions extends CallOptions, Pick<WatchRequest, "onFollowing"> {
   /** Start after this revision. Default: start with the current state. */
-  readonly after?: number;
+  after?: number;
 }
 
 /** A change of one key. */
-export type Change<T> =
-  | { readonly type: "put"; readonly key: string; readonly entry: Entry<T> }
-  | { readonly type: "delete"; readonly key: string };
+export type Change<T> = { type: "put"; key: string; entry: Entry<T> } | { type: "delete"; key: string };
 
 /**
  * A step of a watch. `reset` has the complete current state, which replaces the earlier one. `changes` has the changes of whole revisions,
  * in order.
  */
 export type WatchStep<T> =
-  | { readonly kind: "reset"; readonly entries: readonly Entry<T>[]; readonly revision: number }
-  | { readonly kind: "changes"; readonly changes: readonly Change<T>[]; readonly revision: number };
+  | { kind: "reset"; entries: readonly Entry<T>[]; revision: number }
+  | { kind: "changes"; changes: readonly Change<T>[]; revision: number };
 
 const PAGE_SIZE = 500;
 /** Delay before a watch retries reading the current state. */

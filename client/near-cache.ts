@@ -15,8 +15,8 @@ import type { Codec } from "./values.ts";
 
 /** The persisted state of a cache. Values are saved in decoded form. */
 export interface SavedCache {
-  readonly revision: number;
-  readonly entries: readonly Entry<unknown>[];
+  revision: number;
+  entries: readonly Entry<unknown>[];
 }
 
 /** Persists a cache across restarts. `quorate/client/idb` implements it for browsers. */
@@ -27,13 +27,13 @@ export interface CacheStorage {
 
 export interface NearCacheOptions {
   /** Where to save the cache. Default: it is not saved. */
-  readonly storage?: CacheStorage | undefined;
+  storage?: CacheStorage | undefined;
   /** Name under which the cache is saved. Default: the prefix. */
-  readonly name?: string | undefined;
+  name?: string | undefined;
   /** Called after each change of the cache. */
-  readonly onChange?: ((cache: NearCache<unknown>) => void) | undefined;
+  onChange?: ((cache: NearCache<unknown>) => void) | undefined;
   /** Called if the store rejects the watch, a value does not match its type, or the storage or `onChange` fails. The cache continues. */
-  readonly onError?: ((error: unknown) => void) | undefined;
+  onError?: ((error: unknown) => void) | undefined;
 }
 
 /** Minimum time between two writes to the storage. */

@@ -9,10 +9,10 @@ export { isUnknown };
 
 /** Outcome of a write. `unknown`: it may have happened, or may still happen. */
 export type Outcome<T> =
-  | { readonly kind: "done"; readonly value: T }
+  | { kind: "done"; value: T }
   /** Nothing was changed. */
-  | { readonly kind: "failed"; readonly error: QuorateError }
-  | { readonly kind: "unknown"; readonly error: QuorateError };
+  | { kind: "failed"; error: QuorateError }
+  | { kind: "unknown"; error: QuorateError };
 
 /** Returns the outcome of a write as a value. @throws errors other than `QuorateError`: a signal's reason, or a bug */
 export async function outcomeOf<T>(write: Promise<T>): Promise<Outcome<T>> {

@@ -22,27 +22,27 @@ import type { Codec } from "./values.ts";
 
 export interface QueueOptions {
   /** Visibility timeout: the time until an unacknowledged message is redelivered. Default 30 s. */
-  readonly visibility?: Duration | undefined;
+  visibility?: Duration | undefined;
 }
 
 export interface PutMessageOptions extends Omit<EnqueueOptions, "delayMs"> {
   /** Time before the message is delivered. Default: none. */
-  readonly delay?: Duration | undefined;
+  delay?: Duration | undefined;
 }
 
 export interface TakeOptionsOf extends Pick<TakeMessagesOptions, "max" | "consumer" | "signal"> {
   /** How long to wait for a message. Default: do not wait. */
-  readonly wait?: Duration | undefined;
+  wait?: Duration | undefined;
   /**
    * Messages to acknowledge first, up to 100, in the same request. If a receipt has expired, the call fails with `receiptExpired`: the
    * others are acknowledged, and no messages are taken.
    */
-  readonly ack?: readonly Pick<QueueMessage<unknown>, "receipt">[] | undefined;
+  ack?: readonly Pick<QueueMessage<unknown>, "receipt">[] | undefined;
 }
 
 export interface ConsumeOptionsOf extends Pick<ConsumeOptions, "concurrency" | "consumer" | "signal"> {
   /** Called with errors, also if an acknowledgement is too late. If it throws, the consumer stops. */
-  readonly onError?: ((error: unknown, id: string) => void) | undefined;
+  onError?: ((error: unknown, id: string) => void) | undefined;
 }
 
 /** A message that was taken from a queue. `txn.acknowledge(message)` acknowledges it in the same transaction as its effects. */
@@ -102,7 +102,7 @@ export class QueueMessage<T> implements Guard {
 
 export interface NackOptions extends Omit<RejectOptions, "delayMs"> {
   /** Time before the next delivery. Default: 1 s, doubled with each delivery, up to 5 min. */
-  readonly delay?: Duration | undefined;
+  delay?: Duration | undefined;
 }
 
 /** A queue whose messages have type `T`. */

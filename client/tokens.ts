@@ -12,11 +12,11 @@ export { type AllowedRequest, type Restriction, attenuate, isScopedToken, readTo
 
 export interface PresignOptions {
   /** A scoped token that permits the request. */
-  readonly token: string;
+  token: string;
   /** Method of the request. Default `GET`. */
-  readonly method?: "GET" | "PUT" | "POST" | "PATCH" | "DELETE";
+  method?: "GET" | "PUT" | "POST" | "PATCH" | "DELETE";
   /** How long the link is valid, by the store's clock if a client in this process has contacted the store. Default 5 min. */
-  readonly ttl?: Duration;
+  ttl?: Duration;
 }
 
 /** The beginning of a path that selects the store, such as `/ns/orders`. The store itself sees only the rest. */

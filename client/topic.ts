@@ -10,25 +10,25 @@ import type { Codec } from "./values.ts";
 
 export interface SubscribeOptions extends CallOptions {
   /** Start after this event; 0: at the oldest retained one. Default: the position of `consumer`, or without one, only new events. */
-  readonly after?: number;
+  after?: number;
   /** Name of the consumer. `ack` saves its position, and the next subscription with this name starts there. */
-  readonly consumer?: string;
+  consumer?: string;
 }
 
 /** `reset`: events may have been deleted before their delivery. The remaining ones follow. */
 export type TopicMessage<T> =
   | {
-      readonly kind: "event";
+      kind: "event";
       /** Number of the event. */
-      readonly revision: number;
-      readonly value: T;
+      revision: number;
+      value: T;
       /**
        * Marks this event and all earlier ones as processed.
        * @throws QuorateError `conflict` if another process has saved a position; `badField` without a consumer
        */
       ack(options?: CallOptions): Promise<void>;
     }
-  | { readonly kind: "reset"; readonly revision: number };
+  | { kind: "reset"; revision: number };
 
 /** A topic whose events have type `T`. */
 export class Topic<T, In = T> {

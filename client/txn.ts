@@ -15,29 +15,29 @@ export type Data = string | Uint8Array;
 
 /** Result of one operation of a transaction. */
 export type TxnStep =
-  | { readonly did: "put" }
-  | { readonly did: "append"; readonly key: string }
-  | { readonly did: "delete"; readonly deleted: number }
-  | { readonly did: "get"; readonly found: readonly TxnFound[] };
+  | { did: "put" }
+  | { did: "append"; key: string }
+  | { did: "delete"; deleted: number }
+  | { did: "get"; found: readonly TxnFound[] };
 
 /** A key that a transaction has read. */
 export interface TxnFound {
-  readonly key: string;
-  readonly text: string;
-  readonly bytes: Uint8Array<ArrayBuffer>;
+  key: string;
+  text: string;
+  bytes: Uint8Array<ArrayBuffer>;
   /** Revision of the key's last change. */
-  readonly revision: number;
+  revision: number;
   /** Revision at which the key was created. */
-  readonly created: number;
+  created: number;
 }
 
 /** Result of a transaction. */
 export interface TxnDone {
   /** Whether all conditions were met. */
-  readonly succeeded: boolean;
-  readonly revision: number;
+  succeeded: boolean;
+  revision: number;
   /** Results of the operations that were carried out, in order. */
-  readonly steps: readonly TxnStep[];
+  steps: readonly TxnStep[];
 }
 
 /** Something a transaction can depend on: a hold, such as a lock or a leadership, or a message taken from a queue. */

@@ -26,16 +26,14 @@ export interface SyncCodec<T> extends Codec<T> {
 /** The part of Standard Schema that the client uses. */
 export interface StandardSchema<In = unknown, Out = In> {
   readonly "~standard": {
-    readonly version: 1;
-    readonly vendor: string;
+    version: 1;
+    vendor: string;
     validate(value: unknown): SchemaResult<Out> | Promise<SchemaResult<Out>>;
-    readonly types?: { readonly input: In; readonly output: Out } | undefined;
+    types?: { input: In; output: Out } | undefined;
   };
 }
 
-type SchemaResult<T> =
-  | { readonly value: T; readonly issues?: undefined }
-  | { readonly issues: readonly { readonly message: string; readonly path?: readonly unknown[] | undefined }[] };
+type SchemaResult<T> = { value: T; issues?: undefined } | { issues: readonly { message: string; path?: readonly unknown[] | undefined }[] };
 
 /** Text, encoded as UTF-8. */
 export const text: SyncCodec<string> = {

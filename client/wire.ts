@@ -8,25 +8,25 @@ import type { AsOf, Host, WatchBatch, WatchRequest, CallOptions, Store } from ".
 import type { LeaseId, RangeRequest, RangeResult, TxnRequest, TxnResult } from "../core/store/command.ts";
 
 export interface HttpRequest {
-  readonly method: string;
+  method: string;
   /** Including the query. */
-  readonly path: string;
-  readonly headers?: Readonly<Record<string, string>>;
+  path: string;
+  headers?: Readonly<Record<string, string>>;
   /** Text, which is JSON, or a `Uint8Array`. */
   // `any`, so that programs compile whether they expect a string, as in the first release, or return bytes.
   // eslint-disable-next-line typescript/no-explicit-any
-  readonly body?: any;
+  body?: any;
 }
 
 export interface Call<T> extends HttpRequest {
   /** Whether the call is safe to repeat, and so can be retried when its outcome is unknown. */
-  readonly repeatable: boolean;
+  repeatable: boolean;
   /** Duration of a server-side wait, which is added to the timeout. */
-  readonly waitMs?: number;
+  waitMs?: number;
   /** With several endpoints: interval of health checks while the response is outstanding. Default and maximum: 2 s. */
-  readonly checkMs?: number;
+  checkMs?: number;
   /** Called when an attempt ends with an unknown outcome. A refusal of a later attempt may then be caused by its effect. */
-  readonly onUnknown?: () => void;
+  onUnknown?: () => void;
   /** @throws QuorateError if the body contains an error; anything else if the body is incomplete because the connection was lost */
   // `any`, because the first release had no headers, and later ones always had them. Programs of both compile.
   // eslint-disable-next-line typescript/no-explicit-any
@@ -34,20 +34,17 @@ export interface Call<T> extends HttpRequest {
   /** @deprecated not used: the client retries by itself if a member lags, or a lease exists */
   instead?(error: unknown): Call<T> | undefined;
   /** @deprecated not used: see `Wire.batch` */
-  readonly part?: { readonly message: object; read(result: object): T };
+  part?: { message: object; read(result: object): T };
 }
 
 /** A parsed line of a stream. `alive` is a heartbeat. */
-export type StreamStep =
-  | { readonly kind: "alive" }
-  | ({ readonly kind: "events" } & WatchBatch)
-  | { readonly kind: "failed"; readonly error: QuorateError };
+export type StreamStep = { kind: "alive" } | ({ kind: "events" } & WatchBatch) | { kind: "failed"; error: QuorateError };
 
 export interface StreamCall extends HttpRequest {
   /** After this much silence, the connection is considered lost. */
-  readonly silenceMs: number;
+  silenceMs: number;
   /** Reads one line of the body. @returns undefined if it only shows that the connection works @throws QuorateError if the watch has failed */
-  readonly read: (line: string) => StreamStep | undefined;
+  read: (line: string) => StreamStep | undefined;
 }
 
 /** How a watch is delivered: in the body of a response, as messages of a WebSocket, or by long polling. */
@@ -56,12 +53,12 @@ export type WatchForm = "stream" | "socket" | "poll";
 /** A protocol: it turns each call into a request, and parses the response. Pass `etcdWire()` or your own to `connect`. */
 export interface Wire {
   /** Recipes to run in the client. Default: all. */
-  readonly recipes?: object;
+  recipes?: object;
   /**
    * With `serializable`, any member may respond from its local data. The result is as of `minRevision` or later if the protocol supports
    * that; otherwise the client retries.
    */
-  range(request: RangeRequest, options: { readonly serializable: boolean; readonly minRevision: number }): Call<RangeResult & AsOf>;
+  range(request: RangeRequest, options: { serializable: boolean; minRevision: number }): Call<RangeResult & AsOf>;
   /** @param idempotencyKey makes the call repeatable, if the wire supports it @throws QuorateError `unsupported` */
   txn(request: TxnRequest, idempotencyKey?: string): Call<TxnResult & AsOf>;
   /** May fail with `leaseExists`. The client then finds out whether it is the same lease. */
@@ -72,25 +69,25 @@ export interface Wire {
   /** @param form one of `watchForms` */
   watch(request: WatchRequest, form: WatchForm): StreamCall;
   /** Supported watch transports, best first. Default: only `stream`. */
-  readonly watchForms?: readonly WatchForm[];
+  watchForms?: readonly WatchForm[];
   /**
    * Use WebSockets where available, even if the server does not request it. For browsers on HTTP/1.1, which allow only six other
    * connections per server across all tabs.
    */
-  readonly prefersSockets?: boolean;
+  prefersSockets?: boolean;
   /** Returns the value of the `Authorization` header. */
   authorization(token: string): string;
   /** Parses an error. @param path of the request @returns undefined if the body is not of this protocol, such as a proxy's */
   errorOf(status: number, body: string, path?: string): QuorateError | undefined;
   /** @deprecated not used: each call has a request of its own */
-  readonly batch?: BatchWire;
+  batch?: BatchWire;
   /** @deprecated not used */
   revokeWith?(id: LeaseId, key: Bytes, created: number): Call<void>;
 }
 
 /** @deprecated */
 export interface BatchWire {
-  readonly callsMax: number;
+  callsMax: number;
   call(messages: readonly object[], repeatable: boolean): Call<readonly (object | QuorateError)[]>;
 }
 
@@ -111,7 +108,7 @@ export interface TxnOptions extends CallOptions {
    * Retries with the same key within an hour apply the transaction once and return the first result. This lets the client retry after an
    * unknown outcome. A different transaction with the same key is rejected (`keyReused`).
    */
-  readonly idempotencyKey?: string | undefined;
+  idempotencyKey?: string | undefined;
 }
 
 /** `Store`, with additional client-side options. */

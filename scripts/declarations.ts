@@ -8,11 +8,3 @@
 export function withStructuralClasses(declarations: string): string {
   return declarations.replace(/^[ \t]+#private;\n/gm, "").replace(/^([ \t]+)protected /gm, "$1");
 }
-
-/** A whole class declaration, or the modifier of a property elsewhere. */
-const CLASS_OR_READONLY = /(^(?:export |declare |abstract )*class .*\{\n[^]*?^\}$)|\breadonly (?=[\w$"]+\??:)/gm;
-
-/** Options and results are mutable in the released types of `quorate-client`, so programs may assign to their properties. */
-export function withMutableProperties(declarations: string): string {
-  return declarations.replace(CLASS_OR_READONLY, "$1");
-}

@@ -9,7 +9,7 @@ import { copyFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { type InputOptions, type OutputOptions, type Plugin, rolldown } from "rolldown";
 import { dts } from "rolldown-plugin-dts";
-import { withMutableProperties, withStructuralClasses } from "./declarations.ts";
+import { withStructuralClasses } from "./declarations.ts";
 
 const FOLDER = join(import.meta.dirname, "..", "quorate-client");
 const ROOT = join(FOLDER, "..");
@@ -35,15 +35,9 @@ function inputs(folder: string, ending: string): Record<string, string> {
   return Object.fromEntries(Object.entries(ENTRIES).map(([name, source]) => [name, join(folder, source + ending)]));
 }
 
-/** Some bundlers and Miniflare refuse the computed import in client/operations/recipes-file.ts, and this package has no file for it to load. */
-const withoutRecipesFile: Plugin = {
-  name: "without-recipes-file",
-  load: { filter: { id: /recipes-file\.ts$/ }, handler: () => "export async function recipesFromFile() {}" },
-};
-
 const compatibleTypes: Plugin = {
   name: "compatible-types",
-  renderChunk: (code) => DISPOSABLE + withMutableProperties(withStructuralClasses(code)),
+  renderChunk: (code) => DISPOSABLE + withStructuralClasses(code),
 };
 
 async function build(input: InputOptions, output: OutputOptions): Promise<void> {
@@ -56,7 +50,7 @@ rmSync(join(FOLDER, "dist"), { recursive: true, force: true });
 copyFileSync(join(ROOT, "LICENSE"), join(FOLDER, "LICENSE"));
 
 await build(
-  { input: inputs(ROOT, ".ts"), platform: "neutral", treeshake: { moduleSideEffects: false }, plugins: [withoutRecipesFile] },
+  { input: inputs(ROOT, ".ts"), platform: "neutral", treeshake: { moduleSideEffects: false } },
   // Tools treat a folder named node_modules specially.
   { preserveModulesRoot: ROOT, entryFileNames: ({ name }) => `${name.replace(/^.*node_modules\//, "vendor/")}.js` },
 );

@@ -11,6 +11,7 @@ import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import { segmentOf } from "../../core/recipes/names.ts";
 import { withRetries } from "../../core/recipes/retry.ts";
 import { Session, leaseFor } from "../../core/recipes/session/session.ts";
+import * as local from "../recipes-here.ts";
 import { runOperation, operationStore, callOf, withWaitTimeout, pathWith } from "./operation.ts";
 import { poll } from "./polls.ts";
 import { requestId } from "./request-id.ts";
@@ -50,7 +51,7 @@ export function waitAtBarrier(context: RecipeContext, name: string, options: Bar
 }
 
 function waitAt(context: RecipeContext, name: string, options: BarrierWait): Promise<void> {
-  return runOperation("waitAtBarrier", [context, name, options], async (store) => {
+  return runOperation("waitAtBarrier", local.waitAtBarrier, [context, name, options], async (store) => {
     let { closed } = options;
     const isOpen = await poll(context, options.wait, async (waitMs) => {
       try {

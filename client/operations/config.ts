@@ -12,6 +12,7 @@ import {
 } from "../../core/recipes/config/config.ts";
 import type { Duration } from "../../core/recipes/durations.ts";
 import { segmentOf } from "../../core/recipes/names.ts";
+import * as local from "../recipes-here.ts";
 import { runOperation, callOf, pathWith } from "./operation.ts";
 import { asBytes } from "./as-bytes.ts";
 import { repeatableKey, requestId } from "./request-id.ts";
@@ -27,7 +28,7 @@ export async function publishConfig(
   options: PublishOptions = {},
 ): Promise<AsOf> {
   const changes = given.map((change) => ({ ...change, value: change.value === null ? null : asBytes(change.value) }));
-  return runOperation("publishConfig", [context, namespace, changes, options], async (store) => {
+  return runOperation("publishConfig", local.publishConfig, [context, namespace, changes, options], async (store) => {
     const { check, signal } = options;
     if (check !== undefined) checkValues(await configSchema(context, namespace, { signal }), changes, check);
     if (new Set(changes.map(({ key }) => key)).size < changes.length) throw errDuplicateKey();
@@ -58,8 +59,8 @@ export function rollBackConfig(
   namespace: string,
   to: number,
   options: RollBackOptions = {},
-): Promise<{ readonly revision: number; readonly changed: readonly string[] }> {
-  return runOperation("rollBackConfig", [context, namespace, to, options], async (store) => {
+): Promise<{ revision: number; changed: readonly string[] }> {
+  return runOperation("rollBackConfig", local.rollBackConfig, [context, namespace, to, options], async (store) => {
     const { ifRevisions, check, signal } = options;
     if (check !== undefined) {
       const { entries } = await readConfig(context, namespace, { revision: to, signal });
@@ -83,10 +84,10 @@ export async function acknowledgeConfig(
   namespace: string,
   consumer: string,
   revision: number,
-  options: CallOptions & { readonly ttl?: Duration | undefined } = {},
+  options: CallOptions & { ttl?: Duration | undefined } = {},
 ): Promise<void> {
   const path = `${pathOf(namespace)}/rollout/${segmentOf(consumer, "consumer")}`;
-  return runOperation("acknowledgeConfig", [context, namespace, consumer, revision, options], (store) =>
+  return runOperation("acknowledgeConfig", local.acknowledgeConfig, [context, namespace, consumer, revision, options], (store) =>
     store.call(callOf("PUT", pathWith(path, { ttl: options.ttl }), undefined, { revision }, requestId(context.host)), options.signal),
   );
 }

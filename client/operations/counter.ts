@@ -5,6 +5,7 @@ import { checkCount } from "../../core/recipes/counters/limit.ts";
 import { segmentOf } from "../../core/recipes/names.ts";
 import { withRetries } from "../../core/recipes/retry.ts";
 import { withJson } from "../../core/recipes/with-json.ts";
+import * as local from "../recipes-here.ts";
 import { runOperation, callOf } from "./operation.ts";
 import { putOnce } from "./put-once.ts";
 import { keyOrRequestId } from "./request-id.ts";
@@ -15,7 +16,7 @@ import { keyOrRequestId } from "./request-id.ts";
  * @throws QuorateError `conflict` if a bound would be crossed, or the stored value is not a number; `badField`
  */
 export function addToCounter(context: RecipeContext, name: string, n: bigint, options: AddOptions = {}): Promise<Count> {
-  return runOperation("addToCounter", [context, name, n, options], async (store) => {
+  return runOperation("addToCounter", local.addToCounter, [context, name, n, options], async (store) => {
     const { min, max, shards, idempotencyKey, signal } = options;
     const message = { add: `${n}`, min: min?.toString(), max: max?.toString(), shards };
     const call = callOf<{ value: number | string } & AsOf>(
@@ -36,13 +37,15 @@ export function addToCounter(context: RecipeContext, name: string, n: bigint, op
  * @throws QuorateError `conflict` if it has been changed
  */
 export function setCounter(context: RecipeContext, name: string, value: bigint, ifRevision?: number): Promise<Count> {
-  return runOperation("setCounter", [context, name, value, ifRevision], () => setCounterBy(putOnce, context, name, value, ifRevision));
+  return runOperation("setCounter", local.setCounter, [context, name, value, ifRevision], () =>
+    setCounterBy(putOnce, context, name, value, ifRevision),
+  );
 }
 
 /** Numbers that no other client gets. They increase for the client that reserves them; after a crash, some are skipped. */
 export interface Block {
-  readonly first: bigint;
-  readonly last: bigint;
+  first: bigint;
+  last: bigint;
 }
 
 /** Reserves `count` numbers of a sequence, which begins with 1. @throws QuorateError as `addToCounter` does */

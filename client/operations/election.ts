@@ -7,6 +7,7 @@ import { prefixOf, segmentOf } from "../../core/recipes/names.ts";
 import { isTransient } from "../../core/recipes/retry.ts";
 import type { LeaveOptions, AcquireOptions, WaitOptions } from "../../core/recipes/locks/acquisition.ts";
 import type { LeaseId } from "../../core/store/command.ts";
+import * as local from "../recipes-here.ts";
 import { runOperation, callOf, withWaitTimeout, pathWith } from "./operation.ts";
 import { requestId } from "./request-id.ts";
 import { type Resource, acquireOrQueue, releaseByLease, resumeAcquisition, acquireOrLeave } from "./acquisition.ts";
@@ -28,7 +29,9 @@ function resourceOf(name: string, body?: Bytes): Resource<Leadership> {
  */
 export function campaign(context: RecipeContext, name: string, value: Bytes, options: AcquireOptions = {}): Promise<Leadership> {
   return withWaitTimeout(context, options, (given) =>
-    runOperation("campaign", [context, name, value, given], (store) => acquireOrLeave(context, store, resourceOf(name, value), given)),
+    runOperation("campaign", local.campaign, [context, name, value, given], (store) =>
+      acquireOrLeave(context, store, resourceOf(name, value), given),
+    ),
   );
 }
 
@@ -39,7 +42,7 @@ export function queueForElection(
   value: Bytes,
   options: AcquireOptions = {},
 ): Promise<Leadership | Candidature> {
-  return runOperation("queueForElection", [context, name, value, options], (store) =>
+  return runOperation("queueForElection", local.queueForElection, [context, name, value, options], (store) =>
     acquireOrQueue(context, store, resourceOf(name, value), options),
   );
 }
@@ -51,14 +54,14 @@ export function resumeCampaign(
   lease: LeaseId,
   options: WaitOptions = {},
 ): Promise<Leadership | Candidature> {
-  return runOperation("resumeCampaign", [context, name, lease, options], (store) =>
+  return runOperation("resumeCampaign", local.resumeCampaign, [context, name, lease, options], (store) =>
     resumeAcquisition(context, store, resourceOf(name), lease, options),
   );
 }
 
 /** Resigns or stops campaigning, given only the lease. Idempotent. */
 export function releaseCandidature(context: RecipeContext, name: string, lease: LeaseId, options: LeaveOptions = {}): Promise<void> {
-  return runOperation("releaseCandidature", [context, name, lease, options], (store) =>
+  return runOperation("releaseCandidature", local.releaseCandidature, [context, name, lease, options], (store) =>
     releaseByLease(context, store, resourceOf(name), lease, options),
   );
 }
@@ -69,7 +72,7 @@ export function releaseCandidature(context: RecipeContext, name: string, lease: 
  * @throws QuorateError `conflict` if `to` is not a candidate, or the wait queue has changed
  */
 export function transferElection(context: RecipeContext, name: string, to: LeaseId): Promise<void> {
-  return runOperation("transferElection", [context, name, to], (store) =>
+  return runOperation("transferElection", local.transferElection, [context, name, to], (store) =>
     store.call(callOf("POST", pathWith(`${resourceOf(name).at}/transfer`, { to }), undefined, undefined, requestId(context.host))),
   );
 }

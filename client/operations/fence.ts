@@ -4,12 +4,13 @@ import type { CallOptions, RecipeContext } from "../../core/recipes/client-port.
 import type { FenceCheck } from "../../core/recipes/locks/fence.ts";
 import { segmentOf } from "../../core/recipes/names.ts";
 import { jsonNumber, withJson } from "../../core/recipes/with-json.ts";
+import * as local from "../recipes-here.ts";
 import { runOperation, callOf } from "./operation.ts";
 import { requestId } from "./request-id.ts";
 
 /** Checks a fencing token against the highest one, and records it. Safe to repeat. @throws QuorateError `badField` */
 export function checkFence(context: RecipeContext, name: string, fence: bigint, options: CallOptions = {}): Promise<FenceCheck> {
-  return runOperation("checkFence", [context, name, fence, options], async (store) => {
+  return runOperation("checkFence", local.checkFence, [context, name, fence, options], async (store) => {
     let highest = fence;
     try {
       await store.call(

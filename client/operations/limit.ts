@@ -6,6 +6,7 @@ import { type TakeOptions, type Taken, checkCount } from "../../core/recipes/cou
 import { rateOf } from "../../core/recipes/counters/gcra.ts";
 import { segmentOf } from "../../core/recipes/names.ts";
 import { within } from "../../core/recipes/scope.ts";
+import * as local from "../recipes-here.ts";
 import { runOperation, parseResponse, callOf, pathWith } from "./operation.ts";
 import { keyOrRequestId } from "./request-id.ts";
 
@@ -22,7 +23,7 @@ const LAST_ATTEMPT_MS = 1_000;
  * @throws QuorateError `conflict` if there is no rule; `badField`
  */
 export function takeFromLimit(context: RecipeContext, name: string, subject: string, options: TakeOptions = {}): Promise<Taken> {
-  return runOperation("takeFromLimit", [context, name, subject, options], async (store) => {
+  return runOperation("takeFromLimit", local.takeFromLimit, [context, name, subject, options], async (store) => {
     const { n = 1, reserve = n, rule, idempotencyKey, signal, until = Infinity } = options;
     checkCount(n, "n");
     checkCount(reserve, "reserve");

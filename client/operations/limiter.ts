@@ -12,24 +12,24 @@ const RETRY_MS = 1_000;
 
 export interface LimiterOptions extends Partial<Rule> {
   /** Reserve up to this many tokens per request, and spend them locally. Unused ones are lost after `for`. */
-  readonly reserve?: number | undefined;
+  reserve?: number | undefined;
   /** How long reserved tokens stay valid. Default 1 s. */
-  readonly for?: Duration | undefined;
+  for?: Duration | undefined;
   /** Fallback while the store is unavailable. A `local` rule applies to this process alone. Default `"deny"`. */
-  readonly onError?: "allow" | "deny" | { readonly local: Rule } | undefined;
+  onError?: "allow" | "deny" | { local: Rule } | undefined;
   /** How long to try to reach the store before `onError` applies. At least 1 ms; default 1 s. */
-  readonly timeout?: Duration | undefined;
+  timeout?: Duration | undefined;
   /** @deprecated Use `timeout`. */
-  readonly patience?: Duration | undefined;
+  patience?: Duration | undefined;
 }
 
 export interface LimiterAnswer {
-  readonly ok: boolean;
+  ok: boolean;
   /** Tokens left, as far as this client knows. */
-  readonly remaining: number;
-  readonly retryAfterMs: number;
+  remaining: number;
+  retryAfterMs: number;
   /** Who decided. `store`: the store, now or by a reservation. `error`: `onError`, because the store was unavailable. */
-  readonly by: "store" | "error";
+  by: "store" | "error";
 }
 
 interface Block {

@@ -7,6 +7,7 @@ import { randomLease } from "../../core/recipes/session/session.ts";
 import type { LeaveOptions, WaitOptions } from "../../core/recipes/locks/acquisition.ts";
 import type { LeaseId } from "../../core/store/command.ts";
 import { withJson } from "../../core/recipes/with-json.ts";
+import * as local from "../recipes-here.ts";
 import { runOperation, operationStore, parseResponse, callOf, withWaitTimeout, pathWith, unless } from "./operation.ts";
 import { requestId } from "./request-id.ts";
 import { type Resource, acquireOrQueue, releaseByLease, resumeAcquisition, acquireOrLeave } from "./acquisition.ts";
@@ -27,18 +28,22 @@ function resourceOf(name: string, { owner }: LockOptions = {}): Resource<Hold> {
  */
 export function acquireLock(context: RecipeContext, name: string, options: LockOptions = {}): Promise<Hold> {
   return withWaitTimeout(context, options, (given) =>
-    runOperation("acquireLock", [context, name, given], (store) => acquireOrLeave(context, store, resourceOf(name, options), given)),
+    runOperation("acquireLock", local.acquireLock, [context, name, given], (store) =>
+      acquireOrLeave(context, store, resourceOf(name, options), given),
+    ),
   );
 }
 
 /** Acquires a lock without waiting. Returns null if it is held or has waiters. @throws QuorateError `sessionLost`, `badField` */
 export function tryLock(context: RecipeContext, name: string, options: LockOptions = {}): Promise<Hold | null> {
-  return runOperation("tryLock", [context, name, options], () => unless("held", acquireLock(context, name, { ...options, wait: 0 }), null));
+  return runOperation("tryLock", local.tryLock, [context, name, options], () =>
+    unless("held", acquireLock(context, name, { ...options, wait: 0 }), null),
+  );
 }
 
 /** Like `acquireLock`, but returns a ticket on timeout. The client stays queued as long as its session is renewed. */
 export function queueForLock(context: RecipeContext, name: string, options: LockOptions = {}): Promise<Hold | LockTicket> {
-  return runOperation("queueForLock", [context, name, options], (store) =>
+  return runOperation("queueForLock", local.queueForLock, [context, name, options], (store) =>
     acquireOrQueue(context, store, resourceOf(name, options), options),
   );
 }
@@ -48,14 +53,14 @@ export function queueForLock(context: RecipeContext, name: string, options: Lock
  * @throws QuorateError `sessionLost` if it no longer exists
  */
 export function resumeLock(context: RecipeContext, name: string, lease: LeaseId, options: WaitOptions = {}): Promise<Hold | LockTicket> {
-  return runOperation("resumeLock", [context, name, lease, options], (store) =>
+  return runOperation("resumeLock", local.resumeLock, [context, name, lease, options], (store) =>
     resumeAcquisition(context, store, resourceOf(name), lease, options),
   );
 }
 
 /** Releases a lock or leaves its wait queue, given only the lease. Idempotent. */
 export function releaseLock(context: RecipeContext, name: string, lease: LeaseId, options: LeaveOptions = {}): Promise<void> {
-  return runOperation("releaseLock", [context, name, lease, options], (store) =>
+  return runOperation("releaseLock", local.releaseLock, [context, name, lease, options], (store) =>
     releaseByLease(context, store, resourceOf(name), lease, options),
   );
 }

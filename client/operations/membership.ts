@@ -21,7 +21,7 @@ import { Registration, type RegistrationOptions } from "./registration.ts";
 
 export interface JoinOptions extends RegistrationOptions {
   /** ID of the member. Default: a random one. */
-  readonly id?: string | undefined;
+  id?: string | undefined;
 }
 
 /** Membership in a group. It renews itself, and watches the other members. */

@@ -12,7 +12,6 @@ import { within } from "../../core/recipes/scope.ts";
 import type { WaitOptions } from "../../core/recipes/locks/acquisition.ts";
 import type * as recipes from "../recipes-here.ts";
 import type { Call, OperationStore } from "../wire.ts";
-import { recipesFromFile } from "./recipes-file.ts";
 
 type LocalRecipes = typeof recipes;
 type ResultOf<Name extends keyof LocalRecipes> = Awaited<ReturnType<LocalRecipes[Name]>>;
@@ -30,11 +29,13 @@ export function operationStore({ store }: RecipeContext): OperationStore | undef
 
 /**
  * Runs an operation on the server, or the recipe of this name in the client.
+ * @param local the recipe, for stores that do not bring their own. The caller passes it so that bundlers can drop the others.
  * @param args the arguments of the recipe @param request sends the operation to the server
  * @throws QuorateError `unsupported` if neither is possible
  */
 export async function runOperation<Name extends keyof LocalRecipes>(
   name: Name,
+  local: LocalRecipes[NoInfer<Name>],
   args: Parameters<LocalRecipes[Name]>,
   request: (store: OperationStore) => Promise<ResultOf<Name>>,
 ): Promise<ResultOf<Name>> {
@@ -42,9 +43,8 @@ export async function runOperation<Name extends keyof LocalRecipes>(
   // `etcdWire()` omits the recipes that need `append`, which etcd lacks. These are sent as server-side operations, which Quorate runs and
   // etcd rejects. Only custom stores have neither `recipes` nor `call`.
   const { recipes = !store.call } = store;
-  const local = recipes === true ? await recipesFromFile() : recipes || undefined;
-  const recipe = local?.[name] as ((...all: typeof args) => Promise<ResultOf<Name>>) | undefined;
-  if (recipe) return recipe(...args);
+  const recipe: unknown = recipes === true ? local : recipes && recipes[name];
+  if (recipe) return (recipe as (...all: typeof args) => Promise<ResultOf<Name>>)(...args);
   if (!store.call) throw errUnsupported(`the store has no ${name}`);
   return request(store as OperationStore);
 }

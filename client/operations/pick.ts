@@ -5,12 +5,13 @@ import type { ReadOptions, RecipeContext } from "../../core/recipes/client-port.
 import { segmentOf } from "../../core/recipes/names.ts";
 import type { PickNodeOptions, PoolNode } from "../../core/recipes/registry/pools.ts";
 import type { Instance, PickInstanceOptions } from "../../core/recipes/registry/services.ts";
+import * as local from "../recipes-here.ts";
 import { runOperation, sendRead, unless } from "./operation.ts";
 
 /** Chooses a node for one call. For many calls, keep a `Pool`. @returns undefined if there is none */
 export function pickNode(context: RecipeContext, pool: string, options: PickNodeOptions = {}): Promise<PoolNode | undefined> {
   const { strategy, zone, key } = options;
-  return runOperation("pickNode", [context, pool, options], (store) =>
+  return runOperation("pickNode", local.pickNode, [context, pool, options], (store) =>
     unless(
       "nothingThere",
       sendRead<PoolNode>(store, `/v1/pools/${segmentOf(pool)}/pick`, "id", options, { strategy, zone, key }),
@@ -30,7 +31,7 @@ export function pickInstance(
   options: ReadOptions = {},
 ): Promise<Instance | undefined> {
   const { key, status, tag, zone } = wanted;
-  return runOperation("pickInstance", [context, name, wanted, options], (store) =>
+  return runOperation("pickInstance", local.pickInstance, [context, name, wanted, options], (store) =>
     unless(
       "nothingThere",
       sendRead<Instance>(store, `/v1/services/${segmentOf(name)}/pick`, "id", options, { key, status, tag, zone }),

@@ -4,6 +4,7 @@ import type { CallOptions, ReadOptions, RecipeContext } from "../../core/recipes
 import { segmentOf } from "../../core/recipes/names.ts";
 import type { Gate } from "../../core/recipes/queues/queue-gate.ts";
 import type { QueueState, RedriveOptions } from "../../core/recipes/queues/queue-state.ts";
+import * as local from "../recipes-here.ts";
 import { runOperation, parseResponse, sendRead, callOf, unless } from "./operation.ts";
 import { queuePath } from "./queue.ts";
 import { repeatableKey, requestId } from "./request-id.ts";
@@ -16,7 +17,7 @@ interface StateMessage extends Omit<QueueState, "oldestAtMs"> {
 
 /** Counts the messages in each state. */
 export function queueState(context: RecipeContext, name: string, options: ReadOptions = {}): Promise<QueueState> {
-  return runOperation("queueState", [context, name, options], async (store) => {
+  return runOperation("queueState", local.queueState, [context, name, options], async (store) => {
     const { oldestAgeMs: age, oldestAtMs: at, ...state } = await sendRead<StateMessage>(store, queuePath(name), "dead", options);
     return { ...state, oldestAtMs: at ?? (age === null ? null : Math.round(context.host.clockMs() - age)) };
   });
@@ -24,7 +25,7 @@ export function queueState(context: RecipeContext, name: string, options: ReadOp
 
 /** Requeues dead-lettered messages at their original positions, and resets their delivery counts. @returns their number */
 export function redriveDead(context: RecipeContext, name: string, options: RedriveOptions = {}): Promise<number> {
-  return runOperation("redriveDead", [context, name, options], async (store) => {
+  return runOperation("redriveDead", local.redriveDead, [context, name, options], async (store) => {
     const { id, signal } = options;
     const dead = `${queuePath(name)}/dead`;
     if (id !== undefined) {
@@ -60,7 +61,7 @@ function oneIn(body: string): number {
 
 /** Deletes the dead messages. @returns their number */
 export function purgeDead(context: RecipeContext, name: string, options: CallOptions = {}): Promise<number> {
-  return runOperation("purgeDead", [context, name, options], async (store) => {
+  return runOperation("purgeDead", local.purgeDead, [context, name, options], async (store) => {
     const call = callOf<Counted>("DELETE", `${queuePath(name)}/dead`, "count", undefined, repeatableKey(context.host));
     return (await store.call(call, options.signal)).count;
   });
@@ -72,7 +73,7 @@ export function purgeDead(context: RecipeContext, name: string, options: CallOpt
  * @throws QuorateError `badField`
  */
 export function setGate(context: RecipeContext, name: string, gate: Gate): Promise<Gate> {
-  return runOperation("setGate", [context, name, gate], async (store) => {
+  return runOperation("setGate", local.setGate, [context, name, gate], async (store) => {
     const { kind, open, mode } = gate;
     // The store rejects fields of other kinds, which a gate copied from another one can have.
     const fields = {
@@ -86,14 +87,14 @@ export function setGate(context: RecipeContext, name: string, gate: Gate): Promi
 
 /** Reads the condition of a queue; null if there is none. One that is met is opened first. */
 export function readGate(context: RecipeContext, name: string, options: ReadOptions = {}): Promise<Gate | null> {
-  return runOperation("readGate", [context, name, options], (store) =>
+  return runOperation("readGate", local.readGate, [context, name, options], (store) =>
     unless("keyAbsent", sendRead<Gate>(store, conditionPath(name), "kind", options), null),
   );
 }
 
 /** Removes the condition of a queue. */
 export function removeGate(context: RecipeContext, name: string): Promise<void> {
-  return runOperation("removeGate", [context, name], (store) =>
+  return runOperation("removeGate", local.removeGate, [context, name], (store) =>
     store.call(callOf("DELETE", conditionPath(name), undefined, undefined, requestId(context.host))),
   );
 }

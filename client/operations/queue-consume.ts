@@ -16,16 +16,16 @@ const CONCURRENCY_MAX = 100;
 
 export interface ConsumeOptions extends CallOptions {
   /** Number of messages to process concurrently, 1 to 100. Default 1. */
-  readonly concurrency?: number | undefined;
+  concurrency?: number | undefined;
   /** Visibility timeout in ms, after which the messages of a crashed consumer are redelivered. Extended automatically. Default 30 s. */
-  readonly visibilityMs?: number | undefined;
+  visibilityMs?: number | undefined;
   /** Name of the consumer. It is stored with the message, to help find out who is working on it. */
-  readonly consumer?: string | undefined;
+  consumer?: string | undefined;
   /**
    * Called with errors, also if an acknowledgement is too late. The message may be processed twice then. Default: errors are ignored. If it
    * throws, the consumer stops.
    */
-  readonly onError?: ((error: unknown, delivery: Delivery) => void) | undefined;
+  onError?: ((error: unknown, delivery: Delivery) => void) | undefined;
 }
 
 /**

@@ -9,6 +9,7 @@ import { withRetries } from "../../core/recipes/retry.ts";
 import { within } from "../../core/recipes/scope.ts";
 import { type BytesMessage, bytesMessage, bytesOf } from "../v1-messages.ts";
 import type { Call } from "../wire.ts";
+import * as local from "../recipes-here.ts";
 import { runOperation, parseResponse, callOf, pathWith } from "./operation.ts";
 import { asBytes } from "./as-bytes.ts";
 import { POLL_MS } from "./polls.ts";
@@ -38,7 +39,7 @@ export async function enqueue(
 ): Promise<string[]> {
   const { delayMs: delay, priority, group, itemName: item, idempotencyKey, signal } = options;
   const encoded = bodies.map(asBytes);
-  return runOperation("enqueue", [context, name, encoded, options], async (store) => {
+  return runOperation("enqueue", local.enqueue, [context, name, encoded, options], async (store) => {
     const path = pathWith(`${queuePath(name)}/batch`, { delay, priority, group, item });
     const call = callOf<{ ids: string[] }>(
       "POST",
@@ -69,7 +70,9 @@ function messageOf({ body, group, receipt, ...rest }: MessageMessage): Message {
  * @throws QuorateError `badField`; `receiptExpired`, with the expired ones in `details.receipts`
  */
 export function takeMessages(context: RecipeContext, name: string, options: TakeMessagesOptions = {}): Promise<TakenMessages> {
-  return runOperation("takeMessages", [context, name, options], (store) => store.call(takeCall(context, name, options, 0), options.signal));
+  return runOperation("takeMessages", local.takeMessages, [context, name, options], (store) =>
+    store.call(takeCall(context, name, options, 0), options.signal),
+  );
 }
 
 /** Messages, and the earliest time at which they may have been claimed, on the host's monotonic clock. */
@@ -88,8 +91,11 @@ export async function takeUntil(context: RecipeContext, name: string, first: Tak
   for (let options = first; ; options = others) {
     const sentMs = host.monotonicMs();
     const waitMs = Math.ceil(Math.max(0, Math.min(until - sentMs, POLL_MS)));
-    const taken: TakenMessages & { readonly afterMs?: number } = await runOperation("takeMessages", [context, name, options], (store) =>
-      store.call(takeCall(context, name, options, waitMs), options.signal),
+    const taken: TakenMessages & { readonly afterMs?: number } = await runOperation(
+      "takeMessages",
+      local.takeMessages,
+      [context, name, options],
+      (store) => store.call(takeCall(context, name, options, waitMs), options.signal),
     );
     const { afterMs } = taken;
     if (taken.messages.length > 0 || host.monotonicMs() >= until) return { ...taken, sinceMs: sentMs + (afterMs ?? 0) };
@@ -109,7 +115,10 @@ function whileEmpty(
   const { host } = context;
   const wait = until === Infinity ? undefined : Math.max(0, until - host.monotonicMs());
   const waitForMessages = (over: AbortSignal): Promise<void> =>
-    withRetries(context, () => runOperation("untilWorthIt", [context, name, taken, over], async () => {}), { signal: over, until });
+    withRetries(context, () => runOperation("untilWorthIt", local.untilWorthIt, [context, name, taken, over], async () => {}), {
+      signal: over,
+      until,
+    });
   return within(host, [signal], wait, waitForMessages, () => {});
 }
 
@@ -146,7 +155,7 @@ function takeCall(
  */
 export function acknowledge(context: RecipeContext, name: string, receipt: string, options: CallOptions = {}): Promise<AsOf> {
   const decode = (text: string, headers: Head): AsOf => (parseResponse<void>(text), { revision: revisionIn(headers) });
-  return runOperation("acknowledge", [context, name, receipt, options], (store) =>
+  return runOperation("acknowledge", local.acknowledge, [context, name, receipt, options], (store) =>
     store.call(callOf("POST", `${queuePath(name)}/ack`, undefined, { receipt }, { decode }), options.signal),
   );
 }
@@ -162,7 +171,7 @@ export function extendMessage(
   visibilityMs: number,
   options: CallOptions = {},
 ): Promise<string> {
-  return runOperation("extendMessage", [context, name, receipt, visibilityMs, options], async (store) => {
+  return runOperation("extendMessage", local.extendMessage, [context, name, receipt, visibilityMs, options], async (store) => {
     const call = callOf<{ receipt: string }>("POST", `${queuePath(name)}/extend`, "receipt", { receipt, visibility: visibilityMs });
     return (await store.call(call, options.signal)).receipt;
   });
@@ -171,7 +180,7 @@ export function extendMessage(
 /** Returns a message to the queue, or dead-letters it. @throws QuorateError `receiptExpired`; `badField` */
 export function rejectMessage(context: RecipeContext, name: string, receipt: string, options: RejectOptions = {}): Promise<void> {
   const { delayMs: delay, dead, reason, signal } = options;
-  return runOperation("rejectMessage", [context, name, receipt, options], (store) =>
+  return runOperation("rejectMessage", local.rejectMessage, [context, name, receipt, options], (store) =>
     store.call(callOf("POST", `${queuePath(name)}/nack`, undefined, { receipt, delay, dead, reason }), signal),
   );
 }

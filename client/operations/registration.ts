@@ -18,6 +18,7 @@ import { openScope } from "../../core/recipes/scope.ts";
 import { Session, finished, leaseFor, randomLease } from "../../core/recipes/session/session.ts";
 import type { LeaseId } from "../../core/store/command.ts";
 import { jsonText } from "../values.ts";
+import * as local from "../recipes-here.ts";
 import { runOperation, parseResponse, callOf, pathWith } from "./operation.ts";
 import { requestId } from "./request-id.ts";
 
@@ -27,17 +28,17 @@ const WATCH_AFTER_FRACTION = 0.3;
 
 export interface RegistrationOptions extends CallOptions {
   /** Time without a renewal until it expires, 2 s to 1 h. */
-  readonly ttl?: Duration | undefined;
+  ttl?: Duration | undefined;
   /**
    * Only clients with the same secret can take over the entry. Default: any client can, such as this program after a restart.
    */
-  readonly secret?: string | undefined;
+  secret?: string | undefined;
 }
 
 /** An entry's identity, and the key prefix of its registry. */
 interface Target extends RegistryEntryId {
-  readonly prefix: Bytes;
-  readonly secret: string;
+  prefix: Bytes;
+  secret: string;
 }
 
 export class Registration {
@@ -226,7 +227,7 @@ export class Registration {
 
 /** Creates or updates an entry. Temporary errors are retried. */
 function enter(context: RecipeContext, target: Target, value: Value, options: RegisterOptions): Promise<Registered> {
-  return runOperation("register", [context, target, value, options], async (store) => {
+  return runOperation("register", local.register, [context, target, value, options], async (store) => {
     const { session, former, replaces, signal } = options;
     const own = leaseFor(context, options);
     const { kind, name, id, secret } = target;
@@ -251,7 +252,7 @@ function enter(context: RecipeContext, target: Target, value: Value, options: Re
 function leave(context: RecipeContext, target: Target, lease: LeaseId): Promise<void> {
   const { kind, name, id } = target;
   const path = pathWith(`/v1/registrations/${lease}`, { kind, name, id });
-  return runOperation("unregister", [context, target, lease], (store) =>
+  return runOperation("unregister", local.unregister, [context, target, lease], (store) =>
     withRetries(context, () => store.call(callOf<void>("DELETE", path))),
   );
 }

@@ -8,6 +8,7 @@ import { within } from "../../core/recipes/scope.ts";
 import { Session, checkLease, leaseFor } from "../../core/recipes/session/session.ts";
 import type { AcquireOptions, WaitOptions } from "../../core/recipes/locks/acquisition.ts";
 import type { LeaseId } from "../../core/store/command.ts";
+import * as local from "../recipes-here.ts";
 import { runOperation, operationStore, parseResponse, callOf, withWaitTimeout, pathWith } from "./operation.ts";
 import { requestId } from "./request-id.ts";
 import { type Waited, poll, waitedIn } from "./polls.ts";
@@ -58,7 +59,7 @@ export async function enterRendezvous(
   options: AcquireOptions = {},
 ): Promise<Rendezvous> {
   const met = await withWaitTimeout(context, options, (given) =>
-    runOperation("enterRendezvous", [context, name, parties, given], async (store) => {
+    runOperation("enterRendezvous", local.enterRendezvous, [context, name, parties, given], async (store) => {
       const found = await enter(context, store, name, parties, given, true);
       if (!isMet(found)) throw errIncomplete(name);
       return found;
@@ -75,7 +76,9 @@ export async function queueForRendezvous(
   options: AcquireOptions = {},
 ): Promise<Rendezvous | RendezvousTicket> {
   const found = await withWaitTimeout(context, options, (given) =>
-    runOperation("queueForRendezvous", [context, name, parties, given], (store) => enter(context, store, name, parties, given, false)),
+    runOperation("queueForRendezvous", local.queueForRendezvous, [context, name, parties, given], (store) =>
+      enter(context, store, name, parties, given, false),
+    ),
   );
   return isMet(found) ? rendezvousOf(context, name, found) : found;
 }
@@ -93,7 +96,7 @@ export function leaveRendezvous(context: RecipeContext, name: string, ticket: Re
 }
 
 /** The store's response. A complete round has `members`. */
-interface RoundResponse extends RendezvousTicket, Waited {
+interface RoundResponse extends RendezvousTicket, Omit<Waited, "lease"> {
   readonly members?: readonly string[];
 }
 
@@ -141,7 +144,7 @@ function leaveRound(
   endsLease: boolean,
 ): Promise<void> {
   const leave = ({ wait, signal }: WaitOptions): Promise<void> =>
-    runOperation("leaveRendezvous", [context, name, { generation, lease }, { wait, signal }], async (store) => {
+    runOperation("leaveRendezvous", local.leaveRendezvous, [context, name, { generation, lease }, { wait, signal }], async (store) => {
       const isOver = await poll(context, wait, (waitMs) => {
         const path = pathWith(`/v1/rendezvous/${segmentOf(name)}/${generation}.${checkLease(lease)}`, { wait: waitMs, keep: !endsLease });
         // While other parties remain, the response lists them.

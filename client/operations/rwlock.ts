@@ -7,6 +7,7 @@ import { prefixOf, segmentOf } from "../../core/recipes/names.ts";
 import { ReadHold, type RwMode, type RwOptions, type RwTicket, WriteHold } from "../../core/recipes/locks/rwlock.ts";
 import { type LeaveOptions, type WaitOptions, entryGone } from "../../core/recipes/locks/acquisition.ts";
 import type { LeaseId } from "../../core/store/command.ts";
+import * as local from "../recipes-here.ts";
 import { runOperation, callOf, withWaitTimeout } from "./operation.ts";
 import { takeOver } from "./hold.ts";
 import { type Resource, changeHold, createdIn, acquireOrQueue, releaseByLease, resumeAcquisition, acquireOrLeave } from "./acquisition.ts";
@@ -28,7 +29,7 @@ function resourceOf(name: string, mode?: RwMode, { owner }: RwOptions = {}): Res
 
 /** Downgrades a writer's entry to a reader's. @throws QuorateError `sessionLost` */
 function toReader(context: RecipeContext, entry: WaitQueueEntry): Promise<WaitQueueEntry> {
-  return runOperation("toReader", [context, entry], async (store) => {
+  return runOperation("toReader", local.toReader, [context, entry], async (store) => {
     const { session, key, created, ownSession } = entry;
     session.check();
     const path = `/v1/rwlocks/${key.split("/")[3]}/${session.id}/downgrade`;
@@ -55,7 +56,7 @@ export async function resumeWrite(context: RecipeContext, hold: HoldJson, signal
  */
 export function acquireRead(context: RecipeContext, name: string, options: RwOptions = {}): Promise<ReadHold> {
   return withWaitTimeout(context, options, (given) =>
-    runOperation("acquireRead", [context, name, given], (store) =>
+    runOperation("acquireRead", local.acquireRead, [context, name, given], (store) =>
       acquireOrLeave(context, store, resourceOf(name, "read", options), given),
     ),
   );
@@ -66,6 +67,7 @@ export function acquireWrite(context: RecipeContext, name: string, options: RwOp
   return withWaitTimeout(context, options, (given) =>
     runOperation(
       "acquireWrite",
+      local.acquireWrite,
       [context, name, given],
       (store) => acquireOrLeave(context, store, resourceOf(name, "write", options), given) as Promise<WriteHold>,
     ),
@@ -79,7 +81,7 @@ export function queueForRw(
   mode: RwMode,
   options: RwOptions = {},
 ): Promise<ReadHold | WriteHold | RwTicket> {
-  return runOperation("queueForRw", [context, name, mode, options], (store) =>
+  return runOperation("queueForRw", local.queueForRw, [context, name, mode, options], (store) =>
     acquireOrQueue<ReadHold | WriteHold, RwTicket>(context, store, resourceOf(name, mode, options), options),
   );
 }
@@ -94,14 +96,14 @@ export function resumeRw(
   lease: LeaseId,
   options: WaitOptions = {},
 ): Promise<ReadHold | WriteHold | RwTicket> {
-  return runOperation("resumeRw", [context, name, lease, options], (store) =>
+  return runOperation("resumeRw", local.resumeRw, [context, name, lease, options], (store) =>
     resumeAcquisition<ReadHold | WriteHold, RwTicket>(context, store, resourceOf(name), lease, options),
   );
 }
 
 /** Releases a lock or leaves its wait queue, given only the lease. Idempotent. */
 export function releaseRw(context: RecipeContext, name: string, lease: LeaseId, options: LeaveOptions = {}): Promise<void> {
-  return runOperation("releaseRw", [context, name, lease, options], (store) =>
+  return runOperation("releaseRw", local.releaseRw, [context, name, lease, options], (store) =>
     releaseByLease(context, store, resourceOf(name), lease, options),
   );
 }
@@ -110,5 +112,7 @@ export function releaseRw(context: RecipeContext, name: string, lease: LeaseId, 
  * Turns the writer with this lease into a reader. @throws QuorateError `conflict` if it does not hold the lock for writing; `sessionLost`
  */
 export function downgradeRw(context: RecipeContext, name: string, lease: LeaseId): Promise<ReadHold> {
-  return runOperation("downgradeRw", [context, name, lease], (store) => changeHold(context, store, resourceOf(name), lease, "downgrade"));
+  return runOperation("downgradeRw", local.downgradeRw, [context, name, lease], (store) =>
+    changeHold(context, store, resourceOf(name), lease, "downgrade"),
+  );
 }

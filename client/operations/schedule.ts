@@ -2,6 +2,7 @@
 import type { AsOf, CallOptions, RecipeContext } from "../../core/recipes/client-port.ts";
 import { segmentOf } from "../../core/recipes/names.ts";
 import { type RunScheduleOptions, type Schedule, checkSchedule, putSchedule as putHere } from "../../core/recipes/queues/schedule.ts";
+import * as local from "../recipes-here.ts";
 import { runOperation, operationStore, callOf } from "./operation.ts";
 import { keyOrRequestId, requestId } from "./request-id.ts";
 
@@ -25,7 +26,7 @@ export async function putSchedule(context: RecipeContext, name: string, schedule
  * @throws QuorateError `keyAbsent`, `queueFull`
  */
 export function runSchedule(context: RecipeContext, name: string, options: RunScheduleOptions = {}): Promise<AsOf> {
-  return runOperation("runSchedule", [context, name, options], (store) =>
+  return runOperation("runSchedule", local.runSchedule, [context, name, options], (store) =>
     store.call(
       callOf("POST", `${schedulePath(name)}/run`, "revision", undefined, keyOrRequestId(context.host, options.idempotencyKey)),
       options.signal,

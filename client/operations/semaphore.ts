@@ -6,6 +6,7 @@ import { prefixOf, segmentOf } from "../../core/recipes/names.ts";
 import type { SemaphoreOptions, SemaphoreTicket } from "../../core/recipes/locks/semaphore.ts";
 import type { LeaveOptions, WaitOptions } from "../../core/recipes/locks/acquisition.ts";
 import type { LeaseId } from "../../core/store/command.ts";
+import * as local from "../recipes-here.ts";
 import { runOperation, withWaitTimeout, unless } from "./operation.ts";
 import { type Resource, acquireOrQueue, releaseByLease, resumeAcquisition, acquireOrLeave } from "./acquisition.ts";
 
@@ -26,20 +27,22 @@ function resourceOf(name: string, { permits, limit, owner }: SemaphoreOptions = 
  */
 export function acquirePermits(context: RecipeContext, name: string, options: SemaphoreOptions = {}): Promise<Hold> {
   return withWaitTimeout(context, options, (given) =>
-    runOperation("acquirePermits", [context, name, given], (store) => acquireOrLeave(context, store, resourceOf(name, options), given)),
+    runOperation("acquirePermits", local.acquirePermits, [context, name, given], (store) =>
+      acquireOrLeave(context, store, resourceOf(name, options), given),
+    ),
   );
 }
 
 /** Acquires permits without waiting. Returns null if too few are free or other clients are waiting. */
 export function tryPermits(context: RecipeContext, name: string, options: SemaphoreOptions = {}): Promise<Hold | null> {
-  return runOperation("tryPermits", [context, name, options], () =>
+  return runOperation("tryPermits", local.tryPermits, [context, name, options], () =>
     unless("held", acquirePermits(context, name, { ...options, wait: 0 }), null),
   );
 }
 
 /** Like `acquirePermits`, but returns a ticket on timeout. The client stays queued as long as its session is renewed. */
 export function queueForPermits(context: RecipeContext, name: string, options: SemaphoreOptions = {}): Promise<Hold | SemaphoreTicket> {
-  return runOperation("queueForPermits", [context, name, options], (store) =>
+  return runOperation("queueForPermits", local.queueForPermits, [context, name, options], (store) =>
     acquireOrQueue<Hold, SemaphoreTicket>(context, store, resourceOf(name, options), options),
   );
 }
@@ -54,14 +57,14 @@ export function resumePermits(
   lease: LeaseId,
   options: WaitOptions = {},
 ): Promise<Hold | SemaphoreTicket> {
-  return runOperation("resumePermits", [context, name, lease, options], (store) =>
+  return runOperation("resumePermits", local.resumePermits, [context, name, lease, options], (store) =>
     resumeAcquisition<Hold, SemaphoreTicket>(context, store, resourceOf(name), lease, options),
   );
 }
 
 /** Releases permits or leaves the wait queue, given only the lease. Idempotent. */
 export function releasePermits(context: RecipeContext, name: string, lease: LeaseId, options: LeaveOptions = {}): Promise<void> {
-  return runOperation("releasePermits", [context, name, lease, options], (store) =>
+  return runOperation("releasePermits", local.releasePermits, [context, name, lease, options], (store) =>
     releaseByLease(context, store, resourceOf(name), lease, options),
   );
 }

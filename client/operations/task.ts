@@ -2,6 +2,7 @@
 import type { Bytes } from "../../core/bytes/bytes.ts";
 import type { AsOf, RecipeContext } from "../../core/recipes/client-port.ts";
 import { directTaskBy } from "../../core/recipes/queues/task.ts";
+import * as local from "../recipes-here.ts";
 import { runOperation } from "./operation.ts";
 import { asBytes } from "./as-bytes.ts";
 import { putOnce } from "./put-once.ts";
@@ -13,5 +14,7 @@ import { putOnce } from "./put-once.ts";
  */
 export async function directTask(context: RecipeContext, name: string, spec: Bytes, ifRevision?: number): Promise<AsOf> {
   const bytes = asBytes(spec);
-  return runOperation("directTask", [context, name, bytes, ifRevision], () => directTaskBy(putOnce, context, name, bytes, ifRevision));
+  return runOperation("directTask", local.directTask, [context, name, bytes, ifRevision], () =>
+    directTaskBy(putOnce, context, name, bytes, ifRevision),
+  );
 }

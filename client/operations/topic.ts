@@ -9,6 +9,7 @@ import {
   type PublishOptions,
   readEvents as readByKeys,
 } from "../../core/recipes/queues/topic.ts";
+import * as local from "../recipes-here.ts";
 import { runOperation, operationStore, parseResponse, callOf, minRevisionOf, pathWith } from "./operation.ts";
 import { asBytes } from "./as-bytes.ts";
 import { keyOrRequestId } from "./request-id.ts";
@@ -19,7 +20,7 @@ import { keyOrRequestId } from "./request-id.ts";
  */
 export async function publish(context: RecipeContext, name: string, value: Bytes, options: PublishOptions = {}): Promise<number> {
   const bytes = asBytes(value);
-  return runOperation("publish", [context, name, bytes, options], async (store) => {
+  return runOperation("publish", local.publish, [context, name, bytes, options], async (store) => {
     const more = { ...keyOrRequestId(context.host, options.idempotencyKey), body: toUint8Array(bytes) };
     return (await store.call(callOf<AsOf>("POST", `/v1/topics/${segmentOf(name)}`, "revision", undefined, more), options.signal)).revision;
   });

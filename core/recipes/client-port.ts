@@ -14,41 +14,41 @@ import type { WatchEvent } from "../store/watch/watcher.ts";
 
 /** Revision of the store as of which a response is correct. */
 export interface AsOf {
-  readonly revision: number;
+  revision: number;
 }
 
 export interface CallOptions {
   /** Cancels the call. It rejects with the signal's reason. A request that was already sent may still take effect. */
-  readonly signal?: AbortSignal | undefined;
+  signal?: AbortSignal | undefined;
 }
 
 export interface OnceOptions extends CallOptions {
   /** Retries with the same key within a day take effect only once. */
-  readonly idempotencyKey?: string | undefined;
+  idempotencyKey?: string | undefined;
 }
 
 export interface ReadOptions extends CallOptions {
   /** Let any member respond from its local data, which may be stale. Otherwise the read is linearizable. */
-  readonly serializable?: boolean;
+  serializable?: boolean;
   /** The member waits until it has applied this revision. */
-  readonly minRevision?: number;
+  minRevision?: number;
 }
 
 export interface WatchRequest extends KeyRange, CallOptions {
   /** The first revision to deliver, at least 1. */
-  readonly startRevision: number;
-  readonly noPut?: boolean;
-  readonly noDelete?: boolean;
-  readonly prevKv?: boolean;
+  startRevision: number;
+  noPut?: boolean;
+  noDelete?: boolean;
+  prevKv?: boolean;
   /** Called with false when the watch is interrupted, so that changes arrive late, and with true when it has reconnected. */
-  readonly onFollowing?: ((isFollowing: boolean) => void) | undefined;
+  onFollowing?: ((isFollowing: boolean) => void) | undefined;
 }
 
 /** Changes of whole revisions, in order. */
 export interface WatchBatch {
-  readonly events: readonly WatchEvent[];
+  events: readonly WatchEvent[];
   /** Everything up to this revision has been delivered. */
-  readonly revision: number;
+  revision: number;
 }
 
 /**
@@ -59,7 +59,7 @@ export interface WatchBatch {
  */
 export interface Store {
   /** Maximum number of operations, and of comparisons, in a transaction. Default: 128, as in etcd. */
-  readonly opsMax?: number;
+  opsMax?: number;
   /** @throws QuorateError `compacted`, `futureRevision`, `noLeader` */
   range(request: RangeRequest, options?: ReadOptions): Promise<RangeResult & AsOf>;
   /** Runs a transaction. Puts, deletes and appends are transactions too. @throws QuorateError `leaseNotFound`, `noSpace`, `tooManyOps` … */
@@ -109,13 +109,13 @@ export interface Host {
   /** Runs work on this many entries in time slices, yielding to other requests. Omitted on hosts that serve none. */
   inTurns?<T>(entries: number, work: Generator<void, T, void>): Promise<T>;
   /** Whether work passed to `background` is finished even after the response, so that callers need not wait for a release. */
-  readonly carriesOn?: boolean;
+  carriesOn?: boolean;
   /** Whether the host can stop or suspend background work without warning, as serverless runtimes do. */
-  readonly endsWork?: boolean;
+  endsWork?: boolean;
 }
 
 /** The store and the host that a recipe uses. A `Client` is one. */
 export interface RecipeContext {
-  readonly store: Store;
-  readonly host: Host;
+  store: Store;
+  host: Host;
 }

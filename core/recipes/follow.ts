@@ -12,7 +12,7 @@ export interface FollowOptions extends CallOptions, Pick<WatchRequest, "onFollow
    * Revision as of which the caller already knows the keys. They are then yielded first, marked as known, if the history goes back that
    * far.
    */
-  readonly after?: number | undefined;
+  after?: number | undefined;
 }
 
 /** All keys, or the changes of one revision. */

@@ -24,14 +24,14 @@ export const REFUSED_MS = 5_000;
 
 export interface RecipeRetryOptions extends CallOptions {
   /** Deadline for retries, on the host's monotonic clock. Default: 5 s from now. Infinity: until the store responds. */
-  readonly until?: number | undefined;
+  until?: number | undefined;
   /**
    * Whether to retry a step that runs in the client after this error. Default: after transient errors. Not called for server-side
    * operations, such as `takeFromLimit` over the v1 API: the `retry` option of `connect` governs these.
    */
-  readonly shouldRetry?: (error: unknown) => boolean;
+  shouldRetry?: (error: unknown) => boolean;
   /** @deprecated Use `shouldRetry`. */
-  readonly isPassing?: (error: unknown) => boolean;
+  isPassing?: (error: unknown) => boolean;
 }
 
 /**

@@ -15,17 +15,17 @@ export const NO_LEASE: LeaseId = "0";
 
 /** One version of a key. Immutable and shared: never modify it. If `version` is 0, this is a tombstone, and the value is empty. */
 export interface KeyValue {
-  readonly key: Bytes;
-  readonly value: Bytes;
+  key: Bytes;
+  value: Bytes;
   /** Revision of the put that created the key. */
-  readonly createRevision: number;
+  createRevision: number;
   /** Revision of this version. */
-  readonly modRevision: number;
+  modRevision: number;
   /** Number of puts since the key was created. Starts again at 1 after a delete. */
-  readonly version: number;
-  readonly lease: LeaseId;
+  version: number;
+  lease: LeaseId;
   /** Media type of the value, if the client specified one. etcd's protocols cannot. */
-  readonly contentType?: Bytes;
+  contentType?: Bytes;
 }
 
 /**
@@ -33,8 +33,8 @@ export interface KeyValue {
  * `key`. Otherwise it is [key, end). The whole keyspace has one zero byte as both `key` and `end`.
  */
 export interface KeyRange {
-  readonly key: Bytes;
-  readonly end: Bytes;
+  key: Bytes;
+  end: Bytes;
 }
 
 export type SortTarget = "key" | "version" | "create" | "mod" | "value";
@@ -43,44 +43,44 @@ export type SortOrder = "none" | "ascend" | "descend";
 /** A read of a range of keys. */
 export interface RangeRequest extends KeyRange {
   /** Revision to read. 0 or negative: the latest. */
-  readonly revision: number;
+  revision: number;
   /** Maximum number of keys to return. 0 or negative: no limit. */
-  readonly limit: number;
-  readonly sortTarget: SortTarget;
-  readonly sortOrder: SortOrder;
-  readonly keysOnly: boolean;
-  readonly countOnly: boolean;
+  limit: number;
+  sortTarget: SortTarget;
+  sortOrder: SortOrder;
+  keysOnly: boolean;
+  countOnly: boolean;
   /** Inclusive bounds; 0 for none. They filter `kvs` but do not affect `count`. */
-  readonly minModRevision: number;
-  readonly maxModRevision: number;
-  readonly minCreateRevision: number;
-  readonly maxCreateRevision: number;
+  minModRevision: number;
+  maxModRevision: number;
+  minCreateRevision: number;
+  maxCreateRevision: number;
 }
 
 /** The keys found by a `RangeRequest`. */
 export interface RangeResult {
-  readonly kvs: readonly KeyValue[];
+  kvs: readonly KeyValue[];
   /** Whether keys were left out because of `limit`. */
-  readonly more: boolean;
+  more: boolean;
   /** Number of keys in the range at that revision, regardless of limit and filters. */
-  readonly count: number;
+  count: number;
   /** @internal Lazy form of `kvs`. Only in transactions, and omitted if there are few keys. */
-  readonly kept?: KeyList;
+  kept?: KeyList;
 }
 
 /** Writes a key. */
 export interface PutRequest {
-  readonly key: Bytes;
-  readonly value: Bytes;
-  readonly lease: LeaseId;
+  key: Bytes;
+  value: Bytes;
+  lease: LeaseId;
   /** Return the previous version. */
-  readonly prevKv: boolean;
+  prevKv: boolean;
   /** Keep the current value. */
-  readonly ignoreValue: boolean;
+  ignoreValue: boolean;
   /** Keep the current lease. */
-  readonly ignoreLease: boolean;
+  ignoreLease: boolean;
   /** See `KeyValue.contentType`. With `ignoreValue`, the current one is kept. */
-  readonly contentType?: Bytes;
+  contentType?: Bytes;
 }
 
 /**
@@ -88,17 +88,17 @@ export interface PutRequest {
  * ones in the same transaction), suffix.
  */
 export interface AppendRequest {
-  readonly prefix: Bytes;
-  readonly suffix: Bytes;
-  readonly value: Bytes;
-  readonly lease: LeaseId;
-  readonly contentType?: Bytes;
+  prefix: Bytes;
+  suffix: Bytes;
+  value: Bytes;
+  lease: LeaseId;
+  contentType?: Bytes;
 }
 
 /** Deletes a range of keys. */
 export interface DeleteRequest extends KeyRange {
   /** Return the deleted versions. */
-  readonly prevKv: boolean;
+  prevKv: boolean;
 }
 
 export type CompareTarget = "version" | "create" | "mod" | "value" | "lease";
@@ -107,25 +107,25 @@ export type CompareOperator = "equal" | "greater" | "less" | "notEqual";
 /** A condition of a transaction. It must hold for every key in the range. */
 export interface Compare extends KeyRange {
   /** null for an unknown target or operator number. Such a condition always holds, as in etcd. */
-  readonly target: CompareTarget | null;
-  readonly operator: CompareOperator | null;
+  target: CompareTarget | null;
+  operator: CompareOperator | null;
   /** Bytes for `value`, a LeaseId for `lease`, and a number for all other targets. */
-  readonly value: Bytes | number;
+  value: Bytes | number;
 }
 
 /** Executes `success` if all comparisons hold, and `failure` otherwise. */
 export interface TxnRequest {
-  readonly compare: readonly Compare[];
-  readonly success: readonly Operation[];
-  readonly failure: readonly Operation[];
+  compare: readonly Compare[];
+  success: readonly Operation[];
+  failure: readonly Operation[];
 }
 
 export type Operation =
-  | ({ readonly op: "range" } & RangeRequest)
-  | ({ readonly op: "put" } & PutRequest)
-  | ({ readonly op: "append" } & AppendRequest)
-  | ({ readonly op: "delete" } & DeleteRequest)
-  | ({ readonly op: "txn" } & TxnRequest);
+  | ({ op: "range" } & RangeRequest)
+  | ({ op: "put" } & PutRequest)
+  | ({ op: "append" } & AppendRequest)
+  | ({ op: "delete" } & DeleteRequest)
+  | ({ op: "txn" } & TxnRequest);
 
 export type AlarmType = "nospace" | "corrupt";
 /** An alarm raised by or for a member. */
@@ -214,9 +214,9 @@ export function commandWithin({
 
 /** Keys to be read one after the other. An array is such a list. */
 export interface KeyList extends Iterable<KeyValue> {
-  readonly length: number;
+  length: number;
   /** @internal Size of all keys and values, if it is known without reading them. */
-  readonly bytes?: number | undefined;
+  bytes?: number | undefined;
   /** @internal Does in steps what would otherwise be done before the first key is returned. */
   prepare?(): Steps;
   /** @internal The same keys, whose values need only have the right lengths. */
@@ -224,31 +224,31 @@ export interface KeyList extends Iterable<KeyValue> {
 }
 
 export interface PutResult {
-  readonly op: "put";
-  readonly prev: KeyValue | null;
+  op: "put";
+  prev: KeyValue | null;
 }
 export interface AppendResult {
-  readonly op: "append";
-  readonly key: Bytes;
+  op: "append";
+  key: Bytes;
 }
 export interface DeleteResult {
-  readonly op: "delete";
-  readonly deleted: number;
+  op: "delete";
+  deleted: number;
   /** Empty unless `prevKv` was set. */
-  readonly prev: readonly KeyValue[];
+  prev: readonly KeyValue[];
   /** @internal Lazy form of `prev`. Omitted if there are few keys. */
-  readonly kept?: KeyList;
+  kept?: KeyList;
 }
 export interface RangeOpResult extends RangeResult {
-  readonly op: "range";
+  op: "range";
 }
 export interface TxnResult {
-  readonly op: "txn";
-  readonly succeeded: boolean;
-  readonly responses: readonly OperationResult[];
+  op: "txn";
+  succeeded: boolean;
+  responses: readonly OperationResult[];
 }
 /** `revision` is the one in the header of the operation's response; 0 for a nested transaction, which has an empty header. */
-export type OperationResult = (PutResult | AppendResult | DeleteResult | RangeOpResult | TxnResult) & { readonly revision: number };
+export type OperationResult = (PutResult | AppendResult | DeleteResult | RangeOpResult | TxnResult) & { revision: number };
 
 export interface LeaseGrantResult {
   readonly op: "lease";

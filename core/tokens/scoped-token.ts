@@ -15,36 +15,36 @@ import type { TokenKey } from "../store/auth/auth-change.ts";
 /** Content of a block. Blocks can only restrict: every block must allow a request. */
 export interface Restriction {
   /** Entries `kind:name:verbs`, see scope.ts. Without it, the block does not restrict keys; an empty list allows nothing. */
-  readonly allow?: readonly string[];
+  allow?: readonly string[];
   /** Expiry and start of validity, in seconds since 1970. */
-  readonly exp?: number;
-  readonly nbf?: number;
+  exp?: number;
+  nbf?: number;
   /** Restricts the token to one request: this method, and this path with its query. */
-  readonly act?: AllowedRequest;
+  act?: AllowedRequest;
 }
 
 export interface AllowedRequest {
-  readonly method: string;
-  readonly path: string;
+  method: string;
+  path: string;
 }
 
 /** The first block, created by the server. */
 export interface Root extends Restriction {
   /** ID of the cluster's key that signed it. */
-  readonly kid: string;
+  kid: string;
   /** User whose permissions are restricted; empty for anonymous requests while authentication is off. */
-  readonly sub: string;
+  sub: string;
   /** Identifies the token in audit logs. */
-  readonly jti: string;
+  jti: string;
   /** Time of creation, in seconds since 1970. */
-  readonly iat: number;
+  iat: number;
 }
 
 /** A token with a valid signature. */
 export interface VerifiedToken {
-  readonly root: Root;
+  root: Root;
   /** All blocks, including the root. */
-  readonly restrictions: readonly Restriction[];
+  restrictions: readonly Restriction[];
 }
 
 const MARK = "q1";

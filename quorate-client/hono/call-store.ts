@@ -12,11 +12,11 @@ export type ClientOf = Client | ((c: Context) => Client);
 
 export interface ReachOptions {
   /** Fallback while the store is unavailable: `"deny"` responds with 503, `"allow"` runs the handler without this middleware. */
-  readonly onError?: "allow" | "deny" | undefined;
+  onError?: "allow" | "deny" | undefined;
   /** How long to try to reach the store before `onError` applies. Default 2 s. */
-  readonly timeout?: Duration | undefined;
+  timeout?: Duration | undefined;
   /** @deprecated Use `timeout`. */
-  readonly patience?: Duration | undefined;
+  patience?: Duration | undefined;
 }
 
 /** The shared client, on hosts with a process-wide environment. */

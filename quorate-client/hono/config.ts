@@ -7,14 +7,14 @@ import { type ClientOf, type ReachOptions, clientFor, callStore } from "./call-s
 
 export interface ConfigOptions extends ReachOptions {
   /** How old the configuration may be. An older one is used only if the store does not respond, with `c.var.configStale`. Default 5 s. */
-  readonly maxAge?: Duration | undefined;
+  maxAge?: Duration | undefined;
   /**
    * Fallback if the store is unavailable before this instance's first successful read: `"allow"` uses the defaults, `"deny"` responds with
    * 503. Later, the last known configuration is used. Default `"allow"`.
    */
-  readonly onError?: "allow" | "deny" | undefined;
+  onError?: "allow" | "deny" | undefined;
   /** Called at each read for a value that cannot have the type of its default. The default is used instead. */
-  readonly onInvalid?: ((name: string, written: string) => void) | undefined;
+  onInvalid?: ((name: string, written: string) => void) | undefined;
 }
 
 /** After this fraction of `maxAge`, one request refreshes early, so that other requests of a busy instance never wait. */

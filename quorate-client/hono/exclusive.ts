@@ -9,9 +9,9 @@ import { type ClientOf, type ReachOptions, clientFor, storeTimeoutMs, callStore,
 
 export interface ExclusiveOptions extends ReachOptions {
   /** How long a request waits for the lock before it fails with 423. Default 10 s. */
-  readonly wait?: Duration | undefined;
+  wait?: Duration | undefined;
   /** Time until the lock of a crashed instance expires, from 2 s to 1 h. Default 15 s. */
-  readonly ttl?: Duration | undefined;
+  ttl?: Duration | undefined;
 }
 
 /**

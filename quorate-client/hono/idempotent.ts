@@ -21,27 +21,27 @@ import { recordResponse } from "./recorded-response.ts";
 
 export interface IdempotentOptions extends ReachOptions {
   /** Minimum retention of stored responses. Default 1 day. */
-  readonly retention?: Duration | undefined;
+  retention?: Duration | undefined;
   /** @deprecated Use `retention`. */
-  readonly keep?: Duration | undefined;
+  keep?: Duration | undefined;
   /**
    * How long, at least, a key stays blocked after the instance that ran its request has died. Then the request can run again. Default 30 s,
    * which frees the key within 2 minutes.
    */
-  readonly ttl?: Duration | undefined;
+  ttl?: Duration | undefined;
   /** Whether requests without an `Idempotency-Key` are refused with the status 400. Default: they run as if there were no middleware. */
-  readonly required?: boolean | undefined;
+  required?: boolean | undefined;
   /**
    * Returns the owner of the key, such as a user ID. Only the owner gets the stored response. By default, keys are scoped to the
    * `Authorization` header, a retry with other cookies or credentials is rejected with 422, and `Set-Cookie` is not replayed.
    */
-  readonly owner?: ((c: Context) => string) | undefined;
+  owner?: ((c: Context) => string) | undefined;
   /** Whether to store a response. Otherwise a retry runs the handler again. Default: all except errors with `Retry-After`. */
-  readonly shouldStore?: ((response: Response) => boolean) | undefined;
+  shouldStore?: ((response: Response) => boolean) | undefined;
   /** @deprecated Use `shouldStore`. */
-  readonly keeps?: ((response: Response) => boolean) | undefined;
+  keeps?: ((response: Response) => boolean) | undefined;
   /** Prefix of the keys in the store. Default: `idempotent/`. */
-  readonly prefix?: string | undefined;
+  prefix?: string | undefined;
 }
 
 /**

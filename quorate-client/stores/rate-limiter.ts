@@ -7,11 +7,11 @@ export type RateLimitStoreOptions = Pick<LimiterOptions, "onError" | "timeout" |
 
 /** The options of hono-rate-limiter that its store has to know. */
 export interface RateLimitSettings {
-  readonly windowMs: number;
+  windowMs: number;
   /** Must be a number; a function is not supported. */
-  readonly limit: unknown;
-  readonly skipFailedRequests: boolean;
-  readonly skipSuccessfulRequests: boolean;
+  limit: unknown;
+  skipFailedRequests: boolean;
+  skipSuccessfulRequests: boolean;
 }
 
 /** The store interface of hono-rate-limiter. */

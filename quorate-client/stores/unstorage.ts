@@ -4,18 +4,18 @@ import { checkPrefix, namesUnder } from "./names-under.ts";
 
 export interface UnstorageOptions {
   /** Time after which items are deleted, unless `setItem` is called with a `ttl`. Default: never. */
-  readonly ttl?: Duration | undefined;
+  ttl?: Duration | undefined;
   /** Called if the store rejects a watch, which ends it. Default: the error is left unhandled. */
-  readonly onError?: ((error: unknown) => void) | undefined;
+  onError?: ((error: unknown) => void) | undefined;
 }
 
 /** The part of unstorage's interface that this driver has. */
 export interface UnstorageDriver {
-  readonly name: string;
+  name: string;
   hasItem(key: string): Promise<boolean>;
   getItem(key: string): Promise<string | null>;
   /** @param options `ttl` in seconds */
-  setItem(key: string, value: string, options?: { readonly ttl?: number }): Promise<void>;
+  setItem(key: string, value: string, options?: { ttl?: number }): Promise<void>;
   removeItem(key: string): Promise<void>;
   getKeys(base?: string): Promise<string[]>;
   clear(base?: string): Promise<void>;

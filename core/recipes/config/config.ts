@@ -28,30 +28,30 @@ const SCHEMA = ".schema";
 const ROLLBACK_TRIES = 5;
 
 export interface ConfigEntry {
-  readonly value: Bytes;
+  value: Bytes;
   /** Revision of the last change. */
-  readonly revision: number;
+  revision: number;
 }
 
 /** A namespace as of one revision. */
 export interface ConfigSnapshot {
-  readonly entries: ReadonlyMap<string, ConfigEntry>;
-  readonly revision: number;
+  entries: ReadonlyMap<string, ConfigEntry>;
+  revision: number;
   /** Changes whenever a value changes. */
-  readonly etag: string;
+  etag: string;
 }
 
 export interface ConfigStep extends ConfigSnapshot {
   /** Changed values by key, null if deleted; `reset`: the namespace was reloaded. */
-  readonly changes: ReadonlyMap<string, Bytes | null> | "reset";
+  changes: ReadonlyMap<string, Bytes | null> | "reset";
 }
 
 export interface ConfigChange {
-  readonly key: string;
+  key: string;
   /** null: delete the key. */
-  readonly value: Bytes | null;
+  value: Bytes | null;
   /** Only if it was last changed at this revision; 0: if it does not exist; `any`: if it does. */
-  readonly ifRevision?: number | "any" | undefined;
+  ifRevision?: number | "any" | undefined;
 }
 
 /** Validates a value against a JSON Schema. @returns the error message, or null if it is valid */
@@ -61,7 +61,7 @@ export interface PublishOptions extends OnceOptions {
   /**
    * Checks the values before the store does. This takes a request for the schema. Required for a schema if the recipe runs in the client.
    */
-  readonly check?: SchemaCheck | undefined;
+  check?: SchemaCheck | undefined;
 }
 
 /** The prefix of a namespace's keys. @throws QuorateError `badField` */
@@ -197,7 +197,7 @@ function schemaIn(kv: KeyValue): object {
 export async function readConfig(
   context: RecipeContext,
   namespace: string,
-  options: ReadOptions & { readonly revision?: number | undefined } = {},
+  options: ReadOptions & { revision?: number | undefined } = {},
 ): Promise<ConfigSnapshot> {
   const prefix = configPrefix(namespace);
   const { kvs, revision } = await readUnder(context, prefix, options);
@@ -353,7 +353,7 @@ export class NearConfig {
 
 export interface RollBackOptions extends PublishOptions {
   /** Only if the namespace has these keys, last changed at these revisions. */
-  readonly ifRevisions?: Readonly<Record<string, number>> | undefined;
+  ifRevisions?: Readonly<Record<string, number>> | undefined;
 }
 
 /**

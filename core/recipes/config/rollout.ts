@@ -26,8 +26,8 @@ const TTL_SECONDS_MAX = 86_400;
 
 export interface Rollout {
   /** Revision that each consumer uses. */
-  readonly consumers: ReadonlyMap<string, number>;
-  readonly revision: number;
+  consumers: ReadonlyMap<string, number>;
+  revision: number;
 }
 
 /**
@@ -84,7 +84,7 @@ export async function whenRolledOut(
   context: RecipeContext,
   namespace: string,
   revision: number,
-  { wait, signal, atLeast }: WaitOptions & { readonly atLeast?: number | undefined } = {},
+  { wait, signal, atLeast }: WaitOptions & { atLeast?: number | undefined } = {},
 ): Promise<Rollout | null> {
   const prefix = prefixOf(KIND, namespace);
   const consumers = new Map<string, number>();

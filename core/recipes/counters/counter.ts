@@ -25,15 +25,15 @@ const SHARDS_MAX = 256;
 
 export interface AddOptions extends OnceOptions {
   /** Lower bound. An add that would go below it is rejected and changes nothing. */
-  readonly min?: bigint | undefined;
+  min?: bigint | undefined;
   /** Upper bound. An add that would go above it is rejected and changes nothing. */
-  readonly max?: bigint | undefined;
+  max?: bigint | undefined;
   /** Spreads a busy counter over this many keys, at most 256. The result is then the total of one shard only. */
-  readonly shards?: number | undefined;
+  shards?: number | undefined;
 }
 
 export interface Count extends AsOf {
-  readonly value: bigint;
+  value: bigint;
 }
 
 /** The last known value of a counter. */
@@ -108,7 +108,7 @@ export async function readCounter(
   context: RecipeContext,
   name: string,
   options: ReadOptions = {},
-): Promise<Count & { readonly modRevision: number }> {
+): Promise<Count & { modRevision: number }> {
   const request = txnOf([], [rangeOp(oneKey(keyOf(name))), rangeOp(keysUnder(prefixOf(KIND, name)))]);
   const result = await commit(context, request, options);
   const own = seenIn(foundAt(result, 0)[0]);

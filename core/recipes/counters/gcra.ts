@@ -12,18 +12,18 @@ import { type Duration, milliseconds } from "../durations.ts";
 /** A rate limit: `limit` in each `per`, and up to `burst` at once. */
 export interface Rule {
   /** Number allowed in each period, at least 1. */
-  readonly limit: number;
+  limit: number;
   /** Length of the period, from 1 ms to 30 days. */
-  readonly per: Duration;
+  per: Duration;
   /** Number allowed at once, at least 1. Default: `limit`. */
-  readonly burst?: number | undefined;
+  burst?: number | undefined;
 }
 
 /** A rule whose fields have been checked. */
 export interface Rate {
-  readonly limit: number;
-  readonly perMs: number;
-  readonly burst: number;
+  limit: number;
+  perMs: number;
+  burst: number;
 }
 
 /** A point in time: `tat` milliseconds since 1970, plus `part / limit` milliseconds. */
@@ -34,15 +34,15 @@ export interface Arrival {
 
 /** The part of a decision that is returned to the client. */
 export interface RateResult {
-  readonly ok: boolean;
+  ok: boolean;
   /** Tokens taken. */
-  readonly taken: number;
+  taken: number;
   /** Tokens still available. */
-  readonly remaining: number;
+  remaining: number;
   /** If rejected: time until the same request is allowed, unless other calls take tokens first; otherwise 0. */
-  readonly retryAfterMs: number;
+  retryAfterMs: number;
   /** Time until the whole burst is available again. */
-  readonly resetMs: number;
+  resetMs: number;
 }
 
 export interface Decision extends RateResult {

@@ -30,18 +30,18 @@ const SKEW_MS_MAX = 1_000;
 
 export interface TakeOptions extends RecipeRetryOptions, OnceOptions {
   /** Tokens to take. Default 1. */
-  readonly n?: number | undefined;
+  n?: number | undefined;
   /** Reserve up to this many tokens, if available. They can be spent without further requests. */
-  readonly reserve?: number | undefined;
+  reserve?: number | undefined;
   /** Rule to apply. Default: the one that was set for the name. */
-  readonly rule?: Rule | undefined;
+  rule?: Rule | undefined;
 }
 
 export interface Taken extends RateResult {
-  readonly limit: number;
+  limit: number;
   /** True if contention between clients prevented a decision. */
-  readonly contended: boolean;
-  readonly revision: number;
+  contended: boolean;
+  revision: number;
 }
 
 /**
@@ -148,7 +148,7 @@ export async function limitRule(
   context: RecipeContext,
   name: string,
   options: ReadOptions = {},
-): Promise<(AsOf & { readonly rate: Rate; readonly changed: number }) | null> {
+): Promise<(AsOf & { rate: Rate; changed: number }) | null> {
   const { kvs, revision } = await readKeys(context, readOf(oneKey(ruleKey(name))), options);
   const [kv] = kvs;
   return kv === undefined ? null : { rate: rateIn(kv), changed: kv.modRevision, revision };

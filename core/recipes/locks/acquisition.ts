@@ -13,7 +13,7 @@ import { untilOneGone } from "../until-event.ts";
 
 export interface WaitOptions extends CallOptions {
   /** How long to wait. Default: until the signal fires. */
-  readonly wait?: Duration | undefined;
+  wait?: Duration | undefined;
 }
 
 export interface AcquireOptions extends SessionOptions, WaitOptions {
@@ -21,28 +21,28 @@ export interface AcquireOptions extends SessionOptions, WaitOptions {
    * An open session to share, instead of `ttl` and `id`. Without one, a session is opened for this hold alone and ends with it, and its
    * `id` can be used for one hold only.
    */
-  readonly session?: Session | undefined;
+  session?: Session | undefined;
 }
 
 /** Options for a hold with a named owner. */
 export interface OwnedAcquireOptions extends AcquireOptions {
   /** Name of the owner, for the console and other tools. */
-  readonly owner?: string | undefined;
+  owner?: string | undefined;
 }
 
 /** A holder or a waiter. */
 export interface OwnedEntry {
-  readonly lease: LeaseId;
-  readonly key: string;
+  lease: LeaseId;
+  key: string;
   /** Fencing token, which increases from holder to holder. */
-  readonly fence: bigint;
+  fence: bigint;
   /** Name that the client has given; null if there is none. */
-  readonly owner: string | null;
+  owner: string | null;
 }
 
 export interface LeaveOptions {
   /** Keep the lease, which other holds share. Default: it is revoked. */
-  readonly keepsLease?: boolean;
+  keepsLease?: boolean;
 }
 
 /**
@@ -122,10 +122,10 @@ export interface WaitQueue<More = object> {
 
 /** A position in a wait queue, valid as long as its session is renewed. */
 export interface Ticket {
-  readonly lease: LeaseId;
-  readonly key: string;
+  lease: LeaseId;
+  key: string;
   /** Number of holders and waiters ahead. */
-  readonly position: number;
+  position: number;
 }
 
 /** A granted entry, or the ticket of one that still waits. */

@@ -20,18 +20,18 @@ export interface CloseOptions extends SessionOptions {
    * Session whose end opens the barrier. With `ttl` or `id` instead, a session is opened and kept alive. With none of them, the barrier
    * stays closed until it is opened.
    */
-  readonly session?: Session | undefined;
+  session?: Session | undefined;
   /** Name of the owner, for the console and other tools. */
-  readonly owner?: string | undefined;
+  owner?: string | undefined;
 }
 
 export interface Closing {
   /** Revision at which the barrier was closed. It identifies this closing. */
-  readonly closed: number;
+  closed: number;
   /** Whether another client had already closed the barrier. That closing is left as it is. */
-  readonly before: boolean;
+  before: boolean;
   /** Session whose end opens the barrier; null: none does. */
-  readonly session: Session | null;
+  session: Session | null;
 }
 
 /** Closes a barrier, unless it is already closed. @throws QuorateError `badField`, `sessionLost` */
@@ -72,8 +72,8 @@ export async function openBarrier(context: RecipeContext, name: string, options:
 
 export interface BarrierState {
   /** Revision at which the barrier was closed; null: it is open. */
-  readonly closed: number | null;
-  readonly revision: number;
+  closed: number | null;
+  revision: number;
 }
 
 /** Reads whether a barrier is closed. */
@@ -105,7 +105,7 @@ export async function* observeBarrier(context: RecipeContext, name: string, sign
 
 export interface BarrierWait extends WaitOptions {
   /** The closing to wait for, as `closed` of a state. Default: the current one. */
-  readonly closed?: number | undefined;
+  closed?: number | undefined;
 }
 
 /**

@@ -31,29 +31,29 @@ import { withJson } from "../with-json.ts";
 const KIND = "elections";
 
 export interface Candidate {
-  readonly lease: LeaseId;
-  readonly key: string;
+  lease: LeaseId;
+  key: string;
   /** Revision at which the candidate joined. For the leader, this is its term. */
-  readonly term: bigint;
-  readonly value: Bytes;
+  term: bigint;
+  value: Bytes;
   /** Revision at which the value was set. */
-  readonly changed: number;
+  changed: number;
 }
 
 /** A candidate that is waiting. */
 export type Candidature = Ticket;
 
 export interface ElectionState {
-  readonly leader: Candidate | null;
+  leader: Candidate | null;
   /** Waiting candidates, in order. */
-  readonly line: readonly Candidate[];
-  readonly revision: number;
+  line: readonly Candidate[];
+  revision: number;
 }
 
 /** The leader as of a revision. `leader` is null if there is none. */
 export interface Observation {
-  readonly leader: Candidate | null;
-  readonly revision: number;
+  leader: Candidate | null;
+  revision: number;
 }
 
 /** Leadership of an election. */

@@ -15,9 +15,9 @@ import { withJson } from "../with-json.ts";
 
 export interface FenceCheck {
   /** Whether no higher token has been seen. */
-  readonly accepted: boolean;
+  accepted: boolean;
   /** The highest token seen, including this one. */
-  readonly highest: bigint;
+  highest: bigint;
 }
 
 const FENCE_MAX = 0x7fff_ffff_ffff_ffffn;

@@ -41,14 +41,14 @@ export type LockTicket = Ticket;
 /** A client that holds a lock or waits for it. */
 export interface LockEntry extends OwnedEntry {
   /** When it joined, in ms since 1970; null if unknown, as for other programs. */
-  readonly since: number | null;
+  since: number | null;
 }
 
 export interface LockState {
-  readonly holder: LockEntry | null;
+  holder: LockEntry | null;
   /** Waiting clients, in order. */
-  readonly line: readonly LockEntry[];
-  readonly revision: number;
+  line: readonly LockEntry[];
+  revision: number;
 }
 
 /**

@@ -27,8 +27,8 @@ const PARTIES_MAX = 100;
 
 /** A party's entry in a round, valid as long as its session is renewed. */
 export interface RendezvousTicket {
-  readonly generation: number;
-  readonly lease: LeaseId;
+  generation: number;
+  lease: LeaseId;
 }
 
 /** A party's entry in a complete round. */

@@ -43,19 +43,19 @@ export type RwMode = "read" | "write";
 export type RwOptions = OwnedAcquireOptions;
 
 export interface RwEntry extends OwnedEntry {
-  readonly mode: RwMode;
+  mode: RwMode;
 }
 
 export interface RwState {
   /** One writer, or any number of readers. */
-  readonly holders: readonly RwEntry[];
+  holders: readonly RwEntry[];
   /** Waiting clients, in order. */
-  readonly line: readonly RwEntry[];
-  readonly revision: number;
+  line: readonly RwEntry[];
+  revision: number;
 }
 
 export interface RwTicket extends Ticket {
-  readonly mode: RwMode;
+  mode: RwMode;
 }
 
 /** A lock that is held for reading. */

@@ -52,31 +52,31 @@ const OTHER_COMPARES = 4;
 
 export interface SemaphoreOptions extends OwnedAcquireOptions {
   /** Number of permits. Default 1. */
-  readonly permits?: number | undefined;
+  permits?: number | undefined;
   /**
    * Total number of permits of the semaphore. The first client that gives it sets it; a different number is a conflict. Optional once it is
    * set.
    */
-  readonly limit?: number | undefined;
+  limit?: number | undefined;
 }
 
 export interface SemaphoreEntry extends OwnedEntry {
-  readonly permits: number;
+  permits: number;
 }
 
 export interface SemaphoreState {
   /** null: not set yet. */
-  readonly limit: number | null;
+  limit: number | null;
   /** Number of permits that a new client would get at once. */
-  readonly available: number;
-  readonly holders: readonly SemaphoreEntry[];
+  available: number;
+  holders: readonly SemaphoreEntry[];
   /** Waiting clients, in order. */
-  readonly line: readonly SemaphoreEntry[];
-  readonly revision: number;
+  line: readonly SemaphoreEntry[];
+  revision: number;
 }
 
 export interface SemaphoreTicket extends Ticket {
-  readonly permits: number;
+  permits: number;
 }
 
 /**

@@ -163,11 +163,11 @@ function moving({ key }: KeyValue, to: Bytes, value: Bytes): Operation[] {
 
 export interface RejectOptions extends CallOptions {
   /** Time before the next delivery, in ms. Default: 1 s, doubled with each delivery, up to 5 min. */
-  readonly delayMs?: number | undefined;
+  delayMs?: number | undefined;
   /** Dead-letter the message instead of redelivering it. */
-  readonly dead?: boolean | undefined;
+  dead?: boolean | undefined;
   /** Why the message failed. It is stored with a dead letter. */
-  readonly reason?: string | undefined;
+  reason?: string | undefined;
 }
 
 /**

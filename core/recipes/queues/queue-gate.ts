@@ -15,17 +15,17 @@ import { deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readO
 
 /** Condition for delivering the messages of a queue. `manual`: it is opened by setting `open`. */
 export type Gate = {
-  readonly open: boolean;
+  open: boolean;
   /** `latch`: it stays open once it has opened. `cycle`: it closes when the queue is empty. */
-  readonly mode: "latch" | "cycle";
+  mode: "latch" | "cycle";
 } & (
-  | { readonly kind: "manual" }
+  | { kind: "manual" }
   /** Opens when this many messages are visible. */
-  | { readonly kind: "size"; readonly size: number }
+  | { kind: "size"; size: number }
   /** Opens when a message with this name has been added. */
-  | { readonly kind: "has"; readonly item: string }
+  | { kind: "has"; item: string }
   /** Opens when a group has this many members. */
-  | { readonly kind: "members"; readonly group: string; readonly size: number }
+  | { kind: "members"; group: string; size: number }
 );
 
 /** `open` changes as messages come and go. `startsOpen` records that the condition was declared as open. */

@@ -11,14 +11,14 @@ const DELIVERIES_MAX = 10;
 
 export interface QueueSettings {
   /** Maximum number of messages that are not acknowledged. Further ones are rejected. null: no maximum. */
-  readonly maxLength: number | null;
+  maxLength: number | null;
   /** Deliveries without an acknowledgement until a message is dead. */
-  readonly maxDeliveries: number;
+  maxDeliveries: number;
   /**
    * `strict`: messages of higher priority always come first. `weighted`: the highest priority comes first in 1 of 2 cases, the next one in
    * 1 of 4, and so on.
    */
-  readonly fair: "strict" | "weighted";
+  fair: "strict" | "weighted";
 }
 
 const SETTINGS: QueueSettings = { maxLength: null, maxDeliveries: DELIVERIES_MAX, fair: "strict" };

@@ -12,13 +12,13 @@ import { deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readO
 const REDRIVE_PAGE = 16;
 
 export interface QueueState extends AsOf {
-  readonly visible: number;
-  readonly delayed: number;
-  readonly inFlight: number;
-  readonly dead: number;
+  visible: number;
+  delayed: number;
+  inFlight: number;
+  dead: number;
   /** When the oldest visible message was added, in ms since 1970; null if unknown. */
-  readonly oldestAtMs: number | null;
-  readonly settings: QueueSettings;
+  oldestAtMs: number | null;
+  settings: QueueSettings;
 }
 
 /** Counts the messages in each state. */
@@ -52,18 +52,18 @@ export async function queueState(context: RecipeContext, name: string, options: 
 }
 
 export interface Peeked {
-  readonly id: string;
-  readonly body: Bytes;
-  readonly deliveries: number;
-  readonly priority: number;
-  readonly reason?: string | undefined;
+  id: string;
+  body: Bytes;
+  deliveries: number;
+  priority: number;
+  reason?: string | undefined;
 }
 
 /** Reads the next messages, or the dead ones, without taking them. */
 export async function peekMessages(
   context: RecipeContext,
   name: string,
-  { dead = false, limit = 10, ...options }: ReadOptions & { readonly dead?: boolean; readonly limit?: number } = {},
+  { dead = false, limit = 10, ...options }: ReadOptions & { dead?: boolean; limit?: number } = {},
 ): Promise<Peeked[]> {
   const statePrefix = queueKey(name, dead ? "x/" : "i/");
   const ranges = [keysUnder(statePrefix), dueIn(name, "f/", context.host), dueIn(name, "d/", context.host)];
@@ -91,16 +91,16 @@ export async function peekMessages(
 /** A message that a consumer has taken and not acknowledged yet. */
 export interface InFlightMessage extends Omit<Peeked, "reason"> {
   /** Name that the consumer has given itself. */
-  readonly consumer?: string | undefined;
+  consumer?: string | undefined;
   /** When it is delivered again, in ms since 1970. */
-  readonly untilMs: number;
+  untilMs: number;
 }
 
 /** Reads the messages in flight, earliest deadline first. */
 export async function messagesInFlight(
   context: RecipeContext,
   name: string,
-  { limit = 10, ...options }: ReadOptions & { readonly limit?: number } = {},
+  { limit = 10, ...options }: ReadOptions & { limit?: number } = {},
 ): Promise<InFlightMessage[]> {
   const { end: now } = dueIn(name, "f/", context.host);
   const taken: KeyValue[] = [];
@@ -121,9 +121,9 @@ export async function messagesInFlight(
 
 export interface RedriveOptions extends CallOptions {
   /** Only the message with this ID. */
-  readonly id?: string | undefined;
+  id?: string | undefined;
   /** Returns the revision at which to select the dead messages. Default: the current one. */
-  readonly asOf?: (() => Promise<number>) | undefined;
+  asOf?: (() => Promise<number>) | undefined;
 }
 
 /** Requeues dead-lettered messages at their original positions, and resets their delivery counts. @returns their number */

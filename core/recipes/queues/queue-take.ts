@@ -42,34 +42,34 @@ const SCANS_MAX = 8;
 const LOST_MAX = 32;
 
 export interface Message {
-  readonly id: string;
-  readonly body: Bytes;
+  id: string;
+  body: Bytes;
   /** Number of deliveries, including this one. */
-  readonly deliveries: number;
-  readonly priority: number;
-  readonly group: string | null;
+  deliveries: number;
+  priority: number;
+  group: string | null;
   /** To acknowledge the message; null after `pop`, which has removed it. */
-  readonly receipt: string | null;
+  receipt: string | null;
 }
 
 export interface TakeMessagesOptions extends CallOptions {
   /** Maximum number of messages, up to 100. Default 1. */
-  readonly max?: number | undefined;
+  max?: number | undefined;
   /** Visibility timeout in ms, after which an unacknowledged message is redelivered. Default 30 s, at most 12 h. */
-  readonly visibilityMs?: number | undefined;
+  visibilityMs?: number | undefined;
   /** Name of the consumer. It is stored with the message, to help find out who is working on it. */
-  readonly consumer?: string | undefined;
+  consumer?: string | undefined;
   /** Remove the messages at once, so that none is delivered twice. A message can be lost then. */
-  readonly pop?: boolean | undefined;
+  pop?: boolean | undefined;
   /** Receipts to acknowledge first, up to 100. If one has expired, no messages are taken. */
-  readonly acknowledge?: readonly string[] | undefined;
+  acknowledge?: readonly string[] | undefined;
 }
 
 /** The messages that were taken, and when to poll again. */
 export interface TakenMessages extends AsOf {
-  readonly messages: readonly Message[];
+  messages: readonly Message[];
   /** When the next message is visible, by the store's clock; null: none is due. */
-  readonly nextAtMs: number | null;
+  nextAtMs: number | null;
 }
 
 /**

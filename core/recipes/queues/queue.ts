@@ -24,13 +24,13 @@ const BATCH_MAX = 50;
 
 export interface EnqueueOptions extends OnceOptions {
   /** Time before the delivery, in ms. Default: none. */
-  readonly delayMs?: number | undefined;
+  delayMs?: number | undefined;
   /** From 0, which is delivered first, to 9. Default 5. */
-  readonly priority?: number | undefined;
+  priority?: number | undefined;
   /** Group of the message. Messages of a group are delivered in order, one at a time. */
-  readonly group?: string | undefined;
+  group?: string | undefined;
   /** Name of the message, for a queue condition of kind `has`. */
-  readonly itemName?: string | undefined;
+  itemName?: string | undefined;
 }
 
 /**

@@ -42,28 +42,28 @@ const STOPPING: ReadonlySet<string> = new Set<ErrorCode>(["permissionDenied", "u
 
 export interface Schedule {
   /** Cron expression of 5 fields, of 6 that begin with seconds, or of AWS EventBridge. Give either this or `everyMs`. */
-  readonly cron?: string | undefined;
+  cron?: string | undefined;
   /** Interval in ms, at least 1000. */
-  readonly everyMs?: number | undefined;
+  everyMs?: number | undefined;
   /** Time zone, such as `Europe/Berlin`. Default: UTC. */
-  readonly tz?: string | undefined;
+  tz?: string | undefined;
   /** Name of the queue. */
-  readonly queue: string;
+  queue: string;
   /** Body of each message. */
-  readonly body: string;
+  body: string;
   /** How many of the runs missed during an outage to send afterwards: none, one or all. */
-  readonly catchUp: "none" | "one" | "all";
+  catchUp: "none" | "one" | "all";
 }
 
 export interface ScheduleState extends Schedule {
-  readonly name: string;
+  name: string;
   /** When the next message is due; null if not yet known. It is a time of the store's clock. */
-  readonly nextAtMs: number | null;
+  nextAtMs: number | null;
   /** Why the schedule cannot run; null if it can. */
-  readonly problem: string | null;
+  problem: string | null;
   /** User with whose permissions it runs. Missing if it was written while authentication was off. */
-  readonly by?: string | undefined;
-  readonly modRevision: number;
+  by?: string | undefined;
+  modRevision: number;
 }
 
 interface StoredSchedule extends Schedule {
@@ -167,15 +167,15 @@ export async function runSchedule(
 
 export interface FireOptions extends CallOptions {
   /** Returns a context with the author's permissions. Default: the same for all. @throws QuorateError if the schedule may not run */
-  readonly contextOf?: ((schedule: ScheduleState) => RecipeContext) | undefined;
+  contextOf?: ((schedule: ScheduleState) => RecipeContext) | undefined;
   /** Called for a schedule that may not run. It is stopped until it is written again. */
-  readonly onRefused?: ((schedule: ScheduleState, error: QuorateError) => void) | undefined;
+  onRefused?: ((schedule: ScheduleState, error: QuorateError) => void) | undefined;
   /** How overdue a run may be without counting as missed, in ms. Default 5 s. */
-  readonly toleranceMs?: number | undefined;
+  toleranceMs?: number | undefined;
   /** For how long the caller was busy with the previous call, in ms. It is added to the tolerance. */
-  readonly busyMs?: number | undefined;
+  busyMs?: number | undefined;
   /** When a new schedule was written, if known. Its first run is the next one after that. Default: now. */
-  readonly writtenAtMs?: ((schedule: ScheduleState) => number | undefined) | undefined;
+  writtenAtMs?: ((schedule: ScheduleState) => number | undefined) | undefined;
 }
 
 interface FirePass extends FireOptions {

@@ -26,25 +26,25 @@ const NOTE_CHARS_MAX = 1_000;
 const lastReport: LastSeen<number> = new WeakMap();
 
 export interface Progress {
-  readonly state: "running" | "done" | "failed";
+  state: "running" | "done" | "failed";
   /** From 0 to 100. */
-  readonly percent?: number | undefined;
+  percent?: number | undefined;
   /** Any text, up to 1000 characters. */
-  readonly note?: string | undefined;
+  note?: string | undefined;
 }
 
 export interface WorkerState extends Omit<Progress, "state"> {
-  readonly worker: string;
+  worker: string;
   /** `lost`: its lease ended before it reported `done` or `failed`. */
-  readonly state: Progress["state"] | "lost";
+  state: Progress["state"] | "lost";
 }
 
 export interface TaskState extends AsOf {
   /** The specification for the workers; null if it is not set. */
-  readonly spec: Bytes | null;
+  spec: Bytes | null;
   /** Revision of the last change of `spec`; 0: it is not set. */
-  readonly modRevision: number;
-  readonly workers: readonly WorkerState[];
+  modRevision: number;
+  workers: readonly WorkerState[];
 }
 
 /**

@@ -35,22 +35,22 @@ export const EVENTS_DEFAULT = 1_000;
 
 export interface Retention {
   /** Minimum retention of events. They are deleted after at most a little more than twice this time. */
-  readonly maxAgeMs: number;
+  maxAgeMs: number;
   /** Maximum number of events. When new ones are published, the oldest are deleted. null: no maximum. */
-  readonly maxCount: number | null;
+  maxCount: number | null;
 }
 
 export interface TopicEvent {
   /** Number of the event. */
-  readonly revision: number;
-  readonly value: Bytes;
+  revision: number;
+  value: Bytes;
 }
 
 /** What a subscription delivers. */
 export type TopicStep =
-  | ({ readonly kind: "event" } & TopicEvent)
+  | ({ kind: "event" } & TopicEvent)
   /** Events after the cursor may have been deleted before they were delivered; the remaining ones follow. */
-  | { readonly kind: "reset"; readonly revision: number };
+  | { kind: "reset"; revision: number };
 
 export type PublishOptions = OnceOptions;
 
@@ -122,7 +122,7 @@ export async function readRetention(
   context: RecipeContext,
   name: string,
   options: ReadOptions = {},
-): Promise<AsOf & { readonly retention: Retention; readonly modRevision: number }> {
+): Promise<AsOf & { retention: Retention; modRevision: number }> {
   const request = readOf(oneKey(keyOf(name, "retention")));
   const { kvs, revision } = await readKeys(context, request, options);
   const retention = kvs[0] === undefined ? { maxAgeMs: AGE_DEFAULT_MS, maxCount: null } : retentionIn(kvs[0]);
@@ -150,18 +150,18 @@ export async function setRetention(context: RecipeContext, name: string, { maxAg
 }
 
 export interface Page extends AsOf {
-  readonly events: readonly TopicEvent[];
+  events: readonly TopicEvent[];
   /** Whether there are more events after these. */
-  readonly more: boolean;
+  more: boolean;
   /** True if events after the cursor may have been deleted before this read. Otherwise left out. */
-  readonly reset?: boolean;
+  reset?: boolean;
 }
 
 /** Which events to read. */
 export interface EventsOptions extends ReadOptions {
   /** The cursor. Default 0: all retained events. */
-  readonly after?: number;
-  readonly limit?: number;
+  after?: number;
+  limit?: number;
 }
 
 /** Reads the events after a cursor, in order. Sets `reset` unless the keys prove that none is missing. */
@@ -199,13 +199,13 @@ export function mayHaveGap(result: TxnResult & AsOf, after: number): boolean {
 }
 
 interface FromOptions extends CallOptions {
-  readonly after?: number;
+  after?: number;
   /** @internal Reads a page in another way. */
-  readonly read?: (
+  read?: (
     context: RecipeContext,
     name: string,
-    options: CallOptions & { readonly after: number },
-  ) => Promise<Omit<Page, "events"> & { readonly events: Iterable<TopicEvent> }>;
+    options: CallOptions & { after: number },
+  ) => Promise<Omit<Page, "events"> & { events: Iterable<TopicEvent> }>;
 }
 
 /**
@@ -254,9 +254,9 @@ export async function* subscribe(
 
 export interface Cursor {
   /** Everything up to this event has been processed; 0: nothing. */
-  readonly after: number;
+  after: number;
   /** Revision of the cursor, for `moveCursor`. */
-  readonly modRevision: number;
+  modRevision: number;
 }
 
 /** Reads the cursor of a consumer. */

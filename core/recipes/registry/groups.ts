@@ -18,42 +18,42 @@ import type { WaitOptions } from "../locks/acquisition.ts";
 const KIND = "groups";
 
 export interface Member {
-  readonly id: string;
+  id: string;
   /** The member's own data. */
-  readonly data: unknown;
+  data: unknown;
   /** When it joined, in ms since 1970 by its own clock; null if unknown. */
-  readonly since: number | null;
+  since: number | null;
   /** Changes if the member leaves and comes back. */
-  readonly incarnation: number;
+  incarnation: number;
   /** Revision of the last change. */
-  readonly revision: number;
+  revision: number;
 }
 
 export interface GroupChange {
   /** `leave`: the member left gracefully. `fail`: its lease expired, or another client deleted its key. */
-  readonly type: RegistryChangeType;
-  readonly member: Member;
+  type: RegistryChangeType;
+  member: Member;
 }
 
 /** A group as of one revision. */
 export interface View {
-  readonly revision: number;
+  revision: number;
   /** Sorted by ID. */
-  readonly members: readonly Member[];
+  members: readonly Member[];
   /** Changes whenever a member or its data changes. */
-  readonly etag: string;
+  etag: string;
 }
 
 export interface ViewStep extends View {
   /** null: the whole group was read again. */
-  readonly changes: readonly GroupChange[] | null;
+  changes: readonly GroupChange[] | null;
 }
 
 export interface WatchGroupOptions extends FollowOptions {
   /**
    * Report a failure only if the member is gone for this time. Views are then late by as much, and do not correspond to a single revision.
    */
-  readonly stableFor?: Duration | undefined;
+  stableFor?: Duration | undefined;
 }
 
 /** The prefix of the keys of a group's members. @throws QuorateError `badField` */
@@ -180,7 +180,7 @@ export async function whenGone(
   context: RecipeContext,
   name: string,
   id: string,
-  { incarnation, ...options }: WaitOptions & { readonly incarnation?: number | undefined } = {},
+  { incarnation, ...options }: WaitOptions & { incarnation?: number | undefined } = {},
 ): Promise<View | null> {
   let expected = incarnation;
   return whenGroup(

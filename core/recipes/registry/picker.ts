@@ -14,20 +14,20 @@ export type Strategy = (typeof STRATEGIES)[number];
 
 /** A node that can be chosen. */
 export interface Candidate {
-  readonly id: string;
+  id: string;
   /** Number of calls that it can handle at once. */
-  readonly capacity: number;
+  capacity: number;
   /** Number of calls in progress, as last reported. */
-  readonly inflight: number;
-  readonly weight: number;
-  readonly zone?: string | undefined;
+  inflight: number;
+  weight: number;
+  zone?: string | undefined;
 }
 
 export interface PickOptions {
   /** Default `p2c`. */
-  readonly strategy?: Strategy | undefined;
+  strategy?: Strategy | undefined;
   /** Zone of the caller, for the strategy `zone`. */
-  readonly zone?: string | undefined;
+  zone?: string | undefined;
 }
 
 /** What this client knows about a node. */

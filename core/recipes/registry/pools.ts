@@ -18,32 +18,32 @@ const KIND = "lb";
 
 /** What a node reports about itself. */
 export interface NodeStatus {
-  readonly address?: string | undefined;
+  address?: string | undefined;
   /** Number of calls that it can handle at once. Default 1. */
-  readonly capacity?: number | undefined;
+  capacity?: number | undefined;
   /** Number of calls in progress. Default 0. */
-  readonly inflight?: number | undefined;
+  inflight?: number | undefined;
   /** CPU load, from 0 to 1. */
-  readonly cpu?: number | undefined;
-  readonly zone?: string | undefined;
+  cpu?: number | undefined;
+  zone?: string | undefined;
   /** Share of the calls, relative to other nodes. Default 1; 0: none. */
-  readonly weight?: number | undefined;
+  weight?: number | undefined;
 }
 
 export interface PoolNode extends NodeStatus {
-  readonly id: string;
-  readonly capacity: number;
-  readonly inflight: number;
-  readonly weight: number;
+  id: string;
+  capacity: number;
+  inflight: number;
+  weight: number;
   /** Revision of the last change. */
-  readonly revision: number;
+  revision: number;
 }
 
 export interface PoolState {
-  readonly nodes: readonly PoolNode[];
-  readonly revision: number;
+  nodes: readonly PoolNode[];
+  revision: number;
   /** Changes whenever a node or its report changes. */
-  readonly etag: string;
+  etag: string;
 }
 
 /** The prefix of the keys of a pool's nodes. @throws QuorateError `badField` */
@@ -74,7 +74,7 @@ export async function* watchPool(context: RecipeContext, pool: string, options: 
 
 export interface PickNodeOptions extends PickOptions, ReadOptions {
   /** For the strategy `hash`. */
-  readonly key?: string | undefined;
+  key?: string | undefined;
 }
 
 /**
@@ -88,9 +88,9 @@ export async function pickNode(context: RecipeContext, pool: string, options: Pi
 
 /** A node that was chosen for one call. */
 export interface Picked {
-  readonly node: PoolNode;
+  node: PoolNode;
   /** Call it at the end of the call, even if that failed. A failed call counts against the node. */
-  done(result: { readonly ok: boolean }): void;
+  done(result: { ok: boolean }): void;
 }
 
 /** A client-side load balancer over the nodes of a pool. */

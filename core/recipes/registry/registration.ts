@@ -25,9 +25,9 @@ export const REGISTRY_KINDS = Object.keys(TARGETS) as [RegistryKind, ...Registry
 
 /** Identifies an entry in the registry of a service, a group or a pool. */
 export interface RegistryEntryId {
-  readonly kind: RegistryKind;
-  readonly name: string;
-  readonly id: string;
+  kind: RegistryKind;
+  name: string;
+  id: string;
 }
 
 export interface RegisterOptions extends SessionOptions {

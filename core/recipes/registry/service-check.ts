@@ -23,22 +23,22 @@ import { objectIn } from "../stored.ts";
 /** How to check the health of an instance. */
 export interface ServiceCheck {
   /** `http://…` and `https://…` must respond with 2xx; `tcp://host:port` must accept a connection. */
-  readonly url: string;
+  url: string;
   /** Time between two checks, from 1 s to 1 h. Default 10 s. */
-  readonly interval?: Duration | undefined;
+  interval?: Duration | undefined;
   /** Timeout of a check, at most the interval. Default 2 s. */
-  readonly timeout?: Duration | undefined;
+  timeout?: Duration | undefined;
   /** Failures in a row until it is critical, 1 to 100. Default 3. */
-  readonly failAfter?: number | undefined;
+  failAfter?: number | undefined;
   /** Whether checks that pass renew the registration. Default: only heartbeats do. */
-  readonly renews?: boolean | undefined;
+  renews?: boolean | undefined;
 }
 
 /** Result of a check. `refused`: the server is not allowed to check this address. */
 export interface Verdict {
-  readonly status: "passing" | "critical" | "refused";
+  status: "passing" | "critical" | "refused";
   /** Reason for the status. */
-  readonly output: string;
+  output: string;
 }
 
 /** Port: sends the checks. */

@@ -37,56 +37,56 @@ export const WEIGHT_MAX = 1_000_000;
 /** What an instance reports about itself. */
 export interface ServiceInfo {
   /** Host name or IP address. */
-  readonly address: string;
-  readonly port?: number | undefined;
+  address: string;
+  port?: number | undefined;
   /** Scheme of the URL, such as `https`. */
-  readonly scheme?: string | undefined;
-  readonly zone?: string | undefined;
+  scheme?: string | undefined;
+  zone?: string | undefined;
   /** Share of the requests, relative to other instances. Default 1. */
-  readonly weight?: number | undefined;
-  readonly tags?: readonly string[] | undefined;
-  readonly version?: string | undefined;
+  weight?: number | undefined;
+  tags?: readonly string[] | undefined;
+  version?: string | undefined;
   /** Default `passing`. */
-  readonly status?: ServiceStatus | undefined;
-  readonly meta?: Readonly<Record<string, unknown>> | undefined;
+  status?: ServiceStatus | undefined;
+  meta?: Readonly<Record<string, unknown>> | undefined;
   /** How the server checks the instance. Default: it does not. Only the reported status and the lease count then. */
-  readonly check?: ServiceCheck | undefined;
+  check?: ServiceCheck | undefined;
 }
 
 export interface Instance extends ServiceInfo {
-  readonly id: string;
+  id: string;
   /** Only if it was registered by its URL. */
-  readonly url?: string | undefined;
-  readonly weight: number;
-  readonly tags: readonly string[];
+  url?: string | undefined;
+  weight: number;
+  tags: readonly string[];
   /** Also `critical` if the server's check fails. */
-  readonly status: ServiceStatus;
-  readonly meta: Readonly<Record<string, unknown>>;
+  status: ServiceStatus;
+  meta: Readonly<Record<string, unknown>>;
   /** Latest result of the server's check, if there is one. */
-  readonly checked?: Verdict | undefined;
+  checked?: Verdict | undefined;
   /** Revision of the last change. */
-  readonly revision: number;
+  revision: number;
   /** Revision at which it was registered. It changes if the instance disappears and comes back. */
-  readonly incarnation: number;
+  incarnation: number;
 }
 
 /** Selects instances that have all the given properties. */
 export interface ServiceFilter {
-  readonly status?: ServiceStatus | undefined;
-  readonly tag?: string | undefined;
-  readonly zone?: string | undefined;
+  status?: ServiceStatus | undefined;
+  tag?: string | undefined;
+  zone?: string | undefined;
 }
 
 export interface PickInstanceOptions extends ServiceFilter {
   /** Choose the same instance for the same key, as long as it exists. Default: at random, in proportion to the weights. */
-  readonly key?: string | undefined;
+  key?: string | undefined;
 }
 
 export interface ServiceList {
-  readonly instances: readonly Instance[];
-  readonly revision: number;
+  instances: readonly Instance[];
+  revision: number;
   /** Changes whenever the list does. */
-  readonly etag: string;
+  etag: string;
 }
 
 /**
@@ -94,12 +94,12 @@ export interface ServiceList {
  * filter.
  */
 export type ServiceChange =
-  | { readonly type: "up" | "changed"; readonly instance: Instance }
-  | { readonly type: "down"; readonly instance: Instance; readonly cause: "delete" | "expire" | "changed" };
+  | { type: "up" | "changed"; instance: Instance }
+  | { type: "down"; instance: Instance; cause: "delete" | "expire" | "changed" };
 
 export interface ServiceStep extends ServiceList {
   /** null: the whole list was read again. */
-  readonly changes: readonly ServiceChange[] | null;
+  changes: readonly ServiceChange[] | null;
 }
 
 /** The instances of all services that have any. */

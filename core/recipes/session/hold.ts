@@ -20,16 +20,16 @@ const LEAKED_MS = 86_400_000;
 
 /** A session's key, which is granted or still waiting. */
 export interface WaitQueueEntry {
-  readonly session: Session;
+  session: Session;
   /** Whether the session was opened only for this, and ends with it. */
-  readonly ownSession: boolean;
-  readonly key: Bytes;
+  ownSession: boolean;
+  key: Bytes;
   /** The key's create revision, which determines its position in the wait queue. */
-  readonly created: number;
+  created: number;
   /** Further keys that are deleted together with it. */
-  readonly beside: readonly Bytes[];
+  beside: readonly Bytes[];
   /** Removes the entry and revokes its lease in one request. Default: the store's method, if it has one. */
-  readonly revokeWith?: NonNullable<Store["revokeWith"]>;
+  revokeWith?: NonNullable<Store["revokeWith"]>;
 }
 
 /** Value for the `Quorate-Guard` header. */
@@ -39,13 +39,13 @@ export function guardOf(key: Bytes, created: number): string {
 
 /** Everything that another process needs to take over a hold. */
 export interface HoldJson {
-  readonly key: string;
-  readonly created: number;
+  key: string;
+  created: number;
   /** In decimal. */
-  readonly fence: string;
-  readonly lease: LeaseId;
-  readonly ttlSeconds: number;
-  readonly beside: readonly string[];
+  fence: string;
+  lease: LeaseId;
+  ttlSeconds: number;
+  beside: readonly string[];
 }
 
 /** An acquired lock, semaphore permit or leadership. */

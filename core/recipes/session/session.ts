@@ -27,17 +27,17 @@ const RETRY_MS_MAX = 1_000;
 
 export interface SessionOptions extends CallOptions {
   /** Time without a renewal until it expires, 2 s to 1 h. Default 15 s. */
-  readonly ttl?: Duration | undefined;
+  ttl?: Duration | undefined;
   /**
    * Lease ID, a decimal number. It is from 1 to 2^63 − 1. Opening a session with the same ID again continues it. Default: a random one.
    */
-  readonly id?: LeaseId | undefined;
+  id?: LeaseId | undefined;
 }
 
 /** Everything that another process needs to continue a session. */
 export interface SessionJson {
-  readonly lease: LeaseId;
-  readonly ttlSeconds: number;
+  lease: LeaseId;
+  ttlSeconds: number;
 }
 
 /** A lease that the client keeps alive. Locks and other holds can share a session, and are lost together with it. */

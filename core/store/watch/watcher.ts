@@ -23,13 +23,13 @@ export interface WatchOptions extends KeyRange {
 
 /** A change of one key. */
 export interface WatchEvent {
-  readonly type: "put" | "delete";
+  type: "put" | "delete";
   /**
    * For a delete, only key and modRevision are set, as in etcd. Shared between watchers, so an encoder can cache its output by identity.
    */
-  readonly kv: KeyValue;
+  kv: KeyValue;
   /** With `prevKv`: the previous version, unless it did not exist or is compacted. */
-  readonly prev: KeyValue | null;
+  prev: KeyValue | null;
 }
 
 /** What `take` returns. */
