@@ -5,7 +5,15 @@
 import { type QuorateError, errLeaderChanged, errNotLeader, errStopped, errTimeout, errTooManyRequests } from "../errors.ts";
 import { assert } from "../invariant.ts";
 import type { Entry, Index, Term } from "../raft/types.ts";
-import type { Alarm, Applied, Command, CommandBody, StoreCommand, Outcome } from "../store/command.ts";
+import {
+  type Alarm,
+  type Applied,
+  type Command,
+  type CommandBody,
+  type StoreCommand,
+  type Outcome,
+  isLeaderCommand,
+} from "../store/command.ts";
 import { decodeCommand, encodeCommand } from "../store/command-codec.ts";
 import { isLong, hasLazyList, listsOf, mayBeLong, prepareAll } from "../store/long-result.ts";
 import type { QueueMeter } from "../flow/queue-meter.ts";
@@ -296,10 +304,3 @@ const unwrap = (body: CommandBody): StoreCommand => (body.kind === "namespace" ?
 
 /** Whether the store retains strings of a command without copying them. Keys are copied: see `standalone`. */
 const retainsStrings = ({ kind }: StoreCommand): boolean => kind === "auth" || kind === "v2";
-
-/** Whether a command comes from the leader itself and is only valid in its term. */
-function isLeaderCommand(body: StoreCommand): boolean {
-  const { kind } = body;
-  if (kind === "leaseRevoke") return body.term !== 0;
-  return kind === "leaseCheckpoint" || kind === "hashMark" || kind === "hashVerify" || kind === "rules";
-}

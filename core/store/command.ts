@@ -202,6 +202,13 @@ export type Command = CommandBody & {
 /** A command for one store, as it is applied there. */
 export type OwnCommand = Exclude<Command, { readonly kind: "namespace" }>;
 
+/** Whether a command comes from the leader itself. It needs no permission, and is only valid in the leader's term. */
+export function isLeaderCommand(command: CommandBody): boolean {
+  const { kind } = command;
+  if (kind === "leaseRevoke") return command.term !== 0;
+  return kind === "leaseCheckpoint" || kind === "hashMark" || kind === "hashVerify" || kind === "rules";
+}
+
 /** Unwraps a namespace command, retaining its time and attributes. */
 export function commandWithin({
   kind: _,

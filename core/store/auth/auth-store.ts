@@ -24,7 +24,7 @@ import {
 } from "../../errors.ts";
 import { firstIndex } from "../../first-index.ts";
 import { assert, verify } from "../../invariant.ts";
-import type { CommandBody, KeyRange, TxnRequest } from "../command.ts";
+import { type CommandBody, type KeyRange, type TxnRequest, isLeaderCommand } from "../command.ts";
 import { isInRange } from "../mvcc/key-range.ts";
 import type { AuthChange, CommandAuth, TokenKey } from "./auth-change.ts";
 import { grantBytes, namedBytes, permissionBytes, roleBytes, userBytes } from "./auth-size.ts";
@@ -322,7 +322,7 @@ export class AuthStore implements AuthView {
    * @throws QuorateError authOldRevision, userEmpty, permissionDenied
    */
   checkCommand(command: CommandBody, auth: CommandAuth | undefined, keysOf: KeysOf): void {
-    if (!this.#enabled || isInternal(command)) return;
+    if (!this.#enabled || isLeaderCommand(command)) return;
     const user = auth?.user ?? "";
     if (auth !== undefined && user !== "" && auth.revision < this.#revision) throw errAuthOldRevision();
     if (command.kind !== "auth") {
@@ -405,13 +405,6 @@ function positionOf({ permissions }: Role, { key, end }: KeyRange): { readonly a
   let at = firstIndex(permissions.length, (one) => permissions[one]!.key < key);
   for (; permissions[at]?.key === key; at++) if (permissions[at]!.end === end) return { at, isTaken: true };
   return { at, isTaken: false };
-}
-
-/** Whether the cluster itself, and not a client, has sent this command. */
-function isInternal(command: CommandBody): boolean {
-  const { kind } = command;
-  if (kind === "leaseRevoke") return command.term !== 0;
-  return kind === "leaseCheckpoint" || kind === "hashMark" || kind === "hashVerify" || kind === "rules";
 }
 
 function isSorted(names: readonly string[]): boolean {
