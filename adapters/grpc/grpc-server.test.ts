@@ -75,7 +75,7 @@ const clients: GrpcClient[] = [];
 
 async function start(options: Partial<GrpcServerOptions> = {}): Promise<void> {
   member = new WaveringMember();
-  v3 = localV3(member);
+  v3 = localV3(member, { pause: () => nextIteration() }); // as on a real member, responses are written between two reads
   bugs = [];
   others = [];
   grpc = new GrpcServer({
@@ -633,6 +633,8 @@ describe("a connection", () => {
       reads++;
       return openRange(request);
     };
+    // The worst case: all calls start within one time slice, before any response is written.
+    vi.spyOn(performance, "now").mockReturnValue(performance.now());
     const range = grpcFrame(Buffer.from(rangeOf("big"), "latin1"));
     const ids = Array.from({ length: 100 }, (_, n) => 2 * n + 1);
     connection.send(...ids.map((id) => callFrames(id, KV_RANGE, range)));
