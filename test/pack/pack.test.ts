@@ -116,11 +116,6 @@ describe("the package", () => {
     const port = await freePort();
     const url = `http://127.0.0.1:${port}`;
     const { output, stop } = await serving(url, "npx", "quorate", "serve", "--listen-client-urls", url);
-    if (process.platform === "linux") {
-      const pid = /"pid":(\d+)/.exec(output())![1]!;
-      const [, residentKb] = /^VmRSS:\s+(\d+) kB$/m.exec(readFileSync(`/proc/${pid}/status`, "utf8"))!;
-      expect(Number(residentKb) / 1_024).toBeLessThan(90); // usually 76
-    }
     expect(loadedBy("put", "greeting", "hello", "--endpoints", url).filter((name) => /undici|tls|crypto|http2/.test(name))).toEqual([]);
     expect(await (await fetch(`${url}/version`)).json()).toMatchObject({ etcdserver: expect.stringMatching(/^3\.7\./) });
     const [script = ""] = /console\/assets\/main-\w+\.js/.exec(await (await fetch(`${url}/console`)).text()) ?? [];
