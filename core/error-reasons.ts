@@ -42,6 +42,7 @@ export type ErrorReason =
   | "keyAbsent"
   | "keyNotFound"
   | "keyReused"
+  | "requestRepeated"
   | "leaderChanged"
   | "leaderTransferTimeout"
   | "learnerNotReady"

@@ -239,6 +239,8 @@ export function errResultNotKept(revision: number): QuorateError {
 }
 
 export const errKeyReused = make("invalidArgument", "keyReused", "this idempotency key was already used for a different request");
+/** Another delivery of the request has taken effect. The API responds with the recorded reply, so no client gets this error. */
+export const errRequestRepeated = make("aborted", "requestRepeated", "this request was already carried out");
 
 // ---- cluster
 export const errNoLeader = make("unavailable", "noLeader", "etcdserver: no leader");

@@ -25,6 +25,7 @@ const TABLES = [
   `CREATE TABLE IF NOT EXISTS revisions (revision INTEGER NOT NULL, piece INTEGER NOT NULL, time INTEGER NOT NULL, freed INTEGER NOT NULL,
      body BLOB NOT NULL, PRIMARY KEY (revision, piece)) WITHOUT ROWID`,
   // `place`: position in grant order. `ttl` is in seconds, `remaining` in milliseconds. `path` and `expires` describe a v2 TTL.
+  // An implicit lease has `expires` 0 and no path.
   `CREATE TABLE IF NOT EXISTS leases (id TEXT NOT NULL PRIMARY KEY, place INTEGER NOT NULL, ttl INTEGER NOT NULL, remaining INTEGER,
      path BLOB, expires INTEGER) WITHOUT ROWID`,
   `CREATE TABLE IF NOT EXISTS lease_keys (lease TEXT NOT NULL, key BLOB NOT NULL, PRIMARY KEY (lease, key)) WITHOUT ROWID`,

@@ -26,6 +26,7 @@ function leaseOf({ id, ttl, remaining, path, expires }: Record<string, SqlValue>
     ttlSeconds: Number(ttl),
     remainingMs: remaining === null ? null : Number(remaining),
     v2: path === null ? null : { path: bytesOf(path), expiresAt: Number(expires) },
+    ...(path === null && expires !== null && { isImplicit: true }),
   };
 }
 
@@ -71,18 +72,18 @@ export class SqlLeaseTable implements LeaseTable {
     return this.#sql.exec(`SELECT ${COLUMNS} FROM leases ORDER BY place`).toArray().map(leaseOf);
   }
 
-  grant(id: LeaseId, ttlSeconds: number, v2: V2Expiry | null): Lease {
+  grant(id: LeaseId, ttlSeconds: number, v2: V2Expiry | null, isImplicit = false): Lease {
     if (id === NO_LEASE) throw errLeaseNotFound();
     if (ttlSeconds > LEASE_TTL_SECONDS_MAX) throw errLeaseTtlTooLarge();
     if (this.get(id) !== undefined) throw errLeaseExists();
-    const lease: Lease = { id, ttlSeconds, remainingMs: null, v2 };
+    const lease: Lease = { id, ttlSeconds, remainingMs: null, v2, ...(isImplicit && { isImplicit }) };
     this.#insert(lease);
     this.#listener?.granted(id, ttlSeconds);
     return lease;
   }
 
   #insert(lease: Lease): void {
-    const { id, ttlSeconds, remainingMs, v2 } = lease;
+    const { id, ttlSeconds, remainingMs, v2, isImplicit } = lease;
     this.#sql.exec(
       "INSERT INTO leases (id, place, ttl, remaining, path, expires) VALUES (?, ?, ?, ?, ?, ?)",
       id,
@@ -90,7 +91,7 @@ export class SqlLeaseTable implements LeaseTable {
       ttlSeconds,
       remainingMs,
       v2 === null ? null : blob(v2.path),
-      v2 === null ? null : v2.expiresAt,
+      isImplicit === true ? 0 : (v2?.expiresAt ?? null),
     );
     this.#count++;
     this.#hash = (this.#hash + leaseHash(lease)) >>> 0;

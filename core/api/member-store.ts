@@ -96,6 +96,14 @@ export class MemberStore implements Store {
     return this.#options.maxTxnOps;
   }
 
+  get hasTxnExtras(): boolean {
+    return this.#member.store.hasTxnExtras === true;
+  }
+
+  get minLeaseTtlSeconds(): number {
+    return this.#options.minLeaseTtlSeconds;
+  }
+
   async range(
     request: RangeRequest,
     { signal, serializable = false, minRevision = 0, bytesMax, requester }: MemberReadOptions = {},

@@ -9,7 +9,7 @@
 // is never called.
 /// <reference lib="esnext.disposable" preserve="true" />
 import type { Bytes } from "../bytes/bytes.ts";
-import type { KeyRange, LeaseId, RangeRequest, RangeResult, TxnRequest, TxnResult } from "../store/command.ts";
+import type { KeyRange, LeaseId, RangeRequest, RangeResult, RequestRecord, TxnRequest, TxnResult } from "../store/command.ts";
 import type { WatchEvent } from "../store/watch/watcher.ts";
 
 /** Revision of the store as of which a response is correct. */
@@ -60,6 +60,10 @@ export interface WatchBatch {
 export interface Store {
   /** Maximum number of operations, and of comparisons, in a transaction. Default: 128, as in etcd. */
   opsMax?: number;
+  /** @internal Whether a transaction may have `extras`. Only a member's own store can, once its upgrade is complete. */
+  readonly hasTxnExtras?: boolean;
+  /** @internal The shortest TTL with which `extras` may grant a lease. */
+  readonly minLeaseTtlSeconds?: number;
   /** @throws QuorateError `compacted`, `futureRevision`, `noLeader` */
   range(request: RangeRequest, options?: ReadOptions): Promise<RangeResult & AsOf>;
   /** Runs a transaction. Puts, deletes and appends are transactions too. @throws QuorateError `leaseNotFound`, `noSpace`, `tooManyOps` … */
@@ -114,8 +118,21 @@ export interface Host {
   endsWork?: boolean;
 }
 
+/**
+ * @internal Lets the transaction that carries out an API request also record it, so that the request takes effect once and costs one log
+ * entry. If another delivery was first, the transaction throws `requestRepeated`. Let that error pass: the API then replays the reply.
+ */
+export interface RequestRecorder {
+  /** The record for the transaction, see `recordOps`. @param note passed to the operation's `replay`; as JSON, it must stay below 60,000 characters */
+  record(note: Bytes): RequestRecord;
+  /** Call before a long wait, so that other deliveries wait for this one's reply. Costs a log entry. @throws QuorateError requestRepeated */
+  claim(): Promise<void>;
+}
+
 /** The store and the host that a recipe uses. A `Client` is one. */
 export interface RecipeContext {
   store: Store;
   host: Host;
+  /** @internal Set while an operation that declares `replay` handles a request with an idempotency key. */
+  recorder?: RequestRecorder | undefined;
 }

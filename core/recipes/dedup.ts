@@ -12,7 +12,7 @@ import type { Compare, KeyValue, LeaseId, Operation } from "../store/command.ts"
 import type { RecipeContext } from "./client-port.ts";
 import { prefixOf } from "./names.ts";
 import { REQUEST_ID_PREFIX } from "./request-id.ts";
-import { createdAt, oneKey, putOp, rangeOp } from "./requests.ts";
+import { createdAt, oneKey, putOp, rangeOp, recordOps } from "./requests.ts";
 import { type SharedLease, withSharedLease } from "./session/shared-lease.ts";
 
 /** Prefix of all dedup records. */
@@ -49,10 +49,11 @@ export interface DedupRequest {
   readonly signal?: AbortSignal | undefined;
 }
 
-const NO_DEDUP: DedupParts = { compare: [], record: () => [], reads: [], recorded: () => undefined };
+const NO_DEDUP: Omit<DedupParts, "record"> = { compare: [], reads: [], recorded: () => undefined };
 
 /**
- * Calls `operation` with the parts to add to its transaction. Without an `Idempotency-Key` they are empty.
+ * Calls `operation` with the parts to add to its transaction. Without an `Idempotency-Key` they are empty, except for the record
+ * of a request ID (`RequestRecorder`).
  * @throws QuorateError `badField`; `keyReused`; what `operation` throws
  */
 export async function once<T>(
@@ -60,7 +61,7 @@ export async function once<T>(
   { kind, name, key, request, signal }: DedupRequest,
   operation: (parts: DedupParts) => Promise<T>,
 ): Promise<T> {
-  if (key === undefined) return operation(NO_DEDUP);
+  if (key === undefined) return operation({ ...NO_DEDUP, record: (result) => recordOps(context, result) });
   if (key.length < 1 || key.length > KEY_CHARS_MAX) {
     throw errBadField("idempotency-key", `idempotency-key: must have 1 to ${KEY_CHARS_MAX} characters; it has ${key.length}`);
   }

@@ -8,9 +8,11 @@ import type {
   LeaseId,
   Operation,
   RangeRequest,
+  TxnExtras,
   TxnRequest,
   TxnResult,
 } from "../store/command.ts";
+import type { RecipeContext } from "./client-port.ts";
 
 const NO_LEASE: LeaseId = "0";
 
@@ -56,6 +58,16 @@ export function appendOp(prefix: Bytes, suffix: Bytes, value: Bytes, lease: Leas
 
 export function deleteOp(range: KeyRange): Operation {
   return { op: "delete", ...range, prevKv: false };
+}
+
+/** @internal An operation that grants or revokes leases, or records requests, if its branch runs. Needs `Store.hasTxnExtras`. */
+export function extrasOp(extras: TxnExtras): Operation {
+  return { op: "txn", compare: [], success: [], failure: [], extras };
+}
+
+/** @internal What to append to the writes that carry out the current API request: see `RequestRecorder`. Empty without a recorder. */
+export function recordOps({ recorder }: Pick<RecipeContext, "recorder">, note: Bytes = EMPTY): Operation[] {
+  return recorder === undefined ? [] : [extrasOp({ records: [recorder.record(note)] })];
 }
 
 /** Compares for equality. For a range of several keys, it holds if it holds for each existing key. */

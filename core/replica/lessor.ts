@@ -8,6 +8,7 @@ import { errLeaseNotFound, errTooManyLeases, isQuorateError } from "../errors.ts
 import type { Term } from "../raft/types.ts";
 import type { CommandBody, LeaseId, StoreCommand } from "../store/command.ts";
 import { isSharedLease, unsharedLeaseId } from "../store/lease/shared-lease-ids.ts";
+import { extrasIn } from "../store/txn-extras.ts";
 import type { LeaseTable, Lease } from "../store/state-storage-port.ts";
 import type { V2TreeView } from "../store/v2-tree/v2-tree-view.ts";
 import type { Clock } from "./clock-port.ts";
@@ -153,6 +154,7 @@ export class Lessor {
 
   #needsLease(command: StoreCommand): boolean {
     if (command.kind === "leaseGrant") return true;
+    if (command.kind === "txn") return extrasIn(command).some(({ grants }) => grants !== undefined);
     if (command.kind !== "v2" || command.method === "delete" || command.ttlSeconds === null) return false;
     const { expiresAt = null } = this.#options.v2.node(command.path) ?? {};
     return command.method === "post" || expiresAt === null; // otherwise the new TTL replaces the old one

@@ -70,5 +70,5 @@ export function mayGrow(command: CommandBody): boolean {
 function txnMayGrow(request: TxnRequest): boolean {
   const adds = (operation: TxnRequest["success"][number]): boolean =>
     operation.op === "put" || operation.op === "append" || (operation.op === "txn" && txnMayGrow(operation));
-  return request.success.some(adds) || request.failure.some(adds);
+  return request.extras?.grants !== undefined || request.success.some(adds) || request.failure.some(adds);
 }

@@ -25,12 +25,14 @@ import {
   type Operation,
   type PutRequest,
   type RangeRequest,
+  type TxnExtras,
   type TxnRequest,
   commandWithin,
 } from "./command.ts";
 import { AUTHOR_BYTES_MAX } from "./author.ts";
 import { numberOf } from "./numbered-names.ts";
 import { LATEST_STATE_VERSION } from "./state-machine-version.ts";
+import { EXTRAS_FIELDS, readExtras, writeExtras } from "./extras-codec.ts";
 import { isSameContent } from "./same-content.ts";
 import type { AuthChange } from "./auth/auth-change.ts";
 import type { V2Command } from "./v2-tree/v2-command.ts";
@@ -78,6 +80,8 @@ const KINDS = [
 ] as const;
 const REQUEST_ACTIONS = ["claim", "record", "release", "refuse"] as const;
 const OPERATIONS = ["range", "put", "append", "delete", "txn"] as const;
+/** The number of an operation that stands for the extras of a transaction, at the end of its `success`. */
+const EXTRAS = 5;
 const SORT_TARGETS = ["key", "version", "create", "mod", "value"] as const;
 const SORT_ORDERS = ["none", "ascend", "descend"] as const;
 const COMPARE_TARGETS = ["version", "create", "mod", "value", "lease"] as const;
@@ -90,6 +94,7 @@ const IGNORE_VALUE = 2;
 const IGNORE_LEASE = 4;
 const KEYS_ONLY = 1;
 const COUNT_ONLY = 2;
+const SKIP_COUNT = 4;
 const DIR = 1;
 const RECURSIVE = 2;
 const REFRESH = 4;
@@ -296,7 +301,7 @@ function writeRange(writer: MsgpackWriter, range: RangeRequest): void {
   writer.number(range.limit);
   writer.number(numberOf(SORT_TARGETS, range.sortTarget));
   writer.number(numberOf(SORT_ORDERS, range.sortOrder));
-  writer.number((range.keysOnly ? KEYS_ONLY : 0) | (range.countOnly ? COUNT_ONLY : 0));
+  writer.number((range.keysOnly ? KEYS_ONLY : 0) | (range.countOnly ? COUNT_ONLY : 0) | (range.skipCount === true ? SKIP_COUNT : 0));
   writer.number(range.minModRevision);
   writer.number(range.maxModRevision);
   writer.number(range.minCreateRevision);
@@ -307,8 +312,13 @@ function writeTxn(writer: MsgpackWriter, txn: TxnRequest, depth: number, typed: 
   assert(depth <= DEPTH_MAX, () => `no member could read a transaction that is nested ${depth} times`);
   writer.array(txn.compare.length);
   for (const compare of txn.compare) writeCompare(writer, compare);
-  writer.array(txn.success.length);
+  writer.array(txn.success.length + (txn.extras === undefined ? 0 : 1));
   for (const operation of txn.success) writeOperation(writer, operation, depth, typed);
+  if (txn.extras !== undefined) {
+    writer.array(1 + EXTRAS_FIELDS);
+    writer.number(EXTRAS);
+    writeExtras(writer, txn.extras);
+  }
   writer.array(txn.failure.length);
   for (const operation of txn.failure) writeOperation(writer, operation, depth, typed);
 }
@@ -540,6 +550,7 @@ function readRange(reader: MsgpackReader): RangeRequest {
     maxModRevision: reader.number(),
     minCreateRevision: reader.number(),
     maxCreateRevision: reader.number(),
+    ...((flags & SKIP_COUNT) !== 0 && { skipCount: true }),
   };
 }
 
@@ -548,10 +559,15 @@ function readTxn(reader: MsgpackReader, depth: number, typed: boolean): TxnReque
   const compare: Compare[] = [];
   for (let left = reader.array(); left > 0; left--) compare.push(readCompare(reader));
   const success: Operation[] = [];
-  for (let left = reader.array(); left > 0; left--) success.push(readOperation(reader, depth, typed));
+  let extras: TxnExtras | undefined;
+  for (let left = reader.array(); left > 0; left--) {
+    const [fields, number] = [reader.array(), reader.number()];
+    if (number === EXTRAS && left === 1 && fields === 1 + EXTRAS_FIELDS) extras = readExtras(reader);
+    else success.push(readOperation(reader, fields, number, depth, typed));
+  }
   const failure: Operation[] = [];
-  for (let left = reader.array(); left > 0; left--) failure.push(readOperation(reader, depth, typed));
-  return { compare, success, failure };
+  for (let left = reader.array(); left > 0; left--) failure.push(readOperation(reader, reader.array(), reader.number(), depth, typed));
+  return extras === undefined ? { compare, success, failure } : { compare, success, failure, extras };
 }
 
 function readCompare(reader: MsgpackReader): Compare {
@@ -564,9 +580,9 @@ function readCompare(reader: MsgpackReader): Compare {
   return { key, end, target, operator, value };
 }
 
-function readOperation(reader: MsgpackReader, depth: number, typed: boolean): Operation {
-  const fields = reader.array();
-  const op = nameOf(OPERATIONS, reader.number(), "operation");
+/** @param fields the length of the operation's array, and `number` its first element, which the caller has read */
+function readOperation(reader: MsgpackReader, fields: number, number: number, depth: number, typed: boolean): Operation {
+  const op = nameOf(OPERATIONS, number, "operation");
   if (fields !== 1 + operationFields(op, typed)) throw errMalformed(`the operation ${op} has ${fields} fields`);
   switch (op) {
     case "range":

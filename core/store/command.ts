@@ -55,6 +55,8 @@ export interface RangeRequest extends KeyRange {
   maxModRevision: number;
   minCreateRevision: number;
   maxCreateRevision: number;
+  /** @internal The caller does not use `count`, so a store that would have to scan the range for it may return any number. */
+  skipCount?: boolean;
 }
 
 /** The keys found by a `RangeRequest`. */
@@ -118,6 +120,35 @@ export interface TxnRequest {
   compare: readonly Compare[];
   success: readonly Operation[];
   failure: readonly Operation[];
+  /** @internal Take effect together with `success`. Only for a store with `hasTxnExtras`: no wire format of clients has them. */
+  extras?: TxnExtras | undefined;
+}
+
+/** @internal What a transaction changes besides keys. Since state-machine version 7, see txn-extras.ts. */
+export interface TxnExtras {
+  /** Granted before the operations. If one exists, the transaction is refused with `leaseExists`, whatever its comparisons. */
+  readonly grants?: readonly LeaseGrant[];
+  /** Revoked after the operations, in the same revision. Missing leases are ignored. */
+  readonly revokes?: readonly LeaseId[];
+  /** Stored with the revision. If one exists, the transaction is refused with `requestRepeated`, whatever its comparisons. */
+  readonly records?: readonly RequestRecord[];
+}
+
+/** @internal A lease that a transaction grants. */
+export interface LeaseGrant {
+  readonly id: LeaseId;
+  readonly ttlSeconds: number;
+  /** See `Lease.isImplicit`. */
+  readonly isImplicit?: true;
+}
+
+/** @internal Marks an API request as finished, see request-records.ts. */
+export interface RequestRecord {
+  readonly session: CommandSession;
+  /** What a repeat of the request needs for its reply. */
+  readonly text: Bytes;
+  /** Set if the proposer has claimed the session. The claim is then replaced. */
+  readonly replaces?: true;
 }
 
 export type Operation =

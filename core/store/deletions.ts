@@ -2,6 +2,7 @@
 import { type Bytes, EMPTY, prefixEnd } from "../bytes/bytes.ts";
 import type { CommandBody, KeyRange, Operation, TxnRequest } from "./command.ts";
 import type { TransactionContext } from "./mvcc/transaction.ts";
+import { revokedBy } from "./txn-extras.ts";
 import { directoryKey } from "./v2-tree/v2-path.ts";
 
 /** Cost of deleting one key, in keys scanned. */
@@ -30,7 +31,7 @@ export function deletionsOf(command: CommandBody, { store, leases }: Transaction
     operations.reduce((keys, one) => keys + (one.op === "delete" ? inRange(one) : one.op === "txn" ? inTxn(one) : 0), 0);
   const inTxn = ({ success, failure }: TxnRequest): number => Math.max(inBranch(success), inBranch(failure));
   if (command.kind === "delete") return inRange(command);
-  if (command.kind === "txn") return inTxn(command);
+  if (command.kind === "txn") return revokedBy(command).reduce((keys, id) => keys + leases.keyCount(id), inTxn(command));
   if (command.kind === "v2") return command.method === "delete" && command.recursive ? inRange(below(directoryKey(command.path))) : 0;
   if (command.kind !== "leaseRevoke") return 0;
   // A directory of v2 expires with all that is in it.

@@ -124,5 +124,5 @@ function hashLease(hash: number, lease: Lease): number {
   h = hashNumber(h, lease.ttlSeconds);
   h = hashNumber(h, lease.remainingMs ?? -1);
   if (lease.v2 !== null) h = hashNumber(hashBytes(h, lease.v2.path), lease.v2.expiresAt);
-  return h;
+  return lease.isImplicit === true ? hashNumber(h, 1) : h;
 }

@@ -1,13 +1,25 @@
 /**
  * Records of API requests that take several commands, kept in the session table. The member that gets a request claims its session, carries
- * it out, and records the reply, which a second delivery then gets: see core/api/v1/idempotency/repeated-requests.ts.
+ * it out, and records the reply, which a second delivery then gets: see core/api/v1/idempotency/repeated-requests.ts. A request that needs
+ * only one transaction stores its record with that transaction instead (txn-extras.ts).
  *
  * Members may differ in which results they still have. What a command changes therefore depends only on whether its session exists.
  */
 import { errNoSpace, errTooManyLeases } from "../errors.ts";
 import { unreachable } from "../invariant.ts";
-import type { RequestCommand, RequestResult, CommandSession, Outcome } from "./command.ts";
+import type { RequestCommand, RequestRecord, RequestResult, CommandSession, Outcome } from "./command.ts";
 import type { SessionTable } from "./state-storage-port.ts";
+
+interface StorePosition {
+  readonly revision: number;
+  readonly clockMs: number;
+}
+
+/** Stores the record of a transaction that has just been committed. */
+export function keepRecord({ session, text, replaces }: RequestRecord, sessions: SessionTable, { revision, clockMs }: StorePosition): void {
+  if (replaces === true) sessions.delete(session.client);
+  sessions.keep(session, { ok: true, revision, result: { op: "request", state: "finished", text } }, clockMs, true);
+}
 
 /**
  * Applies a command of the kind `request`.
@@ -18,7 +30,7 @@ export function applyRequest(
   { action, text }: RequestCommand,
   session: CommandSession,
   sessions: SessionTable,
-  { revision, clockMs }: { readonly revision: number; readonly clockMs: number },
+  { revision, clockMs }: StorePosition,
 ): Outcome {
   const outcomeIn = (state: RequestResult["state"]): Outcome => ({ ok: true, revision, result: { op: "request", state, text } });
   const keep = (outcome: Outcome): Outcome => {

@@ -16,10 +16,10 @@ export const FIRST_STATE_VERSION = 1;
 export const SPACE_FREEING_STATE_VERSION = 2;
 
 /** The newest version that this build supports. */
-export const LATEST_STATE_VERSION = 6;
+export const LATEST_STATE_VERSION = 7;
 
 /** The newest version that takes effect after every upgrade. */
-export const GENERAL_STATE_VERSION = 6;
+export const GENERAL_STATE_VERSION = 7;
 
 /** Adds commands for namespaces. Where namespaces are served, it takes effect without the hold time. */
 export const NAMESPACE_STATE_VERSION = 3;
@@ -35,3 +35,6 @@ export const REQUEST_STATE_VERSION = 6;
 
 /** Snapshots retain the deletions of the compacted revision. */
 export const COMPACTED_DELETE_STATE_VERSION = 6;
+
+/** Transactions can grant and revoke leases and record requests (txn-extras.ts), and leases can be implicit. */
+export const TXN_EXTRAS_STATE_VERSION = 7;

@@ -21,6 +21,8 @@ import {
   type LeaseId,
   type OwnCommand,
   type Result,
+  type TxnRequest,
+  type TxnResult,
   commandWithin,
   type Outcome,
 } from "./command.ts";
@@ -28,13 +30,15 @@ import { WholeCheck, checkRevision, checkWritable, writableBy } from "./invarian
 import { fewKeysOf, writeAccessOf } from "./lease/lease-keys.ts";
 import { isSharedLease } from "./lease/shared-lease-ids.ts";
 import { isSpaceFreeing } from "./mvcc/space-freeing.ts";
-import { executeAppend, executeDelete, executePut, executeTxn } from "./mvcc/transaction.ts";
-import { applyRequest } from "./request-records.ts";
+import { executeAppend, executeDelete, executePlan, executePut, executeTxn, planTxn, selectedExtras } from "./mvcc/transaction.ts";
+import { applyRequest, keepRecord } from "./request-records.ts";
+import { LeaseChanges, checkExtras, extrasIn } from "./txn-extras.ts";
 import {
   AUTHOR_STATE_VERSION,
   NAMESPACE_STATE_VERSION,
   SPACE_FREEING_STATE_VERSION,
   REQUEST_STATE_VERSION,
+  TXN_EXTRAS_STATE_VERSION,
 } from "./state-machine-version.ts";
 import { readSnapshot } from "./snapshot/snapshot-reader.ts";
 import type { SnapshotHeader, SnapshotPosition } from "./snapshot/snapshot.ts";
@@ -202,6 +206,7 @@ export class StateMachine extends StoreReader {
       this.state.alarms.refuse(command, (one) => this.state.rules >= SPACE_FREEING_STATE_VERSION && this.isSpaceFreeing(one));
       this.#checkAuth(command);
       const result = this.#execute(command, entry);
+      this.state.keys.removeUnusedLeases();
       assert(!this.state.versions.hasPending, () => `the command ${command.kind} left uncommitted writes`);
       return { ok: true, revision: this.state.versions.revision, result };
     } catch (error) {
@@ -238,7 +243,7 @@ export class StateMachine extends StoreReader {
       case "delete":
         return this.#committed(executeDelete(command, this.state.context));
       case "txn":
-        return this.#committed(executeTxn(command, this.state.context));
+        return this.#executeTxn(command);
       case "compact":
         this.state.versions.compact(command.revision);
         this.state.hub.compacted(command.revision);
@@ -278,6 +283,21 @@ export class StateMachine extends StoreReader {
       default:
         return unreachable(command);
     }
+  }
+
+  #executeTxn(request: TxnRequest): TxnResult {
+    const { context, leases, sessions, versions } = this.state;
+    const all = extrasIn(request);
+    if (all.length === 0) return this.#committed(executeTxn(request, context));
+    if (!this.hasTxnExtras) throw errUnsupported(`leases and records in a transaction need rules ${TXN_EXTRAS_STATE_VERSION}`);
+    checkExtras(all, leases, sessions);
+    const plan = planTxn(request, versions);
+    const selected = selectedExtras(plan);
+    const result = this.#committed(executePlan(plan, context, new LeaseChanges(selected)));
+    const records = selected.flatMap((extras) => extras.records ?? []);
+    for (const record of records) keepRecord(record, sessions, this);
+    if (records.length > 0) this.state.fitResults();
+    return result;
   }
 
   #committed<R extends Result>(result: R): R {
@@ -325,7 +345,8 @@ export class StateMachine extends StoreReader {
   isSpaceFreeing(command: CommandBody): boolean {
     // Deleting a configuration value writes a deletion record, whose shared lease may have to be granted first. There are few such leases.
     if (command.kind === "leaseGrant") return isSharedLease(command.id);
-    return command.kind === "txn" && isSpaceFreeing(command, this.state.versions);
+    if (command.kind !== "txn" || extrasIn(command).some(({ grants }) => grants !== undefined)) return false;
+    return isSpaceFreeing(command, this.state.versions);
   }
 
   // ---- maintenance

@@ -48,6 +48,8 @@ export interface Lease {
   readonly remainingMs: number | null;
   /** null for an ordinary lease. */
   readonly v2: V2Expiry | null;
+  /** Whether it was created for the TTL of a key. It is then removed by the command that detaches its last key. */
+  readonly isImplicit?: boolean;
 }
 
 /** Called after every change, to maintain the leader's deadlines. Must not modify the table. */
@@ -77,7 +79,7 @@ export interface LeaseTable {
   /** A new array of all leases, in the order in which they were granted. None of them ever changes. */
   all(): Lease[];
   /** Adds a lease. @throws QuorateError leaseNotFound (for id "0"), leaseTtlTooLarge, leaseExists, in this order, as in etcd */
-  grant(id: LeaseId, ttlSeconds: number, v2: V2Expiry | null): Lease;
+  grant(id: LeaseId, ttlSeconds: number, v2: V2Expiry | null, isImplicit?: boolean): Lease;
   /** Returns an id that no lease has. Deterministic: it depends only on the state and the seed. @param seed the store's open revision */
   unusedId(seed: number): LeaseId;
   /** Removes a lease. The caller must delete the attached keys first. @throws QuorateError leaseNotFound */
@@ -94,12 +96,14 @@ export interface LeaseTable {
   detachAll(id: LeaseId): Bytes[];
   /**
    * Detaches the keys of some ranges from any lease. Returns immediately, but `sweepStep` must then scan all leases. Tables in which that
-   * is too slow omit this method and the next two.
+   * is too slow omit this method and the next three.
    */
   detachRanges?(ranges: readonly KeyRange[]): void;
   /** The same for a directory of v2. TTLs of v2 that lose their last key are removed, except the one with this id. */
   detachNodes?(nodes: RangeUnion, except: LeaseId | null): void;
-  /** Frees the memory that these two leave behind. @param budget number of leases and keys to scan @returns whether nothing is left */
+  /** Removes the implicit leases that these two have left without keys. */
+  removeUnusedImplicit?(): void;
+  /** Frees the memory that these three leave behind. @param budget number of leases and keys to scan @returns whether nothing is left */
   sweepStep?(budget: number): boolean;
   /** A new array of the attached keys, in byte order. Empty if there is no such lease. @param isSorted false if any order will do */
   keys(id: LeaseId, isSorted?: boolean): Bytes[];

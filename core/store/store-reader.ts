@@ -10,7 +10,7 @@ import type { FrozenVersions } from "./mvcc/frozen-versions.ts";
 import type { ReadBudget } from "./mvcc/read-budget.ts";
 import { type LongTxn, executeTxn, isReadOnly, openTxn } from "./mvcc/transaction.ts";
 import { checkTxnCost, isLight } from "./mvcc/txn-cost.ts";
-import { REQUEST_STATE_VERSION } from "./state-machine-version.ts";
+import { REQUEST_STATE_VERSION, TXN_EXTRAS_STATE_VERSION } from "./state-machine-version.ts";
 import type { AuthStore } from "./auth/auth-store.ts";
 import type { LeaseTable, SessionRow } from "./state-storage-port.ts";
 import type { LeaseView, RevisionOrigin, StoreView } from "./store-view.ts";
@@ -76,6 +76,10 @@ export class StoreReader implements StoreView {
   /** A state in persistent storage has no log that an earlier release could read, and every release can read the sessions that result. */
   get recordsRequests(): boolean {
     return this.state.rules >= REQUEST_STATE_VERSION || this.state.isPersistent;
+  }
+
+  get hasTxnExtras(): boolean {
+    return this.state.rules >= TXN_EXTRAS_STATE_VERSION;
   }
 
   range(request: RangeRequest, budget?: ReadBudget): RangeResult {

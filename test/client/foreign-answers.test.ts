@@ -139,7 +139,7 @@ const OTHER_REQUESTS: Readonly<Record<string, Call>> = {
   "two keys at once": (q) => Promise.all([q.kv.get("a"), q.kv.get("b")]),
 };
 
-const STORE: Readonly<Record<Exclude<keyof Store, "opsMax" | "watch" | "revokeWith">, Call>> = {
+const STORE: Readonly<Record<Exclude<keyof Store, "opsMax" | "hasTxnExtras" | "minLeaseTtlSeconds" | "watch" | "revokeWith">, Call>> = {
   range: ({ store }) => store.range(readOf(oneKey(ascii("a")))),
   txn: ({ store }) => store.txn(txnOf([], [])),
   grant: ({ store }) => store.grant("7", 5),

@@ -132,7 +132,7 @@ export function operationOf(body: CommandBody): string {
 function branchOf(body: CommandBody, result: unknown): CommandBody {
   if (body.kind !== "txn" || result === undefined) return body;
   const { succeeded } = result as { readonly succeeded: boolean };
-  return succeeded ? { ...body, failure: [] } : { ...body, success: [] };
+  return succeeded ? { ...body, failure: [] } : { ...body, success: [], extras: undefined };
 }
 
 function textOf({ key, end }: KeyRange): string | readonly [string, string] {

@@ -1,12 +1,13 @@
 /** Acquisition for all recipes with a wait queue: the waiter's session, its entry, and timeouts. Each recipe implements `WaitQueue`. */
+import type { Bytes } from "../../bytes/bytes.ts";
 import { type QuorateError, errSessionLost, isReason } from "../../errors.ts";
-import type { Compare, KeyValue, LeaseId, Operation, TxnRequest, TxnResult } from "../../store/command.ts";
+import type { Compare, KeyValue, LeaseId, Operation, TxnExtras, TxnRequest, TxnResult } from "../../store/command.ts";
 import { cleanUp } from "../clean-up.ts";
 import type { AsOf, CallOptions, RecipeContext, Store } from "../client-port.ts";
 import type { Duration } from "../durations.ts";
 import { type WaitQueueEntry, ownKey, removeEntry } from "../session/hold.ts";
 import { commit, withRetries } from "../retry.ts";
-import { createdAt, deleteOp, foundAt, oneKey, rangeOp, txnOf } from "../requests.ts";
+import { createdAt, deleteOp, extrasOp, foundAt, oneKey, rangeOp, recordOps, txnOf } from "../requests.ts";
 import { within } from "../scope.ts";
 import { Session, type SessionOptions, checkLease } from "../session/session.ts";
 import { untilOneGone } from "../until-event.ts";
@@ -48,6 +49,7 @@ export interface LeaveOptions {
 /**
  * Calls `use` with the given session, or opens one. If `use` fails, a session with a random ID is revoked. One with a caller-chosen ID is
  * left to expire, because a retry may find and reuse its keys.
+ * @param use must write the session's first key with `putForSession`, because its lease may not exist before
  */
 export async function withSession<T>(
   context: RecipeContext,
@@ -55,9 +57,13 @@ export async function withSession<T>(
   use: (session: Session, ownSession: boolean) => Promise<T>,
 ): Promise<T> {
   if (options.session !== undefined) return use(options.session, false);
-  const session = await Session.open(context, options);
+  options.signal?.throwIfAborted();
+  const session = context.store.hasTxnExtras === true ? Session.deferred(context, options) : await Session.open(context, options);
   try {
-    return await use(session, true);
+    const result = await use(session, true);
+    // `use` has found the keys of an earlier attempt without writing, so their lease still has to be renewed.
+    if (session.isDeferred !== false && !session.over.aborted) await session.grant();
+    return result;
   } catch (error) {
     if (options.id === undefined) await cleanUp(context, session.end());
     else session.detach();
@@ -65,11 +71,40 @@ export async function withSession<T>(
   }
 }
 
-/** Runs a transaction that puts keys of the session, and retries it. @throws QuorateError `sessionLost` if the lease has ended */
-export async function putForSession(context: RecipeContext, session: Session, request: TxnRequest): Promise<TxnResult & AsOf> {
-  const { signal } = session;
+/**
+ * Runs a transaction that puts keys of the session, and retries it. If it succeeds, it also grants a deferred lease, and records the API
+ * request.
+ * @param note for the record. Default: the key of the first put, which must exist as long as the acquisition lasts
+ * @throws QuorateError `sessionLost` if the lease has ended
+ */
+export async function putForSession(
+  context: RecipeContext,
+  session: Session,
+  request: TxnRequest,
+  note?: Bytes,
+): Promise<TxnResult & AsOf> {
+  const { signal, id } = session;
+  const { store, recorder } = context;
+  const attempt = async (): Promise<TxnResult & AsOf> => {
+    const wasDeferred = session.isDeferred;
+    if (wasDeferred === false && recorder === undefined) return store.txn(request, { signal });
+    const extras: TxnExtras = {
+      ...(wasDeferred !== false && { grants: [{ id, ttlSeconds: Math.max(session.ttlSeconds, store.minLeaseTtlSeconds ?? 0) }] }),
+      ...(recorder && { records: [recorder.record(note ?? request.success.find((one) => one.op === "put")!.key)] }),
+    };
+    if (wasDeferred === true) session.isDeferred = "unknown";
+    try {
+      const result = await store.txn({ ...request, extras }, { signal });
+      session.isDeferred = result.succeeded ? false : wasDeferred;
+      return result;
+    } catch (error) {
+      if (!isReason(error, "leaseExists")) throw error;
+      await session.grant();
+      return attempt();
+    }
+  };
   try {
-    return await commit(context, request, { signal });
+    return await withRetries(context, attempt, { signal });
   } catch (error) {
     if (!isReason(error, "leaseNotFound")) throw error;
     session.lose("its lease expired or was revoked");
@@ -116,8 +151,8 @@ export interface WaitQueue<More = object> {
   blockedWhile(entry: WaitQueueEntry): Promise<readonly Compare[]>;
   /** Returns the number of holders and waiters ahead. */
   countAhead(entry: WaitQueueEntry): Promise<number>;
-  /** Removes the entry of a lease, if it exists. */
-  leave(lease: LeaseId): Promise<void>;
+  /** Removes the entry of a lease, if it exists. @param also further operations for the same transaction, which run in any case */
+  leave(lease: LeaseId, also: readonly Operation[]): Promise<void>;
 }
 
 /** A position in a wait queue, valid as long as its session is renewed. */
@@ -190,8 +225,9 @@ export async function leaveWaitQueue(
   lease: LeaseId,
   { keepsLease = false }: LeaveOptions = {},
 ): Promise<void> {
-  await queue.leave(checkLease(lease));
-  if (!keepsLease) await withRetries(context, () => context.store.revoke(lease));
+  const revokesAtOnce = !keepsLease && context.store.hasTxnExtras === true;
+  await queue.leave(checkLease(lease), [...(revokesAtOnce ? [extrasOp({ revokes: [lease] })] : []), ...recordOps(context)]);
+  if (!keepsLease && !revokesAtOnce) await withRetries(context, () => context.store.revoke(lease));
 }
 
 /**

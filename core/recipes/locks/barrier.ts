@@ -53,6 +53,7 @@ export async function closeBarrier(context: RecipeContext, name: string, options
   };
   if (session === undefined && ttl === undefined && id === undefined) return close();
   return withSession(context, options, async (opened, ownSession) => {
+    if (opened.isDeferred !== false) await opened.grant();
     const closing = await close(opened.id);
     if (!closing.before) return { ...closing, session: opened };
     if (ownSession) await opened.end();

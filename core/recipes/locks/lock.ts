@@ -9,7 +9,7 @@ import { errHeld } from "../../errors.ts";
 import type { KeyValue, LeaseId } from "../../store/command.ts";
 import type { ReadOptions, RecipeContext } from "../client-port.ts";
 import { Hold } from "../session/hold.ts";
-import { firstOp, joinIfEmpty, leaseWaitQueue } from "./wait-queue.ts";
+import { FIRST, firstOp, joinIfEmpty, leaseWaitQueue } from "./wait-queue.ts";
 import { prefixOf } from "../names.ts";
 import { commit, readKeys } from "../retry.ts";
 import { createdAt, deleteOp, foundAt, keysUnder, oneKey, readOf, txnOf } from "../requests.ts";
@@ -120,6 +120,12 @@ export async function lockState(context: RecipeContext, name: string, options: R
   const { kvs, revision } = await readKeys(context, request, options);
   const [holder = null, ...waiting] = await inSlices(context.host, kvs.length, converted(kvs, entryIn));
   return { holder, line: waiting, revision };
+}
+
+/** Reads only who holds a lock, which takes no longer if many wait for it. */
+export async function lockHolder(context: RecipeContext, name: string, options: ReadOptions = {}): Promise<LockEntry | undefined> {
+  const [first] = (await readKeys(context, readOf(keysUnder(prefixOf(KIND, name)), FIRST), options)).kvs;
+  return first && entryIn(first);
 }
 
 function waitQueueOf(context: RecipeContext, name: string, options?: LockOptions): WaitQueue {

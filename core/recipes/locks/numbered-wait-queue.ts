@@ -61,13 +61,12 @@ export function numberedWaitQueue(context: RecipeContext, layout: NumberedKeys):
       const before = readOf({ key: layout.entryPrefix, end: key }, { countOnly: true });
       return (await readKeys(context, before)).count;
     },
-    leave: async (lease) => {
+    leave: async (lease, also) => {
       const beside = besideKey(layout, lease);
       const { kvs } = await readKeys(context, readOf(oneKey(beside)));
       const number = kvs[0]?.createRevision;
-      if (number === undefined) return;
-      const entries = keysUnder(numberedKey(layout, number, EMPTY));
-      await commit(context, txnOf([], [deleteOp(oneKey(beside)), deleteOp(entries)]));
+      const deletions = number === undefined ? [] : [deleteOp(oneKey(beside)), deleteOp(keysUnder(numberedKey(layout, number, EMPTY)))];
+      if (deletions.length + also.length > 0) await commit(context, txnOf([], [...deletions, ...also]));
     },
   };
 }

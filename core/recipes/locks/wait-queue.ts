@@ -15,8 +15,9 @@ import { createdAt, deleteOp, foundAt, isAt, keysUnder, oneKey, putOp, rangeOp, 
 import type { Session } from "../session/session.ts";
 import { type Entered, type WaitQueue, entryGone, putForSession, untilNothingAhead } from "./acquisition.ts";
 
-const FIRST = { sortTarget: "create", sortOrder: "ascend", limit: 1 } as const;
-const LAST = { sortTarget: "create", sortOrder: "descend", limit: 1 } as const;
+/** Selects the head of a wait queue. */
+export const FIRST = { sortTarget: "create", sortOrder: "ascend", limit: 1, skipCount: true } as const;
+const LAST = { sortTarget: "create", sortOrder: "descend", limit: 1, skipCount: true } as const;
 
 /** Returns the key of a lease in a wait queue. */
 export function waitQueueKey(prefix: Bytes, lease: LeaseId): Bytes {
@@ -121,7 +122,7 @@ export function leaseWaitQueue(context: RecipeContext, prefix: Bytes, value = ()
       return (await readKeys(context, before)).kvs.length;
     },
     // Only this session's key has the lease in its name. Deleting it also checks the caller's permission if there is no lease.
-    leave: async (lease) => void (await commit(context, txnOf([], [deleteOp(oneKey(waitQueueKey(prefix, lease)))]))),
+    leave: async (lease, also) => void (await commit(context, txnOf([], [deleteOp(oneKey(waitQueueKey(prefix, lease))), ...also]))),
   };
 }
 

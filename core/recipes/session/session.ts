@@ -48,6 +48,8 @@ export class Session {
   beforeRenewal: (() => void) | undefined;
   /** @internal Keys of the holds of this session that have not been released or lost. */
   readonly heldKeys = new Set<string>();
+  /** @internal Whether the lease is still to be granted, see `deferred`. "unknown" after an attempt with an unknown outcome. */
+  isDeferred: boolean | "unknown" = false;
   readonly #context: RecipeContext;
   readonly #lost = new AbortController();
   /** Fires when the session is no longer kept alive. */
@@ -77,6 +79,21 @@ export class Session {
     };
     await withRetries(context, grant, { signal });
     return new Session(context, lease, ttlSeconds, sentMs);
+  }
+
+  /** @internal Like `open`, for a store with `hasTxnExtras`: the first write of `putForSession` grants the lease. */
+  static deferred(context: RecipeContext, options: SessionOptions, longest?: LongestTtl): Session {
+    const { lease, ttlSeconds } = leaseFor(context, { ttl: options.ttl, id: options.id }, longest);
+    const session = new Session(context, lease, ttlSeconds, context.host.monotonicMs());
+    session.isDeferred = true;
+    return session;
+  }
+
+  /** @internal Grants the lease of a deferred session by itself, or renews it if it exists. @throws QuorateError `leaseExists` */
+  async grant(): Promise<void> {
+    this.isDeferred = "unknown";
+    await withRetries(this.#context, () => this.#context.store.grant(this.id, this.ttlSeconds), { signal: this.signal });
+    this.isDeferred = false;
   }
 
   /** @internal Continues a session that the store is known to have opened or renewed at `renewedAt` or later, on the host's monotonic clock. */
@@ -140,6 +157,7 @@ export class Session {
   /** Revokes the session's lease and deletes its keys. If the store does not respond, they expire after the TTL. */
   async end(): Promise<void> {
     this.detach();
+    if (this.isDeferred === true) return;
     try {
       await withRetries(this.#context, () => this.#context.store.revoke(this.id), { until: this.#validUntil });
     } catch (error) {

@@ -4,6 +4,7 @@
  */
 import { type Bytes, EMPTY, prefixEnd } from "../../bytes/bytes.ts";
 import type { CommandBody, Compare, KeyRange, LeaseId, Operation, TxnRequest } from "../command.ts";
+import { revokedBy } from "../txn-extras.ts";
 import type { V2Command } from "../v2-tree/v2-command.ts";
 
 /**
@@ -54,7 +55,9 @@ export function touchCommand(command: CommandBody, keysOf: KeysOf, touch: Touch)
     case "delete":
       return touchOperation({ ...command, op: "delete" }, touch);
     case "txn":
-      return touchTxn(command, touch);
+      touchTxn(command, touch);
+      for (const lease of revokedBy(command)) touchLease(lease, keysOf, touch);
+      return;
     case "leaseRevoke":
       return touchLease(command.id, keysOf, touch);
     case "v2": {

@@ -23,6 +23,9 @@ export const LEASE_TTL_SECONDS_MAX = 9_000_000_000;
 /** First id of leases granted by the state machine itself (2^62). Clients rarely choose such ids. */
 export const INTERNAL_IDS_FROM = 0x4000_0000_0000_0000n;
 
+/** Whether `unusedId` can have chosen an id, as it does for the TTLs of v2. */
+export const mayBeInternalId = (id: LeaseId): boolean => BigInt(id) >> 53n === INTERNAL_IDS_FROM >> 53n;
+
 /** Up to this many keys per lease, repeating an access check is as cheap as caching it. */
 const CHECKED_EACH_TIME = 8;
 
@@ -44,6 +47,7 @@ export class MemoryLeaseTable implements LeaseTable {
   #dropped: (readonly LeaseId[])[] = [];
   #sweeping: Iterator<void> | null = null;
   #v2Count = 0;
+  #implicitCount = 0;
   /** Sum of the hashes of all leases, modulo 2^32. */
   #hash = 0;
   #listener: LeaseListener | null = null;
@@ -84,19 +88,29 @@ export class MemoryLeaseTable implements LeaseTable {
     return this.#list.toArray();
   }
 
-  grant(id: LeaseId, ttlSeconds: number, v2: V2Expiry | null): Lease {
+  grant(id: LeaseId, ttlSeconds: number, v2: V2Expiry | null, isImplicit = false): Lease {
     if (id === NO_LEASE) throw errLeaseNotFound();
     if (ttlSeconds > LEASE_TTL_SECONDS_MAX) throw errLeaseTtlTooLarge();
-    const row: Row = { id, ttlSeconds, remainingMs: null, v2, keys: null, caughtUpTo: 0, page: null, hash: 0 };
+    const row: Row = { id, ttlSeconds, remainingMs: null, v2, isImplicit, keys: null, caughtUpTo: 0, page: null, hash: 0 };
     if (!this.#add(row)) throw errLeaseExists();
     this.#listener?.granted(id, ttlSeconds);
     return row;
   }
 
   /** Adds a lease from a snapshot, before a listener is set. @returns false if the id already exists */
-  add({ id, ttlSeconds, remainingMs, v2 }: Lease): boolean {
+  add({ id, ttlSeconds, remainingMs, v2, isImplicit = false }: Lease): boolean {
     const isPart = remainingMs !== null && remainingMs < ttlSeconds * 1000;
-    return this.#add({ id, ttlSeconds, remainingMs: isPart ? remainingMs : null, v2, keys: null, caughtUpTo: 0, page: null, hash: 0 });
+    return this.#add({
+      id,
+      ttlSeconds,
+      remainingMs: isPart ? remainingMs : null,
+      v2,
+      isImplicit,
+      keys: null,
+      caughtUpTo: 0,
+      page: null,
+      hash: 0,
+    });
   }
 
   #add(row: Row): boolean {
@@ -106,6 +120,7 @@ export class MemoryLeaseTable implements LeaseTable {
     row.hash = leaseHash(row) | 0;
     this.#hash = (this.#hash + row.hash) >>> 0;
     if (row.v2 !== null) this.#v2Count++;
+    if (row.isImplicit === true) this.#implicitCount++;
     return true;
   }
 
@@ -130,18 +145,20 @@ export class MemoryLeaseTable implements LeaseTable {
   #uncount(row: Row): void {
     row.page = null;
     if (row.v2 !== null) this.#v2Count--;
+    if (row.isImplicit === true) this.#implicitCount--;
     this.#hash = (this.#hash - row.hash) >>> 0;
   }
 
   checkpoint(id: LeaseId, remainingMs: number): boolean {
     const row = this.#withKeys(id);
     if (row === undefined) return false;
-    const { ttlSeconds, v2, keys, caughtUpTo } = row;
+    const { ttlSeconds, v2, isImplicit = false, keys, caughtUpTo } = row;
     const changed: Row = {
       id: row.id,
       ttlSeconds,
       remainingMs: remainingMs < ttlSeconds * 1000 ? remainingMs : null,
       v2,
+      isImplicit,
       keys,
       caughtUpTo,
       page: null,
@@ -188,20 +205,35 @@ export class MemoryLeaseTable implements LeaseTable {
 
   detachNodes(nodes: RangeUnion, except: LeaseId | null): void {
     const isWhole = nodes.includes === undefined;
-    const dropped: LeaseId[] = [];
     // Which leases exist is replicated state, so TTLs cannot catch up later.
     const isDropped = (row: Row): boolean => {
       if (isWhole && row.v2 === null) return false;
       this.#deleted.catchUp(row);
       if (row.keys === null) return false;
       detachWithin(row, nodes);
-      if (row.keys !== null || row.v2 === null || row.id === except) return false;
+      return row.keys === null && row.v2 !== null && row.id !== except;
+    };
+    if (!isWhole || this.#v2Count > 0) this.#removeAll(isDropped);
+    if (isWhole) this.detachRanges([nodes.around]);
+  }
+
+  removeUnusedImplicit(): void {
+    if (this.#implicitCount === 0) return;
+    this.#removeAll((row) => {
+      if (row.isImplicit !== true) return false;
+      this.#deleted.catchUp(row);
+      return row.keys === null;
+    });
+  }
+
+  #removeAll(isDropped: (row: Row) => boolean): void {
+    const dropped: LeaseId[] = [];
+    this.#list.removeAll((row) => {
+      if (!isDropped(row)) return false;
       this.#uncount(row);
       dropped.push(row.id);
       return true;
-    };
-    if (!isWhole || this.#v2Count > 0) this.#list.removeAll(isDropped);
-    if (isWhole) this.detachRanges([nodes.around]);
+    });
     if (dropped.length === 0) return;
     this.#dropped.push(dropped);
     if (this.#listener?.revokedAll !== undefined) this.#listener.revokedAll(dropped);
@@ -284,9 +316,10 @@ export class MemoryLeaseTable implements LeaseTable {
     this.#list = other.#list;
     this.#hash = other.#hash;
     this.#v2Count = other.#v2Count;
+    this.#implicitCount = other.#implicitCount;
     other.#rows = new LeaseMap();
     other.#list = new PagedList();
-    other.#hash = other.#v2Count = 0;
+    other.#hash = other.#v2Count = other.#implicitCount = 0;
     this.#listener?.reset();
     for (const row of this.#list.toArray()) this.#listener?.granted(row.id, row.ttlSeconds);
   }

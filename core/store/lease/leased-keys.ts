@@ -2,7 +2,7 @@
  * Writes keys and keeps the lease table consistent with them. All writes must go through this class (see the invariant in lease-table.ts).
  */
 import { type Bytes, ZERO, standalone, successor } from "../../bytes/bytes.ts";
-import { type KeyRange, type KeyValue, type LeaseId, NO_LEASE } from "../command.ts";
+import { type KeyRange, type KeyValue, type LeaseGrant, type LeaseId, NO_LEASE } from "../command.ts";
 import { assert, verify } from "../../invariant.ts";
 import { costOfBytes } from "../mvcc/read-budget.ts";
 import type { DeletedKeys, VersionHead, VersionStore } from "../version-store-port.ts";
@@ -40,10 +40,32 @@ export class LeasedKeys {
   readonly #store: VersionStore;
   readonly #leases: LeaseTable;
   #postponed: Postponed | null = null;
+  /** Leases that the current command may have left without keys; "any" after keys were detached in bulk. */
+  #mayBeUnused: LeaseId[] | "any" = [];
 
   constructor(store: VersionStore, leases: LeaseTable) {
     this.#store = store;
     this.#leases = leases;
+  }
+
+  /** Grants a lease of a transaction. */
+  grant({ id, ttlSeconds, isImplicit }: LeaseGrant): void {
+    this.#leases.grant(id, ttlSeconds, null, isImplicit);
+    if (isImplicit === true) this.#noteMayBeUnused(id);
+  }
+
+  /** Removes implicit leases without keys. Call at the end of a command, which may move a lease from one key to another. */
+  removeUnusedLeases(): void {
+    const ids = this.#mayBeUnused;
+    if (ids.length === 0) return;
+    this.#mayBeUnused = [];
+    const leases = this.#leases;
+    if (ids === "any") return leases.removeUnusedImplicit!();
+    for (const id of ids) if (leases.get(id)?.isImplicit === true && leases.keyCount(id) === 0) leases.remove(id);
+  }
+
+  #noteMayBeUnused(lease: LeaseId): void {
+    if (this.#mayBeUnused !== "any" && this.#mayBeUnused.at(-1) !== lease) this.#mayBeUnused.push(lease);
   }
 
   /** Writes a key. @param lease "0", or an existing lease @returns the new version */
@@ -76,6 +98,7 @@ export class LeasedKeys {
       assert(this.#leases.isAttached(lease, key), () => `${JSON.stringify(key)} has lease ${lease}, but would have survived it`),
     );
     this.#leases.detach(lease, key);
+    this.#noteMayBeUnused(lease);
   }
 
   /** See `VersionStore.deleteRange`. */
@@ -90,8 +113,13 @@ export class LeasedKeys {
   deleteAll(range: KeyRange): number {
     if (this.#postponed !== null) this.#postponed.ranges.push(range);
     else if (this.#countIfLarge([range]) === null) return this.deleteRange(range).count;
-    else this.#leases.detachRanges!([range]);
+    else this.#detachRanges([range]);
     return this.#store.deleteRange(range, { wantsLeased: false }).count;
+  }
+
+  #detachRanges(ranges: readonly KeyRange[]): void {
+    this.#leases.detachRanges!(ranges);
+    this.#mayBeUnused = "any";
   }
 
   /** Runs `work`, which calls `deleteAll` for several ranges. If they have many keys, these are detached in one batch at the end. */
@@ -102,7 +130,7 @@ export class LeasedKeys {
       return work();
     } finally {
       this.#postponed = null;
-      this.#leases.detachRanges!(postponed.ranges);
+      this.#detachRanges(postponed.ranges);
       // These may have been written after their range was deleted.
       for (const key of postponed.written) {
         const lease = this.#store.head(key)?.lease ?? NO_LEASE;
@@ -123,6 +151,7 @@ export class LeasedKeys {
     }
     const { count } = this.#store.deleteRange(range, { includes, wantsLeased: false });
     this.#leases.detachNodes!({ around: range, includes: count === all ? undefined : includes }, except);
+    this.#mayBeUnused = "any";
   }
 
   /** @returns the number of keys in these ranges; null unless scanning all leases is faster than looking up each key's lease */
@@ -142,6 +171,7 @@ export class LeasedKeys {
     for (const [lease, count] of counts) {
       if (this.#leases.keyCount(lease) !== count || !areMany(count, this.#leases.keyBytes?.(lease) ?? 0)) continue;
       this.#leases.detachAll(lease);
+      this.#noteMayBeUnused(lease);
       emptied.add(lease);
     }
     return emptied;
@@ -178,7 +208,11 @@ export class LeasedKeys {
       assert(this.#leases.isAttached(lease, key), () => `${name} is not attached to its lease ${lease}`);
     }
     let listed = 0;
-    for (const { id } of this.#leases.all()) listed += this.#leases.keyCount(id);
+    for (const { id, isImplicit } of this.#leases.all()) {
+      const count = this.#leases.keyCount(id);
+      assert(count > 0 || isImplicit !== true, () => `the implicit lease ${id} has outlived its keys`);
+      listed += count;
+    }
     assert(listed === attached, () => `${listed} keys are attached to leases, but ${attached} keys have a lease`);
   }
 }

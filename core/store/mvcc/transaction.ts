@@ -34,12 +34,14 @@ import {
   type PutResult,
   type RangeOpResult,
   type RangeRequest,
+  type TxnExtras,
   type TxnRequest,
   type TxnResult,
 } from "../command.ts";
 import type { LeasedKeys } from "../lease/leased-keys.ts";
 import { deletedResult, eagerReadBudget } from "../long-result.ts";
 import type { LeaseTable } from "../state-storage-port.ts";
+import type { LeaseChanges } from "../txn-extras.ts";
 import type { VersionStore } from "../version-store-port.ts";
 import { holds } from "./comparison.ts";
 import { checkDuplicates } from "./duplicate-keys.ts";
@@ -124,7 +126,7 @@ function checkOperationForm(operation: Operation, maxTxnOps: number): void {
 /** Whether a transaction cannot write in either branch, so that it need not be proposed. */
 export function isReadOnly(request: TxnRequest): boolean {
   const reads = (operation: Operation): boolean => operation.op === "range" || (operation.op === "txn" && isReadOnly(operation));
-  return request.success.every(reads) && request.failure.every(reads);
+  return request.extras === undefined && request.success.every(reads) && request.failure.every(reads);
 }
 
 // ---- single requests
@@ -180,29 +182,40 @@ export function executeDelete(request: DeleteRequest, { store, keys }: Transacti
 
 // ---- transactions
 
-/** Executes a transaction. If it throws, nothing was written. @throws QuorateError leaseNotFound, keyNotFound, futureRevision, compacted */
+/** Executes a transaction without extras. @throws QuorateError as `executePlan` */
 export function executeTxn(request: TxnRequest, context: TransactionContext): TxnResult {
-  const plan = checkedPlan(request, context);
+  return executePlan(planTxn(request, context.store), context);
+}
+
+/**
+ * Executes the selected branches of a transaction. If it throws, nothing was written.
+ * @param leaseChanges those of the branches' extras
+ * @throws QuorateError leaseNotFound, keyNotFound, duplicateKey, futureRevision, compacted
+ */
+export function executePlan(plan: Plan, context: TransactionContext, leaseChanges?: LeaseChanges): TxnResult {
+  checkState(plan, context, leaseChanges);
   const ranges: KeyRange[] = [];
   checkPlan(plan, (operation) => {
     if (operation.op === "delete" && operation.end !== EMPTY) ranges.push(operation);
   });
-  return context.keys.deletingAll(ranges, () => runPlan(plan, { context, appends: 0, few: null }));
+  leaseChanges?.grant(context.keys);
+  const result = context.keys.deletingAll(ranges, () => runPlan(plan, { context, appends: 0, few: null }));
+  leaseChanges?.revoke(context.keys, context.leases);
+  return result;
 }
 
-function checkedPlan(request: TxnRequest, context: TransactionContext): Plan {
+function checkState(plan: Plan, context: TransactionContext, leaseChanges?: LeaseChanges): void {
   assert(!context.store.hasPending, () => "a transaction is compared with a state that it does not begin with");
-  const plan = planTxn(request, context.store);
   checkPlan(plan, (operation) => {
-    if (operation.op === "put") {
-      if ((operation.ignoreValue || operation.ignoreLease) && context.store.head(operation.key) === undefined) throw errKeyNotFound();
-      checkLease(operation.lease, context);
-    } else if (operation.op === "append") checkLease(operation.lease, context);
+    if (operation.op !== "put" && operation.op !== "append") return;
+    const needsKey = operation.op === "put" && (operation.ignoreValue || operation.ignoreLease);
+    if (needsKey && context.store.head(operation.key) === undefined) throw errKeyNotFound();
+    if (leaseChanges?.grants(operation.lease) !== true) checkLease(operation.lease, context);
+    leaseChanges?.checkWrite(operation, context.store);
   });
   checkPlan(plan, (operation) => {
     if (operation.op === "range") checkRevision(operation, context.store);
   });
-  return plan;
 }
 
 /** The result of a transaction that only reads, whose ranges are still to be read in slices. */
@@ -221,7 +234,8 @@ export interface LongRangeOp {
 
 /** Executes a transaction that only reads, unless its ranges take long. @throws QuorateError futureRevision, compacted */
 export function openTxn(request: TxnRequest, context: TransactionContext): TxnResult | LongTxn {
-  const plan = checkedPlan(request, context);
+  const plan = planTxn(request, context.store);
+  checkState(plan, context);
   if (costOfPlan(plan, context.store) > SYNC_SCAN_MAX) return openPlan(plan, context.store);
   const budget = syncReadBudget();
   const result = runPlan(plan, { context, appends: 0, few: null, budget });
@@ -250,6 +264,8 @@ export interface Plan {
   readonly operations: readonly Operation[];
   /** In the order of the `txn` operations in `operations`. */
   readonly nested: readonly Plan[];
+  /** undefined unless it succeeded. */
+  readonly extras: TxnExtras | undefined;
 }
 
 /** Evaluates the comparisons of a transaction. */
@@ -258,7 +274,12 @@ export function planTxn(request: TxnRequest, store: VersionStore): Plan {
   const operations = succeeded ? request.success : request.failure;
   const nested: Plan[] = [];
   for (const operation of operations) if (operation.op === "txn") nested.push(planTxn(operation, store));
-  return { succeeded, operations, nested };
+  return { succeeded, operations, nested, extras: succeeded ? request.extras : undefined };
+}
+
+/** The extras that take effect. */
+export function selectedExtras({ extras, nested }: Plan): TxnExtras[] {
+  return [...(extras === undefined ? [] : [extras]), ...nested.flatMap(selectedExtras)];
 }
 
 function checkPlan(plan: Plan, check: (operation: Operation) => void): void {

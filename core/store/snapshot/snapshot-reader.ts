@@ -249,9 +249,10 @@ class StateReader<V extends { readonly hash: number }> {
     const id = reader.bytes();
     const ttlSeconds = reader.number();
     const remainingMs = reader.isNil() ? null : reader.number();
-    const v2 = reader.isNil() ? null : { path: reader.bytes(), expiresAt: reader.number() };
+    const v2 = reader.nextIsBytes() ? { path: reader.bytes(), expiresAt: reader.number() } : null;
+    const isImplicit = v2 === null && !reader.isNil() && reader.boolean();
     if (ttlSeconds > LEASE_TTL_SECONDS_MAX) throw errMalformed(`lease ${id} has an invalid TTL of ${ttlSeconds} seconds`);
-    if (id === NO_LEASE || !this.#leases.add({ id, ttlSeconds, remainingMs, v2 }))
+    if (id === NO_LEASE || !this.#leases.add({ id, ttlSeconds, remainingMs, v2, isImplicit }))
       throw errMalformed(`lease ${id} is invalid or occurs twice in the snapshot`);
     this.#counts.leases++;
   }

@@ -201,7 +201,8 @@ function* leaseFrames(leases: readonly Lease[], counts: Counts): Generator<Uint8
     frame.number(lease.ttlSeconds);
     if (lease.remainingMs === null) frame.nil();
     else frame.number(lease.remainingMs);
-    if (lease.v2 === null) frame.nil();
+    if (lease.isImplicit === true) frame.boolean(true);
+    else if (lease.v2 === null) frame.nil();
     else {
       frame.bytes(lease.v2.path);
       frame.number(lease.v2.expiresAt);

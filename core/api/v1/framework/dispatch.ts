@@ -159,19 +159,19 @@ export class Dispatcher {
   /** Handles a request with an idempotency key, according to the operation's `RepeatPolicy`. */
   async #callOnce(entry: Entry, head: Head, body: unknown, key: string): Promise<ApiReply> {
     const { operation, hasEvents } = entry;
-    const { repeat: policy, recordsReply } = operation;
+    const { repeat: policy, recordsReply, replay } = operation;
     const { request } = head;
     const { id, wait: waitMs = 0, hold } = head.query as { readonly id?: string; readonly wait?: number; readonly hold?: string };
     // What a stream acquires belongs to its connection, so each delivery needs its own.
     const isStream = hold !== undefined || (hasEvents && wantsEvents(request));
     if (policy === "none" || isStream) return operation.handle(this.#callOf(entry, head, body));
     const caller = await callerOf(request, this.#services);
-    const { auth, recordsRequests = false } = this.#services.member.store;
+    const { auth, recordsRequests = false, hasTxnExtras = false } = this.#services.member.store;
     if (policy !== "command" && auth.enabled && nameOf(caller) === "") throw errUserEmpty(); // a claim is a write
     // Until an upgrade is complete, request IDs need deduplication records too.
     const usesDedupRecord = (): boolean =>
       !isRequestId(key) || (!recordsRequests && auth.permits(nameOf(caller), "write", keysUnder(DEDUP_PREFIX)));
-    const usesBoth = policy === "note" && isRequestId(key) && recordsReply !== undefined;
+    const usesBoth = policy === "note" && isRequestId(key) && recordsReply !== undefined && !(hasTxnExtras && replay !== undefined);
     if (policy === "command" || usesBoth || (policy === "note" && usesDedupRecord())) {
       // The session of a request ID holds the reply, so the commands need another one.
       const call = this.#callOf(entry, head, body, await commandSession(request, caller, usesBoth ? `commands of ${key}` : key));
@@ -191,7 +191,7 @@ export class Dispatcher {
       if (waitMs > 0) query.wait = leftMs;
       return operation.handle(call);
     };
-    return this.#repeatedRequests.handle({ session, policy, waitMs, call, run });
+    return this.#repeatedRequests.handle({ session, policy, waitMs, call, run, replay });
   }
 
   #callOf({ operation }: Entry, head: Head, body: unknown, once?: CommandSession): CheckedCall {

@@ -78,6 +78,12 @@ export interface OperationSpec<P extends z.ZodObject, Q extends z.ZodObject, H e
    * derives a repeated reply from history, which may be compacted.
    */
   readonly recordsReply?: "forRequestIds" | "always";
+  /**
+   * Builds the reply for a repeated request from the note that its transaction has recorded (`recordOps`). With this, a request costs one
+   * log entry instead of three: a claim, the write and the reply. The handler must then record with any write that may not happen twice.
+   * A reply without such a write, such as a refusal, is recorded as a whole.
+   */
+  readonly replay?: (call: Call<z.output<P>, z.output<Q>, z.output<H>, BodyOf<B>>, recorded: RecordedWrite) => Promise<ApiReply> | ApiReply;
   /** One sentence. */
   readonly summary: string;
   readonly description?: string;
@@ -96,6 +102,12 @@ export interface OperationSpec<P extends z.ZodObject, Q extends z.ZodObject, H e
   readonly inSteps?: (json: unknown) => Steps<BodyOf<B>>;
   readonly replies: Readonly<Record<number, ReplyDoc>>;
   readonly handle: (call: Call<z.output<P>, z.output<Q>, z.output<H>, BodyOf<B>>) => Promise<ApiReply> | ApiReply;
+}
+
+/** What is known about the transaction that has carried out a request. */
+export interface RecordedWrite {
+  readonly note: Bytes;
+  readonly revision: number;
 }
 
 type BodyOf<B> = B extends z.ZodType ? z.output<B> : Bytes;
@@ -120,8 +132,9 @@ export interface Call<P = unknown, Q = unknown, H = unknown, B = unknown> {
 }
 
 /** An operation without its type parameters, for the router and the OpenAPI document. */
-export type Operation = Omit<OperationSpec<z.ZodObject, z.ZodObject, z.ZodObject, z.ZodType | typeof BYTES>, "handle"> & {
+export type Operation = Omit<OperationSpec<z.ZodObject, z.ZodObject, z.ZodObject, z.ZodType | typeof BYTES>, "handle" | "replay"> & {
   readonly repeat: RepeatPolicy;
+  readonly replay: ((call: Call, recorded: RecordedWrite) => Promise<ApiReply> | ApiReply) | undefined;
   readonly handle: (call: Call) => Promise<ApiReply> | ApiReply;
 };
 
@@ -149,6 +162,7 @@ export function operation<
   };
   const handle = query !== undefined && "wait" in query.shape ? handlePoll : spec.handle;
   const repeat = spec.repeat ?? (spec.method === "GET" ? "none" : "reply");
-  // The cast is safe: the fields are validated with the schemas that define the handler's types.
-  return { ...spec, repeat, handle: handle as Operation["handle"], ...(query === undefined ? {} : { query }) };
+  // The casts are safe: the fields are validated with the schemas that define the handler's types.
+  const handlers = { handle: handle as Operation["handle"], replay: spec.replay as Operation["replay"] };
+  return { ...spec, repeat, ...handlers, ...(query === undefined ? {} : { query }) };
 }

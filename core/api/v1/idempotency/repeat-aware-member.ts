@@ -5,8 +5,18 @@
 import { type QuorateError, errLeaseExists, isReason } from "../../../errors.ts";
 import { isStoreFull, refusalCommand } from "../../../replica/capacity.ts";
 import type { Member, ProposalAttributes } from "../../../replica/member.ts";
-import type { Applied, CommandBody, Operation, ResultOf, TxnRequest, TxnResult, CommandSession } from "../../../store/command.ts";
+import type {
+  Applied,
+  CommandBody,
+  LeaseGrant,
+  Operation,
+  ResultOf,
+  TxnRequest,
+  TxnResult,
+  CommandSession,
+} from "../../../store/command.ts";
 import { isRequestSession } from "../../../store/sessions.ts";
+import { extrasIn } from "../../../store/txn-extras.ts";
 import { ForwardingMember } from "../../../replica/forwarding.ts";
 
 export class RepeatAwareMember extends ForwardingMember {
@@ -36,11 +46,11 @@ export class RepeatAwareMember extends ForwardingMember {
     if (session !== undefined && isReason(error, "tooManyRequests")) return recordedOr(error, member, session);
     if (!isStoreFull(error)) throw error;
     if (session !== undefined) return settleRefusal(error, member, session);
-    if (body.kind === "leaseGrant") {
-      await member.readBarrier();
-      if (member.store.lease(body.id) !== undefined) throw errLeaseExists();
-    } else if (body.kind === "txn" && this.#runsRecipes && body.compare.length > 0) {
-      await member.readBarrier();
+    const isConditional = body.kind === "txn" && this.#runsRecipes && body.compare.length > 0;
+    const granted = grantedBy(body);
+    if (isConditional || granted.length > 0) await member.readBarrier();
+    if (granted.some(({ id }) => member.store.lease(id) !== undefined)) throw errLeaseExists();
+    if (isConditional) {
       const result = this.store.readTxn(withoutWrites(body));
       if (tookNoWrite(body, result)) return { result, revision: member.store.revision };
     }
@@ -71,7 +81,12 @@ function recordedOr(refusal: QuorateError, { store }: Member, session: CommandSe
   return outcome;
 }
 
-const isWrite = ({ op }: Operation): boolean => op !== "range" && op !== "txn";
+function grantedBy(body: CommandBody): readonly LeaseGrant[] {
+  if (body.kind === "txn") return extrasIn(body).flatMap(({ grants = [] }) => grants);
+  return body.kind === "leaseGrant" ? [body] : [];
+}
+
+const isWrite = (operation: Operation): boolean => (operation.op === "txn" ? operation.extras !== undefined : operation.op !== "range");
 
 /** The same transaction, in which every branch that writes is empty. */
 function withoutWrites({ compare, success, failure }: TxnRequest): TxnRequest {

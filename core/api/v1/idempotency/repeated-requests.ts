@@ -1,21 +1,24 @@
 /**
- * Makes a request of several commands take effect once, however often and wherever it is delivered. The first delivery claims the session of
- * the request, runs the handler, and records the reply. Any other one finds the claim, and waits for that reply.
+ * Makes a request of a recipe take effect once, however often and wherever it is delivered.
+ *
+ * If the operation declares `replay`, the transaction that carries out the request also stores its record, and is refused if there is one.
+ * Otherwise the first delivery claims the session of the request, runs the handler, and records the reply. Any other one finds the claim,
+ * and waits for that reply. The effect and the record are then separate log entries: `RepeatPolicy` says what happens if a member stops
+ * between them.
  *
  * The records are in the session table (core/store/request-records.ts). They need no permission, wake no watcher, and depend neither on
- * history nor on the space quota. The effect and the record are separate log entries: `RepeatPolicy` says what happens if a member stops
- * between them.
+ * history nor on the space quota.
  */
 import { type Bytes, EMPTY, ascii } from "../../../bytes/bytes.ts";
 import { utf8Decode, utf8Encode } from "../../../bytes/utf8.ts";
-import { errSessionLost, errTimeout, isQuorateError, isReason } from "../../../errors.ts";
+import { errRequestRepeated, errSessionLost, errTimeout, isQuorateError, isReason } from "../../../errors.ts";
 import { isTransient, isUnknown } from "../../../recipes/retry.ts";
 import { oneKey, readOf, txnOf } from "../../../recipes/requests.ts";
 import { isStoreFull } from "../../../replica/capacity.ts";
 import type { RequestResult, CommandSession } from "../../../store/command.ts";
 import { formatOutcome, isRequestSession } from "../../../store/sessions.ts";
 import type { ApiReply } from "../../http/exchange.ts";
-import type { Call, RepeatPolicy } from "../framework/operation.ts";
+import type { Call, Operation, RepeatPolicy } from "../framework/operation.ts";
 import { withBodies, withoutBodies } from "./queue-replies.ts";
 import { problemOf, problemReply } from "../../http/problem.ts";
 import { json } from "../framework/reply.ts";
@@ -30,7 +33,19 @@ export interface Delivery {
   readonly call: Call;
   /** Runs the handler. @param waitMs what is left of that time */
   readonly run: (waitMs: number) => Promise<ApiReply>;
+  readonly replay?: Operation["replay"];
 }
+
+/** The record of a request, and the revision at which it was stored. */
+type Found = RequestResult & { readonly revision: number };
+
+/** How a handler has ended. */
+type Ending = ({ readonly reply: ApiReply } | { readonly error: unknown }) & {
+  /** The reply that repeats get; undefined if there is none. */
+  readonly text: Bytes | undefined;
+  /** Whether the handler may run again if there is no such reply. */
+  readonly mayRunAgain: boolean;
+};
 
 type RecordedReply = Pick<ApiReply, "status" | "headers"> & { readonly body: Bytes };
 
@@ -61,18 +76,75 @@ export class RepeatedRequests {
     const { host, member, wallMs } = this.#services;
     const claim = ascii(`${member.memberId} ${wallMs()} ${++this.#claims}`);
     const untilMs = host.monotonicMs() + first.waitMs;
+    const isClaimDeferred = first.replay !== undefined && member.store.hasTxnExtras === true;
     for (let delivery = first; ;) {
-      let record = await this.#claim(delivery.session, claim);
-      if (record === undefined) return delivery.run(delivery.waitMs);
-      if (record.state === "accepted") return this.#runAndRecord(delivery, claim);
-      if (record.state === "running") {
-        record = await this.#awaitReply(delivery, record);
-        delivery = { ...first, waitMs: Math.max(0, Math.ceil(untilMs - host.monotonicMs())) };
+      let record: Found | undefined;
+      if (isClaimDeferred) {
+        const ending = this.#recordOf(delivery.session) === undefined ? await this.#runUnclaimed(delivery, claim) : undefined;
+        if (ending !== undefined) return replyOf(ending);
+        delivery.call.context.recorder = undefined;
+        await member.readBarrier();
+        record = this.#recordOf(delivery.session);
+      } else {
+        record = await this.#claim(delivery.session, claim);
+        if (record === undefined) return delivery.run(delivery.waitMs);
+        if (record.state === "accepted") return this.#runAndRecord(delivery, claim);
       }
+      if (record?.state === "running") record = await this.#awaitReply(delivery, record);
+      delivery = { ...first, waitMs: Math.max(0, Math.ceil(untilMs - host.monotonicMs())) };
       if (record === undefined) continue; // released without an effect
-      if (record.state === "finished") return this.#replay(delivery, JSON.parse(record.text) as RecordedReply);
+      if (record.state === "finished") return this.#replay(delivery, record);
       if (delivery.policy === "note") throw errTimeout();
       return this.#runAndRecord(delivery, claim);
+    }
+  }
+
+  /** Runs a handler that records the request with its write. @returns undefined if the reply has to come from the record */
+  async #runUnclaimed(delivery: Delivery, claim: Bytes): Promise<Ending | undefined> {
+    const { session, policy, call } = delivery;
+    let isClaimed = false;
+    call.context.recorder = {
+      record: (note) => ({ session, text: `${claim}\n${note}` as Bytes, ...(isClaimed && { replaces: true }) }),
+      claim: async () => {
+        const record = isClaimed ? undefined : await this.#claim(session, claim);
+        if (record === undefined) return;
+        if (record.state !== "accepted") throw errRequestRepeated();
+        isClaimed = true;
+        this.#running.add(claim);
+      },
+    };
+    const ending = await this.#run(delivery);
+    const error = "error" in ending ? ending.error : undefined;
+    const isRepeated = isReason(error, "requestRepeated");
+    const record = this.#recordOf(session);
+    if (isNoteOf(record, claim)) {
+      this.#running.delete(claim);
+      // An acquisition is recorded when it joins the wait queue, and may still time out.
+      if (policy === "acquire" && isReason(error, "held")) this.#conclude(delivery, claim, ending);
+      return isRepeated ? undefined : ending;
+    }
+    if (isClaimed) {
+      this.#conclude(delivery, claim, ending);
+      return ending;
+    }
+    if (isRepeated || record !== undefined) return undefined;
+    if (ending.text !== undefined) return (await this.#recordIfFirst(session, ending.text)) ? ending : undefined;
+    // A full store refuses a write without applying it, so it may have missed the record.
+    if (isStoreFull(error)) await this.#services.member.readBarrier();
+    return this.#recordOf(session) === undefined ? ending : undefined;
+  }
+
+  /** Makes a reply without an effect final before it is sent. @returns false if another delivery was first */
+  async #recordIfFirst(session: CommandSession, text: Bytes): Promise<boolean> {
+    const { member } = this.#services;
+    try {
+      await member.propose({ kind: "txn", ...txnOf([], []), extras: { records: [{ session, text }] } });
+      return true;
+    } catch (error) {
+      if (isReason(error, "requestRepeated")) return false;
+      if (!isStoreFull(error)) throw error;
+      await member.readBarrier(); // the disk is full
+      return this.#recordOf(session) === undefined;
     }
   }
 
@@ -91,10 +163,11 @@ export class RepeatedRequests {
   }
 
   /** @returns undefined if the request is new but a full disk prevents a claim. Requests that free space must still run */
-  async #claim(session: CommandSession, claim: Bytes): Promise<RequestResult | undefined> {
+  async #claim(session: CommandSession, claim: Bytes): Promise<Found | undefined> {
     const { member } = this.#services;
     try {
-      return (await member.propose({ kind: "request", action: "claim", text: claim }, { session })).result as RequestResult;
+      const { result, revision } = await member.propose({ kind: "request", action: "claim", text: claim }, { session });
+      return { ...(result as RequestResult), revision };
     } catch (error) {
       if (isUnknown(error)) void this.#finish(session, claim, undefined); // it may be in the log, and nothing has run
       if (!isStoreFull(error)) throw error;
@@ -104,13 +177,13 @@ export class RepeatedRequests {
   }
 
   /** @throws QuorateError keyReused, resultNotKept */
-  #recordOf(session: CommandSession): RequestResult | undefined {
+  #recordOf(session: CommandSession): Found | undefined {
     const outcome = this.#services.member.store.recorded?.(session);
-    return outcome?.ok === true && outcome.result.op === "request" ? outcome.result : undefined;
+    return outcome?.ok === true && outcome.result.op === "request" ? { ...outcome.result, revision: outcome.revision } : undefined;
   }
 
   /** @returns the record once it has changed; the claim if there is no point in waiting longer */
-  async #awaitReply({ session, policy, waitMs, call }: Delivery, claim: RequestResult): Promise<RequestResult | undefined> {
+  async #awaitReply({ session, policy, waitMs, call }: Delivery, claim: Found): Promise<Found | undefined> {
     if (policy === "acquire" && waitMs > 0) return claim; // both wait for the same lease
     const { host } = this.#services;
     const startMs = host.monotonicMs();
@@ -135,27 +208,44 @@ export class RepeatedRequests {
     return ((await factsOf?.(memberId))?.startedAt ?? Infinity) <= Number(claimedMs);
   }
 
-  async #replay({ policy, call, waitMs, run }: Delivery, reply: RecordedReply): Promise<ApiReply> {
+  async #replay({ policy, call, waitMs, run, replay }: Delivery, { text, revision }: Found): Promise<ApiReply> {
+    const note = text.startsWith("{") ? undefined : (text.slice(text.indexOf("\n") + 1) as Bytes);
+    const reply = note === undefined ? (JSON.parse(text) as RecordedReply) : await replay!(call, { note, revision });
     if (policy !== "acquire" || reply.status >= 300) {
       const whole = await withBodies(call, reply);
       return { ...whole, headers: { ...whole.headers, "idempotent-replayed": "true" } };
     }
     // The recorded reply would promise a full TTL, and acquiring again would create a hold that is never released.
     const { store } = this.#services.member;
-    const { lease, key } = JSON.parse(utf8Decode(reply.body)) as { readonly lease: string; readonly key?: string };
+    const { lease, key } = JSON.parse(utf8Decode(reply.body as Bytes)) as { readonly lease: string; readonly key?: string };
     const lasts = key === undefined ? store.lease(lease) !== undefined : store.range(readOf(oneKey(utf8Encode(key)))).count > 0;
     if (!lasts) throw errSessionLost("the request was carried out before, and what it acquired has been released or has expired");
     return run(waitMs);
   }
 
-  async #runAndRecord({ session, policy, call, waitMs, run }: Delivery, claim: Bytes): Promise<ApiReply> {
+  async #runAndRecord(delivery: Delivery, claim: Bytes): Promise<ApiReply> {
     this.#running.add(claim);
+    const ending = await this.#run(delivery);
+    this.#conclude(delivery, claim, ending);
+    return replyOf(ending);
+  }
+
+  /** Runs the handler. Never rejects. */
+  async #run({ session, policy, call, waitMs, run }: Delivery): Promise<Ending> {
     // Unless it is certain that nothing has happened, the claim of a `note` operation stays.
     let mayRunAgain = policy !== "note";
-    let final: ApiReply | undefined;
     try {
-      return (final = await run(waitMs));
+      const reply = await run(waitMs);
+      return {
+        reply,
+        mayRunAgain,
+        // Not needed if the write has recorded the request.
+        get text() {
+          return textOf(withoutBodies(reply));
+        },
+      };
     } catch (error) {
+      let final: ApiReply | undefined;
       if (isQuorateError(error) && problemOf(error).outcome === "none") {
         mayRunAgain = true;
         // The client retries these with the same request ID. With a key of its own, it may try again after any refusal.
@@ -166,12 +256,14 @@ export class RepeatedRequests {
         const { id: lease } = call.query as { readonly id: string };
         if (this.#services.member.store.lease(lease) !== undefined) final = json(202, { lease });
       }
-      throw error;
-    } finally {
-      const text = final && textOf(withoutBodies(final));
-      if (text !== undefined || mayRunAgain) void this.#finish(session, claim, text);
-      else this.#running.delete(claim);
+      return { error, mayRunAgain, text: final && textOf(final) };
     }
+  }
+
+  /** Replaces a claim with the reply, or releases it, in the background. */
+  #conclude({ session }: Delivery, claim: Bytes, { text, mayRunAgain }: Ending): void {
+    if (text !== undefined || mayRunAgain) void this.#finish(session, claim, text);
+    else this.#running.delete(claim);
   }
 
   /** Records the reply, or without one releases the claim. The caller does not wait for this, because repeats do. Never rejects. */
@@ -182,7 +274,7 @@ export class RepeatedRequests {
         if (text === undefined || attempt > 1) await member.readBarrier();
         // Another delivery may have taken over.
         const record = this.#recordOf(session);
-        const isDue = text === undefined ? record?.text === claim : record?.state !== "finished";
+        const isDue = isNoteOf(record, claim) || (text === undefined ? record?.text === claim : record?.state !== "finished");
         if (isDue)
           await member.propose({ kind: "request", action: text === undefined ? "release" : "record", text: text ?? EMPTY }, { session });
         break;
@@ -194,6 +286,16 @@ export class RepeatedRequests {
     }
     this.#running.delete(claim);
   }
+}
+
+function replyOf(ending: Ending): ApiReply {
+  if ("error" in ending) throw ending.error;
+  return ending.reply;
+}
+
+/** Whether a transaction of the delivery with this claim has stored the record. */
+function isNoteOf(record: Found | undefined, claim: Bytes): boolean {
+  return record?.text.startsWith(`${claim}\n`) === true;
 }
 
 /** @returns undefined if the reply is too large for the session table */

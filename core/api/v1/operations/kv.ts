@@ -5,7 +5,14 @@ import { utf8Decode } from "../../../bytes/utf8.ts";
 import { errBadField, errKeyAbsent, isQuorateError, isReason } from "../../../errors.ts";
 import { deleteOp, keysUnder, oneKey, putOp, readOf, txnOf } from "../../../recipes/requests.ts";
 import { randomLease } from "../../../recipes/session/session.ts";
-import { type KeyValue, type LeaseId, NO_LEASE, type Operation as StoreOperation, type CommandSession } from "../../../store/command.ts";
+import {
+  type KeyValue,
+  type LeaseId,
+  NO_LEASE,
+  type Operation as StoreOperation,
+  type CommandSession,
+  type TxnExtras,
+} from "../../../store/command.ts";
 import { isStoreFull } from "../../../replica/capacity.ts";
 import { mayHaveHappened } from "../../http/error-table.ts";
 import type { ApiReply } from "../../http/exchange.ts";
@@ -195,7 +202,10 @@ const putOut = z.object({
   key: bytesOut,
   revision: z.int(),
   created: z.boolean(),
-  lease: z.string().optional().describe("The lease with which the key expires. PUT /v1/leases/{lease} renews it."),
+  lease: z
+    .string()
+    .optional()
+    .describe("The lease with which the key expires. PUT /v1/leases/{lease} renews it. One made for `ttl` ends with its last key."),
   ttl: z.int().optional().describe("In seconds."),
 });
 
@@ -229,7 +239,8 @@ const put = operation({
     };
     try {
       const writing = [{ ...putOp(key, body, lease), prevKv: true, ...typeOf(headers) } as StoreOperation, ...conditions.beside];
-      const result = await store.txn(txnOf(conditions.compares, writing, conditions.failureReads), { session: once, hidesPrevious: true });
+      const request = { ...txnOf(conditions.compares, writing, conditions.failureReads), extras: ttlLease?.extras };
+      const result = await store.txn(request, { session: once, hidesPrevious: true });
       if (!result.succeeded) throw conditions.errorFor(result.responses);
       const [first] = result.responses;
       return written(result.revision, first?.op === "put" && first.prev === null);
@@ -241,7 +252,8 @@ const put = operation({
         if (isWritten) return written(kv.modRevision, kv.version === 1);
       }
       // Revokes the unused lease; if that fails, it expires.
-      if (ttlLease !== null && (await isLeaseUnused(error, call))) await store.revoke(ttlLease.id).catch(() => undefined);
+      if (ttlLease !== null && ttlLease.extras === undefined && (await isLeaseUnused(error, call)))
+        await store.revoke(ttlLease.id).catch(() => undefined);
       throw error;
     }
   },
@@ -271,17 +283,30 @@ function stateOf(once: CommandSession, { member }: Call["services"]): "new" | "r
   }
 }
 
-/** Creates the lease for `ttl`. @returns null without a `ttl` */
+/** The lease for `ttl`. */
+interface TtlLease {
+  readonly id: LeaseId;
+  readonly ttl: number;
+  /** Makes the write grant it as an implicit lease, which ends with the key. Absent if it has been granted separately. */
+  readonly extras?: TxnExtras;
+}
+
+/** @returns null without a `ttl` */
 async function leaseFor(
   { ttl, lease }: { ttl?: number | undefined; lease?: LeaseId | undefined },
   { once, context, services }: Pick<Call, "once" | "context" | "services">,
-): Promise<{ id: LeaseId; ttl: number } | null> {
+): Promise<TtlLease | null> {
   if (ttl === undefined) return null;
   if (lease !== undefined) throw errBadField("ttl", "ttl: must not be combined with lease");
   const seconds = Math.ceil(ttl / 1_000);
   if (seconds < 1) throw errBadField("ttl", "ttl: must be at least 1s");
   // A repeated request must use the same lease.
   const id = once === undefined ? randomLease(context) : leaseOfSession(once);
+  const { store } = services.member;
+  // The lease exists already if a key is used again after its session has expired.
+  if (store.hasTxnExtras === true && (once === undefined || store.lease(id) === undefined)) {
+    return { id, ttl: seconds, extras: { grants: [{ id, ttlSeconds: Math.max(seconds, services.minLeaseTtlSeconds), isImplicit: true }] } };
+  }
   try {
     // Granting it again would extend the key's TTL.
     if (once === undefined || stateOf(once, services) === "new") await context.store.grant(id, seconds);

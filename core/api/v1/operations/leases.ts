@@ -1,12 +1,14 @@
 /** Operations for leases. */
 import * as z from "zod";
-import { EMPTY } from "../../../bytes/bytes.ts";
+import { EMPTY, ascii } from "../../../bytes/bytes.ts";
 import { type ErrorDetails, errBadField, errLeaseNotFound, errStaleHolder, isReason } from "../../../errors.ts";
-import { oneKey, txnOf } from "../../../recipes/requests.ts";
+import { extrasOp, oneKey, recordOps, txnOf } from "../../../recipes/requests.ts";
 import { randomLease } from "../../../recipes/session/session.ts";
 import type { Compare, LeaseId } from "../../../store/command.ts";
 import { LazyLease } from "../../../store/lease/lease-keys.ts";
+import { mayBeInternalId } from "../../../store/lease/lease-table.ts";
 import { ONE_COMMAND } from "../../../store/sessions.ts";
+import type { ApiReply } from "../../http/exchange.ts";
 import { recordStart } from "../idempotency/start-revision.ts";
 import { conditionHeaders, conditionsOf } from "../framework/conditions.ts";
 import { durationField, leaseParam } from "../framework/fields.ts";
@@ -32,14 +34,28 @@ const grant = operation({
   description: "A repeated request with the same ID and time to live renews the lease instead.",
   body: z.strictObject({ id: leaseParam.optional(), ttl: durationField }),
   replies: { 201: { description: "The lease is created.", schema: leaseOut } },
+  replay: ({ body }, { note }) => granted(note, body.ttl),
   handle: async ({ body: { id, ttl }, context, store, signal }) => {
     const seconds = Math.ceil(ttl / 1_000);
     if (seconds < 1) throw errBadField("ttl", "ttl: must be at least 1s");
     const lease = id ?? randomLease(context);
+    if (context.recorder !== undefined) {
+      const grants = [{ id: lease, ttlSeconds: Math.max(seconds, store.minLeaseTtlSeconds) }];
+      try {
+        await store.txn(txnOf([], [extrasOp({ grants }), ...recordOps(context, ascii(lease))]), { signal });
+        return granted(lease, ttl);
+      } catch (error) {
+        if (!isReason(error, "leaseExists")) throw error;
+      }
+    }
     await store.grant(lease, seconds, { signal });
-    return json(201, { lease, ttl: seconds }, undefined, { location: `/v1/leases/${lease}` });
+    return granted(lease, ttl);
   },
 });
+
+function granted(lease: LeaseId, ttlMs: number): ApiReply {
+  return json(201, { lease, ttl: Math.ceil(ttlMs / 1_000) }, undefined, { location: `/v1/leases/${lease}` });
+}
 
 const renew = operation({
   method: "PUT",
@@ -100,9 +116,17 @@ const revoke = operation({
   params,
   headers: guardHeader,
   replies: { 204: { description: "The lease is revoked." } },
+  replay: () => empty(204),
   handle: async (call) => {
     const { params, headers, store, context, signal } = call;
     const { compares } = conditionsOf(headers, EMPTY, context.host.clockMs);
+    // A transaction cannot revoke a TTL of v2.
+    if (context.recorder !== undefined && !mayBeInternalId(params.lease)) {
+      const revoking = txnOf(compares, [extrasOp({ revokes: [params.lease] }), ...recordOps(context)]);
+      if ((await store.txn(revoking, { signal })).succeeded) return empty(204);
+      throw errStaleHolder(await endOf(call, params.lease, compares[0]!));
+    }
+    await context.recorder?.claim();
     if (compares.length > 0) {
       const { succeeded } = await store.txn(txnOf(compares, []), { signal });
       const isRecorded = call.request.header("idempotency-key") !== undefined && call.services.member.store.recordsRequests === true;

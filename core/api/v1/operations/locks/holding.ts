@@ -3,6 +3,7 @@
  * it acquires is held for its TTL and is renewed with PUT. With `?hold=connection`, it is held as long as the connection is open.
  */
 import * as z from "zod";
+import { utf8Decode } from "../../../../bytes/utf8.ts";
 import { errHeld, isQuorateError } from "../../../../errors.ts";
 import { overlay } from "../../../../overlay.ts";
 import type { CallOptions, RecipeContext, Store } from "../../../../recipes/client-port.ts";
@@ -13,7 +14,7 @@ import type { LeaseId } from "../../../../store/command.ts";
 import type { ApiReply } from "../../../http/exchange.ts";
 import { flagParam, leaseParam, nameParam, ttlParam, waitParam } from "../../framework/fields.ts";
 import { heldStream } from "./held-stream.ts";
-import { type Call, type ReplyDoc, operation } from "../../framework/operation.ts";
+import { type Call, type RecordedWrite, type ReplyDoc, operation } from "../../framework/operation.ts";
 import { empty, json } from "../../framework/reply.ts";
 import { type ServerEvent, eventStream, wantsEvents } from "../../framework/waiting.ts";
 
@@ -124,6 +125,11 @@ export async function acquireReply(call: Call<unknown, AcquireQuery>, { acquire,
   }
 }
 
+/** The `replay` of an operation that acquires. The repeat then runs the handler again, if the recorded key still exists. */
+export function replayAcquisition({ query }: Call<unknown, { readonly id?: LeaseId | undefined }>, { note }: RecordedWrite): ApiReply {
+  return json(201, { lease: query.id, key: utf8Decode(note) });
+}
+
 /** Replies with a hold or a ticket. @param status for a hold @param arrivedMs when the request arrived, on the monotonic clock */
 export function heldReply(status: 200 | 201, held: Hold | Ticket, arrivedMs: number): ApiReply {
   if (held instanceof Hold) {
@@ -229,6 +235,7 @@ export function releaseOperation<Kind extends string>(
     params: leasedParams,
     query: z.object({ keep: flagParam.describe("Keep the lease, which other holds may share. Default: it is revoked.") }),
     replies: { 204: { description: "You no longer hold it or wait for it." } },
+    replay: () => empty(204),
     handle: async ({ context, params: { name, lease }, query }) => {
       await release(context, name, lease, { keepsLease: query.keep });
       return empty(204);

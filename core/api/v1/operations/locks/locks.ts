@@ -5,6 +5,7 @@ import {
   type LockEntry,
   acquireLock,
   breakLock,
+  lockHolder,
   lockState,
   queueForLock,
   releaseLock,
@@ -24,6 +25,7 @@ import {
   pollOperation,
   releaseOperation,
   renewOperation,
+  replayAcquisition,
 } from "./holding.ts";
 import { LazyList, lazyJson } from "../../framework/long-json.ts";
 import { operation } from "../../framework/operation.ts";
@@ -36,6 +38,7 @@ const acquire = operation({
   path: "/v1/locks/{name}",
   tag: "locks",
   repeat: "acquire",
+  replay: replayAcquisition,
   summary: "Acquires a lock.",
   description:
     "A lock has one holder at a time, in the order of the requests. `etcdctl lock /quorate/locks/{name}` and a mutex of the Go client compete for the same lock. Returns 423 if another client still holds it when the wait ends.",
@@ -48,15 +51,18 @@ const acquire = operation({
     return acquireReply(call, {
       acquire: async (options) => {
         if (options.wait !== 0) return acquireLock(context, name, options);
-        // A refusal should not cost a lease.
-        const { holder } = await lockState(context, name);
-        const isTaken = holder !== null && holder.lease !== options.id;
+        // A refusal should not cost a log entry. Local data will do for a lock that looks free, since the write checks that again.
+        const isHeld = async (serializable: boolean): Promise<boolean> => {
+          const holder = await lockHolder(context, name, { serializable });
+          return holder !== undefined && holder.lease !== options.id;
+        };
+        const isTaken = (await isHeld(true)) && (await isHeld(false));
         const hold = isTaken ? null : await tryLock(context, name, options);
         if (hold === null) throw errHeld(`the lock ${JSON.stringify(name)}`);
         return hold;
       },
       queue: (options) => queueForLock(context, name, options),
-      holder: async (first) => (await lockState(first, name)).holder ?? undefined,
+      holder: () => lockHolder(context, name),
     });
   },
 });
