@@ -40,12 +40,24 @@ const compare = fc.record({
   value: fc.oneof(bytes, number),
 });
 
+const grant = fc.record({ id: lease, ttlSeconds: number, isImplicit: fc.constant(true) }, { requiredKeys: ["id", "ttlSeconds"] });
+const record = fc.record(
+  { session: fc.record({ client: fc.constant("once request:1"), sequence: number }), text: bytes, replaces: fc.constant(true) },
+  { requiredKeys: ["session", "text"] },
+);
+const few = <T>(one: fc.Arbitrary<T>) => fc.array(one, { maxLength: 2 });
+const extras = fc.record({ grants: few(grant), revokes: few(lease), records: few(record) }, { requiredKeys: [] });
+
 const { txn } = fc.letrec<{ txn: TxnRequest; operation: Operation }>((tie) => ({
-  txn: fc.record({
-    compare: fc.array(compare, { maxLength: 3 }),
-    success: fc.array(tie("operation"), { maxLength: 3 }),
-    failure: fc.array(tie("operation"), { maxLength: 3 }),
-  }) as fc.Arbitrary<TxnRequest>,
+  txn: fc.record(
+    {
+      compare: fc.array(compare, { maxLength: 3 }),
+      success: fc.array(tie("operation"), { maxLength: 3 }),
+      failure: fc.array(tie("operation"), { maxLength: 3 }),
+      extras,
+    },
+    { requiredKeys: ["compare", "success", "failure"] },
+  ) as fc.Arbitrary<TxnRequest>,
   operation: fc.oneof(
     { maxDepth: 3 },
     typed(fc.record({ op: fc.constant("put"), ...put })),

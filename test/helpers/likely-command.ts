@@ -15,6 +15,14 @@ const operation = fc.oneof(
   fc.record({ op: fc.constant("put"), ...typed }),
   fc.record({ op: fc.constant("delete"), ...remove }),
 );
+const extras = fc.record(
+  {
+    grants: fc.constantFrom([{ id: "7", ttlSeconds: 60, isImplicit: true }], [{ id: "-8", ttlSeconds: 60 }]),
+    revokes: fc.subarray(["7", "-8"]),
+  },
+  { requiredKeys: [] },
+);
+const unconditional = { kind: fc.constant("txn"), compare: fc.constant([]), failure: fc.constant([]) };
 const v2 = {
   kind: fc.constant("v2"),
   path: fc.constantFrom("/d", "/d/x", "/e/f") as fc.Arbitrary<Bytes>,
@@ -27,15 +35,8 @@ const none = { refresh: fc.constant(false), prevValue: fc.constant(null), prevIn
 export const likelyCommand = fc.oneof(
   { weight: 5, arbitrary: fc.oneof(fc.record({ kind: fc.constant("put"), ...put }), fc.record({ kind: fc.constant("put"), ...typed })) },
   { weight: 2, arbitrary: fc.record({ kind: fc.constant("delete"), ...remove }) },
-  {
-    weight: 3,
-    arbitrary: fc.record({
-      kind: fc.constant("txn"),
-      compare: fc.constant([]),
-      failure: fc.constant([]),
-      success: fc.array(operation, { maxLength: 5 }),
-    }),
-  },
+  { weight: 3, arbitrary: fc.record({ ...unconditional, success: fc.array(operation, { maxLength: 5 }) }) },
+  { weight: 2, arbitrary: fc.record({ ...unconditional, success: fc.array(operation, { maxLength: 1 }), extras }) },
   { weight: 3, arbitrary: fc.record({ ...v2, ...none, method: fc.constantFrom("put", "post", "delete"), recursive: fc.boolean() }) },
   { weight: 1, arbitrary: fc.record({ kind: fc.constant("compact"), revision: fc.integer({ min: 0, max: 12 }) }) },
   { weight: 1, arbitrary: fc.constantFrom("7", "-8").map((id) => ({ kind: "leaseGrant", id, ttlSeconds: 60 })) },

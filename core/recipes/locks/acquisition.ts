@@ -62,7 +62,7 @@ export async function withSession<T>(
   try {
     const result = await use(session, true);
     // `use` has found the keys of an earlier attempt without writing, so their lease still has to be renewed.
-    if (session.isDeferred !== false && !session.over.aborted) await session.grant();
+    if (session.isDeferred !== false && !session.isOver) await session.grant();
     return result;
   } catch (error) {
     if (options.id === undefined) await cleanUp(context, session.end());
@@ -83,7 +83,8 @@ export async function putForSession(
   request: TxnRequest,
   note?: Bytes,
 ): Promise<TxnResult & AsOf> {
-  const { signal, id } = session;
+  const { id } = session;
+  const signal = session.isDeferred === false ? session.signal : undefined; // see `Session.deferred`
   const { store, recorder } = context;
   const attempt = async (): Promise<TxnResult & AsOf> => {
     const wasDeferred = session.isDeferred;

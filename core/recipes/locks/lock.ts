@@ -5,6 +5,7 @@
  * The holder is the client whose key was created first. That revision is its fencing token.
  */
 import type { Bytes } from "../../bytes/bytes.ts";
+import { utf8Encode } from "../../bytes/utf8.ts";
 import { errHeld } from "../../errors.ts";
 import type { KeyValue, LeaseId } from "../../store/command.ts";
 import type { ReadOptions, RecipeContext } from "../client-port.ts";
@@ -12,7 +13,7 @@ import { Hold } from "../session/hold.ts";
 import { FIRST, firstOp, joinIfEmpty, leaseWaitQueue } from "./wait-queue.ts";
 import { prefixOf } from "../names.ts";
 import { commit, readKeys } from "../retry.ts";
-import { createdAt, deleteOp, foundAt, keysUnder, oneKey, readOf, txnOf } from "../requests.ts";
+import { createdAt, deleteOp, foundAt, keysUnder, oneKey, readOf, recordOps, txnOf } from "../requests.ts";
 import { converted, inSlices } from "../../flow/steps.ts";
 import { ownerValue, ownerDetailsIn } from "../stored.ts";
 import {
@@ -109,9 +110,10 @@ export async function breakLock(context: RecipeContext, name: string, asOf = 0):
   const [first] = foundAt(await commit(context, txnOf([], [firstOp(prefixOf(KIND, name), asOf)])), 0);
   if (first === undefined) return null;
   // If the key is gone, the holder or an earlier attempt has released the lock. The next holder must keep it.
-  const request = txnOf([createdAt(first.key, first.createRevision)], [deleteOp(oneKey(first.key))]);
-  await commit(context, request);
-  return entryIn(first);
+  const holder = entryIn(first);
+  const record = recordOps(context, utf8Encode(JSON.stringify({ ...holder, fence: first.createRevision })));
+  await commit(context, txnOf([createdAt(first.key, first.createRevision)], [deleteOp(oneKey(first.key)), ...record]));
+  return holder;
 }
 
 /** Reads who holds a lock, and who waits for it. */

@@ -55,13 +55,25 @@ export class Session {
   /** Fires when the session is no longer kept alive. */
   readonly #over = new AbortController();
   #validUntil = 0;
+  /** The same as `#over.signal.aborted`, without creating the signal, which costs about as much as a write. */
+  #isOver = false;
+  #isObserved = false;
 
-  private constructor(context: RecipeContext, id: LeaseId, ttlSeconds: number, sentMs: number) {
+  private constructor(context: RecipeContext, id: LeaseId, ttlSeconds: number, sentMs: number, isDeferred = false) {
     this.#context = context;
     this.id = id;
     this.ttlSeconds = ttlSeconds;
+    this.isDeferred = isDeferred;
     this.#renewed(sentMs);
-    const { host } = context;
+    if (!isDeferred) this.#observe();
+  }
+
+  /** Starts the timers, and with them the signals. */
+  #observe(): void {
+    if (this.#isObserved) return;
+    this.#isObserved = true;
+    if (this.#isOver) return this.#over.abort();
+    const { host } = this.#context;
     host.background(this.#untilInvalid());
     host.background(this.#keepAlive());
   }
@@ -81,18 +93,19 @@ export class Session {
     return new Session(context, lease, ttlSeconds, sentMs);
   }
 
-  /** @internal Like `open`, for a store with `hasTxnExtras`: the first write of `putForSession` grants the lease. */
+  /**
+   * @internal Like `open`, for a store with `hasTxnExtras`: the first write of `putForSession` grants the lease. A server detaches most
+   * sessions at once, so renewals begin only with the first use of `signal` or `over`.
+   */
   static deferred(context: RecipeContext, options: SessionOptions, longest?: LongestTtl): Session {
     const { lease, ttlSeconds } = leaseFor(context, { ttl: options.ttl, id: options.id }, longest);
-    const session = new Session(context, lease, ttlSeconds, context.host.monotonicMs());
-    session.isDeferred = true;
-    return session;
+    return new Session(context, lease, ttlSeconds, context.host.monotonicMs(), true);
   }
 
   /** @internal Grants the lease of a deferred session by itself, or renews it if it exists. @throws QuorateError `leaseExists` */
   async grant(): Promise<void> {
     this.isDeferred = "unknown";
-    await withRetries(this.#context, () => this.#context.store.grant(this.id, this.ttlSeconds), { signal: this.signal });
+    await withRetries(this.#context, () => this.#context.store.grant(this.id, this.ttlSeconds));
     this.isDeferred = false;
   }
 
@@ -110,6 +123,7 @@ export class Session {
 
   /** Fires when the session is lost. Its reason is that error. */
   get signal(): AbortSignal {
+    this.#observe();
     // After a freeze, the owner's code may run before the overdue timer does.
     if (this.#context.host.monotonicMs() >= this.#validUntil) this.lose("it was not renewed in time");
     return this.#lost.signal;
@@ -117,7 +131,13 @@ export class Session {
 
   /** Fires when it is no longer kept alive, for any reason. */
   get over(): AbortSignal {
+    this.#observe();
     return this.#over.signal;
+  }
+
+  /** @internal Whether `over` has fired. */
+  get isOver(): boolean {
+    return this.#isOver;
   }
 
   /** Time until which the session is valid, in milliseconds on the host's monotonic clock. */
@@ -133,7 +153,7 @@ export class Session {
   /** Throws unless the session is valid. @throws QuorateError `sessionLost`, also if it was ended */
   check(): void {
     this.signal.throwIfAborted();
-    if (this.#over.signal.aborted) throw errSessionLost("it has ended", { lease: this.id });
+    if (this.#isOver) throw errSessionLost("it has ended", { lease: this.id });
   }
 
   /** Renews the session now. It is also renewed automatically. @throws QuorateError `sessionLost` */
@@ -144,14 +164,15 @@ export class Session {
 
   /** Marks the session as lost, because what it holds no longer exists. */
   lose(why: string): void {
-    if (this.#over.signal.aborted) return;
+    if (this.#isOver) return;
     this.#lost.abort(errSessionLost(why, { lease: this.id }));
-    this.#over.abort();
+    this.detach();
   }
 
   /** Stops renewing the session. It expires after its TTL unless another process takes it over. */
   detach(): void {
-    this.#over.abort();
+    this.#isOver = true;
+    if (this.#isObserved) this.#over.abort();
   }
 
   /** Revokes the session's lease and deletes its keys. If the store does not respond, they expire after the TTL. */
@@ -167,7 +188,7 @@ export class Session {
 
   /** Like `end`, unless the session has ended or was detached. Does not wait if the host finishes background work. */
   async [Symbol.asyncDispose](): Promise<void> {
-    if (!this.#over.signal.aborted) await finished(this.#context, this.end());
+    if (!this.#isOver) await finished(this.#context, this.end());
   }
 
   /** What another process needs for `resume`. */

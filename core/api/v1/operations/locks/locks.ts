@@ -1,5 +1,6 @@
 /** Operations for locks. */
 import * as z from "zod";
+import { utf8Decode } from "../../../../bytes/utf8.ts";
 import { errHeld } from "../../../../errors.ts";
 import {
   type LockEntry,
@@ -104,9 +105,11 @@ const force = operation({
     200: { description: "The former holder.", schema: lockEntryOut },
     204: { description: "The lock was free." },
   },
+  replay: (_, { note }) => json(200, JSON.parse(utf8Decode(note))),
   handle: async ({ services, request, context, store, params: { name }, query: { id } }) => {
-    // A retry targets the holder that the first delivery found.
-    const start = id && (await recordStart(store, await sessionOf(request, services, `force ${id}`), prefixOf("locks", name)));
+    // A retry targets the holder that the first delivery found, unless the request's record stops it.
+    const start =
+      id && !context.recorder && (await recordStart(store, await sessionOf(request, services, `force ${id}`), prefixOf("locks", name)));
     const broken = await breakLock(context, name, start ? start.revision : undefined);
     return broken === null ? empty(204) : json(200, entryToJson(broken));
   },
