@@ -11,6 +11,8 @@ import { campaign, runAsLeader } from "./operations/election.ts";
 import { type Leadership, electionState, observeElection } from "../core/recipes/locks/election.ts";
 import { Sequence, addToCounter, setCounter } from "./operations/counter.ts";
 import { type AddOptions, deleteCounter, readCounter } from "../core/recipes/counters/counter.ts";
+import type { DeleteSemaphoreOptions } from "../core/recipes/deletion.ts";
+import { deleteSemaphore } from "./operations/deletion.ts";
 import { checkFence } from "./operations/fence.ts";
 import { type WatchGroupOptions, readGroup, watchGroup } from "../core/recipes/registry/groups.ts";
 import { type JoinOptions, Membership } from "./operations/membership.ts";
@@ -47,6 +49,7 @@ import type { AcquireOptions } from "../core/recipes/locks/acquisition.ts";
 import { Client, type ConnectOptions, connect } from "./connect.ts";
 import { Config, type ConfigOptions } from "./config.ts";
 import { Queue, type QueueOptions } from "./queue.ts";
+import { type Shards, type ShardsOptions, openShards } from "./shards.ts";
 import { Topic } from "./topic.ts";
 import { type Data, dataOf } from "./txn.ts";
 import { type Codec, json, text } from "./values.ts";
@@ -181,6 +184,7 @@ export class FullClient extends Client {
       acquire: (permits = 1, options?: Options) => acquirePermits(this, name, { ...options, permits, limit }),
       tryAcquire: (permits = 1, options?: Options) => tryPermits(this, name, { ...options, permits, limit }),
       available: async () => (await semaphoreState(this, name)).available,
+      delete: (options?: DeleteSemaphoreOptions) => deleteSemaphore(this, name, options),
     };
   }
 
@@ -269,4 +273,9 @@ export class FullClient extends Client {
 export function connectAll(options: ConnectOptions | string): FullClient {
   const { store, host } = connect(options);
   return new FullClient(store, host);
+}
+
+/** Like `connectShards`, with clients that have the recipes as methods. */
+export function connectAllShards(options: ShardsOptions): Shards<FullClient> {
+  return openShards(options, connectAll);
 }

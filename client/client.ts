@@ -4,6 +4,7 @@
  */
 export { Client, connect, type ConnectOptions } from "./connect.ts";
 export { fromEnv } from "./env.ts";
+export { type ShardCallOptions, type Shards, type ShardsOptions, connectShards, shardOf } from "./shards.ts";
 export type { Platform } from "./host.ts";
 export type { Fetch, RetryOptions, Token } from "./http-store.ts";
 export type { ClientStore, TxnOptions } from "./wire.ts";
@@ -142,7 +143,11 @@ export {
 export { type Rule } from "../core/recipes/counters/gcra.ts";
 export { takeFromLimit } from "./operations/limit.ts";
 export { type TakeOptions, type Taken, limitRule, resetLimit, setLimit } from "../core/recipes/counters/limit.ts";
+export { limitState } from "./operations/limit-subject.ts";
+export type { LimitState, LimitStateOptions } from "../core/recipes/counters/limit-subject.ts";
 export * from "./operations/limiter.ts";
+export { deleteLimit, deleteQueue, deleteSemaphore, deleteTopic } from "./operations/deletion.ts";
+export type { DeleteSemaphoreOptions } from "../core/recipes/deletion.ts";
 export { acknowledge, enqueue, extendMessage, rejectMessage, takeMessages } from "./operations/queue.ts";
 export type { EnqueueOptions } from "../core/recipes/queues/queue.ts";
 export { type RejectOptions, acknowledgedBy } from "../core/recipes/queues/queue-flight.ts";

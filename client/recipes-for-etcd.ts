@@ -14,3 +14,5 @@ export { publishConfig, rollBackConfig } from "../core/recipes/config/config.ts"
 export { acknowledgeConfig } from "../core/recipes/config/rollout.ts";
 export { pickNode } from "../core/recipes/registry/pools.ts";
 export { pickInstance } from "../core/recipes/registry/services.ts";
+export { limitState, resetSubject } from "../core/recipes/counters/limit-subject.ts";
+export { deleteLimit } from "../core/recipes/deletion.ts";

@@ -10,3 +10,4 @@ export { acknowledge, extendMessage, rejectMessage } from "../core/recipes/queue
 export { purgeDead, queueState, redriveDead } from "../core/recipes/queues/queue-state.ts";
 export { readGate, removeGate, setGate } from "../core/recipes/queues/queue-gate.ts";
 export { runSchedule } from "../core/recipes/queues/schedule.ts";
+export { deleteQueue, deleteSemaphore, deleteTopic } from "../core/recipes/deletion.ts";

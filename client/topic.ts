@@ -5,6 +5,7 @@
 import { errBadField } from "../core/errors.ts";
 import type { CallOptions, RecipeContext } from "../core/recipes/client-port.ts";
 import { type Cursor, type PublishOptions, moveCursor, readCursor, subscribe } from "../core/recipes/queues/topic.ts";
+import { deleteTopic } from "./operations/deletion.ts";
 import { publish } from "./operations/topic.ts";
 import type { Codec } from "./values.ts";
 
@@ -48,6 +49,11 @@ export class Topic<T, In = T> {
    */
   async publish(value: In, options?: PublishOptions): Promise<number> {
     return publish(this.#context, this.#name, await this.#codec.encode(value), options);
+  }
+
+  /** Deletes the topic with its events, cursors and retention. Subscriptions continue, and later events have higher numbers. */
+  delete(options?: CallOptions): Promise<void> {
+    return deleteTopic(this.#context, this.#name, options);
   }
 
   /** Yields every event from the starting point on. Ends without an error when the signal fires. */

@@ -1,10 +1,13 @@
 /** A rate limiter that can reserve tokens in blocks to save requests, and has a fallback for when the store is unavailable. */
-import type { RecipeContext } from "../../core/recipes/client-port.ts";
+import type { CallOptions, ReadOptions, RecipeContext } from "../../core/recipes/client-port.ts";
 import { type Duration, milliseconds, timeoutOption } from "../../core/recipes/durations.ts";
 import { type Arrival, type Rule, rateOf, take } from "../../core/recipes/counters/gcra.ts";
 import { checkCount } from "../../core/recipes/counters/limit.ts";
+import type { LimitState } from "../../core/recipes/counters/limit-subject.ts";
 import { isTransient } from "../../core/recipes/retry.ts";
+import { deleteLimit } from "./deletion.ts";
 import { takeFromLimit } from "./limit.ts";
+import { limitState, resetSubject } from "./limit-subject.ts";
 
 /** Maximum number of subjects that are remembered in memory. */
 const SUBJECTS_MAX = 10_000;
@@ -85,6 +88,29 @@ export class Limiter {
     const shared = request.catch(() => undefined).finally(() => this.#inFlight.delete(subject));
     this.#inFlight.set(subject, shared);
     return request;
+  }
+
+  /**
+   * Reads what is left of a subject's limit in the store, without taking from it. Reserved tokens count as taken, and `onError` does not
+   * apply.
+   * @throws QuorateError `conflict` if there is no rule; `badField`
+   */
+  state(subject: string, options?: ReadOptions): Promise<LimitState> {
+    return limitState(this.#context, this.#name, subject, { ...options, rule: this.#rule });
+  }
+
+  /** Makes the whole burst of a subject available again. A scoped token needs the verb `manage`. */
+  async reset(subject: string, options?: CallOptions): Promise<void> {
+    await resetSubject(this.#context, this.#name, subject, options);
+    this.#blocks.delete(subject);
+    this.#local.delete(subject);
+  }
+
+  /** Deletes the stored rule, and what all subjects have taken. */
+  async delete(options?: CallOptions): Promise<void> {
+    await deleteLimit(this.#context, this.#name, options);
+    this.#blocks.clear();
+    this.#local.clear();
   }
 
   #spend(subject: string, n: number): LimiterAnswer | undefined {

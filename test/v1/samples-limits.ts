@@ -27,4 +27,10 @@ export const LIMIT_SAMPLES: readonly Sample[] = [
   { method: "POST", path: SUBJECT, status: 409, request: () => ({ path: "/v1/limits/no-rule/user-7" }) },
   { method: "POST", path: SUBJECT, status: 200, request: () => ({ path: "/v1/limits/no-rule/user-7?limit=5&per=1s" }) },
   { method: "POST", path: SUBJECT, status: 400, request: () => ({ path: "/v1/limits/api/user-7?n=21" }) },
+  { method: "GET", path: SUBJECT, status: 200, request: () => ({ path: "/v1/limits/api/user-9" }) },
+  { method: "GET", path: SUBJECT, status: 200, request: () => ({ path: "/v1/limits/no-rule/user-7?limit=5&per=1s" }) },
+  { method: "GET", path: SUBJECT, status: 409, request: () => ({ path: "/v1/limits/no-rule/user-7" }) },
+  { method: "GET", path: SUBJECT, status: 400, request: () => ({ path: "/v1/limits/api/user-7?limit=5" }) },
+  { method: "DELETE", path: SUBJECT, status: 204, request: () => ({ path: "/v1/limits/api/user-9" }) },
+  { method: "DELETE", path: RULE, status: 204, request: () => ({ path: "/v1/limits/api/.rule" }) },
 ];

@@ -1,6 +1,7 @@
 /** A sample call for every operation of v1. */
 import type { Sample } from "./sample.ts";
 import { COUNTER_SAMPLES } from "./samples-counters.ts";
+import { DELETION_SAMPLES } from "./samples-deletions.ts";
 import { HOLD_SAMPLES } from "./samples-holds.ts";
 import { KV_SAMPLES } from "./samples-kv.ts";
 import { QUEUE_SAMPLES } from "./samples-queues.ts";
@@ -20,4 +21,5 @@ export const SAMPLES: readonly Sample[] = [
   ...LIMIT_SAMPLES,
   ...REGISTRY_SAMPLES,
   ...CONFIG_SAMPLES,
+  ...DELETION_SAMPLES,
 ];

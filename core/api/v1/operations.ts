@@ -11,8 +11,10 @@ import { incidentOperations } from "./history/incident.ts";
 import { kvOperations } from "./operations/kv.ts";
 import { leaseOperations } from "./operations/leases.ts";
 import { limitOperations } from "./operations/limits.ts";
+import { limitSubjectOperations } from "./operations/limit-subjects.ts";
 import { lockOperations } from "./operations/locks/locks.ts";
 import { poolOperations } from "./operations/registry/pools.ts";
+import { limitDeletion, queueDeletion, semaphoreDeletion, topicDeletion } from "./operations/recipe-deletions.ts";
 import { registrationOperations } from "./operations/registry/registrations.ts";
 import { revisionOperations } from "./history/revisions.ts";
 import { rwlockOperations } from "./operations/locks/rwlocks.ts";
@@ -41,6 +43,7 @@ const GROUPS = [
   electionOperations,
   rwlockOperations,
   semaphoreOperations,
+  [semaphoreDeletion],
   barrierOperations,
   rendezvousOperations,
   fenceOperations,
@@ -52,10 +55,14 @@ const GROUPS = [
   registrationOperations,
   counterOperations,
   queueOperations,
+  [queueDeletion],
   scheduleOperations,
   topicOperations,
+  [topicDeletion],
   taskOperations,
   limitOperations,
+  limitSubjectOperations,
+  [limitDeletion],
   tokenOperations,
   incidentOperations,
   timelineOperations,

@@ -1,7 +1,8 @@
-/** `quorate queue`: sends, receives and counts messages of a queue. */
+/** `quorate queue`: sends, receives and counts messages of a queue, or deletes it. */
 import type { Command } from "commander";
 import { type Bytes, fromUint8Array, toUint8Array } from "../../../../core/bytes/bytes.ts";
 import { utf8Encode } from "../../../../core/bytes/utf8.ts";
+import { deleteQueue } from "../../../../core/recipes/deletion.ts";
 import { enqueue } from "../../../../core/recipes/queues/queue.ts";
 import { acknowledge, rejectMessage } from "../../../../core/recipes/queues/queue-flight.ts";
 import { queueState } from "../../../../core/recipes/queues/queue-state.ts";
@@ -18,8 +19,9 @@ export function command(): Command {
     "queue take mails -- ./send.sh           # the script reads the message from standard input",
     "queue take mails --follow -- ./send.sh  # until ctrl-C",
     "queue state mails",
+    "queue delete mails",
   ]);
-  for (const part of [put(), take(), state()]) group.addCommand(part);
+  for (const part of [put(), take(), state(), remove()]) group.addCommand(part);
   return group;
 }
 
@@ -135,4 +137,12 @@ function state(): Command {
       });
     },
   );
+}
+
+function remove(): Command {
+  const command = newCommand("delete", "delete a queue with all its messages, its limits and its condition");
+  return onCluster(command.argument("<queue>", "name of the queue"), async ({ cluster, print }, [queue]) => {
+    await deleteQueue(cluster.client(), queue!);
+    print.show({ simple: () => `Queue ${queue} deleted\n`, json: () => ({ deleted: queue }) });
+  });
 }

@@ -1,0 +1,44 @@
+/** Deletes queues, topics, semaphores and rate limits, with one request each. See core/recipes/deletion.ts. */
+import type { CallOptions, RecipeContext } from "../../core/recipes/client-port.ts";
+import type { DeleteSemaphoreOptions } from "../../core/recipes/deletion.ts";
+import { segmentOf } from "../../core/recipes/names.ts";
+import * as local from "../recipes-here.ts";
+import type { OperationStore } from "../wire.ts";
+import { callOf, pathWith, runOperation } from "./operation.ts";
+import { requestId } from "./request-id.ts";
+
+/**
+ * Deletes a queue with its messages in all states, its settings and its condition. Waiting consumers continue to wait, and the name can be
+ * used again at once.
+ */
+export function deleteQueue(context: RecipeContext, name: string, options: CallOptions = {}): Promise<void> {
+  return runOperation("deleteQueue", local.deleteQueue, [context, name, options], (store) =>
+    sendDelete(context, store, `/v1/queues/${segmentOf(name)}`, options),
+  );
+}
+
+/** Deletes a topic with its events, cursors and retention. Subscriptions continue, and later events have higher numbers. */
+export function deleteTopic(context: RecipeContext, name: string, options: CallOptions = {}): Promise<void> {
+  return runOperation("deleteTopic", local.deleteTopic, [context, name, options], (store) =>
+    sendDelete(context, store, `/v1/topics/${segmentOf(name)}`, options),
+  );
+}
+
+/** Deletes a semaphore with its limit. @throws QuorateError `held` if it has holders or waiting clients, unless `force` is set */
+export function deleteSemaphore(context: RecipeContext, name: string, options: DeleteSemaphoreOptions = {}): Promise<void> {
+  return runOperation("deleteSemaphore", local.deleteSemaphore, [context, name, options], (store) =>
+    sendDelete(context, store, pathWith(`/v1/semaphores/${segmentOf(name)}`, { force: options.force }), options),
+  );
+}
+
+/** Deletes the rule of a rate limit, and what all its subjects have taken. */
+export function deleteLimit(context: RecipeContext, name: string, options: CallOptions = {}): Promise<void> {
+  return runOperation("deleteLimit", local.deleteLimit, [context, name, options], (store) =>
+    sendDelete(context, store, `/v1/limits/${segmentOf(name)}/.rule`, options),
+  );
+}
+
+/** Sends a deletion with a request ID, so that a retry does not delete what was written since the first attempt. */
+export function sendDelete({ host }: RecipeContext, store: OperationStore, path: string, { signal }: CallOptions): Promise<void> {
+  return store.call(callOf("DELETE", path, undefined, undefined, requestId(host)), signal);
+}

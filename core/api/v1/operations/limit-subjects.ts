@@ -1,0 +1,67 @@
+/** Operations that read and reset the rate limit of one subject: see core/recipes/counters/limit-subject.ts. */
+import * as z from "zod";
+import { errBadField, errPermissionDenied } from "../../../errors.ts";
+import { limitState, resetSubject } from "../../../recipes/counters/limit-subject.ts";
+import { prefixOf } from "../../../recipes/names.ts";
+import { manages } from "../framework/dispatch.ts";
+import { durationField, nameParam } from "../framework/fields.ts";
+import { operation } from "../framework/operation.ts";
+import { empty, json } from "../framework/reply.ts";
+
+const PATH = "/v1/limits/{name}/{subject}";
+const params = z.object({ name: nameParam, subject: nameParam });
+const countParam = z.coerce.number().pipe(z.int().min(1)).optional();
+
+const read = operation({
+  method: "GET",
+  path: PATH,
+  tag: "limits",
+  summary: "Returns what is left of the limit of a subject, without taking from it.",
+  description: "Uses the rule in the query, or otherwise the stored rule. Returns 409 if there is neither.",
+  params,
+  query: z.object({
+    limit: countParam.describe("Number allowed in each period. Default: the stored rule."),
+    per: durationField.optional().describe("Length of the period. Required with `limit`."),
+    burst: countParam.describe("Number allowed at once. Default: `limit`."),
+  }),
+  replies: {
+    200: {
+      description: "The current state.",
+      schema: z.object({
+        remaining: z.int().describe("Number that would be allowed now."),
+        limit: z.int().describe("`limit` of the rule."),
+        retryAfterMs: z.int().describe("Time until one is allowed; 0 if it is now."),
+        resetMs: z.int().describe("Time until the full burst is available again."),
+        revision: z.int(),
+      }),
+    },
+  },
+  handle: async ({ params: { name, subject }, query: { limit, per, burst }, context, signal }) => {
+    const rule = limit === undefined || per === undefined ? undefined : { limit, per, burst };
+    if (rule === undefined && (limit ?? per ?? burst) !== undefined) {
+      const missing = limit === undefined ? "limit" : "per";
+      throw errBadField(missing, `${missing}: is required for a rule in the query`);
+    }
+    const state = await limitState(context, name, subject, { rule, signal });
+    return json(200, state, state.revision);
+  },
+});
+
+const reset = operation({
+  method: "DELETE",
+  path: PATH,
+  tag: "limits",
+  summary: "Resets the limit of a subject, so that its full burst is available again.",
+  params,
+  replies: { 204: { description: "The subject is reset." } },
+  replay: () => empty(204),
+  handle: async (call) => {
+    const { name, subject } = call.params;
+    // The keys alone would allow it to a token for `take`, which writes the subject's key.
+    if (!(await manages(call, prefixOf("limits", name)))) throw errPermissionDenied();
+    await resetSubject(call.context, name, subject, { signal: call.signal });
+    return empty(204);
+  },
+});
+
+export const limitSubjectOperations = [read, reset] as const;

@@ -1,0 +1,70 @@
+/** Operations that delete queues, topics, semaphores and rate limits: see core/recipes/deletion.ts. */
+import * as z from "zod";
+import { deleteLimit, deleteQueue, deleteSemaphore, deleteTopic } from "../../../recipes/deletion.ts";
+import { flagParam, nameParam } from "../framework/fields.ts";
+import { operation } from "../framework/operation.ts";
+import { empty } from "../framework/reply.ts";
+
+const params = z.object({ name: nameParam });
+
+export const queueDeletion = operation({
+  method: "DELETE",
+  path: "/v1/queues/{name}",
+  tag: "queues",
+  summary: "Deletes a queue with its messages, limits and condition.",
+  description:
+    "Messages in flight are deleted too: acknowledging one has no effect, and any other use of its receipt returns 409. Waiting consumers continue to wait.",
+  params,
+  replies: { 204: { description: "The queue is deleted, or did not exist." } },
+  replay: () => empty(204),
+  handle: async ({ params: { name }, context, signal }) => {
+    await deleteQueue(context, name, { signal });
+    return empty(204);
+  },
+});
+
+export const topicDeletion = operation({
+  method: "DELETE",
+  path: "/v1/topics/{name}",
+  tag: "topics",
+  summary: "Deletes a topic with its events, cursors and retention.",
+  description: "Streams stay open. Later events have higher numbers than all deleted ones.",
+  params,
+  replies: { 204: { description: "The topic is deleted, or did not exist." } },
+  replay: () => empty(204),
+  handle: async ({ params: { name }, context, signal }) => {
+    await deleteTopic(context, name, { signal });
+    return empty(204);
+  },
+});
+
+export const semaphoreDeletion = operation({
+  method: "DELETE",
+  path: "/v1/semaphores/{name}",
+  tag: "semaphores",
+  summary: "Deletes a semaphore with its limit. Returns 423 if it has holders or waiting clients.",
+  params,
+  query: z.object({
+    force: flagParam.describe("Delete it even if it is in use. Holders lose their permits, and waiting clients get 410."),
+  }),
+  replies: { 204: { description: "The semaphore is deleted, or did not exist." } },
+  replay: () => empty(204),
+  handle: async ({ params: { name }, query: { force }, context, signal }) => {
+    await deleteSemaphore(context, name, { force, signal });
+    return empty(204);
+  },
+});
+
+export const limitDeletion = operation({
+  method: "DELETE",
+  path: "/v1/limits/{name}/.rule",
+  tag: "limits",
+  summary: "Deletes the rule of a limit, and what all its subjects have taken.",
+  params,
+  replies: { 204: { description: "The limit is deleted, or did not exist." } },
+  replay: () => empty(204),
+  handle: async ({ params: { name }, context, signal }) => {
+    await deleteLimit(context, name, { signal });
+    return empty(204);
+  },
+});
