@@ -4,15 +4,15 @@
  */
 import { type Bytes, ascii } from "../../bytes/bytes.ts";
 import { QuorateError } from "../../errors.ts";
-import type { LeaseId } from "../../store/command.ts";
+import type { KeyValue, TxnResult } from "../../store/command.ts";
 import type { CallOptions, RecipeContext } from "../client-port.ts";
 import { segmentOf } from "../names.ts";
 import { type RecipeRetryOptions, isCompacted, readKeys, withRetries } from "../retry.ts";
-import { createdAt, deleteOp, foundAt, oneKey, putOp, rangeOp, readOf, txnOf } from "../requests.ts";
+import { createdAt, deleteOp, foundAt, oneKey, putOp, rangeOp, readOf, recordOps, txnOf } from "../requests.ts";
 import { within } from "../scope.ts";
 import type { Session, SessionOptions } from "../session/session.ts";
 import { ownerValue } from "../stored.ts";
-import { type WaitOptions, withSession } from "./acquisition.ts";
+import { type WaitOptions, putForSession, withSession } from "./acquisition.ts";
 import { untilOneGone } from "../until-event.ts";
 
 export interface CloseOptions extends SessionOptions {
@@ -34,36 +34,36 @@ export interface Closing {
   session: Session | null;
 }
 
-/** Closes a barrier, unless it is already closed. @throws QuorateError `badField`, `sessionLost` */
+/** Closes a barrier, unless it is already closed. An API request is recorded with the lease, if any, as its note. @throws QuorateError `badField`, `sessionLost` */
 export async function closeBarrier(context: RecipeContext, name: string, options: CloseOptions = {}): Promise<Closing> {
   const key = keyOf(name);
   const { owner, session, ttl, id, signal } = options;
-  const close = async (lease?: LeaseId): Promise<Closing> => {
-    const read = rangeOp(oneKey(key));
-    const value = ownerValue(context, { owner });
-    const request = txnOf([createdAt(key, 0)], [putOp(key, value, lease), read], [read]);
-    const put = async (isAgain: boolean): Promise<Closing> => {
+  const read = rangeOp(oneKey(key));
+  const value = ownerValue(context, { owner });
+  const keyIn = (result: TxnResult): KeyValue => foundAt(result, result.succeeded ? 1 : 0)[0]!;
+  if (session === undefined && ttl === undefined && id === undefined) {
+    const request = txnOf([createdAt(key, 0)], [putOp(key, value), read, ...recordOps(context)], [read]);
+    const close = async (isAgain: boolean): Promise<Closing> => {
       const result = await context.store.txn(request, { signal });
-      const kv = foundAt(result, result.succeeded ? 1 : 0)[0]!;
-      // A lease identifies the owner. Without one, only an earlier attempt can have written the same value.
-      const isOwn = result.succeeded || (lease === undefined ? isAgain && kv.value === value : kv.lease === lease);
-      return { closed: kv.createRevision, before: !isOwn, session: null };
+      const kv = keyIn(result);
+      // Without a lease to identify the owner, only an earlier attempt can have written the same value.
+      return { closed: kv.createRevision, before: !result.succeeded && !(isAgain && kv.value === value), session: null };
     };
-    return withRetries(context, put, { signal });
-  };
-  if (session === undefined && ttl === undefined && id === undefined) return close();
+    return withRetries(context, close, { signal });
+  }
   return withSession(context, options, async (opened, ownSession) => {
-    if (opened.isDeferred !== false) await opened.grant();
-    const closing = await close(opened.id);
-    if (!closing.before) return { ...closing, session: opened };
+    signal?.throwIfAborted();
+    const request = txnOf([createdAt(key, 0)], [putOp(key, value, opened.id), read], [read]);
+    const { createRevision: closed, lease } = keyIn(await putForSession(context, opened, request, ascii(opened.id)));
+    if (lease === opened.id) return { closed, before: false, session: opened };
     if (ownSession) await opened.end();
-    return closing;
+    return { closed, before: true, session: null };
   });
 }
 
 /** Opens a barrier and releases all waiters. @returns false if it was already open; true after a lost response */
 export async function openBarrier(context: RecipeContext, name: string, options: CallOptions = {}): Promise<boolean> {
-  const request = txnOf([], [deleteOp(oneKey(keyOf(name)))]);
+  const request = txnOf([], [deleteOp(oneKey(keyOf(name))), ...recordOps(context)]);
   const open = async (isAgain: boolean): Promise<boolean> => {
     const [response] = (await context.store.txn(request, options)).responses;
     return isAgain || (response?.op === "delete" && response.deleted > 0);

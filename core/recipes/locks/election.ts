@@ -9,11 +9,11 @@ import { type Bytes, EMPTY } from "../../bytes/bytes.ts";
 import { errConflict, errHeld, errSessionLost } from "../../errors.ts";
 import type { KeyValue, LeaseId, TxnRequest } from "../../store/command.ts";
 import type { ReadOptions, RecipeContext } from "../client-port.ts";
-import { Hold } from "../session/hold.ts";
+import { Hold, ownKey } from "../session/hold.ts";
 import { firstOp, followFirst, leaseWaitQueue } from "./wait-queue.ts";
 import { prefixOf } from "../names.ts";
 import { commit, readKeys } from "../retry.ts";
-import { createdAt, deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, txnOf } from "../requests.ts";
+import { createdAt, deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, recordOps, txnOf } from "../requests.ts";
 import {
   type LeaveOptions,
   type WaitQueue,
@@ -68,6 +68,11 @@ export class Leadership extends Hold {
   /** Changes the value that observers see. @throws QuorateError `sessionLost` if this is no longer the leader */
   async proclaim(value: Bytes): Promise<void> {
     const { key, lease, session } = this;
+    if (this.context.store.hasTxnExtras === true) {
+      // A member has a new object for each request. Reading the revision of the value saves it a transaction that would fail.
+      const own = await ownKey(this.context, key, session.signal);
+      if (own !== undefined && own.value !== value) this.#changed = own.modRevision;
+    }
     for (;;) {
       // With this condition, a duplicate of the write can neither notify observers again nor replace a later value.
       const request = this.guard(txnOf([modifiedAt(key, this.#changed)], [putOp(key, value, lease)], [rangeOp(oneKey(key))]));
@@ -155,7 +160,7 @@ export async function electionState(context: RecipeContext, name: string, option
 
 /** Reads only the leader, without the waiting candidates. */
 export async function electionLeader(context: RecipeContext, name: string, options: ReadOptions = {}): Promise<Observation> {
-  const first = readOf(keysUnder(prefixOf(KIND, name)), { sortTarget: "create", sortOrder: "ascend", limit: 1 });
+  const first = readOf(keysUnder(prefixOf(KIND, name)), { sortTarget: "create", sortOrder: "ascend", limit: 1, skipCount: true });
   const { kvs, revision } = await readKeys(context, first, options);
   return { leader: kvs.map(candidateIn)[0] ?? null, revision };
 }
@@ -194,7 +199,7 @@ export async function transferElection(context: RecipeContext, name: string, to:
   const ahead = all.slice(0, at);
   const asSeen = all.slice(0, at + 1).map(({ key, term }) => createdAt(key as Bytes, Number(term)));
   const leaving = ahead.map(({ key }) => deleteOp(oneKey(key as Bytes)));
-  const { succeeded, responses } = await commit(context, txnOf(asSeen, leaving, [firstOp(prefix)]));
+  const { succeeded, responses } = await commit(context, txnOf(asSeen, [...leaving, ...recordOps(context)], [firstOp(prefix)]));
   if (succeeded) return;
   const response = responses[0];
   // A retry finds the result of an earlier attempt.

@@ -10,7 +10,7 @@ import { errBadField } from "../../errors.ts";
 import type { CallOptions, RecipeContext } from "../client-port.ts";
 import { segmentOf } from "../names.ts";
 import { commit } from "../retry.ts";
-import { foundAt, modifiedAt, oneKey, putOp, rangeOp, txnOf } from "../requests.ts";
+import { foundAt, modifiedAt, oneKey, putOp, rangeOp, recordOps, txnOf } from "../requests.ts";
 import { withJson } from "../with-json.ts";
 
 export interface FenceCheck {
@@ -32,7 +32,7 @@ export async function checkFence(context: RecipeContext, name: string, fence: bi
     const [kv] = foundAt(seen, 0);
     const highest = kv === undefined || !/^\d+$/.test(kv.value) ? -1n : BigInt(kv.value);
     if (fence <= highest) return withJson({ accepted: fence === highest, highest });
-    const request = txnOf([modifiedAt(key, kv?.modRevision ?? 0)], [putOp(key, ascii(fence.toString()))], [read]);
+    const request = txnOf([modifiedAt(key, kv?.modRevision ?? 0)], [putOp(key, ascii(fence.toString())), ...recordOps(context)], [read]);
     seen = await commit(context, request, options);
     if (seen.succeeded) return withJson({ accepted: true, highest: fence });
   }

@@ -5,7 +5,7 @@
  */
 import { type Bytes, EMPTY, ascii } from "../../bytes/bytes.ts";
 import { errConflict } from "../../errors.ts";
-import type { Compare, KeyValue, LeaseId } from "../../store/command.ts";
+import type { Compare, LeaseId, Operation } from "../../store/command.ts";
 import type { RecipeContext } from "../client-port.ts";
 import type { WaitQueueEntry } from "../session/hold.ts";
 import { rev20 } from "../names.ts";
@@ -13,6 +13,7 @@ import { commit, readKeys } from "../retry.ts";
 import { appendOp, createdAt, deleteOp, foundAt, keysUnder, oneKey, putOp, rangeOp, readOf, txnOf } from "../requests.ts";
 import type { Session } from "../session/session.ts";
 import { type WaitQueue, entryGone, putForSession } from "./acquisition.ts";
+import { type GrantRule, type LoadOptions, QueueLoad } from "./queue-load.ts";
 
 /** The key layout of a wait queue. */
 export interface NumberedKeys {
@@ -22,7 +23,7 @@ export interface NumberedKeys {
   readonly entryPrefix: Bytes;
 }
 
-export interface NumberedEntry extends NumberedKeys {
+export interface NumberedEntry extends NumberedKeys, LoadOptions {
   readonly session: Session;
   readonly ownSession: boolean;
   readonly suffix: Bytes;
@@ -32,17 +33,20 @@ export interface NumberedEntry extends NumberedKeys {
   readonly want: Bytes;
   /** Further conditions. */
   readonly compare?: readonly Compare[];
-  /** How many entries to read from the end of the queue. Default: all. */
-  readonly last?: number;
+  /** Further writes. */
+  readonly also?: readonly Operation[];
 }
 
-/** A queued entry. `kvs` has the requested entries in order, including this one. */
+/** A queued entry. */
 export interface Numbered {
   readonly entry: WaitQueueEntry;
   readonly number: number;
   /** Whether this call created the entry. */
   readonly isNew: boolean;
-  readonly kvs: readonly KeyValue[];
+  /** Value of the entry's key. */
+  readonly value: Bytes;
+  /** Applies a rule to the entries up to and including this one. */
+  readonly isAllowedBy: (rule: GrantRule) => Promise<boolean>;
 }
 
 /** Returns the key that records the number of a lease. */
@@ -77,25 +81,22 @@ export function numberedWaitQueue(context: RecipeContext, layout: NumberedKeys):
  * @throws QuorateError `conflict` if it is already queued for something else; `sessionLost`
  */
 export async function joinNumbered(context: RecipeContext, joining: NumberedEntry): Promise<Numbered | null> {
-  const { session, ownSession, suffix, entryPrefix, want, last } = joining;
+  const { session, ownSession, suffix, entryPrefix, want, value, also = [] } = joining;
   const beside = besideKey(joining, session.id);
-  const all = rangeOp(keysUnder(entryPrefix));
-  const known = last === undefined ? all : rangeOp(keysUnder(entryPrefix), { sortOrder: "descend", limit: last });
-  const puts = [putOp(beside, want, session.id), appendOp(entryPrefix, suffix, joining.value, session.id), known];
+  const load = new QueueLoad(context, entryPrefix, joining);
+  const puts = [putOp(beside, want, session.id), appendOp(entryPrefix, suffix, value, session.id), ...also, ...load.reads];
   const compare = [createdAt(beside, 0), ...(joining.compare ?? [])];
-  const result = await putForSession(context, session, txnOf(compare, puts, [rangeOp(oneKey(beside)), all]));
-  if (result.succeeded) return found(joining, last === undefined ? foundAt(result, 2) : foundAt(result, 2).toReversed(), result.revision);
+  const result = await putForSession(context, session, txnOf(compare, puts, [rangeOp(oneKey(beside))]));
+  if (result.succeeded) {
+    const number = result.revision;
+    const key = numberedKey(joining, number, suffix);
+    const entry = { session, ownSession, key, created: number, beside: [beside] };
+    return { entry, number, isNew: true, value, isAllowedBy: (rule) => load.allows(result, rule, key) };
+  }
   const [before] = foundAt(result, 0);
   if (before === undefined) return null;
   if (before.value !== want) throw errConflict(`the session is already queued for ${JSON.stringify(before.value)}`, { lease: session.id });
-  return found(joining, foundAt(result, 1), before.createRevision);
-
-  function found(of: NumberedEntry, kvs: readonly KeyValue[], number: number): Numbered {
-    const key = numberedKey(of, number, suffix);
-    const own = kvs.find((kv) => kv.key === key);
-    if (own === undefined) throw entryGone(session, ownSession);
-    return { entry: { session, ownSession, key, created: own.createRevision, beside: [beside] }, number, isNew: result.succeeded, kvs };
-  }
+  return readNumbered(context, joining, { session, ownSession }, before.createRevision, session.signal);
 }
 
 /** Finds the entry of a session that joined earlier, whatever its suffix. @throws QuorateError `sessionLost` if there is none */
@@ -105,13 +106,22 @@ export async function findNumbered(
   session: Session,
   signal: AbortSignal | undefined,
 ): Promise<Numbered> {
-  const beside = besideKey(layout, session.id);
-  const read = txnOf([], [rangeOp(oneKey(beside)), rangeOp(keysUnder(layout.entryPrefix))]);
-  const seen = await commit(context, read, { signal });
-  const number = foundAt(seen, 0)[0]?.createRevision ?? 0;
-  const kvs = foundAt(seen, 1);
-  const start = numberedKey(layout, number, EMPTY);
-  const own = kvs.find(({ key }) => key.startsWith(start));
-  if (own === undefined) throw entryGone(session, true);
-  return { entry: { session, ownSession: true, key: own.key, created: own.createRevision, beside: [beside] }, number, isNew: false, kvs };
+  const [beside] = (await readKeys(context, readOf(oneKey(besideKey(layout, session.id))), { signal })).kvs;
+  if (beside === undefined) throw entryGone(session, true);
+  return readNumbered(context, layout, { session, ownSession: true }, beside.createRevision, signal);
+}
+
+async function readNumbered(
+  context: RecipeContext,
+  layout: NumberedKeys,
+  { session, ownSession }: Pick<WaitQueueEntry, "session" | "ownSession">,
+  number: number,
+  signal: AbortSignal | undefined,
+): Promise<Numbered> {
+  const load = new QueueLoad(context, layout.entryPrefix);
+  const seen = await commit(context, txnOf([], [rangeOp(keysUnder(numberedKey(layout, number, EMPTY))), ...load.reads]), { signal });
+  const [own] = foundAt(seen, 0);
+  if (own === undefined) throw entryGone(session, ownSession);
+  const entry = { session, ownSession, key: own.key, created: own.createRevision, beside: [besideKey(layout, session.id)] };
+  return { entry, number, isNew: false, value: own.value, isAllowedBy: (rule) => load.allows(seen, rule, own.key) };
 }

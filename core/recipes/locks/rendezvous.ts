@@ -6,15 +6,15 @@
  * `gen`, so that entries are ordered and a round never has too many. The last one marks the round as ready and begins the next one in the
  * same transaction, so that a crash cannot happen in between.
  */
-import { type Bytes, ascii } from "../../bytes/bytes.ts";
+import { type Bytes, ascii, successor } from "../../bytes/bytes.ts";
 import { QuorateError, errBadField, errConflict } from "../../errors.ts";
-import type { KeyValue, LeaseId, Operation, RangeResult } from "../../store/command.ts";
+import type { KeyValue, LeaseId, Operation, RangeResult, TxnResult } from "../../store/command.ts";
 import type { WatchEvent } from "../../store/watch/watcher.ts";
 import type { AsOf, RecipeContext } from "../client-port.ts";
 import { withPermit } from "../permits.ts";
 import { prefixOf } from "../names.ts";
-import { type RecipeRetryOptions, commit, readKeys } from "../retry.ts";
-import { createdAt, deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, txnOf } from "../requests.ts";
+import { type RecipeRetryOptions, commit, readKeys, withRetries } from "../retry.ts";
+import { createdAt, deleteOp, extrasOp, foundAt, isAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, txnOf } from "../requests.ts";
 import { within } from "../scope.ts";
 import { type Session, checkLease } from "../session/session.ts";
 import { storedIn } from "../stored.ts";
@@ -85,15 +85,35 @@ export async function queueForRendezvous(
  * Leaves a round, by the ticket alone. If the round was complete, waits until all parties have left.
  * @throws QuorateError `held` on timeout; the signal's reason
  */
-export async function leaveRendezvous(
+export function leaveRendezvous(context: RecipeContext, name: string, ticket: RendezvousTicket, options: WaitOptions = {}): Promise<void> {
+  return leaveRound(context, name, ticket, options, false);
+}
+
+/** @internal Like `leaveRendezvous`. @param revokes whether to revoke the lease when all parties have left */
+export async function leaveRound(
   context: RecipeContext,
   name: string,
   { generation, lease }: RendezvousTicket,
-  { wait, signal }: WaitOptions = {},
+  options: WaitOptions,
+  revokes: boolean,
 ): Promise<void> {
   const round = { name, prefix: prefixOf(KIND, name) };
-  if (await leaveIncomplete(context, round, generation, checkLease(lease))) return;
-  await commit(context, txnOf([], [deleteOp(oneKey(memberKey(round, generation, lease)))]), { signal });
+  const own = memberKey(round, generation, checkLease(lease));
+  const ready = readyKey(round, generation);
+  const members = keysUnder(memberKey(round, generation, ""));
+  const revokesAtOnce = revokes && context.store.hasTxnExtras === true;
+  const revocation = revokesAtOnce ? [extrasOp({ revokes: [lease] })] : [];
+  const isLast = [isAt("create", { ...members, end: own }, 0), isAt("create", { ...members, key: successor(own) }, 0)];
+  const leaving = deleteOp(oneKey(own));
+  const leavingComplete: Operation = { op: "txn", ...txnOf(isLast, [deleteOp(oneKey(ready)), ...revocation]) };
+  // Without the mark, the round is not complete, or all parties have left it.
+  const result = await commit(context, txnOf([createdAt(ready, 0)], [leaving, ...revocation], [leaving, leavingComplete]));
+  const isOver = result.succeeded || (result.responses[1] as TxnResult).succeeded;
+  if (!isOver) await untilAllLeft(context, round, generation, options);
+  if (revokes && !(isOver && revokesAtOnce)) await withRetries(context, () => context.store.revoke(lease));
+}
+
+async function untilAllLeft(context: RecipeContext, round: Round, generation: number, { wait, signal }: WaitOptions): Promise<void> {
   let inside = await stillInside(context, round, generation, { signal });
   const untilEmpty = async (over: AbortSignal): Promise<void> => {
     while (inside.kvs.length > 0) {
@@ -102,10 +122,11 @@ export async function leaveRendezvous(
     }
   };
   await within(context.host, [signal], wait, untilEmpty, () => {
-    throw errOthersInside(name, generation);
+    throw errOthersInside(round.name, generation);
   });
-  // The parties that see the empty round clean up.
-  await commit(context, txnOf([], [deleteOp(oneKey(readyKey(round, generation)))]));
+  // The last party has deleted the mark, unless it has crashed or is of an earlier release.
+  const ready = oneKey(readyKey(round, generation));
+  if ((await readKeys(context, readOf(ready))).kvs.length > 0) await commit(context, txnOf([], [deleteOp(ready)]));
 }
 
 /** Returns the leases of the parties in a round. */
@@ -138,7 +159,7 @@ async function joinSerialized(context: RecipeContext, round: Gathering, session:
   const { prefix, parties, name } = round;
   const gen = genKey(round);
   for (;;) {
-    const { signal } = session;
+    const signal = session.isDeferred === false ? session.signal : undefined; // see `Session.deferred`
     const { kvs } = await readKeys(context, readOf(keysUnder(prefix)), { signal });
     const kv = kvs.find(({ key }) => key === gen);
     const { generation, parties: stored } = kv === undefined ? { generation: 1, parties } : gatheringIn(kv);

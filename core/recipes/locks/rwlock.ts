@@ -12,8 +12,9 @@ import type { ReadOptions, RecipeContext } from "../client-port.ts";
 import { Hold, type WaitQueueEntry, ownKey } from "../session/hold.ts";
 import { prefixOf, revisionAt } from "../names.ts";
 import { type Numbered, type NumberedKeys, findNumbered, joinNumbered, numberedWaitQueue } from "./numbered-wait-queue.ts";
+import type { GrantRule } from "./queue-load.ts";
 import { commit, readKeys } from "../retry.ts";
-import { createdAt, deleteOp, foundAt, keysUnder, oneKey, putOp, rangeOp, readOf, txnOf } from "../requests.ts";
+import { createdAt, deleteOp, foundAt, keysUnder, oneKey, putOp, rangeOp, readOf, recordOps, txnOf } from "../requests.ts";
 import { converted, inSlices } from "../../flow/steps.ts";
 import { ownerValue, ownerDetailsIn } from "../stored.ts";
 import {
@@ -183,14 +184,25 @@ function waitQueueOf(
   return {
     ...numberedWaitQueue(context, layout),
     join: async (session, ownSession) => {
-      const joining = { ...layout, session, ownSession, suffix, value: ownerValue(context, { owner }), want: suffix };
+      const joining = {
+        ...layout,
+        session,
+        ownSession,
+        suffix,
+        value: ownerValue(context, { owner }),
+        want: suffix,
+        counts: mode === "write",
+      };
       const joined = await joinNumbered(context, joining);
       if (joined === null) throw entryGone(session, ownSession);
       return enteredAt(context, layout, joined);
     },
     blockedWhile: async ({ key }) => {
       const reads = key.endsWith(READ);
-      const { kvs } = await readKeys(context, readOf({ key: layout.entryPrefix, end: key }, { keysOnly: true, limit: reads ? 0 : 1 }));
+      const { kvs } = await readKeys(
+        context,
+        readOf({ key: layout.entryPrefix, end: key }, { keysOnly: true, limit: reads ? 0 : 1, skipCount: true }),
+      );
       const first = kvs.find((kv) => !reads || kv.key.endsWith(WRITE));
       return first === undefined ? [] : [createdAt(first.key, first.createRevision)];
     },
@@ -198,18 +210,26 @@ function waitQueueOf(
   };
 }
 
-function enteredAt(context: RecipeContext, { entryPrefix }: NumberedKeys, { entry, kvs }: Numbered): Entered<Pick<RwTicket, "mode">> {
+const weightOf = ({ key }: KeyValue): number => Number(key.endsWith(WRITE));
+const NO_WRITER: GrantRule = { weightOf, allows: (writers) => writers === 0 };
+const ALONE: GrantRule = { weightOf, allows: (_, count) => count <= 1 };
+
+async function enteredAt(
+  context: RecipeContext,
+  { entryPrefix }: NumberedKeys,
+  { entry, isAllowedBy }: Numbered,
+): Promise<Entered<Pick<RwTicket, "mode">>> {
   const { key } = entry;
   const reads = key.endsWith(READ);
   const before: KeyRange = { key: entryPrefix, end: key };
   const obstacle = (seen: readonly KeyValue[]) => seen.findLast((kv) => !reads || kv.key.endsWith(WRITE));
-  const granted = obstacle(kvs.filter((kv) => kv.key < key)) === undefined;
-  const ahead = rangeOp(before, reads ? { keysOnly: true } : { keysOnly: true, sortOrder: "descend", limit: 1 });
+  const granted = await isAllowedBy(reads ? NO_WRITER : ALONE);
+  const ahead = rangeOp(before, reads ? { keysOnly: true } : { keysOnly: true, sortOrder: "descend", limit: 1, skipCount: true });
   const untilGranted = (signal: AbortSignal): Promise<void> => untilNothingAhead(context, entry, ahead, obstacle, signal);
   return { entry, granted, untilGranted, more: { mode: reads ? "read" : "write" } };
 }
 
-/** Downgrades a writer's entry to a reader's. @throws QuorateError `sessionLost` */
+/** Downgrades a writer's entry to a reader's. An API request is recorded with the note `<TTL> <new key>`. @throws QuorateError `sessionLost` */
 export async function toReader(context: RecipeContext, entry: WaitQueueEntry): Promise<WaitQueueEntry> {
   const { session, key, created, beside } = entry;
   session.check();
@@ -217,7 +237,11 @@ export async function toReader(context: RecipeContext, entry: WaitQueueEntry): P
   const value = (await ownKey(context, key, session.signal))?.value ?? ownerValue(context, {});
   const puts = [deleteOp(oneKey(key)), putOp(reader, value, session.id), ...beside.map((one) => putOp(one, READ, session.id))];
   const read = rangeOp(oneKey(reader));
-  const request = txnOf([createdAt(key, created)], [...puts, read], [read]);
+  const request = txnOf(
+    [createdAt(key, created)],
+    [...puts, read, ...recordOps(context, ascii(`${session.ttlSeconds} ${reader}`))],
+    [read],
+  );
   const { signal } = session;
   const result = await commit(context, request, { signal });
   const [own] = foundAt(result, result.succeeded ? puts.length : 0);

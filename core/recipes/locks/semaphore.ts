@@ -12,14 +12,15 @@
  */
 import { type Bytes, EMPTY, ascii, successor } from "../../bytes/bytes.ts";
 import { errBadField, errConflict, errHeld } from "../../errors.ts";
-import type { Compare, KeyValue, LeaseId, Operation } from "../../store/command.ts";
+import type { Compare, KeyValue, LeaseId, Operation, TxnResult } from "../../store/command.ts";
 import type { WatchEvent } from "../../store/watch/watcher.ts";
-import type { ReadOptions, RecipeContext } from "../client-port.ts";
+import type { AsOf, ReadOptions, RecipeContext } from "../client-port.ts";
 import { Hold, type WaitQueueEntry } from "../session/hold.ts";
 import { prefixOf, revisionAt } from "../names.ts";
 import { type Numbered, type NumberedKeys, besideKey, findNumbered, joinNumbered, numberedWaitQueue } from "./numbered-wait-queue.ts";
+import { type GrantRule, QueueLoad } from "./queue-load.ts";
 import { commit, isCompacted, readKeys } from "../retry.ts";
-import { createdAt, foundAt, isAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, txnOf } from "../requests.ts";
+import { createdAt, foundAt, isAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, recordOps, txnOf } from "../requests.ts";
 import type { Session } from "../session/session.ts";
 import { converted, inSlices } from "../../flow/steps.ts";
 import { errForeignValue, ownerValue, ownerDetailsIn } from "../stored.ts";
@@ -32,13 +33,11 @@ import {
   type Queued,
   type Ticket,
   type WaitOptions,
-  abandonSession,
   leaveWaitQueue,
   entryGone,
   acquireOrQueue,
   resumeAcquisition,
   acquireOrLeave,
-  withSession,
 } from "./acquisition.ts";
 import { untilEvent } from "../until-event.ts";
 import { withJson } from "../with-json.ts";
@@ -93,23 +92,24 @@ export async function acquirePermits(context: RecipeContext, name: string, optio
 /** Acquires permits without waiting. Returns null if too few are free or other clients are waiting. */
 export async function tryPermits(context: RecipeContext, name: string, options: SemaphoreOptions = {}): Promise<Hold | null> {
   const wanted = wantedOf(name, options);
-  return withSession(context, options, async (session, ownSession) => {
-    for (;;) {
-      const seen = await readState(context, wanted, session.signal);
-      const mine = seen.kvs.find(({ lease }) => lease === session.id);
-      const free = seen.limit === null ? (wanted.limit ?? 0) : seen.limit - sum(seen.kvs);
-      if (mine === undefined && free < wanted.permits && seen.limit !== null) {
-        checkLimit(wanted, seen.limit);
-        await abandonSession(session, options);
-        return null;
-      }
-      const joined = await join(context, wanted, session, ownSession, [noNewEntries(wanted, seen.revision)]);
-      if (joined === null) continue;
-      if (fits(joined.capacity, joined.numbered.entry, joined.numbered.kvs)) return holdOf(context, wanted, joined.numbered.entry);
-      await abandonSession(session, options);
-      return null;
-    }
-  });
+  const lease = options.session?.id ?? options.id;
+  const load = new QueueLoad(context, wanted.entryPrefix);
+  // A refusal should not cost a write. Of clients that see the same free permits, those that join too late leave again.
+  const seen = await readState(context, wanted, options.signal, [rangeOp(oneKey(besideKey(wanted, lease ?? "0"))), ...load.reads]);
+  const { limit } = seen;
+  const isQueued = seen.kvs.length > 0;
+  if (limit !== null && !isQueued) {
+    checkLimit(wanted, limit);
+    if (!(await load.allows(seen.result, atMost(limit - wanted.permits)))) return null;
+  }
+  const queue = waitQueueOf(context, wanted, options.id !== undefined, seen);
+  // An entry that an earlier call has queued keeps its position.
+  if (isQueued) {
+    const found = await acquireOrQueue(context, queue, { ...options, wait: 0 });
+    return "entry" in found ? holdOf(context, wanted, found.entry) : null;
+  }
+  const entry = await acquireOrLeave(context, queue, { ...options, wait: 0 });
+  return entry && holdOf(context, wanted, entry);
 }
 
 /** Like `acquirePermits`, but returns a ticket on timeout. The client stays queued as long as its session is renewed. */
@@ -157,13 +157,13 @@ export async function setSemaphoreLimit(context: RecipeContext, name: string, li
       break;
     }
     const unchanged = modifiedAt(limitKey(layout), former?.modRevision ?? 0);
-    let request = txnOf([unchanged], [put]);
+    let request = txnOf([unchanged], [put, ...recordOps(context)]);
     const formerLimit = Number(former?.value);
     if (Number.isInteger(formerLimit) && formerLimit > limit) {
       const { kvs, admitted, revision } = await readState(context, layout, undefined);
       // Only once, because clients that keep joining could make that condition fail for ever.
-      if (isFirst && sum(kvs) <= limit) request = txnOf([unchanged, noNewEntries(layout, revision)], [put]);
-      else request = txnOf([unchanged], [put, putOp(admittedKey(layout), ascii(`${admitted} ${formerLimit}`))]);
+      if (isFirst && sum(kvs) <= limit) request = txnOf([unchanged, noNewEntries(layout, revision)], request.success);
+      else request = txnOf([unchanged], [...request.success, putOp(admittedKey(layout), ascii(`${admitted} ${formerLimit}`))]);
     }
     if ((await commit(context, request)).succeeded) break;
   }
@@ -208,26 +208,38 @@ interface Capacity {
   readonly admitted: number;
 }
 
-/** @param mayBeDuplicate whether a duplicate of the request may wait on the same entry, and remove it on timeout */
-function waitQueueOf(context: RecipeContext, wanted: PermitRequest, mayBeDuplicate = false): WaitQueue<Pick<SemaphoreTicket, "permits">> {
+/**
+ * @param mayBeDuplicate whether a duplicate of the request may wait on the same entry, and remove it on timeout
+ * @param first the state and the session's own key, if the caller has just read them
+ */
+function waitQueueOf(
+  context: RecipeContext,
+  wanted: PermitRequest,
+  mayBeDuplicate = false,
+  first?: Seen,
+): WaitQueue<Pick<SemaphoreTicket, "permits">> {
   const comparedMax = (context.store.opsMax ?? OPS_MAX) - OTHER_COMPARES;
-  const enteredAt = ({ entry, kvs }: Numbered, capacity: Capacity): Entered<Pick<SemaphoreTicket, "permits">> => ({
+  const enteredAt = async (
+    { entry, value, isAllowedBy }: Numbered,
+    capacity: Capacity,
+  ): Promise<Entered<Pick<SemaphoreTicket, "permits">>> => ({
     entry,
-    granted: fits(capacity, entry, kvs),
+    granted: entry.created <= capacity.admitted || (await isAllowedBy(atMost(capacity.limit ?? 0))),
     untilGranted: async (signal) => {
       const limit = await untilFits(context, wanted, entry, capacity.limit ?? 0, signal);
       if (mayBeDuplicate && limit > comparedMax) await recordGrant(context, wanted, entry);
     },
-    more: { permits: permitsIn(kvs.find(({ key }) => key === entry.key)!) },
+    more: { permits: permitsIn({ value }) },
   });
   return {
     ...numberedWaitQueue(context, wanted),
     join: async (session, ownSession) => {
-      for (;;) {
-        const joined = await join(context, wanted, session, ownSession, []);
+      for (let known = first; ; known = undefined) {
+        const seen = known ?? (await readState(context, wanted, signalOf(session), [rangeOp(oneKey(besideKey(wanted, session.id)))]));
+        const joined = await join(context, wanted, { session, ownSession }, seen);
         if (joined === null) continue;
         const { numbered, capacity } = joined;
-        const entered = enteredAt(numbered, capacity);
+        const entered = await enteredAt(numbered, capacity);
         const hasWaited = entered.granted && !numbered.isNew;
         if (mayBeDuplicate && hasWaited && (capacity.limit ?? 0) > comparedMax) await recordGrant(context, wanted, numbered.entry);
         return entered;
@@ -240,7 +252,7 @@ function waitQueueOf(context: RecipeContext, wanted: PermitRequest, mayBeDuplica
     blockedWhile: async (entry) => {
       const beside = besideKey(wanted, entry.session.id);
       const { limit, limitKv, kvs } = await readState(context, wanted, undefined, [rangeOp(oneKey(beside))]);
-      const head = rangeOp({ key: wanted.entryPrefix, end: successor(entry.key) }, { limit: (limit ?? 0) + 1 });
+      const head = rangeOp({ key: wanted.entryPrefix, end: successor(entry.key) }, { limit: (limit ?? 0) + 1, skipCount: true });
       const seen = await readState(context, wanted, undefined, [head]);
       if (seen.limit === limit && fits(seen, entry, seen.kvs)) return [];
       const ahead = seen.kvs.filter(({ key }) => key < entry.key).slice(0, comparedMax);
@@ -251,21 +263,29 @@ function waitQueueOf(context: RecipeContext, wanted: PermitRequest, mayBeDuplica
   };
 }
 
-/** @returns null if something has changed in the meantime: try again @throws QuorateError `conflict` */
+/** Reading the signal of a deferred session would start its timers. */
+const signalOf = (session: Session): AbortSignal | undefined => (session.isDeferred === false ? session.signal : undefined);
+
+/** Allows entries with at most this many permits in total. */
+function atMost(permits: number): GrantRule {
+  return { weightOf: (kv) => permitsIn(kv) - 1, allows: (weight, count) => weight + count <= permits };
+}
+
+/**
+ * Joins the wait queue, and sets the limit if there is none.
+ * @param seen the state and the session's own key
+ * @returns null if something has changed in the meantime: try again @throws QuorateError `conflict`
+ */
 async function join(
   context: RecipeContext,
   wanted: PermitRequest,
-  session: Session,
-  ownSession: boolean,
-  compare: readonly Compare[],
+  { session, ownSession }: Pick<WaitQueueEntry, "session" | "ownSession">,
+  { limitKv, admitted, kvs, ...seen }: Seen,
 ): Promise<JoinedSemaphore | null> {
-  const seen = await readState(context, wanted, session.signal, [rangeOp(oneKey(besideKey(wanted, session.id)))]);
-  const { limit, limitKv } = seen;
-  if (limit === null) {
-    await setFirstLimit(context, wanted, session.signal);
-    return null;
-  }
-  if (seen.kvs.length === 0) checkLimit(wanted, limit); // a retry finds its entry even if the limit has changed since
+  const limit = seen.limit ?? wanted.limit;
+  if (limit === undefined) throw errConflict(`the semaphore ${JSON.stringify(wanted.name)} has no limit yet: set one`);
+  if (kvs.length === 0) checkLimit(wanted, limit); // a retry finds its entry even if the limit has changed since
+  const key = limitKey(wanted);
   const joined = await joinNumbered(context, {
     ...wanted,
     session,
@@ -274,9 +294,12 @@ async function join(
     value: ownerValue(context, { permits: wanted.permits, owner: wanted.owner }),
     want: ascii(wanted.permits.toString()),
     last: windowFor(limit),
-    compare: [isAt("value", oneKey(limitKey(wanted)), limitKv!.value), ...compare],
+    compare: [limitKv ? isAt("value", oneKey(key), limitKv.value) : createdAt(key, 0)],
+    also: limitKv ? [] : [putOp(key, ascii(limit.toString()))],
   });
-  return joined && { numbered: joined, capacity: joined.isNew ? seen : await readState(context, wanted, session.signal, []) };
+  return (
+    joined && { numbered: joined, capacity: joined.isNew ? { limit, admitted } : await readState(context, wanted, session.signal, []) }
+  );
 }
 
 /**
@@ -291,14 +314,6 @@ async function recordGrant(
   const touch = { ...putOp(besideKey(layout, session.id), EMPTY, session.id), ignoreValue: true };
   const { succeeded } = await commit(context, txnOf([createdAt(key, created)], [touch]), { signal: session.signal });
   if (!succeeded) throw entryGone(session, ownSession);
-}
-
-async function setFirstLimit(context: RecipeContext, wanted: PermitRequest, signal: AbortSignal): Promise<void> {
-  const { limit, name } = wanted;
-  if (limit === undefined) throw errConflict(`the semaphore ${JSON.stringify(name)} has no limit yet: set one`);
-  if (wanted.permits > limit) throw errConflict(`${wanted.permits} permits are more than the limit of ${limit}`, { limit });
-  const key = limitKey(wanted);
-  await commit(context, txnOf([createdAt(key, 0)], [putOp(key, ascii(limit.toString()))]), { signal });
 }
 
 function checkLimit({ name, permits, limit: requested }: PermitRequest, limit: number): void {
@@ -327,7 +342,9 @@ async function untilFits(
 ): Promise<number> {
   const upToOwn = { key: layout.entryPrefix, end: successor(entry.key) };
   for (let before = known; ;) {
-    const seen = await readState(context, layout, signal, [rangeOp(upToOwn, { sortOrder: "descend", limit: windowFor(before) })]);
+    const seen = await readState(context, layout, signal, [
+      rangeOp(upToOwn, { sortOrder: "descend", limit: windowFor(before), skipCount: true }),
+    ]);
     const [own] = seen.kvs;
     if (own?.key !== entry.key || own.createRevision !== entry.created) throw entryGone(entry.session, entry.ownSession);
     if (entry.created <= seen.admitted) return seen.limit ?? 0;
@@ -363,14 +380,15 @@ interface Seen extends Capacity {
   readonly admittedKv: KeyValue | undefined;
   readonly limitKv: KeyValue | undefined;
   readonly revision: number;
+  readonly result: TxnResult & AsOf;
 }
 
-/** @param entries reads the wait-queue entries, if they are needed */
+/** @param entries further reads. The first one becomes `kvs` */
 async function readState(
   context: RecipeContext,
   layout: NumberedKeys,
   signal: AbortSignal | undefined,
-  entries: readonly [Operation] | readonly [] = [rangeOp(keysUnder(layout.entryPrefix))],
+  entries: readonly Operation[] = [rangeOp(keysUnder(layout.entryPrefix))],
 ): Promise<Seen> {
   const result = await commit(context, txnOf([], [rangeOp(oneKey(limitKey(layout))), rangeOp(oneKey(admittedKey(layout))), ...entries]), {
     signal,
@@ -384,6 +402,7 @@ async function readState(
     limit: limitKv === undefined ? null : limitIn(limitKv),
     limitKv,
     revision: result.revision,
+    result,
   };
 }
 
@@ -430,7 +449,8 @@ function sum(kvs: readonly KeyValue[]): number {
 }
 
 /** An entry without a number of permits counts as one. */
-function permitsIn(kv: KeyValue): number {
+function permitsIn(kv: Pick<KeyValue, "value">): number {
+  if (kv.value.startsWith('{"permits":1,')) return 1; // the usual entry is not parsed
   const { permits } = ownerDetailsIn(kv);
   return typeof permits === "number" && permits >= 1 ? permits : 1;
 }

@@ -8,13 +8,13 @@ import {
   type Met,
   enterRendezvous,
   isMet,
-  leaveRendezvous,
+  leaveRound,
   queueForRendezvous,
   rendezvousMembers,
 } from "../../../../recipes/locks/rendezvous.ts";
 import { bigIn, bigOut, flagParam, leaseParam, nameParam, revisionParam, ttlParam, waitParam } from "../../framework/fields.ts";
 import { jsonNumber } from "../../../../recipes/with-json.ts";
-import { HELD_HEADERS, namedParams, waitedHeader } from "./holding.ts";
+import { HELD_HEADERS, namedParams, replayAcquisition, waitedHeader } from "./holding.ts";
 import { operation } from "../../framework/operation.ts";
 import { empty, json } from "../../framework/reply.ts";
 import { type ServerEvent, eventStream, wantsEvents } from "../../framework/waiting.ts";
@@ -41,6 +41,7 @@ const close = operation({
     200: { description: "The barrier was closed already, and nothing has changed.", schema: barrierOut },
     201: { description: "The barrier is closed.", schema: barrierOut },
   },
+  replay: (_, { note: lease, revision }) => json(201, { closed: revision, ...(lease === "" ? {} : { lease }) }),
   handle: async ({ context, params, query }) => {
     const { closed, before, session } = await closeBarrier(context, params.name, query);
     session?.detach();
@@ -55,6 +56,7 @@ const open = operation({
   summary: "Opens a barrier for all waiters. If it is open already, nothing happens.",
   params: namedParams,
   replies: { 204: { description: "The barrier is open." } },
+  replay: () => empty(204),
   handle: async ({ context, params }) => {
     await openBarrier(context, params.name);
     return empty(204);
@@ -103,6 +105,7 @@ const enter = operation({
   path: "/v1/rendezvous/{name}",
   tag: "rendezvous",
   repeat: "acquire",
+  replay: replayAcquisition,
   summary: "Enters a round, and waits for all parties.",
   description:
     "Repeat the request with `id`, the lease of the reply, to continue waiting and renew the lease. Returns 409 if `parties` differs from the number that the first party gave.",
@@ -182,12 +185,11 @@ const leave = operation({
   handle: async ({ context, params: { name, ticket }, query, signal }) => {
     const [generation, lease] = ticket.split(".") as [string, string];
     try {
-      await leaveRendezvous(context, name, { generation: Number(generation), lease }, { wait: query.wait ?? 0, signal });
+      await leaveRound(context, name, { generation: Number(generation), lease }, { wait: query.wait ?? 0, signal }, !query.keep);
     } catch (error) {
       if (!isQuorateError(error) || error.reason !== "held") throw error;
       return json(202, { members: await rendezvousMembers(context, name, Number(generation)) });
     }
-    if (!query.keep) await context.store.revoke(lease);
     return empty(204);
   },
 });
@@ -205,6 +207,7 @@ const fence = operation({
   params: namedParams,
   body: z.strictObject({ fence: bigIn.describe("Fencing token to check.") }),
   replies: { 200: { description: "No higher token has been seen.", schema: fenceOut } },
+  replay: ({ body }) => json(200, { fence: jsonNumber(body.fence) }),
   handle: async ({ context, params, body }) => {
     const { accepted, highest } = await checkFence(context, params.name, body.fence);
     if (!accepted) throw errStaleHolder({ fence: jsonNumber(highest) });

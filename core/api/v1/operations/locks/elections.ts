@@ -30,6 +30,7 @@ import {
   pollOperation,
   pollReplies,
   releaseOperation,
+  replayAcquisition,
 } from "./holding.ts";
 import { LazyList, lazyJson } from "../../framework/long-json.ts";
 import { BYTES, type Call, operation } from "../../framework/operation.ts";
@@ -55,6 +56,7 @@ const acquire = operation({
   path: "/v1/elections/{name}",
   tag: "elections",
   repeat: "acquire",
+  replay: replayAcquisition,
   summary: "Campaigns for leadership. The body is the candidate's public value, such as its address.",
   description:
     "There is one leader at a time, in the order of the campaigns; `fence` is the term. `etcdctl elect /quorate/elections/{name}` and an election of the Go client take part in the same election. Returns 423 if another candidate still leads when the wait ends.",
@@ -153,6 +155,7 @@ const transfer = operation({
   params: namedParams,
   query: z.object({ to: leaseParam.describe("Lease of the candidate.") }),
   replies: { 204: { description: "The candidate leads." } },
+  replay: () => empty(204),
   handle: async (call) => {
     const { context, params, query } = call;
     if (!(await manages(call, prefixOf("elections", params.name)))) throw errPermissionDenied();

@@ -1,5 +1,8 @@
 /** Operations for read-write locks. */
 import * as z from "zod";
+import type { Bytes } from "../../../../bytes/bytes.ts";
+import { revisionAt } from "../../../../recipes/names.ts";
+import { guardOf } from "../../../../recipes/session/hold.ts";
 import {
   type RwEntry,
   acquireRead,
@@ -23,9 +26,11 @@ import {
   pollOperation,
   releaseOperation,
   renewOperation,
+  replayAcquisition,
 } from "./holding.ts";
 import { LazyList, lazyJson } from "../../framework/long-json.ts";
 import { operation } from "../../framework/operation.ts";
+import { json } from "../../framework/reply.ts";
 
 const modeField = z.enum(["read", "write"]);
 const rwEntryOut = entryOut.extend({ mode: modeField });
@@ -35,6 +40,7 @@ const acquire = operation({
   path: "/v1/rwlocks/{name}/{mode}",
   tag: "rwlocks",
   repeat: "acquire",
+  replay: replayAcquisition,
   summary: "Acquires a lock for reading, with others, or for writing, alone.",
   description:
     "The lock is granted in the order of the requests, so readers behind a waiting writer wait too. Returns 423 if the wait times out.",
@@ -83,6 +89,10 @@ const downgrade = operation({
     "Turns the writer into a reader, with no other writer in between. The reverse is not possible, because two readers that tried it would wait for each other.",
   params: leasedParams,
   replies: { 200: { description: "You hold it for reading.", schema: holdOut } },
+  replay: ({ params: { lease } }, { note, revision }) => {
+    const [ttl, key] = note.split(" ") as [Bytes, Bytes];
+    return json(200, { lease, key, fence: revisionAt(key, key.lastIndexOf("/") + 1), guard: guardOf(key, revision), ttl: Number(ttl) });
+  },
   handle: async ({ context, params: { name, lease } }) => {
     const arrivedMs = context.host.monotonicMs();
     return heldReply(200, await downgradeRw(context, name, lease), arrivedMs);

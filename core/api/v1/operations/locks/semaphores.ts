@@ -21,6 +21,7 @@ import {
   pollOperation,
   releaseOperation,
   renewOperation,
+  replayAcquisition,
 } from "./holding.ts";
 import { LazyList, lazyJson } from "../../framework/long-json.ts";
 import { manages } from "../../framework/dispatch.ts";
@@ -35,6 +36,7 @@ const acquire = operation({
   path: "/v1/semaphores/{name}",
   tag: "semaphores",
   repeat: "acquire",
+  replay: replayAcquisition,
   summary: "Acquires permits of a semaphore.",
   description:
     "At most `limit` permits are held at a time, and they are granted in the order of the requests. The first request that contains a limit sets it; a different one returns 409. Returns 423 if the wait times out.",
@@ -94,6 +96,7 @@ const setLimit = operation({
   params: namedParams,
   body: z.strictObject({ limit: z.int().min(1).max(1_000_000) }),
   replies: { 204: { description: "The limit is changed." } },
+  replay: () => empty(204),
   handle: async (call) => {
     const { context, params, body } = call;
     // The keys alone would let a token for `acquire` set the first limit.
