@@ -114,11 +114,7 @@ export class Picker {
   }
 
   #lessBusy<T extends Candidate>(nodes: readonly T[]): T | undefined {
-    if (nodes.length < 2) return nodes[0];
-    const at = Math.floor(this.#random() * nodes.length);
-    const step = 1 + Math.floor(this.#random() * (nodes.length - 1));
-    const [one, two] = [nodes[at]!, nodes[(at + step) % nodes.length]!];
-    return this.#load(two) < this.#load(one) ? two : one;
+    return lessBusy(this.#host, nodes, (node) => this.#load(node));
   }
 
   /** Counts one more call than there is, so that of two idle nodes the larger one is chosen. */
@@ -127,7 +123,7 @@ export class Picker {
   }
 
   #weighted<T extends Candidate>(nodes: readonly T[], weight: (node: T) => number): T | undefined {
-    let rest = this.#random() * nodes.reduce((sum, node) => sum + weight(node), 0);
+    let rest = randomFraction(this.#host) * nodes.reduce((sum, node) => sum + weight(node), 0);
     return nodes.find((node) => (rest -= weight(node)) < 0) ?? nodes.at(-1);
   }
 
@@ -141,7 +137,7 @@ export class Picker {
     const far = healthy.filter((node) => !isNear(node));
     const usual = this.#usualNow(capacityOf(all.filter(isNear)));
     const share = usual === 0 ? 0 : Math.min(1, capacityOf(near) / (usual / 2));
-    const stays = far.length === 0 || (near.length > 0 && this.#random() < share);
+    const stays = far.length === 0 || (near.length > 0 && randomFraction(this.#host) < share);
     return this.#lessBusy(stays ? near : far);
   }
 
@@ -151,13 +147,22 @@ export class Picker {
     [this.#usual, this.#usualAtMs] = [present + Math.max(0, faded), now];
     return this.#usual;
   }
+}
 
-  /** At least 0 and less than 1. */
-  #random(): number {
-    let value = 0;
-    for (const byte of this.#host.randomBytes(4)) value = value * 256 + byte;
-    return value / 2 ** 32;
-  }
+/** Of two random nodes, returns the one with the lower load. */
+export function lessBusy<T>(host: Host, nodes: readonly T[], loadOf: (node: T) => number): T | undefined {
+  if (nodes.length < 2) return nodes[0];
+  const at = Math.floor(randomFraction(host) * nodes.length);
+  const step = 1 + Math.floor(randomFraction(host) * (nodes.length - 1));
+  const [one, two] = [nodes[at]!, nodes[(at + step) % nodes.length]!];
+  return loadOf(two) < loadOf(one) ? two : one;
+}
+
+/** At least 0 and less than 1. */
+export function randomFraction(host: Host): number {
+  let value = 0;
+  for (const byte of host.randomBytes(4)) value = value * 256 + byte;
+  return value / 2 ** 32;
 }
 
 function capacityOf(nodes: readonly Candidate[]): number {

@@ -168,17 +168,19 @@ export class Pool {
 }
 
 function* stateOf({ entries, revision }: RegistryState): Steps<PoolState> {
-  // Cached on the entry, as in services.ts.
-  const nodes = yield* converted(entries.values(), (entry: Entry & { node?: PoolNode }) => {
-    try {
-      return (entry.node ??= {
-        ...(checkNode(userFields(entry.value) as NodeStatus) as unknown as PoolNode),
-        id: entry.id,
-        revision: entry.revision,
-      });
-    } catch {
-      return undefined; // written by another program
-    }
-  });
+  const nodes = yield* converted(entries.values(), nodeOf);
   return { nodes, revision, etag: tagOf(nodes) };
+}
+
+/** @internal undefined if another program has written something else. Cached on the entry, as in services.ts. */
+export function nodeOf(entry: Entry & { node?: PoolNode }): PoolNode | undefined {
+  try {
+    return (entry.node ??= {
+      ...(checkNode(userFields(entry.value) as NodeStatus) as unknown as PoolNode),
+      id: entry.id,
+      revision: entry.revision,
+    });
+  } catch {
+    return undefined;
+  }
 }

@@ -7,8 +7,7 @@ import type { CallOptions, RecipeContext } from "../client-port.ts";
 import { isReason } from "../../errors.ts";
 import { groupPrefix } from "./groups.ts";
 import { poolPrefix } from "./pools.ts";
-import { withRetries } from "../retry.ts";
-import { type Enrolled, type RegistryTarget, type Value, enroll, deregister } from "./registry.ts";
+import { type EnrollOptions, type Enrolled, type RegistryTarget, type Value, enroll, deregister, readEntryKey } from "./registry.ts";
 import { keepVerdict } from "./service-check.ts";
 import { servicePrefix } from "./services.ts";
 import { Session, type SessionOptions } from "../session/session.ts";
@@ -47,6 +46,15 @@ export interface Registered {
   readonly entry: Pick<Enrolled, "incarnation" | "revision" | "asOf">;
 }
 
+/** @internal */
+export interface MemberEnrollment
+  extends
+    Pick<RegisterOptions, "former" | "replaces" | "ttl">,
+    Pick<RegistryTarget, "owner">,
+    Pick<EnrollOptions, "isOwnLease" | "noteOf"> {
+  readonly lease: LeaseId;
+}
+
 /** Creates or updates an entry. @throws QuorateError `conflict` if the ID belongs to another client; `sessionLost`, `badField` */
 export async function register(
   context: RecipeContext,
@@ -61,13 +69,39 @@ export async function register(
     const onlyOn = former === undefined ? {} : { onlyOn: [session.id, former] };
     return { session, entry: await enroll(context, target, value, session, { replaces, ...onlyOn }) };
   } catch (error) {
-    if (options.session === undefined) {
-      session.detach();
-      // A conflict should not leave a lease behind. After other errors, a retry may reuse the lease.
-      if (isReason(error, "conflict")) await session.end();
-    }
+    if (options.session === undefined) await abandon(session, error);
     throw error;
   }
+}
+
+/** @internal Like `register`, on a member, where it is one log entry. The session is left to the client. */
+export async function registerOnMember(
+  context: RecipeContext,
+  { kind, name, id, secret }: RegistryEntryId & { readonly secret: string },
+  value: Value,
+  { owner, former, replaces = false, ttl, lease, ...more }: MemberEnrollment,
+): Promise<Enrolled> {
+  const target = { ...TARGETS[kind](name), id, secret, owner };
+  const session = Session.deferred(context, { id: lease, ttl });
+  try {
+    const seen = await readEntryKey(context, target);
+    const isOpen = seen.kv?.lease === lease || context.store.hasTxnExtras !== true;
+    if (isOpen) await session.grant();
+    const onlyOn = former === undefined ? {} : { onlyOn: [lease, former] };
+    const entry = await enroll(context, target, value, isOpen ? lease : session, { replaces, seen, ...onlyOn, ...more });
+    if (session.isDeferred !== false) await session.grant(); // a concurrent attempt has written the entry
+    session.detach();
+    return entry;
+  } catch (error) {
+    await abandon(session, error);
+    throw error;
+  }
+}
+
+/** A conflict should not leave a lease behind. After other errors, a retry may reuse the lease. */
+async function abandon(session: Session, error: unknown): Promise<void> {
+  session.detach();
+  if (isReason(error, "conflict")) await session.end();
 }
 
 /** Removes an entry if it is on this lease, records a graceful leave, and revokes the lease. */
@@ -78,5 +112,4 @@ export async function unregister(
   options: CallOptions = {},
 ): Promise<void> {
   await deregister(context, { ...TARGETS[kind](name), id }, lease, options);
-  await withRetries(context, () => context.store.revoke(lease, options), options);
 }

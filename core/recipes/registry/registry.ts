@@ -8,21 +8,22 @@
  * mistake, it detects the takeover and stops.
  *
  *     <prefix><id>     a JSON object, with `owner`: the hash of the secret, and `replaceable`: true if the owner gave none
- *     <prefix>.left    the last entry that left gracefully; written together with the deletion, to distinguish leaving from failing
+ *     <prefix>.left    the last entry that left gracefully; written together with the deletion, to distinguish leaving from failing.
+ *                      Only watchers of that event need it, so it ends with its lease
  */
-import { type Bytes, ascii } from "../../bytes/bytes.ts";
+import { type Bytes, EMPTY, ascii } from "../../bytes/bytes.ts";
 import { hexOf, sha256 } from "../../bytes/digest.ts";
 import { utf8Encode } from "../../bytes/utf8.ts";
 import { stringify } from "../../json/dense-values.ts";
 import { errConflict, errSessionLost, isReason } from "../../errors.ts";
-import type { KeyValue, LeaseId } from "../../store/command.ts";
+import type { KeyValue, LeaseId, Operation, TxnRequest, TxnResult } from "../../store/command.ts";
 import type { WatchEvent } from "../../store/watch/watcher.ts";
-import type { CallOptions, ReadOptions, RecipeContext } from "../client-port.ts";
+import type { AsOf, CallOptions, ReadOptions, RecipeContext } from "../client-port.ts";
 import { type FollowOptions, type KeysAsOf, follow, readUnder } from "../follow.ts";
 import { nameOfSegment, segmentOf } from "../names.ts";
-import { commit, readKeys } from "../retry.ts";
-import { createdAt, deleteOp, foundAt, isAt, modifiedAt, oneKey, putOp, rangeOp, readOf, txnOf } from "../requests.ts";
-import type { Session } from "../session/session.ts";
+import { commit, readKeys, withRetries } from "../retry.ts";
+import { createdAt, deleteOp, extrasOp, foundAt, isAt, modifiedAt, oneKey, putOp, rangeOp, readOf, recordOps, txnOf } from "../requests.ts";
+import { type Session, randomLease } from "../session/session.ts";
 import { type Steps, inSlices } from "../../flow/steps.ts";
 import { objectIn } from "../stored.ts";
 import { putForSession } from "../locks/acquisition.ts";
@@ -66,18 +67,32 @@ export interface RegistryTarget {
   readonly id: string;
   /** Proves ownership of the entry. */
   readonly secret: string;
+  /** `ownerOf(secret)`, if the caller knows it. */
+  readonly owner?: string | undefined;
   /** Combines the owner's new value with the current one. Default: the new value. */
   readonly merge?: ((value: Value, current: Value) => Value) | undefined;
   /** Whether an entry that replaces another one has a new incarnation, so that others see that the former owner has failed. */
   readonly anew?: boolean | undefined;
 }
 
-/** Which existing entries a client may take over. */
+/** Which existing entries a client may take over, and what a member adds to save log entries. */
 export interface EnrollOptions {
   /** Also one that is replaceable. For the first registration of a client without a secret. */
   readonly replaces?: boolean;
   /** Only one on these leases. On another lease, a client with the same secret has registered later. */
   readonly onlyOn?: readonly LeaseId[];
+  /** The entry's key, if the caller has just read it. Otherwise the first write assumes that there is none. */
+  readonly seen?: SeenKey | undefined;
+  /** Whether a lease has no key but the entry. It is then revoked when the entry moves to another one. Default: it expires. */
+  readonly isOwnLease?: ((lease: LeaseId) => boolean) | undefined;
+  /** Creates the note for the record of an API request. @param incarnation undefined if the write creates the entry */
+  readonly noteOf?: ((incarnation: number | undefined) => Bytes) | undefined;
+}
+
+/** The key of an entry as of a revision. */
+export interface SeenKey extends AsOf {
+  /** undefined: it does not exist. */
+  readonly kv: KeyValue | undefined;
 }
 
 /** An entry, and the revision as of which it was read. */
@@ -87,6 +102,9 @@ export interface Enrolled extends Entry {
 
 /** Name of the key that records the last graceful leave. */
 export const LEFT = ".left";
+
+/** How long that key stays on a member that revokes the entry's lease in the same transaction. */
+const LEFT_SECONDS = 1;
 
 /** A key of a registry. */
 export interface EntryKey extends KeyValue {
@@ -140,69 +158,136 @@ export function userFields({ owner: _, replaceable: __, ...data }: Value): Value
 
 /**
  * Creates or updates an entry, on the session's lease. Safe to repeat. An entry with the same secret is taken over from any other lease.
+ * @param session or the ID of a lease that the caller has just renewed
  * @returns the entry as it is stored @throws QuorateError `conflict` if the ID belongs to another client; `sessionLost`
  */
 export async function enroll(
   context: RecipeContext,
   target: RegistryTarget,
   value: Value,
-  session: Session,
-  { replaces = false, onlyOn }: EnrollOptions = {},
+  session: Session | LeaseId,
+  { replaces = false, onlyOn, seen, isOwnLease, noteOf }: EnrollOptions = {},
 ): Promise<Enrolled> {
   const { prefix, id, secret, merge = (data: Value) => data, anew = false } = target;
   const key = registryKey(prefix, id);
-  const owner = await ownerOf(secret);
+  const lease = typeof session === "string" ? session : session.id;
+  const owner = target.owner ?? (await ownerOf(secret));
   const mark = secret.startsWith(REPLACEABLE) ? { owner, replaceable: true } : { owner };
   const textOf = (data: Value): Bytes => utf8Encode(stringify({ ...data, ...mark }));
-  const read = rangeOp(oneKey(key));
   let current: KeyValue | undefined;
-  let bytes = textOf(value);
+  let bytes: Bytes | undefined; // default: the value as it is
   let former: number | undefined; // incarnation of the owner that is replaced
-  for (;;) {
-    const compare = current === undefined ? createdAt(key, 0) : modifiedAt(key, current.modRevision);
-    const result = await putForSession(context, session, txnOf([compare], [putOp(key, bytes, session.id), read], [read]));
-    const [kv] = foundAt(result, result.succeeded ? 1 : 0);
+  const write = async (): Promise<SeenKey & { readonly succeeded: boolean }> => {
+    const left = current !== undefined && current.lease !== lease && isOwnLease?.(current.lease) === true ? current.lease : undefined;
+    const put = putOp(key, (bytes ??= textOf(value)), lease);
+    // If the incarnation is to end, further writes follow.
+    const isFinal = !anew || current === undefined || current.createRevision !== former;
+    if (!isFinal) await context.recorder?.claim();
+    const writer = isFinal ? context : { ...context, recorder: undefined };
+    const result = await putEntry(writer, session, { key, put, current, left, note: noteOf?.(current?.createRevision) ?? EMPTY });
+    return { succeeded: result.succeeded, kv: foundAt(result, 0)[0] ?? foundAt(result, 1)[0], revision: result.revision };
+  };
+  for (let known = seen?.kv && seen; ; known = undefined) {
+    const { kv, revision, succeeded } = known ? { ...known, succeeded: false } : await write();
     const entry = kv && entryIn(prefix, kv);
     const present = entry?.value;
     const isOwn = present?.["owner"] === owner;
     current = kv;
     if (kv === undefined) {
-      bytes = textOf(value); // deleted in the meantime
+      bytes = undefined; // deleted in the meantime
     } else if (isOwn && anew && kv.createRevision === former) {
       await commit(context, txnOf([createdAt(key, kv.createRevision)], [deleteOp(oneKey(key))]));
-      current = undefined;
-      bytes = textOf(value);
+      current = bytes = undefined;
     } else if (isOwn && (onlyOn === undefined || onlyOn.includes(kv.lease))) {
-      if (!result.succeeded) bytes = textOf(merge(value, present));
+      if (!succeeded) bytes = textOf(merge(value, present));
       // The result of a health check is appended to the value, so the same fields can be in another order.
       const isSame = (): boolean => kv.value === bytes || textOf(userFields(present)) === bytes;
-      if (result.succeeded || (kv.lease === session.id && isSame())) return { ...entry!, asOf: result.revision };
+      if (succeeded || (kv.lease === lease && isSame())) return { ...entry!, asOf: revision };
     } else if (replaces && present?.["replaceable"] === true) {
       former = kv.createRevision;
       // If the incarnation is to end, its value stays as it was until then.
       bytes = textOf(anew ? present : merge(value, present));
+    } else if (known) {
+      current = undefined; // a caller without write permission is refused by the write, rather than told of a conflict
     } else {
       throw errConflict(`${JSON.stringify(id)} belongs to another client`, { id });
     }
   }
 }
 
-/** Removes an entry, if it is still on this lease. Has no effect if it is already gone. */
+interface EntryWrite {
+  readonly key: Bytes;
+  readonly put: Operation;
+  /** The version to replace; undefined: there must be none. */
+  readonly current: KeyValue | undefined;
+  /** A lease to revoke if the write succeeds. */
+  readonly left: LeaseId | undefined;
+  readonly note: Bytes;
+}
+
+/** @returns a result with the key in its second response, or after a failed comparison in its first @throws QuorateError `sessionLost` */
+async function putEntry(
+  context: RecipeContext,
+  session: Session | LeaseId,
+  { key, put, current, left, note }: EntryWrite,
+): Promise<TxnResult & AsOf> {
+  const read = rangeOp(oneKey(key));
+  const revokesAtOnce = left !== undefined && context.store.hasTxnExtras === true;
+  const writes = [put, read, ...(revokesAtOnce ? [extrasOp({ revokes: [left] })] : [])];
+  const compare = [current === undefined ? createdAt(key, 0) : modifiedAt(key, current.modRevision)];
+  const result = await (typeof session === "string"
+    ? commit(context, txnOf(compare, [...writes, ...recordOps(context, note)], [read])).catch((error: unknown) => {
+        throw isReason(error, "leaseNotFound") ? errSessionLost("its lease expired or was revoked", { lease: session }) : error;
+      })
+    : putForSession(context, session, txnOf(compare, writes, [read]), note));
+  if (left !== undefined && !revokesAtOnce && result.succeeded) await withRetries(context, () => context.store.revoke(left));
+  return result;
+}
+
+/** Removes an entry if it is still on this lease, records a graceful leave, and revokes the lease. Safe to repeat. */
 export async function deregister(
   context: RecipeContext,
   { prefix, id }: Pick<RegistryTarget, "prefix" | "id">,
   lease: LeaseId,
   options: CallOptions = {},
 ): Promise<void> {
+  const { store } = context;
   const key = registryKey(prefix, id);
-  // On the same lease, so that it is deleted with it: only watchers of this event need it.
-  const marker = putOp(ascii(prefix + LEFT), key.slice(prefix.length) as Bytes, lease);
-  const request = txnOf([isAt("lease", oneKey(key), lease as Bytes)], [marker, deleteOp(oneKey(key))]);
+  const leaving = (markerLease: LeaseId): TxnRequest => {
+    const marker = putOp(ascii(prefix + LEFT), key.slice(prefix.length) as Bytes, markerLease);
+    return txnOf([isAt("lease", oneKey(key), lease as Bytes)], [marker, deleteOp(oneKey(key))]);
+  };
+  // A revision cannot both write and delete the marker, so it gets a lease of its own, which ends with it.
+  const atOnce = (): Promise<unknown> => {
+    const grant = {
+      id: randomLease(context),
+      ttlSeconds: Math.max(LEFT_SECONDS, store.minLeaseTtlSeconds ?? 0),
+      isImplicit: true,
+    } as const;
+    const removal: Operation = { op: "txn", ...leaving(grant.id), extras: { grants: [grant] } };
+    return store.txn(txnOf([], [removal, extrasOp({ revokes: [lease] }), ...recordOps(context)]), options);
+  };
   try {
-    await commit(context, request, options);
+    if (store.hasTxnExtras === true) return void (await withRetries(context, atOnce, options));
+  } catch (error) {
+    if (!isReason(error, "tooManyLeases")) throw error;
+  }
+  try {
+    await commit(context, leaving(lease), options);
   } catch (error) {
     if (!isReason(error, "leaseNotFound")) throw error;
   }
+  await withRetries(context, () => store.revoke(lease, options), options);
+}
+
+/** Reads the key of an entry. */
+export async function readEntryKey(
+  context: RecipeContext,
+  { prefix, id }: Pick<RegistryTarget, "prefix" | "id">,
+  options: ReadOptions = {},
+): Promise<SeenKey> {
+  const { kvs, revision } = await readKeys(context, readOf(oneKey(registryKey(prefix, id))), options);
+  return { kv: kvs[0], revision };
 }
 
 /**
@@ -215,9 +300,8 @@ export async function ownEntry(
   owner: string,
   options: ReadOptions = {},
 ): Promise<Entry> {
-  const key = registryKey(prefix, id);
-  const { kvs } = await readKeys(context, readOf(oneKey(key)), options);
-  const entry = kvs[0] && entryIn(prefix, kvs[0]);
+  const { kv } = await readEntryKey(context, { prefix, id }, options);
+  const entry = kv && entryIn(prefix, kv);
   if (entry === undefined) throw errSessionLost(`${JSON.stringify(id)} is no longer registered`);
   if (entry.value["owner"] !== owner) throw errConflict(`${JSON.stringify(id)} belongs to another client`, { id });
   return entry;
@@ -234,11 +318,14 @@ export async function revise(
   options: CallOptions = {},
 ): Promise<Entry> {
   const key = registryKey(target.prefix, target.id);
-  const owner = await ownerOf(target.secret);
+  const owner = target.owner ?? (await ownerOf(target.secret));
   for (;;) {
     const entry = await ownEntry(context, target, owner, options);
     const value = { ...change(entry.value, entry), owner };
-    const request = txnOf([modifiedAt(key, entry.revision)], [putOp(key, utf8Encode(stringify(value)), entry.lease)]);
+    const request = txnOf(
+      [modifiedAt(key, entry.revision)],
+      [putOp(key, utf8Encode(stringify(value)), entry.lease), ...recordOps(context)],
+    );
     const { succeeded, revision } = await commit(context, request, options);
     if (succeeded) return { ...entry, value, revision };
   }

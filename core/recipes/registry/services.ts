@@ -11,7 +11,7 @@ import type { Host, ReadOptions, RecipeContext } from "../client-port.ts";
 import type { KeyValue } from "../../store/command.ts";
 import { type FollowOptions, readUnder, tagOf } from "../follow.ts";
 import { kindPrefix, nameOfSegment, prefixOf } from "../names.ts";
-import { Picker } from "./picker.ts";
+import { type Candidate, Picker } from "./picker.ts";
 import {
   type Entry,
   type RegistryChangeType,
@@ -198,7 +198,7 @@ export async function pickInstance(
 /** Chooses an instance of a list, as `pickInstance` does. */
 export function pickFrom(host: Host, { instances }: ServiceList, { key, status }: PickInstanceOptions): Instance | undefined {
   const picker = new Picker(host, { strategy: key === undefined ? "weighted" : "hash" });
-  for (const wanted of status === undefined ? (["passing", "warning"] as const) : [status]) {
+  for (const wanted of statusesToPick(status)) {
     const candidates = instances.filter((one) => one.status === wanted).map(candidateOf);
     const picked = picker.pick(candidates, key);
     if (picked !== undefined) return picked.instance;
@@ -206,8 +206,15 @@ export function pickFrom(host: Host, { instances }: ServiceList, { key, status }
   return undefined;
 }
 
-/** Instances do not report their load. */
-const candidateOf = (instance: Instance) => ({ id: instance.id, weight: instance.weight, capacity: 1, inflight: 0, instance });
+/** @internal The statuses of the instances that a pick considers, the preferred one first. */
+export function statusesToPick(status: ServiceStatus | undefined): readonly ServiceStatus[] {
+  return status === undefined ? ["passing", "warning"] : [status];
+}
+
+/** @internal Instances do not report their load. */
+export function candidateOf(instance: Instance): Candidate & { readonly instance: Instance } {
+  return { id: instance.id, weight: instance.weight, capacity: 1, inflight: 0, instance };
+}
 
 /**
  * Yields the instances of a service, now and after each change. During an outage it yields nothing: keep using the last list. Ends without

@@ -15,6 +15,7 @@ import {
   listHeaders,
   listReply,
   newSecretHeader,
+  replayEntered,
 } from "./registries.ts";
 import { type ServerEvent, eventStream, lastEventId, wantsEvents } from "../../framework/waiting.ts";
 
@@ -42,6 +43,7 @@ const join = operation({
     200: { description: "The member was listed already, and is renewed.", schema: enteredOut },
     201: { description: "The member has joined.", schema: enteredOut },
   },
+  replay: replayEntered,
   handle: (call) => {
     const { name, id } = call.params;
     const value = (before?: Value) => ({

@@ -1,12 +1,13 @@
 /** Operations for pools of nodes that share a load: see core/recipes/registry/pools.ts. */
 import * as z from "zod";
 import { errNothingThere } from "../../../../errors.ts";
-import { Picker, STRATEGIES } from "../../../../recipes/registry/picker.ts";
-import { type PoolState, checkNode, poolPrefix, readPool, watchPool } from "../../../../recipes/registry/pools.ts";
+import { STRATEGIES } from "../../../../recipes/registry/picker.ts";
+import { type PoolState, checkNode, nodeOf, poolPrefix, readPool, watchPool } from "../../../../recipes/registry/pools.ts";
 import { nameParam, ttlParam, waitParam } from "../../framework/fields.ts";
 import { Listing } from "../../framework/long-json.ts";
 import { operation } from "../../framework/operation.ts";
 import { json } from "../../framework/reply.ts";
+import { PickCache } from "./pick-cache.ts";
 import {
   enterReply,
   enteredOut,
@@ -16,6 +17,7 @@ import {
   listHeaders,
   listReply,
   newSecretHeader,
+  replayEntered,
 } from "./registries.ts";
 import { type ServerEvent, eventStream, wantsEvents } from "../../framework/waiting.ts";
 
@@ -48,6 +50,7 @@ const report = operation({
     200: { description: "The node was listed already, and is renewed.", schema: enteredOut },
     201: { description: "The node is listed.", schema: enteredOut },
   },
+  replay: replayEntered,
   handle: (call) => {
     const { name, id } = call.params;
     const value = { ...checkNode(call.body), updatedAt: call.context.host.clockMs() };
@@ -96,6 +99,8 @@ async function* events(states: AsyncIterable<PoolState>): AsyncGenerator<ServerE
   for await (const state of states) yield { event: "nodes", id: state.revision, data: poolToJson(state) };
 }
 
+const pools = new PickCache(nodeOf);
+
 const pick = operation({
   method: "GET",
   path: "/v1/pools/{name}/pick",
@@ -114,11 +119,13 @@ const pick = operation({
     zone: z.string().optional().describe("For the strategy `zone`."),
   }),
   replies: { 200: { description: "The node.", schema: nodeOut } },
-  handle: async ({ context, params: { name }, query: { strategy, key, zone }, request, signal }) => {
-    const { nodes, revision } = await readPool(context, name, { signal });
-    const node = new Picker(context.host, { strategy, zone }).pick(nodes, key);
-    if (node === undefined) throw errNothingThere(request.path);
-    return json(200, node, revision, { "cache-control": "no-store" });
+  handle: async (call) => {
+    const { strategy, key, zone } = call.query;
+    const pool = await pools.read(call, poolPrefix(call.params.name));
+    const near = strategy === "zone" ? pool.select([zone], (node) => node.zone === zone) : undefined;
+    const node = (near?.size ? near : pool.select([], () => true)).pick(call.context.host, strategy, key);
+    if (node === undefined) throw errNothingThere(call.request.path);
+    return json(200, node, pool.revision, { "cache-control": "no-store" });
   },
 });
 

@@ -3,10 +3,12 @@
  * core/recipes/registry/registration.ts. For manual requests, each kind has its own operations, which also validate the entry.
  */
 import * as z from "zod";
-import { REGISTRY_KINDS, register, unregister } from "../../../../recipes/registry/registration.ts";
+import { ascii } from "../../../../bytes/bytes.ts";
+import { REGISTRY_KINDS, registerOnMember, unregister } from "../../../../recipes/registry/registration.ts";
 import { leaseParam, nameParam, objectField, ttlParam } from "../../framework/fields.ts";
 import { operation } from "../../framework/operation.ts";
 import { empty, etagOf, json } from "../../framework/reply.ts";
+import { knownOwner, ownLeasesOf } from "./owners.ts";
 
 const params = z.object({ lease: leaseParam });
 const entryId = {
@@ -42,10 +44,17 @@ const enter = operation({
       }),
     },
   },
-  handle: async ({ params: { lease }, body: { value, ttl, former, replace, ...at }, context, signal }) => {
-    const { session, entry } = await register(context, at, value, { id: lease, ttl, former, replaces: replace, signal });
-    session.detach();
-    const { incarnation, revision, asOf } = entry;
+  replay: (_, { note, revision }) => json(200, { incarnation: Number(note) || revision, revision }, revision, { etag: etagOf(revision) }),
+  handle: async ({ params: { lease }, body: { value, ttl, former, replace, ...at }, context, services }) => {
+    const { incarnation, revision, asOf } = await registerOnMember(context, at, value, {
+      lease,
+      ttl,
+      former,
+      replaces: replace,
+      owner: await knownOwner(at.secret),
+      isOwnLease: ownLeasesOf(services),
+      noteOf: (earlier = 0) => ascii(String(earlier)),
+    });
     return json(200, { incarnation, revision }, asOf, { etag: etagOf(revision) });
   },
 });
@@ -58,6 +67,7 @@ const leave = operation({
   params,
   query: z.object(entryId),
   replies: { 204: { description: "The entry is removed." } },
+  replay: () => empty(204),
   handle: async ({ params: { lease }, query, context, signal }) => {
     await unregister(context, query, lease, { signal });
     return empty(204);

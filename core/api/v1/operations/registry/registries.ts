@@ -4,18 +4,19 @@
  */
 import * as z from "zod";
 import type { Bytes } from "../../../../bytes/bytes.ts";
-import { isQuorateError, isReason } from "../../../../errors.ts";
+import { utf8Decode, utf8Encode } from "../../../../bytes/utf8.ts";
+import { isQuorateError } from "../../../../errors.ts";
 import type { RecipeContext } from "../../../../recipes/client-port.ts";
 import { type LongestTtl, holdTtlSeconds } from "../../../../recipes/durations.ts";
 import { isCompacted } from "../../../../recipes/retry.ts";
 import { keysUnder } from "../../../../recipes/requests.ts";
 import {
-  type Entry,
   type RegistryTarget,
   type Value,
   enroll,
   ownEntry,
-  ownerOf,
+  entryIn,
+  readEntryKey,
   randomSecret,
   deregister,
 } from "../../../../recipes/registry/registry.ts";
@@ -23,12 +24,12 @@ import { Session, renewOnce } from "../../../../recipes/session/session.ts";
 import type { KeyValue } from "../../../../store/command.ts";
 import type { WatchEvent } from "../../../../store/watch/watcher.ts";
 import type { ApiReply } from "../../../http/exchange.ts";
-import { CacheBudget, TextCache } from "../../../text-cache.ts";
 import { nameParam } from "../../framework/fields.ts";
 import { type Listing, listJson } from "../../framework/long-json.ts";
-import { type Call, operation } from "../../framework/operation.ts";
+import { type Call, type RecordedWrite, operation } from "../../framework/operation.ts";
 import { empty, etagOf, json } from "../../framework/reply.ts";
 import { within } from "../../framework/waiting.ts";
+import { knownOwner, ownLeasesOf } from "./owners.ts";
 
 export const entryParams = z.object({ name: nameParam, id: nameParam });
 
@@ -64,47 +65,60 @@ interface EntryOptions {
   readonly defaultSecret?: string | undefined;
 }
 
+/** What the reply to a registration has besides the ID and the revision. */
+interface Entered {
+  readonly status: 200 | 201;
+  readonly ttl: number;
+  /** Default: the revision. */
+  readonly incarnation?: number | undefined;
+  readonly secret?: string | undefined;
+}
+
 /** Adds an entry, or renews an existing one. @param value creates the new value from the existing one, if there is one */
 export async function enterReply(
-  { context, headers, signal }: Call<unknown, unknown, z.output<typeof newSecretHeader>>,
+  { context, headers, request, services }: Call<unknown, unknown, z.output<typeof newSecretHeader>>,
   at: Omit<RegistryTarget, "secret">,
-  options: EntryOptions,
+  { ttl, longest, defaultSecret }: EntryOptions,
   value: (before: Value | undefined) => Value,
 ): Promise<ApiReply> {
   const given = headers["quorate-secret"];
-  const known = given ?? options.defaultSecret;
-  const target = { ...at, secret: known ?? randomSecret(context) };
-  let before: Entry | undefined;
+  const secret = given ?? defaultSecret ?? randomSecret(context);
+  const target = { ...at, secret, owner: await knownOwner(secret) };
+  const ttlSeconds = holdTtlSeconds(ttl, longest);
+  const seen = await readEntryKey(context, at);
+  const found = seen.kv && entryIn(at.prefix, seen.kv);
+  const before = found?.value["owner"] === target.owner ? found : undefined;
+  // The existing lease is kept if it has this TTL.
+  const isKept = before !== undefined && (await unlessGone(renewOnce(context, before.lease))) === ttlSeconds;
+  const session = isKept ? before.lease : await newSession(context, ttl, longest);
+  const entered: Entered = { status: before === undefined ? 201 : 200, ttl: ttlSeconds, secret: given === undefined ? secret : undefined };
   try {
-    if (known !== undefined) before = await unlessGone(ownEntry(context, target, await ownerOf(known), { signal }));
+    const { incarnation, revision, asOf } = await enroll(context, target, value(before?.value), session, {
+      replaces: given === undefined,
+      // Only a write checks a guard, and an unchanged entry would need none.
+      seen: request.header("quorate-guard") === undefined ? seen : undefined,
+      isOwnLease: ownLeasesOf(services),
+      noteOf: context.recorder && ((earlier) => utf8Encode(JSON.stringify({ ...entered, incarnation: earlier }))),
+    });
+    if (typeof session !== "string") session.detach();
+    return enteredReply(at.id, { ...entered, incarnation }, revision, asOf);
   } catch (error) {
-    if (given !== undefined || !isReason(error, "conflict")) throw error; // without a secret, `enroll` may replace the entry
-  }
-  const session = await sessionFor(context, before, options, signal);
-  try {
-    const entry = await enroll(context, target, value(before?.value), session, { replaces: given === undefined });
-    session.detach();
-    const { incarnation, revision } = entry;
-    const body = { id: at.id, ttl: session.ttlSeconds, incarnation, revision, ...(given === undefined ? { secret: target.secret } : {}) };
-    return json(before === undefined ? 201 : 200, body, entry.asOf, { etag: etagOf(revision) });
-  } catch (error) {
-    if (session.id === before?.lease) session.detach();
-    else session.end().catch(() => {}); // otherwise it expires
+    if (typeof session !== "string") session.end().catch(() => {}); // otherwise it expires
     throw error;
   }
 }
 
-/** The session of the existing entry, renewed, if it has this TTL; otherwise a new session. */
-async function sessionFor(
-  context: RecipeContext,
-  before: Entry | undefined,
-  { ttl, longest }: EntryOptions,
-  signal: AbortSignal,
-): Promise<Session> {
-  const session = before && (await unlessGone(Session.resume(context, before.lease, signal)));
-  if (session?.ttlSeconds === holdTtlSeconds(ttl, longest)) return session;
-  session?.detach();
-  return Session.open(context, { ttl, signal }, longest);
+function newSession(context: RecipeContext, ttl: string | undefined, longest: LongestTtl | undefined): Session | Promise<Session> {
+  return context.store.hasTxnExtras === true ? Session.deferred(context, { ttl }, longest) : Session.open(context, { ttl }, longest);
+}
+
+/** The `replay` of an operation that uses `enterReply`. */
+export function replayEntered({ params }: Call<z.output<typeof entryParams>>, { note, revision }: RecordedWrite): ApiReply {
+  return enteredReply(params.id, JSON.parse(utf8Decode(note)) as Entered, revision, revision);
+}
+
+function enteredReply(id: string, { status, ttl, incarnation, secret }: Entered, revision: number, asOf: number): ApiReply {
+  return json(status, { id, ttl, incarnation: incarnation ?? revision, revision, secret }, asOf, { etag: etagOf(revision) });
 }
 
 /** Returns undefined if the entry or its lease no longer exists. */
@@ -119,21 +133,12 @@ export async function unlessGone<T>(work: Promise<T>): Promise<T | undefined> {
 
 type OwnerCall = Call<unknown, unknown, z.output<typeof secretHeader>>;
 
-/** Caches owners by secret. Every heartbeat sends the same secret, and hashing it would double the cost of the request. */
-const owners = new TextCache<string>(new CacheBudget(2 * 1024 * 1024));
-
-async function knownOwner(secret: string): Promise<string> {
-  const known = owners.get(secret);
-  if (known !== undefined) return known;
-  const owner = await ownerOf(secret);
-  owners.set(secret, owner);
-  return owner;
-}
-
 /** Renews the lease of an entry without writing it. Returns 410 if the entry no longer exists. */
 async function heartbeatReply({ context, headers, signal }: OwnerCall, target: Pick<RegistryTarget, "prefix" | "id">): Promise<ApiReply> {
-  const { lease } = await ownEntry(context, target, await knownOwner(headers["quorate-secret"]), { signal });
-  return json(200, { ttl: await renewOnce(context, lease, signal) });
+  const owner = await knownOwner(headers["quorate-secret"]);
+  const renew = async (): Promise<number> => renewOnce(context, (await ownEntry(context, target, owner, { signal })).lease, signal);
+  // A registration with another TTL may just have moved the entry, and revoked the lease that was read.
+  return json(200, { ttl: (await unlessGone(renew())) ?? (await renew()) });
 }
 
 /** Removes an entry, if it still exists. */
@@ -141,11 +146,8 @@ export async function leaveReply(
   { context, headers, signal }: OwnerCall,
   target: Pick<RegistryTarget, "prefix" | "id">,
 ): Promise<ApiReply> {
-  const entry = await unlessGone(ownEntry(context, target, await ownerOf(headers["quorate-secret"]), { signal }));
-  if (entry !== undefined) {
-    await deregister(context, target, entry.lease);
-    await context.store.revoke(entry.lease);
-  }
+  const entry = await unlessGone(ownEntry(context, target, await knownOwner(headers["quorate-secret"]), { signal }));
+  if (entry !== undefined) await deregister(context, target, entry.lease);
   return empty(204);
 }
 
@@ -247,6 +249,7 @@ export function leaveOperation<Kind extends string>(kind: Kind, summary: string,
     params: entryParams,
     headers: secretHeader,
     replies: { 204: { description: "The entry is removed." } },
+    replay: () => empty(204),
     handle: (call) => leaveReply(call, { prefix: prefixOf(call.params.name), id: call.params.id }),
   });
 }

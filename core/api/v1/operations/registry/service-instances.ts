@@ -12,7 +12,8 @@ import {
   instanceOf,
   listAllServices,
   listServices,
-  pickFrom,
+  candidateOf,
+  statusesToPick,
   servicePrefix,
   matchesFilter,
   watchServices,
@@ -28,6 +29,8 @@ import { operation } from "../../framework/operation.ts";
 import { FORMATS_OUT, formatParam, writeAs } from "./service-formats.ts";
 import { empty, etagOf, json } from "../../framework/reply.ts";
 import { withAddress } from "./service-url.ts";
+import { knownOwner } from "./owners.ts";
+import { PickCache } from "./pick-cache.ts";
 import {
   type ListKeys,
   enterReply,
@@ -38,6 +41,7 @@ import {
   listHeaders,
   listReply,
   newSecretHeader,
+  replayEntered,
   secretHeader,
   unlessGone,
 } from "./registries.ts";
@@ -122,6 +126,7 @@ const register = operation({
     200: { description: "The instance was registered already, and is renewed.", schema: enteredOut },
     201: { description: "The instance is registered.", schema: enteredOut },
   },
+  replay: replayEntered,
   handle: async (call) => {
     const { name, id } = call.params;
     const { ttl = TTL } = call.query;
@@ -149,8 +154,10 @@ const change = operation({
   headers: secretHeader,
   body: changeIn,
   replies: { 200: { description: "The instance is changed.", schema: z.object({ revision: z.int() }) } },
+  replay: (_, { revision }) => json(200, { revision }, revision, { etag: etagOf(revision) }),
   handle: async ({ params: { name, id }, headers, body, context, services, signal }) => {
-    const target = { prefix: servicePrefix(name), id, secret: headers["quorate-secret"] };
+    const secret = headers["quorate-secret"];
+    const target = { prefix: servicePrefix(name), id, secret, owner: await knownOwner(secret) };
     const merged = (value: Value, { lease }: Entry) => {
       const next = checkService(withAddress({ ...value, ...body }));
       if (body.check !== undefined) {
@@ -178,12 +185,17 @@ const leave = operation({
   }),
   headers: secretHeader,
   replies: { 204: { description: "The instance is removed." } },
+  replay: () => empty(204),
   handle: async (call) => {
     const { context, headers, params, query, services, signal } = call;
     const target = { prefix: servicePrefix(params.name), id: params.id };
     if (query.drain !== undefined) {
       const draining = (value: Value) => ({ ...value, status: "draining" });
-      const entry = await unlessGone(revise(context, { ...target, secret: headers["quorate-secret"] }, draining, { signal }));
+      // Only the removal completes the request.
+      await context.recorder?.claim();
+      const entry = await unlessGone(
+        revise({ ...context, recorder: undefined }, { ...target, secret: headers["quorate-secret"] }, draining, { signal }),
+      );
       if (entry === undefined) return empty(204);
       await services.host.sleep(query.drain, signal);
     }
@@ -245,6 +257,11 @@ function keysOf(name: string, filter: ServiceFilter): ListKeys {
   return { prefix, mayShow };
 }
 
+const pickable = new PickCache((entry) => {
+  const instance = instanceOf(entry);
+  return instance && candidateOf(instance);
+});
+
 const pick = operation({
   method: "GET",
   path: "/v1/services/{name}/pick",
@@ -258,12 +275,15 @@ const pick = operation({
     key: z.string().optional().describe("The same instance for the same key, as long as it exists. Default: at random, by weight."),
   }),
   replies: { 200: { description: "The instance.", schema: instanceOut } },
-  handle: async ({ context, params, query, request, signal }) => {
-    const { key: _, ...filter } = query;
-    const list = await listServices(context, params.name, filter, { signal });
-    const instance = pickFrom(context.host, list, query);
-    if (instance === undefined) throw errNothingThere(request.path);
-    return json(200, instance, list.revision, { "cache-control": "no-store" });
+  handle: async (call) => {
+    const { key, tag, zone } = call.query;
+    const service = await pickable.read(call, servicePrefix(call.params.name));
+    for (const status of statusesToPick(call.query.status)) {
+      const candidates = service.select([status, tag, zone], ({ instance }) => matchesFilter({ status, tag, zone }, instance));
+      const picked = candidates.pick(call.context.host, key === undefined ? "weighted" : "hash", key);
+      if (picked !== undefined) return json(200, picked.instance, service.revision, { "cache-control": "no-store" });
+    }
+    throw errNothingThere(call.request.path);
   },
 });
 
