@@ -5,7 +5,7 @@
 import * as z from "zod";
 import type { Bytes } from "../../../../bytes/bytes.ts";
 import { utf8Decode, utf8Encode } from "../../../../bytes/utf8.ts";
-import { isQuorateError } from "../../../../errors.ts";
+import { isQuorateError, isReason } from "../../../../errors.ts";
 import type { RecipeContext } from "../../../../recipes/client-port.ts";
 import { type LongestTtl, holdTtlSeconds } from "../../../../recipes/durations.ts";
 import { isCompacted } from "../../../../recipes/retry.ts";
@@ -76,11 +76,13 @@ interface Entered {
 
 /** Adds an entry, or renews an existing one. @param value creates the new value from the existing one, if there is one */
 export async function enterReply(
-  { context, headers, request, services }: Call<unknown, unknown, z.output<typeof newSecretHeader>>,
+  call: Call<unknown, unknown, z.output<typeof newSecretHeader>>,
   at: Omit<RegistryTarget, "secret">,
-  { ttl, longest, defaultSecret }: EntryOptions,
+  options: EntryOptions,
   value: (before: Value | undefined) => Value,
 ): Promise<ApiReply> {
+  const { context, headers, request, services } = call;
+  const { ttl, longest, defaultSecret } = options;
   const given = headers["quorate-secret"];
   const secret = given ?? defaultSecret ?? randomSecret(context);
   const target = { ...at, secret, owner: await knownOwner(secret) };
@@ -104,6 +106,7 @@ export async function enterReply(
     return enteredReply(at.id, { ...entered, incarnation }, revision, asOf);
   } catch (error) {
     if (typeof session !== "string") session.end().catch(() => {}); // otherwise it expires
+    else if (isReason(error, "sessionLost")) return enterReply(call, at, options, value); // a concurrent request has revoked the lease
     throw error;
   }
 }
