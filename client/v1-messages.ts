@@ -105,6 +105,7 @@ function operationMessage(operation: Operation): object {
   const order = sortOrder === "none" ? undefined : sortOrder;
   return {
     ...same,
+    skipCount: undefined, // a hint that the API does not have
     ...(end === undefined ? { key } : keysMessage({ key: key!, end })),
     op: operation.op === "range" ? "get" : operation.op,
     value: ignoreValue ? undefined : value,
