@@ -70,6 +70,7 @@ export function openShards<C extends Client>(options: ShardsOptions, open: (opti
     const wanted = "1 to 58 lower-case letters, digits and hyphens, and not begin with a hyphen";
     throw errBadField("name", `name must have ${wanted}; it is ${JSON.stringify(name)}`);
   }
+  if ((options as ConnectOptions).namespace !== undefined) throw errBadField("namespace", "namespace must not be set: use name");
   const namespaces = Array.from({ length: count }, (_, shard) => `${name}-${shard}`);
   const optionsOf = (shard: number): ConnectOptions => optionsFor(options, namespaces[shard]!);
   // The first one is created at once, to report a wrong address.

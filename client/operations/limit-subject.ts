@@ -1,4 +1,4 @@
-/** Reads and resets the rate limit of one subject, with one request each. See core/recipes/counters/limit-subject.ts. */
+/** Reads and resets the rate limit of one subject, with one request each. See core/recipes/counters/limit.ts. */
 import type { CallOptions, RecipeContext } from "../../core/recipes/client-port.ts";
 import { rateOf } from "../../core/recipes/counters/gcra.ts";
 import type { LimitState, LimitStateOptions } from "../../core/recipes/counters/limit-subject.ts";
@@ -16,9 +16,12 @@ export function limitState(context: RecipeContext, name: string, subject: string
   });
 }
 
-/** Makes the whole burst of a subject available again. A scoped token needs the verb `manage`. */
+/**
+ * Makes the whole burst of a subject available again. A scoped token needs the verb `manage`. The public `resetLimit` remains a
+ * transaction, because released programs call it with tokens for `take`.
+ */
 export function resetSubject(context: RecipeContext, name: string, subject: string, options: CallOptions = {}): Promise<void> {
-  return runOperation("resetSubject", local.resetSubject, [context, name, subject, options], (store) =>
+  return runOperation("resetLimit", local.resetLimit, [context, name, subject, options], (store) =>
     sendDelete(context, store, subjectPath(name, subject), options),
   );
 }

@@ -49,7 +49,7 @@ async function deleteNamed(context: RecipeContext, kind: string, name: string, o
 }
 
 /** Deletes keys. An unknown outcome is retried only if the request is recorded: a second deletion would include what was written since. */
-export function deleteOnce(
+function deleteOnce(
   context: RecipeContext,
   keys: KeyRange,
   { signal }: CallOptions,

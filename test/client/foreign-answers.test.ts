@@ -113,7 +113,7 @@ const OPERATIONS: Readonly<Record<Exclude<keyof typeof recipes, "unregister" | "
   directTask: (q) => directTask(q, "a", EMPTY),
   takeFromLimit: (q) => takeFromLimit(q, "a", "me"),
   limitState: (q) => limitState(q, "a", "me"),
-  resetSubject: (q) => new Limiter(q, "a").reset("me"),
+  resetLimit: (q) => new Limiter(q, "a").reset("me"),
   deleteLimit: (q) => deleteLimit(q, "a"),
   deleteQueue: (q) => deleteQueue(q, "a"),
   deleteSemaphore: (q) => deleteSemaphore(q, "a"),

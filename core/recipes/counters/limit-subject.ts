@@ -1,9 +1,8 @@
-/** Reads and resets the rate limit of one subject. limit.ts has the keys, and takes from it. */
+/** Reads the rate limit of one subject. limit.ts has the keys, and takes from it. */
 import { type Bytes, ascii } from "../../bytes/bytes.ts";
 import { errConflict } from "../../errors.ts";
 import type { KeyValue } from "../../store/command.ts";
-import type { AsOf, CallOptions, ReadOptions, RecipeContext } from "../client-port.ts";
-import { deleteOnce } from "../deletion.ts";
+import type { AsOf, ReadOptions, RecipeContext } from "../client-port.ts";
 import { prefixOf, segmentOf } from "../names.ts";
 import { foundAt, oneKey, rangeOp, txnOf } from "../requests.ts";
 import { commit } from "../retry.ts";
@@ -48,11 +47,6 @@ export async function limitState(
   const whole = decide(rate, last, now, { n: rate.burst, reserve: rate.burst });
   const { remaining, resetMs } = whole.ok ? { remaining: rate.burst, resetMs: 0 } : whole;
   return { remaining, limit: rate.limit, retryAfterMs: remaining > 0 ? 0 : retryAfterMs, resetMs, revision: result.revision };
-}
-
-/** Makes the whole burst of a subject available again. Unlike `resetLimit`, it never forgives what was taken after a lost response. */
-export async function resetSubject(context: RecipeContext, name: string, subject: string, options: CallOptions = {}): Promise<void> {
-  await deleteOnce(context, oneKey(subjectKey(name, subject)), options);
 }
 
 // The rest mirrors private functions of limit.ts.

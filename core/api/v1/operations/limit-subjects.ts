@@ -1,7 +1,8 @@
-/** Operations that read and reset the rate limit of one subject: see core/recipes/counters/limit-subject.ts. */
+/** Operations that read and reset the rate limit of one subject: see core/recipes/counters/limit.ts and limit-subject.ts. */
 import * as z from "zod";
 import { errBadField, errPermissionDenied } from "../../../errors.ts";
-import { limitState, resetSubject } from "../../../recipes/counters/limit-subject.ts";
+import { resetLimit } from "../../../recipes/counters/limit.ts";
+import { limitState } from "../../../recipes/counters/limit-subject.ts";
 import { prefixOf } from "../../../recipes/names.ts";
 import { manages } from "../framework/dispatch.ts";
 import { durationField, nameParam } from "../framework/fields.ts";
@@ -59,7 +60,7 @@ const reset = operation({
     const { name, subject } = call.params;
     // The keys alone would allow it to a token for `take`, which writes the subject's key.
     if (!(await manages(call, prefixOf("limits", name)))) throw errPermissionDenied();
-    await resetSubject(call.context, name, subject, { signal: call.signal });
+    await resetLimit(call.context, name, subject, { signal: call.signal });
     return empty(204);
   },
 });
