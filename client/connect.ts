@@ -27,6 +27,10 @@ export interface ConnectOptions {
   binding?: ObjectBinding | undefined;
   /** Namespace to use with `binding`. Default: `default`. With a URL, it is part of the path: `https://…/ns/orders`. */
   namespace?: string | undefined;
+  /** With `binding`: the store's `JURISDICTION`. Each jurisdiction has its own namespaces. `fromEnv` sets this and the next option. */
+  jurisdiction?: string | undefined;
+  /** With `binding`: the store's `LOCATION_HINT`, for a namespace that does not exist yet. */
+  locationHint?: string | undefined;
   /** Access token, or a function that returns one. */
   token?: Token | undefined;
   /** Function that sends all requests. Default: the global `fetch`. */
@@ -75,7 +79,7 @@ export function connect(options: ConnectOptions | string): Client {
   const { binding, namespace } = given;
   // Silently ignoring it would mix the keys of all namespaces.
   if (binding === undefined && namespace !== undefined) throw errBadField("namespace", "namespace must be in url: /ns/NAME");
-  const { store, host } = openStore(binding === undefined ? given : { ...given, ...throughBinding(binding, namespace) });
+  const { store, host } = openStore(given);
   return new Client(store, host);
 }
 
@@ -93,7 +97,9 @@ export function openStore(
   given: OpenOptions,
   openSocket: HttpStoreOptions["socketBody"] = socketBody,
 ): { readonly store: HttpStore; readonly host: Host } {
-  const { url, endpoints = url === undefined ? [] : [url], waitUntil, platform: place = platform } = given;
+  const bound = given.binding && throughBinding(given.binding, given);
+  const url = bound?.url ?? given.url;
+  const { endpoints = url === undefined ? [] : [url], waitUntil, platform: place = platform } = given;
   const clock = storeClock(() => place.monotonicMs(), place.wallMs());
   const host: Host = {
     monotonicMs: () => place.monotonicMs(),
@@ -109,9 +115,10 @@ export function openStore(
     wire: given.wire ?? v1Wire(),
     endpoints: endpointsOf(endpoints, host),
     // Wrapped, because some hosts refuse to call `fetch` as a method of another object.
-    fetch: given.fetch ?? ((input, init) => fetch(input, init)),
+    fetch: bound?.fetch ?? given.fetch ?? ((input, init) => fetch(input, init)),
     // A custom `fetch` must get all requests, so WebSockets are not used with it.
-    socketBody: given.fetch === undefined && typeof WebSocket === "function" ? openSocket : undefined,
+    socketBody: bound?.openSocket ?? (given.fetch === undefined && typeof WebSocket === "function" ? openSocket : undefined),
+    hibernates: bound && true,
     host,
     clock,
     token: given.token,

@@ -1,11 +1,15 @@
 /** Creates a client from environment variables, on hosts that have them: Node, Deno, Bun, and Workers through their bindings. */
 import { errBadField } from "../core/errors.ts";
+import type { ObjectBinding } from "./binding.ts";
 import { type Client, type ConnectOptions, connect } from "./connect.ts";
 
 /** The variables that are read. */
 interface Variables {
   QUORATE_URL?: unknown;
   QUORATE_TOKEN?: unknown;
+  NAMESPACES?: unknown;
+  JURISDICTION?: unknown;
+  LOCATION_HINT?: unknown;
 }
 
 /** The part of `process` that is used. */
@@ -14,20 +18,32 @@ interface EnvHost {
 }
 
 /**
- * Connects to `QUORATE_URL`, with `QUORATE_TOKEN` if it is set. Several addresses are separated by commas.
+ * Connects to `QUORATE_URL`, with `QUORATE_TOKEN` if it is set. Several addresses are separated by commas. Without `QUORATE_URL`, a
+ * Worker that has its own store uses the binding `NAMESPACES`, with `JURISDICTION` and `LOCATION_HINT`.
  * @param env default: the environment of the process; in a Worker, pass its bindings
  * @param options can also be the context of an edge function, which has `waitUntil`
  * @throws QuorateError `badField` if there is no address
  */
 export function fromEnv(env?: Variables, options: ConnectOptions = {}): Client {
-  const { QUORATE_URL: url, QUORATE_TOKEN: token } = env ?? (globalThis as EnvHost).process?.env ?? {};
-  if (typeof url !== "string" || url === "") throw errBadField("QUORATE_URL", "QUORATE_URL must be the address of the store");
-  const endpoints = url.split(",").map((one) => one.trim());
+  const variables = env ?? (globalThis as EnvHost).process?.env ?? {};
   return connect({
-    endpoints,
-    ...(typeof token === "string" && token !== "" ? { token } : {}),
+    ...(hasOwnStore(variables) ? bindingIn(variables) : addressIn(variables)),
     ...options,
     // The method needs its context as `this`, and spreading does not copy it.
     waitUntil: options.waitUntil && ((work) => options.waitUntil!(work)),
   });
+}
+
+/** Whether these are the bindings of a Worker that has its own store, and no address of another. */
+export function hasOwnStore({ QUORATE_URL: url, NAMESPACES: binding }: Variables): boolean {
+  return !url && typeof (binding as Partial<ObjectBinding> | undefined)?.idFromName === "function";
+}
+
+function bindingIn({ NAMESPACES: binding, JURISDICTION: jurisdiction, LOCATION_HINT: locationHint }: Variables): ConnectOptions {
+  return { binding, jurisdiction, locationHint } as ConnectOptions; // `connect` checks the values
+}
+
+function addressIn({ QUORATE_URL: url, QUORATE_TOKEN: token }: Variables): ConnectOptions {
+  if (typeof url !== "string" || url === "") throw errBadField("QUORATE_URL", "QUORATE_URL must be the address of the store");
+  return { endpoints: url.split(",").map((one) => one.trim()), ...(typeof token === "string" && token !== "" && { token }) };
 }

@@ -5,6 +5,7 @@
  * It retries calls that change nothing or are safe to repeat, and writes that certainly did not happen. If the outcome of a write is
  * unknown, the caller has to decide what to do: the call fails with `connectionLost`, `timeout`, `stopped` or `leaderChanged`.
  * With several endpoints, a write that has a request ID is safe to repeat too, and continues at another member.
+ * Nothing is retried at a Durable Object that is overloaded, because that would add to its load.
  */
 import { QuorateError, errBadField, errConnectionLost, errNoResponse, errUnreachable, isQuorateError, isReason } from "../core/errors.ts";
 import type { AsOf, Host, WatchRequest } from "../core/recipes/client-port.ts";
@@ -16,7 +17,7 @@ import type { Endpoint, Endpoints } from "./endpoints.ts";
 import { OVERDUE_MS, healthChecks } from "./health-checks.ts";
 import { resumedCall } from "./resumed-call.ts";
 import type { StoreClock } from "./store-clock.ts";
-import { type Watched, watchIterator } from "./watch-iterator.ts";
+import { type Watched, isOverloaded, watchIterator } from "./watch-iterator.ts";
 import type { Call, HttpRequest, HttpWire, OperationStore, ClientStore } from "./wire.ts";
 
 export interface RetryOptions {
@@ -38,14 +39,19 @@ export type Fetch = (url: string, init: RequestInit) => Promise<Response>;
  */
 export type Token = string | (() => string | Promise<string>);
 
+/** Opens a WebSocket and returns its messages as lines. */
+export type OpenSocket = (url: string, signal: AbortSignal) => ReadableStream<Uint8Array> | Promise<ReadableStream<Uint8Array>>;
+
 export interface HttpStoreOptions {
   readonly wire: HttpWire;
   readonly endpoints: Endpoints;
   readonly fetch: Fetch;
   readonly host: Host;
   readonly clock: StoreClock;
-  /** Opens a WebSocket and returns its messages as lines; undefined if the host has no WebSockets. */
-  readonly socketBody?: ((url: string, signal: AbortSignal) => ReadableStream<Uint8Array>) | undefined;
+  /** undefined if the host has no WebSockets. */
+  readonly socketBody?: OpenSocket | undefined;
+  /** Set if it is known before the first response that the store can sleep behind a WebSocket. */
+  readonly hibernates?: true | undefined;
   readonly token?: Token | undefined;
   readonly retry?: RetryOptions | undefined;
 }
@@ -62,16 +68,16 @@ const BACKOFF_MS_MAX = 1_000;
 export interface HttpStore extends ClientStore, OperationStore {
   /** Recipes to run in the client: see `Wire`. True: all; undefined: none. */
   readonly recipes: object | true | undefined;
+  /** Whether the store sleeps while this client watches, but not during a long poll. undefined: not known before the first response. */
+  readonly hibernates: boolean | undefined;
   /** Makes a call that `Store` does not have, with the same endpoints, retries and token. @throws QuorateError */
   call<T>(call: Call<T>, signal?: AbortSignal): Promise<T>;
 }
 
 /** Creates a store that sends its calls over HTTP. */
-export function httpStore({ wire, endpoints, fetch, host, clock, socketBody, token, retry }: HttpStoreOptions): HttpStore {
+export function httpStore({ wire, endpoints, fetch, host, clock, socketBody, hibernates, token, retry }: HttpStoreOptions): HttpStore {
   /** Shared by all calls; undefined: it is fetched when the next call needs it. */
   let latest: Promise<string> | undefined;
-  /** A server can hibernate with an open WebSocket, but must stay awake for a stream. */
-  let { prefersSockets = false } = wire;
 
   /** @returns an empty string if there is no token */
   const currentToken = (): Promise<string> => {
@@ -119,7 +125,7 @@ export function httpStore({ wire, endpoints, fetch, host, clock, socketBody, tok
       throw !signal.aborted && neverSent(error) ? errUnreachable(endpoint.url, error) : error;
     }
     clock.learn(response.headers, sentMs, endpoint.url);
-    prefersSockets ||= response.headers.get("quorate-watch") === "websocket";
+    if (socketBody && response.headers.has("quorate-time")) store.hibernates ||= response.headers.get("quorate-watch") === "websocket";
     if (response.ok) return response;
     const text = await response.text();
     const error = wire.errorOf(response.status, text, path) ?? foreignError(endpoint.url, response, text);
@@ -142,6 +148,7 @@ export function httpStore({ wire, endpoints, fetch, host, clock, socketBody, tok
   const store = {
     recipes: wire.methods ? undefined : (wire.recipes ?? (true as const)),
     seen: 0,
+    hibernates: socketBody ? (hibernates as boolean | undefined) : false,
     call: async <T>(call: Call<T>, signal?: AbortSignal): Promise<T> => {
       signal?.throwIfAborted();
       const { waitMs = 0 } = call;
@@ -193,7 +200,7 @@ export function httpStore({ wire, endpoints, fetch, host, clock, socketBody, tok
             call.onUnknown?.();
           }
           if ((isAbandoned || isReason(error, "unreachable")) && host.monotonicMs() < waitsUntil) count--;
-          const sent = host.monotonicMs() < until ? count : attempts;
+          const sent = host.monotonicMs() < until && !isOverloaded(error) ? count : attempts;
           // Not `>=`: an unset variable can make `attempts` NaN, which would retry forever.
           if (!(sent < attempts) || (isUnknown(error) && !mayFailOver)) {
             requestsFor.set(unknown ?? error, { sent, max: attempts });
@@ -213,7 +220,8 @@ export function httpStore({ wire, endpoints, fetch, host, clock, socketBody, tok
       let used: typeof latest;
       const watched: Watched = {
         endpoints,
-        forms: () => (wire.watchForms ?? ["stream"]).filter((form) => form !== "socket" || (prefersSockets && socketBody !== undefined)),
+        forms: () =>
+          (wire.watchForms ?? ["stream"]).filter((form) => form !== "socket" || (socketBody && (wire.prefersSockets || store.hibernates))),
         callFor: (startRevision, form) => wire.watch({ ...request, startRevision }, form),
         open: async (endpoint, call, form, signal) => {
           if (form !== "socket") {

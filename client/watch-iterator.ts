@@ -21,6 +21,8 @@ const SETTLE_MS = 250;
 const RETRY_MS = 100;
 /** Low, so that a watch resumes soon after an outage. */
 const RETRY_MS_MAX = 1_000;
+/** Mean delay before an overloaded store is asked again. */
+const OVERLOADED_MS = 5_000;
 
 /** Number of polls before a better transport is tried again. */
 const POLLS_MAX = 64;
@@ -39,6 +41,9 @@ export interface Watched {
 
 /** A parsed line, of any wire. */
 type Read = Partial<WatchBatch & { readonly kind: string; readonly error: QuorateError }>;
+
+/** Whether the Durable Object of a hosted store has too much work. */
+export const isOverloaded = (error: unknown): boolean => isQuorateError(error) && error.details["overloaded"] === true;
 
 /** Begins a watch. Nothing is sent before its first `next`. */
 export function watchIterator(
@@ -78,6 +83,7 @@ export function watchIterator(
         const openMs = form === "poll" ? Math.min(OPEN_MS, backoff * call.silenceMs) : streamOpenMs;
         let hasReceived = false;
         let failed = false;
+        let overloaded = false;
         const settled = (): void => {
           if (form !== "poll") retryMs = RETRY_MS; // a wire may poll without waiting
           tried.clear();
@@ -99,6 +105,8 @@ export function watchIterator(
         };
         try {
           const body = await inTime(open(endpoint, call, form, connection.signal));
+          // The response may be the first to say that the store prefers a WebSocket.
+          if (form === "stream" && forms()[0] !== all[0]) continue;
           if (form === "poll" && ++polls % POLLS_MAX === 0) skipped = 0;
           hasReceived = body === null;
           const lines = body && linesOf(body, inTime);
@@ -121,6 +129,7 @@ export function watchIterator(
           // Errors that do not come from the store mean that the connection broke, or was silent for too long.
           if (signal.aborted) throw error;
           failed = isTransient(error);
+          overloaded = isOverloaded(error);
           report(false);
           if (isQuorateError(error) && !isTransient(error) && !connection.signal.aborted && (renewed || !(renewed = renews(error))))
             throw error;
@@ -137,8 +146,8 @@ export function watchIterator(
         if (silent && (hasReceived || form === "poll")) backoff = Math.min(2 * backoff, BACKOFF_MAX);
         // One unresponsive member does not show that a transport is blocked. A WebSocket does not report why it failed to open.
         if (hasReceived) unanswered = 0;
-        else if ((silent || form === "socket") && ++unanswered % endpoints.count === 0) skipped++;
-        await host.sleep(jittered(host, retryMs), signal);
+        else if (!overloaded && (silent || form === "socket") && ++unanswered % endpoints.count === 0) skipped++;
+        await host.sleep(jittered(host, overloaded ? OVERLOADED_MS : retryMs), signal);
       }
     } catch (error) {
       if (!signal.aborted) throw error;

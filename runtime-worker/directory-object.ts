@@ -1,10 +1,10 @@
 /** The list of all namespaces in a Durable Object, because the platform has no such list. Only worker.ts sends requests to it. */
-import type { Env, Settings } from "./settings.ts";
+import type { Env } from "./settings.ts";
+import { type ObjectAddress, fetchObject } from "./stubs.ts";
 
-/** Returns the single directory object. It contains only names, but is in the same jurisdiction as the namespaces. */
-export function directoryOf({ DIRECTORY }: Pick<Env, "DIRECTORY">, { jurisdiction }: Pick<Settings, "jurisdiction">): DurableObjectStub {
-  const directory = jurisdiction === null ? DIRECTORY : DIRECTORY.jurisdiction(jurisdiction);
-  return directory.get(directory.idFromName("directory"));
+/** Sends a request to the single directory object. It contains only names, but is in the same jurisdiction as the namespaces. */
+export function fetchDirectory(env: Pick<Env, "DIRECTORY">, settings: ObjectAddress["settings"], request: Request): Promise<Response> {
+  return fetchObject({ binding: env.DIRECTORY, name: "directory", settings }, request);
 }
 
 /** Maximum number of names in a response. */

@@ -1,6 +1,6 @@
 /**
  * WebSockets that stay open while their Durable Object sleeps, at no cost except for messages. The platform stores the watches of each
- * socket and the last revision that was sent. The next instance continues from there with the stored revisions.
+ * socket and the revision that they have reached. The next instance continues from there with the stored revisions.
  */
 import type { ApiRequest } from "../core/api/http/exchange.ts";
 import { type ConnectionInfo, pathAndQuery } from "../core/api/http/exchange-fetch.ts";
@@ -9,6 +9,7 @@ import type { V1Sockets } from "../core/api/v1/routes.ts";
 import type { PersistedWatch, ResumableSocket } from "../core/api/v1/operations/watch-socket.ts";
 import { EMPTY } from "../core/bytes/bytes.ts";
 import { errBadField } from "../core/errors.ts";
+import type { StoreView } from "../core/store/store-view.ts";
 
 /** The platform's limit for the data stored with a socket. */
 const ATTACHMENT_BYTES_MAX = 16_384;
@@ -18,6 +19,9 @@ const MESSAGE_BYTES_MAX = 32 * 2 ** 20;
 const POLICY = 1008;
 /** RFC 6455 section 7.4.1: try again later, with a new connection. */
 const AGAIN = 1013;
+
+/** Maximum number of revisions between checkpoints, which is the history that the next instance reads for its watches. */
+const CHECKPOINT_REVISIONS_MAX = 200;
 
 /** The credentials with which a socket was opened. */
 interface Opener {
@@ -36,19 +40,24 @@ interface Attachment extends Omit<Opener, "user"> {
 interface Listeners {
   message: (text: string) => void;
   closed: () => void;
+  checkpoint: () => void;
 }
 
 export interface SocketsOptions {
   readonly sockets: V1Sockets;
+  readonly store: Pick<StoreView, "revision" | "compactedRevision">;
   readonly onError: (error: unknown) => void;
 }
 
 export class HibernatingSockets {
   readonly #options: SocketsOptions;
   readonly #listeners = new Map<HibernatableWebSocket, Listeners>();
+  /** Revision of the last checkpoint. A resumed watch stores its position by itself, once it has caught up. */
+  #checkpointed: number;
 
   constructor(options: SocketsOptions) {
     this.#options = options;
+    this.#checkpointed = options.store.revision;
   }
 
   /**
@@ -82,6 +91,18 @@ export class HibernatingSockets {
     }
   }
 
+  /**
+   * Stores how far the watches have got, if that is due. Call it after each request and alarm, because the platform does not announce that
+   * the object will sleep. A checkpoint visits every socket, so it is made less often when there are many.
+   */
+  checkpoint(): void {
+    const { revision, compactedRevision } = this.#options.store;
+    const interval = Math.min(this.#listeners.size, CHECKPOINT_REVISIONS_MAX);
+    if (revision - this.#checkpointed < interval && compactedRevision <= this.#checkpointed) return;
+    this.#checkpointed = revision;
+    for (const listeners of this.#listeners.values()) listeners.checkpoint();
+  }
+
   message(socket: HibernatableWebSocket, data: string | ArrayBuffer): void {
     this.#listeners.get(socket)?.message(typeof data === "string" ? data : "");
   }
@@ -93,7 +114,7 @@ export class HibernatingSockets {
   }
 
   #textSocket(socket: HibernatableWebSocket, opener: Opener): ResumableSocket {
-    const listeners: Listeners = { message: () => {}, closed: () => {} };
+    const listeners: Listeners = { message: () => {}, closed: () => {}, checkpoint: () => {} };
     this.#listeners.set(socket, listeners);
     saveAttachment(socket, { ...opener, watches: [] });
     return {
@@ -109,6 +130,7 @@ export class HibernatingSockets {
       close: (code, reason) => socket.close(code, reason),
       onMessage: (listener) => void (listeners.message = listener),
       onClose: (listener) => void (listeners.closed = listener),
+      onCheckpoint: (listener) => void (listeners.checkpoint = listener),
       keep: (watches) => saveAttachment(socket, { ...opener, watches }),
     };
   }

@@ -6,7 +6,7 @@ import { closedReply } from "../core/api/http/pages.ts";
 import { Access } from "../core/api/http/access.ts";
 import { hasTables } from "../adapters/durable-object-storage/schema.ts";
 import { TIME } from "../core/api/v1/framework/reply.ts";
-import { directoryOf } from "./directory-object.ts";
+import { fetchDirectory } from "./directory-object.ts";
 import { isOwnersUrl } from "../core/owner-address.ts";
 import { ROOT } from "../core/store/auth/auth-store.ts";
 import { administer, administerBackups, administerSnapshot } from "./administration.ts";
@@ -91,6 +91,7 @@ export class QuorateNamespace {
     });
     const sockets = new HibernatingSockets({
       sockets: member.sockets,
+      store: member.replica.store,
       onError: (error) => onError(error, { what: "a WebSocket" }),
     });
     await sockets.resume(this.#state.getWebSockets());
@@ -142,6 +143,7 @@ export class QuorateNamespace {
       if (!isOwnersUrl(sent.url)) this.#clientUrl = originOf(sent.url) + (sent.headers.get(MOUNT) ?? "") + base;
       return withBase(await this.#respond(owners ?? request, open, owners && ROOT), base);
     } finally {
+      if (!this.#isReplaced) open.sockets.checkpoint();
       member.runMaintenance();
     }
   }
@@ -177,15 +179,16 @@ export class QuorateNamespace {
 
   /** Queries the directory whether new namespaces allow anonymous access. @param method `PUT` also registers this one */
   async #areNewOnesOpen(method: "GET" | "PUT", settings: Settings): Promise<boolean> {
-    const reply = await directoryOf(this.#env, settings).fetch(new Request(`https://directory/${this.#name}`, { method }));
+    const reply = await fetchDirectory(this.#env, settings, new Request(`https://directory/${this.#name}`, { method }));
     if (!reply.ok) throw new Error(`the directory answered with status ${reply.status}`);
     return ((await reply.json()) as { readonly wasOpen: boolean }).wasOpen;
   }
 
   async alarm(): Promise<void> {
-    const { member } = await this.#open();
-    if (this.#isReplaced) await this.#state.storage.setAlarm(Date.now() + NEXT_INSTANCE_MS);
-    else await member.handleAlarm();
+    const { member, sockets } = await this.#open();
+    if (this.#isReplaced) return this.#state.storage.setAlarm(Date.now() + NEXT_INSTANCE_MS);
+    await member.handleAlarm();
+    if (!this.#isReplaced) sockets.checkpoint();
   }
 
   async webSocketMessage(socket: HibernatableWebSocket, data: string | ArrayBuffer): Promise<void> {

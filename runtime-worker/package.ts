@@ -28,10 +28,18 @@ export interface StoreBindings {
 /** A class of Durable Objects. Only the platform creates them. */
 export type ObjectClass = new (state: never, env: never) => { fetch(request: Request): Response | Promise<Response> };
 
+/** An instance of such a class. `wrangler types` names it as the type argument of a binding, which must have this brand. */
+export interface ObjectInstance {
+  readonly __DURABLE_OBJECT_BRAND: never;
+  fetch(request: Request): Response | Promise<Response>;
+}
+
 /** One store with its own keys, users and quota. */
 export const QuorateNamespace: ObjectClass = Namespace;
+export type QuorateNamespace = ObjectInstance;
 /** The list of all namespaces. */
 export const QuorateDirectory: ObjectClass = Directory;
+export type QuorateDirectory = ObjectInstance;
 
 /** Handles a request to the store, as the Worker of this package does. */
 export function fetchStore(request: Request, bindings: StoreBindings): Promise<Response> {

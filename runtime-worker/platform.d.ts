@@ -11,11 +11,9 @@ interface DurableObjectStub {
   fetch(request: Request): Promise<Response>;
 }
 
-type LocationHint = "wnam" | "enam" | "sam" | "weur" | "eeur" | "apac" | "oc" | "afr" | "me";
-
 interface DurableObjectNamespace {
   idFromName(name: string): DurableObjectId;
-  get(id: DurableObjectId, options?: { locationHint?: LocationHint }): DurableObjectStub;
+  get(id: DurableObjectId, options?: { locationHint?: string }): DurableObjectStub;
   /** Returns the namespace for a jurisdiction. Its objects never leave it and are separate from all others. */
   jurisdiction(name: string): DurableObjectNamespace;
 }

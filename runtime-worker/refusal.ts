@@ -1,12 +1,51 @@
 /** Error responses of the Worker itself, as opposed to a store. */
+import { Access } from "../core/api/http/access.ts";
 import type { NotChosen } from "../core/api/http/choose-namespace.ts";
+import { isOverloaded, isRead } from "./stubs.ts";
 
-/** Error response of the Worker itself, as problem details (RFC 9457) like in the v1 API. */
-export function refusal(status: number, reason: string, detail: string, headers: Readonly<Record<string, string>> = {}): Response {
-  return new Response(JSON.stringify({ type: "about:blank", title: reason.replaceAll("_", " "), status, code: reason, detail }), {
+/** When a client may send its request again. */
+const RETRY_AFTER_SECONDS = { failed: 1, overloaded: 5 } as const;
+
+/**
+ * Error response of the Worker itself, as problem details (RFC 9457) like in the v1 API.
+ * @param fields further fields of the problem
+ */
+export function refusal(
+  status: number,
+  reason: string,
+  detail: string,
+  headers: Readonly<Record<string, string>> = {},
+  fields: object = {},
+): Response {
+  const problem = { type: "about:blank", title: reason.replaceAll("_", " "), status, code: reason, detail, outcome: "none", ...fields };
+  return new Response(JSON.stringify(problem), {
     status,
     headers: { "content-type": "application/problem+json", "cache-control": "no-store", ...headers },
   });
+}
+
+interface Failure {
+  /** Relative to the store. */
+  readonly path: string;
+  readonly corsOrigins: readonly string[];
+  readonly error: unknown;
+}
+
+/** Error response for a request that its object has not answered. The platform does not say whether a write has happened. */
+export function unavailable(request: Request, { path, corsOrigins, error }: Failure): Response {
+  const access = new Access({ corsOrigins, hosts: ["*"] });
+  const isPreflight = request.method === "OPTIONS";
+  const cors = {
+    ...access.corsFor(request.headers.get("origin") ?? undefined, path, isPreflight),
+    ...(!access.openToAll && { vary: "origin" }),
+  };
+  // After a failed preflight, a browser would not let the page see this error.
+  if (isPreflight) return new Response(null, { status: 204, headers: cors });
+  const overloaded = isOverloaded(error);
+  const seconds = RETRY_AFTER_SECONDS[overloaded ? "overloaded" : "failed"];
+  const detail = overloaded ? "the namespace is overloaded: send fewer requests" : "the namespace did not respond: try again";
+  const fields = { outcome: isRead(request, path) ? "none" : "unknown", retryAfterMs: seconds * 1_000, ...(overloaded && { overloaded }) };
+  return refusal(503, "unavailable", detail, { ...cors, "retry-after": String(seconds) }, fields);
 }
 
 /** Error response for an `/admin` request that is not from the owner. */

@@ -4,6 +4,7 @@
  */
 import type { Bucket } from "./bucket.ts";
 import { ROW_BYTES_MAX } from "../adapters/durable-object-storage/sql-database.ts";
+import { JURISDICTIONS, LOCATION_HINTS } from "../client/binding.ts";
 import { parseDuration } from "../core/recipes/durations.ts";
 
 /** Secrets are text. Wrangler passes a variable with the type that it has in the file: `OPEN = true` is a boolean. */
@@ -46,7 +47,7 @@ export interface Settings {
   /** Whether a store without users allows anonymous access. */
   readonly isOpen: boolean;
   readonly jurisdiction: string | null;
-  readonly locationHint: LocationHint | null;
+  readonly locationHint: string | null;
   /** Default quota of a namespace. */
   readonly quotaBytes: number;
   readonly maxRequestBytes: number;
@@ -70,8 +71,6 @@ export interface Settings {
 
 /** A Durable Object can store 10 GB. A tenth is reserved for indexes, space not yet freed, and deletions when the quota is reached. */
 export const QUOTA_BYTES_MAX = 9_000_000_000;
-const LOCATIONS: readonly string[] = ["wnam", "enam", "sam", "weur", "eeur", "apac", "oc", "afr", "me"];
-const JURISDICTIONS: readonly string[] = ["eu", "us", "fedramp"];
 
 /** A variable has an invalid value. */
 export class SettingError extends Error {}
@@ -85,7 +84,7 @@ export function settingsOf(env: Env): Settings {
     adminToken: adminTokenOf(env),
     isOpen: oneOf(env, "OPEN", ["true", "false"]) === "true",
     jurisdiction: oneOf(env, "JURISDICTION", JURISDICTIONS),
-    locationHint: oneOf(env, "LOCATION_HINT", LOCATIONS) as LocationHint | null,
+    locationHint: oneOf(env, "LOCATION_HINT", LOCATION_HINTS),
     quotaBytes: whole(env, "QUOTA_BYTES", { from: 1, to: QUOTA_BYTES_MAX, otherwise: 2 * 1024 ** 3 }),
     // The key and value of a write are stored in one row.
     maxRequestBytes: whole(env, "MAX_REQUEST_BYTES", { from: 1, to: ROW_BYTES_MAX - 100_000, otherwise: 1_572_864 }),

@@ -4,15 +4,16 @@
  */
 import { pathAndQuery, withBase } from "../core/api/http/exchange-fetch.ts";
 import { consoleResponse } from "./console.ts";
-import { QuorateDirectory, directoryOf } from "./directory-object.ts";
+import { QuorateDirectory, fetchDirectory } from "./directory-object.ts";
 import { log } from "./log.ts";
 import { QuorateNamespace } from "./namespace-object.ts";
 import { mountOf } from "../core/api/app/mountable.ts";
 import { spoofsOwnerAddress } from "../core/owner-address.ts";
 import { ADMIN_PATH, MOUNT, namedNamespace, namespaceOf } from "./namespaces.ts";
 import { hasAdminToken } from "./owner.ts";
-import { noNamespace, adminRequired, refusal } from "./refusal.ts";
+import { noNamespace, adminRequired, refusal, unavailable } from "./refusal.ts";
 import { type Env, SettingError, type Settings, settingsOf } from "./settings.ts";
+import { type ObjectAddress, fetchObject, isOverloaded, isRead } from "./stubs.ts";
 
 export { QuorateDirectory, QuorateNamespace };
 
@@ -25,16 +26,17 @@ export default {
       return await answer(request, env, settingsIn(env));
     } catch (error) {
       if (error instanceof SettingError) return refusal(500, "bad_setting", error.message);
-      log("error", "a request failed", { url: pathAndQuery(request.url).path, error });
-      return refusal(503, "unavailable", "the namespace did not respond: try again", { "retry-after": "1" });
+      const { path } = pathAndQuery(request.url);
+      log("error", "a request failed", { url: path, error });
+      const settings = settingsIn(env);
+      const chosen = namespaceOf(request, settings);
+      return unavailable(request, { path: "why" in chosen ? path : chosen.path, corsOrigins: settings.corsOrigins, error });
     }
   },
 };
 
-/** Cached for all requests of an isolate. If there are too many names, the cache is cleared. */
+/** Cached for all requests of an isolate. */
 const settingsBy = new WeakMap<Env, Settings>();
-const idsBy = new Map<string, DurableObjectId>();
-const IDS_MAX = 10_000;
 /** Two seconds in total, which is far more than an object needs to restart. */
 const RESTART_TRIES = 100;
 const RESTART_POLL_MS = 20;
@@ -57,7 +59,11 @@ async function answer(request: Request, env: Env, settings: Settings): Promise<R
   // Forward the original request, since a copy would double this Worker's cost. The object derives the same namespace from it. Redirects
   // must be manual, as they already are for network requests, or the platform would follow them past the checks above.
   const sent = request.redirect === "manual" ? request : new Request(request, { redirect: "manual" });
-  const response = await objectOf(chosen.name, { env, settings }).fetch(withMount(sent, mountOf(request)));
+  const response = await fetchObject(
+    objectOf(chosen.name, { env, settings }),
+    withMount(sent, mountOf(request)),
+    isRead(request, chosen.path),
+  );
   return STREAMS.test(chosen.path) ? uncompressed(response) : response;
 }
 
@@ -75,15 +81,8 @@ interface Deployment {
   readonly settings: Settings;
 }
 
-function objectOf(name: string, { env, settings }: Deployment): DurableObjectStub {
-  const { jurisdiction, locationHint } = settings;
-  const namespaces = jurisdiction === null ? env.NAMESPACES : env.NAMESPACES.jurisdiction(jurisdiction);
-  let id = idsBy.get(name);
-  if (id === undefined) {
-    if (idsBy.size >= IDS_MAX) idsBy.clear();
-    idsBy.set(name, (id = namespaces.idFromName(name)));
-  }
-  return namespaces.get(id, locationHint === null ? {} : { locationHint });
+function objectOf(name: string, { env, settings }: Deployment): ObjectAddress {
+  return { binding: env.NAMESPACES, name, settings };
 }
 
 function uncompressed(response: Response): Response {
@@ -113,7 +112,7 @@ async function administer(request: Request, path: string, deployment: Deployment
   if (name === undefined) return list(request, deployment);
   const chosen = namedNamespace(`/ns/${name}/`, deployment.settings);
   if ("why" in chosen) return refusal(chosen.status, "bad_field", chosen.why);
-  const reply = await objectOf(chosen.name, deployment).fetch(request);
+  const reply = await fetchObject(objectOf(chosen.name, deployment), request);
   if (request.method !== "PUT" || !path.endsWith("/snapshot") || !reply.ok) return reply;
   const response = new Response(await reply.text(), reply);
   const headers = { authorization: request.headers.get("authorization")! };
@@ -129,8 +128,9 @@ async function administer(request: Request, path: string, deployment: Deployment
 async function untilRestarted(name: string, probe: () => Request, deployment: Deployment): Promise<void> {
   for (let tries = 0; tries < RESTART_TRIES; tries++) {
     try {
-      if ((await objectOf(name, deployment).fetch(probe())).ok) return;
-    } catch {
+      if ((await fetchObject(objectOf(name, deployment), probe(), false)).ok) return;
+    } catch (error) {
+      if (isOverloaded(error)) return;
       continue; // it has just stopped, and the next attempt reaches the new instance
     }
     await new Promise((resolve) => setTimeout(resolve, RESTART_POLL_MS));
@@ -146,5 +146,5 @@ function list(request: Request, { env, settings }: Deployment): Promise<Response
   const probe = new URL("https://directory/");
   probe.searchParams.set("after", url.searchParams.get("after") ?? "");
   probe.searchParams.set("limit", limit);
-  return directoryOf(env, settings).fetch(new Request(probe));
+  return fetchDirectory(env, settings, new Request(probe));
 }

@@ -2,6 +2,7 @@
 import type { Context } from "hono";
 import { HTTPException } from "hono/http-exception";
 import { type Client, type ConnectOptions, type Duration, fromEnv, isQuorateError } from "../../client/client.ts";
+import { hasOwnStore } from "../../client/env.ts";
 import { isReason } from "../../core/errors.ts";
 import { timeoutOption } from "../../core/recipes/durations.ts";
 import { isTransient } from "../../core/recipes/retry.ts";
@@ -24,11 +25,12 @@ let processClient: Client | undefined;
 
 /**
  * Returns a client for `QUORATE_URL` and `QUORATE_TOKEN`, wherever they are: in the bindings of a Worker, or in the environment of the process.
+ * Without them, a Worker that has its own store gets the default namespace, through its binding.
  * @throws QuorateError `badField` if there is no address
  */
 export function fromContext(c: Context): Client {
-  const bindings = c.env as { readonly QUORATE_URL?: unknown } | undefined;
-  if (bindings?.QUORATE_URL === undefined) return (processClient ??= fromEnv());
+  const bindings = (c.env ?? {}) as { readonly QUORATE_URL?: unknown };
+  if (bindings.QUORATE_URL === undefined && !hasOwnStore(bindings)) return (processClient ??= fromEnv());
   // In a Worker, a request must not use the connections of another one.
   return fromEnv(bindings, { waitUntil: waitUntilOf(c) });
 }

@@ -29,6 +29,7 @@ import { isLarge, jsonSteps } from "../framework/long-json.ts";
 import { problemOf } from "../../http/problem.ts";
 import type { ServerEvent } from "../framework/waiting.ts";
 import { type WatchParams, type Watching, changesOf, checkWatch, isLongAgo } from "./watch.ts";
+import { WatchProgress } from "./watch-progress.ts";
 import { bytesField } from "../framework/wire.ts";
 import { scheduleChunks } from "../framework/scheduled-events.ts";
 import type { TextSocket } from "../../http/text-socket.ts";
@@ -40,6 +41,8 @@ export interface ResumableSocket extends TextSocket {
    * @throws QuorateError badField if it is too large to be stored
    */
   keep?(watches: readonly PersistedWatch[]): void;
+  /** With `keep`. The host calls the listener from time to time, to store how far the watches without events have got. */
+  onCheckpoint?(listener: () => void): void;
 }
 
 /** A running watch. Everything up to `asked.after` has been sent. Hosts persist this, so its field names must not change. */
@@ -53,6 +56,8 @@ type SocketServices = Pick<V1Services, "onInternalError" | "scheduler" | "memory
 interface OpenWatch {
   asked: WatchParams;
   readonly canceled: AbortController;
+  /** Only on hosts that store watches. */
+  readonly progress: WatchProgress | undefined;
 }
 
 /** The outcome of sending an event. `behind`: it was sent, and many more are probably pending. */
@@ -129,6 +134,24 @@ export class WatchSocket {
       this.#closed();
     });
     this.#socket.onMessage((text) => this.#message(text));
+    this.#socket.onCheckpoint?.(() => this.#checkpoint());
+  }
+
+  /** Otherwise a quiet watch would resume at its last event: it would read all history since, or be reset if that is compacted. */
+  #checkpoint(): void {
+    let hasMoved = false;
+    for (const watch of this.#watches.values()) {
+      const revision = watch.progress?.revision;
+      if (revision === undefined || revision <= (watch.asked.after ?? 0)) continue;
+      watch.asked = { ...watch.asked, after: revision };
+      hasMoved = true;
+    }
+    try {
+      if (hasMoved) this.#persist();
+    } catch (error) {
+      // Longer revisions may no longer fit. The earlier ones remain stored, and are still correct.
+      if (!isQuorateError(error)) this.#services.onInternalError(error);
+    }
   }
 
   /** Fails every watch and closes the socket, so that the client continues at a member that learns of changes. */
@@ -184,7 +207,8 @@ export class WatchSocket {
    */
   #start(name: string, params: WatchParams, resumed: boolean): void {
     const canceled = new AbortController();
-    this.#watches.set(name, { asked: params, canceled });
+    const progress = this.#socket.keep && new WatchProgress(this.#watching, () => this.#checkpoint());
+    this.#watches.set(name, { asked: params, canceled, progress });
     try {
       this.#persist();
     } catch (error) {
@@ -211,7 +235,7 @@ export class WatchSocket {
 
   /** Sends the events of a watch. Never rejects. */
   async #pump(name: string, params: WatchParams, resumed: boolean, signal: AbortSignal): Promise<void> {
-    const changes = changesOf(this.#watching, params, signal);
+    const changes = changesOf(this.#watches.get(name)?.progress?.watching ?? this.#watching, params, signal);
     const send = async (step: IteratorResult<ServerEvent>): Promise<Sent> => {
       if (step.done === true || signal.aborted) return "end";
       const { event, id: revision, data } = step.value;

@@ -113,7 +113,7 @@ run_worker_first = true
 `;
 
 const INDEX = `import { Hono } from "hono";
-import { addToCounter, connect } from "quorate/client";
+import { addToCounter, fromEnv } from "quorate/client";
 import { type StoreBindings, store } from "quorate/worker";
 
 export { QuorateDirectory, QuorateNamespace } from "quorate/worker";
@@ -122,7 +122,7 @@ const app = new Hono<{ Bindings: StoreBindings }>();
 
 // This Worker reaches its store directly, with the owner's permissions.
 app.get("/", async (context) => {
-  const q = connect({ binding: context.env.NAMESPACES });
+  const q = fromEnv(context.env);
   const { value } = await addToCounter(q, "visits", 1n);
   return context.text(\`visit \${value}\\n\`);
 });

@@ -1,0 +1,49 @@
+/** Tracks how far a watch has got while it has no events, so that a host can resume it there instead of at its last event. */
+import type { Member } from "../../../replica/member.ts";
+import type { StoreView } from "../../../store/store-view.ts";
+import type { WatchOptions, Watcher } from "../../../store/watch/watcher.ts";
+import type { Watching } from "./watch.ts";
+
+export class WatchProgress {
+  /** To be used for this one watch. Its reader must send each batch before it requests the next. */
+  readonly watching: Watching;
+  readonly #store: StoreView;
+  /** The watcher, while its reader has sent everything and waits for more. */
+  #waiting: Watcher | undefined;
+  #onCaughtUp: (() => void) | undefined;
+
+  /** @param onCaughtUp called once, when the watch has read the history and waits for the first time. Must not throw */
+  constructor({ member, store }: Watching, onCaughtUp: () => void) {
+    this.#store = member.store;
+    this.#onCaughtUp = onCaughtUp;
+    // A watch uses only these parts of its member.
+    const observed: Pick<StoreView, "auth" | "watch"> = {
+      get auth() {
+        return member.store.auth;
+      },
+      watch: (options) => this.#open(options),
+    };
+    this.watching = { member, store: store.through({ store: observed } as Member) };
+  }
+
+  /** The revision up to which all events have been sent; undefined while there are more to read or send. */
+  get revision(): number | undefined {
+    return this.#waiting?.isSynced() === true ? (this.#store.queuedRevision ?? this.#store.revision) : undefined;
+  }
+
+  #open(options: WatchOptions): Watcher {
+    const watcher = this.#store.watch(options);
+    return {
+      isSynced: () => watcher.isSynced(),
+      close: () => watcher.close(),
+      take: (bytesMax) => {
+        const taken = watcher.take(bytesMax);
+        this.#waiting = taken === undefined ? watcher : undefined;
+        if (taken !== undefined) return taken;
+        this.#onCaughtUp?.();
+        this.#onCaughtUp = undefined;
+        return undefined;
+      },
+    };
+  }
+}

@@ -1,0 +1,65 @@
+/** An object whose clients only wait goes to sleep, and they miss nothing. */
+import { join } from "node:path";
+import type { Miniflare } from "miniflare";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import WebSocket from "ws";
+import { connect } from "../../client/client.ts";
+import { startMiniflare } from "../helpers/start-miniflare.ts";
+import { workerd } from "../helpers/start-quorate-worker.ts";
+import { untilTrue } from "../helpers/until-ready.ts";
+
+/** The platform puts an object to sleep after ten seconds without events, and any request to check that would be one. */
+const NAP_MS = 16_000;
+
+describe.skipIf(workerd === undefined).concurrent("an object sleeps (skipped where workerd is not there for this machine)", () => {
+  let worker: Miniflare;
+  let origin: string;
+  beforeAll(async () => {
+    worker = await startMiniflare({ entry: join(import.meta.dirname, "watching-worker.ts"), vars: { OPEN: "true" } });
+    ({ origin } = await worker.ready);
+  });
+  afterAll(() => worker.dispose());
+
+  const clientOf = (namespace: string) => connect(`${origin}/ns/${namespace}`);
+
+  /** Waits until the object has slept and woken up as a new instance. */
+  async function nap(namespace: string): Promise<void> {
+    const since = async () => ((await (await fetch(`${origin}/ns/${namespace}/v2/stats/self`)).json()) as { startTime: string }).startTime;
+    const before = await since();
+    await new Promise((resolve) => setTimeout(resolve, NAP_MS));
+    expect(await since(), "the start of the instance").not.toBe(before);
+  }
+
+  test("behind a watch through a binding", async () => {
+    const change = fetch(`${origin}/first-change/bound`);
+    await nap("bound");
+    await clientOf("bound").kv.put("flag", "on");
+    expect(await (await change).text()).toContain('"value":"on"');
+  });
+
+  test("behind a watch that is the first request of its client", async () => {
+    const steps = clientOf("first").keys("flag").watch({ after: 1 })[Symbol.asyncIterator]();
+    const change = steps.next();
+    await nap("first");
+    await clientOf("first").kv.put("flag", "on");
+    expect(JSON.stringify(await change)).toContain('"value":"on"');
+    await steps.return?.();
+  });
+
+  test("and a quiet watch then needs none of the history that it has passed", async () => {
+    const q = clientOf("quiet");
+    const events: string[] = [];
+    const socket = new WebSocket(`${origin.replace("http", "ws")}/ns/quiet/v1/watch?key=flag`);
+    socket.on("message", (data: Buffer) => events.push((JSON.parse(data.toString()) as { event: string }).event));
+    const received = (count: number) => untilTrue(async () => events.length >= count, { what: () => events.join() });
+    await received(1);
+    for (let n = 0; n < 5; n++) await q.kv.put("other", `${n}`);
+    const compaction = await fetch(`${origin}/ns/quiet/v3/kv/compaction`, { method: "POST", body: '{"revision":6}' });
+    expect(compaction.status).toBe(200);
+    await nap("quiet");
+    await q.kv.put("flag", "on");
+    await received(2);
+    expect(events).toEqual(["open", "change"]);
+    socket.close();
+  });
+});
