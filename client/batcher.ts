@@ -9,7 +9,7 @@ import { isTransient, isUnknown } from "../core/recipes/retry.ts";
 const BATCH_MAX = 128;
 
 /** A call that can be sent together with others. */
-interface Part<T> {
+export interface Part<T> {
   /** The call as JSON. */
   readonly message: string;
   readonly repeatable: boolean;

@@ -13,6 +13,7 @@ import * as local from "../recipes-here.ts";
 import { runOperation, parseResponse, callOf, pathWith } from "./operation.ts";
 import { asBytes } from "./as-bytes.ts";
 import { POLL_MS } from "./polls.ts";
+import { sendAcknowledgement } from "./queue-acks.ts";
 import { keyOrRequestId, requestId } from "./request-id.ts";
 
 type Head = Pick<Headers, "get">;
@@ -150,13 +151,13 @@ function takeCall(
 }
 
 /**
- * Acknowledges a message. Doing so again with the same receipt succeeds too, at least until an hour after its deadline.
+ * Acknowledges a message. Doing so again with the same receipt succeeds too, at least until an hour after its deadline. Calls
+ * that are made at the same moment share a request.
  * @throws QuorateError `receiptExpired` if it is too late; `badField`
  */
 export function acknowledge(context: RecipeContext, name: string, receipt: string, options: CallOptions = {}): Promise<AsOf> {
-  const decode = (text: string, headers: Head): AsOf => (parseResponse<void>(text), { revision: revisionIn(headers) });
   return runOperation("acknowledge", local.acknowledge, [context, name, receipt, options], (store) =>
-    store.call(callOf("POST", `${queuePath(name)}/ack`, undefined, { receipt }, { decode }), options.signal),
+    sendAcknowledgement(store, `${queuePath(name)}/ack`, receipt, options.signal),
   );
 }
 

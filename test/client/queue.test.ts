@@ -2,6 +2,8 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import * as z from "zod";
 import { type FullClient, connectAll, json } from "../../client/all.ts";
+import { acknowledge } from "../../client/operations/queue.ts";
+import type { QuorateError } from "../../core/errors.ts";
 import { TestStore } from "../../testing/test-store.ts";
 
 let store: TestStore;
@@ -114,4 +116,39 @@ test("more dead messages than a request has time for are delivered again, as lon
   expect([await messages.redrive(), keys.size]).toEqual([5, 1]);
   [dead, least] = [5, 4];
   await expect(messages.redrive()).rejects.toMatchObject({ reason: "timeout" });
+});
+
+describe("acknowledgements that are made at the same moment", () => {
+  const outcomesOf = async (acks: Promise<void>[]): Promise<string[]> =>
+    (await store.run(Promise.allSettled(acks))).map((one) => (one.status === "fulfilled" ? "done" : (one.reason as QuorateError).reason));
+
+  test("share a request for each queue, and each gets its own result", async () => {
+    const { q: mine, network } = store.client();
+    const [jobs, other] = [mine.queue("jobs"), mine.queue("other")];
+    await store.run(Promise.all([jobs.putAll(["a", "b", "c"]), other.put("d")]));
+    const taken = [...(await store.run(jobs.take({ max: 3 }))), ...(await store.run(other.take()))];
+    await store.run(taken[1]!.nack({ dead: true }));
+    const before = network.requests.length;
+    expect(await outcomesOf(taken.map((message) => message.ack()))).toEqual(["done", "receiptExpired", "done", "done"]);
+    expect(network.requests.length - before).toBe(2);
+    expect(await store.run(jobs.state())).toMatchObject({ inFlight: 0, dead: 1 });
+  });
+
+  test("are sent one by one to a server that refuses a list", async () => {
+    const refusal = { status: 400, code: "bad_field", detail: 'body: must not contain "receipts"' };
+    const bodies: unknown[] = [];
+    const fetch = async (_: unknown, init?: RequestInit): Promise<Response> => {
+      const body = JSON.parse(init!.body as string) as object;
+      bodies.push(body);
+      return "receipts" in body
+        ? Response.json(refusal, refusal)
+        : new Response(null, { status: 204, headers: { "quorate-revision": "7" } });
+    };
+    const earlier = connectAll({ url: "http://x", fetch });
+    expect(await Promise.all(["a", "b"].map((receipt) => acknowledge(earlier, "jobs", receipt)))).toEqual([
+      { revision: 7 },
+      { revision: 7 },
+    ]);
+    expect(bodies).toEqual([{ receipts: ["a", "b"] }, { receipt: "a" }, { receipt: "b" }]);
+  });
 });

@@ -90,7 +90,8 @@ async function queues(count: Count, q: Client): Promise<void> {
   await count("queue.putAll(values)", () => queue.putAll(Array.from({ length: 50 }, (_, n) => `${n}`)));
   const first = await count("queue.take({ max: 10 })", () => queue.take({ max: 10 }));
   await count("message.ack()", () => first[0]!.ack());
-  await count("queue.take({ ack: messages, max: 10 })", () => queue.take({ ack: first.slice(1), max: 10 }));
+  const second = await count("queue.take({ ack: messages, max: 10 })", () => queue.take({ ack: first.slice(1), max: 10 }));
+  await count("Promise.all([message.ack(), …])", () => Promise.all(second.map((message) => message.ack())));
   await count('queue.take({ wait: "20s" })', () => q.queue("empty").take({ wait: "20s" }));
   const [next] = await queue.take();
   await count("message.nack()", () => next!.nack({ dead: true }));

@@ -8,7 +8,7 @@ import { backoffValue, heldIn, heldValue, itemIn, itemText, nowDigits, queueKey,
 import { type Outcome, type Receipt, endReceipt, outcomeOf } from "./queue-outcome.ts";
 import { DELAY_MS_MAX, type QueueSettings, checkSpan, settingsIn, settingsOp } from "./queue-settings.ts";
 import { commit } from "../retry.ts";
-import { deleteOp, foundAt, modifiedAt, oneKey, putOp, rangeOp, txnOf } from "../requests.ts";
+import { deleteOp, foundAt, modifiedAt, oneKey, putOp, rangeOp, recordOps, txnOf } from "../requests.ts";
 
 const BACKOFF_MS = 1_000;
 const BACKOFF_MS_MAX = 300_000;
@@ -36,7 +36,7 @@ export function freed(name: string, key: Bytes): Operation[] {
  */
 export async function acknowledge(context: RecipeContext, name: string, receipt: string, { signal }: CallOptions = {}): Promise<AsOf> {
   const used = useOf(context, name, receipt);
-  const result = await commit(context, acknowledgement(name, used), { signal });
+  const result = await commit(context, acknowledgement(name, used, recordOps(context)), { signal });
   if (!(await isAcknowledged(context, name, used, result, { signal }))) throw errReceiptExpired();
   return { revision: result.revision };
 }
@@ -51,15 +51,21 @@ export async function acknowledgeAll(
   name: string,
   receipts: readonly string[],
   { signal }: CallOptions = {},
-): Promise<void> {
+): Promise<AsOf> {
   const all = receipts.map((receipt) => useOf(context, name, receipt));
   const operations = all.map((used): Operation => ({ op: "txn", ...acknowledgement(name, used) }));
-  const { responses } = await commit(context, txnOf([], operations), { signal });
+  if (context.recorder !== undefined && !all.some(({ isLate }) => isLate)) {
+    // The record stands for a reply without expired receipts.
+    const valid = all.map(({ key, revision }) => modifiedAt(key, revision));
+    operations.push({ op: "txn", ...txnOf(valid, recordOps(context)) });
+  }
+  const { responses, revision } = await commit(context, txnOf([], operations), { signal });
   const late: string[] = [];
   for (const [at, receipt] of receipts.entries()) {
     if (!(await isAcknowledged(context, name, all[at]!, responses[at] as TxnResult, { signal }))) late.push(receipt);
   }
-  if (late.length > 0) throw errReceiptExpired({ receipts: late.join(" ") });
+  if (late.length > 0) throw errReceiptExpired({ receipts: late.join(" "), revision });
+  return { revision };
 }
 
 /** A receipt, at the moment at which it is used. */
@@ -75,8 +81,8 @@ function useOf({ host }: RecipeContext, name: string, receipt: string): Used {
 }
 
 /** If it is too late, this only finds out whether the message is still there: it may have been acknowledged in time before. */
-function acknowledgement(name: string, { key, revision, isLate }: Used): TxnRequest {
-  return txnOf([modifiedAt(key, revision)], isLate ? [] : freed(name, key));
+function acknowledgement(name: string, { key, revision, isLate }: Used, beside: readonly Operation[] = []): TxnRequest {
+  return txnOf([modifiedAt(key, revision)], isLate ? [] : [...freed(name, key), ...beside]);
 }
 
 async function isAcknowledged(
@@ -146,7 +152,8 @@ export async function extendMessage(
     const { kv } = flight;
     const key = flightKey(name, kv, context.host.clockMs() + visibilityMs);
     const outcome = { kind: "extended", key, visibilityMs } as const;
-    const { succeeded, revision } = await endReceipt(context, name, kv, { operations: moving(kv, key, kv.value), outcome, signal });
+    const operations = [...moving(kv, key, kv.value), ...recordOps(context, key)];
+    const { succeeded, revision } = await endReceipt(context, name, kv, { operations, outcome, signal });
     if (succeeded) return receiptOf(key, revision);
     mayBeDone = true; // by an attempt whose response was lost
   }
@@ -180,7 +187,7 @@ export async function rejectMessage(context: RecipeContext, name: string, receip
   const used = receiptIn(name, receipt);
   let flight = await flightOf(context, name, used, { signal });
   if (flight.kind === "valid") {
-    const operations = rejecting(name, flight, context.host.clockMs(), options);
+    const operations = [...rejecting(name, flight, context.host.clockMs(), options), ...recordOps(context)];
     if ((await endReceipt(context, name, flight.kv, { operations, outcome: { kind: "rejected" }, signal })).succeeded) return;
     flight = await outcomeOf(context, name, used, { signal });
   }

@@ -3,15 +3,16 @@
  * for messages checks the condition, and opens it by a compare-and-swap, so that no single crash leaves it closed. (etcd users know this as
  * a queue with a condition node.)
  */
-import type { Bytes } from "../../bytes/bytes.ts";
+import { type Bytes, EMPTY } from "../../bytes/bytes.ts";
 import { utf8Decode, utf8Encode } from "../../bytes/utf8.ts";
 import { errBadField, isReason } from "../../errors.ts";
-import type { KeyValue, TxnResult } from "../../store/command.ts";
+import type { KeyValue, TxnRequest, TxnResult } from "../../store/command.ts";
 import type { CallOptions, ReadOptions, RecipeContext } from "../client-port.ts";
 import { prefixOf, segmentOf } from "../names.ts";
 import { queueKey } from "./queue-keys.ts";
+import { firstKeys } from "./queue-reads.ts";
 import { commit, readKeys } from "../retry.ts";
-import { deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, txnOf } from "../requests.ts";
+import { deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, recordOps, txnOf } from "../requests.ts";
 
 /** Condition for delivering the messages of a queue. `manual`: it is opened by setting `open`. */
 export type Gate = {
@@ -43,14 +44,32 @@ export async function setGate(context: RecipeContext, name: string, gate: Gate):
   if (gate.kind === "has") segmentOf(gate.item, "item");
   const key = queueKey(name, "condition");
   const wanted: StoredGate = gate.open && gate.kind !== "manual" ? { ...gate, startsOpen: true } : gate;
-  const writes = [putOp(key, utf8Encode(JSON.stringify(wanted))), deleteOp(keysUnder(queueKey(name, "n/")))];
-  for (let revision = 0; ;) {
-    const result = await commit(context, txnOf([modifiedAt(key, revision)], writes, [rangeOp(oneKey(key))]));
-    const [kv] = foundAt(result, 0);
-    if (result.succeeded || (kv !== undefined && declarationOf(gateIn(kv.value)) === declarationOf(wanted))) break;
-    revision = kv?.modRevision ?? 0;
+  const writes = [putOp(key, utf8Encode(JSON.stringify(wanted))), deleteOp(keysUnder(queueKey(name, "n/"))), ...recordOps(context)];
+  let [kv] = (await readKeys(context, readOf(oneKey(key)))).kvs;
+  while (kv === undefined || declarationOf(gateIn(kv.value)) !== declarationOf(wanted)) {
+    const result = await commit(context, txnOf([modifiedAt(key, kv?.modRevision ?? 0)], writes, [rangeOp(oneKey(key))]));
+    if (result.succeeded) break;
+    [kv] = foundAt(result, 0);
   }
-  return (await readGate(context, name)) ?? gate;
+  return gateAsSet(context, name, gate);
+}
+
+/** Returns a condition that was set, with its current state unless it has been replaced since. */
+export async function gateAsSet(context: RecipeContext, name: string, gate: Gate): Promise<Gate> {
+  const now = await readGate(context, name);
+  return now !== null && declarationOf({ ...now, open: false }) === declarationOf({ ...gate, open: false }) ? now : gate;
+}
+
+/**
+ * Returns what a transaction needs to add a message with a name. The key `n/<name>` is written only if the current condition asks for that
+ * name, because a later condition does not count it. A queue therefore has at most one such key.
+ */
+export async function naming(context: RecipeContext, name: string, item: string, options: CallOptions): Promise<TxnRequest> {
+  const key = queueKey(name, "condition");
+  const [kv] = (await readKeys(context, readOf(oneKey(key)), options)).kvs;
+  const gate = kv && gateIn(kv.value);
+  const isAwaited = gate?.kind === "has" && gate.item === item;
+  return txnOf([modifiedAt(key, kv?.modRevision ?? 0)], isAwaited ? [putOp(queueKey(name, `n/${segmentOf(item)}`), EMPTY)] : []);
 }
 
 /** The settings of a condition without its state, in a form that can be compared. */
@@ -72,7 +91,7 @@ export async function readGate(context: RecipeContext, name: string, options: Re
 
 /** Removes the condition of a queue. */
 export async function removeGate(context: RecipeContext, name: string): Promise<void> {
-  const all = [deleteOp(oneKey(queueKey(name, "condition"))), deleteOp(keysUnder(queueKey(name, "n/")))];
+  const all = [deleteOp(oneKey(queueKey(name, "condition"))), deleteOp(keysUnder(queueKey(name, "n/"))), ...recordOps(context)];
   await commit(context, txnOf([], all));
 }
 
@@ -115,7 +134,10 @@ async function holds(context: RecipeContext, name: string, gate: Gate, options: 
     return (await readKeys(context, request, options)).count;
   };
   if (gate.open && gate.mode === "latch") return true;
-  if (gate.open) return (await count(queueKey(name, "i/"))) > 0;
+  if (gate.open) {
+    const first = readOf(keysUnder(queueKey(name, "i/")), firstKeys(context, 1, true));
+    return (await readKeys(context, first, options)).kvs.length > 0;
+  }
   switch (gate.kind) {
     case "manual":
       return false;

@@ -20,7 +20,7 @@ import { errConflict } from "../../errors.ts";
 import { nameOfSegment, prefixOf, segmentOf } from "../names.ts";
 
 const KIND = "queues";
-const TIME_DIGITS = 15;
+export const TIME_DIGITS = 15;
 export const PRIORITY_DEFAULT = 5;
 
 export interface Item {

@@ -3,7 +3,7 @@ import { utf8Decode, utf8Encode } from "../../bytes/utf8.ts";
 import { errBadField } from "../../errors.ts";
 import type { KeyValue, Operation } from "../../store/command.ts";
 import type { RecipeContext } from "../client-port.ts";
-import { putIfChanged } from "../put-if-changed.ts";
+import { declareSetting } from "../declare.ts";
 import { queueKey } from "./queue-keys.ts";
 import { oneKey, rangeOp } from "../requests.ts";
 
@@ -31,7 +31,7 @@ export async function setQueue(context: RecipeContext, name: string, settings: P
     throw errBadField("maxLength", "maxLength: must be above 0");
   if (!(Number.isSafeInteger(maxDeliveries) && maxDeliveries >= 1)) throw errBadField("maxDeliveries", "maxDeliveries: must be above 0");
   const value = utf8Encode(JSON.stringify(whole));
-  await putIfChanged(context, queueKey(name, "cfg"), value);
+  await declareSetting(context, queueKey(name, "cfg"), value);
   return whole;
 }
 

@@ -1,15 +1,18 @@
 /** Inspects a queue, and delivers or deletes its dead messages. */
 import { type Bytes, successor } from "../../bytes/bytes.ts";
-import type { KeyRange, KeyValue, RangeRequest } from "../../store/command.ts";
+import type { KeyRange, KeyValue, Operation, RangeRequest } from "../../store/command.ts";
 import type { AsOf, CallOptions, ReadOptions, RecipeContext } from "../client-port.ts";
 import { destinationOf, dueIn, moveEach, promoteAll } from "./queue-due.ts";
 import { backoffEnd, heldIn, isItem, itemIn, itemText, queueKey, segmentBefore } from "./queue-keys.ts";
 import { segmentOf } from "../names.ts";
+import { firstKeys } from "./queue-reads.ts";
 import { type QueueSettings, settingsIn, settingsOp } from "./queue-settings.ts";
 import { commit, isCompacted, readKeys, withRetries } from "../retry.ts";
 import { deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, txnOf } from "../requests.ts";
 
 const REDRIVE_PAGE = 16;
+/** Delayed messages are ordered by their due time. Of those that are due, this many are searched for the oldest. */
+const DUE_KEYS_MAX = 16;
 
 export interface QueueState extends AsOf {
   visible: number;
@@ -26,9 +29,10 @@ export async function queueState(context: RecipeContext, name: string, options: 
   const all = ["i/", "d/", "f/", "x/"].map((statePrefix) => keysUnder(queueKey(name, statePrefix)));
   const [late, due] = [dueIn(name, "f/", context.host), dueIn(name, "d/", context.host)];
   const counts = [...all, due].map((range) => rangeOp(range, { countOnly: true }));
-  const oldest = [all[0]!, due].map((range) => rangeOp(range, { limit: 1, sortTarget: "create", sortOrder: "ascend", keysOnly: true }));
+  const first = (range: KeyRange, limit: number): Operation => rangeOp(range, firstKeys(context, limit, true));
+  const heads = [first(due, DUE_KEYS_MAX), ...Array.from({ length: 10 }, (_, priority) => first(numberedIn(name, priority), 1))];
   const groups = rangeOp(keysUnder(queueKey(name, "g/")));
-  const request = txnOf([], [...counts, settingsOp(name), rangeOp(late, { keysOnly: true }), ...oldest, groups]);
+  const request = txnOf([], [...counts, settingsOp(name), rangeOp(late, { keysOnly: true }), groups, ...heads]);
   const result = await commit(context, request, options);
   const [visible = 0, delayed = 0, inFlight = 0, dead = 0, dueNow = 0] = result.responses.map((one) =>
     one.op === "range" ? one.count : 0,
@@ -36,9 +40,9 @@ export async function queueState(context: RecipeContext, name: string, options: 
   const settings = settingsIn(foundAt(result, 5)[0]);
   const returning = foundAt(result, 6).flatMap(({ key }) => itemIn(key) ?? []);
   const again = returning.filter(({ deliveries }) => deliveries < settings.maxDeliveries);
-  const first = [7, 8].flatMap((at) => foundAt(result, at)).flatMap(({ key }) => itemIn(key) ?? []);
-  const addedAt = [...first, ...again].flatMap(({ putAt }) => putAt ?? []);
-  const backoffs = foundAt(result, 9).flatMap((group) => backoffEnd(group) ?? []);
+  const oldest = heads.flatMap((_, at) => foundAt(result, 8 + at)).flatMap(({ key }) => itemIn(key) ?? []);
+  const addedAt = [...oldest, ...again].flatMap(({ putAt }) => putAt ?? []);
+  const backoffs = foundAt(result, 7).flatMap((group) => backoffEnd(group) ?? []);
   const retrying = backoffs.filter((end) => queueKey(name, `f/${end}`) >= late.end).length;
   return {
     visible: visible + dueNow + again.length,
@@ -49,6 +53,11 @@ export async function queueState(context: RecipeContext, name: string, options: 
     settings,
     revision: result.revision,
   };
+}
+
+/** The visible messages of a priority, oldest first, without other keys such as a directory of v2. */
+function numberedIn(name: string, priority: number): KeyRange {
+  return { key: queueKey(name, `i/${priority}/0`), end: queueKey(name, `i/${priority}/:`) };
 }
 
 export interface Peeked {
@@ -67,7 +76,7 @@ export async function peekMessages(
 ): Promise<Peeked[]> {
   const statePrefix = queueKey(name, dead ? "x/" : "i/");
   const ranges = [keysUnder(statePrefix), dueIn(name, "f/", context.host), dueIn(name, "d/", context.host)];
-  const request = txnOf([], [settingsOp(name), ...ranges.map((range) => rangeOp(range, { limit }))]);
+  const request = txnOf([], [settingsOp(name), ...ranges.map((range) => rangeOp(range, firstKeys(context, limit)))]);
   const result = await commit(context, request, options);
   const settings = settingsIn(foundAt(result, 0)[0]);
   const due = [2, 3].flatMap((at) =>
@@ -105,7 +114,7 @@ export async function messagesInFlight(
   const { end: now } = dueIn(name, "f/", context.host);
   const taken: KeyValue[] = [];
   for (let key = now; ;) {
-    const page = readOf({ key, end: keysUnder(queueKey(name, "f/")).end }, { limit });
+    const page = readOf({ key, end: keysUnder(queueKey(name, "f/")).end }, firstKeys(context, limit));
     const { kvs, more } = await readKeys(context, page, options);
     taken.push(...kvs.filter((kv) => isItem(kv) && !heldIn(kv.value).held.backoff));
     // A short page has reached the member's limit of bytes.
@@ -138,7 +147,7 @@ export async function redriveDead(context: RecipeContext, name: string, { id, as
   for (let rest = all; ;) {
     let page: readonly KeyValue[];
     try {
-      page = await read(rest, { revision, limit: REDRIVE_PAGE }, revision > 0 && rest !== all);
+      page = await read(rest, { revision, ...firstKeys(context, REDRIVE_PAGE) }, revision > 0 && rest !== all);
     } catch (error) {
       if (revision === 0 || !isCompacted(error)) throw error;
       revision = 0; // that revision is compacted, so redrive all that are dead now

@@ -72,7 +72,7 @@ describe("messages", () => {
     expect(taken.map(({ body }) => body).slice(0, 6)).toEqual(["body 0", "body 1", "body 2", "body 3", "body 4", "body 5"]);
     expect([taken.length, new Set(taken.map(({ receipt }) => receipt?.split("@")[1])).size]).toEqual([30, 1]);
     expect(writes).toBe(1);
-    expect(read).toBeLessThan(50);
+    expect(read).toBe(30);
   });
 
   test("are each delivered to one consumer, if several take many at once", async () => {
@@ -486,7 +486,7 @@ describe("between the read of a consumer and its claim", () => {
   test("the condition may be replaced: then the new one stays as it was set", async () => {
     await lab.run(setGate(context, "q", { kind: "size", size: 1, open: false, mode: "latch" }));
     await lab.txn(txnOf([], [putOp(ascii("/quorate/queues/q/i/5/00000000000000000009"), ascii("a"))]));
-    const late = takeLate(3);
+    const late = takeLate(2);
     await lab.advance(1_000);
     await lab.run(setGate(context, "q", { kind: "size", size: 100, open: false, mode: "latch" }));
     expect(await lab.run(late)).toEqual([]);

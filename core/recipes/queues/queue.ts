@@ -7,18 +7,18 @@
  *
  * This file adds messages. queue-take.ts delivers them, queue-flight.ts acknowledges or returns them, and queue-state.ts inspects them.
  */
-import { type Bytes, EMPTY, ascii } from "../../bytes/bytes.ts";
+import { type Bytes, ascii } from "../../bytes/bytes.ts";
 import { errBadField, errQueueFull } from "../../errors.ts";
-import type { Operation } from "../../store/command.ts";
+import type { KeyValue, Operation } from "../../store/command.ts";
 import type { CallOptions, OnceOptions, RecipeContext } from "../client-port.ts";
 import { type DedupParts, once } from "../dedup.ts";
 import { segmentOf } from "../names.ts";
 import { forgetBound, queueCapacity, whenAdding } from "./queue-bound.ts";
-import { isOpenNow } from "./queue-gate.ts";
+import { isOpenNow, naming } from "./queue-gate.ts";
 import { PRIORITY_DEFAULT, queueKey, suffixOf, timeDigits } from "./queue-keys.ts";
 import { DELAY_MS_MAX, checkSpan } from "./queue-settings.ts";
-import { commit, isTransient, readKeys, withRetries } from "../retry.ts";
-import { appendOp, foundAt, oneKey, putOp, readOf, txnOf } from "../requests.ts";
+import { commit, isTransient, withRetries } from "../retry.ts";
+import { appendOp, foundAt, oneKey, rangeOp, txnOf } from "../requests.ts";
 
 const BATCH_MAX = 50;
 
@@ -52,17 +52,17 @@ export async function enqueue(
   const suffix = ascii(suffixOf({ putAt: Math.floor(now), deliveries: 0, group: options.group ?? null }));
   const statePrefix = delay === 0 ? `i/${priority}/` : `d/${timeDigits(now + delay)}/${priority}/`;
   const puts = bodies.map((body) => appendOp(queueKey(name, statePrefix), suffix, body));
-  const named = itemName === undefined ? [] : [putOp(queueKey(name, `n/${segmentOf(itemName, "name")}`), EMPTY)];
+  if (itemName !== undefined) segmentOf(itemName, "name");
   const request = [bodies, delay, priority, options.group, itemName];
   return once(context, { kind: "queues", name, key: idempotencyKey, request, signal }, async (parts) =>
-    idsAt(await putWithin(context, name, { puts, beside: named, parts, signal, isOnce: idempotencyKey !== undefined }), bodies.length),
+    idsAt(await putWithin(context, name, { puts, itemName, parts, signal, isOnce: idempotencyKey !== undefined }), bodies.length),
   );
 }
 
 export interface Putting extends CallOptions {
   /** One for each message. */
   readonly puts: readonly Operation[];
-  readonly beside?: readonly Operation[];
+  readonly itemName?: string | undefined;
   readonly parts: DedupParts;
   /** Whether it is safe to retry when the outcome is unknown. */
   readonly isOnce: boolean;
@@ -76,7 +76,8 @@ export function putWithin(context: RecipeContext, name: string, putting: Putting
   return whenAdding(context, name, () => putSerialized(context, name, putting), putting);
 }
 
-async function putSerialized(context: RecipeContext, name: string, { puts, beside = [], parts, isOnce, signal }: Putting): Promise<number> {
+async function putSerialized(context: RecipeContext, name: string, putting: Putting): Promise<number> {
+  const { puts, itemName, parts, isOnce, signal } = putting;
   for (;;) {
     const capacity = await queueCapacity(context, name, { signal });
     if (capacity.free < puts.length) {
@@ -86,11 +87,17 @@ async function putSerialized(context: RecipeContext, name: string, { puts, besid
       if (recorded !== undefined) return recorded.revision;
       throw errQueueFull({ free: capacity.free, maxLength: capacity.maxLength, retryAfterMs: 1_000 });
     }
-    const request = txnOf([...capacity.compare, ...parts.compare], [...puts, ...beside, ...capacity.count, ...parts.record()], parts.reads);
+    const named = itemName === undefined ? undefined : await naming(context, name, itemName, { signal });
+    const request = txnOf(
+      [...capacity.compare, ...(named?.compare ?? []), ...parts.compare],
+      [rangeOp(oneKey(queueKey(name, "condition"))), ...puts, ...(named?.success ?? []), ...capacity.count, ...parts.record()],
+      parts.reads,
+    );
     const attempt = () => context.store.txn(request, { signal });
     const result = await (isOnce ? withRetries(context, attempt, { signal }) : attempt());
     if (result.succeeded) {
-      await openGate(context, name);
+      const [condition] = foundAt(result, 0);
+      if (condition !== undefined) await openGate(context, name, condition);
       return result.revision;
     }
     const recorded = parts.recorded(foundAt(result, 0));
@@ -100,7 +107,7 @@ async function putSerialized(context: RecipeContext, name: string, { puts, besid
 }
 
 /** The IDs that `append` has given to the messages of one transaction. */
-function idsAt(revision: number, count: number): string[] {
+export function idsAt(revision: number, count: number): string[] {
   const first = revision.toString().padStart(20, "0");
   return Array.from({ length: count }, (_, n) => (n === 0 ? first : `${first}.${n.toString().padStart(4, "0")}`));
 }
@@ -109,10 +116,9 @@ function idsAt(revision: number, count: number): string[] {
  * Each client whose change may meet the condition also checks it, so that no single crash leaves it closed. If the store does not respond,
  * the message has still been added, and the next client opens the condition.
  */
-async function openGate(context: RecipeContext, name: string): Promise<void> {
+async function openGate(context: RecipeContext, name: string, condition: KeyValue): Promise<void> {
   try {
-    const { kvs } = await readKeys(context, readOf(oneKey(queueKey(name, "condition"))));
-    if (kvs[0] !== undefined) await isOpenNow(context, name, kvs[0]);
+    await isOpenNow(context, name, condition);
   } catch (error) {
     if (!isTransient(error)) throw error;
   }

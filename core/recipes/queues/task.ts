@@ -90,9 +90,10 @@ export async function reportProgress(
   const segment = segmentOf(worker, "worker");
   const key = keyOf(name, `p/${segment}`);
   const on: LeaseId = state === "running" ? lease : "0";
-  const writes = [putOp(key, value, on), putOp(keyOf(name, `w/${segment}`), "" as Bytes)];
+  const [report, marker] = [putOp(key, value, on), putOp(keyOf(name, `w/${segment}`), "" as Bytes)];
   const read = rangeOp(oneKey(key));
   for (let before = lastReport.get(context.host)?.get(key) ?? 0; ;) {
+    const writes = before === 0 ? [report, marker] : [report]; // an earlier report has its marker
     // With a compare, because an abandoned attempt may arrive after a newer report and must not undo it.
     const request = txnOf([modifiedAt(key, before)], writes, [read]);
     const result = await commit(context, request, { signal });

@@ -3,23 +3,23 @@
  * one is therefore recorded without the bodies, and a repeat reads those from the store.
  */
 import * as z from "zod";
-import type { Bytes } from "../../../bytes/bytes.ts";
+import { type Bytes, EMPTY } from "../../../bytes/bytes.ts";
 import { utf8Decode } from "../../../bytes/utf8.ts";
 import { errResultNotKept } from "../../../errors.ts";
 import type { RecipeContext } from "../../../recipes/client-port.ts";
+import { messageOf } from "../../../recipes/queues/queue-claim.ts";
 import { receiptIn } from "../../../recipes/queues/queue-flight.ts";
 import { heldIn, itemIn, queueKey } from "../../../recipes/queues/queue-keys.ts";
 import type { Message, TakenMessages } from "../../../recipes/queues/queue-take.ts";
+import { RECORDED_BYTES_MAX, type TakeNote } from "../../../recipes/queues/queue-taker.ts";
 import { isCompacted, readKeys } from "../../../recipes/retry.ts";
 import { keysUnder, oneKey, readOf } from "../../../recipes/requests.ts";
 import type { ApiReply } from "../../http/exchange.ts";
 import { LazyList, lazyJson } from "../framework/long-json.ts";
-import type { Call } from "../framework/operation.ts";
+import type { Call, RecordedWrite } from "../framework/operation.ts";
 import { json } from "../framework/reply.ts";
 import { bytesOut, bytesToJson } from "../framework/wire.ts";
 
-/** Bodies up to this size together are recorded with the reply. */
-const RECORDED_BYTES_MAX = 4_096;
 /** Content type of a recorded `Summary`. No client gets it. */
 const SUMMARY_TYPE = "application/x-quorate-take";
 
@@ -82,19 +82,35 @@ export async function withBodies(call: Pick<Call, "request" | "services" | "cont
   const summary = JSON.parse(utf8Decode(recorded.body as Bytes)) as Summary;
   const { name, revision, headers } = summary;
   const messages: Message[] = [];
-  for (const message of summary.messages) {
-    const body = await bodyOf(call.context, summary, message).catch((error: unknown) => {
-      if (!isCompacted(error)) throw error;
-    });
-    if (body === undefined) throw errResultNotKept(revision);
-    messages.push({ ...message, body });
-  }
+  for (const message of summary.messages) messages.push({ ...message, body: await keptBody(call.context, summary, message) });
   return takeReply(call, name, { messages, revision }, headers);
+}
+
+/** The result of a take that has recorded its request with its claim. @throws QuorateError as `withBodies` */
+export async function takenOf(context: RecipeContext, name: string, recorded: RecordedWrite): Promise<TakenMessages> {
+  const note = JSON.parse(utf8Decode(recorded.note)) as TakeNote;
+  const { revision, nextAtMs } = note;
+  const messages: Message[] = [];
+  for (const noted of note.messages) {
+    const message = messageOf({ ...noted, body: EMPTY }, noted.flight, recorded.revision);
+    messages.push({ ...message, body: noted.body ?? (await keptBody(context, { name, revision }, message)) });
+  }
+  return { messages, revision, nextAtMs };
+}
+
+type Source = Pick<Summary, "name" | "revision">;
+
+async function keptBody(context: RecipeContext, source: Source, message: Omit<Message, "body">): Promise<Bytes> {
+  const body = await bodyOf(context, source, message).catch((error: unknown) => {
+    if (!isCompacted(error)) throw error;
+  });
+  if (body === undefined) throw errResultNotKept(source.revision);
+  return body;
 }
 
 async function bodyOf(
   context: RecipeContext,
-  { name, revision }: Summary,
+  { name, revision }: Source,
   { id, priority, receipt }: Omit<Message, "body">,
 ): Promise<Bytes | undefined> {
   if (receipt === null) {

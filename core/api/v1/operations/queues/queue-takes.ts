@@ -3,12 +3,14 @@
  * arrived in the meantime, and hands the messages out in the order of arrival. A burst of consumers therefore costs a few writes. Takes that
  * cannot be combined, such as those of different users, are sent a few at a time.
  */
+import { EMPTY } from "../../../../bytes/bytes.ts";
 import type { RecipeContext } from "../../../../recipes/client-port.ts";
 import { withPermit } from "../../../../recipes/permits.ts";
-import { type TakeMessagesOptions, type TakenMessages, takeMessages } from "../../../../recipes/queues/queue-take.ts";
+import { type TakeMessagesOptions, type TakenMessages, takeFor } from "../../../../recipes/queues/queue-take.ts";
+import type { TakeRequest } from "../../../../recipes/queues/queue-taker.ts";
 import { type Client, KeyedBatcher, type SendBatch } from "../../../../flow/keyed-batcher.ts";
 
-/** Maximum number of messages in one take. */
+/** Maximum number of messages that one take delivers, and that it acknowledges. */
 const BATCH_MESSAGES_MAX = 100;
 
 /** Takes of one queue that cannot be combined read and compete for the same messages. With two, one reads while the other writes. */
@@ -18,31 +20,40 @@ const CONCURRENT_TAKES = 2;
 export const withTakePermit = <T>({ host }: RecipeContext, name: string, take: () => Promise<T>): Promise<T> =>
   withPermit(host, `take ${name}`, take, { permits: CONCURRENT_TAKES });
 
+export interface QueuedTake extends TakeMessagesOptions, Pick<TakeRequest, "recorder" | "waits"> {
+  readonly client?: Client;
+  /** Used if the request is sent alone, so that the history names its author. */
+  readonly own?: RecipeContext;
+}
+
 export class QueueTakes {
-  /** An item is the number of messages that a request wants. */
-  readonly #batcher = new KeyedBatcher<number, TakenMessages>();
+  readonly #batcher = new KeyedBatcher<QueuedTake, TakenMessages>();
 
   /**
    * Takes messages as `takeMessages` does. None are taken for a client that disconnects while it is queued.
    * @param permissions requests with the same value have the same permissions @throws QuorateError
    */
-  take(
-    permissions: string,
-    context: RecipeContext,
-    name: string,
-    options: TakeMessagesOptions & { readonly client?: Client },
-  ): Promise<TakenMessages> {
-    const { max = 1, visibilityMs, consumer, pop, client } = options;
-    const send: SendBatch<number, TakenMessages> = (take) =>
+  take(permissions: string, context: RecipeContext, name: string, options: QueuedTake): Promise<TakenMessages> {
+    const { visibilityMs, pop, client } = options;
+    const send: SendBatch<QueuedTake, TakenMessages> = (take) =>
       withTakePermit(context, name, async () => {
-        let wanted = 0;
-        const batch = take((count) => (wanted += count) <= BATCH_MESSAGES_MAX);
-        if (batch.length === 0) return;
-        const total = batch.reduce((sum, { item }) => sum + item, 0);
-        const { messages, ...rest } = await takeMessages(context, name, { visibilityMs, consumer, pop, max: total });
-        let at = 0;
-        for (const { item, resolve } of batch) resolve({ messages: messages.slice(at, (at += item)), ...rest });
+        const batch = take(fitsBatch());
+        const requests = batch.map(({ item: { max = 1, consumer, acknowledge = [], recorder, waits = false }, resolve, reject }) => {
+          return { max, consumer, acknowledge, recorder, waits, resolve, reject };
+        });
+        await takeFor((batch.length === 1 && batch[0]!.item.own) || context, name, requests, { visibilityMs, pop });
       });
-    return this.#batcher.submit(JSON.stringify([permissions, name, visibilityMs, consumer, pop]), max, send, client);
+    return this.#batcher.submit(JSON.stringify([permissions, name, visibilityMs, pop]), options, send, client);
   }
+}
+
+/** Returns a test for whether the next request can join a batch. Two deliveries of a request cannot, because each would refuse the other. */
+function fitsBatch(): (request: QueuedTake) => boolean {
+  let [messages, receipts] = [0, 0];
+  const sessions = new Set<string>();
+  return ({ max = 1, acknowledge = [], recorder }) => {
+    const session = recorder?.record(EMPTY).session.client;
+    if (session !== undefined && sessions.size === sessions.add(session).size) return false;
+    return (messages += max) <= BATCH_MESSAGES_MAX && (receipts += acknowledge.length) <= BATCH_MESSAGES_MAX;
+  };
 }

@@ -26,7 +26,7 @@ interface Waiter {
 }
 
 export interface QueueWait {
-  /** Requests with the same key share a watch. They must have the same queue, permissions and options. */
+  /** Requests with the same key share a watch. They must have the same queue, permissions and options, except for `consumer`. */
   readonly key: string;
   readonly context: RecipeContext;
   readonly name: string;
@@ -92,12 +92,12 @@ export class QueueWaiters {
 }
 
 /**
- * Gives the messages to the first request that still waits, because the one they were taken for may have ended. If none waits, returns them
- * to the queue.
+ * Gives the messages to the first request that still waits under the name that is stored with them, because the one they were taken for may
+ * have ended. If none waits, returns them to the queue.
  */
 async function handOver(waiting: Waiter[], first: Waiter, name: string, taken: TakenSince): Promise<void> {
-  const next = waiting.shift();
-  if (next !== undefined) return next.resolve(taken);
+  const at = waiting.findIndex(({ options }) => options.pop === true || options.consumer === first.options.consumer);
+  if (at >= 0) return waiting.splice(at, 1)[0]!.resolve(taken);
   for (const { receipt } of taken.messages) {
     if (receipt !== null) await rejectMessage(first.context, name, receipt, { delayMs: 0 });
   }

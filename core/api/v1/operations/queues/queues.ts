@@ -1,13 +1,14 @@
 /** Operations for queues: see core/recipes/queues/queue.ts. */
 import * as z from "zod";
-import { enqueue } from "../../../../recipes/queues/queue.ts";
-import { acknowledge, acknowledgeAll, extendMessage, rejectMessage } from "../../../../recipes/queues/queue-flight.ts";
+import { enqueue, idsAt } from "../../../../recipes/queues/queue.ts";
+import { acknowledge, acknowledgeAll, extendMessage, receiptOf, rejectMessage } from "../../../../recipes/queues/queue-flight.ts";
 import { queueKey } from "../../../../recipes/queues/queue-keys.ts";
 import { setQueue } from "../../../../recipes/queues/queue-settings.ts";
 import { type Peeked, messagesInFlight, peekMessages, purgeDead, queueState, redriveDead } from "../../../../recipes/queues/queue-state.ts";
 import type { TakenMessages } from "../../../../recipes/queues/queue-take.ts";
-import { type Gate, readGate, removeGate, setGate } from "../../../../recipes/queues/queue-gate.ts";
-import { errKeyAbsent } from "../../../../errors.ts";
+import { type Gate, gateAsSet, readGate, removeGate, setGate } from "../../../../recipes/queues/queue-gate.ts";
+import { errBadField, errKeyAbsent } from "../../../../errors.ts";
+import type { ApiReply } from "../../../http/exchange.ts";
 import type { MemberTxnOptions } from "../../../member-store.ts";
 import { withoutAuthor } from "../../../auth/authored-member.ts";
 import { recordStart } from "../../idempotency/start-revision.ts";
@@ -16,7 +17,7 @@ import { PAGE_BYTES_MAX, durationField, nameParam, waitParam } from "../../frame
 import { GuardedStore } from "../../framework/guarded-store.ts";
 import { countedJson } from "../../framework/lazy-lists.ts";
 import { BYTES, type Call, operation } from "../../framework/operation.ts";
-import { bodyBytes, messageOut, takeReply } from "../../idempotency/queue-replies.ts";
+import { bodyBytes, messageOut, takeReply, takenOf } from "../../idempotency/queue-replies.ts";
 import { QueueTakes } from "./queue-takes.ts";
 import { QueueWaiters } from "./queue-waiters.ts";
 import { empty, json } from "../../framework/reply.ts";
@@ -48,6 +49,7 @@ const put = operation({
   headers: z.object({ "idempotency-key": idempotencyKey }),
   body: BYTES,
   replies: { 201: { description: "The message is in the queue.", schema: z.object({ id: z.string() }) } },
+  replay: (_, { revision }) => json(201, { id: idsAt(revision, 1)[0] }),
   handle: async ({ params: { name }, query, headers, body, context, signal }) => {
     const options = { ...putOptions(query), idempotencyKey: headers["idempotency-key"], signal };
     const [id] = await enqueue(context, name, [body], options);
@@ -66,6 +68,7 @@ const putMany = operation({
   headers: z.object({ "idempotency-key": idempotencyKey }),
   body: z.strictObject({ messages: z.array(valueField).min(1).max(50) }),
   replies: { 201: { description: "The messages are in the queue.", schema: z.object({ ids: z.array(z.string()) }) } },
+  replay: ({ body }, { revision }) => json(201, { ids: idsAt(revision, body.messages.length) }),
   handle: async ({ params: { name }, query, headers, body, context, signal }) => {
     const options = { ...putOptions(query), idempotencyKey: headers["idempotency-key"], signal };
     return json(201, { ids: await enqueue(context, name, body.messages, options) });
@@ -127,41 +130,80 @@ const takeSome = operation({
     200: { description: "The messages.", schema: z.array(messageOut), headers: TAKE_HEADERS },
     204: { description: "There are no messages." },
   },
-  handle: async ({ params: { name }, query, body, request, context, store, member, services, signal }) => {
-    if (body !== undefined) await acknowledgeAll(context, name, body.acknowledge, { signal });
-    const arrivedMs = context.host.monotonicMs();
-    const options = { max: query.max, visibilityMs: query.visibility, consumer: query.consumer, pop: query.ack === "auto" };
+  replay: async (call, recorded) => replyToTake(call, await takenOf(call.context, call.params.name, recorded), 0),
+  handle: async (call) => {
+    const {
+      params: { name },
+      query,
+      body,
+      request,
+      context,
+      store,
+      member,
+      services,
+      signal,
+    } = call;
+    const { host, recorder } = context;
+    const arrivedMs = host.monotonicMs();
+    const { max, visibility: visibilityMs, consumer, wait: waitMs } = query;
+    const pop = query.ack === "auto";
     // Without authentication, all requests use the same member, and share takes and watches. Otherwise each has its own permissions.
     const isGuarded = store instanceof GuardedStore;
     const anonymous = withoutAuthor(member);
     const permissions = String(numberOf(isGuarded ? store : anonymous));
-    const shared = isGuarded ? context : { ...context, store: store.through(anonymous) };
-    let taken: Taken = await consumersOf(services).takes.take(permissions, shared, name, { ...options, client: { signal, request } });
-    if (taken.messages.length === 0 && query.wait !== undefined) {
-      const wait = { key: JSON.stringify([permissions, name, options]), context: shared, name, options, waitMs: query.wait };
-      taken = (await consumersOf(services).waiters.take(services, wait, signal)) ?? taken;
+    const shared = { store: isGuarded ? store : store.through(anonymous), host };
+    const { takes, waiters } = consumersOf(services);
+    const waits = waitMs !== undefined;
+    const [acknowledge, client, own] = [body?.acknowledge, { signal, request }, { store, host }];
+    let taken: Taken = await takes.take(permissions, shared, name, {
+      max,
+      visibilityMs,
+      consumer,
+      pop,
+      acknowledge,
+      recorder,
+      waits,
+      client,
+      own,
+    });
+    if (taken.messages.length === 0 && waits) {
+      await recorder?.claim();
+      const key = JSON.stringify([permissions, name, max, visibilityMs, pop]);
+      taken =
+        (await waiters.take(services, { key, context: shared, name, options: { max, visibilityMs, consumer, pop }, waitMs }, signal)) ??
+        taken;
     }
-    const { nextAtMs, revision, sinceMs = arrivedMs } = taken;
-    const headers = {
-      "quorate-waited": String(Math.max(0, Math.floor(sinceMs - arrivedMs))),
-      ...(nextAtMs === null ? {} : { "quorate-next": String(Math.ceil(nextAtMs)) }),
-    };
-    if (taken.messages.length === 0) return empty(204, revision, headers);
-    return takeReply({ request, services }, name, taken, headers);
+    return replyToTake(call, taken, (taken.sinceMs ?? arrivedMs) - arrivedMs);
   },
 });
+
+function replyToTake(call: Call<{ readonly name: string }>, taken: TakenMessages, waitedMs: number): Promise<ApiReply> | ApiReply {
+  const { messages, nextAtMs, revision } = taken;
+  const headers = {
+    "quorate-waited": String(Math.max(0, Math.floor(waitedMs))),
+    ...(nextAtMs === null ? {} : { "quorate-next": String(Math.ceil(nextAtMs)) }),
+  };
+  return messages.length === 0 ? empty(204, revision, headers) : takeReply(call, call.params.name, taken, headers);
+}
 
 const ack = operation({
   method: "POST",
   path: `${PATH}/ack`,
   tag: "queues",
   summary: "Acknowledges a message, which removes it. The header `Quorate-Ack` of any write does the same together with that write.",
+  description:
+    "With `receipts` instead of `receipt`, it acknowledges several messages. If some have timed out, the reply is 409 with their receipts in `receipts`, separated by spaces, and the others are acknowledged.",
   params,
-  body: z.strictObject({ receipt }),
-  replies: { 204: { description: "The message is removed." } },
-  handle: async ({ params: { name }, body, context, signal }) => {
-    const { revision } = await acknowledge(context, name, body.receipt, { signal });
-    return empty(204, revision);
+  body: z.strictObject({
+    receipt: receipt.optional(),
+    receipts: z.array(receipt).min(1).max(128).optional().describe("Receipts of up to 128 messages."),
+  }),
+  replies: { 204: { description: "The messages are removed." } },
+  replay: (_, { revision }) => empty(204, revision),
+  handle: async ({ params: { name }, body: { receipt: one, receipts }, context, signal }) => {
+    if ((one === undefined) === (receipts === undefined)) throw errBadField("receipt", "receipt: give either receipt or receipts");
+    const done = one === undefined ? acknowledgeAll(context, name, receipts!, { signal }) : acknowledge(context, name, one, { signal });
+    return empty(204, (await done).revision);
   },
 });
 
@@ -174,6 +216,7 @@ const extend = operation({
   params,
   body: z.strictObject({ receipt, visibility: durationField.default(30_000).describe("Time from now on. Default: 30s.") }),
   replies: { 200: { description: "The new receipt, which replaces the old one.", schema: z.object({ receipt: z.string() }) } },
+  replay: (_, { note: key, revision }) => json(200, { receipt: receiptOf(key, revision) }),
   handle: async ({ params: { name }, body, context, signal }) =>
     json(200, { receipt: await extendMessage(context, name, body.receipt, body.visibility, { once: true, signal }) }),
 });
@@ -191,6 +234,7 @@ const nack = operation({
     reason: z.string().optional().describe("Why it could not be processed. Returned with dead messages."),
   }),
   replies: { 204: { description: "The message is returned." } },
+  replay: () => empty(204),
   handle: async ({ params: { name }, body: { delay, dead, reason, ...rest }, context, signal }) => {
     await rejectMessage(context, name, rest.receipt, { delayMs: delay, dead, reason, signal });
     return empty(204);
@@ -258,6 +302,7 @@ const configure = operation({
       ),
   }),
   replies: { 200: { description: "The current limits.", schema: settingsOut } },
+  replay: ({ body }) => json(200, body),
   handle: async ({ params: { name }, body, context }) => json(200, await setQueue(context, name, body)),
 });
 
@@ -425,6 +470,7 @@ const setCondition = operation({
   params,
   body: gateIn,
   replies: { 200: { description: "The condition is set.", schema: gateOut } },
+  replay: async ({ params: { name }, body, context }) => json(200, await gateAsSet(context, name, body)),
   handle: async ({ params: { name }, body, context }) => json(200, await setGate(context, name, body satisfies Gate)),
 });
 
@@ -435,6 +481,7 @@ const removeCondition = operation({
   summary: "Removes the condition of a queue.",
   params,
   replies: { 204: { description: "The queue has no condition." } },
+  replay: () => empty(204),
   handle: async ({ params: { name }, context }) => {
     await removeGate(context, name);
     return empty(204);

@@ -1,0 +1,102 @@
+/** The transaction that hands visible messages to consumers, and acknowledges the ones that they have processed. */
+import { type Bytes, ascii } from "../../bytes/bytes.ts";
+import type { Compare, Operation, TxnRequest } from "../../store/command.ts";
+import { groupKey, receiptOf } from "./queue-flight.ts";
+import { heldValue, itemIn, itemText, queueKey, segmentBefore } from "./queue-keys.ts";
+import type { Receipt } from "./queue-outcome.ts";
+import type { Ready, Seen } from "./queue-scan.ts";
+import { createdAt, deleteOp, modifiedAt, oneKey, putOp, rangeOp, txnOf } from "../requests.ts";
+
+/** Operations, and comparisons, in a claim: for each message, for each acknowledgement, and in addition. */
+const CLAIM_OPS = 3;
+const ACKNOWLEDGEMENT_OPS = 2;
+const CLAIM_OPS_BESIDE = 11;
+/** See `Store.opsMax`. */
+const OPS_MAX = 128;
+
+export interface Message {
+  id: string;
+  body: Bytes;
+  /** Number of deliveries, including this one. */
+  deliveries: number;
+  priority: number;
+  group: string | null;
+  /** To acknowledge the message; null after `pop`, which has removed it. */
+  receipt: string | null;
+}
+
+/** A message that is being claimed. Its receipt depends on the revision of the claim. */
+export type Claimed = Omit<Message, "receipt">;
+
+/** Maximum number of messages whose claims fit into one transaction, beside some acknowledgements. */
+export function claimsMax(opsMax = OPS_MAX, acknowledgements = 0): number {
+  return Math.floor((opsMax - CLAIM_OPS_BESIDE - ACKNOWLEDGEMENT_OPS * acknowledgements) / CLAIM_OPS);
+}
+
+/** @param ready with its body */
+export function claimedOf({ kv, item, body }: Ready): Claimed {
+  return { id: item.id, body: body!, deliveries: item.deliveries + 1, priority: Number(segmentBefore(kv.key)), group: item.group };
+}
+
+/** The key of a message once it is claimed. @param deadline see `timeDigits` */
+export function flightKeyOf(name: string, { item }: Ready, deadline: string): Bytes {
+  return queueKey(name, `f/${deadline}/${itemText({ ...item, deliveries: item.deliveries + 1 })}`);
+}
+
+/** @param flight its key; null if it was removed @param revision of the claim */
+export function messageOf(claimed: Claimed, flight: Bytes | null, revision: number): Message {
+  const { id, body, deliveries, priority, group } = claimed;
+  return { id, body, deliveries, priority, group, receipt: flight === null ? null : receiptOf(flight, revision) };
+}
+
+/** A message on its way to a consumer. */
+export interface Handover {
+  readonly ready: Ready;
+  readonly claimed: Claimed;
+  /** Its next key; null: it is removed. */
+  readonly flight: Bytes | null;
+  readonly consumer: string | undefined;
+}
+
+export interface Claim {
+  readonly handovers: readonly Handover[];
+  /** To acknowledge. */
+  readonly receipts: readonly Receipt[];
+  /** The scan that found the messages. */
+  readonly seen: Seen;
+  /** Revision of the condition, which is open; 0: there is none. */
+  readonly conditionRevision: number;
+  readonly beside: readonly Operation[];
+}
+
+/**
+ * Claims messages as the first of those that are visible, all or none. Another message may have come before one of them since they were
+ * read, because it was returned, became due, or has a higher priority. That one goes first, however long this client was suspended in
+ * between. If the transaction fails, it reads the key of the first message.
+ */
+export function claimTxn(name: string, { handovers, receipts, seen, conditionRevision, beside }: Claim): TxnRequest {
+  const compare: Compare[] = receipts.map(({ key, revision }) => modifiedAt(key, revision));
+  const writes: Operation[] = receipts.map(({ key }) => deleteOp(oneKey(key)));
+  const freed = new Set(receipts.flatMap(({ key }) => itemIn(key)!.group ?? []));
+  const lastIn = new Map<string, Bytes>();
+  for (const { ready, claimed, flight, consumer } of handovers) {
+    const { id, body, priority, group } = claimed;
+    const { key, modRevision } = ready.kv;
+    compare.push(modifiedAt(key, modRevision));
+    if (group !== null && !freed.has(group)) compare.push(createdAt(groupKey(name, group), 0));
+    lastIn.set(seen.settings.fair === "weighted" ? `i/${priority}/` : "i/", key);
+    writes.push(deleteOp(oneKey(key)));
+    if (flight === null) continue;
+    compare.push(createdAt(flight, 0));
+    writes.push(putOp(flight, heldValue({ priority, consumer }, body)));
+    if (group === null) continue;
+    writes.push(putOp(groupKey(name, group), ascii(id)));
+    freed.delete(group); // it passes to this message
+  }
+  for (const group of freed) writes.push(deleteOp(oneKey(groupKey(name, group))));
+  for (const [statePrefix, end] of lastIn)
+    compare.push({ key: queueKey(name, statePrefix), end, target: "mod", operator: "less", value: seen.revision + 1 });
+  const [first] = handovers;
+  if (first !== undefined) compare.push(modifiedAt(queueKey(name, "condition"), conditionRevision));
+  return txnOf(compare, [...writes, ...beside], first === undefined ? [] : [rangeOp(oneKey(first.ready.kv.key), { keysOnly: true })]);
+}
