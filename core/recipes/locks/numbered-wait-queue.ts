@@ -67,6 +67,9 @@ export function numberedWaitQueue(context: RecipeContext, layout: NumberedKeys):
     },
     leave: async (lease, also) => {
       const beside = besideKey(layout, lease);
+      // A revocation deletes the entry, so its number is not needed. The deletion checks the permission if there is no lease.
+      const isRevoked = also.some((one) => one.op === "txn" && one.extras?.revokes?.includes(lease) === true);
+      if (isRevoked) return void (await commit(context, txnOf([], [deleteOp(oneKey(beside)), ...also])));
       const { kvs } = await readKeys(context, readOf(oneKey(beside)));
       const number = kvs[0]?.createRevision;
       const deletions = number === undefined ? [] : [deleteOp(oneKey(beside)), deleteOp(keysUnder(numberedKey(layout, number, EMPTY)))];

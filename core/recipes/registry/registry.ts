@@ -270,7 +270,9 @@ export async function deregister(
   try {
     if (store.hasTxnExtras === true) return void (await withRetries(context, atOnce, options));
   } catch (error) {
-    if (!isReason(error, "tooManyLeases")) throw error;
+    // The steps below need no new lease, and no space if the entry is gone already.
+    if (!isReason(error, "tooManyLeases") && !isReason(error, "noSpace")) throw error;
+    await context.recorder?.claim();
   }
   try {
     await commit(context, leaving(lease), options);
