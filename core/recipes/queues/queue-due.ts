@@ -8,7 +8,6 @@ import type { CallOptions, Host, RecipeContext } from "../client-port.ts";
 import { freed } from "./queue-flight.ts";
 import { heldIn, heldValue, isItem, itemIn, itemText, nowDigits, queueKey, segmentBefore } from "./queue-keys.ts";
 import { endReceipt } from "./queue-outcome.ts";
-import { firstKeys } from "./queue-reads.ts";
 import { type QueueSettings, settingsIn, settingsOp } from "./queue-settings.ts";
 import { commit, withRetries } from "../retry.ts";
 import { deleteOp, foundAt, modifiedAt, oneKey, putOp, rangeOp, txnOf } from "../requests.ts";
@@ -56,7 +55,8 @@ interface Promoted {
 
 /** Moves due messages to their new state, once even if several clients try. */
 export async function promote(context: RecipeContext, name: string, options: CallOptions): Promise<Promoted> {
-  const due = (statePrefix: "f/" | "d/"): Operation => rangeOp(dueIn(name, statePrefix, context.host), firstKeys(context, PROMOTE_MAX));
+  const due = (statePrefix: "f/" | "d/"): Operation =>
+    rangeOp(dueIn(name, statePrefix, context.host), { limit: PROMOTE_MAX, skipCount: true });
   const result = await withRetries(context, () => context.store.txn(txnOf([], [settingsOp(name), due("f/"), due("d/")]), options), options);
   const settings = settingsIn(foundAt(result, 0)[0]);
   const [expired, delayed] = [1, 2].map((at) => foundAt(result, at).filter(isItem)) as [KeyValue[], KeyValue[]];

@@ -10,7 +10,6 @@ import type { KeyValue, TxnRequest, TxnResult } from "../../store/command.ts";
 import type { CallOptions, ReadOptions, RecipeContext } from "../client-port.ts";
 import { prefixOf, segmentOf } from "../names.ts";
 import { queueKey } from "./queue-keys.ts";
-import { firstKeys } from "./queue-reads.ts";
 import { commit, readKeys } from "../retry.ts";
 import { deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, recordOps, txnOf } from "../requests.ts";
 
@@ -135,7 +134,7 @@ async function holds(context: RecipeContext, name: string, gate: Gate, options: 
   };
   if (gate.open && gate.mode === "latch") return true;
   if (gate.open) {
-    const first = readOf(keysUnder(queueKey(name, "i/")), firstKeys(context, 1, true));
+    const first = readOf(keysUnder(queueKey(name, "i/")), { limit: 1, keysOnly: true, skipCount: true });
     return (await readKeys(context, first, options)).kvs.length > 0;
   }
   switch (gate.kind) {

@@ -6,7 +6,6 @@ import { nameOfSegment } from "../names.ts";
 import { PROMOTE_MAX } from "./queue-due.ts";
 import { type Item, TIME_DIGITS, backoffEnd, isItem, itemIn, queueKey } from "./queue-keys.ts";
 import type { Receipt } from "./queue-outcome.ts";
-import { firstKeys } from "./queue-reads.ts";
 import { type QueueSettings, settingsIn } from "./queue-settings.ts";
 import { commit } from "../retry.ts";
 import { foundAt, keysUnder, oneKey, rangeOp, txnOf } from "../requests.ts";
@@ -66,7 +65,7 @@ export async function scan(context: RecipeContext, name: string, options: ScanOp
   for (let isPastBackoff = false; ;) {
     const keysMax = (isWeighted ? SCAN_WEIGHTED_KEYS_MAX : SCAN_KEYS_MAX) * (isPastBackoff ? BACKOFF_SCAN_FACTOR : 1);
     limit = isPastBackoff ? keysMax : Math.min(limit, keysMax);
-    const reads = readsOf(context, prefix, { isWeighted, limit, timedLimit: timedLimit + leaving.length });
+    const reads = readsOf(prefix, { isWeighted, limit, timedLimit: timedLimit + leaving.length });
     const result = await commit(context, txnOf([], reads), { signal });
     const settings = settingsIn(foundAt(result, SETTINGS)[0]);
     const timed = [DELAYED, IN_FLIGHT].flatMap((at) => foundAt(result, at));
@@ -93,9 +92,9 @@ export async function scan(context: RecipeContext, name: string, options: ScanOp
 /** Positions in `readsOf`. */
 const [SETTINGS, CONDITION, GROUPS, DELAYED, IN_FLIGHT, VISIBLE] = [0, 1, 2, 3, 4, 5];
 
-function readsOf(context: RecipeContext, prefix: Bytes, { isWeighted, limit, timedLimit }: Window): Operation[] {
+function readsOf(prefix: Bytes, { isWeighted, limit, timedLimit }: Window): Operation[] {
   const key = (rest: string): Bytes => (prefix + rest) as Bytes;
-  const first = (rest: string, keys: number): Operation => rangeOp(keysUnder(key(rest)), firstKeys(context, keys, true));
+  const first = (rest: string, keys: number): Operation => rangeOp(keysUnder(key(rest)), { limit: keys, keysOnly: true, skipCount: true });
   return [
     rangeOp(oneKey(key("cfg"))),
     rangeOp(oneKey(key("condition"))),

@@ -5,7 +5,6 @@ import type { AsOf, CallOptions, ReadOptions, RecipeContext } from "../client-po
 import { destinationOf, dueIn, moveEach, promoteAll } from "./queue-due.ts";
 import { backoffEnd, heldIn, isItem, itemIn, itemText, queueKey, segmentBefore } from "./queue-keys.ts";
 import { segmentOf } from "../names.ts";
-import { firstKeys } from "./queue-reads.ts";
 import { type QueueSettings, settingsIn, settingsOp } from "./queue-settings.ts";
 import { commit, isCompacted, readKeys, withRetries } from "../retry.ts";
 import { deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, txnOf } from "../requests.ts";
@@ -29,7 +28,7 @@ export async function queueState(context: RecipeContext, name: string, options: 
   const all = ["i/", "d/", "f/", "x/"].map((statePrefix) => keysUnder(queueKey(name, statePrefix)));
   const [late, due] = [dueIn(name, "f/", context.host), dueIn(name, "d/", context.host)];
   const counts = [...all, due].map((range) => rangeOp(range, { countOnly: true }));
-  const first = (range: KeyRange, limit: number): Operation => rangeOp(range, firstKeys(context, limit, true));
+  const first = (range: KeyRange, limit: number): Operation => rangeOp(range, { limit, keysOnly: true, skipCount: true });
   const heads = [first(due, DUE_KEYS_MAX), ...Array.from({ length: 10 }, (_, priority) => first(numberedIn(name, priority), 1))];
   const groups = rangeOp(keysUnder(queueKey(name, "g/")));
   const request = txnOf([], [...counts, settingsOp(name), rangeOp(late, { keysOnly: true }), groups, ...heads]);
@@ -76,7 +75,7 @@ export async function peekMessages(
 ): Promise<Peeked[]> {
   const statePrefix = queueKey(name, dead ? "x/" : "i/");
   const ranges = [keysUnder(statePrefix), dueIn(name, "f/", context.host), dueIn(name, "d/", context.host)];
-  const request = txnOf([], [settingsOp(name), ...ranges.map((range) => rangeOp(range, firstKeys(context, limit)))]);
+  const request = txnOf([], [settingsOp(name), ...ranges.map((range) => rangeOp(range, { limit, skipCount: true }))]);
   const result = await commit(context, request, options);
   const settings = settingsIn(foundAt(result, 0)[0]);
   const due = [2, 3].flatMap((at) =>
@@ -114,7 +113,7 @@ export async function messagesInFlight(
   const { end: now } = dueIn(name, "f/", context.host);
   const taken: KeyValue[] = [];
   for (let key = now; ;) {
-    const page = readOf({ key, end: keysUnder(queueKey(name, "f/")).end }, firstKeys(context, limit));
+    const page = readOf({ key, end: keysUnder(queueKey(name, "f/")).end }, { limit, skipCount: true });
     const { kvs, more } = await readKeys(context, page, options);
     taken.push(...kvs.filter((kv) => isItem(kv) && !heldIn(kv.value).held.backoff));
     // A short page has reached the member's limit of bytes.
@@ -147,7 +146,7 @@ export async function redriveDead(context: RecipeContext, name: string, { id, as
   for (let rest = all; ;) {
     let page: readonly KeyValue[];
     try {
-      page = await read(rest, { revision, ...firstKeys(context, REDRIVE_PAGE) }, revision > 0 && rest !== all);
+      page = await read(rest, { revision, limit: REDRIVE_PAGE, skipCount: true }, revision > 0 && rest !== all);
     } catch (error) {
       if (revision === 0 || !isCompacted(error)) throw error;
       revision = 0; // that revision is compacted, so redrive all that are dead now

@@ -9,7 +9,7 @@
  */
 import { type Bytes, ascii } from "../../bytes/bytes.ts";
 import { errBadField, errQueueFull } from "../../errors.ts";
-import type { KeyValue, Operation } from "../../store/command.ts";
+import type { Operation, TxnResult } from "../../store/command.ts";
 import type { CallOptions, OnceOptions, RecipeContext } from "../client-port.ts";
 import { type DedupParts, once } from "../dedup.ts";
 import { segmentOf } from "../names.ts";
@@ -17,8 +17,8 @@ import { forgetBound, queueCapacity, whenAdding } from "./queue-bound.ts";
 import { isOpenNow, naming } from "./queue-gate.ts";
 import { PRIORITY_DEFAULT, queueKey, suffixOf, timeDigits } from "./queue-keys.ts";
 import { DELAY_MS_MAX, checkSpan } from "./queue-settings.ts";
-import { commit, isTransient, withRetries } from "../retry.ts";
-import { appendOp, foundAt, oneKey, rangeOp, txnOf } from "../requests.ts";
+import { commit, isTransient, readKeys, withRetries } from "../retry.ts";
+import { appendOp, createdAt, foundAt, oneKey, readOf, txnOf } from "../requests.ts";
 
 const BATCH_MAX = 50;
 
@@ -78,6 +78,8 @@ export function putWithin(context: RecipeContext, name: string, putting: Putting
 
 async function putSerialized(context: RecipeContext, name: string, putting: Putting): Promise<number> {
   const { puts, itemName, parts, isOnce, signal } = putting;
+  // Saves a read after the write, and costs less than a range in it.
+  const hasNoCondition: Operation = { op: "txn", ...txnOf([createdAt(queueKey(name, "condition"), 0)], []) };
   for (;;) {
     const capacity = await queueCapacity(context, name, { signal });
     if (capacity.free < puts.length) {
@@ -90,14 +92,13 @@ async function putSerialized(context: RecipeContext, name: string, putting: Putt
     const named = itemName === undefined ? undefined : await naming(context, name, itemName, { signal });
     const request = txnOf(
       [...capacity.compare, ...(named?.compare ?? []), ...parts.compare],
-      [rangeOp(oneKey(queueKey(name, "condition"))), ...puts, ...(named?.success ?? []), ...capacity.count, ...parts.record()],
+      [hasNoCondition, ...puts, ...(named?.success ?? []), ...capacity.count, ...parts.record()],
       parts.reads,
     );
     const attempt = () => context.store.txn(request, { signal });
     const result = await (isOnce ? withRetries(context, attempt, { signal }) : attempt());
     if (result.succeeded) {
-      const [condition] = foundAt(result, 0);
-      if (condition !== undefined) await openGate(context, name, condition);
+      if (!(result.responses[0] as TxnResult).succeeded) await openGate(context, name);
       return result.revision;
     }
     const recorded = parts.recorded(foundAt(result, 0));
@@ -116,9 +117,10 @@ export function idsAt(revision: number, count: number): string[] {
  * Each client whose change may meet the condition also checks it, so that no single crash leaves it closed. If the store does not respond,
  * the message has still been added, and the next client opens the condition.
  */
-async function openGate(context: RecipeContext, name: string, condition: KeyValue): Promise<void> {
+async function openGate(context: RecipeContext, name: string): Promise<void> {
   try {
-    await isOpenNow(context, name, condition);
+    const { kvs } = await readKeys(context, readOf(oneKey(queueKey(name, "condition"))));
+    if (kvs[0] !== undefined) await isOpenNow(context, name, kvs[0]);
   } catch (error) {
     if (!isTransient(error)) throw error;
   }
