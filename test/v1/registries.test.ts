@@ -269,3 +269,22 @@ test("a very long list of a request is refused by name, but not one within a val
     ...["taken", "taken", "taken", "taken"],
   ]);
 });
+
+test("a pick needs read permission, also after another client's pick", async () => {
+  const guarded = await startQuorate();
+  const there = asking(() => guarded);
+  try {
+    await there("PUT", "/v1/services/a/i", { body: { address: "a" } });
+    await there("POST", "/v3/auth/user/add", { body: { name: "root", password: "secret" } });
+    await there("POST", "/v3/auth/user/grant", { body: { user: "root", role: "root" } });
+    await there("POST", "/v3/auth/enable", { body: {} });
+    const statusWith = async (entry: string): Promise<number> => {
+      const root = { authorization: `Basic ${btoa("root:secret")}` };
+      const token = await there("POST", "/v1/tokens", { headers: root, body: { allow: [entry], ttl: "1m" } });
+      return (await there("GET", "/v1/services/a/pick", { headers: { authorization: `Bearer ${String(token.json!["token"])}` } })).status;
+    };
+    expect([await statusWith("services:a:read"), await statusWith("services:b:read")]).toEqual([200, 403]);
+  } finally {
+    await guarded.stop();
+  }
+});
