@@ -20,6 +20,8 @@ import { edge } from "./workloads/edge.ts";
 import { openPage } from "./workloads/open-page.ts";
 import { recipes } from "./workloads/recipes.ts";
 import { hosted } from "./workloads/hosted.ts";
+import { hostedRows } from "./workloads/hosted-rows.ts";
+import { recipeCpu } from "./workloads/recipe-cpu.ts";
 import { leases } from "./workloads/leases.ts";
 import { layers } from "./workloads/layers.ts";
 import { size } from "./workloads/size.ts";
@@ -75,6 +77,11 @@ const WORKLOADS: Readonly<Record<string, () => Promise<readonly Row[]>>> = {
   restore: () => restore(runOptions),
   layers: () => layers(runOptions),
   recipes: () => recipes(runOptions),
+  "recipe-cpu": ifPresent(
+    () => process.platform === "linux",
+    "processor time is read from /proc, so it is skipped",
+    () => recipeCpu(runOptions),
+  ),
   edge: () => edge(runOptions),
   waiters: () => waiters(runOptions),
   leases: () => leases(runOptions),
@@ -89,6 +96,11 @@ const WORKLOADS: Readonly<Record<string, () => Promise<readonly Row[]>>> = {
     () => workerdBinary() !== undefined,
     "workerd is not available for this machine, so the hosted store is skipped",
     () => hosted(runOptions),
+  ),
+  "hosted-rows": ifPresent(
+    () => workerdBinary() !== undefined,
+    "workerd is not available for this machine, so written rows are skipped",
+    () => hostedRows(runOptions),
   ),
   failover: () => failover(runOptions),
   bystander: () => bystander(runOptions),

@@ -10,7 +10,7 @@ let written = 0;
 
 /** The part of the platform's storage that writes rows. */
 interface Storage {
-  readonly sql: { exec(query: string, ...bindings: unknown[]): { readonly rowsWritten: number } };
+  readonly sql: { exec(query: string, ...bindings: unknown[]): { readonly rowsWritten: number; toArray(): unknown[] } };
   setAlarm(atMs: number): Promise<void>;
 }
 
@@ -33,8 +33,15 @@ function counted(storage: Storage): Storage {
   const { sql } = storage;
   const exec: typeof sql.exec = (query, ...bindings) => {
     const cursor = sql.exec(query, ...bindings);
-    written += cursor.rowsWritten;
-    return cursor;
+    const atOnce = cursor.rowsWritten;
+    written += atOnce;
+    // A statement with RETURNING may count rows while its result is read.
+    const toArray = (): unknown[] => {
+      const rows = cursor.toArray();
+      written += cursor.rowsWritten - atOnce;
+      return rows;
+    };
+    return changed(cursor, { toArray });
   };
   const setAlarm = (atMs: number): Promise<void> => {
     written++;

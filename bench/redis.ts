@@ -1,0 +1,57 @@
+/** Redis with every write synced to disk, and as much of a client as the workloads need. */
+import { spawnSync } from "node:child_process";
+import { once } from "node:events";
+import { connect } from "node:net";
+import { createInterface } from "node:readline";
+import { freePort } from "../test/helpers/free-port.ts";
+import { type ServerProcess, startServer } from "../test/helpers/start-server.ts";
+import { tempDir } from "../test/helpers/temp-dir.ts";
+import { untilTrue } from "../test/helpers/until-ready.ts";
+
+/** Whether `redis-server` is installed. */
+export const hasRedis = (): boolean => spawnSync("redis-server", ["--version"]).status === 0;
+
+/** Starts a server on loopback, with `appendfsync always`. */
+export async function startRedis(): Promise<ServerProcess> {
+  const [port, dataDir] = [await freePort(), tempDir("redis")];
+  const settings = { bind: "127.0.0.1", port: String(port), dir: dataDir, save: "", appendonly: "yes", appendfsync: "always" };
+  const args = Object.entries(settings).flatMap(([name, value]) => [`--${name}`, value]);
+  const server = await startServer({ name: "redis", command: "redis-server", args, port, dataDir, waitReady: false });
+  await untilTrue(async () => server.output().includes("Ready to accept"), { what: () => `Redis is ready: ${server.output()}` });
+  return server;
+}
+
+/** One connection, for one command at a time. */
+export interface RedisConnection {
+  /** @returns the values of the reply, with nested lists flattened and without nulls @throws Error if Redis reports one */
+  send(...command: readonly (string | number)[]): Promise<string[]>;
+  close(): void;
+}
+
+/** Connects with RESP2. Values must be ASCII without line breaks. */
+export async function connectRedis(port: number): Promise<RedisConnection> {
+  const socket = connect({ port, host: "127.0.0.1", noDelay: true });
+  await once(socket, "connect");
+  const lines = createInterface({ input: socket, crlfDelay: Infinity })[Symbol.asyncIterator]();
+  const nextLine = async (): Promise<string> => {
+    const line = await lines.next();
+    if (line.done === true) throw new Error("Redis has closed the connection");
+    return line.value;
+  };
+  return {
+    close: () => void socket.destroy(),
+    send: async (...command) => {
+      socket.write(`*${command.length}\r\n${command.map((part) => `$${String(part).length}\r\n${part}\r\n`).join("")}`);
+      const values: string[] = [];
+      for (let missing = 1; missing > 0; missing--) {
+        const line = await nextLine();
+        const [kind, rest] = [line[0], line.slice(1)];
+        if (kind === "-") throw new Error(`${command[0]}: ${rest}`);
+        if (kind === "*") missing += Math.max(0, Number(rest));
+        else if (kind !== "$") values.push(rest);
+        else if (rest !== "-1") values.push(await nextLine());
+      }
+      return values;
+    },
+  };
+}
