@@ -15,7 +15,7 @@ import { type LastSeen, remember } from "../last-seen.ts";
 import { nameOfSegment, prefixOf, segmentOf } from "../names.ts";
 import { putAt } from "../put-at.ts";
 import { commit } from "../retry.ts";
-import { deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, txnOf } from "../requests.ts";
+import { deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, recordOps, txnOf } from "../requests.ts";
 import { type Steps, converted, inSlices } from "../../flow/steps.ts";
 import { storedIn } from "../stored.ts";
 
@@ -144,14 +144,14 @@ export async function taskChange(context: RecipeContext, name: string, after: nu
 
 /** Deletes a task and all its reports. */
 export async function deleteTask(context: RecipeContext, name: string): Promise<void> {
-  await commit(context, txnOf([], [deleteOp(keysUnder(prefixOf(KIND, name)))]));
+  await commit(context, txnOf([], [deleteOp(keysUnder(prefixOf(KIND, name))), ...recordOps(context)]));
 }
 
 /** Deletes the report of a worker. */
 export async function forgetWorker(context: RecipeContext, name: string, worker: string): Promise<void> {
   const segment = segmentOf(worker, "worker");
   const all = ["p/", "w/"].map((part) => deleteOp(oneKey(keyOf(name, part + segment))));
-  await commit(context, txnOf([], all));
+  await commit(context, txnOf([], [...all, ...recordOps(context)]));
 }
 
 function keyOf(name: string, rest: string): Bytes {
