@@ -7,6 +7,7 @@ import { nextTick } from "../adapters/cron/next-tick.ts";
 import { ClosableDatabase } from "../adapters/durable-object-storage/closable-database.ts";
 import { readMetadata, removeMetadata, writeMetadata } from "../adapters/durable-object-storage/metadata.ts";
 import { dropRestored } from "../adapters/durable-object-storage/restored-versions.ts";
+import { hasTables } from "../adapters/durable-object-storage/schema.ts";
 import { SqlLeaseDeadlines } from "../adapters/durable-object-storage/sql-lease-deadlines.ts";
 import { SqlStateStorage } from "../adapters/durable-object-storage/sql-state-storage.ts";
 import { JwtTokens } from "../adapters/jwt/jwt-tokens.ts";
@@ -21,6 +22,7 @@ import { LATE_TIMER_TOLERANCE_MS, SCHEDULES, ScheduleJob } from "../core/api/v1/
 import { type V1Deps, v1Services } from "../core/api/v1/framework/services.ts";
 import { decodeBase64, encodeBase64 } from "../core/bytes/base64.ts";
 import { fromUint8Array, toUint8Array } from "../core/bytes/bytes.ts";
+import { ALWAYS } from "../core/replica/consensus-port.ts";
 import type { Identity } from "../core/replica/log-storage-port.ts";
 import { Replica } from "../core/replica/replica.ts";
 import { StoredSolo } from "../core/replica/stored-solo.ts";
@@ -38,8 +40,12 @@ import { Scheduler } from "../core/flow/scheduler.ts";
 const MIN_LEASE_TTL_SECONDS = 2;
 /** Interval of background jobs during a backup. */
 const BACKUP_TICK_MS = 500;
-/** Number of revisions after which maintenance runs without an alarm. */
-const MAINTENANCE_REVISIONS = 1_000;
+/** Minimum interval of the maintenance that follows requests. */
+const MAINTENANCE_MS = 1_000;
+/** Revisions per automatic compaction. Each one writes two rows, however little it frees. */
+const COMPACTION_REVISIONS = { min: 100, max: 1_000 };
+/** Steps of a migration per alarm. Leases and schedules are served between alarms. */
+const MIGRATION_STEPS = 10;
 const TOKEN_KEY_BYTES = 32;
 /** An object can store 10 GB. The rest is reserved for deletions and other space-freeing commands. */
 const DISK_BYTES_MAX = 9_500_000_000;
@@ -70,6 +76,7 @@ interface InitialData {
 export class NamespaceMember {
   readonly #storage: DurableObjectStorage;
   readonly #tables: ClosableDatabase;
+  readonly #state: SqlStateStorage;
   readonly #onError: MemberOptions["onError"];
   readonly replica: Replica;
   readonly app: App;
@@ -82,7 +89,11 @@ export class NamespaceMember {
   /** Whether the directory lists the namespace. */
   #isListed: boolean;
   #isClosed: boolean;
-  #commits = 0;
+  #isHalted = false;
+  #maintainedAtMs = -Infinity;
+  /** Requests that have no response yet, and a function that cancels the timer that stands in for the alarm while there are any. */
+  #requests = 0;
+  #cancelTimer: (() => void) | undefined;
 
   /** Opens the storage, and initialises it if it is new. @throws QuorateError unimplemented if a newer release has written the tables */
   static async open(options: MemberOptions): Promise<NamespaceMember> {
@@ -99,13 +110,14 @@ export class NamespaceMember {
     this.#onError = onError;
     this.#alarm = new AlarmClock(storage, (error) => onError(error, { what: "setting the alarm" }));
     const tables = (this.#tables = new ClosableDatabase(storage));
-    const state = new SqlStateStorage(tables);
+    const state = (this.#state = openState(tables));
     dropRestored(storage.sql);
     const known = readMetadata(storage.sql, "birth");
     this.#isListed = readMetadata(storage.sql, "listed") !== undefined;
     this.#isClosed = readMetadata(storage.sql, "closed") !== undefined;
     const initial = known === undefined ? this.#create() : (JSON.parse(known) as InitialData);
     const { autoCompactionRevisions: retentionRevisions, historyGivesWay: compactsForSpace } = settings;
+    const everyRevisions = Math.max(COMPACTION_REVISIONS.min, Math.min(retentionRevisions, COMPACTION_REVISIONS.max));
     const { appliedIndex } = state.load();
     const rulesSince = state.versionSupportedSince(clock.wallMs());
     this.#consensus = new StoredSolo({
@@ -119,14 +131,15 @@ export class NamespaceMember {
     this.replica = new Replica({
       consensus: this.#consensus,
       storage: state,
-      deadlines: new SqlLeaseDeadlines(tables, () => clock.monotonicMs()),
+      deadlines: new SqlLeaseDeadlines(state.tables, () => clock.monotonicMs()),
       clock,
       randomBytes,
       pause: () => this.#scheduler.yield("system"),
       tickMs: 100,
       snapshotEntries: Infinity, // there is no log
       quotaBytes: Number(readMetadata(storage.sql, "quota") ?? settings.quotaBytes),
-      autoCompaction: retentionRevisions === 0 ? { mode: "off" } : { mode: "revision", retentionRevisions, compactsForSpace },
+      autoCompaction:
+        retentionRevisions === 0 ? { mode: "off" } : { mode: "revision", retentionRevisions, everyRevisions, compactsForSpace },
       strictReconfigCheck: true,
       upgradeHoldMs: settings.upgradeHoldMs,
       attributes: () => {
@@ -174,15 +187,23 @@ export class NamespaceMember {
       onInternalError: (error) => onError(error, { what: "a request of the v3 API" }),
     });
     this.sockets = sockets;
-    this.app = this.#app(options, routes);
+    const app = this.#app(options, routes);
+    this.app = { ...app, app: { fetch: (request, connection) => this.#serve(() => app.app.fetch(request, connection)) } };
   }
 
   /** The platform drops an alarm after six failures, so due work may have none. */
   #armAlarm(): void {
     // Must come first: schedule times are not in the tables, so an existing alarm covers them, but one set below would not.
     if (this.#alarm.at === null && this.#schedules.hasAny) this.#alarm.notLaterThan(clock.wallMs());
-    this.#alarm.notLaterThan(this.replica.nextTickDueMs);
-    this.#alarm.notLaterThan(this.backups?.dueMs);
+    this.#advanceAlarm();
+  }
+
+  #advanceAlarm(): void {
+    for (const dueMs of [this.replica.nextTickDueMs, this.backups?.dueMs, this.#migrationDueMs]) this.#alarm.notLaterThan(dueMs);
+  }
+
+  get #migrationDueMs(): number | undefined {
+    return this.#state.isMigrationDue ? clock.wallMs() : undefined;
   }
 
   /** Sets the namespace name, which backups need and the platform does not provide. */
@@ -233,20 +254,48 @@ export class NamespaceMember {
 
   /** Sets the alarm in the same event-loop iteration as the transaction, so that both commit atomically. */
   #sync(): Promise<void> {
-    this.#alarm.notLaterThan(this.replica.nextTickDueMs);
-    this.#alarm.notLaterThan(this.backups?.dueMs);
+    this.#advanceAlarm();
     return this.#storage.sync();
   }
 
   #committed({ kvs }: RevisionRecord): void {
-    this.#commits++;
     if (kvs.some(({ key, version }) => version > 0 && isInRange(key, SCHEDULES))) this.#alarm.notLaterThan(clock.wallMs());
   }
 
-  /** Runs compaction and other maintenance after a request, because no alarm is set for it. */
+  /** The alarm may be a minute late, so a request first ends the leases that have expired, and does so again while it waits. */
+  async #serve(respond: () => Promise<Response>): Promise<Response> {
+    if (this.#requests++ === 0) this.#cancelTimer = every(MAINTENANCE_MS, () => this.#expireLeases());
+    try {
+      if (this.#expireLeases()) await this.#untilApplied();
+      return await respond();
+    } finally {
+      if (--this.#requests === 0) this.#cancelTimer?.();
+    }
+  }
+
+  /** Proposes to revoke expired leases. @returns whether there are any */
+  #expireLeases(): boolean {
+    if (this.#isHalted || (this.replica.nextTickDueMs ?? Infinity) > clock.monotonicMs()) return false;
+    this.replica.tick();
+    return true;
+  }
+
+  /** Resolves when the commands that were proposed so far are durable, or the member has stopped. */
+  async #untilApplied(): Promise<void> {
+    await this.#scheduler.pause();
+    const { last } = this.#consensus.status();
+    const isPending = ({ leading, applied } = this.#consensus.status()): boolean => leading && applied < last;
+    while (isPending()) await this.#scheduler.pause();
+  }
+
+  /**
+   * Runs compaction and other maintenance after a request, because no alarm is set for it. What is due follows from the stored state, and
+   * each instance checks after its first request.
+   */
   runMaintenance(): void {
-    if (this.#commits < MAINTENANCE_REVISIONS) return;
-    this.#commits = 0;
+    const now = clock.monotonicMs();
+    if (now - this.#maintainedAtMs < MAINTENANCE_MS) return;
+    this.#maintainedAtMs = now;
     this.replica.tick();
   }
 
@@ -258,9 +307,13 @@ export class NamespaceMember {
       this.#schedules.rescan();
       await this.#schedules.tick();
       await this.#backUp();
+      for (let step = 0; step < MIGRATION_STEPS && this.#state.isMigrationDue; step++) {
+        this.#state.tables.migrateStep();
+        await this.#storage.sync();
+      }
       while (this.replica.pendingProposals > 0) await this.#scheduler.pause();
     } finally {
-      this.#alarm.rearm(clock.wallMs(), this.replica.nextTickDueMs, this.#schedules.nextAtMs, this.backups?.dueMs);
+      this.#alarm.rearm(clock.wallMs(), this.replica.nextTickDueMs, this.#schedules.nextAtMs, this.backups?.dueMs, this.#migrationDueMs);
     }
   }
 
@@ -301,6 +354,8 @@ export class NamespaceMember {
   /** Ends all work on the tables, because they are about to be replaced. A new instance must then take over. */
   halt(): void {
     this.#consensus.halt();
+    this.#isHalted = true;
+    this.#state.tables.close();
     this.#tables.close();
     void this.replica.stop(); // fails pending requests
   }
@@ -311,4 +366,16 @@ export class NamespaceMember {
     this.replica.quotaBytes = bytes;
     await this.#storage.sync();
   }
+}
+
+/** A new namespace starts at the newest state-machine version, because no earlier release can open its tables anyway. */
+function openState(db: ClosableDatabase): SqlStateStorage {
+  if (hasTables(db.sql)) return new SqlStateStorage(db);
+  return db.transactionSync(() => {
+    const state = new SqlStateStorage(db);
+    const empty = state.load();
+    state.versionSupportedSince(ALWAYS);
+    state.save({ ...empty, rules: LATEST_STATE_VERSION });
+    return state;
+  });
 }

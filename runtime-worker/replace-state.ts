@@ -59,17 +59,17 @@ async function replace(file: AsyncIterable<Uint8Array>, bump: number, administer
   onReplacing();
   try {
     storage.transactionSync(() => {
-      adoptRestored(storage.sql);
-      const tables = new SqlStateStorage(storage);
-      tables.load();
-      tables.versions.setTotals(versions);
+      adoptRestored(storage);
+      const state = new SqlStateStorage(storage);
+      state.load();
+      state.versions.setTotals(versions);
       const revision = Math.max(revisionBefore + bump, seen > revisionBefore ? seen + 1 : 0);
-      if (revision > revisionBefore) tables.versions.raiseRevision(revision);
-      tables.leases.adopt(leases);
-      tables.sessions.adopt(sessions);
+      if (revision > revisionBefore) state.versions.raiseRevision(revision);
+      state.leases.adopt(leases);
+      state.sessions.adopt(sessions);
+      startLeases(state, new SqlLeaseDeadlines(state.tables));
       // Alarms are dropped, because they refer to members and disks of the previous cluster.
-      tables.save({ appliedIndex: Math.max(appliedIndex, index), clockMs, alarms: [], auth, rules });
-      startLeases(tables, new SqlLeaseDeadlines(storage));
+      state.save({ appliedIndex: Math.max(appliedIndex, index), clockMs, alarms: [], auth, rules });
       forgetLastBackup(storage.sql);
       void storage.setAlarm(clock.wallMs());
     });
@@ -83,7 +83,6 @@ async function replace(file: AsyncIterable<Uint8Array>, bump: number, administer
 
 /** Gives each lease its full TTL or the remaining time in the snapshot, like a new leader. */
 function startLeases({ leases }: SqlStateStorage, deadlines: SqlLeaseDeadlines): void {
-  deadlines.clear();
   const now = clock.wallMs();
   for (const { id, ttlSeconds, remainingMs, v2 } of leases.all()) {
     const whole = ttlSeconds * 1000;

@@ -121,9 +121,11 @@ test("a row-by-row restore into tables preserves the deletions", async () => {
   const state = inMemory();
   const events = fill(state);
   const db = sqliteStorage();
+  void new SqlStateStorage(db);
+  const read = await readSnapshotInto(snapshotOf(state), (options) => new RestoredVersions(db.sql, options, true));
+  adoptRestored(db);
   const { versions } = new SqlStateStorage(db);
-  versions.setTotals((await readSnapshotInto(snapshotOf(state), (options) => new RestoredVersions(db.sql, options, true))).versions);
-  adoptRestored(db.sql);
+  versions.setTotals(read.versions);
   const kvs = versions.revisions(COMPACTED, 1e6).flatMap((record) => record.kvs);
   expect(kvs.map((kv) => `${kv.version === 0 ? "delete" : "put"} ${kv.key} ${kv.modRevision}`)).toEqual(events);
   expect(versions.lacksCompactedDeletions).toBe(false);

@@ -1,15 +1,6 @@
 /** Metadata in the table `facts`: named text values, split into chunks (column `piece`) that fit into a row. */
 import { type SqlDatabase, TEXT_CHUNK_CHARS } from "./sql-database.ts";
 
-/** @returns all values by name */
-export function readAllMetadata(sql: SqlDatabase): Map<string, string> {
-  const metadata = new Map<string, string>();
-  for (const { name, body } of sql.exec("SELECT name, body FROM facts ORDER BY name, piece").toArray()) {
-    metadata.set(String(name), (metadata.get(String(name)) ?? "") + String(body));
-  }
-  return metadata;
-}
-
 export function readMetadata(sql: SqlDatabase, name: string): string | undefined {
   const rows = sql.exec("SELECT body FROM facts WHERE name = ? ORDER BY piece", name).toArray();
   return rows.length === 0 ? undefined : rows.map(({ body }) => String(body)).join("");

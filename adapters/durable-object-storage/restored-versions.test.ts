@@ -7,8 +7,8 @@ import { StateMachine } from "../../core/store/state-machine.ts";
 import { likelyCommand } from "../../test/helpers/likely-command.ts";
 import { sqliteStorage } from "../../test/helpers/sqlite-storage.ts";
 import { BUFFER_COPIER } from "../../runtime-node/process/buffer-copier.ts";
+import { LIVE, REVISIONS, VERSIONS, wholeSection } from "./entries.ts";
 import { RestoredVersions, adoptRestored, dropRestored } from "./restored-versions.ts";
-import type { SqlTransactions } from "./sql-database.ts";
 import { SqlStateStorage } from "./sql-state-storage.ts";
 
 async function* streamOf(chunks: Iterable<Uint8Array>): AsyncGenerator<Uint8Array, void, void> {
@@ -28,15 +28,7 @@ function snapshotOf(seed: number): readonly Uint8Array[] {
   return chunks;
 }
 
-const tablesOf = ({ sql }: SqlTransactions) =>
-  ["versions", "live", "revisions"].map((table) =>
-    sql
-      .exec(`SELECT * FROM ${table}`)
-      .toArray()
-      .map((row) =>
-        JSON.stringify(Object.values(row).map((value) => (value instanceof ArrayBuffer ? Buffer.from(value).toString("hex") : value))),
-      ),
-  );
+const entriesOf = ({ tables }: SqlStateStorage) => [LIVE, REVISIONS, VERSIONS].map((section) => [...tables.scan(wholeSection(section))]);
 
 afterEach(() => useCopier(PORTABLE_COPIER));
 
@@ -46,16 +38,18 @@ test.each([1, 2, 3, 4, 5, 6])("rows and totals match an in-memory restore, sampl
   const chunks = snapshotOf(seed);
   for (const hasHistory of [true, false]) {
     const [wanted, db] = [sqliteStorage(), sqliteStorage()];
-    const [inMemory, tables] = [new SqlStateStorage(wanted), new SqlStateStorage(db)];
+    const [inMemory, former] = [new SqlStateStorage(wanted), new SqlStateStorage(db)];
     const state = new StateMachine({ quotaBytes: 1e9, storage: inMemory });
     await state.restore(streamOf(chunks), (work) => wanted.transactionSync(work));
     if (!hasHistory) state.raiseRevision(state.revision, (work) => wanted.transactionSync(work));
-    tables.versions.put("old" as never, "1" as never, "0");
-    tables.versions.commit(null, 1);
+    former.versions.put("old" as never, "1" as never, "0");
+    former.versions.commit(null, 1);
+    former.tables.commit();
     const { versions } = await readSnapshotInto(streamOf(chunks), (options) => new RestoredVersions(db.sql, options, hasHistory));
-    db.transactionSync(() => adoptRestored(db.sql));
+    db.transactionSync(() => adoptRestored(db));
+    const tables = new SqlStateStorage(db);
     tables.versions.setTotals(versions);
-    expect(tablesOf(db)).toEqual(tablesOf(wanted));
+    expect(entriesOf(tables)).toEqual(entriesOf(inMemory));
     expect(tables.versions.totals()).toEqual(inMemory.versions.totals());
     tables.versions.check();
   }

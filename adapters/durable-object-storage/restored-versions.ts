@@ -1,6 +1,7 @@
 /**
  * Restores the versions of a snapshot row by row into staging tables, so that neither memory nor transaction size limits a restore. After
- * verification, the staging tables replace the live ones atomically.
+ * verification, the staging tables replace the live ones atomically. They have the row format, which earlier releases can read during an
+ * upgrade hold, and which is migrated like any other afterwards.
  */
 import type { Bytes } from "../../core/bytes/bytes.ts";
 import { errMalformed } from "../../core/bytes/msgpack.ts";
@@ -11,10 +12,13 @@ import type { VersionLoaderOptions, VersionSink } from "../../core/store/mvcc/ve
 import type { VersionRow } from "../../core/store/mvcc/version-row.ts";
 import { VersionTotaller } from "../../core/store/mvcc/version-totals.ts";
 import type { V2Note } from "../../core/store/v2-tree/v2-command.ts";
-import { type StoredRevision, blob, bytesOf, writeRevision } from "./revision-records.ts";
-import { createTables } from "./schema.ts";
-import type { SqlDatabase } from "./sql-database.ts";
-import { type VersionTotals, insertVersion } from "./sql-version-store.ts";
+import { TOTALS } from "./entries.ts";
+import { writeShortMetadata } from "./metadata.ts";
+import { type StoredRevision, blob, bytesOf, encodeChanges, writeRevisionRows } from "./revision-records.ts";
+import { createTables, resetToRows } from "./schema.ts";
+import type { SqlDatabase, SqlTransactions } from "./sql-database.ts";
+import type { VersionTotals } from "./sql-version-store.ts";
+import { Tables } from "./tables.ts";
 
 /** Tables that are replaced as a whole. */
 const REPLACED = ["versions", "live", "revisions"] as const;
@@ -45,8 +49,15 @@ export function dropRestored(sql: SqlDatabase): void {
   for (const table of [CHANGES, ...REPLACED.map((name) => PREFIX + name)]) sql.exec(`DROP TABLE IF EXISTS ${table}`);
 }
 
-/** Replaces the tables in use. Call this in a transaction, and read their totals again afterwards. */
-export function adoptRestored(sql: SqlDatabase): void {
+/**
+ * Replaces the versions in use, and discards leases, deadlines and sessions. Call this in a transaction, then open the storage again and
+ * correct its totals.
+ */
+export function adoptRestored(db: SqlTransactions): void {
+  const { sql } = db;
+  const totals = new Tables(db).get(TOTALS);
+  resetToRows(sql);
+  if (totals !== undefined) writeShortMetadata(sql, "totals", totals);
   for (const table of REPLACED) {
     sql.exec(`DROP TABLE ${table}`);
     sql.exec(`ALTER TABLE ${PREFIX}${table} RENAME TO ${table}`);
@@ -98,7 +109,17 @@ export class RestoredVersions implements VersionSink<VersionTotals> {
   }
 
   #insert(kv: ReadVersion): void {
-    insertVersion(this.#sql, kv, blob(kv.key));
+    const { key, modRevision, createRevision, version, lease, contentType, value } = kv;
+    this.#sql.exec(
+      "INSERT INTO versions (key, mod, created, version, lease, type, value) VALUES (?, ?, ?, ?, ?, ?, ?)",
+      blob(key),
+      modRevision,
+      createRevision,
+      version,
+      lease === NO_LEASE ? null : lease,
+      contentType === undefined ? null : blob(contentType),
+      typeof value === "string" ? blob(value) : new Uint8Array(value).buffer, // a Buffer shares its memory with its slices
+    );
     this.#bytes += versionBytes(kv);
   }
 
@@ -122,9 +143,13 @@ export class RestoredVersions implements VersionSink<VersionTotals> {
     const keys: Bytes[] = [];
     for (const [at, { key }] of rows.entries()) keys[positions[at]!] = bytesOf(key);
     const freed = rows.reduce((sum, row) => sum + Number(row["freed"]), 0);
-    const record = { revision, time, keys, note, author };
+    const record = { revision, time, keys, note, author, freed };
     if (revision === this.#options.compactedRevision) this.#compacted = record;
-    else writeRevision(this.#sql, record, freed);
+    else this.#writeRecord(record);
+  }
+
+  #writeRecord(record: StoredRevision): void {
+    writeRevisionRows(this.#sql, record, encodeChanges(record));
   }
 
   finish(deletions?: CompactedDeletions): VersionTotals {
@@ -133,7 +158,7 @@ export class RestoredVersions implements VersionSink<VersionTotals> {
     const { revision, compactedRevision } = this.#options;
     const compacted = this.#hasHistory ? compactedRevision : revision;
     const first = this.#compacted;
-    if (first !== undefined) writeRevision(this.#sql, { ...first, keys: deletions?.mergedWith(first.keys) ?? first.keys }, 0);
+    if (first !== undefined) this.#writeRecord({ ...first, keys: deletions?.mergedWith(first.keys) ?? first.keys, freed: 0 });
     const partial = deletions === undefined ? first?.revision : undefined;
     return { revision, compacted, partial, freedTo: Math.max(1, compacted), bytes: this.#bytes, unreachable: 0, hash, keys };
   }

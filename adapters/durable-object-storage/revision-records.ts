@@ -1,11 +1,12 @@
 /**
- * The record of a revision: the keys that it wrote, in order, and its v2 note. The versions themselves are in other rows. A record is split
- * into chunks (column `piece`), because the keys of a large deletion may not fit into one row.
+ * The record of a revision: the keys that it wrote, in order, and its v2 note. The versions themselves are other entries. In the row format,
+ * a record is split into chunks (column `piece`), because the keys of a large deletion may not fit into one row.
  */
 import { type Bytes, EMPTY, fromUint8Array, toUint8Array } from "../../core/bytes/bytes.ts";
 import { MsgpackReader, MsgpackWriter } from "../../core/bytes/msgpack.ts";
 import { readNote, writeNote } from "../../core/store/note-codec.ts";
 import type { V2Note } from "../../core/store/v2-tree/v2-command.ts";
+import { type Entry, REVISIONS, numberAt, packWithBody, sortable, unpackWithBody } from "./entries.ts";
 import { ROW_CHUNK_BYTES, type SqlDatabase, type SqlValue } from "./sql-database.ts";
 
 export interface StoredRevision {
@@ -15,51 +16,50 @@ export interface StoredRevision {
   readonly note: V2Note | null;
   /** See core/store/author.ts; empty if there is none. */
   readonly author: Bytes;
+  /** Number of bytes that a compaction at this revision frees. */
+  readonly freed: number;
 }
 
-const blob = (bytes: Bytes): ArrayBuffer => toUint8Array(bytes).buffer;
+export const blob = (bytes: Bytes): ArrayBuffer => toUint8Array(bytes).buffer;
 
 /** Converts a BLOB column to a byte string. */
 export const bytesOf = (value: SqlValue | undefined): Bytes => fromUint8Array(new Uint8Array(value as ArrayBuffer));
 
-/** @param freed number of bytes that a compaction at this revision frees */
-export function writeRevision(sql: SqlDatabase, { revision, time, keys, note, author }: StoredRevision, freed: number): void {
-  const body = encode(keys, note, author);
+/** Writes a record in the row format. @param body the result of `encodeChanges` */
+export function writeRevisionRows(sql: SqlDatabase, head: Pick<StoredRevision, "revision" | "time" | "freed">, body: Bytes): void {
   for (let at = 0, chunk = 0; at === 0 || at < body.length; at += ROW_CHUNK_BYTES, chunk++) {
-    const part = body.slice(at, at + ROW_CHUNK_BYTES);
-    sql.exec(
-      "INSERT INTO revisions (revision, piece, time, freed, body) VALUES (?, ?, ?, ?, ?)",
-      ...[revision, chunk, time, freed],
-      part.buffer,
-    );
+    const values = [head.revision, chunk, head.time, head.freed, blob(body.slice(at, at + ROW_CHUNK_BYTES) as Bytes)];
+    sql.exec("INSERT INTO revisions (revision, piece, time, freed, body) VALUES (?, ?, ?, ?, ?)", ...values);
   }
 }
 
-function encode(keys: readonly Bytes[], note: V2Note | null, author: Bytes): Uint8Array<ArrayBuffer> {
+export function encodeChanges({ keys, note, author }: StoredRevision): Bytes {
   const writer = new MsgpackWriter(256);
   writer.array(keys.length);
   for (const key of keys) writer.bytes(key);
   if (note === null) writer.nil();
   else writeNote(writer, note);
   if (author !== EMPTY) writer.bytes(author);
-  return writer.finish();
+  return fromUint8Array(writer.finish());
 }
 
-/** @param rows all chunks of one or more revisions, in order */
-export function decodeRevisions(rows: readonly Record<string, SqlValue>[]): StoredRevision[] {
-  const found: StoredRevision[] = [];
-  for (let at = 0; at < rows.length;) {
-    const { revision, time } = rows[at]!;
-    const chunks: Bytes[] = [];
-    while (at < rows.length && rows[at]!["revision"] === revision) chunks.push(bytesOf(rows[at++]!["body"]));
-    const reader = new MsgpackReader(toUint8Array(chunks.join("") as Bytes));
-    const keys: Bytes[] = [];
-    for (let left = reader.array(); left > 0; left--) keys.push(reader.bytes());
-    const note = reader.isNil() ? null : readNote(reader);
-    const author = reader.atEnd ? EMPTY : reader.bytes();
-    found.push({ revision: Number(revision), time: Number(time), keys, note, author });
-  }
-  return found;
+export const revisionKey = (revision: number): string => REVISIONS + sortable(Math.max(0, revision));
+
+export const revisionEntry = (record: StoredRevision): Entry => [
+  revisionKey(record.revision),
+  packWithBody([record.time, record.freed], encodeChanges(record)),
+];
+
+/** Like `decodeRevision`, without decoding the keys. */
+export function decodeFreed([key, value]: Entry): Pick<StoredRevision, "revision" | "freed"> {
+  return { revision: numberAt(key, 1), freed: unpackWithBody<[number, number]>(value)[0][1] };
 }
 
-export { blob };
+export function decodeRevision([key, value]: Entry): StoredRevision {
+  const [[time, freed], body] = unpackWithBody<[number, number]>(value);
+  const reader = new MsgpackReader(toUint8Array(body));
+  const keys: Bytes[] = [];
+  for (let left = reader.array(); left > 0; left--) keys.push(reader.bytes());
+  const note = reader.isNil() ? null : readNote(reader);
+  return { revision: numberAt(key, 1), time, keys, note, author: reader.atEnd ? EMPTY : reader.bytes(), freed };
+}

@@ -1,5 +1,5 @@
 /**
- * Lease deadlines, stored in rows and based on a clock that continues while the object sleeps. The row of an expired lease remains until
+ * Lease deadlines, stored in the tables and based on a clock that continues while the object sleeps. That of an expired lease remains until
  * the lease is revoked, so that a crash in between cannot make it permanent. Pending revocations are tracked only in memory.
  *
  * The platform charges for each written row. A renewal therefore stores a padded deadline, so that the next renewal needs no write. The
@@ -8,26 +8,26 @@
 import { LeaseClock } from "../../core/replica/lease-clock.ts";
 import type { LeaseDeadlines } from "../../core/replica/lease-deadlines-port.ts";
 import type { LeaseId } from "../../core/store/command.ts";
-import type { SqlTransactions } from "./sql-database.ts";
+import { DEADLINES, DUE, NUMBER_BYTES, endOf, numberAt, sortable, wholeSection } from "./entries.ts";
+import type { Tables } from "./tables.ts";
 
 /** Maximum padding of a stored deadline, as a fraction of the remaining time. Clients renew after a third of the TTL. */
 const PADDING_RATIO = 0.5;
 
 export class SqlLeaseDeadlines implements LeaseDeadlines {
   readonly areStored = true;
-  readonly #db: SqlTransactions;
+  readonly #tables: Tables;
   readonly #now: () => number;
   /** Expired leases that `takeExpired` has returned. */
   readonly #taken = new Set<LeaseId>();
   /** Exact deadlines of the leases whose stored deadline is padded. */
   readonly #exact = new LeaseClock();
+  /** All entries of DUE below this key are taken. Valid until the tables are loaded again. */
+  #untaken = { from: DUE, loads: 0 };
 
-  /**
-   * The tables must have been created by `SqlStateStorage`.
-   * @param now the clock of the deadlines. Without it, every row has the exact deadline
-   */
-  constructor(db: SqlTransactions, now: () => number = () => Infinity) {
-    this.#db = db;
+  /** @param now the clock of the deadlines. Without it, exact deadlines are stored */
+  constructor(tables: Tables, now: () => number = () => Infinity) {
+    this.#tables = tables;
     this.#now = now;
   }
 
@@ -40,25 +40,31 @@ export class SqlLeaseDeadlines implements LeaseDeadlines {
     const at = isCovered ? stored : stored !== undefined && stored < deadline ? deadline + padding : deadline;
     if (at > deadline) this.#exact.set(id, deadline);
     else this.#exact.delete(id);
+    const due = dueKey(id, at);
+    if (due < this.#untaken.from) this.#untaken.from = due;
     if (isCovered) return;
-    const query = "INSERT INTO deadlines (lease, at) VALUES (?, ?) ON CONFLICT (lease) DO UPDATE SET at = excluded.at";
-    this.#db.sql.exec(query, id, at);
+    if (stored !== undefined) this.#tables.delete(dueKey(id, stored));
+    this.#tables.set(due, "");
+    this.#tables.set(DEADLINES + id, String(at));
   }
 
   settled(): Promise<void> {
-    return this.#db.sync();
+    return this.#tables.sync();
   }
 
   delete(id: LeaseId): void {
     this.#taken.delete(id);
     this.#exact.delete(id);
-    this.#db.sql.exec("DELETE FROM deadlines WHERE lease = ?", id);
+    const stored = this.#stored(id);
+    if (stored === undefined) return;
+    this.#tables.delete(dueKey(id, stored));
+    this.#tables.delete(DEADLINES + id);
   }
 
   clear(): void {
     this.#taken.clear();
     this.#exact.clear();
-    this.#db.sql.exec("DELETE FROM deadlines");
+    for (const section of [DUE, DEADLINES]) this.#tables.clear(wholeSection(section));
   }
 
   deadline(id: LeaseId): number | undefined {
@@ -66,8 +72,8 @@ export class SqlLeaseDeadlines implements LeaseDeadlines {
   }
 
   #stored(id: LeaseId): number | undefined {
-    const [row] = this.#db.sql.exec("SELECT at FROM deadlines WHERE lease = ?", id).toArray();
-    return row === undefined ? undefined : Number(row["at"]);
+    const at = this.#tables.get(DEADLINES + id);
+    return at === undefined ? undefined : Number(at);
   }
 
   takeExpired(now: number): LeaseId | undefined {
@@ -85,12 +91,17 @@ export class SqlLeaseDeadlines implements LeaseDeadlines {
     return first === Infinity ? undefined : first;
   }
 
-  /** The earliest stored deadline. If it is padded, the exact deadline also precedes all other rows. */
+  /** The earliest stored deadline. If it is padded, the exact deadline also precedes all other stored ones. */
   #firstStored(): StoredDeadline | undefined {
-    // Leases that are being revoked come first, so at most that many rows have to be skipped.
-    const rows = this.#db.sql.exec("SELECT lease, at FROM deadlines ORDER BY at LIMIT ?", this.#taken.size + 1).toArray();
-    const row = rows.find(({ lease }) => !this.#taken.has(String(lease)));
-    return row === undefined ? undefined : { id: String(row["lease"]), at: Number(row["at"]) };
+    const { loads } = this.#tables;
+    if (this.#untaken.loads !== loads) this.#untaken = { from: DUE, loads };
+    for (;;) {
+      const [key] = this.#tables.first({ from: this.#untaken.from, to: endOf(DUE) }) ?? [];
+      if (key === undefined) return undefined;
+      const id = key.slice(1 + NUMBER_BYTES);
+      if (!this.#taken.has(id)) return { id, at: numberAt(key, 1) };
+      this.#untaken.from = `${key}\0`;
+    }
   }
 
   unstored(): Iterable<readonly [LeaseId, number]> {
@@ -102,6 +113,8 @@ interface StoredDeadline {
   readonly id: LeaseId;
   readonly at: number;
 }
+
+const dueKey = (id: LeaseId, at: number): string => DUE + sortable(at) + id;
 
 const expiredBy = (now: number, stored: StoredDeadline | undefined): LeaseId | undefined =>
   stored !== undefined && stored.at <= now ? stored.id : undefined;

@@ -1,13 +1,13 @@
-/** Leases in SQLite tables. Results and hashes are the same as in MemoryLeaseTable. Only totals are kept in memory. */
-import type { Bytes } from "../../core/bytes/bytes.ts";
+/** Leases in the tables of a Durable Object. Results and hashes are the same as in MemoryLeaseTable. Only totals are kept in memory. */
+import { type Bytes, standalone } from "../../core/bytes/bytes.ts";
 import { errLeaseExists, errLeaseNotFound, errLeaseTtlTooLarge } from "../../core/errors.ts";
 import { assert } from "../../core/invariant.ts";
 import { type LeaseId, NO_LEASE } from "../../core/store/command.ts";
 import { leaseHash } from "../../core/store/hash.ts";
 import { LEASE_TTL_SECONDS_MAX, INTERNAL_IDS_FROM } from "../../core/store/lease/lease-table.ts";
 import type { LeaseTable, V2Expiry, Lease, LeaseListener } from "../../core/store/state-storage-port.ts";
-import { blob, bytesOf } from "./revision-records.ts";
-import type { SqlDatabase, SqlValue } from "./sql-database.ts";
+import { LEASES, LEASE_KEYS, type Span, pack, wholeSection } from "./entries.ts";
+import type { Tables } from "./tables.ts";
 
 export interface LeaseTotals {
   readonly count: number;
@@ -18,27 +18,30 @@ export interface LeaseTotals {
 
 export const NO_LEASES: LeaseTotals = { count: 0, hash: 0, next: 0 };
 
-const COLUMNS = "id, ttl, remaining, path, expires";
+/** `place` is the position in grant order. An implicit lease has `expires` 0 and no path. */
+type Fields = [place: number, ttl: number, remaining: number | null, path: Bytes | null, expires: number | null];
 
-function leaseOf({ id, ttl, remaining, path, expires }: Record<string, SqlValue>): Lease {
+function leaseOf(id: LeaseId, [, ttlSeconds, remainingMs, path, expires]: Fields): Lease {
   return {
-    id: String(id),
-    ttlSeconds: Number(ttl),
-    remainingMs: remaining === null ? null : Number(remaining),
-    v2: path === null ? null : { path: bytesOf(path), expiresAt: Number(expires) },
+    id,
+    ttlSeconds,
+    remainingMs,
+    v2: path === null ? null : { path, expiresAt: Number(expires) },
     ...(path === null && expires !== null && { isImplicit: true }),
   };
 }
 
+const keysOf = (id: LeaseId): Span => ({ from: `${LEASE_KEYS}${id} `, to: `${LEASE_KEYS}${id}!` });
+
 export class SqlLeaseTable implements LeaseTable {
-  readonly #sql: SqlDatabase;
+  readonly #tables: Tables;
   #count = 0;
   #hash = 0;
   #next = 0;
   #listener: LeaseListener | null = null;
 
-  constructor(sql: SqlDatabase) {
-    this.#sql = sql;
+  constructor(tables: Tables) {
+    this.#tables = tables;
   }
 
   totals(): LeaseTotals {
@@ -64,12 +67,21 @@ export class SqlLeaseTable implements LeaseTable {
   }
 
   get(id: LeaseId): Lease | undefined {
-    const [row] = this.#sql.exec(`SELECT ${COLUMNS} FROM leases WHERE id = ?`, id).toArray();
-    return row === undefined ? undefined : leaseOf(row);
+    const fields = this.#fields(id);
+    return fields && leaseOf(id, fields);
+  }
+
+  #fields(id: LeaseId): Fields | undefined {
+    const value = this.#tables.get(LEASES + id);
+    return value === undefined ? undefined : (JSON.parse(value) as Fields);
   }
 
   all(): Lease[] {
-    return this.#sql.exec(`SELECT ${COLUMNS} FROM leases ORDER BY place`).toArray().map(leaseOf);
+    const placed = Array.from(this.#tables.scan(wholeSection(LEASES)), ([key, value]) => {
+      const fields = JSON.parse(value) as Fields;
+      return { place: fields[0], lease: leaseOf(standalone(key.slice(1) as Bytes), fields) };
+    });
+    return placed.sort((a, b) => a.place - b.place).map(({ lease }) => lease);
   }
 
   grant(id: LeaseId, ttlSeconds: number, v2: V2Expiry | null, isImplicit = false): Lease {
@@ -83,18 +95,14 @@ export class SqlLeaseTable implements LeaseTable {
   }
 
   #insert(lease: Lease): void {
-    const { id, ttlSeconds, remainingMs, v2, isImplicit } = lease;
-    this.#sql.exec(
-      "INSERT INTO leases (id, place, ttl, remaining, path, expires) VALUES (?, ?, ?, ?, ?, ?)",
-      id,
-      this.#next++,
-      ttlSeconds,
-      remainingMs,
-      v2 === null ? null : blob(v2.path),
-      isImplicit === true ? 0 : (v2?.expiresAt ?? null),
-    );
+    this.#write(lease, this.#next++);
     this.#count++;
     this.#hash = (this.#hash + leaseHash(lease)) >>> 0;
+  }
+
+  #write({ id, ttlSeconds, remainingMs, v2, isImplicit }: Lease, place: number): void {
+    const fields: Fields = [place, ttlSeconds, remainingMs, v2?.path ?? null, isImplicit === true ? 0 : (v2?.expiresAt ?? null)];
+    this.#tables.set(LEASES + id, pack(fields));
   }
 
   unusedId(seed: number): LeaseId {
@@ -107,8 +115,8 @@ export class SqlLeaseTable implements LeaseTable {
   remove(id: LeaseId): void {
     const lease = this.get(id);
     if (lease === undefined) throw errLeaseNotFound();
-    this.#sql.exec("DELETE FROM leases WHERE id = ?", id);
-    this.#sql.exec("DELETE FROM lease_keys WHERE lease = ?", id);
+    this.#tables.delete(LEASES + id);
+    this.#tables.clear(keysOf(id));
     this.#count--;
     this.#hash = (this.#hash - leaseHash(lease)) >>> 0;
     this.#listener?.revoked(id);
@@ -118,42 +126,41 @@ export class SqlLeaseTable implements LeaseTable {
     const lease = this.get(id);
     if (lease === undefined) return false;
     const left = remainingMs < lease.ttlSeconds * 1000 ? remainingMs : null;
-    this.#sql.exec("UPDATE leases SET remaining = ? WHERE id = ?", left, id);
+    this.#write({ ...lease, remainingMs: left }, this.#fields(id)![0]);
     this.#hash = (this.#hash - leaseHash(lease) + leaseHash({ ...lease, remainingMs: left })) >>> 0;
     this.#listener?.checkpointed(id, remainingMs);
     return true;
   }
 
   attach(id: LeaseId, key: Bytes): void {
-    this.#sql.exec("INSERT OR IGNORE INTO lease_keys (lease, key) VALUES (?, ?)", id, blob(key));
+    if (!this.isAttached(id, key)) this.#tables.set(keysOf(id).from + key, "");
   }
 
   detach(id: LeaseId, key: Bytes): void {
-    this.#sql.exec("DELETE FROM lease_keys WHERE lease = ? AND key = ?", id, blob(key));
+    this.#tables.delete(keysOf(id).from + key);
   }
 
   detachAll(id: LeaseId): Bytes[] {
     const keys = this.keys(id);
-    if (keys.length > 0) this.#sql.exec("DELETE FROM lease_keys WHERE lease = ?", id);
+    for (const key of keys) this.detach(id, key);
     return keys;
   }
 
   keys(id: LeaseId): Bytes[] {
-    const rows = this.#sql.exec("SELECT key FROM lease_keys WHERE lease = ? ORDER BY key", id).toArray();
-    return rows.map(({ key }) => bytesOf(key));
+    const span = keysOf(id);
+    return Array.from(this.#tables.scan(span), ([key]) => standalone(key.slice(span.from.length) as Bytes));
   }
 
   isAttached(id: LeaseId, key: Bytes): boolean {
-    return this.#sql.exec("SELECT 1 FROM lease_keys WHERE lease = ? AND key = ?", id, blob(key)).toArray().length > 0;
+    return this.#tables.get(keysOf(id).from + key) !== undefined;
   }
 
   keyCount(id: LeaseId): number {
-    return Number(this.#sql.exec("SELECT count(*) AS keys FROM lease_keys WHERE lease = ?", id).toArray()[0]!["keys"]);
+    return this.#tables.count(keysOf(id));
   }
 
   adopt(read: LeaseTable): void {
-    this.#sql.exec("DELETE FROM leases");
-    this.#sql.exec("DELETE FROM lease_keys");
+    for (const section of [LEASES, LEASE_KEYS]) this.#tables.clear(wholeSection(section));
     this.setTotals(NO_LEASES);
     this.#listener?.reset();
     for (const lease of read.all()) {

@@ -1,4 +1,4 @@
-/** Results of exactly-once commands in a SQLite table. Results and hashes are the same as in MemorySessionTable. */
+/** Results of exactly-once commands in the tables of a Durable Object. Results and hashes are the same as in MemorySessionTable. */
 import { assert } from "../../core/invariant.ts";
 import {
   ONE_REQUEST,
@@ -13,8 +13,9 @@ import {
   sessionHash,
 } from "../../core/store/sessions.ts";
 import type { SessionTable, SessionRow } from "../../core/store/state-storage-port.ts";
-import type { SqlDatabase, SqlValue } from "./sql-database.ts";
 import type { CommandSession, Outcome } from "../../core/store/command.ts";
+import { CLIENTS, type Entry, SESSIONS, type Span, endOf, numberAt, pack, sortable, wholeSection } from "./entries.ts";
+import type { Tables } from "./tables.ts";
 
 export interface SessionTotals {
   readonly count: number;
@@ -33,16 +34,22 @@ export interface SessionTotals {
 
 export const NO_SESSIONS: SessionTotals = { count: 0, hash: 0, chars: 0, next: 0, bare: 0, requests: 0 };
 
-const COLUMNS = "client, place, sequence, used, revision, outcome";
-const IS_REQUEST = `substr(client, 1, ${ONE_REQUEST.length}) = '${ONE_REQUEST}'`;
-
-function rowOf({ client, sequence, used, revision, outcome }: Record<string, SqlValue>): SessionRow {
-  const stored = outcome === null ? null : String(outcome);
-  return { client: String(client), sequence: Number(sequence), usedAt: Number(used), revision: Number(revision), outcome: stored };
+/** A session with its position in the order of use. */
+interface Placed {
+  readonly place: number;
+  readonly row: SessionRow;
 }
 
+function decode([key, value]: Entry): Placed {
+  const [client, sequence, usedAt, revision, outcome] = JSON.parse(value) as [string, number, number, number, string | null];
+  return { place: numberAt(key, 1), row: { client, sequence, usedAt, revision, outcome } };
+}
+
+const keyOf = (place: number): string => SESSIONS + sortable(place);
+const since = (place: number): Span => ({ from: keyOf(place), to: endOf(SESSIONS) });
+
 export class SqlSessionTable implements SessionTable {
-  readonly #sql: SqlDatabase;
+  readonly #tables: Tables;
   readonly #charsMax: number;
   #count = 0;
   #hash = 0;
@@ -53,8 +60,8 @@ export class SqlSessionTable implements SessionTable {
   #requestsFrom = 0;
 
   /** @param charsMax see SESSION_ALL_RESULTS_CHARS_MAX */
-  constructor(sql: SqlDatabase, charsMax = SESSION_ALL_RESULTS_CHARS_MAX) {
-    this.#sql = sql;
+  constructor(tables: Tables, charsMax = SESSION_ALL_RESULTS_CHARS_MAX) {
+    this.#tables = tables;
     this.#charsMax = charsMax;
   }
 
@@ -81,8 +88,8 @@ export class SqlSessionTable implements SessionTable {
   }
 
   #countRequests(): number {
-    const query = `SELECT count(*) AS count FROM sessions WHERE client GLOB '${ONE_REQUEST}*'`;
-    return Number(this.#sql.exec(query).toArray()[0]!["count"]);
+    const from = CLIENTS + ONE_REQUEST;
+    return this.#tables.count({ from, to: `${from}\x7f` }); // clients are printable ASCII
   }
 
   get size(): number {
@@ -93,74 +100,84 @@ export class SqlSessionTable implements SessionTable {
     return this.#hash;
   }
 
-  rows(): Iterable<SessionRow> {
-    return this.#sql.exec(`SELECT ${COLUMNS} FROM sessions ORDER BY place`).toArray().map(rowOf);
+  *rows(): Iterable<SessionRow> {
+    for (const entry of this.#tables.scan(since(0))) yield decode(entry).row;
   }
 
-  #row(client: string): SessionRow | undefined {
-    const [row] = this.#sql.exec(`SELECT ${COLUMNS} FROM sessions WHERE client = ?`, client).toArray();
-    return row === undefined ? undefined : rowOf(row);
+  #find(client: string): Placed | undefined {
+    const place = this.#tables.get(CLIENTS + client);
+    if (place === undefined) return undefined;
+    const key = keyOf(Number(place));
+    return decode([key, this.#tables.get(key)!]);
+  }
+
+  /** The least recently used session from a position on. */
+  #oldest(place: number): Placed | undefined {
+    const entry = this.#tables.first(since(place));
+    return entry && decode(entry);
   }
 
   repeated({ client, sequence }: CommandSession): Outcome | undefined {
-    const row = this.#row(client);
-    return row === undefined ? undefined : outcomeOf(row, sequence);
+    const found = this.#find(client);
+    return found && outcomeOf(found.row, sequence);
   }
 
   keep({ client, sequence }: CommandSession, outcome: Outcome, now: number, separatesRequests = false): void {
     this.#add({ client, sequence, usedAt: now, revision: outcome.revision, outcome: formatOutcome(outcome) });
     if (separatesRequests) this.#expireRequests(now);
-    for (;;) {
+    for (let oldest = this.#oldest(0); oldest !== undefined; oldest = this.#oldest(oldest.place)) {
       const counted = this.#count - (separatesRequests ? this.#requests : 0);
-      const [oldest] = this.#sql.exec(`SELECT ${COLUMNS} FROM sessions ORDER BY place LIMIT 1`).toArray();
-      if (oldest === undefined || (counted <= SESSIONS_MAX && Number(oldest["used"]) >= now - SESSION_IDLE_MS_MAX)) break;
-      this.#remove(rowOf(oldest));
+      if (counted <= SESSIONS_MAX && oldest.row.usedAt >= now - SESSION_IDLE_MS_MAX) break;
+      this.#remove(oldest);
     }
     this.#dropOldResults();
   }
 
   #expireRequests(now: number): void {
     while (this.#requests > 0) {
-      const query = `SELECT ${COLUMNS} FROM sessions WHERE place >= ? AND ${IS_REQUEST} ORDER BY place LIMIT 1`;
-      const oldest = this.#sql.exec(query, this.#requestsFrom).toArray()[0]!;
-      this.#requestsFrom = Number(oldest["place"]);
-      if (this.#requests <= REQUESTS_MAX && Number(oldest["used"]) >= now - REQUEST_MS_MAX) return;
-      this.#remove(rowOf(oldest));
+      const oldest = this.#oldest(this.#requestsFrom)!;
+      const isRequest = isRequestSession(oldest.row.client);
+      if (isRequest && this.#requests <= REQUESTS_MAX && oldest.row.usedAt >= now - REQUEST_MS_MAX) return;
+      if (isRequest) this.#remove(oldest);
+      this.#requestsFrom = oldest.place + 1;
     }
     this.#requestsFrom = this.#next;
   }
 
   delete(client: string): void {
-    const row = this.#row(client);
-    if (row !== undefined) this.#remove(row);
+    const found = this.#find(client);
+    if (found !== undefined) this.#remove(found);
   }
 
   #dropOldResults(): void {
     while (this.#chars > this.#charsMax) {
-      const [row] = this.#sql
-        .exec("SELECT place, length(outcome) AS chars FROM sessions WHERE place >= ? ORDER BY place LIMIT 1", this.#bare)
-        .toArray();
-      this.#sql.exec("UPDATE sessions SET outcome = NULL WHERE place = ?", row!["place"]!);
-      this.#chars -= Number(row!["chars"] ?? 0);
-      this.#bare = Number(row!["place"]) + 1;
+      const { place, row } = this.#oldest(this.#bare)!;
+      this.#write({ place, row: { ...row, outcome: null } });
+      this.#chars -= row.outcome?.length ?? 0;
+      this.#bare = place + 1;
     }
+  }
+
+  #write({ place, row: { client, sequence, usedAt, revision, outcome } }: Placed): void {
+    this.#tables.set(keyOf(place), pack([client, sequence, usedAt, revision, outcome]));
   }
 
   /** Adds a row as the most recently used one. */
   #add(row: SessionRow): void {
-    const old = this.#row(row.client);
-    if (old !== undefined) this.#remove(old);
-    const { client, sequence, usedAt, revision, outcome } = row;
-    const query = `INSERT INTO sessions (${COLUMNS}) VALUES (?, ?, ?, ?, ?, ?)`;
-    this.#sql.exec(query, client, this.#next++, sequence, usedAt, revision, outcome);
+    const { client, outcome } = row;
+    this.delete(client);
+    const place = this.#next++;
+    this.#tables.set(CLIENTS + client, String(place));
+    this.#write({ place, row });
     this.#count++;
     if (isRequestSession(client)) this.#requests++;
     this.#chars += outcome?.length ?? 0;
     this.#hash = (this.#hash + sessionHash(row)) >>> 0;
   }
 
-  #remove(row: SessionRow): void {
-    this.#sql.exec("DELETE FROM sessions WHERE client = ?", row.client);
+  #remove({ place, row }: Placed): void {
+    this.#tables.delete(CLIENTS + row.client);
+    this.#tables.delete(keyOf(place));
     this.#count--;
     if (isRequestSession(row.client)) this.#requests--;
     this.#chars -= row.outcome?.length ?? 0;
@@ -168,7 +185,7 @@ export class SqlSessionTable implements SessionTable {
   }
 
   adopt(read: SessionTable): void {
-    this.#sql.exec("DELETE FROM sessions");
+    for (const section of [CLIENTS, SESSIONS]) this.#tables.clear(wholeSection(section));
     this.setTotals(NO_SESSIONS);
     for (const row of read.rows()) this.#add(row);
   }
@@ -183,5 +200,7 @@ export class SqlSessionTable implements SessionTable {
     const expected = `${this.#count} sessions, ${this.#chars} characters of results and the hash ${this.#hash}`;
     const found = `${count} sessions, ${chars} characters of results and the hash ${hash}`;
     assert(expected === found, () => `there are ${found}, but the table has ${expected}`);
+    const clients = this.#tables.count(wholeSection(CLIENTS));
+    assert(clients === count, () => `there are ${count} sessions, but ${clients} clients are listed`);
   }
 }

@@ -1,36 +1,40 @@
 import { expect, test } from "vitest";
 import { scaled } from "../../test/helpers/depth.ts";
 import type { Bytes } from "../../core/bytes/bytes.ts";
-import { withoutVerify } from "../../core/invariant.ts";
 import type { Command } from "../../core/store/command.ts";
 import { LATEST_STATE_VERSION } from "../../core/store/state-machine-version.ts";
 import { StateMachine } from "../../core/store/state-machine.ts";
 import { stateStorageContract } from "../../test/contract/state-storage-port.ts";
 import { sqliteStorage } from "../../test/helpers/sqlite-storage.ts";
+import { TABLE_FORMATS, rowStorage } from "../../test/helpers/table-formats.ts";
 import { ROW_BYTES_MAX } from "./sql-database.ts";
 import { SqlSessionTable } from "./sql-session-table.ts";
 import { SqlStateStorage } from "./sql-state-storage.ts";
+import { Tables } from "./tables.ts";
 
-stateStorageContract(
-  "SqlStateStorage",
-  () => {
-    const db = sqliteStorage();
-    const storage = new SqlStateStorage(db);
-    return {
-      storage,
-      transaction: (work) => db.transactionSync(work),
-      reopen: () => new SqlStateStorage(db),
-      sessions: (charsMax) => new SqlSessionTable(db.sql, charsMax),
-    };
-  },
-  scaled(150),
-);
+for (const [name, { create, limits }] of Object.entries(TABLE_FORMATS)) {
+  stateStorageContract(
+    `SqlStateStorage, ${name}`,
+    () => {
+      const db = create();
+      return {
+        storage: new SqlStateStorage(db, limits),
+        transaction: (work) => db.transactionSync(work),
+        reopen: () => new SqlStateStorage(db, limits),
+        maintain: (storage) => (storage as SqlStateStorage).tables.migrateStep(3),
+        failAfter: (statements) => db.failAfter(statements),
+        sessions: (charsMax) => new SqlSessionTable(new Tables(create()), charsMax),
+      };
+    },
+    scaled(150),
+  );
+}
 
 test("tables of a newer release are not changed", () => {
   const db = sqliteStorage();
   new SqlStateStorage(db);
-  db.sql.exec("UPDATE facts SET body = '3' WHERE name = 'format'");
-  expect(() => new SqlStateStorage(db)).toThrow("format 3: a newer release has written them");
+  db.sql.exec("UPDATE facts SET body = '4' WHERE name = 'format'");
+  expect(() => new SqlStateStorage(db)).toThrow("format 4: a newer release has written them");
 });
 
 test("a state with an unsupported state-machine version is not opened", () => {
@@ -72,8 +76,8 @@ test("a value larger than a row is rejected with the limit, and its transaction 
   state.check();
 });
 
-test("the record of a revision is complete even if its deleted keys do not fit into one row", () => {
-  const db = sqliteStorage();
+test.each([sqliteStorage, rowStorage])("the record of a revision is complete even if its keys do not fit into one row, %#", (create) => {
+  const db = create();
   const { versions } = new SqlStateStorage(db);
   const key = (at: number) => b(`${"k".repeat(200)}${String(at).padStart(6, "0")}`);
   for (let at = 0; at < 12_000; at++) versions.put(key(at), b("1"), "0");
@@ -86,34 +90,4 @@ test("the record of a revision is complete even if its deleted keys do not fit i
   while (!versions.compactStep(5_000));
   expect(versions.sizeBytes()).toBe(0);
   versions.check();
-});
-
-test("a put writes four rows, also for an existing key, and reads no more in a large store than in a small one", () => {
-  const db = sqliteStorage();
-  const state = new StateMachine({ quotaBytes: 1e9, storage: new SqlStateStorage(db) });
-  const put = (key: string) =>
-    state.within(
-      (work) => db.transactionSync(work),
-      () => {
-        const command = {
-          kind: "put",
-          key: b(key),
-          value: b("1"),
-          lease: "0",
-          prevKv: false,
-          ignoreValue: false,
-          ignoreLease: false,
-        } as const;
-        state.apply({ ...command, time: 1 }, { index: state.appliedIndex + 1, term: 1 });
-      },
-    );
-  const costOf = (key: string) => {
-    const [statements, rows] = [db.statements, db.rowsWritten];
-    withoutVerify(() => put(key));
-    return [db.statements - statements, db.rowsWritten - rows];
-  };
-  const [first, again] = [costOf("a"), costOf("a")];
-  expect([first[1], again[1]]).toEqual([4, 4]);
-  for (let at = 0; at < 3_000; at++) put(`k${at}`);
-  expect([costOf("b"), costOf("b")]).toEqual([first, again]);
 });

@@ -1,16 +1,19 @@
 /**
- * The whole state of a namespace in the tables of a Durable Object. Only totals are kept in memory. They are read at startup with one
- * query, and again after a transaction was rolled back.
+ * The whole state of a namespace in the tables of a Durable Object. Only totals, recent changes and a cache are kept in memory. They are read
+ * at startup, and again after a transaction was rolled back.
  */
 import type { Alarm } from "../../core/store/command.ts";
-import { FIRST_STATE_VERSION, LATEST_STATE_VERSION } from "../../core/store/state-machine-version.ts";
+import { FIRST_STATE_VERSION, LATEST_STATE_VERSION, TXN_EXTRAS_STATE_VERSION } from "../../core/store/state-machine-version.ts";
 import type { StateMetadata, StateStorage } from "../../core/store/state-storage-port.ts";
-import { readAllMetadata, removeMetadata, writeMetadata, writeShortMetadata } from "./metadata.ts";
-import { errUnknownVersion, markStateVersion, prepareTables } from "./schema.ts";
+import { TOTALS } from "./entries.ts";
+import { readMetadata, removeMetadata, writeMetadata } from "./metadata.ts";
+import type { PagingLimits } from "./paged-entries.ts";
+import { errUnknownVersion, markStateVersion } from "./schema.ts";
 import type { SqlTransactions } from "./sql-database.ts";
 import { type LeaseTotals, NO_LEASES, SqlLeaseTable } from "./sql-lease-table.ts";
 import { NO_SESSIONS, type SessionTotals, SqlSessionTable } from "./sql-session-table.ts";
 import { NO_VERSIONS, SqlVersionStore, type VersionTotals } from "./sql-version-store.ts";
+import { Tables } from "./tables.ts";
 
 interface Totals {
   readonly appliedIndex: number;
@@ -34,6 +37,7 @@ const EMPTY_TOTALS: Totals = { appliedIndex: 0, clockMs: 0, versions: NO_VERSION
 
 export class SqlStateStorage implements StateStorage {
   readonly #db: SqlTransactions;
+  readonly tables: Tables;
   readonly versions: SqlVersionStore;
   readonly leases: SqlLeaseTable;
   readonly sessions: SqlSessionTable;
@@ -45,17 +49,36 @@ export class SqlStateStorage implements StateStorage {
   #supported: SupportedVersion | undefined;
 
   /** @throws QuorateError unimplemented if a newer release has written the tables */
-  constructor(db: SqlTransactions) {
+  constructor(db: SqlTransactions, limits?: PagingLimits) {
     this.#db = db;
-    prepareTables(db.sql);
-    this.versions = new SqlVersionStore(db, { saveTotals: () => this.#saveTotals(), loadTotals: () => void this.load() });
-    this.leases = new SqlLeaseTable(db.sql);
-    this.sessions = new SqlSessionTable(db.sql);
+    this.tables = new Tables(db, limits);
+    this.versions = new SqlVersionStore(this.tables, (work) => this.#transact(work));
+    this.leases = new SqlLeaseTable(this.tables);
+    this.sessions = new SqlSessionTable(this.tables);
+  }
+
+  /** Runs `work` in a transaction that belongs to no command. */
+  #transact<T>(work: () => T): T {
+    try {
+      return this.#db.transactionSync(() => {
+        const result = work();
+        this.#commit();
+        return result;
+      });
+    } catch (error) {
+      this.load();
+      throw error;
+    }
+  }
+
+  /** Whether `tables.migrateStep` has work to do, and no release that needs the row format can open the state any more. */
+  get isMigrationDue(): boolean {
+    return this.tables.hasRows && (this.tables.hasPagedFormat || this.#version >= TXN_EXTRAS_STATE_VERSION);
   }
 
   load(): StateMetadata {
-    const metadata = readAllMetadata(this.#db.sql);
-    const text = metadata.get("totals");
+    this.tables.load();
+    const text = this.tables.get(TOTALS);
     const totals = text === undefined ? EMPTY_TOTALS : (JSON.parse(text) as Totals);
     const { appliedIndex, clockMs, versions, leases, sessions, rules = FIRST_STATE_VERSION, known } = totals;
     if (rules > LATEST_STATE_VERSION) throw errUnknownVersion(rules);
@@ -65,8 +88,8 @@ export class SqlStateStorage implements StateStorage {
     this.#position = { appliedIndex, clockMs };
     this.#version = rules;
     this.#supported = known?.rules === LATEST_STATE_VERSION ? known : undefined;
-    this.#alarms = metadata.get("alarms") ?? "[]";
-    this.#auth = metadata.get("auth") ?? null;
+    this.#alarms = readMetadata(this.#db.sql, "alarms") ?? "[]";
+    this.#auth = readMetadata(this.#db.sql, "auth") ?? null;
     return { appliedIndex, clockMs, alarms: JSON.parse(this.#alarms) as Alarm[], auth: this.#auth, rules };
   }
 
@@ -82,7 +105,7 @@ export class SqlStateStorage implements StateStorage {
   save({ appliedIndex, clockMs, alarms, auth, rules }: StateMetadata): void {
     this.#position = { appliedIndex, clockMs };
     if (rules !== this.#version) markStateVersion(this.#db.sql, (this.#version = rules));
-    this.#saveTotals();
+    this.#commit();
     const raised = JSON.stringify(alarms);
     if (raised !== this.#alarms) writeMetadata(this.#db.sql, "alarms", (this.#alarms = raised));
     if (auth === this.#auth) return;
@@ -91,7 +114,7 @@ export class SqlStateStorage implements StateStorage {
     this.#auth = auth;
   }
 
-  #saveTotals(): void {
+  #commit(): void {
     const totals: Totals = {
       ...this.#position,
       versions: this.versions.totals(),
@@ -100,6 +123,7 @@ export class SqlStateStorage implements StateStorage {
       ...(this.#version === FIRST_STATE_VERSION ? {} : { rules: this.#version }),
       ...(this.#supported === undefined ? {} : { known: this.#supported }),
     };
-    writeShortMetadata(this.#db.sql, "totals", JSON.stringify(totals));
+    this.tables.set(TOTALS, JSON.stringify(totals));
+    this.tables.commit();
   }
 }

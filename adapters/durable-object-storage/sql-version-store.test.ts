@@ -3,13 +3,16 @@ import { scaled } from "../../test/helpers/depth.ts";
 import { versionStoreModel } from "../../test/contract/version-store-model.ts";
 import { rangeOf, versionStoreContract } from "../../test/contract/version-store-port.ts";
 import { sqliteStorage } from "../../test/helpers/sqlite-storage.ts";
+import { TABLE_FORMATS } from "../../test/helpers/table-formats.ts";
 import type { Bytes } from "../../core/bytes/bytes.ts";
 import { LongRange } from "../../core/store/mvcc/long-range.ts";
 import { ReadBudget } from "../../core/store/mvcc/read-budget.ts";
 import { SqlStateStorage } from "./sql-state-storage.ts";
 
-versionStoreContract("SqlVersionStore", () => new SqlStateStorage(sqliteStorage()).versions);
-versionStoreModel("SqlVersionStore", () => new SqlStateStorage(sqliteStorage()).versions, scaled(150));
+for (const [name, { create, limits }] of Object.entries(TABLE_FORMATS)) {
+  versionStoreContract(`SqlVersionStore, ${name}`, () => new SqlStateStorage(create(), limits).versions);
+  versionStoreModel(`SqlVersionStore, ${name}`, () => new SqlStateStorage(create(), limits).versions, scaled(150));
+}
 
 test("a historical read also yields while skipping keys that did not exist at its revision", () => {
   const { versions } = new SqlStateStorage(sqliteStorage());

@@ -7,7 +7,12 @@
 export type AutoCompactionPolicy = (
   | { readonly mode: "off" }
   | { readonly mode: "periodic"; readonly retentionMs: number }
-  | { readonly mode: "revision"; readonly retentionRevisions: number }
+  | {
+      readonly mode: "revision";
+      readonly retentionRevisions: number;
+      /** Compacts whenever this many more revisions are kept, instead of at intervals, which a member that sleeps cannot measure. */
+      readonly everyRevisions?: number;
+    }
 ) & {
   /** Set if the operator did not configure this retention: the oldest history is then deleted when writes need space. Default: false. */
   readonly compactsForSpace?: boolean;
@@ -23,6 +28,8 @@ export class AutoCompaction {
   readonly #policy: AutoCompactionPolicy;
   #samples: { at: number; revision: number }[] = [];
   #checkedAt: number | null = null;
+  /** With `everyRevisions`: the last result of `due`, which may not be applied yet. */
+  #requested = 0;
 
   constructor(policy: AutoCompactionPolicy) {
     this.#policy = policy;
@@ -36,6 +43,10 @@ export class AutoCompaction {
   due(now: number, revision: number, compactedRevision: number): number | undefined {
     const policy = this.#policy;
     if (policy.mode === "off") return undefined;
+    if (policy.mode === "revision" && policy.everyRevisions !== undefined) {
+      const surplus = revision - policy.retentionRevisions;
+      return surplus - Math.max(compactedRevision, this.#requested) < policy.everyRevisions ? undefined : (this.#requested = surplus);
+    }
     const interval = policy.mode === "revision" ? REVISION_INTERVAL_MS : policy.retentionMs / SAMPLES;
     if (this.#checkedAt !== null && now - this.#checkedAt < interval) return undefined;
     this.#checkedAt = now;

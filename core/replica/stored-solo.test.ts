@@ -45,7 +45,7 @@ class Sleeper {
         meta: { name: "one", peerUrls: [], clientUrls: [] },
       }),
       storage,
-      deadlines: new SqlLeaseDeadlines(this.db),
+      deadlines: new SqlLeaseDeadlines(storage.tables),
       clock: { wallMs: () => this.now, monotonicMs: () => this.now },
       randomBytes: (count) => new Uint8Array(count).fill(7),
       pause: () => Promise.resolve(),
@@ -153,11 +153,11 @@ describe("StoredSolo", () => {
     await replica.propose(put("before"));
     const seen = one.watch();
     const writes = ["a", "b", "c"].map((key) => replica.propose(put(key)).then(({ revision }) => revision, String));
-    const statements = one.db.statements;
-    one.db.failAfter(5); // within the first command of three
+    const { rowsWritten } = one.db;
+    one.db.failAfter(0); // the commit of all three
     expect(await Promise.all(writes)).toEqual([3, 4, 5]);
-    expect(one.db.statements).toBeGreaterThan(statements);
-    one.db.failAfter(3);
+    expect(one.db.rowsWritten - rowsWritten).toBe(3);
+    one.db.failAfter(0);
     await expect(replica.propose(put("d"))).rejects.toThrow("the command could not be stored: database or disk is full");
     expect([one.keys(), replica.store.revision, one.failures]).toEqual([["a", "b", "before", "c"], 5, []]); // prettier-ignore
     expect(await replica.propose(put("e"))).toMatchObject({ revision: 6 });

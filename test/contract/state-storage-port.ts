@@ -27,6 +27,10 @@ export interface StorageUnderTest {
   readonly transaction?: (work: () => void) => void;
   /** Opens the same data again, as another process would. Absent if the storage is not persistent. */
   readonly reopen?: () => StateStorage;
+  /** Does a step of background work that must not change the state, such as a migration. */
+  readonly maintain?: (storage: StateStorage) => void;
+  /** Makes the storage fail once, after so many accesses. Infinity: never. */
+  readonly failAfter?: (accesses: number) => void;
   /** @param charsMax see SESSION_ALL_RESULTS_CHARS_MAX */
   readonly sessions: (charsMax?: number) => SessionTable;
 }
@@ -220,6 +224,52 @@ function stored(setup: () => StorageUnderTest, runs: number): void {
       { numRuns: runs },
     );
   });
+
+  test.skipIf(stores === undefined)(
+    "any sequence of commands, failures, maintenance and restarts gives the same state as in memory",
+    () => {
+      const step = fc.record({
+        commands: fc.array(fc.tuple(body, session), { minLength: 1, maxLength: 4 }),
+        failsAfter: fc.option(fc.nat(12), { freq: 2, nil: Infinity }),
+        afterwards: fc.constantFrom("nothing", "rollback", "restart", "free", "maintain", "maintain"),
+      });
+      fc.assert(
+        fc.property(fc.array(step, { minLength: 10, maxLength: 40 }), (steps) => {
+          const { storage: first, transaction, reopen, maintain, failAfter } = setup();
+          const model = new StateMachine(QUOTA);
+          let [storage, state] = [first, new StateMachine({ ...QUOTA, storage: first })];
+          /** Runs `work` again if the storage has failed. */
+          const despiteFailure = <T>(accesses: number, work: () => T): T => {
+            failAfter?.(accesses);
+            try {
+              return work();
+            } catch (error) {
+              if (!String(error).includes("disk is full")) throw error;
+              return work();
+            } finally {
+              failAfter?.(Infinity);
+            }
+          };
+          const rolledBack = (work: () => void): void =>
+            transaction!(() => {
+              work();
+              throw new Error("rolled back");
+            });
+          for (const { commands, failsAfter, afterwards } of steps) {
+            expect(despiteFailure(failsAfter, () => run(state, commands, transaction, commands.length))).toEqual(run(model, commands));
+            if (afterwards === "rollback") expect(() => run(state, commands, rolledBack, commands.length)).toThrow("rolled back");
+            if (afterwards === "restart") state = new StateMachine({ ...QUOTA, storage: (storage = reopen!()) });
+            if (afterwards === "free") despiteFailure(failsAfter, () => state.compactStep(2));
+            if (afterwards === "maintain") despiteFailure(failsAfter, () => maintain?.(storage));
+            expect([state.hash(), state.range(rangeOf("\0", "\0"))]).toEqual([model.hash(), model.range(rangeOf("\0", "\0"))]);
+          }
+          state.check();
+          expect(look(new StateMachine({ ...QUOTA, storage: reopen!() }))).toEqual(look(model));
+        }),
+        { numRuns: runs },
+      );
+    },
+  );
 
   test.skipIf(stores === undefined)("stored data is found again after reopening", () => {
     fc.assert(

@@ -1,4 +1,5 @@
 /** Runs the contract suites in a Durable Object on its real storage. vitest-shim.ts replaces vitest: see contract.test.ts. */
+import { createRowFormat } from "../../adapters/durable-object-storage/schema.ts";
 import { SqlLeaseDeadlines } from "../../adapters/durable-object-storage/sql-lease-deadlines.ts";
 import { SqlSessionTable } from "../../adapters/durable-object-storage/sql-session-table.ts";
 import { SqlStateStorage } from "../../adapters/durable-object-storage/sql-state-storage.ts";
@@ -15,7 +16,11 @@ interface State {
 }
 
 /** Columns can have the same names. */
-const TABLES = /(?<!\bAS )\b(versions|live|revisions|leases|lease_keys|deadlines|deadlines_in_order|sessions|sessions_in_order|facts)\b/g;
+const TABLES =
+  /(?<!\bAS )\b(versions|live|revisions|leases|lease_keys|deadlines|deadlines_in_order|sessions|sessions_in_order|facts|pages|page_tails|journal)\b/g;
+
+/** Makes checkpoints and splits frequent. */
+const SMALL_PAGES = { journalSlots: 3, pageBytes: 300, changedBytesMax: 4_000 };
 
 export class ContractObject {
   readonly #storage: SqlTransactions;
@@ -65,20 +70,19 @@ export class ContractObject {
       "SqlStateStorage",
       () => {
         const db = this.#fresh();
+        // Every other database starts in the row format, and is migrated by `maintain`.
+        if (this.#made % 2 === 0) createRowFormat(db.sql);
         return {
-          storage: new SqlStateStorage(db),
+          storage: new SqlStateStorage(db, SMALL_PAGES),
           transaction: (work) => db.transactionSync(work),
-          reopen: () => new SqlStateStorage(db),
-          sessions: (charsMax) => new SqlSessionTable(db.sql, charsMax),
+          reopen: () => new SqlStateStorage(db, SMALL_PAGES),
+          maintain: (opened) => (opened as SqlStateStorage).tables.migrateStep(3),
+          sessions: (charsMax) => new SqlSessionTable(new SqlStateStorage(this.#fresh()).tables, charsMax),
         };
       },
       40,
     );
-    leaseDeadlinesContract("SqlLeaseDeadlines", () => {
-      const db = this.#fresh();
-      new SqlStateStorage(db);
-      return new SqlLeaseDeadlines(db);
-    });
+    leaseDeadlinesContract("SqlLeaseDeadlines", () => new SqlLeaseDeadlines(new SqlStateStorage(this.#fresh()).tables));
     return run(() => this.#drop());
   }
 }

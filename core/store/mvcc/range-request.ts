@@ -106,8 +106,9 @@ export function executeRange(request: RangeRequest, source: RangeSource, budget?
   const isCut = budget?.isSpent === true;
   const more = kvs.length > limit || isCut;
   if (kvs.length > limit) kvs.length = limit;
-  // Without a limit or a filter, the result contains all keys.
-  const count = limit === Infinity && !hasFilter && !isCut ? kvs.length : source.count();
+  // Counting may take a scan. A caller that skips it gets a lower bound.
+  const isComplete = !more && !hasFilter;
+  const count = isComplete ? kvs.length : request.skipCount === true ? kvs.length + Number(more) : source.count();
   if (count === null) return { kvs, more: true, count: kvs.length };
   verify(() => checkKeys(kvs, request));
   // Cross-check the scan against the independently computed count.
@@ -122,7 +123,7 @@ export function executeRange(request: RangeRequest, source: RangeSource, budget?
  */
 export function remainingRange(request: RangeRequest, last: KeyValue | undefined, more: boolean): KeyRange | null {
   const isInOrder = request.sortTarget === "key" && request.sortOrder !== "descend" && !isFiltered(request);
-  return more && last !== undefined && isInOrder ? { key: successor(last.key), end: request.end } : null;
+  return more && last !== undefined && isInOrder && request.skipCount !== true ? { key: successor(last.key), end: request.end } : null;
 }
 
 /** Checks the result's keys, because paginating clients resume after the last one. */
