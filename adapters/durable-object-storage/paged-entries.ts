@@ -141,7 +141,8 @@ export class PagedEntries implements SortedEntries {
       const [low, high] = [lowerBound(sorted, from), lowerBound(sorted, to)];
       return reverse ? [high - 1, low - 1] : [low, high];
     };
-    let [[stored, storedEnd], [changed, changedEnd]] = [ends(keys), ends(this.#keys)];
+    const [[firstStored, storedEnd], [firstChanged, changedEnd]] = [ends(keys), ends(this.#keys)];
+    let [stored, changed] = [firstStored, firstChanged];
     const entries: Entry[] = [];
     while (entries.length < limit && (stored !== storedEnd || changed !== changedEnd)) {
       const storedKey = stored === storedEnd ? undefined : keys[stored];

@@ -87,7 +87,7 @@ export class SqlStateStorage implements StateStorage {
     this.sessions.setTotals(sessions);
     this.#position = { appliedIndex, clockMs };
     this.#version = rules;
-    this.#supported = known?.rules === LATEST_STATE_VERSION ? known : undefined;
+    if (known?.rules === LATEST_STATE_VERSION) this.#supported = known; // otherwise keep one that is not stored yet
     this.#alarms = readMetadata(this.#db.sql, "alarms") ?? "[]";
     this.#auth = readMetadata(this.#db.sql, "auth") ?? null;
     return { appliedIndex, clockMs, alarms: JSON.parse(this.#alarms) as Alarm[], auth: this.#auth, rules };

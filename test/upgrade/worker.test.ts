@@ -1,6 +1,8 @@
 /** The same Durable Object is served by the first release and by this build in turn, until the upgrade is complete. */
 import { createHash } from "node:crypto";
+import { readdirSync } from "node:fs";
 import { join } from "node:path";
+import { DatabaseSync } from "node:sqlite";
 import { afterEach, describe, expect, test } from "vitest";
 import { FIRST_STATE_VERSION, GENERAL_STATE_VERSION } from "../../core/store/state-machine-version.ts";
 import { unsealing } from "../../core/store/snapshot/snapshot-seal.ts";
@@ -49,6 +51,28 @@ async function write(server: ServerProcess, name: string): Promise<void> {
   expect(node.status).toBe(201);
 }
 
+/** The metadata of the only namespace of a stopped Worker. */
+function factsOf({ dataDir }: ServerProcess): Record<string, unknown> {
+  for (const file of readdirSync(dataDir, { recursive: true, encoding: "utf8" }).filter((name) => name.endsWith(".sqlite"))) {
+    const database = new DatabaseSync(join(dataDir, file));
+    try {
+      if (database.prepare("SELECT 1 FROM sqlite_master WHERE name = 'facts'").get() === undefined) continue;
+      return Object.fromEntries(database.prepare("SELECT name, body FROM facts").all().map(({ name, body }) => [name, body])); // prettier-ignore
+    } finally {
+      database.close();
+    }
+  }
+  throw new Error(`there is no namespace in ${dataDir}`);
+}
+
+/** All keys at a revision, and all leases with their keys. */
+async function contentOf(server: ServerProcess, revision: string): Promise<unknown[]> {
+  const { kvs } = await v3<{ kvs: unknown }>(server, "kv/range", { key: "AA==", range_end: "AA==", revision });
+  const { leases } = await v3<{ leases: readonly { ID: string }[] }>(server, "lease/leases", {});
+  const keysOf = async ({ ID }: { ID: string }) => [ID, (await v3<{ keys: unknown }>(server, "lease/timetolive", { ID, keys: true })).keys];
+  return [kvs, await Promise.all(leases.map(keysOf))];
+}
+
 const isPossible = workerd !== undefined && hasRelease(FIRST_RELEASE);
 
 describe.skipIf(!isPossible)(`a Durable Object of the first release (${NEEDS_HISTORY}, and where workerd is not there)`, () => {
@@ -62,14 +86,14 @@ describe.skipIf(!isPossible)(`a Durable Object of the first release (${NEEDS_HIS
       servers.push(server);
     };
     const names = ["one", "two", "three", "four"];
-    for (const [at, build] of [first, {}, first, { vars: { UPGRADE_HOLD: "0", ADMIN_TOKEN } }].entries()) {
+    for (const [at, build] of [first, {}, first, {}].entries()) {
       const before = at === 0 ? "" : await stateOf(server);
       if (at > 0) await replace(build);
       if (at > 0) expect(await stateOf(server)).toBe(before);
       await write(server, names[at]!);
     }
 
-    await v3(server, "lease/grant", { TTL: "2" }); // its end wakes the object, which then completes the upgrade
+    await replace({ vars: { UPGRADE_HOLD: "0", ADMIN_TOKEN } });
     await untilTrue(async () => (await stateVersionOf(server)) === GENERAL_STATE_VERSION, { what: () => "the upgrade is complete" });
     const after = await stateOf(server);
     await replace({ ...first, waitReady: false });
@@ -81,6 +105,53 @@ describe.skipIf(!isPossible)(`a Durable Object of the first release (${NEEDS_HIS
     await replace({});
     expect(await stateOf(server)).toBe(after);
     for (const name of names) expect(await (await fetch(`${server.url}/v1/kv/${name}`)).text()).toBe(name);
+  });
+
+  test.each([FIRST_RELEASE, "7599b8fe"])("of %s is migrated to pages after the hold, also with a restart in the middle", async (commit) => {
+    const released = { entry: join(unpackRelease(commit), "runtime-worker", "worker.ts") };
+    const vars = { UPGRADE_HOLD: "0", ADMIN_TOKEN };
+    let server = await startQuorateWorker({ ...released, vars });
+    servers.push(server);
+    /** @returns the metadata in between */
+    const replace = async (options: WorkerOptions): Promise<Record<string, unknown>> => {
+      await server.kill("SIGKILL");
+      const facts = factsOf(server);
+      server = await startQuorateWorker({ ...options, directory: server.dataDir, port: server.port });
+      servers.push(server);
+      return facts;
+    };
+    await write(server, "one");
+    for (let txn = 0; txn < 25; txn++) {
+      const success = Array.from({ length: 100 }, (_, n) => ({
+        request_put: { key: base64(`k\0${txn % 20}/${n}`), value: base64(`${txn}`) },
+      }));
+      await v3(server, "kv/txn", { success });
+    }
+
+    await replace({ vars: { ADMIN_TOKEN } });
+    await write(server, "held");
+    const held = await stateOf(server);
+    expect(["1", "2"]).toContain((await replace({ ...released, vars }))["format"]);
+    expect(await stateOf(server)).toBe(held);
+    const [revision] = held.split(" ") as [string];
+    const content = await contentOf(server, revision);
+
+    await replace({ entry: join(import.meta.dirname, "stalling-worker.ts"), vars });
+    await untilTrue(async () => (await stateOf(server), server.output().includes("stalled")), { what: () => "the migration has begun" });
+    expect(await contentOf(server, revision)).toEqual(content);
+    await write(server, "halfway");
+    const [halfway, later] = [await stateOf(server), await contentOf(server, revision)];
+    expect(await replace({ ...released, waitReady: false })).toMatchObject({ format: "3", boundary: expect.stringMatching(/^"h/) });
+    const isRefused = async (): Promise<boolean> => {
+      await fetch(`${server.url}/v1/kv/one`).catch(() => {});
+      return server.output().includes("the tables have format 3: a newer release has written them");
+    };
+    await untilTrue(isRefused, { what: () => `the release refuses the tables: ${server.output()}` });
+
+    await replace({ vars });
+    await untilTrue(async () => (await stateOf(server), !("boundary" in (await replace({ vars })))), { what: () => "the migration ends" });
+    expect([await stateOf(server), await contentOf(server, revision)]).toEqual([halfway, later]);
+    for (const name of ["one", "held", "halfway"]) expect(await (await fetch(`${server.url}/v1/kv/${name}`)).text()).toBe(name);
   });
 
   test.each(Object.entries(LATER_FORMATS))("of %s (%s) opens intact", async (commit) => {
@@ -97,7 +168,7 @@ describe.skipIf(!isPossible)(`a Durable Object of the first release (${NEEDS_HIS
     await write(former, "two");
     const before = await stateOf(former);
     await former.kill("SIGKILL");
-    const server = await startQuorateWorker({ directory: former.dataDir, port: former.port, vars });
+    const server = await startQuorateWorker({ directory: former.dataDir, port: former.port });
     servers.push(server);
     expect(await stateOf(server)).toBe(before);
   });

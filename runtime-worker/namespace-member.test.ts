@@ -1,0 +1,98 @@
+/** Housekeeping of a member that restarts all the time, and whose alarm is late. */
+import { afterEach, expect, test, vi } from "vitest";
+import { hasPagedFormat } from "../adapters/durable-object-storage/schema.ts";
+import { LATEST_STATE_VERSION } from "../core/store/state-machine-version.ts";
+import { putOf } from "../test/helpers/sample-backup.ts";
+import { sqliteStorage } from "../test/helpers/sqlite-storage.ts";
+import { rowStorage } from "../test/helpers/table-formats.ts";
+import { untilTrue } from "../test/helpers/until-ready.ts";
+import { clock } from "./host.ts";
+import { NamespaceMember } from "./namespace-member.ts";
+import { type Env, settingsOf } from "./settings.ts";
+
+const raise = (error: unknown): never => {
+  throw error;
+};
+
+/** An object whose alarm never fires by itself. */
+function objectOf(db = sqliteStorage(), vars: Partial<Env> = {}) {
+  const alarm = { at: null as number | null };
+  const storage = Object.assign(db, { getAlarm: async () => alarm.at, setAlarm: async (at: number) => void (alarm.at = at) });
+  let member: NamespaceMember | undefined;
+  const wake = async (): Promise<NamespaceMember> => {
+    member?.halt();
+    return (member = await NamespaceMember.open({
+      storage: storage as never,
+      settings: settingsOf(vars as Env),
+      version: "1",
+      bucket: undefined,
+      clientUrl: () => null,
+      onError: raise,
+      onNotice: () => {},
+      audit: undefined,
+      onFailed: raise,
+    }));
+  };
+  return { db, alarm, wake };
+}
+
+function advance(ms: number): void {
+  const now = clock.wallMs() + ms;
+  for (const name of ["wallMs", "monotonicMs"] as const) vi.spyOn(clock, name).mockReturnValue(now);
+}
+
+const statusOf = async ({ app }: NamespaceMember, method: string, path: string): Promise<number> =>
+  (await app.app.fetch(new Request(`http://store${path}`, { method }))).status;
+
+const until = (what: string, holds: () => boolean): Promise<void> => untilTrue(async () => holds(), { what: () => what });
+
+afterEach(() => void vi.restoreAllMocks());
+
+test("a new namespace has the newest format and state-machine version", async () => {
+  const { db, wake } = objectOf();
+  expect([(await wake()).replica.store.rules, hasPagedFormat(db.sql)]).toEqual([LATEST_STATE_VERSION, true]);
+});
+
+test("the first request after a lease has expired sees that, without an alarm", async () => {
+  const { wake } = objectOf();
+  const member = await wake();
+  expect([await statusOf(member, "PUT", "/v1/kv/a?ttl=5s"), await statusOf(member, "GET", "/v1/kv/a")]).toEqual([201, 200]);
+  advance(6_000);
+  expect(await statusOf(await wake(), "GET", "/v1/kv/a")).toBe(404);
+});
+
+test("a request that waits for a lock gets it when the holder's lease expires, without an alarm", async () => {
+  const member = await objectOf().wake();
+  expect(await statusOf(member, "POST", "/v1/locks/a?ttl=5s")).toBe(201);
+  const waiting = statusOf(member, "POST", "/v1/locks/a?id=7&ttl=60s&wait=20s");
+  await until("the request waits", () => member.replica.store.keyCount() === 2);
+  advance(6_000);
+  expect(await waiting).toBe(201);
+});
+
+test("history is compacted and freed although no instance sees more than a few writes", async () => {
+  const { wake } = objectOf(undefined, { AUTO_COMPACTION_REVISIONS: "10" });
+  for (let instance = 0; instance < 14; instance++) {
+    const member = await wake();
+    await Promise.all(Array.from({ length: 10 }, () => member.replica.propose(putOf("a", "1"))));
+    member.runMaintenance();
+    await member.replica.propose({ kind: "leaseCheckpoint", remainingMs: [], term: 0 }); // follows the compaction, if there is one
+  }
+  const { store } = (await wake()).replica;
+  expect([store.compactedRevision, store.sizeBytes()]).toEqual([101, store.sizeInUseBytes()]);
+});
+
+test("the tables are migrated by alarms, and only after the upgrade hold", async () => {
+  const { db, alarm, wake } = objectOf(rowStorage(), { UPGRADE_HOLD: "1h" });
+  const held = await wake();
+  await held.replica.propose(putOf("a", "1"));
+  await held.handleAlarm();
+  expect([hasPagedFormat(db.sql), alarm.at]).toEqual([false, null]);
+  advance(3_700_000);
+  (await wake()).runMaintenance();
+  await until("the alarm is set", () => alarm.at !== null);
+  alarm.at = null;
+  await (await wake()).handleAlarm();
+  alarm.at = null;
+  expect([hasPagedFormat(db.sql), await statusOf(await wake(), "GET", "/v1/kv/a"), alarm.at]).toEqual([true, 200, null]);
+});
