@@ -16,6 +16,9 @@ import { POLL_MS } from "./polls.ts";
 import { sendAcknowledgement } from "./queue-acks.ts";
 import { keyOrRequestId, requestId } from "./request-id.ts";
 
+/** Longest poll of a store that may hibernate, since a poll keeps it awake. A busy queue still needs one request for each take. */
+const AWAKE_POLL_MS = 1_000;
+
 type Head = Pick<Headers, "get">;
 
 /** Returns the path of a queue in the v1 API. @throws QuorateError `badField` */
@@ -91,7 +94,8 @@ export async function takeUntil(context: RecipeContext, name: string, first: Tak
   const { acknowledge: _, ...others } = first;
   for (let options = first; ; options = others) {
     const sentMs = host.monotonicMs();
-    const waitMs = Math.ceil(Math.max(0, Math.min(until - sentMs, POLL_MS)));
+    const pollMs = (hibernates(context) ?? until === Infinity) ? AWAKE_POLL_MS : POLL_MS;
+    const waitMs = Math.ceil(Math.max(0, Math.min(until - sentMs, pollMs)));
     const taken: TakenMessages & { readonly afterMs?: number } = await runOperation(
       "takeMessages",
       local.takeMessages,
@@ -100,10 +104,13 @@ export async function takeUntil(context: RecipeContext, name: string, first: Tak
     );
     const { afterMs } = taken;
     if (taken.messages.length > 0 || host.monotonicMs() >= until) return { ...taken, sinceMs: sentMs + (afterMs ?? 0) };
-    // The recipe ran in the client, and did not wait.
-    if (afterMs === undefined) await whileEmpty(context, name, taken, until, options.signal);
+    // The recipe ran in the client and did not wait, or the store can sleep behind a watch.
+    if (afterMs === undefined || hibernates(context) === true) await whileEmpty(context, name, taken, until, options.signal);
   }
 }
+
+/** See `HttpStore.hibernates`. */
+const hibernates = ({ store }: RecipeContext): boolean | undefined => (store as { readonly hibernates?: boolean }).hibernates;
 
 /** Waits until messages may be available, or the wait times out. */
 function whileEmpty(
@@ -115,11 +122,11 @@ function whileEmpty(
 ): Promise<void> {
   const { host } = context;
   const wait = until === Infinity ? undefined : Math.max(0, until - host.monotonicMs());
-  const waitForMessages = (over: AbortSignal): Promise<void> =>
-    withRetries(context, () => runOperation("untilWorthIt", local.untilWorthIt, [context, name, taken, over], async () => {}), {
-      signal: over,
-      until,
-    });
+  const waitForMessages = (over: AbortSignal): Promise<void> => {
+    const args = [context, name, taken, over] satisfies Parameters<typeof local.untilWorthIt>;
+    const watch = async (): Promise<void> => (hibernates(context) === true ? local.untilWorthIt(...args) : undefined);
+    return withRetries(context, () => runOperation("untilWorthIt", local.untilWorthIt, args, watch), { signal: over, until });
+  };
   return within(host, [signal], wait, waitForMessages, () => {});
 }
 

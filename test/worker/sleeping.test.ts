@@ -3,7 +3,7 @@ import { join } from "node:path";
 import type { Miniflare } from "miniflare";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import WebSocket from "ws";
-import { connect } from "../../client/client.ts";
+import { Queue, connect, text } from "../../client/client.ts";
 import { startMiniflare } from "../helpers/start-miniflare.ts";
 import { workerd } from "../helpers/start-quorate-worker.ts";
 import { untilTrue } from "../helpers/until-ready.ts";
@@ -44,6 +44,18 @@ describe.skipIf(workerd === undefined).concurrent("an object sleeps (skipped whe
     await clientOf("first").kv.put("flag", "on");
     expect(JSON.stringify(await change)).toContain('"value":"on"');
     await steps.return?.();
+  });
+
+  test("behind an idle consumer of a queue", async () => {
+    const stop = new AbortController();
+    const received: string[] = [];
+    const consuming = new Queue(clientOf("idle"), "jobs", text).consume(async ({ value }) => received.push(value), { signal: stop.signal });
+    await nap("idle");
+    await new Queue(clientOf("idle"), "jobs", text).put("job");
+    await untilTrue(async () => received.length > 0, { what: () => "the consumer has the message" });
+    stop.abort();
+    await consuming;
+    expect(received).toEqual(["job"]);
   });
 
   test("and a quiet watch then needs none of the history that it has passed", async () => {
