@@ -5,6 +5,7 @@
 import { type Duration, milliseconds } from "../core/recipes/durations.ts";
 import { errNoResponse, isQuorateError } from "../core/errors.ts";
 import type { CallOptions, ReadOptions, RecipeContext } from "../core/recipes/client-port.ts";
+import { deleteQueue } from "./operations/deletion.ts";
 import { withWaitTimeout } from "./operations/operation.ts";
 import { type ConsumeOptions, consumeMessages } from "./operations/queue-consume.ts";
 import { Delivery } from "./operations/queue-delivery.ts";
@@ -200,6 +201,11 @@ export class Queue<T, In = T> {
       /** Deletes the dead letters. @returns their number */
       purge: () => purgeDead(context, name),
     };
+  }
+
+  /** Deletes the queue with its messages, settings and condition. Waiting consumers continue to wait. */
+  delete(options?: CallOptions): Promise<void> {
+    return deleteQueue(this.#context, this.#name, options);
   }
 
   #delivery(message: Awaited<ReturnType<typeof takeMessages>>["messages"][number], sentMs: number): Delivery {

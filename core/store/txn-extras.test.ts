@@ -149,7 +149,10 @@ describe("an implicit lease", () => {
     machine.putWithTtl(A, "7");
     machine.apply({ kind: "leaseCheckpoint", remainingMs: [["7", 5_000]], term: 1 });
     const frozen = machine.state.freeze({ clusterId: "1", index: 1, term: 1 });
-    await copy.state.restore(ReadableStream.from(frozen.chunks()));
+    async function* chunks(): AsyncGenerator<Uint8Array> {
+      yield* frozen.chunks();
+    }
+    await copy.state.restore(chunks());
     frozen.release();
     expect(copy.leases()).toEqual({ 7: ["a"] });
     copy.txn([deleteOp(oneKey(A))]);

@@ -42,7 +42,7 @@ type Found = RequestResult & { readonly revision: number };
 /** How a handler has ended. */
 type Ending = ({ readonly reply: ApiReply } | { readonly error: unknown }) & {
   /** The reply that repeats get; undefined if there is none. */
-  readonly text: Bytes | undefined;
+  readonly final: ApiReply | undefined;
   /** Whether the handler may run again if there is no such reply. */
   readonly mayRunAgain: boolean;
 };
@@ -128,7 +128,8 @@ export class RepeatedRequests {
       return ending;
     }
     if (isRepeated || record !== undefined) return undefined;
-    if (ending.text !== undefined) return (await this.#recordIfFirst(session, ending.text)) ? ending : undefined;
+    const text = ending.final && textOf(withoutBodies(ending.final));
+    if (text !== undefined) return (await this.#recordIfFirst(session, text)) ? ending : undefined;
     // A full store refuses a write without applying it, so it may have missed the record.
     if (isStoreFull(error)) await this.#services.member.readBarrier();
     return this.#recordOf(session) === undefined ? ending : undefined;
@@ -236,14 +237,7 @@ export class RepeatedRequests {
     let mayRunAgain = policy !== "note";
     try {
       const reply = await run(waitMs);
-      return {
-        reply,
-        mayRunAgain,
-        // Not needed if the write has recorded the request.
-        get text() {
-          return textOf(withoutBodies(reply));
-        },
-      };
+      return { reply, mayRunAgain, final: reply };
     } catch (error) {
       let final: ApiReply | undefined;
       if (isQuorateError(error) && problemOf(error).outcome === "none") {
@@ -256,12 +250,13 @@ export class RepeatedRequests {
         const { id: lease } = call.query as { readonly id: string };
         if (this.#services.member.store.lease(lease) !== undefined) final = json(202, { lease });
       }
-      return { error, mayRunAgain, text: final && textOf(final) };
+      return { error, mayRunAgain, final };
     }
   }
 
   /** Replaces a claim with the reply, or releases it, in the background. */
-  #conclude({ session }: Delivery, claim: Bytes, { text, mayRunAgain }: Ending): void {
+  #conclude({ session }: Delivery, claim: Bytes, { final, mayRunAgain }: Ending): void {
+    const text = final && textOf(withoutBodies(final));
     if (text !== undefined || mayRunAgain) void this.#finish(session, claim, text);
     else this.#running.delete(claim);
   }
