@@ -223,7 +223,7 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
     says: "a state that it does not begin with",
     file: TXN,
     find: "{ ...runPlan(plan.nested[at++]!, run)",
-    replace: "{ ...runPlan((checkState(plan.nested[at]!, run.context), plan.nested[at++]!), run)",
+    replace: "{ ...runPlan((checkState(plan.nested[at++]!, run.context), planTxn(operation, store)), run)",
   },
 
   // ---- leases and sessions
