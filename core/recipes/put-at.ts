@@ -1,10 +1,11 @@
 /** Writes a value only if the key has not changed since it was read. */
 import type { Bytes } from "../bytes/bytes.ts";
-import type { KeyValue, Operation } from "../store/command.ts";
-import type { CallOptions, RecipeContext } from "./client-port.ts";
+import { isQuorateError } from "../errors.ts";
+import type { KeyValue, Operation, TxnRequest, TxnResult } from "../store/command.ts";
+import type { AsOf, CallOptions, OnceOptions, RecipeContext } from "./client-port.ts";
 import { type DedupRequest, once } from "./dedup.ts";
 import { commit } from "./retry.ts";
-import { foundAt, modifiedAt, oneKey, putOp, rangeOp, txnOf } from "./requests.ts";
+import { foundAt, modifiedAt, oneKey, putOp, rangeOp, recordOps, txnOf } from "./requests.ts";
 
 export interface PutAtOptions extends CallOptions {
   /** Revision of the key's last change; 0: it does not exist; undefined: write in any case. */
@@ -15,10 +16,32 @@ export interface PutAtOptions extends CallOptions {
 
 export type PutAt = { readonly done: true; readonly revision: number } | { readonly done: false; readonly now: KeyValue | undefined };
 
+/** Whether a write was refused for now, so that a retry is safe. */
+export function isNotApplied(error: unknown): boolean {
+  return isQuorateError(error) && (error.reason === "noLeader" || error.reason === "tooManyRequests");
+}
+
 /**
- * Retries automatically, and uses a dedup record to write only once. If several clients write the same value under the same condition, only
- * one succeeds, and a late attempt does not undo newer changes. If no other client writes the same value, `putOwnAt` does the same without
- * a record.
+ * An idempotency key that makes the retries of one call safe. A member uses none, because the dedup record would stay for a day: its API
+ * records requests that have a key, and reports an unknown outcome to the others.
+ */
+export function retryKeyOf({ store, host }: RecipeContext): string | undefined {
+  return store.hasTxnExtras === true ? undefined : host.randomBytes(12).join("-");
+}
+
+/** Runs a transaction that must not take effect twice. Retries an unknown outcome only if a dedup or request record prevents that. */
+export function commitOnce(
+  context: RecipeContext,
+  request: TxnRequest,
+  { idempotencyKey, signal }: OnceOptions,
+): Promise<TxnResult & AsOf> {
+  const isRecorded = (idempotencyKey ?? context.recorder) !== undefined;
+  return commit(context, request, isRecorded ? { signal } : { signal, shouldRetry: isNotApplied });
+}
+
+/**
+ * Writes only once, see `retryKeyOf`. If several clients write the same value under the same condition, only one succeeds, and a late retry
+ * does not undo newer changes. If no other client writes the same value, `putOwnAt` does the same without a record.
  */
 export async function putAt(
   context: RecipeContext,
@@ -28,11 +51,11 @@ export async function putAt(
   { ifRevision, before = [], signal }: PutAtOptions,
 ): Promise<PutAt> {
   const condition = ifRevision === undefined ? [] : [modifiedAt(key, ifRevision)];
-  const mine = context.host.randomBytes(12).join("-");
-  return once(context, { ...of, key: mine, request: [] }, async (parts): Promise<PutAt> => {
+  const idempotencyKey = retryKeyOf(context);
+  return once(context, { ...of, key: idempotencyKey, request: [] }, async (parts): Promise<PutAt> => {
     const writes = [...before, putOp(key, value), ...parts.record()];
     const request = txnOf([...condition, ...parts.compare], writes, [rangeOp(oneKey(key)), ...parts.reads]);
-    const result = await commit(context, request, { signal });
+    const result = await commitOnce(context, request, { idempotencyKey, signal });
     if (result.succeeded) return { done: true, revision: result.revision };
     const recorded = parts.recorded(foundAt(result, 1));
     return recorded === undefined ? { done: false, now: foundAt(result, 0)[0] } : { done: true, revision: recorded.revision };
@@ -47,7 +70,7 @@ export async function putOwnAt(
   ifRevision: number,
   { signal }: CallOptions,
 ): Promise<PutAt> {
-  const request = txnOf([modifiedAt(key, ifRevision)], [putOp(key, value)], [rangeOp(oneKey(key))]);
+  const request = txnOf([modifiedAt(key, ifRevision)], [putOp(key, value), ...recordOps(context)], [rangeOp(oneKey(key))]);
   const result = await commit(context, request, { signal });
   if (result.succeeded) return { done: true, revision: result.revision };
   const [now] = foundAt(result, 0);

@@ -12,20 +12,24 @@ import { errBadField, errPreconditionFailed, errSchemaFailed, isReason } from ".
 import type { Compare, KeyValue } from "../../store/command.ts";
 import type { WatchEvent } from "../../store/watch/watcher.ts";
 import type { AsOf, CallOptions, OnceOptions, ReadOptions, RecipeContext } from "../client-port.ts";
+import { declareSetting } from "../declare.ts";
 import { once } from "../dedup.ts";
 import { type FollowOptions, follow, readUnder, tagOf } from "../follow.ts";
 import { type Attempt, WatchSupervisor } from "../watch-supervisor.ts";
 import { nameOfSegment, prefixOf, segmentOf } from "../names.ts";
-import { putIfChanged } from "../put-if-changed.ts";
+import { commitOnce, retryKeyOf } from "../put-at.ts";
 import { commit, isCompacted, readKeys } from "../retry.ts";
-import { deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, txnOf } from "../requests.ts";
+import { deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, recordOps, txnOf } from "../requests.ts";
 import { type Steps, converted, inSlices } from "../../flow/steps.ts";
 import { jsonOf, storedIn } from "../stored.ts";
 import { whenAborted } from "../when-aborted.ts";
+import { spellingRanges } from "./key-spellings.ts";
 
 const KIND = "config";
 const SCHEMA = ".schema";
 const ROLLBACK_TRIES = 5;
+/** The record of a rollback lists the changed keys up to this size, which leaves room for escapes. */
+const NOTE_BYTES_MAX = 24_000;
 
 export interface ConfigEntry {
   value: Bytes;
@@ -99,21 +103,23 @@ interface Publication {
   readonly more: readonly Compare[];
   /** Identifies the request: a retry has to be the same. */
   readonly request: readonly unknown[];
+  /** For the record of an API request. */
+  readonly note?: Bytes | undefined;
 }
 
 async function publish(
   context: RecipeContext,
   namespace: string,
-  { changes, more, request }: Publication,
+  { changes, more, request, note }: Publication,
   { check, idempotencyKey, signal }: PublishOptions,
 ): Promise<AsOf> {
   const schema = schemaKey(namespace);
   const keyed = changes.map((change) => ({ ...change, at: configKey(namespace, change.key) }));
   const conditions = keyed.flatMap(conditionOf);
-  const reads = [rangeOp(oneKey(schema)), ...keyed.map(({ at }) => rangeOp(oneKey(at)))];
+  const reads = [rangeOp(oneKey(schema)), ...keyed.map(({ at }) => rangeOp(oneKey(at), { keysOnly: true }))];
   const writes = keyed.map(({ at, value }) => (value === null ? deleteOp(oneKey(at)) : putOp(at, value)));
-  // A dedup record is written even without an idempotency key: a late retry must not undo newer changes.
-  const key = idempotencyKey ?? context.host.randomBytes(12).join("-");
+  // Even without an idempotency key, a late retry must not undo newer changes.
+  const key = idempotencyKey ?? retryKeyOf(context);
   return once(context, { kind: KIND, name: namespace, key, request, signal }, async (parts) => {
     let seen = await commit(context, txnOf([], [...reads, ...parts.reads]), { signal });
     for (;;) {
@@ -126,8 +132,8 @@ async function publish(
         await inSlices(context.host, Infinity, checking);
       }
       const compare = [modifiedAt(schema, kv?.modRevision ?? 0), ...conditions, ...more, ...parts.compare];
-      const publishing = txnOf(compare, [...writes, ...parts.record()], [...reads, ...parts.reads]);
-      const result = await commit(context, publishing, { signal });
+      const publishing = txnOf(compare, [...writes, ...parts.record(key === undefined ? note : undefined)], [...reads, ...parts.reads]);
+      const result = await commitOnce(context, publishing, { idempotencyKey: key, signal });
       if (result.succeeded) return { revision: result.revision };
       const failed = foundAt(result, reads.length).length > 0 ? undefined : keyed.find((one, n) => !holds(one, foundAt(result, n + 1)[0]));
       if (failed !== undefined) {
@@ -177,8 +183,8 @@ export async function setConfigSchema(
   options: CallOptions = {},
 ): Promise<AsOf> {
   const key = schemaKey(namespace);
-  if (schema !== null) return { revision: await putIfChanged(context, key, utf8Encode(JSON.stringify(schema)), options) };
-  const { revision } = await commit(context, txnOf([], [deleteOp(oneKey(key))]), options);
+  if (schema !== null) return { revision: await declareSetting(context, key, utf8Encode(JSON.stringify(schema)), options) };
+  const { revision } = await commit(context, txnOf([], [deleteOp(oneKey(key)), ...recordOps(context)]), options);
   return { revision };
 }
 
@@ -215,9 +221,13 @@ export async function readConfigEntry(
     const { kvs, revision } = await readKeys(context, readOf(oneKey(ascii(configPrefix(namespace) + key)), { revision: at }), options);
     if (kvs[0] !== undefined) return { entry: { value: kvs[0].value, revision: kvs[0].modRevision }, revision: at || revision };
   }
-  // A name has several encodings as a key, and an etcdctl user may have written any of them.
-  const { entries, revision } = await readConfig(context, namespace, { ...options, revision: at });
-  return { entry: entries.get(key), revision };
+  const prefix = configPrefix(namespace);
+  const reads = spellingRanges(prefix, key).map((range) => rangeOp(range, { revision: at }));
+  const result = await commit(context, txnOf([], reads), options);
+  const spellings = reads.flatMap((_, n) => foundAt(result, n)).filter((kv) => keyIn(prefix, kv.key) === key);
+  // As in `readConfig`, the last one counts.
+  const kv = spellings.toSorted((a, b) => (a.key < b.key ? -1 : 1)).at(-1);
+  return { entry: kv && { value: kv.value, revision: kv.modRevision }, revision: at || result.revision };
 }
 
 /**
@@ -381,13 +391,21 @@ export async function rollBackConfig(
     // Requires that everything is still as it was read: nothing added, changed or deleted.
     const nothingNewer: Compare = { ...keysUnder(configPrefix(namespace)), target: "mod", operator: "less", value: now.revision + 1 };
     const asRead = [...now.entries].map(([key, { revision }]) => modifiedAt(configKey(namespace, key), revision));
+    const changed = changes.map(({ key }) => key);
+    const listed = utf8Encode(JSON.stringify(changed));
+    const note = listed.length <= NOTE_BYTES_MAX ? listed : undefined;
     try {
-      const { revision } = await publish(context, namespace, { changes, more: [nothingNewer, ...asRead], request }, options);
-      return { revision, changed: changes.map(({ key }) => key) };
+      const { revision } = await publish(context, namespace, { changes, more: [nothingNewer, ...asRead], request, note }, options);
+      return { revision, changed };
     } catch (error) {
       if (!isReason(error, "preconditionFailed") || tries >= ROLLBACK_TRIES) throw error;
     }
   }
+}
+
+/** @internal The keys that a rollback has changed, according to the record of its request. */
+export async function rolledBackKeys(context: RecipeContext, namespace: string, note: Bytes, revision: number): Promise<readonly string[]> {
+  return (jsonOf(note)?.json as string[] | undefined) ?? changedAt(context, namespace, revision, {});
 }
 
 /** The revision at which an earlier attempt with the same key has published. */

@@ -12,7 +12,7 @@ import { type Duration, milliseconds } from "../durations.ts";
 import { follow, readUnder } from "../follow.ts";
 import { nameOfSegment, prefixOf, segmentOf } from "../names.ts";
 import { commit } from "../retry.ts";
-import { foundAt, modifiedAt, oneKey, putOp, rangeOp, txnOf } from "../requests.ts";
+import { foundAt, modifiedAt, oneKey, putOp, rangeOp, recordOps, txnOf } from "../requests.ts";
 import { within } from "../scope.ts";
 import { withSharedLease } from "../session/shared-lease.ts";
 import { converted, inSlices } from "../../flow/steps.ts";
@@ -56,7 +56,7 @@ export async function acknowledgeConfig(
       context,
       { family: FAMILIES + power, sliceMs: ms, keepMs: ms },
       (lease) => {
-        const request = txnOf([modifiedAt(key, kv?.modRevision ?? 0)], [putOp(key, value, lease)], read);
+        const request = txnOf([modifiedAt(key, kv?.modRevision ?? 0)], [putOp(key, value, lease), ...recordOps(context)], read);
         return commit(context, request, { signal });
       },
       { signal },

@@ -7,21 +7,22 @@
  *     /quorate/counters/<name>/<shard>    with shards: the number is their sum
  */
 import { type Bytes, ascii } from "../../bytes/bytes.ts";
-import { errBadField, errConflict, isQuorateError } from "../../errors.ts";
-import type { KeyValue } from "../../store/command.ts";
+import { errBadField, errConflict } from "../../errors.ts";
+import type { KeyValue, Operation } from "../../store/command.ts";
 import type { AsOf, OnceOptions, ReadOptions, RecipeContext } from "../client-port.ts";
 import { type DedupParts, once } from "../dedup.ts";
 import { type LastSeen, remember } from "../last-seen.ts";
 import { prefixOf } from "../names.ts";
-import { putAt } from "../put-at.ts";
+import { isNotApplied, putAt } from "../put-at.ts";
 import { commit, withRetries } from "../retry.ts";
-import { deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, txnOf } from "../requests.ts";
+import { deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, recordOps, txnOf } from "../requests.ts";
 import { withJson } from "../with-json.ts";
 
 const KIND = "counters";
 const INT64_MIN = -0x8000_0000_0000_0000n;
 const INT64_MAX = 0x7fff_ffff_ffff_ffffn;
 const SHARDS_MAX = 256;
+const NUMBER = /^-?\d{1,19}$/;
 
 export interface AddOptions extends OnceOptions {
   /** Lower bound. An add that would go below it is rejected and changes nothing. */
@@ -66,8 +67,28 @@ export async function addToCounter(context: RecipeContext, name: string, n: bigi
   });
 }
 
+/**
+ * @internal Like `addToCounter`, for the sum of several API requests.
+ * @param records returns their records for the new total
+ */
+export function addWithRecords(
+  context: RecipeContext,
+  name: string,
+  n: bigint,
+  records: (total: bigint) => readonly Operation[],
+): Promise<Count> {
+  return add(
+    context,
+    keyOf(name),
+    n,
+    {},
+    { compare: [], reads: [], recorded: () => undefined, record: (total) => records(BigInt(total!)) },
+  );
+}
+
 async function add(context: RecipeContext, key: Bytes, n: bigint, { min, max, signal }: AddOptions, parts: DedupParts): Promise<Count> {
-  let seen = lastSeen.get(context.host)?.get(key);
+  const isMember = context.store.hasTxnExtras === true;
+  let seen = isMember ? await readLocally(context, key) : lastSeen.get(context.host)?.get(key);
   for (;;) {
     const value = (seen?.value ?? 0n) + n;
     const refusal = seen === undefined ? null : refusalOf(value, min, max);
@@ -77,9 +98,9 @@ async function add(context: RecipeContext, key: Bytes, n: bigint, { min, max, si
     const write = isTry ? [putOp(key, total), ...parts.record(total)] : [];
     const read = [rangeOp(oneKey(key)), ...parts.reads];
     const request = isTry ? txnOf(compare, write, read) : txnOf([], read);
-    const result = await retryIfNotApplied(context, () => context.store.txn(request, { signal }), signal);
+    const result = await commit(context, request, { signal, shouldRetry: isNotApplied });
     if (isTry && result.succeeded) {
-      remember(lastSeen, context.host, key, { value, modRevision: result.revision });
+      if (!isMember) remember(lastSeen, context.host, key, { value, modRevision: result.revision });
       return withJson({ value, revision: result.revision });
     }
     const recorded = parts.recorded(foundAt(result, 1));
@@ -90,12 +111,11 @@ async function add(context: RecipeContext, key: Bytes, n: bigint, { min, max, si
   }
 }
 
-/** Without a leader nothing was changed, so a retry is safe. */
-function retryIfNotApplied<T>(context: RecipeContext, attempt: () => Promise<T>, signal: AbortSignal | undefined): Promise<T> {
-  return withRetries(context, attempt, { signal, shouldRetry: (error) => isQuorateError(error) && NOT_DONE.has(error.reason) });
+/** A member's own copy also has what others wrote, so that an uncontended add does not cost a failed transaction first. */
+async function readLocally({ store }: RecipeContext, key: Bytes): Promise<Seen | undefined> {
+  const [kv] = (await store.range(readOf(oneKey(key)), { serializable: true })).kvs;
+  return kv === undefined || NUMBER.test(kv.value) ? seenIn(kv) : undefined;
 }
-
-const NOT_DONE: ReadonlySet<string> = new Set(["noLeader", "tooManyRequests"]);
 
 function refusalOf(value: bigint, min = INT64_MIN, max = INT64_MAX): Error | null {
   if (value > max) return errConflict(`the counter would be ${value}, above ${max}`, { bound: "max" });
@@ -146,7 +166,7 @@ export async function setCounterBy(
 /** Deletes a counter. Its value is 0 afterwards. */
 export async function deleteCounter(context: RecipeContext, name: string): Promise<void> {
   const all = [deleteOp(oneKey(keyOf(name))), deleteOp(keysUnder(prefixOf(KIND, name)))];
-  await commit(context, txnOf([], all));
+  await commit(context, txnOf([], [...all, ...recordOps(context)]));
 }
 
 function keyOf(name: string): Bytes {
@@ -156,6 +176,6 @@ function keyOf(name: string): Bytes {
 /** @throws QuorateError `conflict` if the key holds something else */
 function seenIn(kv: KeyValue | undefined): Seen {
   if (kv === undefined) return { value: 0n, modRevision: 0 };
-  if (!/^-?\d{1,19}$/.test(kv.value)) throw errConflict("the key of the counter does not hold a number");
+  if (!NUMBER.test(kv.value)) throw errConflict("the key of the counter does not hold a number");
   return { value: BigInt(kv.value), modRevision: kv.modRevision };
 }

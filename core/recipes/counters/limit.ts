@@ -9,15 +9,15 @@
  */
 import { type Bytes, ascii } from "../../bytes/bytes.ts";
 import { utf8Encode } from "../../bytes/utf8.ts";
-import { errBadField, errConflict } from "../../errors.ts";
-import type { KeyValue } from "../../store/command.ts";
+import { QuorateError, errBadField, errConflict } from "../../errors.ts";
+import type { KeyValue, Operation } from "../../store/command.ts";
 import type { AsOf, CallOptions, OnceOptions, ReadOptions, RecipeContext } from "../client-port.ts";
 import { type DedupParts, once } from "../dedup.ts";
 import { type RateResult, type Arrival, type Rate, type Rule, rateOf, refillMs, rescale, take } from "./gcra.ts";
 import { prefixOf, segmentOf } from "../names.ts";
-import { putIfChanged } from "../put-if-changed.ts";
-import { type RecipeRetryOptions, commit, readKeys, withRetries } from "../retry.ts";
-import { deleteOp, foundAt, modifiedAt, oneKey, putOp, rangeOp, readOf, txnOf } from "../requests.ts";
+import { declareSetting } from "../declare.ts";
+import { type RecipeRetryOptions, commit, readKeys } from "../retry.ts";
+import { deleteOp, foundAt, modifiedAt, oneKey, putOp, rangeOp, readOf, recordOps, txnOf } from "../requests.ts";
 import { sharedLeaseFor, withSharedLease } from "../session/shared-lease.ts";
 import { storedIn } from "../stored.ts";
 
@@ -52,12 +52,42 @@ export interface Taken extends RateResult {
  * @throws QuorateError `conflict` if there is no rule; `badField`
  */
 export async function takeFromLimit(context: RecipeContext, name: string, subject: string, options: TakeOptions = {}): Promise<Taken> {
-  const keys = { rule: ruleKey(name), subject: subjectKey(name, subject) };
+  const { n = 1, reserve, signal } = options;
   const rate = options.rule === undefined ? undefined : rateOf(options.rule);
-  const request = [subject, options.n, options.reserve, rate];
-  return once(context, { kind: KIND, name, key: options.idempotencyKey, request, signal: options.signal }, (parts) =>
-    attempt(context, keys, rate, options, parts),
-  );
+  const request = [subject, options.n, reserve, rate];
+  subjectKey(name, subject); // refuses a bad name before a lease is granted
+  return once(context, { kind: KIND, name, key: options.idempotencyKey, request, signal }, async (parts) => {
+    const records = ([one]: readonly Verdict[]) => (isAllowed(one!) ? parts.record(utf8Encode(JSON.stringify(one))) : []);
+    const { verdicts, revision } = await takeAll(
+      context,
+      name,
+      subject,
+      { rate, demands: [{ n, reserve }], records, dedup: parts },
+      options,
+    );
+    const verdict = verdicts[0]!;
+    if (verdict instanceof QuorateError) throw verdict;
+    return { ...verdict, revision };
+  });
+}
+
+/** @internal What one request wants to take. See `TakeOptions`. */
+export interface Demand {
+  readonly n: number;
+  readonly reserve?: number | undefined;
+}
+
+/** @internal The decision about a demand, or why it is invalid. */
+export type Verdict = Omit<Taken, "revision"> | QuorateError;
+
+interface Demands {
+  /** Default: the stored rule. */
+  readonly rate: Rate | undefined;
+  readonly demands: readonly Demand[];
+  /** Returns what to add to the write. */
+  readonly records: (verdicts: readonly Verdict[]) => readonly Operation[];
+  /** Only for a single demand. */
+  readonly dedup?: DedupParts;
 }
 
 /** The stored state of a subject. */
@@ -68,53 +98,70 @@ interface Usage extends Arrival {
   readonly under?: readonly [atMs: number, limit: number, perMs: number] | undefined;
 }
 
-interface Keys {
-  readonly rule: Bytes;
-  readonly subject: Bytes;
-}
-
-async function attempt(
+/** @internal Decides several demands in order, with at most one write. @throws QuorateError as `takeFromLimit` */
+export async function takeAll(
   context: RecipeContext,
-  keys: Keys,
-  given: Rate | undefined,
-  options: TakeOptions,
-  parts: DedupParts,
-): Promise<Taken> {
-  const { store, host } = context;
-  const { n = 1, reserve = n, signal } = options;
+  name: string,
+  subject: string,
+  { rate: given, demands, records, dedup }: Demands,
+  options: RecipeRetryOptions = {},
+): Promise<AsOf & { readonly verdicts: readonly Verdict[] }> {
+  const { host } = context;
+  const keys = { rule: ruleKey(name), subject: subjectKey(name, subject) };
   const by = [...host.randomBytes(6)].map((byte) => byte.toString(36)).join("");
-  const reads = [rangeOp(oneKey(keys.subject)), rangeOp(oneKey(keys.rule)), ...parts.reads];
-  let result = await withRetries(context, () => store.txn(txnOf([], reads), options), options);
-  let mine: Omit<Taken, "revision"> | undefined;
+  const reads = [rangeOp(oneKey(keys.subject)), rangeOp(oneKey(keys.rule)), ...(dedup?.reads ?? [])];
+  let result = await commit(context, txnOf([], reads), options);
+  let mine: readonly Verdict[] | undefined;
   for (let tries = 1; ; tries++) {
     const [[kv], [ruleKv]] = [foundAt(result, 0), foundAt(result, 1)];
-    const recorded = parts.recorded(foundAt(result, 2));
-    if (recorded !== undefined) return { ...(JSON.parse(recorded.result) as Omit<Taken, "revision">), revision: recorded.revision };
+    const recorded = dedup?.recorded(foundAt(result, 2));
+    if (recorded !== undefined) return { verdicts: [JSON.parse(recorded.result) as Verdict], revision: recorded.revision };
     const last = arrivalIn(kv);
     // The response of an earlier attempt was lost, and this is its result.
-    if (mine !== undefined && last?.by === by) return { ...mine, revision: kv!.modRevision };
+    if (mine !== undefined && last?.by === by) return { verdicts: mine, revision: kv!.modRevision };
     const rate = given ?? rateIn(ruleKv);
-    const { next, ...decision } = decide(rate, last, Math.floor(host.clockMs()), { n, reserve });
+    const { next, verdicts } = decideEach(rate, last, Math.floor(host.clockMs()), demands);
     const { revision } = result;
-    const taken = { ...decision, limit: rate.limit, contended: false };
-    if (next === null) return { ...taken, revision };
-    if (tries >= TRIES) return { ...taken, ok: false, taken: 0, retryAfterMs: CONTENDED_RETRY_MS, contended: true, revision };
-    mine = taken;
+    if (next === null) return { verdicts, revision };
+    if (tries >= TRIES) return { verdicts: verdicts.map(asContended), revision };
+    mine = verdicts;
     const value = utf8Encode(JSON.stringify({ ...next, by }));
-    const compare = [modifiedAt(keys.subject, kv?.modRevision ?? 0), ...parts.compare];
+    const compare = [modifiedAt(keys.subject, kv?.modRevision ?? 0), ...(dedup?.compare ?? [])];
     if (given === undefined) compare.push(modifiedAt(keys.rule, ruleKv!.modRevision));
-    const record = taken.ok ? parts.record(utf8Encode(JSON.stringify(taken))) : [];
-    result = await withSharedLease(
-      context,
-      sharedLeaseFor(refillMs(rate)),
-      (lease) => {
-        const request = txnOf(compare, [putOp(keys.subject, value, lease), ...record], reads);
-        return withRetries(context, () => store.txn(request, { signal }), options);
-      },
-      { signal },
-    );
-    if (result.succeeded) return { ...taken, revision: result.revision };
+    const write = (lease: string) =>
+      commit(context, txnOf(compare, [putOp(keys.subject, value, lease), ...records(verdicts)], reads), options);
+    result = await withSharedLease(context, sharedLeaseFor(refillMs(rate)), write, options);
+    if (result.succeeded) return { verdicts, revision: result.revision };
   }
+}
+
+function isAllowed(verdict: Verdict): boolean {
+  return !(verdict instanceof QuorateError) && verdict.ok;
+}
+
+function asContended(verdict: Verdict): Verdict {
+  return verdict instanceof QuorateError ? verdict : { ...verdict, ok: false, taken: 0, retryAfterMs: CONTENDED_RETRY_MS, contended: true };
+}
+
+/** `next` is what to store after all of them, if anything. */
+function decideEach(
+  rate: Rate,
+  last: Usage | undefined,
+  now: number,
+  demands: readonly Demand[],
+): { readonly verdicts: readonly Verdict[]; readonly next: Usage | null } {
+  let next: Usage | null = null;
+  const verdicts = demands.map(({ n, reserve = n }): Verdict => {
+    try {
+      const { next: after, ok, taken, remaining, retryAfterMs, resetMs } = decide(rate, next ?? last, now, { n, reserve });
+      next = after ?? next;
+      return { ok, taken, remaining, retryAfterMs, resetMs, limit: rate.limit, contended: false };
+    } catch (error) {
+      if (error instanceof QuorateError) return error;
+      throw error;
+    }
+  });
+  return { verdicts, next };
 }
 
 /** Decides by the current rule, whichever rule and clock the subject was last written with. `next` is what to store, if anything. */
@@ -140,7 +187,7 @@ function decide(
 export async function setLimit(context: RecipeContext, name: string, rule: Rule, options: CallOptions = {}): Promise<AsOf> {
   const { limit, perMs, burst } = rateOf(rule);
   const value = utf8Encode(JSON.stringify({ limit, per: perMs, burst }));
-  return { revision: await putIfChanged(context, ruleKey(name), value, options) };
+  return { revision: await declareSetting(context, ruleKey(name), value, options) };
 }
 
 /** Reads the rule of a name; null if there is none. `changed` is the revision at which it was set. */
@@ -156,7 +203,7 @@ export async function limitRule(
 
 /** Makes the whole burst of a subject available again. */
 export async function resetLimit(context: RecipeContext, name: string, subject: string, options: CallOptions = {}): Promise<void> {
-  await commit(context, txnOf([], [deleteOp(oneKey(subjectKey(name, subject)))]), options);
+  await commit(context, txnOf([], [deleteOp(oneKey(subjectKey(name, subject))), ...recordOps(context)]), options);
 }
 
 function ruleKey(name: string): Bytes {

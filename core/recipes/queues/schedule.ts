@@ -10,13 +10,14 @@ import { utf8Encode } from "../../bytes/utf8.ts";
 import { type ErrorCode, type QuorateError, errBadField, errKeyAbsent, isQuorateError, isReason } from "../../errors.ts";
 import type { KeyValue, Operation } from "../../store/command.ts";
 import type { AsOf, CallOptions, OnceOptions, ReadOptions, RecipeContext } from "../client-port.ts";
+import { unchangedOps } from "../declare.ts";
 import { once } from "../dedup.ts";
 import { nameOfKey, prefixOf, segmentOf } from "../names.ts";
 import { forgetBound, queueCapacity, whenAdding } from "./queue-bound.ts";
 import { PRIORITY_DEFAULT, queueKey, suffixOf } from "./queue-keys.ts";
 import { putWithin } from "./queue.ts";
 import { commit, readKeys } from "../retry.ts";
-import { appendOp, deleteOp, isAt, keysUnder, modifiedAt, oneKey, putOp, readOf, txnOf } from "../requests.ts";
+import { appendOp, deleteOp, keysUnder, modifiedAt, oneKey, putOp, readOf, recordOps, txnOf } from "../requests.ts";
 import { converted, inSlices } from "../../flow/steps.ts";
 import { objectIn } from "../stored.ts";
 
@@ -78,6 +79,8 @@ export type NextTick = (schedule: Schedule, afterMs: number) => number | null;
 interface PutScheduleOptions extends CallOptions {
   /** The writing user, if known. Another author's schedule is rewritten even if unchanged, since it runs with the author's permissions. */
   readonly author?: string | undefined;
+  /** @internal Its first run, if its times are new. Default: the leader calculates it, with a second write. */
+  readonly firstAtMs?: number | null | undefined;
 }
 
 /**
@@ -88,26 +91,28 @@ export async function putSchedule(
   context: RecipeContext,
   name: string,
   schedule: Schedule,
-  { author, signal }: PutScheduleOptions = {},
+  { author, firstAtMs = null, signal }: PutScheduleOptions = {},
 ): Promise<AsOf> {
   checkSchedule(schedule);
   const key = scheduleKey(name);
-  const put = (nextAtMs: number | null): Operation => putOp(key, encode({ ...schedule, nextAtMs, problem: null }));
-  // Changes nothing, but needs the same permissions and guard as a write, and succeeds in a full store.
-  const noChange: Operation = { op: "txn", ...txnOf([isAt("version", oneKey(key), -1)], [deleteOp(oneKey(key))]) };
+  const put = (nextAtMs: number | null): Operation[] => [
+    putOp(key, encode({ ...schedule, nextAtMs, problem: null })),
+    ...recordOps(context),
+  ];
   for (;;) {
     let old: ScheduleState | undefined;
     try {
       old = await readSchedule(context, name, { signal });
     } catch (error) {
       if (!isReason(error, "permissionDenied")) throw error;
-      return commit(context, txnOf([], [put(null)]), { signal }); // a role that may only write cannot compare
+      return commit(context, txnOf([], put(firstAtMs)), { signal }); // a role that may only write cannot compare
     }
     const running = old?.problem === null && hasSameTimes(old, schedule) ? old : undefined;
     const wanted = { by: author, ...schedule };
     const isSame =
       running !== undefined && (["queue", "body", "catchUp", "by"] as const).every((field) => running[field] === wanted[field]);
-    const request = txnOf([modifiedAt(key, old?.modRevision ?? 0)], [isSame ? noChange : put(running?.nextAtMs ?? null)]);
+    const writes = isSame ? unchangedOps(context, key, running.modRevision) : put(running === undefined ? firstAtMs : running.nextAtMs);
+    const request = txnOf([modifiedAt(key, old?.modRevision ?? 0)], writes);
     const { succeeded, revision } = await commit(context, request, { signal });
     if (succeeded) return { revision: isSame ? running.modRevision : revision };
   }
@@ -143,7 +148,7 @@ export async function listSchedules(context: RecipeContext, options: ReadOptions
 
 /** Deletes a schedule. Messages that it has already sent stay in the queue. */
 export async function deleteSchedule(context: RecipeContext, name: string): Promise<void> {
-  await commit(context, txnOf([], [deleteOp(oneKey(scheduleKey(name)))]));
+  await commit(context, txnOf([], [deleteOp(oneKey(scheduleKey(name))), ...recordOps(context)]));
 }
 
 export type RunScheduleOptions = OnceOptions;
@@ -176,6 +181,10 @@ export interface FireOptions extends CallOptions {
   busyMs?: number | undefined;
   /** When a new schedule was written, if known. Its first run is the next one after that. Default: now. */
   writtenAtMs?: ((schedule: ScheduleState) => number | undefined) | undefined;
+  /** @internal Only the schedules with these keys. Default: all. */
+  keys?: readonly Bytes[] | undefined;
+  /** @internal Called with the time at which a schedule is due next, if it has one. */
+  onNext?: ((key: Bytes, atMs: number) => void) | undefined;
 }
 
 interface FirePass extends FireOptions {
@@ -191,18 +200,28 @@ export async function fireSchedules(context: RecipeContext, nextTick: NextTick, 
   const { toleranceMs = TOLERANCE_MS, busyMs = 0 } = options;
   const pass = { ...options, missedBeforeMs: context.host.clockMs() - toleranceMs - busyMs };
   let next: number | null = null;
-  for await (const schedule of eachSchedule(context, options)) {
+  for await (const schedule of options.keys === undefined ? eachSchedule(context, options) : schedulesAt(context, options.keys, options)) {
     const at = await fireOrStop(context, schedule, nextTick, pass);
-    if (at !== null && (next === null || at < next)) next = at;
+    if (at === null) continue;
+    options.onNext?.(scheduleKey(schedule.name), at);
+    if (next === null || at < next) next = at;
   }
   return next;
+}
+
+async function* schedulesAt(
+  context: RecipeContext,
+  keys: readonly Bytes[],
+  { signal }: CallOptions,
+): AsyncGenerator<ScheduleState, void, void> {
+  for (const key of keys) yield* (await readKeys(context, readOf(oneKey(key)), { signal })).kvs.map(stateIn);
 }
 
 /** Reads the schedules in pages, since together they may exceed a member's heap. */
 async function* eachSchedule(context: RecipeContext, options: CallOptions): AsyncGenerator<ScheduleState, void, void> {
   const paged = { signal: options.signal, bytesMax: PAGE.bytes };
   for (let rest = keysUnder(ROOT); ;) {
-    const { kvs, more } = await readKeys(context, readOf(rest, { limit: PAGE.keys }), paged);
+    const { kvs, more } = await readKeys(context, readOf(rest, { limit: PAGE.keys, skipCount: true }), paged);
     yield* await inSlices(context.host, kvs.length, converted(kvs, stateIn));
     if (!more) return;
     rest = { ...rest, key: successor(kvs.at(-1)!.key) };

@@ -12,12 +12,13 @@ import { utf8Encode } from "../../bytes/utf8.ts";
 import { errBadField, errConflict, isReason } from "../../errors.ts";
 import type { KeyValue, Operation, RangeResult, TxnResult } from "../../store/command.ts";
 import type { AsOf, CallOptions, OnceOptions, ReadOptions, RecipeContext } from "../client-port.ts";
+import { declareSetting } from "../declare.ts";
 import { once } from "../dedup.ts";
 import { type LastSeen, remember } from "../last-seen.ts";
 import { nameOfSegment, prefixOf, rev20, revisionAt, segmentOf } from "../names.ts";
 import { putOwnAt } from "../put-at.ts";
 import { commit, readKeys, withRetries } from "../retry.ts";
-import { appendOp, deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, txnOf } from "../requests.ts";
+import { appendOp, deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, recordOps, txnOf } from "../requests.ts";
 import { type SharedLease, withSharedLease } from "../session/shared-lease.ts";
 import { converted, inSlices } from "../../flow/steps.ts";
 import { errForeignValue, storedIn } from "../stored.ts";
@@ -62,7 +63,7 @@ interface Seen {
   readonly retention: Retention;
   /** Revision of the retention key, which the transaction compares. */
   readonly modRevision: number;
-  /** Oldest first. Empty if there is no maximum number. */
+  /** Oldest first. Without a maximum number, events are neither listed nor counted. */
   readonly oldest: readonly Bytes[];
   readonly count: number;
 }
@@ -84,7 +85,7 @@ export async function publish(context: RecipeContext, name: string, value: Bytes
       };
       const { modRevision, retention } = seen;
       const compare = [modifiedAt(keyOf(name, "retention"), modRevision), ...parts.compare];
-      const after = [rangeOp(keysUnder(eventsOf(name)), { keysOnly: true, limit: TRIM_MAX, countOnly: retention.maxCount === null })];
+      const after = retention.maxCount === null ? [] : [rangeOp(keysUnder(eventsOf(name)), { keysOnly: true, limit: TRIM_MAX })];
       const write = async (lease: string) => {
         const writes = [...trimming(seen), appendOp(eventsOf(name), ascii(""), value, lease), ...parts.record(), ...after];
         const attempt = () => context.store.txn(txnOf(compare, writes, parts.reads), { signal });
@@ -93,7 +94,7 @@ export async function publish(context: RecipeContext, name: string, value: Bytes
       };
       const result = await withSharedLease(context, leasesFor(retention), write, { signal });
       if (result.succeeded) {
-        const { kvs, count } = result.responses.at(-1) as RangeResult;
+        const { kvs, count } = after.length === 0 ? { kvs: [], count: 0 } : (result.responses.at(-1) as RangeResult);
         remember(lastSeen, context.host, eventsOf(name), { retention, modRevision, oldest: kvs.map(({ key }) => key), count });
         return result.revision;
       }
@@ -145,7 +146,9 @@ export async function setRetention(context: RecipeContext, name: string, { maxAg
   }
   const value = utf8Encode(JSON.stringify({ maxAgeMs: Math.round(maxAgeMs), maxCount }));
   const key = keyOf(name, "retention");
+  lastSeen.get(context.host)?.delete(eventsOf(name));
   // Declaring it again must not look like a change to readers: see `mayHaveGap`.
+  if (context.recorder !== undefined) return { revision: await declareSetting(context, key, value) };
   return commit(context, txnOf([{ ...oneKey(key), target: "value", operator: "equal", value }], [], [putOp(key, value)]));
 }
 
@@ -168,7 +171,11 @@ export interface EventsOptions extends ReadOptions {
 export async function readEvents(context: RecipeContext, name: string, options: EventsOptions = {}): Promise<Page> {
   const { after = 0, limit = EVENTS_DEFAULT, ...rest } = options;
   if (after === 0) return readRetainedEvents(context, name, options);
-  const result = await commit(context, txnOf([], [...gapReads(name, after), rangeOp(eventsAfter(name, after), { limit })]), rest);
+  const result = await commit(
+    context,
+    txnOf([], [...gapReads(name, after), rangeOp(eventsAfter(name, after), { limit, skipCount: true })]),
+    rest,
+  );
   const { kvs, more } = result.responses.at(-1) as RangeResult;
   const events = kvs.map((kv) => eventIn(kv, name));
   return { events, more, revision: result.revision, ...(mayHaveGap(result, after) && { reset: true }) };
@@ -180,7 +187,7 @@ export async function readRetainedEvents(
   name: string,
   { after = 0, limit = EVENTS_DEFAULT, ...options }: EventsOptions = {},
 ): Promise<Page> {
-  const { kvs, more, revision } = await readKeys(context, readOf(eventsAfter(name, after), { limit }), options);
+  const { kvs, more, revision } = await readKeys(context, readOf(eventsAfter(name, after), { limit, skipCount: true }), options);
   return { events: kvs.map((kv) => eventIn(kv, name)), more, revision };
 }
 
@@ -323,7 +330,7 @@ export async function topicProgress(context: RecipeContext, name: string, option
 
 /** Deletes a cursor; the consumer then starts from the beginning. */
 export async function deleteCursor(context: RecipeContext, name: string, consumer: string): Promise<void> {
-  await commit(context, txnOf([], [deleteOp(oneKey(cursorKey(name, consumer)))]));
+  await commit(context, txnOf([], [deleteOp(oneKey(cursorKey(name, consumer))), ...recordOps(context)]));
 }
 
 function eventsOf(name: string): Bytes {

@@ -1,17 +1,18 @@
 /** Background jobs while authentication is on. */
-import { beforeEach, describe, expect, test } from "vitest";
+import { beforeEach, describe, expect, test, vi } from "vitest";
 import { LocalMember } from "../../../../test/helpers/local-member.ts";
 import { localServices } from "../../../../test/helpers/local-services.ts";
 import { type Bytes, EMPTY, ascii, prefixEnd } from "../../../bytes/bytes.ts";
 import { utf8Decode, utf8Encode } from "../../../bytes/utf8.ts";
 import { appendOp, keysUnder, oneKey, putOp, readOf, txnOf } from "../../../recipes/requests.ts";
-import { type Schedule, putSchedule, readSchedule } from "../../../recipes/queues/schedule.ts";
+import { type Schedule, deleteSchedule, putSchedule, readSchedule } from "../../../recipes/queues/schedule.ts";
 import type { AuthChange } from "../../../store/auth/auth-change.ts";
 import type { PermissionType } from "../../../store/auth/permissions.ts";
 import { type CommandBody, NO_LEASE } from "../../../store/command.ts";
 import { SYNC_SCAN_MAX } from "../../../store/mvcc/long-range.ts";
 import { Scope } from "../../../tokens/scope.ts";
 import { AuthorisedMember } from "../../auth/authorised-member.ts";
+import { MemberStore } from "../../member-store.ts";
 import { HealthCheckJob } from "./health-check-job.ts";
 import { contextAs } from "./job-context.ts";
 import { LATE_TIMER_TOLERANCE_MS, ScheduleJob } from "./schedule-job.ts";
@@ -89,6 +90,29 @@ describe("a schedule", () => {
       expect(messages()).toBe(count);
     },
   );
+
+  test("fires without reading the others, which still fire when they are due or changed", async () => {
+    const context = contextAs(services, "root");
+    const daily = { ...EVERY, everyMs: 86_400_000, queue: "daily" };
+    for (let n = 0; n < 30; n++) await putSchedule(context, `daily-${n}`, daily);
+    await putSchedule(context, "s", EVERY);
+    const job = new ScheduleJob(services);
+    await run(job, 1);
+    using range = vi.spyOn(MemberStore.prototype, "range");
+    const before = messages();
+    await run(job, 3);
+    const keys = range.mock.settledResults.flatMap((one) => (one.type === "fulfilled" ? one.value.kvs.map(({ key }) => key) : []));
+    expect(keys.filter((key) => key.includes("daily"))).toEqual([]);
+    expect(messages() - before).toBeGreaterThanOrEqual(3);
+
+    await putSchedule(context, "daily-0", { ...EVERY, queue: "changed" });
+    await deleteSchedule(context, "daily-1");
+    await run(job, 2);
+    expect(messages("changed")).toBe(2);
+    member.advance(daily.everyMs);
+    await run(job, 1);
+    expect(messages("daily")).toBe(28);
+  });
 
   test("that another user declares again gets that author, and keeps its next time", async () => {
     await enable("/quorate/schedules/", "/quorate/queues/q/");

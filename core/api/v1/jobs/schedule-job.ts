@@ -1,7 +1,11 @@
 /**
  * Fires schedules, on the leader only: when a schedule is written, and when the next one is due. Running late, or on two members at once,
  * is harmless. While authentication is on, a schedule runs with its author's permissions.
+ *
+ * The first run reads all schedules and remembers when each is due. Later runs read only those that are due, or that the history shows to
+ * have been written. Without that memory or history, a run reads all again.
  */
+import type { Bytes } from "../../../bytes/bytes.ts";
 import { errPermissionDenied, isQuorateError } from "../../../errors.ts";
 import type { RecipeContext } from "../../../recipes/client-port.ts";
 import { readOf } from "../../../recipes/requests.ts";
@@ -9,11 +13,14 @@ import { type ScheduleState, fireSchedules } from "../../../recipes/queues/sched
 import { ROOT } from "../../../store/auth/auth-store.ts";
 import { SCHEDULES, couldMisuse } from "../../auth/schedule-author.ts";
 import { contextAs } from "./job-context.ts";
+import { changesAfter } from "../framework/recent-changes.ts";
 import type { V1Services } from "../framework/services.ts";
 
 export { SCHEDULES };
 /** Delay before a failed run is retried. */
 const RETRY_MS = 1_000;
+/** Each single read waits for a read barrier. If more schedules are due, all are read in pages. */
+const KEYS_READ_SINGLY_MAX = 100;
 /** Interval between calls of `tick`, for all background jobs. */
 export const JOB_TICK_MS = 200;
 /** Tolerance where timers can be a minute late in normal operation: alarms of Durable Objects, and hidden pages. */
@@ -24,6 +31,8 @@ export class ScheduleJob {
   readonly #context: RecipeContext;
   /** When the next schedule is due; null if nothing is due until a schedule is written. */
   #nextAtMs: number | null = 0;
+  /** When each running schedule is due, by key; undefined if the next run has to read all. */
+  #dueMs: Map<Bytes, number> | undefined;
   #isBusy = false;
   /** Revision up to which all schedules are known. */
   #seen = 0;
@@ -52,10 +61,10 @@ export class ScheduleJob {
 
   /** Whether there are schedules. */
   get hasAny(): boolean {
-    return this.#services.member.store.range(readOf(SCHEDULES, { limit: 1, keysOnly: true })).kvs.length > 0;
+    return this.#services.member.store.range(readOf(SCHEDULES, { limit: 1, keysOnly: true, skipCount: true })).kvs.length > 0;
   }
 
-  /** Makes the next tick rescan all schedules. */
+  /** Makes the next tick look for due schedules, whatever `nextAtMs` is. */
   rescan(): void {
     this.#nextAtMs = 0;
   }
@@ -67,11 +76,15 @@ export class ScheduleJob {
   tick(): Promise<void> | undefined {
     const { member, host } = this.#services;
     if (this.#isBusy || member.status().leaderId !== member.memberId) return undefined;
-    if (this.#hasChanged()) this.#nextAtMs = 0;
+    this.#catchUp();
     if (this.#nextAtMs === null || this.#nextAtMs > host.clockMs()) return undefined;
     this.#isBusy = true;
     const startedMs = host.monotonicMs();
+    const keys = this.#takeDue();
+    const dueMs = this.#dueMs ?? new Map<Bytes, number>();
     const options = {
+      keys,
+      onNext: (key: Bytes, atMs: number) => void dueMs.set(key, atMs),
       toleranceMs: this.#toleranceMs,
       busyMs: this.#busyMs,
       writtenAtMs: (schedule: ScheduleState) => this.#writtenAtMs(schedule),
@@ -81,14 +94,16 @@ export class ScheduleJob {
     };
     return fireSchedules(this.#context, this.#services.nextTick, options)
       .then(
-        (next) => {
-          this.#nextAtMs = next;
+        () => {
+          this.#dueMs = dueMs;
+          this.#nextAtMs = earliest(dueMs.values());
           this.#busyMs = host.monotonicMs() - startedMs;
         },
         (error: unknown) => {
           // Without a leader or a quorum, nothing can be written. The member reports that itself.
           if (!isQuorateError(error)) this.#services.onInternalError(error);
           this.#nextAtMs = host.clockMs() + RETRY_MS;
+          this.#dueMs = undefined;
           this.#busyMs = 0;
         },
       )
@@ -110,12 +125,38 @@ export class ScheduleJob {
     return this.#context;
   }
 
-  /** Whether a schedule was written since the last call. Deletions do not matter. */
-  #hasChanged(): boolean {
+  /** Makes the schedules due that were written since the last call, and forgets those that were deleted. */
+  #catchUp(): void {
     const { store } = this.#services.member;
-    if (store.revision === this.#seen) return false;
-    const newer = readOf(SCHEDULES, { limit: 1, keysOnly: true, minModRevision: this.#seen + 1 });
+    const [after, dueMs] = [this.#seen, this.#dueMs];
+    if (store.revision === after) return;
     this.#seen = store.revision;
-    return store.range(newer).kvs.length > 0;
+    const changes = dueMs?.size ? changesAfter(store, SCHEDULES, { after, keyCount: dueMs.size }) : undefined;
+    if (changes === undefined) {
+      const newer = readOf(SCHEDULES, { limit: 1, keysOnly: true, skipCount: true, minModRevision: after + 1 });
+      if (store.range(newer).kvs.length > 0) [this.#dueMs, this.#nextAtMs] = [undefined, 0];
+      return;
+    }
+    for (const { type, kv } of changes) {
+      if (type === "delete") dueMs!.delete(kv.key);
+      else dueMs!.set(kv.key, (this.#nextAtMs = 0));
+    }
   }
+
+  /** Removes the keys of the due schedules from `#dueMs`. @returns undefined if all schedules have to be read */
+  #takeDue(): Bytes[] | undefined {
+    const nowMs = this.#services.host.clockMs();
+    const keys: Bytes[] = [];
+    this.#dueMs?.forEach((atMs, key) => atMs <= nowMs && keys.push(key));
+    if (keys.length > KEYS_READ_SINGLY_MAX) this.#dueMs = undefined;
+    if (this.#dueMs === undefined) return undefined;
+    for (const key of keys) this.#dueMs.delete(key);
+    return keys;
+  }
+}
+
+function earliest(times: Iterable<number>): number | null {
+  let first = Infinity;
+  for (const atMs of times) if (atMs < first) first = atMs;
+  return first === Infinity ? null : first;
 }

@@ -5,10 +5,11 @@ import { jsonNumber } from "../../../recipes/with-json.ts";
 import { idempotencyKey, ifMatching } from "../framework/conditions.ts";
 import { CounterAdds } from "./counter-adds.ts";
 import { bigIn, bigOut, flagParam, nameParam } from "../framework/fields.ts";
-import { GuardedStore } from "../framework/guarded-store.ts";
 import { operation } from "../framework/operation.ts";
 import { empty, etagOf, json } from "../framework/reply.ts";
 import type { V1Services } from "../framework/services.ts";
+import type { ApiReply } from "../../http/exchange.ts";
+import { sharingOf } from "./shared-writes.ts";
 
 const params = z.object({ name: nameParam });
 
@@ -43,14 +44,18 @@ const add = operation({
     })
     .default({ add: 1n }),
   replies: { 200: { description: "The amount was added.", schema: countOut } },
-  handle: async ({ params: { name }, headers, body: { add: n, shards, ...bounds }, context, store, services, signal, request }) => {
-    const idempotencyKey = headers["idempotency-key"];
-    const isAlone = services.member.store.auth.enabled || store instanceof GuardedStore;
-    const terms = { ...bounds, shards, idempotencyKey, isAlone };
-    const { value, revision } = await addsOf(services).add(context, name, n, terms, { signal, request });
-    return json(200, { value: jsonNumber(value), revision }, revision);
+  handle: async (call) => {
+    const { add: n, min, max, shards } = call.body;
+    const terms = { min, max, shards, idempotencyKey: call.headers["idempotency-key"], ...(await sharingOf(call)) };
+    const { value, revision } = await addsOf(call.services).add(call.context, call.params.name, n, terms, call);
+    return addedReply(value, revision);
   },
+  replay: (_, { note, revision }) => addedReply(BigInt(note), revision),
 });
+
+function addedReply(value: bigint, revision: number): ApiReply {
+  return json(200, { value: jsonNumber(value), revision }, revision);
+}
 
 const read = operation({
   method: "GET",
@@ -77,9 +82,14 @@ const set = operation({
   replies: { 200: { description: "The counter is set.", schema: countOut } },
   handle: async ({ params: { name }, headers, body, context }) => {
     const { value, revision } = await ifMatching(headers["if-match"], (at) => setCounter(context, name, body.value, at));
-    return json(200, { value: jsonNumber(value), revision }, revision, { etag: etagOf(revision) });
+    return setReply(value, revision);
   },
+  replay: ({ body }, { revision }) => setReply(body.value, revision),
 });
+
+function setReply(value: bigint, revision: number): ApiReply {
+  return json(200, { value: jsonNumber(value), revision }, revision, { etag: etagOf(revision) });
+}
 
 const remove = operation({
   method: "DELETE",
@@ -92,6 +102,7 @@ const remove = operation({
     await deleteCounter(context, name);
     return empty(204);
   },
+  replay: () => empty(204),
 });
 
 export const counterOperations = [add, read, set, remove] as const;

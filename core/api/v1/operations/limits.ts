@@ -2,15 +2,19 @@
 import * as z from "zod";
 import { errContended, errLimited, errNothingThere, errPermissionDenied } from "../../../errors.ts";
 import { type Rate, rateOf } from "../../../recipes/counters/gcra.ts";
-import { withPermit } from "../../../recipes/permits.ts";
-import { type Taken, limitRule, setLimit, takeFromLimit } from "../../../recipes/counters/limit.ts";
+import { declaredAt } from "../../../recipes/declare.ts";
+import { type Taken, limitRule, setLimit } from "../../../recipes/counters/limit.ts";
 import { prefixOf } from "../../../recipes/names.ts";
 import { idempotencyKey } from "../framework/conditions.ts";
 import { manages } from "../framework/dispatch.ts";
 import { durationField, nameParam } from "../framework/fields.ts";
 import { type ReplyDoc, operation } from "../framework/operation.ts";
 import { problemReply } from "../../http/problem.ts";
+import type { ApiReply } from "../../http/exchange.ts";
 import { etagOf, json } from "../framework/reply.ts";
+import type { V1Services } from "../framework/services.ts";
+import { LimitTakes, isSameRate, takenIn } from "./limit-takes.ts";
+import { sharingOf } from "./shared-writes.ts";
 
 const params = z.object({ name: nameParam });
 const countParam = z.coerce.number().pipe(z.int().min(1));
@@ -34,6 +38,15 @@ const LIMIT_HEADERS: NonNullable<ReplyDoc["headers"]> = {
   "ratelimit-reset": "Seconds until the full burst is available again.",
 };
 
+/** Pending decisions of each member. */
+const pendingTakes = new WeakMap<V1Services, LimitTakes>();
+
+function takesOf(services: V1Services): LimitTakes {
+  let takes = pendingTakes.get(services);
+  if (takes === undefined) pendingTakes.set(services, (takes = new LimitTakes(() => services.member.members().length > 1)));
+  return takes;
+}
+
 const take = operation({
   method: "POST",
   path: "/v1/limits/{name}/{subject}",
@@ -42,7 +55,7 @@ const take = operation({
   summary:
     "Takes from the limit of a subject. Returns 429 if the limit is reached; `retryAfterMs` is the time after which the same request is allowed.",
   description:
-    "Uses the rule in the query, or otherwise the stored rule. A refused request does not count. Also returns 429, with the code `contended`, if there are too many concurrent requests for this subject.",
+    "Uses the rule in the query, or otherwise the stored rule. A refused request does not count. Also returns 429, with the code `contended`, if other members or clients keep updating this subject at the same time.",
   params: z.object({ name: nameParam, subject: nameParam }),
   query: z.object({
     n: countParam.default(1).describe("Number to take. Default: 1."),
@@ -67,36 +80,28 @@ const take = operation({
     },
   },
   handle: async (call) => {
-    const {
-      params: { name, subject },
-      query,
-      headers,
-      context,
-      signal,
-    } = call;
+    const { query, headers, context, services } = call;
+    const { name, subject } = call.params;
     const { n, reserve, limit, per, burst } = query;
-    const rule = limit === undefined || per === undefined ? undefined : { limit, per, burst };
+    const rate = limit === undefined || per === undefined ? undefined : rateOf({ limit, per, burst });
     // A caller that may only take must not override the rule.
-    if (rule !== undefined && !(await manages(call, prefixOf("limits", name)))) {
-      const stored = await limitRule(context, name, { signal });
-      if (stored !== null && !isSameRate(rateOf(rule), stored.rate)) throw errPermissionDenied();
+    if (rate !== undefined && !(await manages(call, prefixOf("limits", name)))) {
+      const stored = await limitRule(context, name, { signal: call.signal });
+      if (stored !== null && !isSameRate(rate, stored.rate)) throw errPermissionDenied();
     }
-    const idempotency = headers["idempotency-key"];
-    const decide = () => takeFromLimit(context, name, subject, { n, reserve, rule, idempotencyKey: idempotency, signal });
-    // Decisions about one subject are made one after another, so that they do not fail each other's comparisons.
-    const taken = await withPermit(call.services.host, `limit ${JSON.stringify([name, subject])}`, decide);
-    const fields = limitHeaders(taken);
-    const { retryAfterMs, remaining, limit: rate, resetMs, revision } = taken;
-    const details = { retryAfterMs, remaining, limit: rate, resetMs, revision };
-    if (taken.contended) return problemReply(errContended(details), fields);
-    if (!taken.ok) return problemReply(errLimited(details), fields);
-    const spend = reserve === undefined ? {} : { spendWithinMs: query.for };
-    return json(200, { taken: taken.taken, remaining, limit: rate, resetMs, ...spend }, revision, fields);
+    const terms = { n, reserve, rate, idempotencyKey: headers["idempotency-key"], ...(await sharingOf(call)) };
+    return takenReply(await takesOf(services).take(context, name, subject, terms, call), query);
   },
+  replay: ({ query }, { note, revision }) => takenReply(takenIn(note, revision), query),
 });
 
-function isSameRate(a: Rate, b: Rate): boolean {
-  return a.limit === b.limit && a.perMs === b.perMs && a.burst === b.burst;
+function takenReply(taken: Taken, query: { readonly reserve?: number | undefined; readonly for: number }): ApiReply {
+  const fields = limitHeaders(taken);
+  const { retryAfterMs, remaining, limit, resetMs, revision } = taken;
+  if (!taken.ok)
+    return problemReply((taken.contended ? errContended : errLimited)({ retryAfterMs, remaining, limit, resetMs, revision }), fields);
+  const spend = query.reserve === undefined ? {} : { spendWithinMs: query.for };
+  return json(200, { taken: taken.taken, remaining, limit, resetMs, ...spend }, revision, fields);
 }
 
 function limitHeaders({ limit, remaining, resetMs }: Taken): Readonly<Record<string, string>> {
@@ -118,9 +123,14 @@ const setRule = operation({
   replies: { 200: { description: "The rule is stored.", schema: z.object({ revision: z.int() }) } },
   handle: async ({ params: { name }, body, context, signal }) => {
     const { revision } = await setLimit(context, name, body, { signal });
-    return json(200, { revision }, undefined, { etag: etagOf(revision) });
+    return ruleSetReply(revision);
   },
+  replay: (_, recorded) => ruleSetReply(declaredAt(recorded)),
 });
+
+function ruleSetReply(revision: number): ApiReply {
+  return json(200, { revision }, undefined, { etag: etagOf(revision) });
+}
 
 const getRule = operation({
   method: "GET",

@@ -4,19 +4,23 @@ import { utf8Decode, utf8Encode } from "../../../../bytes/utf8.ts";
 import { errBadField, errKeyAbsent } from "../../../../errors.ts";
 import {
   type ConfigChange,
+  type ConfigSnapshot,
   configPrefix,
   configSchema,
   publishConfig,
   readConfig,
   readConfigEntry,
   rollBackConfig,
+  rolledBackKeys,
   setConfigSchema,
 } from "../../../../recipes/config/config.ts";
 import type { AsOf, RecipeContext } from "../../../../recipes/client-port.ts";
+import { declaredAt } from "../../../../recipes/declare.ts";
 import { inSlices } from "../../../../flow/steps.ts";
 import { type Rollout, acknowledgeConfig, configRollout, isRolledOut, whenRolledOut } from "../../../../recipes/config/rollout.ts";
 import { ENTRY_BYTES, snapshotToJson, valuesToSet } from "./config-json.ts";
 import { configEvents, newestConfigEvents } from "./config-streams.ts";
+import { readUnlessKnown } from "./config-tags.ts";
 import { conditionHeaders, idempotencyKey, revisionIn } from "../../framework/conditions.ts";
 import { isJson, textOf, withoutMark } from "../../framework/json-body.ts";
 import { flagParam, nameParam, objectField, objectOf, revisionParam, ttlParam, waitParam } from "../../framework/fields.ts";
@@ -87,6 +91,7 @@ const put = operation({
     const { revision } = await publish(call, [{ key, value, ifRevision: conditionIn(headers) }]);
     return json(200, { revision }, revision, { etag: etagOf(revision) });
   },
+  replay: (_, { revision }) => json(200, { revision }, revision, { etag: etagOf(revision) }),
 });
 
 const remove = operation({
@@ -103,6 +108,7 @@ const remove = operation({
     const { revision } = await publish(call, [{ key: call.params.key, value: null, ifRevision: conditionIn(call.headers) }]);
     return empty(204, revision);
   },
+  replay: (_, { revision }) => empty(204, revision),
 });
 
 const patch = operation({
@@ -145,6 +151,7 @@ const patch = operation({
     const { revision } = await publish(call, changes);
     return json(200, { revision }, revision);
   },
+  replay: (_, { revision }) => json(200, { revision }, revision),
 });
 
 const get = operation({
@@ -213,9 +220,10 @@ const list = operation({
       call,
       query.wait ?? 0,
       "no-cache",
-      () => readConfig(context, namespace, { signal }),
+      () => readUnlessKnown(call, namespace, call.headers["if-none-match"]),
       { prefix: configPrefix(namespace) },
-      (snapshot) => snapshotToJson(context, snapshot),
+      // Only called if the client's ETag is outdated, and then the values were read.
+      (snapshot) => snapshotToJson(context, snapshot as ConfigSnapshot),
     );
   },
 });
@@ -238,6 +246,7 @@ const putSchema = operation({
     const { revision } = await setConfigSchema(context, namespace, body, { signal });
     return json(200, { revision }, revision);
   },
+  replay: (_, recorded) => json(200, { revision: declaredAt(recorded) }, recorded.revision),
 });
 
 const getSchema = operation({
@@ -265,6 +274,7 @@ const removeSchema = operation({
     const { revision } = await setConfigSchema(context, namespace, null, { signal });
     return empty(204, revision);
   },
+  replay: (_, { revision }) => empty(204, revision),
 });
 
 const rollBack = operation({
@@ -296,6 +306,8 @@ const rollBack = operation({
     );
     return json(200, { revision, changed }, revision);
   },
+  replay: async ({ params: { namespace }, context }, { note, revision }) =>
+    json(200, { revision, changed: await rolledBackKeys(context, namespace, note, revision) }, revision),
 });
 
 const rolloutOut = z.object({
@@ -349,6 +361,7 @@ const acknowledge = operation({
     await acknowledgeConfig(context, namespace, consumer, body.revision, { ttl: query.ttl, signal });
     return empty(204);
   },
+  replay: () => empty(204),
 });
 
 export const configOperations = [

@@ -4,6 +4,7 @@ import { errBadField, errKeyAbsent } from "../../../../errors.ts";
 import {
   type Schedule,
   type ScheduleState,
+  checkSchedule,
   deleteSchedule,
   putSchedule,
   readSchedule,
@@ -12,7 +13,9 @@ import {
   stateIn,
 } from "../../../../recipes/queues/schedule.ts";
 import { readKeys } from "../../../../recipes/retry.ts";
-import { oneKey, rangeOp, readOf } from "../../../../recipes/requests.ts";
+import { declaredAt } from "../../../../recipes/declare.ts";
+import { prefixOf } from "../../../../recipes/names.ts";
+import { keysUnder, oneKey, rangeOp, readOf } from "../../../../recipes/requests.ts";
 import { objectIn } from "../../../../recipes/stored.ts";
 import type { StoreView } from "../../../../store/store-view.ts";
 import { idempotencyKey } from "../../framework/conditions.ts";
@@ -91,6 +94,12 @@ function check(schedule: Schedule, { nextTick }: V1Services): void {
   throw errBadField("cron", "cron: no date matches this expression");
 }
 
+/** null leaves it to the leader, which stops a schedule that cannot run, and says why. */
+function firstRunOf(schedule: Schedule, author: string | undefined, { member, host, nextTick }: V1Services): number | null {
+  const mayRun = author === undefined || member.store.auth.permits(author, "write", keysUnder(prefixOf("queues", schedule.queue)));
+  return mayRun ? nextTick(schedule, Math.ceil(host.clockMs())) : null;
+}
+
 const put = operation({
   method: "PUT",
   path: PATH,
@@ -102,11 +111,13 @@ const put = operation({
   replies: { 200: { description: "The schedule is stored.", schema: z.object({ revision: z.int() }) } },
   handle: async ({ params: { name }, body: { every, ...rest }, request, context, services, signal }) => {
     const schedule = { ...rest, everyMs: every };
+    checkSchedule(schedule);
     check(schedule, services);
     const author = (services.member.store.auth.enabled && (await callerOf(request, services)).user) || undefined;
-    const { revision } = await putSchedule(context, name, schedule, { author, signal });
+    const { revision } = await putSchedule(context, name, schedule, { author, firstAtMs: firstRunOf(schedule, author, services), signal });
     return json(200, { revision });
   },
+  replay: (_, recorded) => json(200, { revision: declaredAt(recorded) }),
 });
 
 const read = operation({
@@ -156,6 +167,7 @@ const run = operation({
     const { revision } = await runSchedule(context, name, { idempotencyKey: headers["idempotency-key"], signal });
     return json(201, { revision }, revision);
   },
+  replay: (_, { revision }) => json(201, { revision }, revision),
 });
 
 const remove = operation({
@@ -169,6 +181,7 @@ const remove = operation({
     await deleteSchedule(context, name);
     return empty(204);
   },
+  replay: () => empty(204),
 });
 
 export const scheduleOperations = [put, read, list, run, remove] as const;

@@ -42,6 +42,7 @@ const publishEvent = operation({
     const revision = await publish(context, name, body, { idempotencyKey: headers["idempotency-key"], signal });
     return json(201, { revision }, revision);
   },
+  replay: (_, { revision }) => json(201, { revision }, revision),
 });
 
 const streamQuery = z.object({
@@ -170,6 +171,7 @@ const putRetention = operation({
     const { revision } = await setRetention(context, name, { maxAgeMs: maxAge, maxCount });
     return json(200, { maxAge, maxCount }, revision);
   },
+  replay: ({ body: { maxAge, maxCount } }, { revision }) => json(200, { maxAge, maxCount }, revision),
 });
 
 const cursorParams = params.extend({ consumer: z.string().min(1).describe("Name of the consumer.") });
@@ -205,6 +207,7 @@ const putCursor = operation({
     );
     return json(200, { after: moved.after }, moved.modRevision, { etag: etagOf(moved.modRevision) });
   },
+  replay: ({ body: { after } }, { revision }) => json(200, { after }, revision, { etag: etagOf(revision) }),
 });
 
 const removeCursor = operation({
@@ -218,6 +221,7 @@ const removeCursor = operation({
     await deleteCursor(context, name, consumer);
     return empty(204);
   },
+  replay: () => empty(204),
 });
 
 const direct = operation({
@@ -239,6 +243,7 @@ const direct = operation({
     const { revision } = await ifMatching(headers["if-match"], (at) => directTask(context, name, body, at));
     return json(200, { revision }, revision, { etag: etagOf(revision) });
   },
+  replay: (_, { revision }) => json(200, { revision }, revision, { etag: etagOf(revision) }),
 });
 
 const taskOut = z.object({

@@ -1,0 +1,35 @@
+/** Like put-if-changed.ts, for an API request that is recorded with its write. */
+import { type Bytes, ascii } from "../bytes/bytes.ts";
+import { isReason } from "../errors.ts";
+import type { KeyValue, Operation } from "../store/command.ts";
+import type { CallOptions, RecipeContext } from "./client-port.ts";
+import { putIfChanged } from "./put-if-changed.ts";
+import { deleteOp, isAt, modifiedAt, oneKey, putOp, readOf, recordOps, txnOf } from "./requests.ts";
+import { commit, readKeys } from "./retry.ts";
+
+/** Puts a setting unless the key has it already. @returns the revision of the key's last change, which `declaredAt` finds in the record */
+export async function declareSetting(context: RecipeContext, key: Bytes, value: Bytes, options: CallOptions = {}): Promise<number> {
+  if (context.recorder === undefined) return putIfChanged(context, key, value, options);
+  for (;;) {
+    let old: KeyValue | undefined;
+    try {
+      [old] = (await readKeys(context, readOf(oneKey(key)), options)).kvs;
+    } catch (error) {
+      if (!isReason(error, "permissionDenied")) throw error; // a role that may only write cannot compare
+    }
+    if (old?.value !== value) return (await commit(context, txnOf([], [putOp(key, value), ...recordOps(context)]), options)).revision;
+    const request = txnOf([modifiedAt(key, old.modRevision)], unchangedOps(context, key, old.modRevision));
+    if ((await commit(context, request, options)).succeeded) return old.modRevision;
+  }
+}
+
+/** Records a request that leaves a key as it is. This needs the same permissions and guard as a write, and succeeds in a full store. */
+export function unchangedOps(context: RecipeContext, key: Bytes, modRevision: number): Operation[] {
+  const neverRuns = txnOf([isAt("version", oneKey(key), -1)], [deleteOp(oneKey(key))]);
+  return [{ op: "txn", ...neverRuns }, ...recordOps(context, ascii(String(modRevision)))];
+}
+
+/** The revision of the setting's last change, according to the record of a request. */
+export function declaredAt({ note, revision }: { readonly note: Bytes; readonly revision: number }): number {
+  return note === "" ? revision : Number(note);
+}

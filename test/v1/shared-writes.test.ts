@@ -1,0 +1,90 @@
+/** Concurrent additions to a counter, and decisions about a subject of a rate limit, share log entries. */
+import { describe, expect, test } from "vitest";
+import { REQUEST_ID_PREFIX } from "../../core/recipes/request-id.ts";
+import { type Deliver, V1Cluster } from "../helpers/v1-cluster.ts";
+
+const requestId = (n: number): Record<string, string> => ({ "idempotency-key": REQUEST_ID_PREFIX + `${n}f`.padStart(24, "0") });
+const noKey = (): Record<string, string> => ({});
+const upTo = (count: number): number[] => Array.from({ length: count }, (_, n) => n);
+const ascending = (numbers: readonly number[]): number[] => numbers.toSorted((a, b) => a - b);
+
+interface Answer {
+  readonly status: number;
+  readonly body: Readonly<Record<string, number>>;
+}
+
+function deliverAll(requests: readonly Deliver[], member = 0): Promise<Answer[]> {
+  return Promise.all(
+    requests.map(async (deliver) => {
+      const reply = await deliver(member);
+      return { status: reply.status, body: (await reply.json()) as Answer["body"] };
+    }),
+  );
+}
+
+describe.each([
+  ["additions", "/v1/counters/c", (body: Answer["body"]) => body["value"]!],
+  ["decisions", "/v1/limits/api/ann?limit=1000&per=30d", (body: Answer["body"]) => 1_000 - body["remaining"]!],
+])("concurrent %s", (_, path, totalIn) => {
+  const totalsOf = (answers: readonly Answer[]): number[] => ascending(answers.map(({ body }) => totalIn(body)));
+
+  test.each([
+    ["without a key", noKey],
+    ["with request IDs", requestId],
+    ["with and without request IDs", (n: number) => (n % 2 === 0 ? requestId(n) : noKey())],
+  ])("%s take few log entries, and each gets its own total", (__, headersOf) =>
+    V1Cluster.run(async (cluster) => {
+      const before = cluster.members[0]!.status().appliedIndex;
+      const answers = await deliverAll(upTo(100).map((n) => cluster.request("POST", path, undefined, headersOf(n))));
+      await cluster.sync();
+      expect(totalsOf(answers)).toEqual(upTo(100).map((n) => n + 1));
+      expect(cluster.members[0]!.status().appliedIndex - before).toBeLessThan(10);
+    }),
+  );
+
+  test("that are delivered again among new ones count once, and get their first reply", () =>
+    V1Cluster.run(async (cluster) => {
+      const keyed = upTo(20).map((n) => cluster.request("POST", path, undefined, requestId(n)));
+      const mixed = keyed.flatMap((deliver) => [deliver, deliver, cluster.request("POST", path)]);
+      const answers = await deliverAll(mixed);
+      const nth = (at: number): Answer[] => answers.filter((__, n) => n % 3 === at);
+      expect(nth(1)).toEqual(nth(0));
+      expect(await deliverAll(keyed, 1)).toEqual(nth(0));
+      expect(totalsOf([...nth(0), ...nth(2)])).toEqual(upTo(40).map((n) => n + 1));
+    }));
+
+  test("do not carry one whose guard is lost", () =>
+    V1Cluster.run(async (cluster) => {
+      const requests = upTo(9).map((n) => cluster.request("POST", path, undefined, n === 4 ? { "quorate-guard": "gone@1" } : {}));
+      expect((await deliverAll(requests)).map(({ status }) => status)).toEqual(upTo(9).map((n) => (n === 4 ? 409 : 200)));
+    }));
+});
+
+test("concurrent decisions allow exactly the burst, and a refusal stays one when it is delivered again", () =>
+  V1Cluster.run(async (cluster) => {
+    const requests = upTo(30).map((n) => cluster.request("POST", "/v1/limits/api/ann?limit=10&per=20s", undefined, requestId(n)));
+    const answers = await deliverAll(requests);
+    expect(ascending(answers.map(({ status }) => status))).toEqual(upTo(30).map((n) => (n < 10 ? 200 : 429)));
+    await cluster.time.sleep(20_000);
+    expect(await deliverAll(requests, 2)).toEqual(answers);
+  }));
+
+test("an invalid amount or another rule does not affect concurrent decisions", () =>
+  V1Cluster.run(async (cluster) => {
+    const queries = ["limit=10", "limit=10", "limit=10&n=11", "limit=10&n=2", "limit=20", "limit=10"];
+    const answers = await deliverAll(queries.map((query) => cluster.request("POST", `/v1/limits/api/ann?per=30d&${query}`)));
+    expect(answers.map(({ status, body }) => body["remaining"] ?? status)).toEqual([9, 8, 400, 6, 15, 4]);
+  }));
+
+test("an addition after one on another member is one log entry", () =>
+  V1Cluster.run(async (cluster) => {
+    const before = cluster.members[0]!.status().appliedIndex;
+    for (const n of upTo(6))
+      await cluster
+        .request(
+          "POST",
+          "/v1/counters/c",
+        )(n % 3)
+        .then(() => cluster.sync());
+    expect(cluster.members[0]!.status().appliedIndex - before).toBe(6);
+  }));
