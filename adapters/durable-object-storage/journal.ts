@@ -4,7 +4,7 @@
  */
 import type { Bytes } from "../../core/bytes/bytes.ts";
 import { readMetadata, writeShortMetadata } from "./metadata.ts";
-import { blob, bytesOf } from "./revision-records.ts";
+import { blob, bytesOf } from "./blobs.ts";
 import type { SqlDatabase } from "./sql-database.ts";
 
 /** Maximum size of all records of an epoch, which waking up has to read. */

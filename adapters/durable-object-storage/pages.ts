@@ -4,7 +4,7 @@
  */
 import type { Bytes } from "../../core/bytes/bytes.ts";
 import { END_KEY, type Entry, FIRST_KEY, LENGTH_BYTES, type Span, joinStrings, lowerBound, splitStrings } from "./entries.ts";
-import { blob, bytesOf } from "./revision-records.ts";
+import { blob, bytesOf } from "./blobs.ts";
 import { ROW_BYTES_MAX, ROW_CHUNK_BYTES, type SqlDatabase } from "./sql-database.ts";
 
 /** Maximum memory of the cache. Several objects may share the 128 MB of an isolate. */

@@ -6,8 +6,9 @@ import { type Bytes, EMPTY, fromUint8Array, toUint8Array } from "../../core/byte
 import { MsgpackReader, MsgpackWriter } from "../../core/bytes/msgpack.ts";
 import { readNote, writeNote } from "../../core/store/note-codec.ts";
 import type { V2Note } from "../../core/store/v2-tree/v2-command.ts";
+import { blob } from "./blobs.ts";
 import { type Entry, REVISIONS, numberAt, packWithBody, sortable, unpackWithBody } from "./entries.ts";
-import { ROW_CHUNK_BYTES, type SqlDatabase, type SqlValue } from "./sql-database.ts";
+import { ROW_CHUNK_BYTES, type SqlDatabase } from "./sql-database.ts";
 
 export interface StoredRevision {
   readonly revision: number;
@@ -19,11 +20,6 @@ export interface StoredRevision {
   /** Number of bytes that a compaction at this revision frees. */
   readonly freed: number;
 }
-
-export const blob = (bytes: Bytes): ArrayBuffer => toUint8Array(bytes).buffer;
-
-/** Converts a BLOB column to a byte string. */
-export const bytesOf = (value: SqlValue | undefined): Bytes => fromUint8Array(new Uint8Array(value as ArrayBuffer));
 
 /** Writes a record in the row format. @param body the result of `encodeChanges` */
 export function writeRevisionRows(sql: SqlDatabase, head: Pick<StoredRevision, "revision" | "time" | "freed">, body: Bytes): void {

@@ -29,7 +29,8 @@ import {
   versionKey,
 } from "./entries.ts";
 import { readMetadata, writeShortMetadata } from "./metadata.ts";
-import { blob, bytesOf, writeRevisionRows } from "./revision-records.ts";
+import { blob, bytesOf } from "./blobs.ts";
+import { writeRevisionRows } from "./revision-records.ts";
 import type { SqlDatabase, SqlValue } from "./sql-database.ts";
 
 /** Longer values are read one at a time, so that a batch needs little memory. */
