@@ -149,7 +149,15 @@ test("a repeated acquisition does not take the lock again after its release", ()
     expect([await statusOf(acquire(2)), cluster.lab.leases()]).toEqual([410, []]);
   }));
 
-test("if the reply was never recorded, an addition is unknown and not repeated, and a deletion runs again", () =>
+test("an addition is recorded with its write, so its repeat gets the reply whatever happens to the member", () =>
+  V1Cluster.run(async (cluster) => {
+    loseRecords(cluster, 1);
+    const add = cluster.request("POST", "/v1/counters/c", undefined, ID);
+    const first = await jsonOf(add(1));
+    expect([await jsonOf(add(2)), await cluster.client().counter("c").get()]).toEqual([first, 1n]);
+  }));
+
+test("if a separate reply was never recorded, an addition is unknown and not repeated, and a deletion runs again", () =>
   V1Cluster.run(async (cluster) => {
     loseRecords(cluster, 1);
     const add = cluster.request("POST", "/v1/counters/c", undefined, ID);
@@ -158,7 +166,7 @@ test("if the reply was never recorded, an addition is unknown and not repeated, 
     expect(await cluster.client().counter("c").get()).toBe(1n);
     const remove = cluster.request("DELETE", "/v1/counters/c", undefined, KEY);
     expect([await statusOf(remove(1)), await statusOf(remove(2))]).toEqual([204, 204]);
-  }));
+  }, REQUEST_STATE_VERSION));
 
 test.each([ID, KEY])("a recorded reply goes only to its user: %o", (key) =>
   V1Cluster.run(async (cluster) => {

@@ -165,7 +165,7 @@ function decideEach(
 }
 
 /** Decides by the current rule, whichever rule and clock the subject was last written with. `next` is what to store, if anything. */
-function decide(
+export function decide(
   rate: Rate,
   last: Usage | undefined,
   now: number,
@@ -206,16 +206,18 @@ export async function resetLimit(context: RecipeContext, name: string, subject: 
   await commit(context, txnOf([], [deleteOp(oneKey(subjectKey(name, subject))), ...recordOps(context)]), options);
 }
 
-function ruleKey(name: string): Bytes {
+/** The key of the rule of a name. */
+export function ruleKey(name: string): Bytes {
   return ascii(`${prefixOf(KIND, name)}.rule`);
 }
 
 /** The key of a subject must differ from that of the rule. */
-function subjectKey(name: string, subject: string): Bytes {
+export function subjectKey(name: string, subject: string): Bytes {
   return ascii(prefixOf(KIND, name) + segmentOf(subject, "subject").replace(/^\./, "%2E"));
 }
 
-function arrivalIn(kv: KeyValue | undefined): Usage | undefined {
+/** Parses the key of a subject. @throws QuorateError `conflict` if another program wrote it */
+export function arrivalIn(kv: KeyValue | undefined): Usage | undefined {
   if (kv === undefined) return undefined;
   const usage = storedIn<Usage>(kv, "the data of a limit", ["tat", "part"]);
   const { under } = usage;
@@ -223,8 +225,8 @@ function arrivalIn(kv: KeyValue | undefined): Usage | undefined {
   return isValid ? usage : { ...usage, under: undefined };
 }
 
-/** @throws QuorateError `conflict` */
-function rateIn(kv: KeyValue | undefined): Rate {
+/** Parses the key of a rule. @throws QuorateError `conflict` if there is none */
+export function rateIn(kv: KeyValue | undefined): Rate {
   if (kv === undefined) throw errConflict("this limit has no rule: set one, or send one with the request");
   return rateOf(storedIn<{ limit: number; per: number; burst: number }>(kv, "the data of a limit", ["limit", "per", "burst"]));
 }

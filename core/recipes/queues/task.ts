@@ -9,7 +9,7 @@
 import type { Bytes } from "../../bytes/bytes.ts";
 import { utf8Encode } from "../../bytes/utf8.ts";
 import { errBadField, errConflict } from "../../errors.ts";
-import type { LeaseId } from "../../store/command.ts";
+import type { LeaseId, TxnRequest, TxnResult } from "../../store/command.ts";
 import type { AsOf, CallOptions, ReadOptions, RecipeContext } from "../client-port.ts";
 import { type LastSeen, remember } from "../last-seen.ts";
 import { nameOfSegment, prefixOf, segmentOf } from "../names.ts";
@@ -70,6 +70,11 @@ export async function directTaskBy(
   return { revision: done.revision };
 }
 
+interface ReportOptions extends CallOptions {
+  /** @internal Runs the transaction, so that a server can add the grant of the lease to it. */
+  readonly send?: (request: TxnRequest) => Promise<TxnResult & AsOf>;
+}
+
 /**
  * Reports the progress of a worker. Once the worker has finished, its report no longer depends on the lease.
  * @param lease of the worker, which must still be alive
@@ -81,7 +86,7 @@ export async function reportProgress(
   worker: string,
   progress: Progress,
   lease: LeaseId,
-  { signal }: CallOptions = {},
+  { signal, send }: ReportOptions = {},
 ): Promise<AsOf> {
   const { state, percent, note } = progress;
   if (percent !== undefined && !(percent >= 0 && percent <= 100)) throw errBadField("percent", "percent: must be from 0 to 100");
@@ -96,7 +101,7 @@ export async function reportProgress(
     const writes = before === 0 ? [report, marker] : [report]; // an earlier report has its marker
     // With a compare, because an abandoned attempt may arrive after a newer report and must not undo it.
     const request = txnOf([modifiedAt(key, before)], writes, [read]);
-    const result = await commit(context, request, { signal });
+    const result = await (send?.(request) ?? commit(context, request, { signal }));
     const [found] = foundAt(result, 0);
     // If an earlier attempt succeeded, but its response was lost, the report is there.
     const isThere = result.succeeded || (found?.value === value && found.lease === on);

@@ -9,7 +9,7 @@ export const PROMISES: Readonly<Record<string, Readonly<Record<string, Checkers>
     "In any period of `per`, by the store's clock, a subject is allowed at most `limit + burst` actions.": ["limit-per-period"],
     "The burst refills evenly, one every `per / limit`.": ["limit-refill"],
     "After `retryAfterMs`, the same request is allowed, unless someone else was faster.": ["limit-retry-after"],
-    "When many processes take from one subject at once, some get 429 with the code `contended`.": ["limit-contended"],
+    "When many processes take from one subject at several members at once, some get 429 with the code `contended`.": ["limit-contended"],
     "Reserve in advance, or split the subject.": "advice",
   },
   "queues.md": {

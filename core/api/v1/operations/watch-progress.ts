@@ -17,12 +17,7 @@ export class WatchProgress {
     this.#store = member.store;
     this.#onCaughtUp = onCaughtUp;
     // A watch uses only these parts of its member.
-    const observed: Pick<StoreView, "auth" | "watch"> = {
-      get auth() {
-        return member.store.auth;
-      },
-      watch: (options) => this.#open(options),
-    };
+    const observed: Pick<StoreView, "auth" | "watch"> = { auth: member.store.auth, watch: (options) => this.#open(options) };
     this.watching = { member, store: store.through({ store: observed } as Member) };
   }
 

@@ -78,8 +78,14 @@ async function changeRule(lab: Lab, { q, name }: ClientProcess, limit: string): 
 
 /** All take at once from a subject that has enough for all. The only valid refusal is `contended`, and it costs nothing. */
 async function contend(lab: Lab, clients: readonly ClientProcess[], subject: string): Promise<void> {
-  const rule = { limit: 1, per: "1h", burst: 100 };
-  const outcomes = await Promise.all(clients.map(({ q }) => lab.attempt(takeFromLimit(q, "wide", subject, { rule }))));
+  const rule = { limit: 1, per: "1h", burst: 1_000 };
+  // A member combines its own requests, so it takes a steady load at several members for one of them to keep losing.
+  const takeMany = async ({ q }: ClientProcess) => {
+    const own = [];
+    for (let n = 0; n < 20; n++) own.push(await lab.attempt(takeFromLimit(q, "wide", subject, { rule })));
+    return own;
+  };
+  const outcomes = (await Promise.all(clients.map(takeMany))).flat();
   for (const outcome of outcomes) {
     if (outcome.kind !== "done" || outcome.value.ok) continue;
     const { contended, taken, retryAfterMs } = outcome.value;

@@ -1,6 +1,9 @@
 /** Operations for topics and tasks: see core/recipes/queues/topic.ts and task.ts. */
 import * as z from "zod";
+import { ascii } from "../../../../bytes/bytes.ts";
 import { Session } from "../../../../recipes/session/session.ts";
+import { putForSession } from "../../../../recipes/locks/acquisition.ts";
+import type { TxnRequest } from "../../../../store/command.ts";
 import { deleteTask, directTask, forgetWorker, reportProgress, taskChange, taskSpec, taskState } from "../../../../recipes/queues/task.ts";
 import {
   type TopicEvent,
@@ -311,6 +314,7 @@ const removeTask = operation({
   summary: "Deletes a task and the reports of its workers.",
   params,
   replies: { 204: { description: "The task is deleted." } },
+  replay: () => empty(204),
   handle: async ({ params: { name }, context }) => {
     await deleteTask(context, name);
     return empty(204);
@@ -339,11 +343,16 @@ const report = operation({
       schema: z.object({ lease: z.string(), ttl: z.int().describe("In seconds."), revision: z.int() }),
     },
   },
+  replay: (_, { note, revision }) => json(200, { ...(JSON.parse(note) as object), revision }, revision),
   handle: async ({ params: { name, worker }, query: { lease, ttl }, body, context, signal }) => {
-    const session = lease === undefined ? await Session.open(context, { ttl, signal }) : await Session.resume(context, lease, signal);
+    const open = () => (context.store.hasTxnExtras ? Session.deferred(context, { ttl }) : Session.open(context, { ttl, signal }));
+    const session = await (lease === undefined ? open() : Session.resume(context, lease, signal));
     session.detach(); // the reports of the worker keep it alive
-    const { revision } = await reportProgress(context, name, worker, body, session.id, { signal });
-    return json(200, { lease: session.id, ttl: session.ttlSeconds, revision }, revision);
+    const leased = { lease: session.id, ttl: session.ttlSeconds };
+    const send = (request: TxnRequest) => putForSession(context, session, request, ascii(JSON.stringify(leased)));
+    const { revision } = await reportProgress(context, name, worker, body, session.id, { signal, send });
+    if (session.isDeferred !== false) await session.grant(); // the same report was there already
+    return json(200, { ...leased, revision }, revision);
   },
 });
 
@@ -354,6 +363,7 @@ const forget = operation({
   summary: "Deletes the report of a worker.",
   params: workerParams,
   replies: { 204: { description: "The report is deleted." } },
+  replay: () => empty(204),
   handle: async ({ params: { name, worker }, context }) => {
     await forgetWorker(context, name, worker);
     return empty(204);
