@@ -1,5 +1,6 @@
 /** What the operations of v1 depend on. The runtime provides it once. */
 import type { Host } from "../../../recipes/client-port.ts";
+import type { Outbound } from "../../../recipes/push/outbound-port.ts";
 import type { NextTick } from "../../../recipes/queues/schedule.ts";
 import type { Prober } from "../../../recipes/registry/service-check.ts";
 import type { Member } from "../../../replica/member.ts";
@@ -45,6 +46,8 @@ export interface V1Deps extends MemberStoreOptions {
   readonly nextTick: NextTick;
   /** Runs health checks of services. Without it, services cannot have health checks. */
   readonly prober?: Prober | undefined;
+  /** Sends the messages of queues to their targets. Without it, queues cannot have targets. */
+  readonly outbound?: Outbound | undefined;
   /** The connections to other members. Absent in a single-member store. */
   readonly links?: (() => readonly TransportStats[]) | undefined;
   /** The cluster event log: leader, membership and alarm changes seen by this member. */

@@ -1,0 +1,46 @@
+/**
+ * Port: HTTP requests that the store sends to addresses which its users have chosen. The store may reach hosts that they cannot, so an
+ * implementation sends only to destinations that the operator allows, follows no redirects, and reads a bounded part of the response.
+ */
+import type { Bytes } from "../../bytes/bytes.ts";
+
+/** Where a request goes. */
+export interface Destination {
+  readonly url: URL;
+  /** Name of a Worker's service binding. If set, only the path and the query of `url` matter. */
+  readonly binding?: string | undefined;
+}
+
+/** A POST request. */
+export interface OutboundRequest extends Destination {
+  /** With lower-case names, and values in printable ASCII. */
+  readonly headers: Readonly<Record<string, string>>;
+  readonly body: Bytes;
+  /** For the whole exchange. */
+  readonly timeoutMs: number;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** A response, or the reason why there is none. */
+export type OutboundResult =
+  | {
+      readonly status: number;
+      /** The header `Retry-After`, as it was received. */
+      readonly retryAfter: string | undefined;
+    }
+  | {
+      readonly status: null;
+      /** Such as `ECONNREFUSED`. Users see it, so it contains no headers and no part of a body. */
+      readonly error: string;
+    };
+
+/** Sends requests on behalf of users. */
+export interface Outbound {
+  /**
+   * Checks a destination without sending anything. `send` checks it again, with the addresses that its name resolves to.
+   * @returns why it is refused, in a sentence that names the operator's setting; undefined if it is allowed
+   */
+  refusal(destination: Destination): string | undefined;
+  /** Never rejects: a refused destination, a timeout and an aborted signal are results without a status. */
+  send(request: OutboundRequest): Promise<OutboundResult>;
+}
