@@ -42,6 +42,14 @@ import {
 } from "../core/recipes/registry/services.ts";
 import { type RunScheduleOptions, type Schedule, deleteSchedule, listSchedules, readSchedule } from "../core/recipes/queues/schedule.ts";
 import { putSchedule, runSchedule } from "./operations/schedule.ts";
+import {
+  type SubscriptionSpec,
+  deleteSubscription,
+  getSubscription,
+  listSubscriptions,
+  setSubscription,
+} from "./operations/subscription.ts";
+import type { Target } from "./operations/target.ts";
 import { directTask } from "./operations/task.ts";
 import { Session, type SessionOptions } from "../core/recipes/session/session.ts";
 import { type Progress, deleteTask, forgetWorker, reportProgress, taskState } from "../core/recipes/queues/task.ts";
@@ -64,9 +72,11 @@ export interface ScheduleSpec extends Pick<Schedule, "cron" | "tz" | "queue"> {
   body?: string;
   /** How many of the runs missed during an outage to send afterwards: none, one or all. Default `one`. */
   catchUp?: Schedule["catchUp"];
+  /** Also declares where the messages of the queue are pushed. */
+  target?: Target | undefined;
 }
 
-function scheduleOf({ every, body = "", catchUp = "one", ...rest }: ScheduleSpec): Schedule {
+function scheduleOf({ every, body = "", catchUp = "one", ...rest }: ScheduleSpec): Schedule & Pick<ScheduleSpec, "target"> {
   return { ...rest, body, catchUp, everyMs: every === undefined ? undefined : milliseconds(every, "every") };
 }
 
@@ -229,6 +239,16 @@ export class FullClient extends Client {
       delete: (name: string) => deleteSchedule(this, name),
       /** Sends the message now, in addition to its scheduled times. */
       run: (name: string, options?: RunScheduleOptions) => runSchedule(this, name, options),
+    };
+  }
+
+  /** Subscriptions, which add a message to a queue for each change of their source. */
+  get subscriptions() {
+    return {
+      set: (name: string, spec: SubscriptionSpec, options?: CallOptions) => setSubscription(this, name, spec, options),
+      get: (name: string, options?: CallOptions) => getSubscription(this, name, options),
+      list: (options?: CallOptions) => listSubscriptions(this, options),
+      delete: (name: string, options?: CallOptions) => deleteSubscription(this, name, options),
     };
   }
 

@@ -225,4 +225,32 @@ export { PoolMember } from "./operations/pool-member.ts";
 export { instanceUrl, pickInstance, pickNode } from "./operations/pick.ts";
 export * from "../core/recipes/queues/schedule.ts";
 export { putSchedule, runSchedule } from "./operations/schedule.ts";
+export {
+  type DeclaredTarget,
+  type RotateOptions,
+  type Target,
+  type TargetSettings,
+  type TargetState,
+  cancelMessage,
+  getTarget,
+  listTargets,
+  pauseTarget,
+  removeTarget,
+  resumeTarget,
+  rotateSecret,
+  setTarget,
+  targetSecret,
+} from "./operations/target.ts";
+export {
+  type DeclaredSubscription,
+  type Subscription,
+  type SubscriptionSource,
+  type SubscriptionSpec,
+  deleteSubscription,
+  getSubscription,
+  listSubscriptions,
+  setSubscription,
+} from "./operations/subscription.ts";
+export type { SubscriptionEvent } from "../core/recipes/push/subscription-events.ts";
+export { type PushedMessage, type VerifyOptions, verifyDelivery } from "./verify-delivery.ts";
 export * from "./deprecated.ts";

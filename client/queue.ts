@@ -11,6 +11,19 @@ import { type ConsumeOptions, consumeMessages } from "./operations/queue-consume
 import { Delivery } from "./operations/queue-delivery.ts";
 import { enqueue, type takeMessages, takeUntil } from "./operations/queue.ts";
 import { purgeDead, queueState, readGate, redriveDead, removeGate, setGate } from "./operations/queue-admin.ts";
+import {
+  type DeclaredTarget,
+  type RotateOptions,
+  type Target,
+  cancelMessage,
+  getTarget,
+  pauseTarget,
+  removeTarget,
+  resumeTarget,
+  rotateSecret,
+  setTarget,
+  targetSecret,
+} from "./operations/target.ts";
 import type { EnqueueOptions } from "../core/recipes/queues/queue.ts";
 import type { RejectOptions } from "../core/recipes/queues/queue-flight.ts";
 import type { Gate } from "../core/recipes/queues/queue-gate.ts";
@@ -132,6 +145,32 @@ export class Queue<T, In = T> {
     return enqueue(this.#context, this.#name, bodies, { ...options, delayMs });
   }
 
+  /** Removes a delayed message. @param id from `put` @returns false if it is not delayed, for example because it has become due */
+  cancel(id: string, options?: CallOptions): Promise<boolean> {
+    return cancelMessage(this.#context, this.#name, id, options);
+  }
+
+  /**
+   * Makes the store send each message to a target, as a signed POST request. Declaring the same again changes nothing.
+   * @throws QuorateError `badField`, also if the operator does not allow the host
+   */
+  pushTo(target: Target, options?: CallOptions): Promise<DeclaredTarget> {
+    return setTarget(this.#context, this.#name, target, options);
+  }
+
+  /** The target that `pushTo` has declared. */
+  get target() {
+    const [context, name] = [this.#context, this.#name];
+    return {
+      get: (options?: CallOptions) => getTarget(context, name, options),
+      remove: (options?: CallOptions) => removeTarget(context, name, options),
+      pause: (options?: CallOptions) => pauseTarget(context, name, options),
+      resume: (options?: CallOptions) => resumeTarget(context, name, options),
+      secret: (options?: CallOptions) => targetSecret(context, name, options),
+      rotate: (options?: RotateOptions) => rotateSecret(context, name, options),
+    };
+  }
+
   /**
    * Takes messages. Acknowledge each one when it is processed.
    * @returns an empty array if none arrives within `wait` @throws QuorateError `timeout` if the store does not respond in time
@@ -203,7 +242,7 @@ export class Queue<T, In = T> {
     };
   }
 
-  /** Deletes the queue with its messages, settings and condition. Waiting consumers continue to wait. */
+  /** Deletes the queue with its messages, settings, condition and target. Waiting consumers continue to wait. */
   delete(options?: CallOptions): Promise<void> {
     return deleteQueue(this.#context, this.#name, options);
   }

@@ -5,18 +5,25 @@ import { type RunScheduleOptions, type Schedule, checkSchedule, putSchedule as p
 import * as local from "../recipes-here.ts";
 import { runOperation, operationStore, callOf } from "./operation.ts";
 import { keyOrRequestId, requestId } from "./request-id.ts";
+import { type Target, pushServer } from "./target.ts";
 
 /**
  * Creates or replaces a schedule. The server calculates its next run, which is unchanged if `cron`, `everyMs` and `tz` are.
- * @returns the revision of its last change @throws QuorateError `badField`
+ * @param schedule with `target`, the target of its queue is declared too
+ * @returns the revision of its last change, and the secret of the target @throws QuorateError `badField`
  */
-export async function putSchedule(context: RecipeContext, name: string, schedule: Schedule, options: CallOptions = {}): Promise<AsOf> {
-  const store = operationStore(context);
+export async function putSchedule(
+  context: RecipeContext,
+  name: string,
+  { target, ...schedule }: Schedule & { target?: Target | undefined },
+  options: CallOptions = {},
+): Promise<AsOf & { secret?: string }> {
+  const store = target === undefined ? operationStore(context) : pushServer(context);
   if (store === undefined) return putHere(context, name, schedule, options);
   checkSchedule(schedule);
   const { everyMs: every, cron, tz, queue, body, catchUp } = schedule;
   return store.call(
-    callOf("PUT", schedulePath(name), "revision", { every, cron, tz, queue, body, catchUp }, requestId(context.host)),
+    callOf("PUT", schedulePath(name), "revision", { every, cron, tz, queue, body, catchUp, target }, requestId(context.host)),
     options.signal,
   );
 }

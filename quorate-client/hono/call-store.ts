@@ -122,7 +122,7 @@ export function replaceBody(c: Context, body: BodyInit | null): void {
 
 /** An error that Hono turns into a response with this status and message, unless `app.onError` handles it. */
 export function httpError(
-  status: 400 | 409 | 410 | 422 | 423 | 500 | 503,
+  status: 400 | 401 | 409 | 410 | 422 | 423 | 500 | 503,
   message: string,
   { cause }: { readonly cause?: unknown } = {},
 ): HTTPException {

@@ -1,0 +1,65 @@
+/** Subscriptions: the server adds a message to a queue for each change of a source. See core/recipes/push. */
+import type { CallOptions, RecipeContext } from "../../core/recipes/client-port.ts";
+import { segmentOf } from "../../core/recipes/names.ts";
+import { callOf, unless } from "./operation.ts";
+import { requestId } from "./request-id.ts";
+import { type Target, type TargetSettings, pushServer, sendCommand } from "./target.ts";
+
+/** What a subscription follows: the keys under a prefix, a topic, the instances of a service, a configuration or an election's leader. */
+export type SubscriptionSource = { prefix: string } | { topic: string } | { service: string } | { config: string } | { election: string };
+
+/** The declaration of a subscription. */
+export interface SubscriptionSpec {
+  source: SubscriptionSource;
+  /** Queue for its messages, which are `SubscriptionEvent`s in JSON. Default: the name of the subscription. */
+  queue?: string | undefined;
+  /** Also declares the target of that queue, atomically. */
+  target?: Target | undefined;
+}
+
+/** A subscription and its progress. */
+export interface Subscription {
+  name: string;
+  source: SubscriptionSource;
+  queue: string;
+  /** Revision up to which changes have been added to the queue. */
+  cursor: number;
+  /** Why it makes no progress, such as a full queue or revoked permissions. */
+  problem: string | null;
+}
+
+/** The result of declaring a subscription. It has `target` and `secret` if the declaration has a target. */
+export interface DeclaredSubscription extends Subscription {
+  target?: TargetSettings;
+  secret?: string;
+}
+
+/** Declares a subscription, which starts with the next change. Declaring the same again changes nothing. @throws QuorateError `badField` */
+export async function setSubscription(
+  context: RecipeContext,
+  name: string,
+  spec: SubscriptionSpec,
+  options: CallOptions = {},
+): Promise<DeclaredSubscription> {
+  const call = callOf<DeclaredSubscription>("PUT", subscriptionPath(name), "source", spec, requestId(context.host));
+  return pushServer(context).call(call, options.signal);
+}
+
+/** Reads a subscription. @returns null if it does not exist */
+export async function getSubscription(context: RecipeContext, name: string, options: CallOptions = {}): Promise<Subscription | null> {
+  return unless("keyAbsent", pushServer(context).call(callOf<Subscription>("GET", subscriptionPath(name), "source"), options.signal), null);
+}
+
+/** Lists all subscriptions. */
+export async function listSubscriptions(context: RecipeContext, options: CallOptions = {}): Promise<Subscription[]> {
+  return pushServer(context).call(callOf<Subscription[]>("GET", "/v1/subscriptions", "map"), options.signal);
+}
+
+/** Deletes a subscription, if it exists. Its queue keeps its messages and its target. */
+export async function deleteSubscription(context: RecipeContext, name: string, options: CallOptions = {}): Promise<void> {
+  return sendCommand(context, "DELETE", subscriptionPath(name), options);
+}
+
+function subscriptionPath(name: string): string {
+  return `/v1/subscriptions/${segmentOf(name)}`;
+}

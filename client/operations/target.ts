@@ -1,0 +1,145 @@
+/** Push targets: the server takes the messages of a queue and sends them to an address. See core/recipes/push. */
+import { errUnsupported } from "../../core/errors.ts";
+import type { CallOptions, RecipeContext } from "../../core/recipes/client-port.ts";
+import type { Duration } from "../../core/recipes/durations.ts";
+import { segmentOf } from "../../core/recipes/names.ts";
+import type { OperationStore } from "../wire.ts";
+import { callOf, unless } from "./operation.ts";
+import { queuePath } from "./queue.ts";
+import { requestId } from "./request-id.ts";
+
+/** Where the messages of a queue are sent, and how. It has exactly one of `url`, `service` and `binding`. */
+export interface Target {
+  /** An HTTP or HTTPS URL, at a host that the operator of the store allows. */
+  url?: string | undefined;
+  /** Name of a registered service. Each attempt goes to one of its healthy instances. */
+  service?: string | undefined;
+  /** Name of a service binding of the store's Worker. */
+  binding?: string | undefined;
+  /** Path at the `service` or `binding`. */
+  path?: string | undefined;
+  /** Time after which an attempt has failed. Default 30 s. */
+  timeout?: Duration | undefined;
+  /** Number of requests at the same time. Default 10. */
+  concurrency?: number | undefined;
+  /** At most `limit` requests in each period of `per`. Default: no limit. */
+  rate?: { limit: number; per: Duration } | undefined;
+  /** Delay before a retry, which grows from `min` to `max`. Default: 1 s to 1 h. */
+  backoff?: { min?: Duration | undefined; max?: Duration | undefined } | undefined;
+  /** `Content-Type` of the requests. Default: JSON, text or bytes, depending on the message. */
+  contentType?: string | undefined;
+  /** Signs the requests: `whsec_`, followed by base64. Default: the current secret, or a random one for a new target. */
+  secret?: string | undefined;
+}
+
+/** The settings of a target, with their defaults filled in. */
+export interface TargetSettings {
+  url?: string;
+  service?: string;
+  binding?: string;
+  path?: string;
+  timeoutMs: number;
+  concurrency: number;
+  rate?: { limit: number; perMs: number };
+  backoff: { minMs: number; maxMs: number };
+  contentType?: string;
+}
+
+/** The result of declaring a target. */
+export interface DeclaredTarget extends TargetSettings {
+  queue: string;
+  paused: boolean;
+  /** Pass it to `verifyDelivery`. */
+  secret: string;
+  revision: number;
+}
+
+/** A target and its health. */
+export interface TargetState extends TargetSettings {
+  queue: string;
+  paused: boolean;
+  /** The latest failed attempt: its time in ms since 1970, the HTTP status if there was a response, and the ID of its message. */
+  lastError: { at: number; status: number | null; error: string; id: string } | null;
+  /** Why nothing is sent, such as revoked permissions. */
+  problem: string | null;
+}
+
+export interface RotateOptions extends CallOptions {
+  /** The new secret. Default: a random one. */
+  secret?: string | undefined;
+  /** How long the old secret also signs requests. Default 24 h. */
+  keep?: Duration | undefined;
+}
+
+/**
+ * Declares where the messages of a queue are pushed. Declaring the same again changes nothing.
+ * @throws QuorateError `badField`, also if the operator does not allow the host
+ */
+export async function setTarget(context: RecipeContext, queue: string, target: Target, options: CallOptions = {}): Promise<DeclaredTarget> {
+  const call = callOf<DeclaredTarget>("PUT", targetPath(queue), "secret", target, requestId(context.host));
+  return pushServer(context).call(call, options.signal);
+}
+
+/** Reads the target of a queue, without its secret. @returns null if the queue has none */
+export async function getTarget(context: RecipeContext, queue: string, options: CallOptions = {}): Promise<TargetState | null> {
+  return unless("keyAbsent", pushServer(context).call(callOf<TargetState>("GET", targetPath(queue), "paused"), options.signal), null);
+}
+
+/** Lists the targets of all queues. */
+export async function listTargets(context: RecipeContext, options: CallOptions = {}): Promise<TargetState[]> {
+  return pushServer(context).call(callOf<TargetState[]>("GET", "/v1/targets", "map"), options.signal);
+}
+
+/** Removes the target of a queue, if it has one. The queue keeps its messages. */
+export function removeTarget(context: RecipeContext, queue: string, options: CallOptions = {}): Promise<void> {
+  return sendCommand(context, "DELETE", targetPath(queue), options);
+}
+
+/** Stops pushing. Messages stay in the queue, and requests in progress finish. @throws QuorateError `keyAbsent` if there is no target */
+export function pauseTarget(context: RecipeContext, queue: string, options: CallOptions = {}): Promise<void> {
+  return sendCommand(context, "POST", `${targetPath(queue)}/pause`, options);
+}
+
+/** Continues pushing after a pause. @throws QuorateError `keyAbsent` if there is no target */
+export function resumeTarget(context: RecipeContext, queue: string, options: CallOptions = {}): Promise<void> {
+  return sendCommand(context, "POST", `${targetPath(queue)}/resume`, options);
+}
+
+/** Returns the secret that signs the requests of a target. @throws QuorateError `keyAbsent` if there is no target */
+export async function targetSecret(context: RecipeContext, queue: string, options: CallOptions = {}): Promise<string> {
+  return (await pushServer(context).call(callOf<Secret>("GET", `${targetPath(queue)}/secret`, "secret"), options.signal)).secret;
+}
+
+/** Replaces the secret of a target. @returns the new one @throws QuorateError `keyAbsent` if there is no target; `badField` */
+export async function rotateSecret(context: RecipeContext, queue: string, { signal, ...change }: RotateOptions = {}): Promise<string> {
+  const call = callOf<Secret>("POST", `${targetPath(queue)}/rotate`, "secret", change, requestId(context.host));
+  return (await pushServer(context).call(call, signal)).secret;
+}
+
+/** Removes a delayed message. @param id from `put` @returns false if it is not delayed, for example because it has become due */
+export function cancelMessage(context: RecipeContext, queue: string, id: string, options: CallOptions = {}): Promise<boolean> {
+  const cancel = async (): Promise<boolean> => {
+    await sendCommand(context, "DELETE", `${queuePath(queue)}/delayed/${segmentOf(id, "id")}`, options);
+    return true;
+  };
+  return unless("keyAbsent", cancel(), false);
+}
+
+interface Secret {
+  readonly secret: string;
+}
+
+function targetPath(queue: string): string {
+  return `${queuePath(queue)}/target`;
+}
+
+/** Sends a write whose response has no result. */
+export async function sendCommand(context: RecipeContext, method: string, path: string, { signal }: CallOptions): Promise<void> {
+  return pushServer(context).call(callOf<void>(method, path, undefined, undefined, requestId(context.host)), signal);
+}
+
+/** Returns the store, for operations that cannot run in the client. @throws QuorateError `unsupported` for a custom store */
+export function pushServer({ store }: RecipeContext): OperationStore {
+  if (!("call" in store)) throw errUnsupported("push delivery needs a Quorate server");
+  return store as unknown as OperationStore;
+}
