@@ -1,0 +1,83 @@
+/** What a subscription follows, and the messages that it adds to its queue, as JSON. Only types, so that clients can import them for free. */
+import type { Instance } from "../registry/services.ts";
+
+/** Text if the bytes are valid UTF-8, otherwise base64. */
+export type EventBytes = string | { base64: string };
+
+/** What a subscription follows. */
+export type SubscriptionSource =
+  | { prefix: EventBytes }
+  | { topic: string }
+  | { service: string }
+  | { config: string }
+  | { election: string };
+
+interface EventOf<Type extends string> {
+  type: Type;
+  /** Name of the subscription. */
+  subscription: string;
+  /** Revision of the change. The changes of one transaction have the same. */
+  revision: number;
+  /** Set if the message would have been too large, so that its values are left out. Read them at `revision`. */
+  truncated?: true;
+}
+
+/** A key was created or changed. */
+export interface KeyPutEvent extends EventOf<"key.put"> {
+  key: EventBytes;
+  /** Missing only if `truncated`. */
+  value?: EventBytes;
+  /** ID of the key's lease, if it has one. */
+  lease?: string;
+}
+
+/** A key was deleted, or has expired. */
+export interface KeyDeleteEvent extends EventOf<"key.delete"> {
+  key: EventBytes;
+}
+
+/** An event was published to a topic. */
+export interface TopicPublishedEvent extends EventOf<"topic.event"> {
+  topic: string;
+  /** Number of the event in its topic. */
+  id: number;
+  /** Missing only if `truncated`. */
+  value?: EventBytes;
+}
+
+/** An instance became usable (`passing` or `warning`), or stopped being so: it is `critical` or `draining`, has left or has expired. */
+export interface ServiceEvent extends EventOf<"service.up" | "service.down"> {
+  service: string;
+  /** If it is gone: its last state. If `truncated`: without `meta` and `tags`. */
+  instance: Instance;
+}
+
+/** Values of a configuration were published or deleted together. */
+export interface ConfigChangedEvent extends EventOf<"config.changed"> {
+  config: string;
+  /** `value` is null if the key was deleted, and missing if `truncated`. */
+  changes: { key: string; value?: EventBytes | null }[];
+}
+
+/** An election has another leader or none, or its leader has proclaimed another value. */
+export interface ElectionChangedEvent extends EventOf<"election.changed"> {
+  election: string;
+  /** `term` is the leader's fencing token. `value` is missing only if `truncated`. */
+  leader: { lease: string; term: number; value?: EventBytes } | null;
+}
+
+/** Changes up to `revision` may be missing. Read the source again; the messages for all later changes follow. */
+export interface ResetEvent extends EventOf<"reset"> {
+  /** `compacted`: the store has deleted the history before the subscription could read it. */
+  reason: "compacted";
+}
+
+/** A message of a subscription. */
+export type SubscriptionEvent =
+  | KeyPutEvent
+  | KeyDeleteEvent
+  | TopicPublishedEvent
+  | ServiceEvent
+  | ConfigChangedEvent
+  | ElectionChangedEvent
+  | ResetEvent;
