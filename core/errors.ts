@@ -182,6 +182,10 @@ export const errBehind = make("unavailable", "behind", "this member has not reac
 export function errNothingThere(path: string): QuorateError {
   return new QuorateError("notFound", "nothingThere", `${path} does not exist; /v1/openapi.json lists all paths`);
 }
+/** A valid request for something that a recipe does not have. */
+export function errNoSuch(message: string): QuorateError {
+  return new QuorateError("notFound", "nothingThere", message);
+}
 export function errMethodNotAllowed(method: string, allow: string): QuorateError {
   return new QuorateError("invalidArgument", "methodNotAllowed", `${method} is not allowed here; allowed: ${allow}`);
 }

@@ -108,3 +108,14 @@ test("picks follow the weights, the zone and the load", () =>
       0, 100, 0,
     ]);
   }));
+
+test("a drain leaves an instance that has registered again meanwhile", () =>
+  V1Cluster.run(async (cluster) => {
+    await enter(cluster, "services/a/i");
+    const drained = cluster.request("DELETE", "/v1/services/a/i?drain=2s", undefined, SECRET)(0);
+    await cluster.time.sleep(500);
+    const refusal = await (await cluster.request("GET", "/v1/services/a/pick")(0)).json();
+    expect(refusal).toMatchObject({ status: 404, detail: 'the service "a" has no matching instance' });
+    await enter(cluster, "services/a/i", { address: "restarted" });
+    expect([(await drained).status, await picked(cluster, "services/a/pick")]).toEqual([204, "i"]);
+  }));

@@ -88,3 +88,12 @@ test("an addition after one on another member is one log entry", () =>
         .then(() => cluster.sync());
     expect(cluster.members[0]!.status().appliedIndex - before).toBe(6);
   }));
+
+test("an incomplete rule in the query and impossible bounds are refused by name", () =>
+  V1Cluster.run(async (cluster) => {
+    await cluster.request("PUT", "/v1/limits/l/.rule", { limit: 100, per: "1h" })(0);
+    const requests = ["limit=1", "per=1s", "burst=1"].map((query) => cluster.request("POST", `/v1/limits/l/u?${query}`));
+    requests.push(cluster.request("POST", "/v1/counters/c", { min: 5, max: 1 }));
+    const problems = await Promise.all(requests.map(async (deliver) => (await deliver(0)).json()));
+    expect(problems).toMatchObject(["per", "limit", "limit", "min"].map((field) => ({ status: 400, field })));
+  }));

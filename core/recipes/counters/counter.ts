@@ -58,6 +58,7 @@ export async function addToCounter(context: RecipeContext, name: string, n: bigi
     throw errBadField("shards", `shards: must be from 1 to ${SHARDS_MAX}`);
   if (shards > 1 && (options.min ?? options.max) !== undefined)
     throw errBadField("shards", "shards: not possible together with min or max");
+  if ((options.min ?? INT64_MIN) > (options.max ?? INT64_MAX)) throw errBadField("min", "min: must not be above max");
   const key = shards === 1 ? keyOf(name) : ((prefixOf(KIND, name) + (context.host.randomBytes(1)[0]! % shards).toString()) as Bytes);
   const request = [n, options.min, options.max, shards].map(String);
   return once(context, { kind: KIND, name, key: idempotencyKey, request, signal }, async (parts) => {

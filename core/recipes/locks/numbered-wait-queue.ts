@@ -98,7 +98,8 @@ export async function joinNumbered(context: RecipeContext, joining: NumberedEntr
   }
   const [before] = foundAt(result, 0);
   if (before === undefined) return null;
-  if (before.value !== want) throw errConflict(`the session is already queued for ${JSON.stringify(before.value)}`, { lease: session.id });
+  if (before.value !== want)
+    throw errConflict(`this lease already holds or waits for ${before.value} instead of ${want}`, { lease: session.id });
   return readNumbered(context, joining, { session, ownSession }, before.createRevision, session.signal);
 }
 

@@ -1,5 +1,6 @@
 /** Operations that read and reset the rate limit of one subject: see core/recipes/counters/limit.ts and limit-subject.ts. */
 import * as z from "zod";
+import type { Rule } from "../../../recipes/counters/gcra.ts";
 import { errBadField, errPermissionDenied } from "../../../errors.ts";
 import { resetLimit } from "../../../recipes/counters/limit.ts";
 import { limitState } from "../../../recipes/counters/limit-subject.ts";
@@ -37,12 +38,8 @@ const read = operation({
       }),
     },
   },
-  handle: async ({ params: { name, subject }, query: { limit, per, burst }, context, signal }) => {
-    const rule = limit === undefined || per === undefined ? undefined : { limit, per, burst };
-    if (rule === undefined && (limit ?? per ?? burst) !== undefined) {
-      const missing = limit === undefined ? "limit" : "per";
-      throw errBadField(missing, `${missing}: is required for a rule in the query`);
-    }
+  handle: async ({ params: { name, subject }, query, context, signal }) => {
+    const rule = ruleInQuery(query);
     const state = await limitState(context, name, subject, { rule, signal });
     return json(200, state, state.revision);
   },
@@ -66,3 +63,11 @@ const reset = operation({
 });
 
 export const limitSubjectOperations = [read, reset] as const;
+
+/** The rule in a query; undefined if it has none. @throws QuorateError badField if it is incomplete */
+export function ruleInQuery({ limit, per, burst }: Partial<Record<"limit" | "per" | "burst", number | undefined>>): Rule | undefined {
+  if (limit !== undefined && per !== undefined) return { limit, per, burst };
+  if ((limit ?? per ?? burst) === undefined) return undefined;
+  const missing = limit === undefined ? "limit" : "per";
+  throw errBadField(missing, `${missing}: is required for a rule in the query`);
+}

@@ -1,6 +1,6 @@
 /** Operations for rate limits: see core/recipes/counters/limit.ts. */
 import * as z from "zod";
-import { errContended, errLimited, errNothingThere, errPermissionDenied } from "../../../errors.ts";
+import { errContended, errLimited, errNoSuch, errPermissionDenied } from "../../../errors.ts";
 import { type Rate, rateOf } from "../../../recipes/counters/gcra.ts";
 import { declaredAt } from "../../../recipes/declare.ts";
 import { type Taken, limitRule, setLimit } from "../../../recipes/counters/limit.ts";
@@ -14,6 +14,7 @@ import type { ApiReply } from "../../http/exchange.ts";
 import { etagOf, json } from "../framework/reply.ts";
 import type { V1Services } from "../framework/services.ts";
 import { LimitTakes, isSameRate, takenIn } from "./limit-takes.ts";
+import { ruleInQuery } from "./limit-subjects.ts";
 import { sharingOf } from "./shared-writes.ts";
 
 const params = z.object({ name: nameParam });
@@ -82,8 +83,9 @@ const take = operation({
   handle: async (call) => {
     const { query, headers, context, services } = call;
     const { name, subject } = call.params;
-    const { n, reserve, limit, per, burst } = query;
-    const rate = limit === undefined || per === undefined ? undefined : rateOf({ limit, per, burst });
+    const { n, reserve } = query;
+    const rule = ruleInQuery(query);
+    const rate = rule && rateOf(rule);
     // A caller that may only take must not override the rule.
     if (rate !== undefined && !(await manages(call, prefixOf("limits", name)))) {
       const stored = await limitRule(context, name, { signal: call.signal });
@@ -139,9 +141,9 @@ const getRule = operation({
   summary: "Returns the rule of a limit.",
   params,
   replies: { 200: { description: "The rule.", schema: ruleOut } },
-  handle: async ({ params: { name }, context, request, signal }) => {
+  handle: async ({ params: { name }, context, signal }) => {
     const found = await limitRule(context, name, { signal });
-    if (found === null) throw errNothingThere(request.path);
+    if (found === null) throw errNoSuch(`the limit ${JSON.stringify(name)} has no stored rule`);
     const { rate, changed, revision } = found;
     return json(200, ruleToJson(rate, changed), revision, { etag: etagOf(changed), "cache-control": "no-cache" });
   },

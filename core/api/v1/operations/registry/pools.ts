@@ -1,6 +1,6 @@
 /** Operations for pools of nodes that share a load: see core/recipes/registry/pools.ts. */
 import * as z from "zod";
-import { errNothingThere } from "../../../../errors.ts";
+import { errNoSuch } from "../../../../errors.ts";
 import { STRATEGIES } from "../../../../recipes/registry/picker.ts";
 import { type PoolState, checkNode, nodeOf, poolPrefix, readPool, watchPool } from "../../../../recipes/registry/pools.ts";
 import { nameParam, ttlParam, waitParam } from "../../framework/fields.ts";
@@ -124,7 +124,7 @@ const pick = operation({
     const pool = await pools.read(call, poolPrefix(call.params.name));
     const near = strategy === "zone" ? pool.select([zone], (node) => node.zone === zone) : undefined;
     const node = (near?.size ? near : pool.select([], () => true)).pick(call.context.host, strategy, key);
-    if (node === undefined) throw errNothingThere(call.request.path);
+    if (node === undefined) throw errNoSuch(`the pool ${JSON.stringify(call.params.name)} has no node to pick`);
     return json(200, node, pool.revision, { "cache-control": "no-store" });
   },
 });

@@ -1,7 +1,7 @@
 /** Operations for services and their instances: see core/recipes/registry/services.ts. */
 import * as z from "zod";
 import type { RecipeContext } from "../../../../recipes/client-port.ts";
-import { type Entry, type Value, derivedSecret, entryIn, revise } from "../../../../recipes/registry/registry.ts";
+import { type Entry, type Value, derivedSecret, entryIn, readEntryKey, revise } from "../../../../recipes/registry/registry.ts";
 import {
   STATUSES,
   type ServiceChange,
@@ -19,7 +19,7 @@ import {
   watchServices,
 } from "../../../../recipes/registry/services.ts";
 import { type Prober, type ServiceCheck, keepVerdict, checkSettingsOf } from "../../../../recipes/registry/service-check.ts";
-import { errBadField, errNothingThere } from "../../../../errors.ts";
+import { errBadField, errNoSuch } from "../../../../errors.ts";
 import { milliseconds } from "../../../../recipes/durations.ts";
 import { isLongEntry } from "../../../../recipes/registry/parsed-store.ts";
 import type { KeyValue } from "../../../../store/command.ts";
@@ -198,6 +198,9 @@ const leave = operation({
       );
       if (entry === undefined) return empty(204);
       await services.host.sleep(query.drain, signal);
+      // An instance that has restarted and registered again meanwhile stays.
+      const { kv } = await readEntryKey(context, target, { signal });
+      if (kv !== undefined && entryIn(target.prefix, kv)?.value["status"] !== "draining") return empty(204);
     }
     return leaveReply(call, target);
   },
@@ -283,7 +286,7 @@ const pick = operation({
       const picked = candidates.pick(call.context.host, key === undefined ? "weighted" : "hash", key);
       if (picked !== undefined) return json(200, picked.instance, service.revision, { "cache-control": "no-store" });
     }
-    throw errNothingThere(call.request.path);
+    throw errNoSuch(`the service ${JSON.stringify(call.params.name)} has no matching instance`);
   },
 });
 
