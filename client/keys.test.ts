@@ -30,7 +30,7 @@ describe("a key with a TTL", () => {
     await expect(store.run(kv.put("b", "2", { ttl: "10s", ifRevision: 1 }))).rejects.toMatchObject({ details: { revision: 0 } });
     await store.run(kv.put("a", "3", { ttl: "10s", ifRevision: first }));
     expect(store.keys()).toEqual({ a: "3" });
-    expect(store.leases()).toHaveLength(2); // of the two writes that happened
+    expect(store.leases()).toHaveLength(1); // of the last write that happened
   });
 
   test("is written once with an idempotency key, whatever is lost", async () => {
