@@ -70,6 +70,16 @@ export const CATALOGUE: Readonly<Record<string, CatalogueEntry>> = {
     load: () => import("./commands/auth/token.ts"),
   },
   queue: { onCluster: true, summary: "send, receive and count messages of a queue", load: () => import("./commands/recipes/queue.ts") },
+  target: {
+    onCluster: true,
+    summary: "push the messages of a queue to a URL or a service",
+    load: () => import("./commands/recipes/target.ts"),
+  },
+  subscription: {
+    onCluster: true,
+    summary: "add a message to a queue for each change of keys, a topic or a service",
+    load: () => import("./commands/recipes/subscription.ts"),
+  },
   service: {
     onCluster: true,
     summary: "register, list and watch instances of services",

@@ -1,5 +1,6 @@
-/** `quorate queue`: sends, receives and counts messages of a queue, or deletes it. */
+/** `quorate queue`: sends, receives, cancels and counts messages of a queue, or deletes it. */
 import type { Command } from "commander";
+import { cancelMessage } from "../../../../client/operations/target.ts";
 import { type Bytes, fromUint8Array, toUint8Array } from "../../../../core/bytes/bytes.ts";
 import { utf8Encode } from "../../../../core/bytes/utf8.ts";
 import { deleteQueue } from "../../../../core/recipes/deletion.ts";
@@ -18,10 +19,11 @@ export function command(): Command {
     'queue put mails \'{"to": "ann"}\' --priority 2',
     "queue take mails -- ./send.sh           # the script reads the message from standard input",
     "queue take mails --follow -- ./send.sh  # until ctrl-C",
+    "queue cancel mails 00000000000000000042  # the ID that put printed",
     "queue state mails",
     "queue delete mails",
   ]);
-  for (const part of [put(), take(), state(), remove()]) group.addCommand(part);
+  for (const part of [put(), take(), cancel(), state(), remove()]) group.addCommand(part);
   return group;
 }
 
@@ -121,6 +123,17 @@ async function runWith(words: readonly string[], { id, deliveries, body }: Messa
   }
 }
 
+function cancel(): Command {
+  const command = newCommand("cancel", "remove a delayed message before it is delivered")
+    .argument("<queue>", "name of the queue")
+    .argument("<id>", "ID of the message, as put printed it");
+  return onCluster(command, async ({ cluster, print }, [queue, id]) => {
+    if (!(await cancelMessage(cluster.client(), queue!, id!)))
+      throw new CommandError(`${queue} has no delayed message ${id}: it may be due, delivered or cancelled already`);
+    print.show({ simple: () => `Message ${id} cancelled\n`, json: () => ({ cancelled: id }) });
+  });
+}
+
 function state(): Command {
   return onCluster(
     newCommand("state", "print how many messages are visible, delayed, in flight and dead").argument("<queue>", "name of the queue"),
@@ -140,7 +153,7 @@ function state(): Command {
 }
 
 function remove(): Command {
-  const command = newCommand("delete", "delete a queue with all its messages, its limits and its condition");
+  const command = newCommand("delete", "delete a queue with all its messages, its limits, its condition and its target");
   return onCluster(command.argument("<queue>", "name of the queue"), async ({ cluster, print }, [queue]) => {
     await deleteQueue(cluster.client(), queue!);
     print.show({ simple: () => `Queue ${queue} deleted\n`, json: () => ({ deleted: queue }) });

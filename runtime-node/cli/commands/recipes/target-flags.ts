@@ -1,0 +1,103 @@
+/** The flags that declare a push target, for `quorate target set` and `quorate subscription set`. */
+import { readFile, stat } from "node:fs/promises";
+import type { Command } from "commander";
+import type { Target } from "../../../../client/operations/target.ts";
+import { decodeText } from "../../../config/saved-text.ts";
+import { durationOf, wholeOf } from "../../client-command.ts";
+import { CommandError, EXIT } from "../../exit-codes.ts";
+import { readStandardInput } from "../../standard-input.ts";
+
+export interface SecretFlags {
+  readonly secretFile?: string;
+}
+
+export interface TargetFlags extends SecretFlags {
+  readonly url?: string;
+  readonly service?: string;
+  readonly binding?: string;
+  readonly path?: string;
+  readonly timeout?: string;
+  readonly concurrency?: string;
+  readonly rate?: string;
+  readonly backoffMin?: string;
+  readonly backoffMax?: string;
+  readonly contentType?: string;
+}
+
+/** There is no flag for the secret itself, because other users of the machine can read a command line. */
+export function withSecretFlag(command: Command): Command {
+  return command.option("--secret-file <FILE>", "file with the signing secret (whsec_…); - is standard input");
+}
+
+export function withTargetFlags(command: Command): Command {
+  command
+    .option("--url <URL>", "send the messages to this URL")
+    .option("--service <NAME>", "send each attempt to a healthy instance of this service")
+    .option("--binding <NAME>", "send the messages to this service binding, on Workers")
+    .option("--path <PATH>", "path at the service or binding")
+    .option("--timeout <DURATION>", "time after which an attempt has failed (default: 30s)")
+    .option("--concurrency <N>", "requests at the same time (default: 10)")
+    .option("--rate <N/DURATION>", "most requests in a period, such as 100/1m")
+    .option("--backoff-min <DURATION>", "delay before the first retry (default: 1s)")
+    .option("--backoff-max <DURATION>", "longest delay between retries (default: 1h)")
+    .option("--content-type <TYPE>", "Content-Type of the requests (default: detected from each message)");
+  return withSecretFlag(command);
+}
+
+/**
+ * The target that the flags declare.
+ * @returns undefined if none of its flags is given @throws CommandError
+ */
+export async function targetOf(flags: TargetFlags): Promise<Target | undefined> {
+  const { url, service, binding, path, contentType, secretFile } = flags;
+  const backoff = {
+    min: optional(flags.backoffMin, durationOf, "--backoff-min"),
+    max: optional(flags.backoffMax, durationOf, "--backoff-max"),
+  };
+  const settings = {
+    path,
+    contentType,
+    timeout: optional(flags.timeout, durationOf, "--timeout"),
+    concurrency: optional(flags.concurrency, wholeOf, "--concurrency"),
+    rate: optional(flags.rate, rateOf, "--rate"),
+    backoff: countGiven(backoff) === 0 ? undefined : backoff,
+  };
+  if (countGiven({ url, service, binding, secretFile, ...settings }) === 0) return undefined;
+  if (countGiven({ url, service, binding }) !== 1) throw errDestination();
+  return { url, service, binding, ...settings, secret: await secretOf(flags) };
+}
+
+export const errDestination = (): CommandError =>
+  new CommandError("a target needs exactly one of --url, --service and --binding", EXIT.usage);
+
+/** Reads the secret of `--secret-file`: the only line of the file. Its errors never quote the file's content. @throws CommandError */
+export async function secretOf({ secretFile }: SecretFlags): Promise<string | undefined> {
+  if (secretFile === undefined) return undefined;
+  if (secretFile.startsWith("whsec_")) throw new CommandError("--secret-file takes the name of a file, not the secret", EXIT.usage);
+  const isPiped = secretFile === "-";
+  const source = isPiped ? "standard input" : secretFile;
+  const refuse = (why: string): CommandError => new CommandError(`${source} ${why}`, EXIT.input);
+  const text = decodeText(isPiped ? await readStandardInput("the secret") : await readSecretFile(secretFile), refuse).trim();
+  if (!/^\S+$/.test(text)) throw refuse(`${text === "" ? "is empty" : "has several words"}; expected only the secret`);
+  return text;
+}
+
+async function readSecretFile(path: string): Promise<Buffer> {
+  // The error of reading a directory does not name it.
+  if ((await stat(path)).isDirectory()) throw new CommandError(`${path} is a directory: choose a file in it`, EXIT.input);
+  return readFile(path);
+}
+
+function rateOf(text: string, flag: string): { readonly limit: number; readonly per: number } {
+  const [, limit, per] = /^(\d+)\/(.+)$/.exec(text) ?? [];
+  if (limit === undefined || per === undefined)
+    throw new CommandError(`${flag} is ${JSON.stringify(text)}; expected a number and a period, such as 100/1m`, EXIT.usage);
+  return { limit: wholeOf(limit, flag), per: durationOf(/^[a-z]+$/.test(per) ? `1${per}` : per, `the period of ${flag}`) };
+}
+
+function optional<T>(text: string | undefined, parse: (text: string, flag: string) => T, flag: string): T | undefined {
+  return text === undefined ? undefined : parse(text, flag);
+}
+
+/** Counts the fields that are not undefined. */
+export const countGiven = (fields: object): number => Object.values(fields).filter((value) => value !== undefined).length;
