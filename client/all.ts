@@ -32,6 +32,7 @@ import { type NodeStatus, type PickNodeOptions, Pool } from "../core/recipes/reg
 import { PoolMember } from "./operations/pool-member.ts";
 import { pickInstance, pickNode } from "./operations/pick.ts";
 import type { RegistrationOptions } from "./operations/registration.ts";
+import { type AnnounceOptions, type AnnouncedService, announceService, withdrawService } from "./operations/announcement.ts";
 import { registerService } from "./operations/services.ts";
 import {
   type PickInstanceOptions,
@@ -122,6 +123,9 @@ export class FullClient extends Client {
     return {
       register: (name: string, id: string, info: ServiceInfo, options?: RegistrationOptions) =>
         registerService(this, name, id, info, options),
+      announce: (name: string, id: string, info: AnnouncedService, options?: AnnounceOptions) =>
+        announceService(this, name, id, info, options),
+      withdraw: (name: string, id: string, secret: string, options?: CallOptions) => withdrawService(this, name, id, secret, options),
       pick: (name: string, options?: PickInstanceOptions) => pickInstance(this, name, options),
       list: async (name: string, filter?: ServiceFilter) => (await listServices(this, name, filter)).instances,
       watch: (name: string, filter?: ServiceFilter, signal?: AbortSignal) => watchServices(this, name, filter, { signal }),
@@ -245,7 +249,7 @@ export class FullClient extends Client {
   /** Subscriptions, which add a message to a queue for each change of their source. */
   get subscriptions() {
     return {
-      set: (name: string, spec: SubscriptionSpec, options?: CallOptions) => setSubscription(this, name, spec, options),
+      put: (name: string, spec: SubscriptionSpec, options?: CallOptions) => setSubscription(this, name, spec, options),
       get: (name: string, options?: CallOptions) => getSubscription(this, name, options),
       list: (options?: CallOptions) => listSubscriptions(this, options),
       delete: (name: string, options?: CallOptions) => deleteSubscription(this, name, options),

@@ -22,10 +22,23 @@ export {
 } from "./keys.ts";
 export { type CacheStorage, NearCache, type NearCacheOptions, type SavedCache } from "./near-cache.ts";
 export { type Outcome, isUnknown, outcomeOf } from "./outcome.ts";
-export { type Data, type Guard, Txn, TxnBranch, type TxnDone, type TxnFound, type TxnStep } from "./txn.ts";
+export {
+  type Data,
+  type Guard,
+  Txn,
+  TxnBranch,
+  type TxnDone,
+  type TxnFound,
+  type TxnMessageOptions,
+  type TxnPutOptions,
+  type TxnQueue,
+  type TxnStep,
+  type TypedKey,
+} from "./txn.ts";
 export { type AllowedRequest, type PresignOptions, type Restriction, attenuate, presign, readToken, revokeToken } from "./tokens.ts";
 export {
   type ConsumeOptionsOf,
+  type DrainOptions,
   type NackOptions,
   type PutMessageOptions,
   Queue,
@@ -152,7 +165,8 @@ export { acknowledge, enqueue, extendMessage, rejectMessage, takeMessages } from
 export type { EnqueueOptions } from "../core/recipes/queues/queue.ts";
 export { type RejectOptions, acknowledgedBy } from "../core/recipes/queues/queue-flight.ts";
 export { type QueueSettings, setQueue } from "../core/recipes/queues/queue-settings.ts";
-export * from "./operations/queue-consume.ts";
+export { type ConsumeOptions, consumeMessages } from "./operations/queue-consume.ts";
+export type { Drained } from "./operations/queue-drain.ts";
 export { Delivery } from "./operations/queue-delivery.ts";
 export { purgeDead, queueState, readGate, redriveDead, removeGate, setGate } from "./operations/queue-admin.ts";
 export {
@@ -178,6 +192,13 @@ export {
   watchServices,
 } from "../core/recipes/registry/services.ts";
 export { ServiceRegistration, registerService } from "./operations/services.ts";
+export {
+  type AnnounceOptions,
+  type AnnouncedService,
+  type Announcement,
+  announceService,
+  withdrawService,
+} from "./operations/announcement.ts";
 export type { ServiceCheck, Verdict } from "../core/recipes/registry/service-check.ts";
 export {
   type GroupChange,
@@ -244,13 +265,12 @@ export {
 export {
   type DeclaredSubscription,
   type Subscription,
-  type SubscriptionSource,
   type SubscriptionSpec,
   deleteSubscription,
   getSubscription,
   listSubscriptions,
   setSubscription,
 } from "./operations/subscription.ts";
-export type { SubscriptionEvent } from "../core/recipes/push/subscription-events.ts";
+export type * from "../core/recipes/push/subscription-events.ts";
 export { type PushedMessage, type VerifyOptions, verifyDelivery } from "./verify-delivery.ts";
 export * from "./deprecated.ts";

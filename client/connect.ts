@@ -68,7 +68,7 @@ export class Client implements RecipeContext {
 
   /** Starts a transaction. */
   txn(): Txn {
-    return new Txn(this.store);
+    return new Txn(this.store, this.host);
   }
 }
 

@@ -4,9 +4,9 @@
  */
 import { type Bytes, prefixEnd, successor, toUint8Array } from "../core/bytes/bytes.ts";
 import { utf8Decode, utf8Encode } from "../core/bytes/utf8.ts";
-import { type QuorateError, errBadField, errConflict, isReason } from "../core/errors.ts";
+import { type QuorateError, errBadField, errConflict, errReceiptExpired, isReason } from "../core/errors.ts";
 import type { AsOf, CallOptions, ReadOptions, RecipeContext, WatchRequest } from "../core/recipes/client-port.ts";
-import { type Duration, milliseconds } from "../core/recipes/durations.ts";
+import type { Duration } from "../core/recipes/durations.ts";
 import { isCompacted, isTransient, jittered } from "../core/recipes/retry.ts";
 import { deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, txnOf } from "../core/recipes/requests.ts";
 import { randomLease } from "../core/recipes/session/session.ts";
@@ -14,6 +14,7 @@ import type { KeyRange, KeyValue, LeaseId, Operation } from "../core/store/comma
 import type { WatchEvent } from "../core/store/watch/watcher.ts";
 import { operationStore, callOf } from "./operations/operation.ts";
 import { keyOrRequestId } from "./operations/request-id.ts";
+import { type Guard, type TypedKey, ttlSecondsOf } from "./txn.ts";
 import type { Codec } from "./values.ts";
 import type { OperationStore, TxnOptions, ClientStore } from "./wire.ts";
 
@@ -40,6 +41,8 @@ export interface GetOptions extends ReadOptions {
 export interface WriteOptions extends TxnOptions {
   /** Write only if the key was last changed at this revision; 0: only if it does not exist. */
   ifRevision?: number | undefined;
+  /** A taken or pushed message to acknowledge atomically with the write. If that is too late, the write fails with `receiptExpired`. */
+  ack?: (Guard & { readonly receipt: string }) | undefined;
 }
 
 export interface PutOptions extends WriteOptions {
@@ -58,6 +61,10 @@ export interface Listing<T> {
 export interface ListOptions extends GetOptions {
   /** Number of entries per request. Default 500. */
   pageSize?: number;
+  /** Maximum number of entries. Default: all. */
+  limit?: number | undefined;
+  /** Begin with the last key. */
+  reverse?: boolean | undefined;
 }
 
 export interface WatchOptions extends CallOptions, Pick<WatchRequest, "onFollowing"> {
@@ -104,6 +111,11 @@ export class Keys<T, In = T> {
     return new Keys(this.#context, this.prefix + prefix, this.#codec);
   }
 
+  /** One of the keys, for transactions: `txn.put(users.at("ada"), user)`. */
+  at(key: string): TypedKey<In> {
+    return { key: utf8Decode(this.#one(key).key), encode: (value) => this.#codec.encode(value) };
+  }
+
   /** The same keys, read and written through a codec that wraps the current one. */
   withCodec<U, UIn = U>(wrap: (codec: Codec<T, In>) => Codec<U, UIn>): Keys<U, UIn> {
     return new Keys(this.#context, this.prefix, wrap(this.#codec));
@@ -123,9 +135,8 @@ export class Keys<T, In = T> {
   async #putBytes(key: string, encoded: Bytes, options: PutOptions): Promise<number> {
     const { ttl, lease } = options;
     let id = typeof lease === "object" ? lease.id : lease;
-    if (ttl !== undefined) {
-      if (id !== undefined) throw errBadField("ttl", "ttl must not be combined with lease");
-      const seconds = Math.ceil(milliseconds(ttl, "ttl") / 1_000);
+    const seconds = ttlSecondsOf(ttl, id);
+    if (seconds !== undefined) {
       const name = encodeURIComponent(utf8Decode(this.#one(key).key));
       const store = NOT_IN_URL.test(name) ? undefined : operationStore(this.#context);
       if (store !== undefined) return this.#putAt(store, `/v1/kv/${name}?ttl=${seconds}s`, key, encoded, options);
@@ -174,7 +185,7 @@ export class Keys<T, In = T> {
   }
 
   /** Reads all entries at one revision, sorted by key. */
-  async all(options: GetOptions = {}): Promise<Listing<T>> {
+  async all(options: ListOptions = {}): Promise<Listing<T>> {
     const pages: Entry<T>[] = [];
     let revision = 0;
     for await (const page of this.#pages(options)) {
@@ -225,25 +236,36 @@ export class Keys<T, In = T> {
     }
   }
 
-  async *#pages({ pageSize = PAGE_SIZE, atRevision = 0, ...options }: ListOptions): AsyncGenerator<Listing<T>, void, void> {
-    const end = prefixEnd(this.#start);
-    for (let key = this.#start, revision = atRevision; ;) {
+  async *#pages(given: ListOptions): AsyncGenerator<Listing<T>, void, void> {
+    const { pageSize = PAGE_SIZE, atRevision = 0, limit = Infinity, reverse, ...options } = given;
+    if (!(limit >= 1) || limit % 1) throw errBadField("limit", `limit must be a whole number from 1; it is ${limit}`);
+    const sortOrder = reverse ? "descend" : "none";
+    for (let key = this.#start, end = prefixEnd(key), revision = atRevision, left = limit; ;) {
       // An empty prefix means the whole keyspace, which begins with the smallest possible key.
       const range = { key: key === "" ? ("\0" as Bytes) : key, end };
-      const page = await this.#context.store.range(readOf(range, { revision, limit: pageSize }), options);
+      // A page size of 0 means no pages.
+      const size = left === Infinity ? pageSize : Math.min(pageSize || left, left);
+      const page = await this.#context.store.range(readOf(range, { revision, limit: size, sortOrder }), options);
       revision ||= page.revision;
       yield { entries: await Promise.all(page.kvs.map((kv) => this.#entry(kv))), revision };
-      if (!page.more) return;
-      key = successor(page.kvs.at(-1)!.key);
+      left -= page.kvs.length;
+      if (!page.more || left === 0) return;
+      const last = page.kvs.at(-1)!.key;
+      if (reverse) end = last;
+      else key = successor(last);
     }
   }
 
   /** Writes a key through its own URL, which grants the lease in the same request. */
   async #putAt(store: OperationStore, path: string, key: string, value: Bytes, options: PutOptions): Promise<number> {
-    const { ifRevision, signal } = options;
+    const { ifRevision, ack, signal } = options;
     // A conditional write is also retried after an unknown outcome.
     const once = { ...keyOrRequestId(this.#context.host, options.idempotencyKey), ...(ifRevision !== undefined && { repeatable: true }) };
-    const headers = { ...once.headers, ...(ifRevision !== undefined && { "if-match": `"${ifRevision}"` }) };
+    const headers = {
+      ...once.headers,
+      ...(ifRevision !== undefined && { "if-match": `"${ifRevision}"` }),
+      ...(ack && { "quorate-ack": ack.receipt }),
+    };
     try {
       return (await store.call(callOf<AsOf>("PUT", path, "revision", undefined, { ...once, headers, body: toUint8Array(value) }), signal))
         .revision;
@@ -253,15 +275,17 @@ export class Keys<T, In = T> {
     }
   }
 
-  async #write(key: string, operation: Operation, { ifRevision, ...options }: WriteOptions) {
+  async #write(key: string, operation: Operation, { ifRevision, ack, ...options }: WriteOptions) {
     const at = this.#one(key);
     const compare = ifRevision === undefined ? [] : [modifiedAt(at.key, ifRevision)];
     // Without the value, the result is small enough to be stored for a retry. With the caller's idempotency key, the request must match
     // that of earlier releases.
     const readBack = rangeOp(at, { keysOnly: options.idempotencyKey === undefined });
-    const result = await this.#context.store.txn(txnOf(compare, [operation], [readBack]), options);
+    const request = txnOf(compare, [operation], [readBack]);
+    const result = await this.#context.store.txn(ack?.guard(request) ?? request, options);
     if (result.succeeded) return { revision: result.revision, response: result.responses[0] };
-    throw this.#conflict(key, ifRevision, foundAt(result, 0)[0]?.modRevision ?? 0);
+    const revision = foundAt(result, 0)[0]?.modRevision ?? 0;
+    throw ack && (ifRevision ?? revision) === revision ? errReceiptExpired() : this.#conflict(key, ifRevision, revision);
   }
 
   #conflict(key: string, wanted: number | undefined, revision: number): QuorateError {

@@ -3,12 +3,14 @@
  * too.
  */
 import { type Duration, milliseconds } from "../core/recipes/durations.ts";
-import { errNoResponse, isQuorateError } from "../core/errors.ts";
+import { utf8Encode } from "../core/bytes/utf8.ts";
+import { errNoResponse, errUnsupported, isQuorateError } from "../core/errors.ts";
 import type { CallOptions, ReadOptions, RecipeContext } from "../core/recipes/client-port.ts";
 import { deleteQueue } from "./operations/deletion.ts";
-import { withWaitTimeout } from "./operations/operation.ts";
+import { operationStore, withWaitTimeout } from "./operations/operation.ts";
 import { type ConsumeOptions, consumeMessages } from "./operations/queue-consume.ts";
 import { Delivery } from "./operations/queue-delivery.ts";
+import { type Drained, drainMessages } from "./operations/queue-drain.ts";
 import { enqueue, type takeMessages, takeUntil } from "./operations/queue.ts";
 import { purgeDead, queueState, readGate, redriveDead, removeGate, setGate } from "./operations/queue-admin.ts";
 import {
@@ -30,8 +32,8 @@ import type { Gate } from "../core/recipes/queues/queue-gate.ts";
 import { type QueueSettings, setQueue } from "../core/recipes/queues/queue-settings.ts";
 import type { QueueState } from "../core/recipes/queues/queue-state.ts";
 import { type TakeMessagesOptions, VISIBILITY_MS } from "../core/recipes/queues/queue-take.ts";
-import type { TxnRequest } from "../core/store/command.ts";
-import type { Guard } from "./txn.ts";
+import type { Operation, TxnRequest } from "../core/store/command.ts";
+import type { Guard, TxnMessageOptions, TxnQueue } from "./txn.ts";
 import type { Codec } from "./values.ts";
 
 export interface QueueOptions {
@@ -59,6 +61,14 @@ export interface ConsumeOptionsOf extends Pick<ConsumeOptions, "concurrency" | "
   onError?: ((error: unknown, id: string) => void) | undefined;
 }
 
+export interface DrainOptions extends ConsumeOptionsOf {
+  /**
+   * When to stop taking messages: a duration from now, or a `Date`. The `signal` of the messages in progress fires then, and `drain` waits
+   * for their handlers, so leave them some time before the limit of your function. Default: none.
+   */
+  deadline?: Duration | Date | undefined;
+}
+
 /** A message that was taken from a queue. `txn.acknowledge(message)` acknowledges it in the same transaction as its effects. */
 export class QueueMessage<T> implements Guard {
   readonly id: string;
@@ -68,19 +78,22 @@ export class QueueMessage<T> implements Guard {
   readonly priority: number;
   readonly group: string | null;
   readonly #delivery: Delivery;
+  readonly #signal: AbortSignal;
 
   /** @internal */
-  constructor(delivery: Delivery, value: T) {
+  constructor(delivery: Delivery, value: T, signal = delivery.signal) {
     const { id, deliveries, priority, group } = delivery.message;
     [this.id, this.value, this.deliveries, this.priority, this.group] = [id, value, deliveries, priority, group];
     this.#delivery = delivery;
+    this.#signal = signal;
   }
 
   /**
-   * Fires when another consumer may have received the message. This works only in `consume`; after `take`, keep track of the time yourself.
+   * Fires when another consumer may have received the message, and when `drain` has to stop. This works only in `consume` and `drain`;
+   * after `take`, keep track of the time yourself.
    */
   get signal(): AbortSignal {
-    return this.#delivery.signal;
+    return this.#signal;
   }
 
   /** Identifies this delivery. It changes when the visibility timeout is extended. */
@@ -120,7 +133,7 @@ export interface NackOptions extends Omit<RejectOptions, "delayMs"> {
 }
 
 /** A queue whose messages have type `T`. */
-export class Queue<T, In = T> {
+export class Queue<T, In = T> implements TxnQueue<In> {
   readonly #context: RecipeContext;
   readonly #name: string;
   readonly #codec: Codec<T, In>;
@@ -143,6 +156,14 @@ export class Queue<T, In = T> {
     const delayMs = delay === undefined ? undefined : milliseconds(delay, "delay");
     const bodies = await Promise.all(values.map(async (value) => this.#codec.encode(value)));
     return enqueue(this.#context, this.#name, bodies, { ...options, delayMs });
+  }
+
+  /** Returns the operation that adds a message. Call `txn.enqueue` instead. @throws QuorateError `unsupported` with etcd */
+  async enqueueOperation(value: In, { delay = 0, priority, group }: TxnMessageOptions = {}): Promise<Operation> {
+    if (operationStore(this.#context) === undefined) throw errUnsupported("enqueue in a transaction needs the v1 API of Quorate");
+    const names = { queue: utf8Encode(this.#name), group: group === undefined ? undefined : utf8Encode(group) };
+    const operation = { op: "enqueue", ...names, value: await this.#codec.encode(value), delay: milliseconds(delay, "delay"), priority };
+    return operation as unknown as Operation; // the v1 wire passes it on
   }
 
   /** Removes a delayed message. @param id from `put` @returns false if it is not delayed, for example because it has become due */
@@ -211,6 +232,27 @@ export class Queue<T, In = T> {
     });
   }
 
+  /**
+   * Like `consume`, but returns when no message is available or the deadline has passed. Each message is acknowledged as soon as `handle`
+   * resolves. Nothing is running or held when it returns, so a function may be frozen then.
+   * @throws QuorateError if the store rejects a request, or does not respond
+   */
+  async drain(handle: (message: QueueMessage<T>) => unknown, options: DrainOptions = {}): Promise<Drained> {
+    const { deadline, onError, ...rest } = options;
+    const { host } = this.#context;
+    const span = deadline instanceof Date ? Math.max(0, deadline.getTime() - (host.wallMs?.() ?? host.clockMs())) : deadline;
+    const work = async (delivery: Delivery, signal: AbortSignal): Promise<void> => {
+      const message = await this.#fitting(delivery, signal);
+      if (message !== undefined) await handle(message);
+    };
+    return drainMessages(this.#context, this.#name, work, {
+      ...rest,
+      deadlineMs: span === undefined ? undefined : milliseconds(span, "deadline"),
+      visibilityMs: this.#visibilityMs,
+      onError: onError && ((error, { message }) => onError(error, message.id)),
+    });
+  }
+
   /** A condition that must be met before messages are delivered. */
   get condition() {
     const [context, name] = [this.#context, this.#name];
@@ -251,7 +293,7 @@ export class Queue<T, In = T> {
     return new Delivery(this.#context, this.#name, { ...message, receipt: message.receipt! }, this.#visibilityMs, sentMs);
   }
 
-  async #fitting(delivery: Delivery): Promise<QueueMessage<T> | undefined> {
+  async #fitting(delivery: Delivery, signal?: AbortSignal): Promise<QueueMessage<T> | undefined> {
     let value: T;
     try {
       value = await this.#codec.decode(delivery.message.body);
@@ -260,6 +302,6 @@ export class Queue<T, In = T> {
       await delivery.reject({ dead: true, reason: error.message });
       return undefined;
     }
-    return new QueueMessage(delivery, value);
+    return new QueueMessage(delivery, value, signal);
   }
 }

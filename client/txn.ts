@@ -4,7 +4,11 @@
  */
 import { type Bytes, toUint8Array } from "../core/bytes/bytes.ts";
 import { utf8Decode, utf8Encode } from "../core/bytes/utf8.ts";
-import { type QuorateError, errReceiptExpired, errStaleHolder } from "../core/errors.ts";
+import { type QuorateError, errBadField, errReceiptExpired, errStaleHolder, errUnsupported } from "../core/errors.ts";
+import type { CallOptions, Host, RecipeContext } from "../core/recipes/client-port.ts";
+import { type Duration, milliseconds } from "../core/recipes/durations.ts";
+import { randomLease } from "../core/recipes/session/session.ts";
+import { operationStore } from "./operations/operation.ts";
 import { appendOp, createdAt, deleteOp, isAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp } from "../core/recipes/requests.ts";
 import { bytes } from "./values.ts";
 import type { Compare, KeyValue, LeaseId, Operation, OperationResult, TxnRequest } from "../core/store/command.ts";
@@ -13,10 +17,51 @@ import type { TxnOptions, ClientStore } from "./wire.ts";
 /** Text is encoded as UTF-8. */
 export type Data = string | Uint8Array;
 
+/** A key with the type of its value, from `keys.at(key)`. Transactions take it wherever they take a key. */
+export interface TypedKey<In> {
+  /** Including the prefix. */
+  readonly key: string;
+  encode(this: void, value: In): Bytes | Promise<Bytes>;
+}
+
+type AnyKey = string | TypedKey<never>;
+
+export interface TxnPutOptions {
+  /** Lease to attach the key to. Cannot be combined with `ttl`. */
+  readonly lease?: LeaseId | undefined;
+  /** Delete the key after this time, at least 1 s. The key gets a lease of its own. */
+  readonly ttl?: Duration | undefined;
+}
+
+/** Options of a message that a transaction adds. */
+export interface TxnMessageOptions {
+  /** Time before the message is delivered. Default: none. */
+  readonly delay?: Duration | undefined;
+  /** From 0, which is delivered first, to 9. Default 5. */
+  readonly priority?: number | undefined;
+  /** Messages of a group are delivered in order, one at a time. */
+  readonly group?: string | undefined;
+}
+
+/** A queue, as a transaction sees it. */
+export interface TxnQueue<In> {
+  /** Returns the operation that adds a message. Only Quorate's own API has it. Call `txn.enqueue` instead. */
+  enqueueOperation(value: In, options?: TxnMessageOptions): Promise<Operation>;
+}
+
+/** Creates an operation when the transaction is sent, because it needs a codec, which may be asynchronous, or a lease. */
+type Deferred = (context: RecipeContext, options: CallOptions) => Promise<Operation>;
+
+/** The placeholder of a deferred operation has this field. */
+interface Placeholder {
+  readonly deferred?: Deferred;
+}
+
 /** Result of one operation of a transaction. */
 export type TxnStep =
   | { did: "put" }
   | { did: "append"; key: string }
+  | { did: "enqueue"; id: string }
   | { did: "delete"; deleted: number }
   | { did: "get"; found: readonly TxnFound[] };
 
@@ -52,8 +97,23 @@ export class TxnBranch {
   readonly operations: Operation[] = [];
 
   /** Writes a key. */
-  put(key: string, value: Data, options: { readonly lease?: LeaseId } = {}): this {
-    return this.#add(putOp(utf8Encode(key), dataOf(value), options.lease));
+  put(key: string, value: Data, options?: TxnPutOptions): this;
+  /** Writes a key of `keys.at`, with a value of its type. `commit` fails with `badValue` if it has another type. */
+  put<In>(key: TypedKey<In>, value: NoInfer<In>, options?: TxnPutOptions): this;
+  put(key: AnyKey, value: unknown, { lease, ttl }: TxnPutOptions = {}): this {
+    const encode = (typeof key === "object" ? key.encode : dataOf) as TypedKey<unknown>["encode"];
+    if (encode === dataOf && ttl === undefined) return this.#add(putOp(keyOf(key), dataOf(value as Data), lease));
+    const seconds = ttlSecondsOf(ttl, lease);
+    return this.#add(
+      placeholder(async (context, options) => {
+        const put = putOp(keyOf(key), await encode(value), lease);
+        if (seconds === undefined) return put;
+        if (operationStore(context)) return { ...put, ttl: seconds * 1_000 };
+        const id = randomLease(context);
+        await context.store.grant(id, seconds, options);
+        return { ...put, lease: id };
+      }),
+    );
   }
 
   /** Writes a new key: `prefix`, and the revision in 20 digits. Such keys sort in the order of writing. */
@@ -62,8 +122,8 @@ export class TxnBranch {
   }
 
   /** Deletes a key. */
-  delete(key: string): this {
-    return this.#add(deleteOp(oneKey(utf8Encode(key))));
+  delete(key: AnyKey): this {
+    return this.#add(deleteOp(oneKey(keyOf(key))));
   }
 
   /** Deletes all keys with this prefix. */
@@ -72,13 +132,13 @@ export class TxnBranch {
   }
 
   /** Reads a key. */
-  get(key: string): this {
-    return this.#add(rangeOp(oneKey(utf8Encode(key))));
+  get(key: AnyKey): this {
+    return this.#add(rangeOp(oneKey(keyOf(key))));
   }
 
-  /** Reads all keys with this prefix, or the first `limit`. */
-  list(prefix: string, options: { readonly limit?: number } = {}): this {
-    return this.#add(rangeOp(keysUnder(utf8Encode(prefix)), { limit: options.limit ?? 0 }));
+  /** Reads all keys with this prefix, or the first `limit`. With `reverse`, it begins with the last key. */
+  list(prefix: string, { limit = 0, reverse }: { readonly limit?: number; readonly reverse?: boolean } = {}): this {
+    return this.#add(rangeOp(keysUnder(utf8Encode(prefix)), { limit, sortOrder: reverse ? "descend" : "none" }));
   }
 
   #add(operation: Operation): this {
@@ -90,28 +150,37 @@ export class TxnBranch {
 /** A transaction. Operations added to it directly are carried out if all conditions are met. */
 export class Txn extends TxnBranch {
   readonly #store: ClientStore;
+  readonly #host: Host | undefined;
   readonly #compare: Compare[] = [];
   readonly #guards: { readonly compare: readonly Compare[]; readonly lost: () => QuorateError }[] = [];
   readonly #otherwise = new TxnBranch();
 
-  constructor(store: ClientStore) {
+  /** @param host needed for typed keys, `ttl` and `enqueue` */
+  constructor(store: ClientStore, host?: Host) {
     super();
     this.#store = store;
+    this.#host = host;
+  }
+
+  /** Adds a message to a queue. `commit` fails with `queueFull`, and writes nothing, if the queue has no room. Not available with etcd. */
+  enqueue<In>(queue: TxnQueue<In>, value: NoInfer<In>, options?: TxnMessageOptions): this {
+    this.operations.push(placeholder(() => queue.enqueueOperation(value, options)));
+    return this;
   }
 
   /** Only if the key was last changed at this revision; 0: if it does not exist. */
-  ifRevision(key: string, revision: number): this {
-    return this.#if(modifiedAt(utf8Encode(key), revision));
+  ifRevision(key: AnyKey, revision: number): this {
+    return this.#if(modifiedAt(keyOf(key), revision));
   }
 
   /** Only if the key does not exist. */
-  ifAbsent(key: string): this {
-    return this.#if(createdAt(utf8Encode(key), 0));
+  ifAbsent(key: AnyKey): this {
+    return this.#if(createdAt(keyOf(key), 0));
   }
 
   /** Only if the key exists. */
-  ifPresent(key: string): this {
-    return this.#if({ ...oneKey(utf8Encode(key)), target: "create", operator: "greater", value: 0 });
+  ifPresent(key: AnyKey): this {
+    return this.#if({ ...oneKey(keyOf(key)), target: "create", operator: "greater", value: 0 });
   }
 
   /** Only if the key has this value. */
@@ -142,8 +211,9 @@ export class Txn extends TxnBranch {
     return this;
   }
 
-  /** The request, for functions that take a transaction. */
+  /** The request, for functions that take a transaction. @throws QuorateError `unsupported` with typed values, `ttl` or `enqueue` */
   request(): TxnRequest {
+    if (this.#isDeferred()) throw errUnsupported("typed values, ttl and enqueue need commit()");
     return { compare: this.#compare, success: this.operations, failure: this.#otherwise.operations };
   }
 
@@ -153,10 +223,23 @@ export class Txn extends TxnBranch {
    * been applied
    */
   async commit(options: TxnOptions = {}): Promise<TxnDone> {
-    const { succeeded, revision, responses } = await this.#store.txn(this.request(), options);
+    const { succeeded, revision, responses } = await this.#store.txn(
+      this.#host && this.#isDeferred() ? await this.#resolved(this.#host, options) : this.request(),
+      options,
+    );
     // With an `else` branch, a failed guard is not an error: the branch has handled it.
     if (!succeeded && this.#otherwise.operations.length === 0) await this.#checkGuards(options);
     return { succeeded, revision, steps: responses.map(stepOf) };
+  }
+
+  #isDeferred(): boolean {
+    return [...this.operations, ...this.#otherwise.operations].some((one) => (one as Placeholder).deferred);
+  }
+
+  async #resolved(host: Host, { signal }: CallOptions): Promise<TxnRequest> {
+    const resolve = ({ operations }: TxnBranch): Promise<Operation[]> =>
+      Promise.all(operations.map(async (one) => (one as Placeholder).deferred?.({ store: this.#store, host }, { signal }) ?? one));
+    return { compare: this.#compare, success: await resolve(this), failure: await resolve(this.#otherwise) };
   }
 
   #if(compare: Compare): this {
@@ -181,8 +264,27 @@ export class Txn extends TxnBranch {
   }
 }
 
-function stepOf(result: OperationResult): TxnStep {
+function placeholder(deferred: Deferred): Operation {
+  return { deferred } as unknown as Operation;
+}
+
+function keyOf(key: AnyKey): Bytes {
+  return utf8Encode(typeof key === "object" ? key.key : key);
+}
+
+/** Converts the `ttl` of a put. @throws QuorateError `badField` */
+export function ttlSecondsOf(ttl: Duration | undefined, lease: LeaseId | undefined): number | undefined {
+  if (ttl === undefined) return undefined;
+  if (lease !== undefined) throw errBadField("ttl", "ttl must not be combined with lease");
+  const seconds = Math.ceil(milliseconds(ttl, "ttl") / 1_000);
+  if (seconds < 1) throw errBadField("ttl", "ttl: must be at least 1s");
+  return seconds;
+}
+
+function stepOf(result: OperationResult | { readonly op: "enqueue"; readonly id: string }): TxnStep {
   switch (result.op) {
+    case "enqueue":
+      return { did: "enqueue", id: result.id };
     case "range":
       return { did: "get", found: result.kvs.map(foundOf) };
     case "delete":

@@ -40,6 +40,7 @@ type ResultMessage =
   | { readonly op: "put"; readonly prev?: KeyValueMessage }
   | { readonly op: "append"; readonly key: BytesMessage }
   | { readonly op: "delete"; readonly deleted: number; readonly prev?: readonly KeyValueMessage[] }
+  | { readonly op: "enqueue"; readonly id: string }
   | ({ readonly op: "txn" } & TxnMessage);
 
 export interface TxnMessage {
@@ -72,7 +73,7 @@ export function bytesOf(message: BytesMessage): Bytes {
 export function messageJson(message: object): string {
   return JSON.stringify(message, (name, value: unknown) => {
     if (typeof value === "string") return name === "lease" && value === NO_LEASE ? undefined : bytesMessage(value as Bytes);
-    return name !== "than" && (value as number) <= 0 ? undefined : value;
+    return name !== "than" && name !== "priority" && (value as number) <= 0 ? undefined : value;
   });
 }
 
@@ -144,6 +145,8 @@ function resultOf(result: ResultMessage, revision: number): OperationResult {
       return { ...result, prev: (result.prev ?? []).map(keyValueOf), revision };
     case "txn":
       return txnResultOf(result, 0);
+    case "enqueue":
+      return result as unknown as OperationResult; // only `Txn` sends and reads it
   }
 }
 

@@ -27,6 +27,12 @@ export function operationStore({ store }: RecipeContext): OperationStore | undef
   return recipes || !call ? undefined : (store as unknown as OperationStore);
 }
 
+/** Returns the store, for a feature that cannot run in the client. @throws QuorateError `unsupported` for a custom store */
+export function serverOf({ store }: RecipeContext, feature: string): OperationStore {
+  if (!(store as StoreExtensions).call) throw errUnsupported(`${feature} needs a Quorate server`);
+  return store as unknown as OperationStore;
+}
+
 /**
  * Runs an operation on the server, or the recipe of this name in the client.
  * @param local the recipe, for stores that do not bring their own. The caller passes it so that bundlers can drop the others.

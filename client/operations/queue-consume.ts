@@ -40,8 +40,7 @@ export async function consumeMessages(
   options: ConsumeOptions = {},
 ): Promise<void> {
   const { concurrency = 1, visibilityMs = VISIBILITY_MS, consumer, signal } = options;
-  if (!Number.isInteger(concurrency) || concurrency < 1 || concurrency > CONCURRENCY_MAX)
-    throw errBadField("concurrency", `concurrency: must be from 1 to ${CONCURRENCY_MAX}`);
+  checkConcurrency(concurrency);
   const working = new Set<Promise<void>>();
   const over = new AbortController();
   const end = (): void => over.abort();
@@ -102,8 +101,17 @@ export async function consumeMessages(
   if (failed !== undefined) throw failed.error;
 }
 
-/** @throws what `onError` throws, and nothing else */
-async function workOn(
+/** @throws QuorateError `badField` */
+export function checkConcurrency(concurrency: number): void {
+  if (!Number.isInteger(concurrency) || concurrency < 1 || concurrency > CONCURRENCY_MAX)
+    throw errBadField("concurrency", `concurrency: must be from 1 to ${CONCURRENCY_MAX}`);
+}
+
+/**
+ * Runs the handler of one message, and keeps the message meanwhile.
+ * @param done called if the handler has left the message to be acknowledged @throws what `onError` throws, and nothing else
+ */
+export async function workOn(
   delivery: Delivery,
   handle: (delivery: Delivery) => Promise<unknown>,
   done: (delivery: Delivery) => Promise<void>,

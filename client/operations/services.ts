@@ -54,8 +54,9 @@ export class ServiceRegistration {
 }
 
 /**
- * Registers an instance and keeps it registered. The TTL is 30 s by default. @throws QuorateError `conflict` if the ID belongs to another
- * client; `badField`
+ * Registers an instance and keeps it registered. The TTL is 30 s by default. For a function that does not keep running, use
+ * `announceService`.
+ * @throws QuorateError `conflict` if the ID belongs to another client; `badField`
  */
 export async function registerService(
   context: RecipeContext,

@@ -1,12 +1,12 @@
 /** Subscriptions: the server adds a message to a queue for each change of a source. See core/recipes/push. */
 import type { CallOptions, RecipeContext } from "../../core/recipes/client-port.ts";
 import { segmentOf } from "../../core/recipes/names.ts";
+import type { SubscriptionSource } from "../../core/recipes/push/subscription-events.ts";
 import { callOf, unless } from "./operation.ts";
 import { requestId } from "./request-id.ts";
 import { type Target, type TargetSettings, pushServer, sendCommand } from "./target.ts";
 
-/** What a subscription follows: the keys under a prefix, a topic, the instances of a service, a configuration or an election's leader. */
-export type SubscriptionSource = { prefix: string } | { topic: string } | { service: string } | { config: string } | { election: string };
+export type { SubscriptionSource };
 
 /** The declaration of a subscription. */
 export interface SubscriptionSpec {

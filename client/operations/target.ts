@@ -1,10 +1,9 @@
 /** Push targets: the server takes the messages of a queue and sends them to an address. See core/recipes/push. */
-import { errUnsupported } from "../../core/errors.ts";
 import type { CallOptions, RecipeContext } from "../../core/recipes/client-port.ts";
 import type { Duration } from "../../core/recipes/durations.ts";
 import { segmentOf } from "../../core/recipes/names.ts";
 import type { OperationStore } from "../wire.ts";
-import { callOf, unless } from "./operation.ts";
+import { callOf, serverOf, unless } from "./operation.ts";
 import { queuePath } from "./queue.ts";
 import { requestId } from "./request-id.ts";
 
@@ -139,7 +138,6 @@ export async function sendCommand(context: RecipeContext, method: string, path: 
 }
 
 /** Returns the store, for operations that cannot run in the client. @throws QuorateError `unsupported` for a custom store */
-export function pushServer({ store }: RecipeContext): OperationStore {
-  if (!("call" in store)) throw errUnsupported("push delivery needs a Quorate server");
-  return store as unknown as OperationStore;
+export function pushServer(context: RecipeContext): OperationStore {
+  return serverOf(context, "push delivery");
 }

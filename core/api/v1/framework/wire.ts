@@ -7,6 +7,9 @@ import { decodeBase64, encodeBase64 } from "../../../bytes/base64.ts";
 import { type Bytes, EMPTY, ZERO, prefixEnd } from "../../../bytes/bytes.ts";
 import { utf8Decode, utf8Encode } from "../../../bytes/utf8.ts";
 import { isWritable, stringify } from "../../../json/dense-values.ts";
+import { PRIORITY_DEFAULT, itemIn } from "../../../recipes/queues/queue-keys.ts";
+import { DELAY_MS_MAX } from "../../../recipes/queues/queue-settings.ts";
+import { appendOp } from "../../../recipes/requests.ts";
 import {
   type Compare,
   type KeyList,
@@ -21,7 +24,7 @@ import {
 } from "../../../store/command.ts";
 import { FEW_KEYS } from "../../../store/mvcc/read-budget.ts";
 import { LazyList } from "./long-json.ts";
-import { contentTypeField, leaseParam } from "./fields.ts";
+import { contentTypeField, durationField, leaseParam, nameParam } from "./fields.ts";
 
 const base64Text = z.string().refine((text) => decodeBase64(text) !== undefined, "must be standard base64 with padding");
 const base64 = z.strictObject({ base64: base64Text }).meta({ id: "Base64" });
@@ -185,12 +188,20 @@ const putIn = z
     key: bytesField,
     value: valueField.optional().describe("Default: the value does not change."),
     lease: leaseIn,
+    ttl: durationField
+      .refine((ms) => ms > 0, "must be at least 1s")
+      .optional()
+      .describe("Time after which the key expires. It gets a lease of its own, which ends with the key."),
     keepLease: z.boolean().default(false).describe("Keep the lease of the key."),
     prev: z.boolean().default(false).describe("Include the previous value in the result."),
     contentType: contentTypeField.optional(),
   })
+  .refine(({ ttl, lease, keepLease }) => ttl === undefined || (lease === NO_LEASE && !keepLease), {
+    path: ["ttl"],
+    error: "must not be combined with lease or keepLease",
+  })
   .meta({ id: "PutOperation" })
-  .transform(({ key, value, lease, keepLease, prev, contentType }): StoreOperation => ({
+  .transform(({ key, value, lease, ttl, keepLease, prev, contentType }): StoreOperation => ({
     op: "put",
     key,
     value: value ?? EMPTY,
@@ -199,7 +210,43 @@ const putIn = z
     ignoreValue: value === undefined,
     ignoreLease: keepLease,
     ...(contentType === undefined ? {} : { contentType: contentType as Bytes }),
+    ...(ttl === undefined ? {} : { ttlSeconds: Math.ceil(ttl / 1_000) }),
   }));
+
+/** The `ttl` of a parsed put. txn-leases.ts replaces it with a lease. */
+export const ttlSecondsOf = (operation: StoreOperation): number | undefined => (operation as { ttlSeconds?: number }).ttlSeconds;
+
+/** What an `enqueue` adds to a queue. */
+export interface NewMessage {
+  readonly queue: string;
+  readonly body: Bytes;
+  /** In ms. */
+  readonly delay: number;
+  readonly priority: number;
+  readonly group?: string | undefined;
+}
+
+/** Parsed as an append without a key, because the key depends on the time: see txn-run.ts. */
+const enqueueIn = z
+  .strictObject({
+    op: z.literal("enqueue"),
+    queue: nameParam.describe("Name of the queue."),
+    value: valueField,
+    delay: durationField
+      .refine((ms) => ms <= DELAY_MS_MAX, `must be at most ${DELAY_MS_MAX / 86_400_000}d`)
+      .optional()
+      .describe("Time until the message is delivered."),
+    priority: z.int().min(0).max(9).default(PRIORITY_DEFAULT).describe("0 is first, 9 is last."),
+    group: z.string().min(1).optional().describe("Messages of one group are delivered one at a time, in order."),
+  })
+  .meta({ id: "EnqueueOperation" })
+  .transform(({ op: _, value: body, delay = 0, ...rest }): StoreOperation & { readonly message: NewMessage } => ({
+    ...appendOp(EMPTY, EMPTY, body),
+    message: { ...rest, body, delay },
+  }));
+
+/** The message of a parsed operation, if it is an `enqueue`. */
+export const messageOf = (operation: StoreOperation): NewMessage | undefined => (operation as { message?: NewMessage }).message;
 
 const appendIn = z
   .strictObject({
@@ -232,6 +279,7 @@ export type OperationIn =
   | z.input<typeof putIn>
   | z.input<typeof appendIn>
   | z.input<typeof deleteIn>
+  | z.input<typeof enqueueIn>
   | ({ readonly op: "txn" } & TxnIn);
 
 /** Returns new schemas each time. If both levels shared them, the OpenAPI document would get an unnamed recursive component. */
@@ -250,7 +298,7 @@ const nestedIn = z
 
 /** One operation of a transaction. */
 export const operationIn: z.ZodType<StoreOperation, OperationIn> = z
-  .discriminatedUnion("op", [getIn, putIn, appendIn, deleteIn, nestedIn])
+  .discriminatedUnion("op", [getIn, putIn, appendIn, deleteIn, enqueueIn, nestedIn])
   .meta({ id: "Operation" });
 
 /** Maximum nesting of transactions, as in the v3 API. The log format allows a few more levels, for conditions from headers. */
@@ -264,15 +312,25 @@ const nesting = z.refine<TxnRequest>(
   `must not nest transactions deeper than ${TXN_NESTING_MAX}`,
 );
 
-export const txnIn: z.ZodType<TxnRequest, TxnIn> = z.strictObject(txnShape()).check(nesting);
+const addsMessage = (one: StoreOperation): boolean =>
+  one.op === "txn" ? one.success.some(addsMessage) || one.failure.some(addsMessage) : messageOf(one) !== undefined;
+
+/** Whether a queue has room is decided before the transaction runs, so the number of its messages must not depend on a branch. */
+const placing = z.refine<TxnRequest>(
+  ({ success, failure }) => !failure.some(addsMessage) && !success.some((one) => one.op === "txn" && addsMessage(one)),
+  "must have `enqueue` only in `success`, and not in a nested transaction",
+);
+
+export const txnIn: z.ZodType<TxnRequest, TxnIn> = z.strictObject(txnShape()).check(nesting, placing);
 /** What `txnIn` checks after the operations. */
-export const TXN_NESTING = z.custom<TxnRequest>().check(nesting);
+export const TXN_NESTING = z.custom<TxnRequest>().check(nesting, placing);
 
 const simpleResults = [
   z.object({ op: z.literal("get"), kvs: z.array(keyValueOut), count: z.int(), more: z.boolean() }).meta({ id: "GetResult" }),
   z.object({ op: z.literal("put"), prev: keyValueOut.optional() }).meta({ id: "PutResult" }),
   z.object({ op: z.literal("append"), key: bytesOut }).meta({ id: "AppendResult" }),
   z.object({ op: z.literal("delete"), deleted: z.int(), prev: z.array(keyValueOut).optional() }).meta({ id: "DeleteResult" }),
+  z.object({ op: z.literal("enqueue"), id: z.string() }).meta({ id: "EnqueueResult" }),
 ] as const;
 
 /** The result of one operation of a transaction. */
@@ -302,7 +360,7 @@ export function resultToJson(result: OperationResult, request: StoreOperation): 
     case "put":
       return { op: "put", ...(result.prev === null ? {} : { prev: keyValueToJson(result.prev) }) };
     case "append":
-      return { op: "append", key: bytesToJson(result.key) };
+      return messageOf(request) ? { op: "enqueue", id: itemIn(result.key)!.id } : { op: "append", key: bytesToJson(result.key) };
     case "delete":
       return {
         op: "delete",
@@ -314,7 +372,8 @@ export function resultToJson(result: OperationResult, request: StoreOperation): 
   }
 }
 
+/** Omits the responses of operations that the server has added at the end of a branch. */
 export function txnToJson(result: TxnResult, request: TxnRequest): { succeeded: boolean; results: ResultOut[] } {
   const operations = result.succeeded ? request.success : request.failure;
-  return { succeeded: result.succeeded, results: result.responses.map((response, at) => resultToJson(response, operations[at]!)) };
+  return { succeeded: result.succeeded, results: operations.map((operation, at) => resultToJson(result.responses[at]!, operation)) };
 }

@@ -2,8 +2,7 @@
 import * as z from "zod";
 import { type Bytes, EMPTY } from "../../../bytes/bytes.ts";
 import { errBadField, isQuorateError } from "../../../errors.ts";
-import { txnOf } from "../../../recipes/requests.ts";
-import type { KeyList, TxnRequest, TxnResult } from "../../../store/command.ts";
+import type { KeyList, TxnRequest } from "../../../store/command.ts";
 import { hasLazyList, listsOf, mayBeLong, prepareAll, replacedBy } from "../../../store/long-result.ts";
 import { LIGHT_KEYS } from "../../../replica/heavy-writes.ts";
 import type { Member } from "../../../replica/member.ts";
@@ -12,13 +11,14 @@ import { isReadOnly, operationsIn } from "../../../store/mvcc/transaction.ts";
 import { hasRanges } from "../../../store/mvcc/txn-cost.ts";
 import { readsOldValues } from "../../../store/old-values.ts";
 import type { ApiReply } from "../../http/exchange.ts";
-import { type Conditions, conditionHeaders, conditionsOf, idempotencyKey } from "../framework/conditions.ts";
+import { conditionHeaders, conditionsOf, idempotencyKey } from "../framework/conditions.ts";
 import { flagParam } from "../framework/fields.ts";
 import { InParts, longJson } from "../framework/long-json.ts";
 import { BATCH_MAX, batchInSteps, txnInSteps } from "../framework/long-txns.ts";
 import { type Call, operation } from "../framework/operation.ts";
 import { problemOf, problemSchema } from "../../http/problem.ts";
 import { json } from "../framework/reply.ts";
+import { type RunOptions, needsPreparation, runTxn } from "../framework/txn-run.ts";
 import { txnIn, txnOut, txnToJson } from "../framework/wire.ts";
 import { scheduleRead } from "../../scheduled-reads.ts";
 import { flowOf } from "../../requester.ts";
@@ -36,7 +36,7 @@ const txn = operation({
   summary:
     "Runs all operations of `success` if every comparison is true, and all of `failure` otherwise. All of them take effect at one revision, or none does.",
   description:
-    'A comparison has the form `{key, target, is, than}`, such as `{"key": "a", "target": "modRevision", "than": 17}`. By default, `target` is `exists`, `is` is `equal`, and `than` is true. Operations are `get`, `put`, `append`, `delete` and `txn`, and each sees the effect of those before it.',
+    'A comparison has the form `{key, target, is, than}`, such as `{"key": "a", "target": "modRevision", "than": 17}`. By default, `target` is `exists`, `is` is `equal`, and `than` is true. Operations are `get`, `put`, `append`, `delete`, `enqueue` and `txn`, and each sees the effect of those before it. `enqueue` is only allowed directly in `success`; if its queue is full, nothing happens (429, queue_full).',
   query: z.object({
     serializable: flagParam.describe("For transactions that only read. This member responds from local data, which can be slightly stale."),
   }),
@@ -49,9 +49,10 @@ const txn = operation({
     if (serializable && !isReadOnly(call.body))
       throw errBadField("serializable", "serializable: is only supported for transactions that only read");
     const conditions = conditionsOf(call.headers, EMPTY, call.context.host.clockMs);
-    const options = { serializable, session: call.once, lists: [] };
-    const done = await (conditions.compares.length === 0 ? run(call, call.body, options) : guarded(call, conditions, options));
-    return replyWith(call, done, options.lists, done.revision);
+    const options = { serializable, session: call.once, conditions: conditions.compares.length === 0 ? undefined : conditions };
+    const lists: KeyList[] = [];
+    const done = await run(call, call.body, options, lists);
+    return replyWith(call, done, lists, done.revision);
   },
 });
 
@@ -83,11 +84,11 @@ const batch = operation({
     const lists: KeyList[] = [];
     for (const [at, one] of body.txns.entries()) {
       if (groups > 1 && at % perGroup === 0) await call.services.scheduler.pause(flowOf(call.request.source, true));
-      const result = run(call, one, { session: session(at), lists }).catch(asProblem);
+      const result = run(call, one, { session: session(at) }, lists).catch(asProblem);
       result.catch(() => {}); // awaited below
       results.push(result);
       // A transaction that may be queued would be overtaken by the next one.
-      if (at < body.txns.length - 1 && mayWait(call.member, one)) await result;
+      if (at < body.txns.length - 1 && (needsPreparation(call, one) || mayWait(call.member, one))) await result;
     }
     return replyWith(call, { results: new InParts(await Promise.all(results)) }, lists);
   },
@@ -105,35 +106,14 @@ function mayWait(member: Member, one: TxnRequest): boolean {
 const deletesRange = ({ success, failure }: TxnRequest): boolean =>
   [...success, ...failure].some((one) => one.op === "delete" && one.end !== EMPTY);
 
-/**
- * Wraps the transaction in one with the conditions of the headers, so that a failed guard is an error and does not run `failure`. A message
- * is only acknowledged together with `success`, because `failure` means that its effect did not happen.
- */
-async function guarded(call: Call<unknown, unknown, unknown, TxnRequest>, conditions: Conditions, { lists, ...options }: RunOptions) {
-  const { store, signal, body } = call;
-  const inner = { ...body, success: [...body.success, ...conditions.beside] };
-  const around = txnOf(conditions.compares, [{ op: "txn", ...inner }], conditions.failureReads);
-  const { succeeded, responses, revision } = await store.txn(around, { signal, ...options, leavesLazy: true });
-  if (!succeeded) throw conditions.errorFor(responses);
-  const result = responses[0] as TxnResult;
-  lists.push(...listsOf(result), replacedBy(result));
-  const requested = (result.succeeded ? body.success : body.failure).length;
-  return { ...txnToJson({ ...result, responses: result.responses.slice(0, requested) }, body), revision };
-}
-
-interface RunOptions {
-  readonly serializable?: boolean;
-  readonly session?: Call["once"];
-  /** The lists of keys in the result are added to these. */
-  readonly lists: KeyList[];
-}
-
+/** @param lists the lists of keys in the result are added to these */
 async function run(
-  { store, signal }: Pick<Call, "store" | "signal">,
+  call: Parameters<typeof runTxn>[0],
   request: TxnRequest,
-  { lists, ...options }: RunOptions,
+  options: RunOptions,
+  lists: KeyList[],
 ): Promise<z.infer<typeof txnOut>> {
-  const result = await store.txn(request, { signal, ...options, leavesLazy: true });
+  const result = await runTxn(call, request, options);
   lists.push(...listsOf(result), replacedBy(result));
   return { ...txnToJson(result, request), revision: result.revision };
 }

@@ -1,0 +1,133 @@
+/**
+ * Runs a transaction of the v1 API as one transaction of the store. It adds what the store does not know: the conditions of the headers,
+ * leases for `ttl`, and the maximum length and condition of the queues that get messages.
+ *
+ *     if (headers) { if (compare) { if (queues are as counted) success } else failure }
+ *
+ * Levels that a request does not need are left out.
+ */
+import { ascii } from "../../../bytes/bytes.ts";
+import { errQueueFull } from "../../../errors.ts";
+import type { AsOf } from "../../../recipes/client-port.ts";
+import { type QueueCapacity, forgetBound, queueCapacity, whenAdding } from "../../../recipes/queues/queue-bound.ts";
+import { readGate } from "../../../recipes/queues/queue-gate.ts";
+import { queueKey, suffixOf, timeDigits } from "../../../recipes/queues/queue-keys.ts";
+import { appendOp, oneKey, readOf, txnOf } from "../../../recipes/requests.ts";
+import { isTransient } from "../../../recipes/retry.ts";
+import type { Compare, Operation, TxnRequest, TxnResult } from "../../../store/command.ts";
+import type { Conditions } from "./conditions.ts";
+import type { Call } from "./operation.ts";
+import { hasTtl, withLeases } from "./txn-leases.ts";
+import { messageOf } from "./wire.ts";
+
+type TxnCall = Pick<Call, "store" | "context" | "services" | "signal">;
+
+export interface RunOptions {
+  readonly serializable?: boolean;
+  readonly session?: Call["once"];
+  /** Those of the headers, if there are any. */
+  readonly conditions?: Conditions | undefined;
+}
+
+/** Whether `runTxn` makes other requests to the store before it proposes the transaction. */
+export function needsPreparation({ store }: TxnCall, request: TxnRequest): boolean {
+  return request.success.some(messageOf) || (!store.hasTxnExtras && hasTtl(request));
+}
+
+/**
+ * Runs a transaction. Its branches may have more responses than operations, and long lists of keys stay lazy.
+ * @throws QuorateError `queueFull`; the error of a condition that is not met
+ */
+export function runTxn(call: TxnCall, request: TxnRequest, options: RunOptions): Promise<TxnResult & AsOf> {
+  // A message is only acknowledged together with `success`, because `failure` means that its effect did not happen.
+  const beside = options.conditions?.beside ?? [];
+  const whole = beside.length === 0 ? request : { ...request, success: [...request.success, ...beside] };
+  return request.success.some(messageOf) ? runWithMessages(call, whole, options) : submit(call, whole, options);
+}
+
+/** The conditions are a level of their own, so that a failed guard is an error and does not run `failure`. */
+async function submit(call: TxnCall, given: TxnRequest, { conditions, ...options }: RunOptions): Promise<TxnResult & AsOf> {
+  const { store, signal } = call;
+  const { request, grantFirst } = hasTtl(given) ? withLeases(call, given) : { request: given, grantFirst: [] };
+  for (const { id, ttlSeconds } of grantFirst) await store.grant(id, ttlSeconds, { signal });
+  if (conditions === undefined) return store.txn(request, { signal, ...options, leavesLazy: true });
+  const around = txnOf(conditions.compares, [{ op: "txn", ...request }], conditions.failureReads);
+  const { succeeded, responses, revision } = await store.txn(around, { signal, ...options, leavesLazy: true });
+  if (!succeeded) throw conditions.errorFor(responses);
+  return { ...(responses[0] as TxnResult), revision };
+}
+
+async function runWithMessages(call: TxnCall, request: TxnRequest, options: RunOptions): Promise<TxnResult & AsOf> {
+  const { context, signal } = call;
+  const counts = new Map<string, number>();
+  for (const { queue } of request.success.flatMap((one) => messageOf(one) ?? [])) counts.set(queue, (counts.get(queue) ?? 0) + 1);
+  // Sorted, so that two transactions never wait for each other's queue.
+  const queues = [...counts.keys()].sort();
+  const holding = (at: number): Promise<TxnResult & AsOf> =>
+    at === queues.length ? runWithin(call, request, counts, options) : whenAdding(context, queues[at]!, () => holding(at + 1), { signal });
+  const result = await holding(0);
+  if (result.succeeded) for (const queue of queues) await openGate(call, queue);
+  return result;
+}
+
+/**
+ * Repeats the transaction until no queue has changed since it was counted. Each attempt has a session of its own, so a repeated request
+ * passes through the same attempts, and gets the result of the last one.
+ * @param counts number of new messages, by queue
+ */
+async function runWithin(
+  call: TxnCall,
+  request: TxnRequest,
+  counts: ReadonlyMap<string, number>,
+  { session: first, conditions }: RunOptions,
+): Promise<TxnResult & AsOf> {
+  const { context, store, services, signal } = call;
+  for (let attempt = 0; ; attempt++) {
+    const session = first && attempt > 0 ? { ...first, client: `${first.client}+${attempt}` } : first;
+    const rooms: QueueCapacity[] = [];
+    let full: QueueCapacity | undefined;
+    for (const [queue, count] of counts) {
+      const room = await queueCapacity(context, queue, { signal });
+      rooms.push(room);
+      if (room.free < count) full ??= room;
+    }
+    if (full !== undefined) {
+      const { succeeded } = await store.txn(txnOf([...(conditions?.compares ?? []), ...request.compare], []), { signal });
+      // On a retry, the queue may be full because of the first delivery.
+      const isRepeat = session !== undefined && services.member.store.recorded?.(session) !== undefined;
+      if (succeeded && !isRepeat) throw errQueueFull({ free: full.free, maxLength: full.maxLength, retryAfterMs: 1_000 });
+    }
+    const nowMs = context.host.clockMs();
+    const writes = [...request.success.map((one) => asWrite(one, nowMs)), ...rooms.flatMap(({ count }) => count)];
+    const adding = txnOf(full === undefined ? rooms.flatMap(({ compare }) => compare) : [never(full)], writes);
+    const result = await submit(call, { ...request, success: [{ op: "txn", ...adding }] }, { session, conditions });
+    if (!result.succeeded) return result;
+    const added = result.responses[0] as TxnResult;
+    if (added.succeeded) return { ...added, revision: result.revision };
+    for (const queue of counts.keys()) forgetBound(context, queue);
+  }
+}
+
+/** A comparison that always fails, on a key that the caller may read. No key has a version below 0. */
+function never({ compare }: QueueCapacity): Compare {
+  return { ...compare[0]!, target: "version", operator: "less", value: 0 };
+}
+
+/** Turns an `enqueue` into the write that adds its message. */
+function asWrite(operation: Operation, nowMs: number): Operation {
+  const message = messageOf(operation);
+  if (message === undefined) return operation;
+  const { queue, body, delay, priority, group = null } = message;
+  const statePrefix = delay === 0 ? `i/${priority}/` : `d/${timeDigits(nowMs + delay)}/${priority}/`;
+  return appendOp(queueKey(queue, statePrefix), ascii(suffixOf({ putAt: Math.floor(nowMs), deliveries: 0, group })), body);
+}
+
+/** Opens the condition of a queue if it is met now. If the store does not respond, the next client of the queue does so. */
+async function openGate({ context, services }: TxnCall, queue: string): Promise<void> {
+  if (services.member.store.range(readOf(oneKey(queueKey(queue, "condition")), { countOnly: true })).count === 0) return;
+  try {
+    await readGate(context, queue);
+  } catch (error) {
+    if (!isTransient(error)) throw error;
+  }
+}
