@@ -57,11 +57,10 @@ interface Placeholder {
   readonly deferred?: Deferred;
 }
 
-/** Result of one operation of a transaction. */
+/** Result of one operation of a transaction. That of `enqueue` is an `append` with the `id` of the message. */
 export type TxnStep =
   | { did: "put" }
-  | { did: "append"; key: string }
-  | { did: "enqueue"; id: string }
+  | { did: "append"; key: string; id?: string }
   | { did: "delete"; deleted: number }
   | { did: "get"; found: readonly TxnFound[] };
 
@@ -281,16 +280,14 @@ export function ttlSecondsOf(ttl: Duration | undefined, lease: LeaseId | undefin
   return seconds;
 }
 
-function stepOf(result: OperationResult | { readonly op: "enqueue"; readonly id: string }): TxnStep {
+function stepOf(result: OperationResult & { readonly id?: string }): TxnStep {
   switch (result.op) {
-    case "enqueue":
-      return { did: "enqueue", id: result.id };
     case "range":
       return { did: "get", found: result.kvs.map(foundOf) };
     case "delete":
       return { did: "delete", deleted: result.deleted };
     case "append":
-      return { did: "append", key: utf8Decode(result.key) };
+      return { did: "append", key: utf8Decode(result.key), ...(result.id !== undefined && { id: result.id }) };
     default:
       return { did: "put" };
   }

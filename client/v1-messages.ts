@@ -38,9 +38,8 @@ interface KeyValueMessage {
 type ResultMessage =
   | { readonly op: "get"; readonly kvs: readonly KeyValueMessage[]; readonly count: number; readonly more: boolean }
   | { readonly op: "put"; readonly prev?: KeyValueMessage }
-  | { readonly op: "append"; readonly key: BytesMessage }
+  | { readonly op: "append"; readonly key: BytesMessage; readonly id?: string }
   | { readonly op: "delete"; readonly deleted: number; readonly prev?: readonly KeyValueMessage[] }
-  | { readonly op: "enqueue"; readonly id: string }
   | ({ readonly op: "txn" } & TxnMessage);
 
 export interface TxnMessage {
@@ -145,8 +144,6 @@ function resultOf(result: ResultMessage, revision: number): OperationResult {
       return { ...result, prev: (result.prev ?? []).map(keyValueOf), revision };
     case "txn":
       return txnResultOf(result, 0);
-    case "enqueue":
-      return result as unknown as OperationResult; // only `Txn` sends and reads it
   }
 }
 

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { attenuate, connect, presign, readToken, revokeToken } from "../../client/client.ts";
+import { Queue, attenuate, connect, presign, readToken, revokeToken, text } from "../../client/client.ts";
 import { startQuorate } from "../helpers/start-quorate.ts";
 import { startQuorateWorker, workerd } from "../helpers/start-quorate-worker.ts";
 import type { ServerProcess } from "../helpers/start-server.ts";
@@ -24,6 +24,21 @@ test("a token that its holder has restricted gives less access", async () => {
   ]);
   const q = connect({ url: server.url, token: narrow });
   expect((await q.keys("app/").get("a"))?.value).toBe("1");
+});
+
+test("a transaction needs the permission to put messages for `enqueue`, and only that to write for `ttl`", async () => {
+  const commit = async (...allow: string[]) => {
+    const asked = await fetch(`${server.url}/v1/tokens`, { method: "POST", body: JSON.stringify({ allow, ttl: "1m" }) });
+    const q = connect({ url: server.url, token: ((await asked.json()) as { token: string }).token });
+    return q
+      .txn()
+      .put("cart/1", "", { ttl: "1m" })
+      .enqueue(new Queue(q, "carts", text), "1")
+      .commit();
+  };
+  expect(await commit("kv:cart/*:write", "queues:carts:put")).toMatchObject({ succeeded: true });
+  await expect(commit("kv:cart/*:write", "queues:carts:take")).rejects.toMatchObject({ code: "permissionDenied" });
+  await expect(commit("queues:carts:put")).rejects.toMatchObject({ code: "permissionDenied" });
 });
 
 test("a signed link gives access to a single request", async () => {

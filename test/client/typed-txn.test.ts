@@ -29,7 +29,7 @@ describe("a typed transaction", () => {
       expect([first?.value, last?.value, last?.group, others]).toEqual([{ name: "first" }, { name: "last" }, "é", []]);
       await cluster.time.sleep(12_000);
       const [delayed] = await mail.take();
-      expect(steps).toEqual([{ did: "put" }, ...[last, first, delayed].map((one) => ({ did: "enqueue", id: one!.id }))]);
+      expect(steps).toMatchObject([{ did: "put" }, ...[last, first, delayed].map((one) => ({ did: "append", id: one!.id }))]);
       expect([await users.get("ada"), leases(cluster)]).toEqual([null, []]);
     }));
 
@@ -127,7 +127,7 @@ describe("enqueue in a transaction", () => {
         { success: [{ op: "enqueue", queue: "out", value: "one" }] },
         { "quorate-ack": receipt },
       );
-      expect(await (await deliver(0)).json()).toMatchObject({ results: [{ op: "enqueue" }] });
+      expect(await (await deliver(0)).json()).toMatchObject({ results: [{ id: expect.any(String) }] });
       expect(await (await deliver(1)).json()).toMatchObject({ code: "receipt_expired" });
       expect([await taken(q, "out"), (await q.queue("in").state()).inFlight]).toEqual([["one"], 0]);
     }));

@@ -328,9 +328,10 @@ export const TXN_NESTING = z.custom<TxnRequest>().check(nesting, placing);
 const simpleResults = [
   z.object({ op: z.literal("get"), kvs: z.array(keyValueOut), count: z.int(), more: z.boolean() }).meta({ id: "GetResult" }),
   z.object({ op: z.literal("put"), prev: keyValueOut.optional() }).meta({ id: "PutResult" }),
-  z.object({ op: z.literal("append"), key: bytesOut }).meta({ id: "AppendResult" }),
+  z
+    .object({ op: z.literal("append"), key: bytesOut, id: z.string().optional().describe("For an `enqueue`: ID of the message.") })
+    .meta({ id: "AppendResult" }),
   z.object({ op: z.literal("delete"), deleted: z.int(), prev: z.array(keyValueOut).optional() }).meta({ id: "DeleteResult" }),
-  z.object({ op: z.literal("enqueue"), id: z.string() }).meta({ id: "EnqueueResult" }),
 ] as const;
 
 /** The result of one operation of a transaction. */
@@ -360,7 +361,7 @@ export function resultToJson(result: OperationResult, request: StoreOperation): 
     case "put":
       return { op: "put", ...(result.prev === null ? {} : { prev: keyValueToJson(result.prev) }) };
     case "append":
-      return messageOf(request) ? { op: "enqueue", id: itemIn(result.key)!.id } : { op: "append", key: bytesToJson(result.key) };
+      return { op: "append", key: bytesToJson(result.key), ...(messageOf(request) && { id: itemIn(result.key)!.id }) };
     case "delete":
       return {
         op: "delete",
