@@ -124,7 +124,6 @@ describe("if any request is lost, repeated or refused, or its reply is lost or c
       const seen = (await store.run(store.client().q.services.list("api"))).map(({ id, port }) => [id, port]);
       const leases = store.leases().length;
       await store.run(instance.leave());
-      await store.advance(4_000); // the marker of a graceful leave expires, long before the instance's own lease would
       return { seen, leases, left: [store.keys(), store.leases()] };
     });
     expect(results.length).toBeGreaterThanOrEqual(3 * 4);

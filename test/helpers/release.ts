@@ -22,7 +22,7 @@ export const LATER_FORMATS: Readonly<Record<string, string>> = {
   "0de6ecb7": "copies of versions in snapshots",
   "172c7acf": "records of requests in the log, and deletions of the compacted revision in snapshots",
   b3c0a1be: "leases and records in transactions, and implicit leases",
-  a0ecc3ce: "the journal and pages of Durable Objects",
+  d1aac052: "the journal and pages of Durable Objects",
 };
 
 /** For the names of tests that need an earlier release. */

@@ -12,9 +12,15 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { isDeepStrictEqual } from "node:util";
 import { describe, expect, test } from "vitest";
+import { ascii } from "../../core/bytes/bytes.ts";
 import * as codec from "../../core/store/command-codec.ts";
-import type { Command, OwnCommand, Outcome } from "../../core/store/command.ts";
-import { FIRST_STATE_VERSION, NAMESPACE_STATE_VERSION, LATEST_STATE_VERSION } from "../../core/store/state-machine-version.ts";
+import type { Command, OwnCommand, Outcome, TxnExtras } from "../../core/store/command.ts";
+import {
+  FIRST_STATE_VERSION,
+  NAMESPACE_STATE_VERSION,
+  LATEST_STATE_VERSION,
+  TXN_EXTRAS_STATE_VERSION,
+} from "../../core/store/state-machine-version.ts";
 import { StateMachine } from "../../core/store/state-machine.ts";
 import { FIRST_RELEASE, NEEDS_HISTORY, hasRelease, unpackRelease } from "../helpers/release.ts";
 import { RandomLog } from "./random-log.ts";
@@ -124,7 +130,20 @@ const RECORDED: Readonly<Record<number, string>> = {
   4: "4f289254339b1d093551f53fc6c73d2ba3f78e55df5a1b116dd5fdc8f3226e88",
   5: "1953daa360b6f0d3cb75c9be88a49052e7f4712f7b58c00f739f3511899f6aeb",
   6: "612ab8c0e804a0bcad3ca35325c76945777efa5bac79c29d2317b0f27595b4dc",
+  7: "cd3043dbbd65cdab86e65732ef9a171d72a388e560a125da4d380b2e513decb0",
 };
+
+/** Lets most transactions grant or revoke a lease of the random log, or record a request. */
+function withExtras(command: OwnCommand, n: number): OwnCommand {
+  const all: readonly (TxnExtras | undefined)[] = [
+    { grants: [{ id: "7", ttlSeconds: 60, isImplicit: true }] },
+    { grants: [{ id: "99", ttlSeconds: 60 }] },
+    { revokes: ["-8", "99"] },
+    { records: [{ session: { client: `once request:${n % 50}`, sequence: 1 }, text: ascii("note") }] },
+    undefined,
+  ];
+  return command.kind === "txn" ? { ...command, extras: all[n % all.length] } : command;
+}
 
 test("a log means the same as when its state-machine version was released", () => {
   const found = Object.keys(RECORDED).map((rules) => {
@@ -141,7 +160,7 @@ test("a log means the same as when its state-machine version was released", () =
         digest.update(JSON.stringify([seen(outcome), state.hash()]));
       };
       for (let n = 0; n < ENTRIES; n++) {
-        apply(log, (command) => command);
+        apply(log, (command) => (Number(rules) < TXN_EXTRAS_STATE_VERSION ? command : withExtras(command, n)));
         if (Number(rules) < NAMESPACE_STATE_VERSION) continue;
         apply(ofNamespace, ({ time, session, auth, ...command }) => ({
           ...{ kind: "namespace", name: "orders", command, time },

@@ -14,30 +14,32 @@ async function picked(cluster: V1Cluster, path: string): Promise<string | undefi
   return ((await (await cluster.request("GET", `/v1/${path}`)(0)).json()) as { id?: string }).id;
 }
 
-test.each(["services", "pools", "groups"])("each change in %s is one entry with a request ID, and a repeat gets the same reply", (kind) =>
-  V1Cluster.run(async (cluster) => {
-    const registration = { kind, name: "a", id: "i", secret: "s" };
-    const steps: readonly (readonly [string, string, unknown?])[] = [
-      ["PUT", `${kind}/a/i?ttl=1h`, { address: "a" }],
-      ["PUT", `${kind}/a/i?ttl=1h`, { address: "b" }],
-      ["PUT", `${kind}/a/i?ttl=30m`, { address: "b" }],
-      ["PUT", "registrations/7", { ...registration, value: { address: "c" } }],
-      ["PUT", "registrations/7", { ...registration, value: { address: "d" } }],
-      ["DELETE", `${kind}/a/i`],
-    ];
-    for (const [n, [method, path, body]] of steps.entries()) {
-      const headers = { ...SECRET, "idempotency-key": REQUEST_ID_PREFIX + `${n}f`.padEnd(24, "0") };
-      const deliver = cluster.request(method, `/v1/${path}`, body, headers);
-      const send = (member: number) => deliver(member).then(async (reply) => [reply.status, await reply.text()] as const);
-      const before = cluster.members[0]!.status().appliedIndex;
-      const first = await send(0);
-      await cluster.time.sleep(20);
-      expect([first[0] < 300, cluster.members[0]!.status().appliedIndex - before, cluster.lab.leases().length], path).toEqual([true, 1, 1]);
-      expect(await send(1), path).toEqual(first);
-    }
-    await cluster.time.sleep(5_000);
-    expect([cluster.lab.leases(), cluster.members[0]!.store.keyCount()]).toEqual([[], 0]);
-  }),
+test.each(["services", "pools", "groups"])(
+  "each change in %s but a leave is one entry with a request ID, and a repeat gets the same reply",
+  (kind) =>
+    V1Cluster.run(async (cluster) => {
+      const registration = { kind, name: "a", id: "i", secret: "s" };
+      const steps: readonly (readonly [string, string, unknown?])[] = [
+        ["PUT", `${kind}/a/i?ttl=1h`, { address: "a" }],
+        ["PUT", `${kind}/a/i?ttl=1h`, { address: "b" }],
+        ["PUT", `${kind}/a/i?ttl=30m`, { address: "b" }],
+        ["PUT", "registrations/7", { ...registration, value: { address: "c" } }],
+        ["PUT", "registrations/7", { ...registration, value: { address: "d" } }],
+        ["DELETE", `${kind}/a/i`],
+      ];
+      for (const [n, [method, path, body]] of steps.entries()) {
+        const headers = { ...SECRET, "idempotency-key": REQUEST_ID_PREFIX + `${n}f`.padEnd(24, "0") };
+        const deliver = cluster.request(method, `/v1/${path}`, body, headers);
+        const send = (member: number) => deliver(member).then(async (reply) => [reply.status, await reply.text()] as const);
+        const before = cluster.members[0]!.status().appliedIndex;
+        const first = await send(0);
+        await cluster.time.sleep(20);
+        const found = [first[0] < 300, cluster.members[0]!.status().appliedIndex - before, cluster.lab.leases().length];
+        expect(found, path).toEqual(method === "DELETE" ? [true, 2, 0] : [true, 1, 1]);
+        expect(await send(1), path).toEqual(first);
+      }
+      expect([cluster.lab.leases(), cluster.members[0]!.store.keyCount()]).toEqual([[], 0]);
+    }),
 );
 
 test.each([LATEST_STATE_VERSION, 6])("an entry that is replaced again and again has one lease, at state-machine version %i", (rules) =>

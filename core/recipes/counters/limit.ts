@@ -53,18 +53,15 @@ export interface Taken extends RateResult {
  */
 export async function takeFromLimit(context: RecipeContext, name: string, subject: string, options: TakeOptions = {}): Promise<Taken> {
   const { n = 1, reserve, signal } = options;
+  // A client's store would send the key with each transaction, and refuse the second one as a different request.
+  const { idempotencyKey: key, ...retryOptions } = options;
   const rate = options.rule === undefined ? undefined : rateOf(options.rule);
   const request = [subject, options.n, reserve, rate];
   subjectKey(name, subject); // refuses a bad name before a lease is granted
-  return once(context, { kind: KIND, name, key: options.idempotencyKey, request, signal }, async (parts) => {
+  return once(context, { kind: KIND, name, key, request, signal }, async (parts) => {
     const records = ([one]: readonly Verdict[]) => (isAllowed(one!) ? parts.record(utf8Encode(JSON.stringify(one))) : []);
-    const { verdicts, revision } = await takeAll(
-      context,
-      name,
-      subject,
-      { rate, demands: [{ n, reserve }], records, dedup: parts },
-      options,
-    );
+    const demands = { rate, demands: [{ n, reserve }], records, dedup: parts };
+    const { verdicts, revision } = await takeAll(context, name, subject, demands, retryOptions);
     const verdict = verdicts[0]!;
     if (verdict instanceof QuorateError) throw verdict;
     return { ...verdict, revision };

@@ -16,14 +16,14 @@ import { hexOf, sha256 } from "../../bytes/digest.ts";
 import { utf8Encode } from "../../bytes/utf8.ts";
 import { stringify } from "../../json/dense-values.ts";
 import { errConflict, errSessionLost, isReason } from "../../errors.ts";
-import type { KeyValue, LeaseId, Operation, TxnRequest, TxnResult } from "../../store/command.ts";
+import type { KeyValue, LeaseId, Operation, TxnResult } from "../../store/command.ts";
 import type { WatchEvent } from "../../store/watch/watcher.ts";
 import type { AsOf, CallOptions, ReadOptions, RecipeContext } from "../client-port.ts";
 import { type FollowOptions, type KeysAsOf, follow, readUnder } from "../follow.ts";
 import { nameOfSegment, segmentOf } from "../names.ts";
 import { commit, readKeys, withRetries } from "../retry.ts";
 import { createdAt, deleteOp, extrasOp, foundAt, isAt, modifiedAt, oneKey, putOp, rangeOp, readOf, recordOps, txnOf } from "../requests.ts";
-import { type Session, randomLease } from "../session/session.ts";
+import type { Session } from "../session/session.ts";
 import { type Steps, inSlices } from "../../flow/steps.ts";
 import { objectIn } from "../stored.ts";
 import { putForSession } from "../locks/acquisition.ts";
@@ -102,9 +102,6 @@ export interface Enrolled extends Entry {
 
 /** Name of the key that records the last graceful leave. */
 export const LEFT = ".left";
-
-/** How long that key stays on a member that revokes the entry's lease in the same transaction. */
-const LEFT_SECONDS = 1;
 
 /** A key of a registry. */
 export interface EntryKey extends KeyValue {
@@ -253,33 +250,15 @@ export async function deregister(
 ): Promise<void> {
   const { store } = context;
   const key = registryKey(prefix, id);
-  const leaving = (markerLease: LeaseId): TxnRequest => {
-    const marker = putOp(ascii(prefix + LEFT), key.slice(prefix.length) as Bytes, markerLease);
-    return txnOf([isAt("lease", oneKey(key), lease as Bytes)], [marker, deleteOp(oneKey(key))]);
-  };
-  // A revision cannot both write and delete the marker, so it gets a lease of its own, which ends with it.
-  const atOnce = (): Promise<unknown> => {
-    const grant = {
-      id: randomLease(context),
-      ttlSeconds: Math.max(LEFT_SECONDS, store.minLeaseTtlSeconds ?? 0),
-      isImplicit: true,
-    } as const;
-    const removal: Operation = { op: "txn", ...leaving(grant.id), extras: { grants: [grant] } };
-    return store.txn(txnOf([], [removal, extrasOp({ revokes: [lease] }), ...recordOps(context)]), options);
-  };
+  const marker = putOp(ascii(prefix + LEFT), key.slice(prefix.length) as Bytes, lease);
   try {
-    if (store.hasTxnExtras === true) return void (await withRetries(context, atOnce, options));
-  } catch (error) {
-    // The steps below need no new lease, and no space if the entry is gone already.
-    if (!isReason(error, "tooManyLeases") && !isReason(error, "noSpace")) throw error;
-    await context.recorder?.claim();
-  }
-  try {
-    await commit(context, leaving(lease), options);
+    // A revision cannot both write and delete the marker, so the revocation is a second log entry.
+    await commit(context, txnOf([isAt("lease", oneKey(key), lease as Bytes)], [marker, deleteOp(oneKey(key))]), options);
   } catch (error) {
     if (!isReason(error, "leaseNotFound")) throw error;
   }
-  await withRetries(context, () => store.revoke(lease, options), options);
+  if (context.recorder === undefined) await withRetries(context, () => store.revoke(lease, options), options);
+  else await commit(context, txnOf([], [extrasOp({ revokes: [lease] }), ...recordOps(context)]), options);
 }
 
 /** Reads the key of an entry. */
