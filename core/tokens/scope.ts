@@ -67,6 +67,7 @@ const KINDS: Readonly<Record<string, { readonly at: string; readonly also?: stri
       },
     },
     schedules: { at: "schedules", verbs: { read: {}, manage: ALL } },
+    subscriptions: { at: "subscriptions", verbs: { read: {}, manage: ALL } },
     elections: { at: "elections", verbs: { read: {}, campaign: { "/": WAITER }, manage: ALL } },
     groups: { at: "groups", verbs: { read: {}, join: { "/": KEEP } } },
     counters: { at: "counters", verbs: { read: {}, add: { "": SET, "/": SET }, manage: ALL } },
@@ -106,6 +107,11 @@ export class Scope {
   /** Approximate memory use, excluding the names. */
   get bytes(): number {
     return GRANT_BYTES * this.#blocks.flat().length;
+  }
+
+  /** In seconds since 1970; Infinity if it does not expire. */
+  get expires(): number {
+    return this.#expires;
   }
 
   /** @param wallMs milliseconds since 1970 */
@@ -166,7 +172,10 @@ function recipeGrant(entry: string, kind: string, name: string, verbs: readonly 
   const changes = verbs.filter((verb) => verb !== "read").map((verb) => known.verbs[verb]!);
   // Dedup records are stored separately.
   const dedupPrefix = changes.length === 0 ? undefined : `/quorate/dedup/${kind}/${segment}${isWild ? "" : "/"}`;
+  // The secrets of a queue's target are stored separately too. No other verb may read them.
+  const secrets = kind === "queues" && verbs.includes("manage") ? `/quorate/targets/${segment}` : undefined;
   return (need, { text, isKey }) => {
+    if (secrets !== undefined && (isWild ? text.startsWith(secrets) : isKey && text === secrets)) return true;
     if (dedupPrefix !== undefined && text.startsWith(dedupPrefix)) return need === "read" || need === "write" || need === "create";
     const head = text.startsWith(own) ? own : acks !== undefined && text.startsWith(acks) ? acks : undefined;
     if (head === undefined) return false;

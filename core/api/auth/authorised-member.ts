@@ -62,8 +62,8 @@ export class AuthorisedMember extends ForwardingMember {
     const user = nameOf(this.#caller);
     this.#checkScope(body);
     const { store } = this.inner;
-    if (!store.auth.enabled) return this.inner.propose(body, attributes);
-    const authored = withAuthor(body, user, { auth: store.auth, scope: this.#caller.scope });
+    const authored = withAuthor(body, this.#caller, store.auth);
+    if (!store.auth.enabled) return this.inner.propose(authored, attributes);
     const known = KEY_COMMANDS.has(body.kind) ? this.#caller.revision : undefined;
     for (;;) {
       const behind = this.#checkOrCatchUp(user, () => checkProposal(store, user, authored));

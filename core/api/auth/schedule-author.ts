@@ -1,84 +1,108 @@
 /**
- * Records who wrote a schedule. The cluster runs a schedule with its author's permissions, and any client that may write the key could
- * forge the author. So while authentication is on, the server sets the author on every write of a schedule, in every API. Only
- * administrators may name another user.
+ * Records who wrote a schedule, a push target or a subscription. The cluster runs these with their author's permissions, and any client that
+ * may write the key could forge the author. So the server sets the author on every write, in every API. Only administrators may name another
+ * user. Targets and subscriptions also record the scoped token, if there is one, because they read data for as long as they run.
  */
 import { type Bytes, EMPTY } from "../../bytes/bytes.ts";
 import { utf8Encode } from "../../bytes/utf8.ts";
 import { errPermissionDenied } from "../../errors.ts";
 import { segmentOf } from "../../recipes/names.ts";
+import type { Author } from "../../recipes/push/author.ts";
+import { isTargetKey } from "../../recipes/push/target-keys.ts";
 import { PRIORITY_DEFAULT, queueKey } from "../../recipes/queues/queue-keys.ts";
 import { keysUnder } from "../../recipes/requests.ts";
 import { objectIn } from "../../recipes/stored.ts";
 import type { AuthView } from "../../store/auth/auth-store.ts";
 import { touchCommand } from "../../store/auth/touched-keys.ts";
 import type { CommandBody, KeyRange, Operation } from "../../store/command.ts";
-import type { Scope } from "../../tokens/scope.ts";
 import { isAdministrator } from "./before-proposing.ts";
+import type { Caller } from "./caller.ts";
 
 const PREFIX = "/quorate/schedules/" as Bytes;
+const SUBSCRIPTIONS_PREFIX = "/quorate/subscriptions/";
 /** Keys of all schedules. */
 export const SCHEDULES: KeyRange = keysUnder(PREFIX);
 
-interface Permissions {
-  readonly auth: AuthView;
-  readonly scope: Scope | undefined;
+/** The author of a target or a subscription that this caller writes. */
+export function authorOf({ user, scope, tokenId }: Caller, auth: AuthView): Author {
+  const by = (auth.enabled && user) || undefined;
+  if (scope === undefined) return { by };
+  const token = tokenId === undefined ? {} : { id: tokenId, kid: auth.tokenKey?.id };
+  return { by, token: { allow: scope.entries, ...token, ...(scope.expires < Infinity && { exp: scope.expires }) } };
 }
 
 /**
- * Returns the command with the author in each schedule that it writes.
+ * Returns the command with the author in each schedule, target and subscription that it writes.
  * @throws QuorateError permissionDenied for writes whose value cannot be changed, such as those of v2
  */
-export function withAuthor<B extends CommandBody>(body: B, user: string, permissions: Permissions): B {
+export function withAuthor<B extends CommandBody>(body: B, caller: Caller, auth: AuthView): B {
+  if (!auth.enabled && caller.scope === undefined) return body;
   switch (body.kind) {
     case "put":
-      return body.key.startsWith(PREFIX) ? { ...body, value: signed(body.value, user, permissions) } : body;
+      return hasAuthor(body.key) ? { ...body, value: signed(body, caller, auth) } : body;
     case "txn": {
-      if (!writesSchedule(body.success) && !writesSchedule(body.failure)) return body;
-      return { ...body, success: allSigned(body.success, user, permissions), failure: allSigned(body.failure, user, permissions) };
+      if (!writesAuthored(body.success) && !writesAuthored(body.failure)) return body;
+      return { ...body, success: allSigned(body.success, caller, auth), failure: allSigned(body.failure, caller, auth) };
     }
     case "append":
+      checkUnsigned(appendedKey(body), caller, auth);
+      return body;
     case "v2":
-      if ((body.kind === "append" || body.method !== "delete") && !isAdministrator(permissions.auth, user)) refuseSchedules(body);
+      if (body.method !== "delete")
+        touchCommand(
+          body,
+          () => [],
+          (need, { key }) => need === "write" && checkUnsigned(key, caller, auth),
+        );
       return body;
     default:
       return body;
   }
 }
 
-function writesSchedule(operations: readonly Operation[]): boolean {
+const runsWithToken = (key: string): boolean => key.startsWith(SUBSCRIPTIONS_PREFIX) || isTargetKey(key);
+const hasAuthor = (key: string): boolean => key.startsWith(PREFIX) || runsWithToken(key);
+/** A key of the form that an append creates. */
+const appendedKey = ({ prefix, suffix }: { readonly prefix: Bytes; readonly suffix: Bytes }): string => `${prefix}0${suffix}`;
+
+/** Whether the caller's values are trusted to name their author. */
+function mayNameAuthor(key: string, { user, scope }: Caller, auth: AuthView): boolean {
+  return isAdministrator(auth, user ?? "") && (scope === undefined || !runsWithToken(key));
+}
+
+/** Checks a write whose value is stored as it is. */
+function checkUnsigned(key: string, caller: Caller, auth: AuthView): void {
+  if (hasAuthor(key) && !mayNameAuthor(key, caller, auth)) throw errPermissionDenied();
+}
+
+function writesAuthored(operations: readonly Operation[]): boolean {
   return operations.some((one) => {
-    if (one.op === "put") return one.key.startsWith(PREFIX);
-    if (one.op === "append") return one.prefix.startsWith(PREFIX);
-    return one.op === "txn" && (writesSchedule(one.success) || writesSchedule(one.failure));
+    if (one.op === "put") return hasAuthor(one.key);
+    if (one.op === "append") return hasAuthor(appendedKey(one));
+    return one.op === "txn" && (writesAuthored(one.success) || writesAuthored(one.failure));
   });
 }
 
-function allSigned(operations: readonly Operation[], user: string, permissions: Permissions): Operation[] {
+function allSigned(operations: readonly Operation[], caller: Caller, auth: AuthView): Operation[] {
   return operations.map((one): Operation => {
-    if (one.op === "put" && one.key.startsWith(PREFIX)) return { ...one, value: signed(one.value, user, permissions) };
-    if (one.op === "append" && one.prefix.startsWith(PREFIX) && !isAdministrator(permissions.auth, user)) throw errPermissionDenied();
+    if (one.op === "put" && hasAuthor(one.key)) return { ...one, value: signed(one, caller, auth) };
+    if (one.op === "append") checkUnsigned(appendedKey(one), caller, auth);
     if (one.op !== "txn") return one;
-    return { ...one, success: allSigned(one.success, user, permissions), failure: allSigned(one.failure, user, permissions) };
+    return { ...one, success: allSigned(one.success, caller, auth), failure: allSigned(one.failure, caller, auth) };
   });
 }
 
-function refuseSchedules(body: CommandBody): void {
-  touchCommand(
-    body,
-    () => [],
-    (need, { key }) => {
-      if (need === "write" && key.startsWith(PREFIX)) throw errPermissionDenied();
-    },
-  );
-}
-
-/** The value of a schedule with its author. Anything but an object is returned as it is: it never runs. */
-function signed(value: Bytes, user: string, { auth, scope }: Permissions): Bytes {
-  const schedule = objectIn(value);
-  if (schedule === undefined) return value;
-  const { queue, by } = schedule;
-  const authored = { ...schedule, by: typeof by === "string" && isAdministrator(auth, user) ? by : user };
+/** A value with its author. Anything but an object is returned as it is: it never runs. */
+function signed({ key, value }: { readonly key: Bytes; readonly value: Bytes }, caller: Caller, auth: AuthView): Bytes {
+  const fields = objectIn(value);
+  if (fields === undefined) return value;
+  const keepsAuthor = typeof fields["by"] === "string" && mayNameAuthor(key, caller, auth);
+  if (runsWithToken(key))
+    return keepsAuthor ? value : utf8Encode(JSON.stringify({ ...fields, token: undefined, ...authorOf(caller, auth) }));
+  if (!auth.enabled) return value;
+  const { queue } = fields;
+  const { user, scope } = caller;
+  const authored = keepsAuthor ? fields : { ...fields, by: user };
   const mayPut = scope === undefined || (typeof queue === "string" && scope.permits("write", messagesOf(queue)));
   return utf8Encode(
     JSON.stringify(mayPut ? authored : { ...authored, problem: "the token with which it was written does not allow its queue" }),

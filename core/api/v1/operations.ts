@@ -23,6 +23,7 @@ import { queueOperations } from "./operations/queues/queues.ts";
 import { discoveryOperations } from "./operations/registry/service-formats.ts";
 import { serviceOperations } from "./operations/registry/service-instances.ts";
 import { scheduleOperations } from "./operations/queues/schedules.ts";
+import { targetOperations } from "./operations/queues/targets.ts";
 import { timelineOperations } from "./history/timeline.ts";
 import { tokenOperations } from "./operations/tokens.ts";
 import { taskOperations, topicOperations } from "./operations/queues/topics.ts";
@@ -56,6 +57,7 @@ const GROUPS = [
   counterOperations,
   queueOperations,
   [queueDeletion],
+  targetOperations,
   scheduleOperations,
   topicOperations,
   [topicDeletion],

@@ -294,7 +294,7 @@ export async function waitForMessages(
 }
 
 /** Whether a message has become visible or will at a time not yet known, a group is free, or a condition has changed. */
-function wakesConsumer(type: "put" | "delete", rest: string, nextAtMs: number | null): boolean {
+export function wakesConsumer(type: "put" | "delete", rest: string, nextAtMs: number | null): boolean {
   // A client that lost the race for a message has to know when it may return.
   if (type === "put" && rest.startsWith("f/")) return Number(rest.split("/")[1]) < (nextAtMs ?? Infinity);
   return type === "put" ? /^(?:i|d|n)\/|^condition$/.test(rest) : rest.startsWith("g/") || rest === "condition";

@@ -20,6 +20,8 @@ export interface TakenMessages extends AsOf {
 /** A request for messages. */
 export interface TakeRequest {
   readonly max: number;
+  /** No further claim is made once the bodies have this size. Default: no limit. */
+  readonly bytesMax?: number;
   readonly consumer: string | undefined;
   /** Receipts to acknowledge first. */
   readonly acknowledge: readonly string[];
@@ -50,7 +52,8 @@ export class Taker {
 
   /** Number of messages that it still takes. */
   get wanted(): number {
-    return this.#isSettled ? 0 : this.request.max - this.messages.length;
+    const { max, bytesMax = Infinity } = this.request;
+    return this.#isSettled || this.messages.reduce((sum, { body }) => sum + body.length, 0) >= bytesMax ? 0 : max - this.messages.length;
   }
 
   /** Whether the first transaction that serves it must record it, and is therefore the only one. */

@@ -8,7 +8,7 @@
 import { type Bytes, successor } from "../../bytes/bytes.ts";
 import { utf8Encode } from "../../bytes/utf8.ts";
 import { type ErrorCode, type QuorateError, errBadField, errKeyAbsent, isQuorateError, isReason } from "../../errors.ts";
-import type { KeyValue, Operation } from "../../store/command.ts";
+import type { Compare, KeyValue, Operation } from "../../store/command.ts";
 import type { AsOf, CallOptions, OnceOptions, ReadOptions, RecipeContext } from "../client-port.ts";
 import { unchangedOps } from "../declare.ts";
 import { once } from "../dedup.ts";
@@ -81,6 +81,8 @@ interface PutScheduleOptions extends CallOptions {
   readonly author?: string | undefined;
   /** @internal Its first run, if its times are new. Default: the leader calculates it, with a second write. */
   readonly firstAtMs?: number | null | undefined;
+  /** @internal Returns more for the same transaction. Called again if that fails. */
+  readonly beside?: (() => Promise<{ readonly compare: readonly Compare[]; readonly operations: readonly Operation[] }>) | undefined;
 }
 
 /**
@@ -91,7 +93,7 @@ export async function putSchedule(
   context: RecipeContext,
   name: string,
   schedule: Schedule,
-  { author, firstAtMs = null, signal }: PutScheduleOptions = {},
+  { author, firstAtMs = null, beside, signal }: PutScheduleOptions = {},
 ): Promise<AsOf> {
   checkSchedule(schedule);
   const key = scheduleKey(name);
@@ -100,19 +102,23 @@ export async function putSchedule(
     ...recordOps(context),
   ];
   for (;;) {
+    const { compare = [], operations = [] } = (await beside?.()) ?? {};
     let old: ScheduleState | undefined;
     try {
       old = await readSchedule(context, name, { signal });
     } catch (error) {
       if (!isReason(error, "permissionDenied")) throw error;
-      return commit(context, txnOf([], put(firstAtMs)), { signal }); // a role that may only write cannot compare
+      // A role that may only write cannot compare.
+      const result = await commit(context, txnOf(compare, [...put(firstAtMs), ...operations]), { signal });
+      if (result.succeeded) return result;
+      continue;
     }
     const running = old?.problem === null && hasSameTimes(old, schedule) ? old : undefined;
     const wanted = { by: author, ...schedule };
     const isSame =
       running !== undefined && (["queue", "body", "catchUp", "by"] as const).every((field) => running[field] === wanted[field]);
     const writes = isSame ? unchangedOps(context, key, running.modRevision) : put(running === undefined ? firstAtMs : running.nextAtMs);
-    const request = txnOf([modifiedAt(key, old?.modRevision ?? 0)], writes);
+    const request = txnOf([modifiedAt(key, old?.modRevision ?? 0), ...compare], [...writes, ...operations]);
     const { succeeded, revision } = await commit(context, request, { signal });
     if (succeeded) return { revision: isSame ? running.modRevision : revision };
   }

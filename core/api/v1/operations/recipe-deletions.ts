@@ -11,7 +11,7 @@ export const queueDeletion = operation({
   method: "DELETE",
   path: "/v1/queues/{name}",
   tag: "queues",
-  summary: "Deletes a queue with its messages, limits and condition.",
+  summary: "Deletes a queue with its messages, limits, condition and target.",
   description:
     "Messages in flight are deleted too: acknowledging one has no effect, and any other use of its receipt returns 409. Waiting consumers continue to wait.",
   params,

@@ -28,6 +28,7 @@ import { operation } from "../../framework/operation.ts";
 import { empty, etagOf, json } from "../../framework/reply.ts";
 import type { V1Services } from "../../framework/services.ts";
 import { scheduleRead } from "../../../scheduled-reads.ts";
+import { planTargetOf, targetIn } from "./target-fields.ts";
 
 const params = z.object({ name: nameParam });
 const PATH = "/v1/schedules/{name}";
@@ -45,6 +46,7 @@ const scheduleIn = z.strictObject({
     .enum(["none", "one", "all"])
     .default("one")
     .describe("What to do after an outage: send nothing, one message, or one for each missed time."),
+  target: targetIn.optional().describe("Sets the target of the queue in the same transaction. Without it, the queue keeps its target."),
 });
 
 const scheduleOut = z.object({
@@ -109,12 +111,16 @@ const put = operation({
   params,
   body: scheduleIn,
   replies: { 200: { description: "The schedule is stored.", schema: z.object({ revision: z.int() }) } },
-  handle: async ({ params: { name }, body: { every, ...rest }, request, context, services, signal }) => {
+  handle: async (call) => {
+    const { request, context, services, signal } = call;
+    const { every, target, ...rest } = call.body;
     const schedule = { ...rest, everyMs: every };
     checkSchedule(schedule);
     check(schedule, services);
     const author = (services.member.store.auth.enabled && (await callerOf(request, services)).user) || undefined;
-    const { revision } = await putSchedule(context, name, schedule, { author, firstAtMs: firstRunOf(schedule, author, services), signal });
+    const beside = target && (() => planTargetOf(call, schedule.queue, target));
+    const firstAtMs = firstRunOf(schedule, author, services);
+    const { revision } = await putSchedule(context, call.params.name, schedule, { author, firstAtMs, beside, signal });
     return json(200, { revision });
   },
   replay: (_, recorded) => json(200, { revision: declaredAt(recorded) }),

@@ -1,0 +1,100 @@
+/** One attempt to push a message: its destination, its signed request, and what the response means. */
+import { type Bytes, toUint8Array } from "../../../bytes/bytes.ts";
+import { utf8Encode } from "../../../bytes/utf8.ts";
+import type { Host } from "../../../recipes/client-port.ts";
+import { segmentOf } from "../../../recipes/names.ts";
+import type { Destination } from "../../../recipes/push/outbound-port.ts";
+import type { Signer } from "../../../recipes/push/signature.ts";
+import type { TargetState } from "../../../recipes/push/target.ts";
+import { type TargetSettings, fixedDestination } from "../../../recipes/push/target-settings.ts";
+import type { Message } from "../../../recipes/queues/queue-take.ts";
+import { type Instance, type ServiceList, pickFrom } from "../../../recipes/registry/services.ts";
+import type { V1Services } from "../framework/services.ts";
+
+export interface Attempt {
+  readonly target: TargetState;
+  readonly signer: Signer;
+  readonly message: Message;
+  /** The instances, if the target is a service. */
+  readonly instances: ServiceList | undefined;
+  readonly timeoutMs: number;
+  readonly signal: AbortSignal;
+}
+
+export interface Failure {
+  /** null: there was no response. */
+  readonly status: number | null;
+  readonly error: string;
+  readonly retryAfterMs?: number | undefined;
+}
+
+/** Sends a message. @returns undefined if the receiver has accepted it */
+export async function attempt({ outbound, host, wallMs }: V1Services, options: Attempt): Promise<Failure | undefined> {
+  const { target, signer, message, instances, timeoutMs, signal } = options;
+  const { body, group } = message;
+  const destination = fixedDestination(target.settings) ?? instanceDestination(host, target.settings, instances!);
+  if (typeof destination === "string") return { status: null, error: destination };
+  // The signed content is delimited by full stops, so the specification allows none in the ID.
+  const id = `msg_${target.nonce}_${message.id.replace(".", "_")}`;
+  const timestamp = String(Math.floor(wallMs() / 1_000));
+  const headers = {
+    "content-type": target.settings.contentType ?? contentTypeOf(body),
+    "webhook-id": id,
+    "webhook-timestamp": timestamp,
+    "webhook-signature": await signer.sign({ id, timestamp, body }, host.clockMs()),
+    "quorate-queue": segmentOf(target.queue),
+    "quorate-message": message.id,
+    "quorate-deliveries": String(message.deliveries),
+    "quorate-receipt": message.receipt!,
+    ...(group !== null && { "quorate-group": percentEncoded(group) }),
+  };
+  const result = await outbound!.send({ ...destination, headers, body, timeoutMs, signal });
+  if (result.status === null) return result;
+  if (result.status >= 200 && result.status < 300) return undefined;
+  return { status: result.status, error: `HTTP ${result.status}`, retryAfterMs: retryAfterMs(result.retryAfter, wallMs()) };
+}
+
+/** Unlike `encodeURIComponent`, this accepts any text. */
+function percentEncoded(text: string): string {
+  return utf8Encode(text).replace(/[^\w.!~*'()-]/g, (byte) => `%${byte.charCodeAt(0).toString(16).toUpperCase().padStart(2, "0")}`);
+}
+
+/** @returns an error if there is none */
+function instanceDestination(host: Host, { service, path }: TargetSettings, instances: ServiceList): Destination | string {
+  const instance = pickFrom(host, instances, {});
+  if (instance === undefined) return `the service ${service} has no healthy instance`;
+  const url = urlOf(instance, path);
+  return url === undefined ? `the instance ${instance.id} of the service ${service} has no http or https address` : { url };
+}
+
+/** The path is appended to that of an instance which was registered by its URL. */
+function urlOf({ url, scheme = "http", address, port }: Instance, path: string | undefined): URL | undefined {
+  const hostname = address.includes(":") && !address.startsWith("[") ? `[${address}]` : address;
+  const text = url ?? `${scheme}://${hostname}${port === undefined ? "" : `:${port}`}`;
+  const base = URL.canParse(text) ? new URL(text) : undefined;
+  if (base?.protocol !== "http:" && base?.protocol !== "https:") return undefined;
+  return new URL(base.origin + (path === undefined ? base.pathname + base.search : base.pathname.replace(/\/$/, "") + path));
+}
+
+const STRICT_UTF8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+
+function contentTypeOf(body: Bytes): string {
+  let type = "application/octet-stream";
+  try {
+    const text = /[\x80-\xff]/.test(body) ? STRICT_UTF8.decode(toUint8Array(body)) : body;
+    type = "text/plain; charset=utf-8";
+    JSON.parse(text);
+    return "application/json";
+  } catch {
+    return type;
+  }
+}
+
+/** Parses `Retry-After` (RFC 9110 section 10.2.3): seconds, or a date. @returns undefined if it is neither */
+export function retryAfterMs(header: string | undefined, wallMs: number): number | undefined {
+  const text = header?.trim() ?? "";
+  if (/^\d+$/.test(text)) return Number(text) * 1_000;
+  // All three formats begin with the day of the week and are in GMT, which that of asctime does not say.
+  const atMs = /^[A-Z][a-z]{2}/.test(text) ? Date.parse(text.endsWith("GMT") ? text : `${text} GMT`) : Number.NaN;
+  return Number.isNaN(atMs) ? undefined : Math.max(0, atMs - wallMs);
+}

@@ -1,0 +1,228 @@
+/**
+ * Pushes the messages of queues to their targets, on the leader only. Each target has its own lane (push-lane.ts), so a slow one delays no
+ * other. One watch of all queues wakes the lanes; a store without targets has none. Running on two members at once is harmless.
+ */
+import { type Bytes, successor } from "../../../bytes/bytes.ts";
+import { isQuorateError } from "../../../errors.ts";
+import { QUEUES_PREFIX, SECRETS, queueOfSecrets, queueOfSegment, secretsKey } from "../../../recipes/push/target-keys.ts";
+import { wakesConsumer } from "../../../recipes/queues/queue-take.ts";
+import { keysUnder, oneKey, readOf } from "../../../recipes/requests.ts";
+import { ROOT } from "../../../store/auth/auth-store.ts";
+import type { RevisionRecord } from "../../../store/version-store-port.ts";
+import type { WatchEvent, Watcher } from "../../../store/watch/watcher.ts";
+import type { V1Services } from "../framework/services.ts";
+import { contextAs } from "./job-context.ts";
+import type { LeaderJob } from "./leader-job.ts";
+import { type LaneHost, PushLane } from "./push-lane.ts";
+import { PushStats } from "./push-stats.ts";
+
+const EVENTS_BYTES_MAX = 256 * 1024;
+const PAGE_KEYS = 500;
+/** After a sleep, the history is read if it has at most this many revisions for each target. Otherwise reading the queues costs less. */
+const REVISIONS_PER_TARGET = 16;
+/** Delay after the targets could not be read or watched. */
+const RETRY_MS = 1_000;
+
+export class PushJob implements LeaderJob {
+  readonly stats: PushStats = new PushStats();
+  readonly #services: V1Services;
+  readonly #laneHost: Omit<LaneHost, "onGone">;
+  readonly #stopping = new AbortController();
+  /** By the name of the queue. */
+  readonly #lanes = new Map<string, PushLane>();
+  /** Open while the job is active. */
+  #watcher: Watcher | undefined;
+  #isReading = false;
+  /** Revision up to which the lanes know of all changes; 0: they have to be loaded. */
+  #seen = 0;
+  /** Revision at which the store had no targets. */
+  #emptyAt = 0;
+  #authRevision = 0;
+  /** Of the current `runDue`. */
+  #signal: AbortSignal | undefined;
+  readonly #work = new Set<Promise<void>>();
+
+  constructor(services: V1Services) {
+    this.#services = services;
+    this.#laneHost = {
+      services,
+      root: contextAs(services, ROOT),
+      stats: this.stats,
+      stopped: this.#stopping.signal,
+      isActive: () => this.#watcher !== undefined && this.#signal?.aborted !== true,
+      track: (work) => this.#track(work),
+    };
+  }
+
+  get hasAny(): boolean {
+    return this.#services.member.store.range(readOf(SECRETS, { limit: 1, keysOnly: true, skipCount: true })).kvs.length > 0;
+  }
+
+  tick(): void {
+    const { member } = this.#services;
+    if (member.status().leaderId !== member.memberId) {
+      this.#seen = 0;
+      return this.#suspend();
+    }
+    if (this.#watcher === undefined) return void this.#activate();
+    if (this.#lanes.size === 0 && this.#work.size === 0) return this.#suspend();
+    this.#followAuth();
+  }
+
+  stop(): void {
+    this.#stopping.abort();
+    this.#suspend();
+  }
+
+  isConcernedBy(record: RevisionRecord): boolean {
+    if (record.parts !== undefined) return this.hasAny;
+    const { store } = this.#services.member;
+    const queues = new Set<string>();
+    for (const { key, version } of record.kvs) {
+      const [queue, rest] = queueAndRest(key) ?? [];
+      if (queue !== undefined && (changesTarget(rest!) || wakesConsumer(version === 0 ? "delete" : "put", rest!, null))) queues.add(queue);
+    }
+    return [...queues].some((queue) => store.range(readOf(oneKey(secretsKey(queue)), { keysOnly: true })).kvs.length > 0);
+  }
+
+  async runDue(signal: AbortSignal): Promise<number | null> {
+    const { host, member } = this.#services;
+    this.#signal = signal;
+    const isHealthy = this.#activate();
+    for (this.#read(); this.#work.size > 0; this.#read()) {
+      await Promise.all(this.#work);
+      await member.store.untilEventsQueued?.();
+    }
+    const wasInterrupted = this.#watcher === undefined && this.#lanes.size > 0;
+    if (this.#watcher?.isSynced() === true) this.#seen = member.store.queuedRevision ?? member.store.revision;
+    this.#suspend();
+    this.#signal = undefined;
+    if (!isHealthy || wasInterrupted) return host.clockMs() + RETRY_MS;
+    let next = Infinity;
+    for (const { dueAtMs } of this.#lanes.values()) next = Math.min(next, dueAtMs ?? Infinity);
+    return next === Infinity ? null : next;
+  }
+
+  /** Starts to follow the queues, if there are targets. @returns false if that has failed */
+  #activate(): boolean {
+    const { store } = this.#services.member;
+    if (this.#watcher !== undefined || this.#stopping.signal.aborted || this.#emptyAt === store.revision) return true;
+    try {
+      if (this.#lanes.size === 0 && !this.hasAny) {
+        [this.#emptyAt, this.#seen] = [store.revision, 0];
+        return true;
+      }
+      const missed = store.revision - this.#seen;
+      const needsLoad = this.#seen <= Math.max(0, store.compactedRevision) || missed > REVISIONS_PER_TARGET * this.#lanes.size;
+      if (needsLoad) this.#seen = store.revision;
+      const filters = { noPut: false, noDelete: false, prevKv: false };
+      const onReady = (): void => this.#track(Promise.resolve().then(() => this.#read()));
+      this.#watcher = store.watch({ ...keysUnder(QUEUES_PREFIX), ...filters, startRevision: this.#seen + 1, isBrief: true, onReady });
+      if (needsLoad) this.#track(this.#load());
+      else for (const lane of this.#lanes.values()) lane.wakeIfDue();
+      this.#followAuth();
+      this.#read();
+      return true;
+    } catch (error) {
+      this.#restart();
+      this.#report(error);
+      return false;
+    }
+  }
+
+  /** Begins no more work. Attempts in progress are finished, and acknowledged through the next leader. */
+  #suspend(): void {
+    if (this.#watcher === undefined) return;
+    this.#watcher.close();
+    this.#watcher = undefined;
+    for (const lane of this.#lanes.values()) lane.updateTimer();
+  }
+
+  /** Makes the next tick or alarm load all targets. */
+  #restart(): void {
+    this.#seen = 0;
+    this.#suspend();
+  }
+
+  async #load(): Promise<void> {
+    const { member, scheduler } = this.#services;
+    try {
+      await member.readBarrier(); // a new leader may not have applied the last pause or change of rights yet
+      for (const lane of this.#lanes.values()) lane.reload();
+      for (let rest = SECRETS; ; await scheduler.pause()) {
+        const { kvs, more } = member.store.range(readOf(rest, { limit: PAGE_KEYS, keysOnly: true, skipCount: true }));
+        for (const queue of kvs.flatMap(({ key }) => queueOfSecrets(key) ?? [])) if (!this.#lanes.has(queue)) this.#laneOf(queue).reload();
+        if (!more) return;
+        rest = { ...rest, key: successor(kvs.at(-1)!.key) };
+      }
+    } catch (error) {
+      this.#restart();
+      throw error;
+    }
+  }
+
+  #laneOf(queue: string): PushLane {
+    let lane = this.#lanes.get(queue);
+    if (lane === undefined)
+      this.#lanes.set(queue, (lane = new PushLane(queue, { ...this.#laneHost, onGone: () => this.#lanes.delete(queue) })));
+    return lane;
+  }
+
+  #followAuth(): void {
+    const { revision } = this.#services.member.store.auth;
+    if (revision === this.#authRevision) return;
+    this.#authRevision = revision;
+    for (const lane of this.#lanes.values()) lane.reload();
+  }
+
+  /** Passes the next changes to the lanes. A long history is read in time slices. */
+  #read(): void {
+    for (let steps = 0; this.#watcher !== undefined && !this.#isReading; steps++) {
+      if (steps === 4) return this.#track(this.#readLater());
+      const step = this.#watcher.take(EVENTS_BYTES_MAX / 4);
+      if (step === undefined) return;
+      if (step.kind === "compacted") {
+        this.#restart();
+        return void this.#activate();
+      }
+      for (const event of step.events) this.#see(event);
+      this.#seen = step.revision;
+    }
+  }
+
+  async #readLater(): Promise<void> {
+    this.#isReading = true;
+    await this.#services.scheduler.pause();
+    this.#isReading = false;
+    this.#read();
+  }
+
+  #see({ type, kv: { key } }: WatchEvent): void {
+    const [queue, rest] = queueAndRest(key) ?? [];
+    if (queue === undefined || rest === undefined) return;
+    if (changesTarget(rest)) return this.#laneOf(queue).reload();
+    const lane = this.#lanes.get(queue);
+    if (lane === undefined || !wakesConsumer(type, rest, null)) return;
+    if (type === "put" && /^[df]\//.test(rest)) lane.wakeAt(Number(rest.split("/")[1]));
+    else lane.wake();
+  }
+
+  #track(work: Promise<unknown>): void {
+    const tracked = work.catch((error: unknown) => this.#report(error)).then(() => void this.#work.delete(tracked));
+    this.#work.add(tracked);
+  }
+
+  /** Without a leader or a quorum, nothing can be written. The member reports that itself. */
+  #report(error: unknown): void {
+    if (!isQuorateError(error) && !this.#stopping.signal.aborted) this.#services.onInternalError(error);
+  }
+}
+
+const changesTarget = (rest: string): boolean => rest === "target" || rest === "target-paused" || rest === "target-rotated";
+
+/** Splits a key of a queue after its name. */
+function queueAndRest(key: Bytes): readonly [string, string] | undefined {
+  const slash = key.startsWith(QUEUES_PREFIX) ? key.indexOf("/", QUEUES_PREFIX.length) : -1;
+  const queue = slash < 0 ? undefined : queueOfSegment(key.slice(QUEUES_PREFIX.length, slash));
+  return queue === undefined ? undefined : [queue, key.slice(slash + 1)];
+}

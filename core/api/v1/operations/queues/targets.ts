@@ -1,0 +1,189 @@
+/** Operations for the push targets of queues: see core/recipes/push/target.ts. No record of a request contains a secret. */
+import * as z from "zod";
+import { ascii, successor } from "../../../../bytes/bytes.ts";
+import { errKeyAbsent, isReason } from "../../../../errors.ts";
+import { SECRETS, queueOfSecrets, targetKeys } from "../../../../recipes/push/target-keys.ts";
+import { KEEP_MS, readSecret, readTarget, removingTarget, rotateSecret, setPaused } from "../../../../recipes/push/target.ts";
+import { type TargetState, targetIn as storedTarget } from "../../../../recipes/push/target.ts";
+import { cancelDelayed } from "../../../../recipes/queues/queue-cancel.ts";
+import { readOf, recordOps, txnOf } from "../../../../recipes/requests.ts";
+import { commit } from "../../../../recipes/retry.ts";
+import type { StoreView } from "../../../../store/store-view.ts";
+import type { ApiReply } from "../../../http/exchange.ts";
+import { durationField, nameParam } from "../../framework/fields.ts";
+import { type Call, operation } from "../../framework/operation.ts";
+import { empty, json } from "../../framework/reply.ts";
+import { planTargetOf, secretField, targetIn, targetOut, targetToJson } from "./target-fields.ts";
+
+const params = z.object({ name: nameParam });
+const PATH = "/v1/queues/{name}/target";
+const NO_STORE = { "cache-control": "no-store" };
+const LIST_PAGE_KEYS = 200;
+
+type Named = Call<{ readonly name: string }>;
+
+const declaredOut = targetOut.extend({ secret: secretField });
+const secretOut = z.object({ secret: secretField });
+
+async function existing({ params: { name }, context, signal }: Named): Promise<TargetState> {
+  const target = await readTarget(context, name, { signal });
+  if (target === undefined) throw errKeyAbsent({ name });
+  return target;
+}
+
+const currentSecret = ({ params: { name }, context, signal }: Named): Promise<string> => readSecret(context, name, { signal });
+const secretReply = async (call: Named): Promise<ApiReply> => json(200, { secret: await currentSecret(call) }, undefined, NO_STORE);
+
+const put = operation({
+  method: "PUT",
+  path: PATH,
+  tag: "queues",
+  summary: "Sets the target of a queue, to which the store then posts its messages.",
+  description:
+    "Setting the same target again changes nothing. The secret and a pause are kept. If another secret is given, the old one also signs for 24 hours.",
+  params,
+  body: targetIn,
+  replies: {
+    200: { description: "The queue had a target.", schema: declaredOut },
+    201: { description: "The target is new.", schema: declaredOut },
+  },
+  replay: async (call, { note }) =>
+    json(Number(note), { ...targetToJson(call.services, await existing(call)), secret: await currentSecret(call) }, undefined, NO_STORE),
+  handle: async (call) => {
+    const { context, services, signal } = call;
+    for (;;) {
+      const { compare, operations, isNew, isChanged, target, secret } = await planTargetOf(call, call.params.name, call.body);
+      const status = isNew ? 201 : 200;
+      const request = txnOf(compare, [...operations, ...recordOps(context, ascii(String(status)))]);
+      const { succeeded, revision } = await commit(context, request, { signal });
+      const declared = isChanged ? { ...target, revision } : target;
+      if (succeeded) return json(status, { ...targetToJson(services, declared), secret }, revision, NO_STORE);
+    }
+  },
+});
+
+const read = operation({
+  method: "GET",
+  path: PATH,
+  tag: "queues",
+  summary: "Returns the target of a queue with its last error, but not its secret.",
+  params,
+  replies: { 200: { description: "The current state.", schema: targetOut } },
+  handle: async (call) => json(200, targetToJson(call.services, await existing(call))),
+});
+
+const list = operation({
+  method: "GET",
+  path: "/v1/targets",
+  tag: "queues",
+  summary: "Returns the targets of all queues that the caller may read.",
+  replies: { 200: { description: "The targets.", schema: z.array(targetOut) } },
+  handle: async ({ context, member, services, signal }) => {
+    await commit(context, txnOf([], []), { signal }); // requires a user, and waits until the member is up to date
+    const targets: z.infer<typeof targetOut>[] = [];
+    for (let rest = SECRETS; ; await services.scheduler.pause()) {
+      const { kvs, more } = services.member.store.range(readOf(rest, { limit: LIST_PAGE_KEYS, keysOnly: true, skipCount: true }));
+      const found = kvs.flatMap(({ key }) => queueOfSecrets(key) ?? []).flatMap((queue) => readableTarget(member.store, queue) ?? []);
+      targets.push(...found.map((target) => targetToJson(services, target)));
+      if (!more) return json(200, targets);
+      rest = { ...rest, key: successor(kvs.at(-1)!.key) };
+    }
+  },
+});
+
+function readableTarget(store: StoreView, queue: string): TargetState | undefined {
+  try {
+    return storedTarget(queue, store.range(readOf(targetKeys(queue))).kvs);
+  } catch (error) {
+    if (!isReason(error, "permissionDenied")) throw error;
+    return undefined;
+  }
+}
+
+const remove = operation({
+  method: "DELETE",
+  path: PATH,
+  tag: "queues",
+  summary: "Removes the target of a queue, with its secret. The messages stay.",
+  params,
+  replies: { 204: { description: "The queue has no target." } },
+  replay: () => empty(204),
+  handle: async ({ params: { name }, context, signal }) => {
+    await commit(context, txnOf([], [...removingTarget(name), ...recordOps(context)]), { signal });
+    return empty(204);
+  },
+});
+
+const pause = operation({
+  method: "POST",
+  path: `${PATH}/pause`,
+  tag: "queues",
+  summary: "Stops pushing messages. Requests in progress are finished.",
+  params,
+  replies: { 204: { description: "The target is paused." } },
+  replay: () => empty(204),
+  handle: async ({ params: { name }, context, signal }) => {
+    await setPaused(context, name, true, { signal });
+    return empty(204);
+  },
+});
+
+const resume = operation({
+  method: "POST",
+  path: `${PATH}/resume`,
+  tag: "queues",
+  summary: "Continues to push messages.",
+  params,
+  replies: { 204: { description: "The target is not paused." } },
+  replay: () => empty(204),
+  handle: async ({ params: { name }, context, signal }) => {
+    await setPaused(context, name, false, { signal });
+    return empty(204);
+  },
+});
+
+const secret = operation({
+  method: "GET",
+  path: `${PATH}/secret`,
+  tag: "queues",
+  summary: "Returns the secret with which the requests to a target are signed.",
+  params,
+  replies: { 200: { description: "The current secret.", schema: secretOut } },
+  handle: secretReply,
+});
+
+const rotate = operation({
+  method: "POST",
+  path: `${PATH}/rotate`,
+  tag: "queues",
+  summary: "Replaces the secret of a target. For a while, requests are signed with both.",
+  params,
+  body: z
+    .strictObject({
+      secret: secretField.optional().describe("The new secret: `whsec_` and 24 to 64 bytes in base64. Default: generated."),
+      keep: durationField.optional().describe("For how long the old secret also signs. Default: 24h."),
+    })
+    .optional(),
+  replies: { 200: { description: "The new secret.", schema: secretOut } },
+  replay: secretReply,
+  handle: async ({ params: { name }, body, context, signal }) => {
+    const options = { secret: body?.secret, keepMs: body?.keep ?? KEEP_MS, signal };
+    return json(200, { secret: await rotateSecret(context, name, options) }, undefined, NO_STORE);
+  },
+});
+
+const cancel = operation({
+  method: "DELETE",
+  path: "/v1/queues/{name}/delayed/{id}",
+  tag: "queues",
+  summary: "Cancels a message that is delayed or waits for a retry. Returns 404 if there is no such message.",
+  params: z.object({ name: nameParam, id: z.string().min(1).describe("ID of the message.") }),
+  replies: { 204: { description: "The message is deleted." } },
+  replay: () => empty(204),
+  handle: async ({ params: { name, id }, context, signal }) => {
+    if (!(await cancelDelayed(context, name, id, { signal }))) throw errKeyAbsent({ name, id });
+    return empty(204);
+  },
+});
+
+export const targetOperations = [cancel, put, read, list, remove, pause, resume, secret, rotate] as const;

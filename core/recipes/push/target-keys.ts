@@ -1,0 +1,49 @@
+/**
+ * The keys of a queue's push target.
+ *
+ *     /quorate/queues/<name>/target          the settings, the author, `nonce` and `problem`
+ *     /quorate/queues/<name>/target-paused   exists while it is paused
+ *     /quorate/queues/<name>/target-rotated  empty; written with each rotation of the secret
+ *     /quorate/queues/<name>/target-error    the last failed attempt
+ *     /quorate/queues/<name>/target-rate     the state of its rate limit
+ *     /quorate/targets/<name>                the signing secrets
+ *
+ * The secrets are outside of the queue's prefix, so that permission to use the queue does not include them. Their keys also serve as the
+ * list of all targets. Deleting a queue leaves that key behind: it then has no meaning, and the dispatcher removes it.
+ */
+import type { Bytes } from "../../bytes/bytes.ts";
+import type { KeyRange } from "../../store/command.ts";
+import { segmentOf } from "../names.ts";
+import { queueKey } from "../queues/queue-keys.ts";
+import { keysUnder } from "../requests.ts";
+
+export const QUEUES_PREFIX = "/quorate/queues/" as Bytes;
+const SECRETS_PREFIX = "/quorate/targets/" as Bytes;
+/** One key for each target. */
+export const SECRETS: KeyRange = keysUnder(SECRETS_PREFIX);
+
+export const targetKey = (queue: string): Bytes => queueKey(queue, "target");
+export const pausedKey = (queue: string): Bytes => queueKey(queue, "target-paused");
+export const rotatedKey = (queue: string): Bytes => queueKey(queue, "target-rotated");
+export const errorKey = (queue: string): Bytes => queueKey(queue, "target-error");
+export const rateKey = (queue: string): Bytes => queueKey(queue, "target-rate");
+export const secretsKey = (queue: string): Bytes => (SECRETS_PREFIX + segmentOf(queue)) as Bytes;
+
+/** All keys of a target, except for its secrets. */
+export const targetKeys = (queue: string): KeyRange => keysUnder(targetKey(queue));
+
+/** Whether a key may hold the settings of a target. */
+export const isTargetKey = (key: string): boolean => key.startsWith(QUEUES_PREFIX) && key.endsWith("/target");
+
+/** The queue that a segment of a key names; undefined if no name has this encoding. */
+export function queueOfSegment(segment: string): string | undefined {
+  try {
+    const name = decodeURIComponent(segment);
+    return segmentOf(name) === segment ? name : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+/** @param key in `SECRETS` */
+export const queueOfSecrets = (key: Bytes): string | undefined => queueOfSegment(key.slice(SECRETS_PREFIX.length));
