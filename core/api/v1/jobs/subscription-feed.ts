@@ -1,0 +1,253 @@
+/**
+ * Moves the changes of one subscription into its queue. Each transaction adds messages and writes the cursor, on condition that neither the
+ * cursor nor the declaration has changed. Of two leaders, only one can therefore add a message.
+ */
+import { utf8Encode } from "../../../bytes/utf8.ts";
+import { ascii } from "../../../bytes/bytes.ts";
+import { errCompacted, errConflict, isReason } from "../../../errors.ts";
+import { inSlices } from "../../../flow/steps.ts";
+import type { RecipeContext } from "../../../recipes/client-port.ts";
+import {
+  type Checkpoint,
+  type Position,
+  type Subscription,
+  cursorKey,
+  cursorOf,
+  rangeOfSource,
+  subscriptionKey,
+} from "../../../recipes/push/subscription.ts";
+import { queueCapacity } from "../../../recipes/queues/queue-bound.ts";
+import { PRIORITY_DEFAULT, queueKey, suffixOf } from "../../../recipes/queues/queue-keys.ts";
+import { putWithin } from "../../../recipes/queues/queue.ts";
+import { appendOp, modifiedAt, putOp, txnOf } from "../../../recipes/requests.ts";
+import { isCompacted } from "../../../recipes/retry.ts";
+import { ROOT } from "../../../store/auth/auth-store.ts";
+import type { Compare, Operation } from "../../../store/command.ts";
+import type { Watcher } from "../../../store/watch/watcher.ts";
+import { AuthorisedMember } from "../../auth/authorised-member.ts";
+import { MemberStore } from "../../member-store.ts";
+import type { V1Services } from "../framework/services.ts";
+import { type PendingMessage, bodyOf, groupOf, messagesOf, resetAt } from "./subscription-messages.ts";
+import { keyValueAt, permissionProblem } from "./subscription-state.ts";
+
+/** Soft limit of the events that are read at once, and of the messages in a transaction. */
+const BATCH_BYTES = 256 * 1024;
+const BATCH_MESSAGES_MAX = 100;
+/** Operations of a transaction besides the messages: the cursor, and those of the queue. */
+const OTHER_OPS = 4;
+/** A message must fit into a request, with its key and the cursor. */
+const OVERHEAD_BYTES = 4_096;
+
+/** `more`: call `step` again. `idle`: wait for `onReady`. `held`: it has messages that it cannot add now. */
+export type FeedStep = "more" | "idle" | "held";
+
+export interface FeedListener {
+  readonly onReady: () => void;
+  readonly onAdded: (count: number, isReset: boolean) => void;
+}
+
+export class SubscriptionFeed {
+  readonly subscription: Subscription;
+  readonly #services: V1Services;
+  readonly #listener: FeedListener;
+  /** May be ahead of the stored cursor, by revisions without messages. */
+  #position: Position;
+  /** Revision of the cursor's key, as last seen. */
+  #cursorRevision: number;
+  #problem: string | null;
+  #watcher: Watcher | undefined;
+  /** The messages from `#at` on are still to be added. They cover all revisions up to `#readTo`. */
+  #pending: readonly PendingMessage[] = [];
+  #at = 0;
+  #readTo = 0;
+  #isIdle = false;
+
+  constructor(services: V1Services, subscription: Subscription, checkpoint: Checkpoint, listener: FeedListener) {
+    this.#services = services;
+    this.subscription = subscription;
+    this.#listener = listener;
+    const kv = keyValueAt(services.member.store, cursorKey(subscription.name));
+    const { problem, ...position } = cursorOf(subscription, kv, checkpoint);
+    this.#position = position;
+    this.#problem = problem;
+    this.#cursorRevision = kv?.modRevision ?? 0;
+  }
+
+  /** The revision up to which nothing remains to be added. @param queued the revision up to which watchers have their events */
+  reached(queued: number): number {
+    if (this.#isIdle && this.#watcher?.isSynced() === true) this.#advanceTo(queued);
+    return this.#position.revision;
+  }
+
+  /** Whether the next step reads events, and more are known to exist. */
+  get isScanning(): boolean {
+    return this.#at >= this.#pending.length && this.#watcher?.isSynced() !== true;
+  }
+
+  /** Releases the watcher and the events. A later `step` continues at the position. */
+  close(): void {
+    this.#watcher?.close();
+    this.#watcher = undefined;
+    this.#pending = [];
+    this.#at = 0;
+  }
+
+  /** Reads events or adds messages, once. Not to be called again before it has ended. @throws QuorateError; it can be called again */
+  async step(): Promise<FeedStep> {
+    this.#isIdle = false;
+    this.#followCursor();
+    if (this.#at < this.#pending.length) return this.#add();
+    try {
+      return await this.#read();
+    } catch (error) {
+      this.close();
+      if (!isCompacted(error)) throw error;
+    }
+    // A watcher also ends as compacted under memory pressure, when the history still exists.
+    const { compactedRevision } = this.#services.member.store;
+    return this.#position.revision < compactedRevision ? this.#reset(compactedRevision) : "more";
+  }
+
+  /** Another leader may have moved the cursor, or a write whose outcome was unknown. */
+  #followCursor(): void {
+    const kv = keyValueAt(this.#services.member.store, cursorKey(this.subscription.name));
+    if ((kv?.modRevision ?? 0) === this.#cursorRevision) return;
+    this.close();
+    const { problem, ...stored } = cursorOf(this.subscription, kv, { revision: 0, behind: new Map() });
+    if (stored.revision >= this.#position.revision) this.#position = stored;
+    this.#problem = problem;
+    this.#cursorRevision = kv?.modRevision ?? 0;
+  }
+
+  #advanceTo(revision: number): void {
+    if (revision > this.#position.revision) this.#position = { revision, skip: 0 };
+  }
+
+  /** @throws QuorateError compacted */
+  async #read(): Promise<FeedStep> {
+    const { member, host } = this.#services;
+    const { source } = this.subscription;
+    const { revision, skip } = this.#position;
+    const filters = { noPut: false, noDelete: source.kind === "topic", prevKv: source.kind === "service" || source.kind === "election" };
+    this.#watcher ??= member.store.watch({
+      ...rangeOfSource(source),
+      ...filters,
+      startRevision: revision + 1,
+      onReady: this.#listener.onReady,
+    });
+    const taken = this.#watcher.take(BATCH_BYTES);
+    if (taken === undefined) {
+      if (this.#problem !== null) await this.#report(null);
+      this.#isIdle = true;
+      return "idle";
+    }
+    if (taken.kind === "compacted") throw errCompacted({ compactRevision: taken.compactRevision });
+    const all = await inSlices(host, taken.events.length, messagesOf(member.store, this.subscription, taken.events));
+    this.#pending = skip === 0 ? all : all.filter((one) => one.revision > revision + 1 || one.index >= skip);
+    this.#at = 0;
+    this.#readTo = taken.revision;
+    this.#advanceTo(this.#positionBefore(0).revision);
+    return "more";
+  }
+
+  /** A reset that cannot be added is not kept, so that a single one covers further compactions. */
+  async #reset(revision: number): Promise<FeedStep> {
+    this.#pending = [resetAt(revision)];
+    this.#readTo = revision;
+    try {
+      return await this.#add(true);
+    } finally {
+      this.close();
+    }
+  }
+
+  #positionBefore(at: number): Position {
+    const next = this.#pending[at];
+    return next === undefined ? { revision: this.#readTo, skip: 0 } : { revision: next.revision - 1, skip: next.index };
+  }
+
+  async #add(isReset = false): Promise<FeedStep> {
+    const { queue } = this.subscription;
+    const context = this.#context();
+    if (permissionProblem(this.#services.member.store.auth, this.subscription) !== null) return "held";
+    const { free } = await queueCapacity(context, queue);
+    if (free < 1) {
+      await this.#report("its queue is full");
+      return "held";
+    }
+    const puts = this.#nextPuts(free);
+    if (puts.length === 0) return "more"; // closed in the meantime
+    const position = this.#positionBefore(this.#at + puts.length);
+    const compare = this.#unchanged();
+    const recorded = (): undefined => {
+      // `putWithin` would try again for ever.
+      const isStale = compare.some(({ key, value }) => (keyValueAt(this.#services.member.store, key)?.modRevision ?? 0) !== value);
+      if (isStale) throw errConflict("the subscription has changed in the meantime");
+    };
+    const parts = { compare, record: () => [this.#cursorPut(position, null)], reads: [], recorded };
+    try {
+      this.#cursorRevision = await putWithin(context, queue, { puts, parts, isOnce: false });
+    } catch (error) {
+      if (isReason(error, "conflict")) return this.#isDeclared ? "more" : "held";
+      if (isReason(error, "queueFull")) return "more";
+      throw error;
+    }
+    this.#position = position;
+    this.#problem = null;
+    this.#at += puts.length;
+    this.#listener.onAdded(puts.length, isReset);
+    return "more";
+  }
+
+  #nextPuts(free: number): Operation[] {
+    const { host, maxRequestBytes, maxTxnOps } = this.#services;
+    const { name, queue } = this.subscription;
+    const countMax = Math.min(free, BATCH_MESSAGES_MAX, Math.max(1, maxTxnOps - OTHER_OPS));
+    const bytesMax = maxRequestBytes - OVERHEAD_BYTES;
+    const prefix = queueKey(queue, `i/${PRIORITY_DEFAULT}/`);
+    const puts: Operation[] = [];
+    let bytes = 0;
+    for (const message of this.#pending.slice(this.#at, this.#at + countMax)) {
+      const body = bodyOf(name, message, bytesMax);
+      const suffix = ascii(suffixOf({ putAt: Math.floor(host.clockMs()), deliveries: 0, group: groupOf(name, message) }));
+      bytes += prefix.length + suffix.length + body.length;
+      if (puts.length > 0 && bytes > Math.min(BATCH_BYTES, bytesMax)) break;
+      puts.push(appendOp(prefix, suffix, body));
+    }
+    return puts;
+  }
+
+  /** Stores the problem, so that every member can show it. */
+  async #report(problem: string | null): Promise<void> {
+    if (problem === this.#problem) return;
+    const result = await this.#context().store.txn(txnOf(this.#unchanged(), [this.#cursorPut(this.#position, problem)]));
+    if (!result.succeeded) return;
+    this.#cursorRevision = result.revision;
+    this.#problem = problem;
+  }
+
+  get #isDeclared(): boolean {
+    const { name, modRevision } = this.subscription;
+    return keyValueAt(this.#services.member.store, subscriptionKey(name))?.modRevision === modRevision;
+  }
+
+  #unchanged(): Compare[] {
+    const { name, modRevision } = this.subscription;
+    return [modifiedAt(subscriptionKey(name), modRevision), modifiedAt(cursorKey(name), this.#cursorRevision)];
+  }
+
+  #cursorPut(position: Position, problem: string | null): Operation {
+    const { name, since } = this.subscription;
+    return putOp(cursorKey(name), utf8Encode(JSON.stringify({ since, ...position, problem })));
+  }
+
+  /**
+   * Writes as root, because the author need not have access to the cursor. The store refuses the write if users or roles have changed since
+   * this call, so the author's permissions, checked right after it, still hold when it is applied.
+   */
+  #context(): RecipeContext {
+    const { member, host } = this.#services;
+    const caller = { user: ROOT, revision: member.store.auth.revision };
+    return { store: new MemberStore(new AuthorisedMember(member, caller), this.#services), host };
+  }
+}

@@ -1,0 +1,308 @@
+/**
+ * Runs subscriptions, on the leader only. Each has a watcher in the store's index, so an unrelated write does no work for it. Running on two
+ * members at once is harmless (subscription-feed.ts).
+ *
+ * The cursor of an idle subscription would fall behind the compacted revision, and the next leader could not tell that nothing was lost. So
+ * after other writes, one checkpoint records how far all subscriptions are. A checkpoint does not call for another one.
+ */
+import type { Bytes } from "../../../bytes/bytes.ts";
+import { utf8Encode } from "../../../bytes/utf8.ts";
+import { isQuorateError } from "../../../errors.ts";
+import {
+  CHECKPOINT_KEY,
+  CURSORS,
+  type Checkpoint,
+  SUBSCRIPTIONS,
+  checkpointIn,
+  declarationOfCursor,
+  rangeOfSource,
+  subscriptionIn,
+  subscriptionKey,
+} from "../../../recipes/push/subscription.ts";
+import { createdAt, deleteOp, modifiedAt, oneKey, putOp, readOf, txnOf } from "../../../recipes/requests.ts";
+import { ROOT } from "../../../store/auth/auth-store.ts";
+import type { KeyRange, KeyValue, TxnRequest } from "../../../store/command.ts";
+import { isInRange } from "../../../store/mvcc/key-range.ts";
+import type { RevisionRecord } from "../../../store/version-store-port.ts";
+import { RangeIndex } from "../../../store/watch/range-index.ts";
+import type { Watcher } from "../../../store/watch/watcher.ts";
+import type { V1Services } from "../framework/services.ts";
+import { contextAs } from "./job-context.ts";
+import type { LeaderJob } from "./leader-job.ts";
+import { SubscriptionFeed } from "./subscription-feed.ts";
+import { keyValueAt, readCheckpoint } from "./subscription-state.ts";
+
+/** Delay from a write to the checkpoint that covers it. A Durable Object stays in memory for longer, so its watchers cover the meantime. */
+const CHECKPOINT_MS = 5_000;
+/** Delay before held or failed work is tried again. Where that takes an alarm, it doubles up to the maximum. */
+const RETRY_MS = 1_000;
+const RETRY_MS_MAX = 60_000;
+/** Maximum number of subscriptions that read or write at the same time. They take turns. */
+const RUNNING_MAX = 32;
+const DECLARATIONS_BYTES = 256 * 1024;
+
+export interface SubscriptionStats {
+  /** Number of subscriptions that this member runs; 0 unless it leads. */
+  readonly subscriptions: number;
+  /** Those that cannot add their messages now. */
+  readonly held: number;
+  /** Messages added since the start, including resets. */
+  readonly messages: number;
+  readonly resets: number;
+}
+
+export class SubscriptionJob implements LeaderJob {
+  readonly #services: V1Services;
+  /** Watches the declarations; undefined while the job is not started. */
+  #declarations: Watcher | undefined;
+  /** By the key of the declaration. */
+  readonly #feeds = new Map<Bytes, SubscriptionFeed>();
+  readonly #ready = new Set<SubscriptionFeed>();
+  readonly #running = new Set<SubscriptionFeed>();
+  readonly #held = new Set<SubscriptionFeed>();
+  /** Everything that is in progress. None rejects. */
+  readonly #work = new Set<Promise<void>>();
+  /** The ranges of all sources; undefined until `isConcernedBy` needs them. */
+  #sources: RangeIndex<KeyRange> | undefined;
+  /** Whether work may begin. Between calls of `runDue`, watchers only collect it. */
+  #mayBegin = (): boolean => false;
+  #retryAtMs: number | null = null;
+  #retryMs = RETRY_MS;
+  /** Revision that the stored checkpoint covers. */
+  #checkpointed = 0;
+  #checkpointAtMs: number | null = null;
+  #isCheckpointing = false;
+  /** Whether there may be cursors without a declaration. */
+  #hasOrphans = false;
+  #messages = 0;
+  #resets = 0;
+
+  constructor(services: V1Services) {
+    this.#services = services;
+  }
+
+  get stats(): SubscriptionStats {
+    return { subscriptions: this.#feeds.size, held: this.#held.size, messages: this.#messages, resets: this.#resets };
+  }
+
+  get hasAny(): boolean {
+    return this.#services.member.store.range(readOf(SUBSCRIPTIONS, { limit: 1, keysOnly: true, skipCount: true })).kvs.length > 0;
+  }
+
+  tick(): void {
+    const { member } = this.#services;
+    if (member.status().leaderId !== member.memberId) return this.stop();
+    // Without subscriptions, the job has no watcher: any watcher makes every write a little slower.
+    if (this.#declarations === undefined && !this.hasAny) return;
+    this.#mayBegin = () => true;
+    this.#retryMs = RETRY_MS;
+    this.#beginDue();
+  }
+
+  stop(): void {
+    this.#declarations?.close();
+    this.#declarations = undefined;
+    for (const key of this.#feeds.keys()) this.#remove(key);
+    this.#retryAtMs = this.#checkpointAtMs = null;
+  }
+
+  isConcernedBy({ kvs }: RevisionRecord): boolean {
+    if (kvs.length === 1 && kvs[0]!.key === CHECKPOINT_KEY) return false;
+    if (kvs.some(({ key }) => isInRange(key, SUBSCRIPTIONS))) return true;
+    if (this.#declarations === undefined) return this.hasAny;
+    if (this.#feeds.size === 0) return false;
+    if (this.#checkpointAtMs === null) return true;
+    const sources = (this.#sources ??= this.#indexOfSources());
+    return kvs.some(({ key }) => [...sources.containing(key)].length > 0);
+  }
+
+  async runDue(signal: AbortSignal): Promise<number | null> {
+    const { member, host } = this.#services;
+    this.#mayBegin = () => !signal.aborted;
+    do {
+      await member.store.untilEventsQueued?.();
+      this.#beginDue();
+      if (this.#work.size === 0) break;
+      await Promise.race(this.#work);
+    } while (!signal.aborted);
+    this.#mayBegin = () => false;
+    while (this.#work.size > 0) await Promise.all(this.#work);
+    if (signal.aborted) return host.clockMs();
+    const dueMs = Math.min(this.#retryAtMs ?? Infinity, this.#checkpointAtMs ?? Infinity);
+    return dueMs === Infinity ? null : dueMs;
+  }
+
+  #indexOfSources(): RangeIndex<KeyRange> {
+    const index = new RangeIndex<KeyRange>();
+    for (const { subscription } of this.#feeds.values()) {
+      const range = rangeOfSource(subscription.source);
+      if (index.get(range) === undefined) index.set(range, range);
+    }
+    return index;
+  }
+
+  /** Never throws. */
+  #beginDue(): void {
+    if (!this.#mayBegin()) return;
+    try {
+      if (this.#retryAtMs !== null && this.#retryAtMs <= this.#services.host.clockMs()) {
+        this.#retryAtMs = null;
+        this.#retryMs = Math.min(2 * this.#retryMs, RETRY_MS_MAX);
+        for (const feed of this.#held) this.#ready.add(feed);
+      }
+      this.#followDeclarations();
+      this.#beginReady();
+      this.#checkpointIfDue();
+      if (this.#hasOrphans) this.#track(this.#deleteOrphans());
+      if (this.#feeds.size === 0) this.stop();
+    } catch (error) {
+      this.stop();
+      this.#failed(error);
+    }
+  }
+
+  #followDeclarations(): void {
+    const { store } = this.#services.member;
+    if (this.#declarations === undefined) this.#start();
+    for (let taken; (taken = this.#declarations!.take(DECLARATIONS_BYTES)) !== undefined;) {
+      if (taken.kind === "compacted") {
+        this.stop();
+        this.#start();
+        continue;
+      }
+      const checkpoint = readCheckpoint(store);
+      for (const { type, kv } of taken.events) {
+        if (type === "put") this.#declare(kv, checkpoint);
+        else this.#remove(kv.key);
+        this.#hasOrphans ||= type === "delete";
+      }
+    }
+  }
+
+  #start(): void {
+    const { store } = this.#services.member;
+    const filters = { noPut: false, noDelete: false, prevKv: false };
+    this.#declarations = store.watch({ ...SUBSCRIPTIONS, ...filters, startRevision: 0, onReady: () => this.#soon(() => this.#beginDue()) });
+    const checkpoint = readCheckpoint(store);
+    this.#checkpointed = checkpoint.revision;
+    this.#hasOrphans = true;
+    for (const kv of store.range(readOf(SUBSCRIPTIONS)).kvs) this.#declare(kv, checkpoint);
+  }
+
+  /** Watchers are notified while entries are applied, which is no time to propose more. */
+  #soon(act: () => void): void {
+    if (this.#mayBegin()) this.#track(Promise.resolve().then(act));
+  }
+
+  #declare(kv: KeyValue, checkpoint: Checkpoint): void {
+    this.#remove(kv.key);
+    const subscription = subscriptionIn(kv);
+    if (subscription === undefined) return;
+    const feed: SubscriptionFeed = new SubscriptionFeed(this.#services, subscription, checkpoint, {
+      onReady: () => {
+        this.#ready.add(feed);
+        this.#soon(() => this.#beginReady());
+      },
+      onAdded: (count, isReset) => {
+        this.#messages += count;
+        if (isReset) this.#resets++;
+      },
+    });
+    this.#feeds.set(kv.key, feed);
+    this.#ready.add(feed);
+  }
+
+  #remove(key: Bytes): void {
+    this.#sources = undefined;
+    const feed = this.#feeds.get(key);
+    if (feed === undefined) return;
+    feed.close();
+    this.#feeds.delete(key);
+    this.#ready.delete(feed);
+    this.#held.delete(feed);
+  }
+
+  #beginReady(): void {
+    for (const feed of this.#ready) {
+      if (this.#running.size >= RUNNING_MAX || !this.#mayBegin()) return;
+      if (this.#running.has(feed)) continue;
+      this.#ready.delete(feed);
+      this.#running.add(feed);
+      this.#track(this.#run(feed));
+    }
+  }
+
+  async #run(feed: SubscriptionFeed): Promise<void> {
+    const step = await feed.step().catch((error: unknown) => {
+      this.#failed(error);
+      return "held" as const;
+    });
+    // Adding messages waits for the log anyway, but reading a long history would not yield.
+    if (step === "more" && feed.isScanning) await this.#services.scheduler.pause();
+    this.#running.delete(feed);
+    if (this.#feeds.get(subscriptionKey(feed.subscription.name)) !== feed) feed.close();
+    else if (step === "held") {
+      this.#held.add(feed);
+      this.#retryLater();
+    } else {
+      if (this.#held.delete(feed) && this.#held.size === 0) this.#retryMs = RETRY_MS;
+      if (step === "more") this.#ready.add(feed);
+    }
+    this.#beginReady();
+  }
+
+  #checkpointIfDue(): void {
+    const { member, host } = this.#services;
+    const { store } = member;
+    if (this.#isCheckpointing || this.#feeds.size === 0 || store.revision <= this.#checkpointed) return;
+    // After a compaction, only this job's watchers know that nothing was lost.
+    const isUrgent = store.compactedRevision > this.#checkpointed && this.#retryAtMs === null && this.#running.size === 0;
+    this.#checkpointAtMs ??= host.clockMs() + CHECKPOINT_MS;
+    if (!isUrgent && this.#checkpointAtMs > host.clockMs()) return;
+    this.#isCheckpointing = true;
+    this.#checkpointAtMs = null;
+    this.#track(this.#checkpoint().finally(() => void (this.#isCheckpointing = false)));
+  }
+
+  /** All declarations up to the queued revision must be known. */
+  async #checkpoint(): Promise<void> {
+    const { store } = this.#services.member;
+    const stored = keyValueAt(store, CHECKPOINT_KEY);
+    const revision = store.queuedRevision ?? store.revision;
+    const reached = [...this.#feeds.values()].map((feed) => [feed.subscription.name, feed.reached(revision)] as const);
+    const value = utf8Encode(JSON.stringify({ revision, behind: reached.filter(([, own]) => own < revision) }));
+    // Two leaders would otherwise answer each other's checkpoints.
+    if (checkpointIn(stored).revision < revision) {
+      await this.#write(txnOf([modifiedAt(CHECKPOINT_KEY, stored?.modRevision ?? 0)], [putOp(CHECKPOINT_KEY, value)]));
+    }
+    this.#checkpointed = readCheckpoint(store).revision;
+  }
+
+  async #deleteOrphans(): Promise<void> {
+    this.#hasOrphans = false;
+    for (const { key } of this.#services.member.store.range(readOf(CURSORS, { keysOnly: true })).kvs) {
+      const declaration = declarationOfCursor(key);
+      if (this.#feeds.has(declaration) || keyValueAt(this.#services.member.store, declaration) !== undefined) continue;
+      await this.#write(txnOf([createdAt(declaration, 0)], [deleteOp(oneKey(key))]));
+    }
+  }
+
+  async #write(request: TxnRequest): Promise<void> {
+    await contextAs(this.#services, ROOT).store.txn(request);
+  }
+
+  #track(work: Promise<void>): void {
+    const tracked: Promise<void> = work.catch((error: unknown) => this.#failed(error)).finally(() => this.#work.delete(tracked));
+    this.#work.add(tracked);
+  }
+
+  #failed(error: unknown): void {
+    // The member itself reports that it has no quorum or no space.
+    if (!isQuorateError(error)) this.#services.onInternalError(error);
+    this.#retryLater();
+  }
+
+  #retryLater(): void {
+    this.#retryAtMs ??= this.#services.host.clockMs() + this.#retryMs;
+  }
+}

@@ -1,0 +1,175 @@
+/** Operations for subscriptions: see core/recipes/push/subscription.ts. */
+import * as z from "zod";
+import { type Bytes, EMPTY } from "../../../bytes/bytes.ts";
+import { utf8Encode } from "../../../bytes/utf8.ts";
+import { errKeyAbsent } from "../../../errors.ts";
+import { segmentOf } from "../../../recipes/names.ts";
+import {
+  type Checkpoint,
+  SOURCE_KINDS,
+  SUBSCRIPTIONS,
+  type Source,
+  type Subscription,
+  cursorKey,
+  cursorOf,
+  subscriptionIn,
+  subscriptionKey,
+} from "../../../recipes/push/subscription.ts";
+import { appendOp, deleteOp, isAt, modifiedAt, oneKey, putOp, rangeOp, readOf, recordOps, txnOf } from "../../../recipes/requests.ts";
+import { commit, readKeys } from "../../../recipes/retry.ts";
+import { errForeignValue } from "../../../recipes/stored.ts";
+import type { Operation } from "../../../store/command.ts";
+import type { StoreView } from "../../../store/store-view.ts";
+import { callerOf } from "../framework/dispatch.ts";
+import { nameParam } from "../framework/fields.ts";
+import { LazyList, lazyJson } from "../framework/long-json.ts";
+import { operation } from "../framework/operation.ts";
+import { empty, json } from "../framework/reply.ts";
+import { bytesField, bytesOut, bytesToJson } from "../framework/wire.ts";
+import { keyValueAt, needsOf, permissionProblem, readCheckpoint } from "../jobs/subscription-state.ts";
+
+const params = z.object({ name: nameParam });
+const PATH = "/v1/subscriptions/{name}";
+
+const namedSources = {
+  topic: nameParam.optional().describe("The events of this topic."),
+  service: nameParam.optional().describe("The instances of this service going up or down."),
+  config: nameParam.optional().describe("The changes of this configuration."),
+  election: nameParam.optional().describe("The leader of this election."),
+};
+
+const sourceIn = z
+  .strictObject({ prefix: bytesField.optional().describe("The changes of all keys with this prefix."), ...namedSources })
+  .refine(
+    (source) => SOURCE_KINDS.filter((kind) => source[kind] !== undefined).length === 1,
+    `must have exactly one of ${SOURCE_KINDS.join(", ")}`,
+  )
+  .transform((source): Source => {
+    const kind = SOURCE_KINDS.find((one) => source[one] !== undefined)!;
+    return { kind, name: source[kind]! };
+  });
+
+const subscriptionOut = z.object({
+  name: z.string(),
+  source: z.object({ prefix: bytesOut.optional(), ...namedSources }),
+  queue: z.string(),
+  cursor: z.int().describe("The queue has got the messages of all changes up to this revision."),
+  problem: z.string().nullable().describe("Why it does not add messages; null if it does."),
+  by: z.string().optional().describe("User whose permissions it runs with, if authentication is on."),
+});
+
+/** @param store without the caller's restrictions: whoever may read a subscription sees its cursor */
+function toJson(
+  store: StoreView,
+  subscription: Subscription,
+  checkpoint: Checkpoint = readCheckpoint(store),
+): z.infer<typeof subscriptionOut> {
+  const { name, source, queue, by } = subscription;
+  const cursor = cursorOf(subscription, keyValueAt(store, cursorKey(name)), checkpoint);
+  // A full store could not record that it is full.
+  const isFull = store.effectiveAlarms().some(({ alarm }) => alarm === "nospace");
+  return {
+    name,
+    source: source.kind === "prefix" ? { prefix: bytesToJson(source.name as Bytes) } : { [source.kind]: source.name },
+    queue,
+    cursor: cursor.revision,
+    problem: permissionProblem(store.auth, subscription) ?? (isFull ? "the store is full" : cursor.problem),
+    ...(by !== undefined && { by }),
+  };
+}
+
+/** Never runs, but makes a transaction need the permissions that the subscription will run with, also from a scoped token. */
+function permissionCheck(key: Bytes, { read, write }: ReturnType<typeof needsOf>): Operation {
+  const never = isAt("version", oneKey(key), -1);
+  return {
+    op: "txn",
+    ...txnOf([never], [rangeOp(read, { limit: 1, keysOnly: true, skipCount: true }), appendOp(write.key, EMPTY, EMPTY)]),
+  };
+}
+
+const put = operation({
+  method: "PUT",
+  path: PATH,
+  tag: "subscriptions",
+  summary: "Declares a subscription, which adds a message to a queue for each later change of its source.",
+  description: "Declaring it again changes nothing. With another source, it begins anew; otherwise it keeps its cursor.",
+  params,
+  body: z.strictObject({
+    source: sourceIn,
+    queue: nameParam.optional().describe("Queue that gets the messages. Default: the name of the subscription."),
+  }),
+  replies: {
+    200: { description: "The subscription existed.", schema: subscriptionOut },
+    201: { description: "The subscription is created.", schema: subscriptionOut },
+  },
+  handle: async ({ params: { name }, body: { source, queue = name }, request, context, services, signal }) => {
+    const { store } = services.member;
+    const key = subscriptionKey(name);
+    segmentOf(queue, "queue");
+    const check = permissionCheck(key, needsOf({ source, queue }));
+    const by = (store.auth.enabled && (await callerOf(request, services)).user) || undefined;
+    for (;;) {
+      const [kv] = (await readKeys(context, readOf(oneKey(key)), { signal })).kvs;
+      const old = kv && subscriptionIn(kv);
+      const kept = old?.source.kind === source.kind && old.source.name === source.name ? old : undefined;
+      if (kept?.queue === queue && kept.by === by && kept.problem === null) return json(200, toJson(store, kept));
+      const value = utf8Encode(JSON.stringify({ source: { [source.kind]: source.name }, queue, since: kept?.since, by }));
+      const writes = [check, putOp(key, value)];
+      const { succeeded, revision } = await commit(context, txnOf([modifiedAt(key, kv?.modRevision ?? 0)], writes), { signal });
+      if (!succeeded) continue;
+      return json(kv === undefined ? 201 : 200, toJson(store, subscriptionIn({ key, value, modRevision: revision })!), revision);
+    }
+  },
+});
+
+const read = operation({
+  method: "GET",
+  path: PATH,
+  tag: "subscriptions",
+  summary: "Returns a subscription, with its cursor and its problem.",
+  params,
+  replies: { 200: { description: "The current state.", schema: subscriptionOut } },
+  handle: async ({ params: { name }, context, services, signal }) => {
+    const [kv] = (await readKeys(context, readOf(oneKey(subscriptionKey(name))), { signal })).kvs;
+    if (kv === undefined) throw errKeyAbsent({ name });
+    const subscription = subscriptionIn(kv);
+    if (subscription === undefined) throw errForeignValue(kv, "a subscription");
+    return json(200, toJson(services.member.store, subscription));
+  },
+});
+
+const list = operation({
+  method: "GET",
+  path: "/v1/subscriptions",
+  tag: "subscriptions",
+  summary: "Returns all subscriptions.",
+  replies: { 200: { description: "The subscriptions.", schema: z.array(subscriptionOut) } },
+  handle: async ({ request, context, services, signal }) => {
+    const { store } = services.member;
+    const { kvs } = await readKeys(context, readOf(SUBSCRIPTIONS), { signal });
+    const checkpoint = readCheckpoint(store);
+    const all = kvs.flatMap((kv) => subscriptionIn(kv) ?? []);
+    const lazy = new LazyList(
+      all,
+      (one) => toJson(store, one, checkpoint),
+      ({ source }) => source.name.length,
+    );
+    return lazyJson({ request, services }, lazy);
+  },
+});
+
+const remove = operation({
+  method: "DELETE",
+  path: PATH,
+  tag: "subscriptions",
+  summary: "Deletes a subscription. Its queue keeps its messages and its target.",
+  params,
+  replies: { 204: { description: "The subscription is deleted." } },
+  handle: async ({ params: { name }, context, signal }) => {
+    await commit(context, txnOf([], [deleteOp(oneKey(subscriptionKey(name))), ...recordOps(context)]), { signal });
+    return empty(204);
+  },
+  replay: () => empty(204),
+});
+
+export const subscriptionOperations = [put, read, list, remove] as const;
