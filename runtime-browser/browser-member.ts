@@ -7,6 +7,7 @@ import { Authenticator } from "../core/api/auth/authenticator.ts";
 import { createApp, bodyBytesMaxFor } from "../core/api/app/create-app.ts";
 import { storeApis } from "../core/api/app/store-apis.ts";
 import { JOB_TICK_MS, LATE_TIMER_TOLERANCE_MS, ScheduleJob } from "../core/api/v1/jobs/schedule-job.ts";
+import { SubscriptionJob } from "../core/api/v1/jobs/subscription-job.ts";
 import { type V1Deps, v1Services } from "../core/api/v1/framework/services.ts";
 import { Replica } from "../core/replica/replica.ts";
 import { Solo } from "../core/replica/solo.ts";
@@ -36,6 +37,7 @@ export class BrowserMember {
   readonly replica: Replica;
   readonly #answer: (request: Request) => Response | Promise<Response>;
   readonly #schedules: ScheduleJob;
+  readonly #subscriptions: SubscriptionJob;
   #ends: readonly (() => void)[] = [];
 
   /** @throws QuorateError `locked` if another page has the database open; `damaged` or `storageFailed` if it cannot be read */
@@ -49,7 +51,11 @@ export class BrowserMember {
     const member = new BrowserMember(options, storage);
     await member.replica.start();
     // Start the timers only now, because there is no member to tick before the storage is open.
-    member.#ends = [every(TICK_MS, () => member.replica.tick()), every(JOB_TICK_MS, () => member.#schedules.tick())];
+    member.#ends = [
+      every(TICK_MS, () => member.replica.tick()),
+      every(JOB_TICK_MS, () => member.#runJobs()),
+      () => member.#subscriptions.stop(),
+    ];
     return member;
   }
 
@@ -106,6 +112,12 @@ export class BrowserMember {
     });
     this.#answer = (request) => app.fetch(request);
     this.#schedules = new ScheduleJob(v1Services(v1), { toleranceMs: LATE_TIMER_TOLERANCE_MS });
+    this.#subscriptions = new SubscriptionJob(v1Services(v1));
+  }
+
+  #runJobs(): void {
+    void this.#schedules.tick();
+    this.#subscriptions.tick();
   }
 
   async fetch(request: Request): Promise<Response> {

@@ -3,6 +3,9 @@ import { createHash } from "node:crypto";
 import { nextTick } from "../adapters/cron/next-tick.ts";
 import { matchesBcrypt } from "../adapters/node-crypto/bcrypt-thread.ts";
 import { passwords, randomToken } from "../adapters/node-crypto/passwords.ts";
+import { HostGuard } from "../adapters/outbound/host-guard.ts";
+import { NodeOutbound } from "../adapters/outbound/node-outbound.ts";
+import { nodeProber } from "../adapters/outbound/node-prober.ts";
 import { consoleRoutes } from "../core/api/app/console.ts";
 import { type App, type AppDeps, createApp, bodyBytesMaxFor } from "../core/api/app/create-app.ts";
 import { storeApis } from "../core/api/app/store-apis.ts";
@@ -16,11 +19,14 @@ import type { Metrics } from "../core/api/metrics-port.ts";
 import { type V1Deps, v1Services } from "../core/api/v1/framework/services.ts";
 import { CLUSTER_POLL_MS, ClusterEventLog } from "../core/api/v1/history/cluster-event-log.ts";
 import { HealthCheckJob } from "../core/api/v1/jobs/health-check-job.ts";
+import { PushJob } from "../core/api/v1/jobs/push-job.ts";
 import { ScheduleJob } from "../core/api/v1/jobs/schedule-job.ts";
+import { SubscriptionJob } from "../core/api/v1/jobs/subscription-job.ts";
 import type { V1Sockets } from "../core/api/v1/routes.ts";
 import { StreamSockets } from "../core/api/v3/gateway/stream-sockets.ts";
 import { withDnsRecords } from "../core/discovery/dns.ts";
 import { overlay } from "../core/overlay.ts";
+import { CHECK_HOSTS_FLAG } from "../core/recipes/registry/service-check.ts";
 import type { Member } from "../core/replica/member.ts";
 import type { TransportStats } from "../core/replica/transport-port.ts";
 import type { CleanupStack } from "./cleanup-stack.ts";
@@ -36,7 +42,6 @@ import type { LocalMember } from "./open-member.ts";
 import { validateOffThread } from "./process/schema-thread.ts";
 import { onTick } from "./process/ticker.ts";
 import { timeBudget } from "./process/time-budget.ts";
-import { serviceProber } from "./service-prober.ts";
 import { after, clock, every, randomBytes } from "./timing.ts";
 
 export type Apis = Readonly<ReturnType<typeof buildApis>>;
@@ -67,6 +72,8 @@ export function buildApis(local: LocalMember, metrics: Metrics, cleanup: Cleanup
     ],
   });
   cleanup.defer(main.stop);
+  const pushing = new Set([store.pushing]);
+  cleanup.defer(() => pushing.forEach((jobs) => jobs.stop()));
 
   const namespaces = serveNamespaces(local, (name) => {
     const keyspace = withDnsOf(settings, tracing.member(replica.namespace(name)));
@@ -77,18 +84,27 @@ export function buildApis(local: LocalMember, metrics: Metrics, cleanup: Cleanup
       member: keyspace,
       main: { member, authenticator },
     });
-    const { tick, serve } = openStore(local, shared, {
+    const {
+      tick,
+      serve,
+      pushing: jobs,
+    } = openStore(local, shared, {
       member: keyspace,
       authenticator: own,
       namespace: name,
       quotaBytes: limits.namespaceQuota,
       onNotice: (level, message, details) => onNotice(level, message, { namespace: name, ...details }),
     });
+    pushing.add(jobs);
     return {
       tick,
       serve: () => serve({ routes: [], counting: main.served.table, healthCounts: main.served.healthCounts }),
       isUnused: () => own.isUnused,
-      retire: () => own.retire(),
+      retire: () => {
+        jobs.stop();
+        pushing.delete(jobs);
+        own.retire();
+      },
     };
   });
   cleanup.defer(() => namespaces?.stop());
@@ -97,7 +113,14 @@ export function buildApis(local: LocalMember, metrics: Metrics, cleanup: Cleanup
     store.tick();
     namespaces?.tick();
   };
-  return { member, main, namespaces, runJobs, http: { ...httpDeps(local), member, metrics } };
+  return {
+    member,
+    main,
+    namespaces,
+    runJobs,
+    pushStats: () => [...pushing].map((jobs) => jobs.stats()),
+    http: { ...httpDeps(local), member, metrics },
+  };
 }
 
 function serveNamespaces({ settings, replica, limits }: LocalMember, open: (name: string) => OpenNamespace): ServedNamespaces | undefined {
@@ -135,7 +158,12 @@ function openStore(local: LocalMember, shared: SharedV1Deps, { member, authentic
       onNotice("warn", `a ${what} lacks rights`, { name: subject, user, error: error.message });
     },
   };
-  const jobs = [new ScheduleJob(v1Services(v1)), new HealthCheckJob(v1Services(v1))];
+  const [push, subscriptions] = [new PushJob(v1Services(v1)), new SubscriptionJob(v1Services(v1))];
+  const jobs = [new ScheduleJob(v1Services(v1)), new HealthCheckJob(v1Services(v1)), subscriptions, push];
+  const pushing = {
+    stats: () => ({ push: push.stats, subscriptions: subscriptions.stats }),
+    stop: () => [subscriptions, push].forEach((job) => job.stop()),
+  };
   const serve = (extra: Pick<AppDeps, "routes" | "metrics" | "counting" | "healthCounts">) => {
     const { routes, services, sockets, watch, v2Counters } = tracing.views(
       storeApis({
@@ -159,7 +187,7 @@ function openStore(local: LocalMember, shared: SharedV1Deps, { member, authentic
       stop: () => watch.stop(),
     };
   };
-  return { tick: () => jobs.forEach((job) => void job.tick()), serve };
+  return { tick: () => jobs.forEach((job) => void job.tick()), serve, pushing };
 }
 
 type SharedV1Deps = Omit<V1Deps, "member" | "authenticator" | "onInternalError" | "onJobRefused">;
@@ -180,6 +208,9 @@ function sharedV1Deps(local: LocalMember, cleanup: CleanupStack): SharedV1Deps {
   });
   cleanup.defer(() => notes.close());
   cleanup.defer(onTick(CLUSTER_POLL_MS, () => eventLog.poll()));
+  const { "service-check-hosts": checkHosts, "push-hosts": pushHosts = [] } = settings;
+  const outbound = new NodeOutbound(new HostGuard(pushHosts, { setting: "--push-hosts" }));
+  cleanup.defer(() => outbound.close());
   return {
     maxTxnOps: settings["max-txn-ops"],
     maxRequestBytes: settings["max-request-bytes"],
@@ -191,7 +222,8 @@ function sharedV1Deps(local: LocalMember, cleanup: CleanupStack): SharedV1Deps {
     monotonicMs: () => clock.monotonicMs(),
     version,
     nextTick,
-    prober: settings["service-check-hosts"] && serviceProber(settings["service-check-hosts"]),
+    prober: checkHosts && nodeProber(new HostGuard(checkHosts, { setting: CHECK_HOSTS_FLAG, wildcardIncludesLocal: true })),
+    outbound,
     schemas: { timeBudget, validateOffThread },
     links,
     clusterLog: () => eventLog.events,

@@ -5,9 +5,9 @@
  * A setting accepts text, from a flag or a variable, or the typed value.
  */
 import * as z from "zod";
+import { HOST_PATTERNS, isHostPattern } from "../../adapters/outbound/host-guard.ts";
 import { isNamespaceName } from "../../core/api/http/choose-namespace.ts";
 import { LOG_LEVELS } from "../observability/logger.ts";
-import { isHostPattern } from "../service-prober.ts";
 import {
   type ValueMeta,
   baseUrl,
@@ -123,14 +123,15 @@ const SETTINGS = {
     "host-whitelist": texts("HOSTS", "host names separated by commas, or *")
       .default(["*"])
       .describe("Names accepted in the Host header, against web pages that use DNS rebinding."),
-    "service-check-hosts": names(
-      isHostPattern,
-      "HOSTS",
-      "names, *.names, addresses or blocks such as 10.0.0.0/8, separated by commas, or *",
-    )
+    "service-check-hosts": names(isHostPattern, "HOSTS", `${HOST_PATTERNS}, or *`)
       .optional()
       .describe(
         "Addresses that the leader may contact for health checks of services. Clients choose among them, so list only hosts that they may use. Use the same value on each member.",
+      ),
+    "push-hosts": names(isHostPattern, "HOSTS", `${HOST_PATTERNS}, or *`)
+      .optional()
+      .describe(
+        "Addresses to which the leader may push the messages of queues. Clients choose among them. Loopback and link-local addresses must be listed themselves: neither * nor a name that resolves to one includes them. Use the same value on each member.",
       ),
     "dns-domain": domain()
       .optional()
@@ -282,6 +283,7 @@ const OURS: ReadonlySet<string> = new Set([
   "upgrade-hold",
   "trust-copied-data",
   "service-check-hosts",
+  "push-hosts",
   "dns-domain",
   "dns-preferred-zone",
   "namespaces",

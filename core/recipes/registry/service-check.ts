@@ -41,12 +41,20 @@ export interface Verdict {
   output: string;
 }
 
+/** null: the instance is healthy. Text: why it is not. `refused`: why the check was not sent, such as the address that a name resolves to. */
+export type ProbeResult = string | null | { readonly refused: string };
+
+/** The setting of a member that allows checks. */
+export const CHECK_HOSTS_FLAG = "--service-check-hosts";
+
 /** Port: sends the checks. */
 export interface Prober {
+  /** The setting that allows hosts, for messages. Default: `CHECK_HOSTS_FLAG`. */
+  readonly setting?: string;
   /** Whether checks of this address are allowed. Clients choose the address, and the server may be able to reach more than they can. */
   allows(url: URL): boolean;
-  /** Sends one check. Never throws. @returns null if the instance is healthy; otherwise the error message */
-  probe(url: URL, timeoutMs: number): Promise<string | null>;
+  /** Sends one check. Never throws. */
+  probe(url: URL, timeoutMs: number): Promise<ProbeResult>;
 }
 
 export interface CheckSettings {
@@ -215,9 +223,11 @@ export class ServiceChecks {
     const { url, timeoutMs, failAfter } = one.terms;
     const { prober } = this.#options;
     if (prober?.allows(url) !== true) {
-      return this.#writeVerdict(key, one, { status: "refused", output: `checks of ${url.host} are not allowed by --service-check-hosts` });
+      const output = `checks of ${url.host} are not allowed by ${prober?.setting ?? CHECK_HOSTS_FLAG}`;
+      return this.#writeVerdict(key, one, { status: "refused", output });
     }
     const fault = await prober.probe(url, timeoutMs);
+    if (fault !== null && typeof fault === "object") return this.#writeVerdict(key, one, { status: "refused", output: fault.refused });
     one.failures = fault === null ? 0 : one.failures + 1;
     if (fault === null) {
       if (one.renews) await this.#renew(key, one);

@@ -1,7 +1,11 @@
 import { createServer } from "node:http";
 import { createServer as createTcpServer, type AddressInfo } from "node:net";
 import { afterEach, describe, expect, test } from "vitest";
-import { isHostPattern, serviceProber } from "./service-prober.ts";
+import { HostGuard, isHostPattern } from "./host-guard.ts";
+import { nodeProber } from "./node-prober.ts";
+
+const serviceProber = (hosts: string[]) =>
+  nodeProber(new HostGuard(hosts, { setting: "--hosts", wildcardIncludesLocal: true }), async () => [{ address: "127.0.0.1", family: 4 }]);
 
 describe("allowed hosts", () => {
   const allows = (hosts: string, url: string): boolean => serviceProber(hosts.split(",")).allows(new URL(url));
@@ -65,6 +69,15 @@ describe("probes", () => {
     ends.push(() => other.close());
     const location = `http://127.0.0.1:${(other.address() as AddressInfo).port}/`;
     expect([await prober.probe(await served(302, { location }), 5_000), followed]).toEqual(["HTTP 302", 0]);
+  });
+
+  test.each(["http", "tcp"])("a name that resolves to a loopback address needs that to be allowed: %s", async (scheme) => {
+    const { port } = await served(200);
+    const probe = (hosts: string, name: string) => serviceProber(hosts.split(",")).probe(new URL(`${scheme}://${name}:${port}`), 5_000);
+    const refused = "app.test resolves to the loopback address 127.0.0.1, which is not allowed by --hosts";
+    expect(await probe("app.test", "app.test")).toEqual({ refused });
+    expect(await probe("app.test,127.0.0.1", "app.test")).toBeNull();
+    expect([await probe("*", "app.test"), await probe("localhost", "localhost")]).toEqual([null, null]);
   });
 
   test("a closed port and a silent server are not", async () => {

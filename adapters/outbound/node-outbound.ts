@@ -1,0 +1,100 @@
+/** Sends the messages of queues to their targets on Node, Deno and Bun, over connections that are kept alive. */
+import { type ClientRequest, Agent as HttpAgent, type IncomingMessage, request as httpRequest } from "node:http";
+import { Agent as HttpsAgent, request as httpsRequest } from "node:https";
+import type { LookupFunction } from "node:net";
+import { toUint8Array } from "../../core/bytes/bytes.ts";
+import type { Destination, Outbound, OutboundRequest, OutboundResult } from "../../core/recipes/push/outbound-port.ts";
+import { type Resolve, guardedLookup, reasonOf } from "./guarded-lookup.ts";
+import type { HostGuard } from "./host-guard.ts";
+
+/** Many servers close an idle connection after five seconds. */
+const IDLE_MS = 4_000;
+/** The body of a response is only read so that its connection can be used again. Beyond these limits, the connection is closed. */
+const BODY_BYTES_MAX = 64 * 1024;
+const BODY_MS_MAX = 1_000;
+const ABORTED: OutboundResult = { status: null, error: "the delivery was abandoned" };
+
+export class NodeOutbound implements Outbound {
+  readonly #guard: HostGuard;
+  readonly #lookup: LookupFunction;
+  readonly #http = new HttpAgent({ keepAlive: true, timeout: IDLE_MS });
+  readonly #https = new HttpsAgent({ keepAlive: true, timeout: IDLE_MS });
+
+  /** @param resolve default: the system's resolver */
+  constructor(guard: HostGuard, resolve?: Resolve) {
+    this.#guard = guard;
+    this.#lookup = guardedLookup(guard, resolve);
+  }
+
+  refusal({ url, binding }: Destination): string | undefined {
+    if (binding !== undefined) return "service bindings exist only on Workers: use a URL that --push-hosts allows";
+    if (url.protocol !== "http:" && url.protocol !== "https:") return `${url.protocol} is not supported: use http: or https:`;
+    return this.#guard.refusal(url);
+  }
+
+  send(request: OutboundRequest): Promise<OutboundResult> {
+    const { timeoutMs, signal } = request;
+    const error = this.refusal(request);
+    if (error !== undefined) return Promise.resolve({ status: null, error });
+    if (signal?.aborted) return Promise.resolve(ABORTED);
+    return new Promise((resolve) => {
+      let outgoing: ClientRequest | undefined;
+      /** Once the status has arrived, it is the result, whatever happens to the body. */
+      let answer: OutboundResult | undefined;
+      let isOver = false;
+      const finish = (result: OutboundResult): void => {
+        isOver = true;
+        clearTimeout(timer);
+        signal?.removeEventListener("abort", abort);
+        resolve(result);
+      };
+      const cut = (result: OutboundResult): void => {
+        if (isOver) return;
+        finish(answer ?? result);
+        outgoing?.destroy();
+      };
+      const abort = (): void => cut(ABORTED);
+      let timer = setTimeout(() => cut({ status: null, error: `no answer within ${timeoutMs} ms` }), timeoutMs);
+      signal?.addEventListener("abort", abort);
+      const deadlineMs = performance.now() + timeoutMs;
+
+      const onResponse = (response: IncomingMessage): void => {
+        const result = (answer = { status: response.statusCode!, retryAfter: response.headers["retry-after"] });
+        clearTimeout(timer);
+        timer = setTimeout(abort, Math.max(1, Math.min(BODY_MS_MAX, deadlineMs - performance.now())));
+        let bytes = 0;
+        response.on("data", (chunk: Uint8Array) => (bytes += chunk.length) > BODY_BYTES_MAX && abort());
+        response.on("end", () => finish(result));
+        response.on("error", abort);
+      };
+      const start = (mayRepeat: boolean): void => {
+        try {
+          const sent = (outgoing = this.#open(request).on("response", onResponse));
+          sent.on("upgrade", (_response, socket) => (socket.destroy(), cut({ status: 101, retryAfter: undefined })));
+          sent.on("error", (failure: NodeJS.ErrnoException) => {
+            // The target may close an idle connection just as it is used again. That must not count as a failed delivery.
+            const isStale = sent.reusedSocket && (failure.code === "ECONNRESET" || failure.code === "EPIPE");
+            if (mayRepeat && isStale && answer === undefined && !isOver) start(false);
+            else if (sent === outgoing) cut({ status: null, error: reasonOf(failure) });
+          });
+          sent.end(toUint8Array(request.body));
+        } catch (failure) {
+          cut({ status: null, error: reasonOf(failure as Error) });
+        }
+      };
+      start(true);
+    });
+  }
+
+  #open({ url, headers, body }: OutboundRequest): ClientRequest {
+    const [request, agent] = url.protocol === "https:" ? [httpsRequest, this.#https] : [httpRequest, this.#http];
+    const all = { "user-agent": "quorate-push", ...headers, "content-length": String(body.length) };
+    return request(url, { method: "POST", agent, lookup: this.#lookup, headers: all });
+  }
+
+  /** Closes all connections. */
+  close(): void {
+    this.#http.destroy();
+    this.#https.destroy();
+  }
+}
