@@ -23,6 +23,7 @@ import { queueOperations } from "./operations/queues/queues.ts";
 import { discoveryOperations } from "./operations/registry/service-formats.ts";
 import { serviceOperations } from "./operations/registry/service-instances.ts";
 import { scheduleOperations } from "./operations/queues/schedules.ts";
+import { subscriptionOperations } from "./operations/subscriptions.ts";
 import { targetOperations } from "./operations/queues/targets.ts";
 import { timelineOperations } from "./history/timeline.ts";
 import { tokenOperations } from "./operations/tokens.ts";
@@ -59,6 +60,7 @@ const GROUPS = [
   [queueDeletion],
   targetOperations,
   scheduleOperations,
+  subscriptionOperations,
   topicOperations,
   [topicDeletion],
   taskOperations,
