@@ -8,7 +8,10 @@ import { Authenticator } from "../core/api/auth/authenticator.ts";
 import { createApp } from "../core/api/app/create-app.ts";
 import { nextTick } from "../adapters/cron/next-tick.ts";
 import { HealthCheckJob } from "../core/api/v1/jobs/health-check-job.ts";
+import { PushJob } from "../core/api/v1/jobs/push-job.ts";
 import { JOB_TICK_MS, ScheduleJob } from "../core/api/v1/jobs/schedule-job.ts";
+import { SubscriptionJob } from "../core/api/v1/jobs/subscription-job.ts";
+import type { LeaderJob } from "../core/api/v1/jobs/leader-job.ts";
 import { type V1Deps, v1Services } from "../core/api/v1/framework/services.ts";
 import { v1Routes } from "../core/api/v1/routes.ts";
 import { utf8Decode } from "../core/bytes/utf8.ts";
@@ -16,6 +19,7 @@ import { Xoshiro128 } from "../core/raft/prng.ts";
 import type { LeaseId } from "../core/store/command.ts";
 import { MemoryMember, STARTED_AT, storeOptions, randomBytes } from "./memory-member.ts";
 import { type Handler, TestNetwork } from "./test-network.ts";
+import { TestOutbound } from "./test-outbound.ts";
 import { VirtualTime } from "./virtual-time.ts";
 
 export { type Fault, TestNetwork, type TestRequest } from "./test-network.ts";
@@ -43,6 +47,8 @@ export class TestStore implements AsyncDisposable {
   readonly #member: MemoryMember;
   readonly #seed: number;
   readonly #handler: Handler;
+  readonly #outbound: TestOutbound;
+  readonly #leaderJobs: readonly LeaderJob[];
   readonly #bugs: unknown[] = [];
   #clients = 0;
 
@@ -50,6 +56,7 @@ export class TestStore implements AsyncDisposable {
     this.time = time;
     this.#member = member;
     this.#seed = seed;
+    this.#outbound = new TestOutbound(time, member.replica);
     const onBug = (error: unknown): void => void this.#bugs.push(error);
     const prng = new Xoshiro128(seed, "api");
     const wallMs = (): number => STARTED_AT + time.now;
@@ -73,10 +80,13 @@ export class TestStore implements AsyncDisposable {
       maxRequestBytes: BODY_BYTES_MAX,
       version: "test",
       nextTick,
+      outbound: this.#outbound,
       prober: probe && { allows: () => true, probe: ({ href }) => Promise.resolve(probe(href)) },
     };
     const routes = v1Routes(deps);
-    const jobs = [new ScheduleJob(v1Services(deps)), new HealthCheckJob(v1Services(deps))];
+    const services = v1Services(deps);
+    this.#leaderJobs = [new PushJob(services), new SubscriptionJob(services)];
+    const jobs = [new ScheduleJob(services), new HealthCheckJob(services), ...this.#leaderJobs];
     const poll = (): void => {
       for (const job of jobs) void job.tick();
       time.after(JOB_TICK_MS, poll);
@@ -108,6 +118,15 @@ export class TestStore implements AsyncDisposable {
       randomBytes: (count: number) => randomBytes(prng, count),
     };
     return { q: connectAll({ url: URL_OF_TESTS, ...options, fetch: network.fetch, platform }), network };
+  }
+
+  /**
+   * Passes the requests that the store pushes to an address to a function, such as `app.fetch` of Hono. Other addresses refuse connections.
+   * @param address a URL, of which only the origin matters, or the name of a service binding
+   * @returns a function that stops serving
+   */
+  serve(address: string, fetch: (request: Request) => Response | Promise<Response>): () => void {
+    return this.#outbound.serve(address, fetch);
   }
 
   /** Advances virtual time until the work settles. @throws what the work throws, or Error if it can never finish */
@@ -146,6 +165,7 @@ export class TestStore implements AsyncDisposable {
 
   /** Stops the store. @throws errors inside the store, which are bugs */
   async [Symbol.asyncDispose](): Promise<void> {
+    for (const job of this.#leaderJobs) job.stop();
     await this.#member.close();
     this.time.close();
     for (const bug of this.#bugs) throw bug;

@@ -9,15 +9,15 @@ import { type Target, pushServer } from "./target.ts";
 
 /**
  * Creates or replaces a schedule. The server calculates its next run, which is unchanged if `cron`, `everyMs` and `tz` are.
- * @param schedule with `target`, the target of its queue is declared too
- * @returns the revision of its last change, and the secret of the target @throws QuorateError `badField`
+ * @param schedule with `target`, the target of its queue is declared too; `targetSecret` returns its secret
+ * @returns the revision of its last change @throws QuorateError `badField`
  */
 export async function putSchedule(
   context: RecipeContext,
   name: string,
   { target, ...schedule }: Schedule & { target?: Target | undefined },
   options: CallOptions = {},
-): Promise<AsOf & { secret?: string }> {
+): Promise<AsOf> {
   const store = target === undefined ? operationStore(context) : pushServer(context);
   if (store === undefined) return putHere(context, name, schedule, options);
   checkSchedule(schedule);

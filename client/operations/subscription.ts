@@ -26,6 +26,8 @@ export interface Subscription {
   cursor: number;
   /** Why it makes no progress, such as a full queue or revoked permissions. */
   problem: string | null;
+  /** User whose permissions it runs with, if authentication is on. */
+  by?: string;
 }
 
 /** The result of declaring a subscription. It has `target` and `secret` if the declaration has a target. */

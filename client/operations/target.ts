@@ -45,12 +45,9 @@ export interface TargetSettings {
 }
 
 /** The result of declaring a target. */
-export interface DeclaredTarget extends TargetSettings {
-  queue: string;
-  paused: boolean;
+export interface DeclaredTarget extends TargetState {
   /** Pass it to `verifyDelivery`. */
   secret: string;
-  revision: number;
 }
 
 /** A target and its health. */
@@ -61,6 +58,10 @@ export interface TargetState extends TargetSettings {
   lastError: { at: number; status: number | null; error: string; id: string } | null;
   /** Why nothing is sent, such as revoked permissions. */
   problem: string | null;
+  /** User whose permissions it runs with, if authentication is on. */
+  by?: string;
+  /** Revision of its last declaration. */
+  revision: number;
 }
 
 export interface RotateOptions extends CallOptions {

@@ -1,0 +1,52 @@
+/** Delivers the requests that the test store pushes to functions in the test's process, without sockets and on virtual time. */
+import { toUint8Array } from "../core/bytes/bytes.ts";
+import type { Outbound, OutboundRequest, OutboundResult } from "../core/recipes/push/outbound-port.ts";
+import { unlessAborted } from "../core/recipes/scope.ts";
+import type { Member } from "../core/replica/member.ts";
+import { signedNow } from "./real-time-signature.ts";
+import type { Handler } from "./test-network.ts";
+import type { VirtualTime } from "./virtual-time.ts";
+
+/** Allows every destination. One without a handler refuses the connection. */
+export class TestOutbound implements Outbound {
+  readonly #time: VirtualTime;
+  readonly #member: Member;
+  /** By origin, or by the name of a binding. */
+  readonly #handlers = new Map<string, Handler>();
+
+  constructor(time: VirtualTime, member: Member) {
+    this.#member = member;
+    this.#time = time;
+  }
+
+  /** @param address a URL, of which only the origin matters, or the name of a binding @returns a function that removes the handler */
+  serve(address: string, handler: Handler): () => void {
+    const name = address.includes("://") ? new URL(address).origin : address;
+    this.#handlers.set(name, handler);
+    return () => void (this.#handlers.get(name) === handler && this.#handlers.delete(name));
+  }
+
+  refusal(): undefined {
+    return undefined;
+  }
+
+  async send(sent: OutboundRequest): Promise<OutboundResult> {
+    const { url, binding, body, timeoutMs, signal } = sent;
+    const handler = this.#handlers.get(binding ?? url.origin);
+    if (handler === undefined) return { status: null, error: "ECONNREFUSED" };
+    const timeout = new AbortController();
+    const cancel = this.#time.after(timeoutMs, () => timeout.abort(new Error(`no response within ${timeoutMs} ms`)));
+    const over = AbortSignal.any([timeout.signal, ...(signal ? [signal] : [])]);
+    try {
+      const headers = await signedNow(this.#member, sent);
+      const request = new Request(url, { method: "POST", headers, body: toUint8Array(body), signal: over });
+      const response = await unlessAborted(Promise.resolve(handler(request)), over);
+      response.body?.cancel().catch(() => {}); // the handler may have locked it
+      return { status: response.status, retryAfter: response.headers.get("retry-after") ?? undefined };
+    } catch (error) {
+      return { status: null, error: error instanceof Error ? error.message : String(error) };
+    } finally {
+      cancel();
+    }
+  }
+}
