@@ -2,7 +2,7 @@
  * Subscriptions as they are stored. Users write only the declaration. The leader writes the other keys, so that moving a cursor cannot change
  * the author.
  *
- *     /quorate/subscriptions/<name>           {source, queue, since?, by?, problem?}; a prefix is stored as a byte string
+ *     /quorate/subscriptions/<name>           {source, queue, since?, by?, token?}; a prefix is stored as a byte string
  *     /quorate/subscription-cursors/<name>    {since, revision, skip, problem}; written together with the messages
  *     /quorate/subscription-checkpoint        {revision, behind}; moves the cursors of all idle subscriptions with one write
  */
@@ -12,6 +12,7 @@ import type { KeyRange, KeyValue } from "../../store/command.ts";
 import { isPlain, kindPrefix, nameOfSegment, prefixOf, segmentOf } from "../names.ts";
 import { keysUnder } from "../requests.ts";
 import { objectIn } from "../stored.ts";
+import type { Author } from "./author.ts";
 
 const PREFIX = kindPrefix("subscriptions");
 const CURSOR_PREFIX = kindPrefix("subscription-cursors");
@@ -42,10 +43,7 @@ export interface Subscription {
   readonly queue: string;
   /** The revision after which it reports changes. Also tells its cursor from that of an earlier subscription with the same name. */
   readonly since: number;
-  /** The author, if authentication was on. */
-  readonly by: string | undefined;
-  /** Set by the server if the token that wrote the declaration did not allow it. */
-  readonly problem: string | null;
+  readonly author: Author;
   readonly modRevision: number;
 }
 
@@ -111,7 +109,7 @@ export function rangeOfSource({ kind, name }: Source): KeyRange {
 
 /** undefined if the key holds something else: any client with permission can write it. */
 export function subscriptionIn({ key, value, modRevision }: Pick<KeyValue, "key" | "value" | "modRevision">): Subscription | undefined {
-  const { source: stored, queue, since, by, problem } = objectIn(value) ?? {};
+  const { source: stored, queue, since, by, token } = objectIn(value) ?? {};
   const [[field, text] = [], ...more] = typeof stored === "object" && stored !== null ? Object.entries(stored) : [];
   const kind = SOURCE_KINDS.find((one) => one === field);
   if (kind === undefined || more.length > 0 || typeof text !== "string" || typeof queue !== "string") return undefined;
@@ -130,8 +128,7 @@ export function subscriptionIn({ key, value, modRevision }: Pick<KeyValue, "key"
     source,
     queue,
     since: isCount(since) && since > 0 && since < modRevision ? since : modRevision,
-    by: typeof by === "string" ? by : undefined,
-    problem: typeof problem === "string" ? problem : null,
+    author: { by: typeof by === "string" ? by : undefined, token: token as Author["token"] },
     modRevision,
   };
 }

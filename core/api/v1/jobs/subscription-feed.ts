@@ -169,7 +169,7 @@ export class SubscriptionFeed {
   async #add(isReset = false): Promise<FeedStep> {
     const { queue } = this.subscription;
     const context = this.#context();
-    if (permissionProblem(this.#services.member.store.auth, this.subscription) !== null) return "held";
+    if (permissionProblem(this.#services, this.subscription) !== null) return "held";
     const { free } = await queueCapacity(context, queue);
     if (free < 1) {
       await this.#report("its queue is full");

@@ -1,9 +1,12 @@
 /** Operations for subscriptions: see core/recipes/push/subscription.ts. */
 import * as z from "zod";
-import { type Bytes, EMPTY } from "../../../bytes/bytes.ts";
+import { type Bytes, EMPTY, ascii } from "../../../bytes/bytes.ts";
 import { utf8Encode } from "../../../bytes/utf8.ts";
 import { errKeyAbsent } from "../../../errors.ts";
+import { unchangedOps } from "../../../recipes/declare.ts";
 import { segmentOf } from "../../../recipes/names.ts";
+import { isSameAuthor } from "../../../recipes/push/author.ts";
+import { readSecret, readTarget } from "../../../recipes/push/target.ts";
 import {
   type Checkpoint,
   SOURCE_KINDS,
@@ -19,14 +22,14 @@ import { appendOp, deleteOp, isAt, modifiedAt, oneKey, putOp, rangeOp, readOf, r
 import { commit, readKeys } from "../../../recipes/retry.ts";
 import { errForeignValue } from "../../../recipes/stored.ts";
 import type { Operation } from "../../../store/command.ts";
-import type { StoreView } from "../../../store/store-view.ts";
-import { callerOf } from "../framework/dispatch.ts";
 import { nameParam } from "../framework/fields.ts";
 import { LazyList, lazyJson } from "../framework/long-json.ts";
-import { operation } from "../framework/operation.ts";
+import { type Call, operation } from "../framework/operation.ts";
 import { empty, json } from "../framework/reply.ts";
+import type { V1Services } from "../framework/services.ts";
 import { bytesField, bytesOut, bytesToJson } from "../framework/wire.ts";
 import { keyValueAt, needsOf, permissionProblem, readCheckpoint } from "../jobs/subscription-state.ts";
+import { authorOfCall, planTargetOf, secretField, targetIn, targetOut, targetToJson } from "./queues/target-fields.ts";
 
 const params = z.object({ name: nameParam });
 const PATH = "/v1/subscriptions/{name}";
@@ -58,13 +61,19 @@ const subscriptionOut = z.object({
   by: z.string().optional().describe("User whose permissions it runs with, if authentication is on."),
 });
 
-/** @param store without the caller's restrictions: whoever may read a subscription sees its cursor */
+const declaredOut = subscriptionOut.extend({ target: targetOut.optional(), secret: secretField.optional() });
+/** The reply can contain a secret. */
+const NO_STORE = { "cache-control": "no-store" };
+
+/** Whoever may read a subscription also sees its cursor. */
 function toJson(
-  store: StoreView,
+  services: V1Services,
   subscription: Subscription,
-  checkpoint: Checkpoint = readCheckpoint(store),
+  checkpoint: Checkpoint = readCheckpoint(services.member.store),
 ): z.infer<typeof subscriptionOut> {
-  const { name, source, queue, by } = subscription;
+  const { store } = services.member;
+  const { name, source, queue } = subscription;
+  const { by } = subscription.author;
   const cursor = cursorOf(subscription, keyValueAt(store, cursorKey(name)), checkpoint);
   // A full store could not record that it is full.
   const isFull = store.effectiveAlarms().some(({ alarm }) => alarm === "nospace");
@@ -73,7 +82,7 @@ function toJson(
     source: source.kind === "prefix" ? { prefix: bytesToJson(source.name as Bytes) } : { [source.kind]: source.name },
     queue,
     cursor: cursor.revision,
-    problem: permissionProblem(store.auth, subscription) ?? (isFull ? "the store is full" : cursor.problem),
+    problem: permissionProblem(services, subscription) ?? (isFull ? "the store is full" : cursor.problem),
     ...(by !== undefined && { by }),
   };
 }
@@ -87,6 +96,15 @@ function permissionCheck(key: Bytes, { read, write }: ReturnType<typeof needsOf>
   };
 }
 
+/** @throws QuorateError keyAbsent, conflict */
+async function existing({ params: { name }, context, signal }: Call<{ readonly name: string }>): Promise<Subscription> {
+  const [kv] = (await readKeys(context, readOf(oneKey(subscriptionKey(name))), { signal })).kvs;
+  if (kv === undefined) throw errKeyAbsent({ name });
+  const subscription = subscriptionIn(kv);
+  if (subscription === undefined) throw errForeignValue(kv, "a subscription");
+  return subscription;
+}
+
 const put = operation({
   method: "PUT",
   path: PATH,
@@ -97,28 +115,51 @@ const put = operation({
   body: z.strictObject({
     source: sourceIn,
     queue: nameParam.optional().describe("Queue that gets the messages. Default: the name of the subscription."),
+    target: targetIn.optional().describe("Target of the queue, set in the same transaction. Default: the queue stays as it is."),
   }),
   replies: {
-    200: { description: "The subscription existed.", schema: subscriptionOut },
-    201: { description: "The subscription is created.", schema: subscriptionOut },
+    200: { description: "The subscription existed.", schema: declaredOut },
+    201: { description: "The subscription is created.", schema: declaredOut },
   },
-  handle: async ({ params: { name }, body: { source, queue = name }, request, context, services, signal }) => {
-    const { store } = services.member;
+  handle: async (call) => {
+    const { context, services, signal } = call;
+    const { name } = call.params;
+    const { source, queue = name, target } = call.body;
     const key = subscriptionKey(name);
     segmentOf(queue, "queue");
     const check = permissionCheck(key, needsOf({ source, queue }));
-    const by = (store.auth.enabled && (await callerOf(request, services)).user) || undefined;
+    const author = await authorOfCall(call);
     for (;;) {
       const [kv] = (await readKeys(context, readOf(oneKey(key)), { signal })).kvs;
+      const plan = target && (await planTargetOf(call, queue, target));
       const old = kv && subscriptionIn(kv);
       const kept = old?.source.kind === source.kind && old.source.name === source.name ? old : undefined;
-      if (kept?.queue === queue && kept.by === by && kept.problem === null) return json(200, toJson(store, kept));
-      const value = utf8Encode(JSON.stringify({ source: { [source.kind]: source.name }, queue, since: kept?.since, by }));
-      const writes = [check, putOp(key, value)];
-      const { succeeded, revision } = await commit(context, txnOf([modifiedAt(key, kv?.modRevision ?? 0)], writes), { signal });
+      const isSame = kept?.queue === queue && isSameAuthor(kept.author, author);
+      const value = utf8Encode(JSON.stringify({ source: { [source.kind]: source.name }, queue, since: kept?.since, ...author }));
+      const status = kv === undefined ? 201 : 200;
+      const writes = [
+        ...(isSame ? unchangedOps({ ...context, recorder: undefined }, key, 0) : [check, putOp(key, value)]),
+        ...(plan?.operations ?? []),
+        ...recordOps(context, ascii(String(status))),
+      ];
+      const compare = [modifiedAt(key, kv?.modRevision ?? 0), ...(plan?.compare ?? [])];
+      const { succeeded, revision } = await commit(context, txnOf(compare, writes), { signal });
       if (!succeeded) continue;
-      return json(kv === undefined ? 201 : 200, toJson(store, subscriptionIn({ key, value, modRevision: revision })!), revision);
+      const subscription = isSame ? kept : subscriptionIn({ key, value, modRevision: revision })!;
+      const pushed = plan && {
+        target: targetToJson(services, { ...plan.target, ...(plan.isChanged && { revision }) }),
+        secret: plan.secret,
+      };
+      return json(status, { ...toJson(services, subscription), ...pushed }, revision, NO_STORE);
     }
+  },
+  // Reads the reply again, so that no secret is recorded.
+  replay: async (call, { note }) => {
+    const { context, services, body } = call;
+    const subscription = await existing(call);
+    const target = body.target && (await readTarget(context, subscription.queue));
+    const pushed = target && { target: targetToJson(services, target), secret: await readSecret(context, subscription.queue) };
+    return json(Number(note), { ...toJson(services, subscription), ...pushed }, undefined, NO_STORE);
   },
 });
 
@@ -129,13 +170,7 @@ const read = operation({
   summary: "Returns a subscription, with its cursor and its problem.",
   params,
   replies: { 200: { description: "The current state.", schema: subscriptionOut } },
-  handle: async ({ params: { name }, context, services, signal }) => {
-    const [kv] = (await readKeys(context, readOf(oneKey(subscriptionKey(name))), { signal })).kvs;
-    if (kv === undefined) throw errKeyAbsent({ name });
-    const subscription = subscriptionIn(kv);
-    if (subscription === undefined) throw errForeignValue(kv, "a subscription");
-    return json(200, toJson(services.member.store, subscription));
-  },
+  handle: async (call) => json(200, toJson(call.services, await existing(call))),
 });
 
 const list = operation({
@@ -151,7 +186,7 @@ const list = operation({
     const all = kvs.flatMap((kv) => subscriptionIn(kv) ?? []);
     const lazy = new LazyList(
       all,
-      (one) => toJson(store, one, checkpoint),
+      (one) => toJson(services, one, checkpoint),
       ({ source }) => source.name.length,
     );
     return lazyJson({ request, services }, lazy);
