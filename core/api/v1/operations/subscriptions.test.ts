@@ -18,7 +18,7 @@ test("declaring a subscription again writes nothing, and another queue keeps its
 test.each([
   [{ source: { prefix: "/quorate/targets/" } }, "source.prefix"],
   [{ source: { topic: "t", service: "s" } }, "exactly one"],
-  [{ source: { topic: "t" }, target: { url: "http://127.0.0.1/" } }, "cannot send requests"],
+  [{ source: { topic: "t" }, target: { url: "ftp://127.0.0.1/" } }, "http or https URL"],
 ])("%j is refused, and nothing is stored", (body, cause) =>
   V1Cluster.run(async (cluster) => {
     const response = await cluster.request("PUT", PATH, body)(0);
@@ -26,3 +26,13 @@ test.each([
     expect((await cluster.request("GET", PATH)(0)).status).toBe(404);
   }),
 );
+
+test("one transaction declares source and target, and a repeat keeps the secret", () =>
+  V1Cluster.run(async (cluster) => {
+    const declare = cluster.request("PUT", PATH, { source: { topic: "t" }, target: { url: "http://127.0.0.1/" } });
+    const revision = (await cluster.sync()) + 1;
+    const first = await (await declare(0)).json();
+    expect(first).toMatchObject({ cursor: revision, target: { queue: "s", revision }, secret: expect.stringMatching(/^whsec_/) });
+    expect(await (await declare(1)).json()).toEqual(first);
+    expect(await cluster.sync()).toBe(revision);
+  }));
