@@ -3,6 +3,7 @@
  * and with a token that lack the permission, and with the permission named here. An operation that is missing here fails that test. `npm
  * run docs:access` generates docs/reference/access.md from this file.
  */
+import { SUBSCRIPTION_DOORS } from "./access-subscriptions.ts";
 
 /**
  * What a call needs. `anyone`: nothing · `user`: any user, or a scoped token of one · `unscoped`: any user, but no scoped token · `keys`:
@@ -118,6 +119,16 @@ export const V1_DOORS: Readonly<Record<string, Door>> = {
   "PUT /v1/queues/{name}/condition": { right: "keys", token: "queues:*:manage" },
   "DELETE /v1/queues/{name}/condition": { right: "keys", token: "queues:*:manage" },
   "DELETE /v1/queues/{name}": { right: "keys", token: "queues:*:manage" },
+  "DELETE /v1/queues/{name}/delayed/{id}": { right: "keys", token: "queues:*:take" },
+  "PUT /v1/queues/{name}/target": { right: "keys", token: "queues:*:manage" },
+  "GET /v1/queues/{name}/target": { right: "keys", token: "queues:*:read" },
+  "DELETE /v1/queues/{name}/target": { right: "keys", token: "queues:*:manage" },
+  "POST /v1/queues/{name}/target/pause": { right: "keys", token: "queues:*:manage" },
+  "POST /v1/queues/{name}/target/resume": { right: "keys", token: "queues:*:manage" },
+  "GET /v1/queues/{name}/target/secret": { right: "keys", token: "queues:*:manage" },
+  "POST /v1/queues/{name}/target/rotate": { right: "keys", token: "queues:*:manage" },
+  "GET /v1/targets": { right: "user" },
+  ...SUBSCRIPTION_DOORS,
   "PUT /v1/schedules/{name}": { right: "keys", token: "schedules:*:manage" },
   "GET /v1/schedules/{name}": { right: "keys", token: "schedules:*:read" },
   "GET /v1/schedules": { right: "keys", token: "schedules:*:read" },

@@ -43,6 +43,7 @@ export class V1Cluster implements AsyncDisposable {
         maxRequestBytes: BODY_BYTES_MAX,
         version: "test",
         nextTick,
+        outbound: { refusal: () => undefined, send: () => Promise.resolve({ status: null, error: "ECONNREFUSED" }) },
       });
       return createApp({ member, routes, access: { corsOrigins: [], hosts: ["*"] }, bodyBytesMax: BODY_BYTES_MAX, onError }).app;
     });

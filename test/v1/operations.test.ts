@@ -15,7 +15,7 @@ let server: ServerProcess;
 let samples: SampleServer;
 
 beforeAll(async () => {
-  server = await startQuorate();
+  server = await startQuorate({ flags: ["--push-hosts", "push.test"] });
   samples = {
     call: async (method, path, body, headers = {}) => {
       const reply = await send(method, path, body, headers);

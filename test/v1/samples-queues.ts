@@ -21,6 +21,12 @@ export const QUEUE_SAMPLES: readonly Sample[] = [
     status: 201,
     request: () => ({ path: `${queue}?priority=2&delay=1h&group=g`, body: "later", headers: { "idempotency-key": "j1" } }),
   },
+  {
+    method: "DELETE",
+    path: `${QUEUE}/delayed/{id}`,
+    status: 204,
+    request: async (server) => ({ path: `${queue}/delayed/${(await server.call("POST", `${queue}?delay=1h`, "never"))["id"] as string}` }),
+  },
   { method: "POST", path: QUEUE, status: 400, request: () => ({ path: `${queue}?priority=11`, body: "x" }) },
   {
     method: "POST",

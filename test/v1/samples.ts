@@ -6,6 +6,8 @@ import { HOLD_SAMPLES } from "./samples-holds.ts";
 import { KV_SAMPLES } from "./samples-kv.ts";
 import { QUEUE_SAMPLES } from "./samples-queues.ts";
 import { SCHEDULE_SAMPLES } from "./samples-schedules.ts";
+import { SUBSCRIPTION_SAMPLES } from "./samples-subscriptions.ts";
+import { TARGET_SAMPLES } from "./samples-targets.ts";
 import { TOPIC_SAMPLES } from "./samples-topics.ts";
 import { LIMIT_SAMPLES } from "./samples-limits.ts";
 import { CONFIG_SAMPLES } from "./samples-config.ts";
@@ -17,6 +19,8 @@ export const SAMPLES: readonly Sample[] = [
   ...KV_SAMPLES,
   ...QUEUE_SAMPLES,
   ...SCHEDULE_SAMPLES,
+  ...TARGET_SAMPLES,
+  ...SUBSCRIPTION_SAMPLES,
   ...TOPIC_SAMPLES,
   ...LIMIT_SAMPLES,
   ...REGISTRY_SAMPLES,

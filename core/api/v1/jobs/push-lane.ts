@@ -262,8 +262,8 @@ export class PushLane {
     if (taken === undefined) return this.wake();
     const { messages, nextAtMs } = taken;
     if (nextAtMs !== null) this.wakeAt(nextAtMs);
-    // Only an empty take shows that nothing is left: a short one may have ended at its size limit, or with an error.
-    if (messages.length > 0 || (nextAtMs ?? Infinity) <= host.clockMs()) this.wake();
+    const isFull = messages.length === max || messages.reduce((sum, { body }) => sum + body.length, 0) >= BYTES_MAX.step;
+    if (isFull || (nextAtMs ?? Infinity) <= host.clockMs()) this.wake();
     if (messages.length === 0) return;
     const next = this.#rateDecision(target, messages.length)?.next;
     if (next) await this.#save(rateKey(this.#queue), next);
@@ -315,7 +315,7 @@ export class PushLane {
       else if (this.#isValid(message.receipt!)) await this.#reject(context, delivery, failure);
     } finally {
       this.#count(-1, message);
-      this.#run();
+      this.wake(); // its group may be free, and its deadline no longer counts
     }
   }
 

@@ -1,0 +1,270 @@
+/** Push targets through the v1 API, with the dispatcher of one member and a receiver in the same process. */
+import { Webhook } from "standardwebhooks";
+import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
+import { createApp } from "../../core/api/app/create-app.ts";
+import { AuthorisedMember } from "../../core/api/auth/authorised-member.ts";
+import { MemberStore } from "../../core/api/member-store.ts";
+import type { V1Services } from "../../core/api/v1/framework/services.ts";
+import { retryAfterMs } from "../../core/api/v1/jobs/push-attempt.ts";
+import { PushJob } from "../../core/api/v1/jobs/push-job.ts";
+import { v1Routes } from "../../core/api/v1/routes.ts";
+import { type Bytes, ascii, prefixEnd } from "../../core/bytes/bytes.ts";
+import type { OutboundRequest, OutboundResult } from "../../core/recipes/push/outbound-port.ts";
+import { retryDelayMs } from "../../core/recipes/push/retry-delay.ts";
+import { keysUnder, putOp, readOf, txnOf } from "../../core/recipes/requests.ts";
+import type { AuthChange } from "../../core/store/auth/auth-change.ts";
+import { LATEST_STATE_VERSION } from "../../core/store/state-machine-version.ts";
+import { LocalMember } from "../helpers/local-member.ts";
+import { localServices } from "../helpers/local-services.ts";
+
+const URL_OK = "https://app.test/hook";
+const TARGET = "/v1/queues/q/target";
+const status = (code: number, retryAfter?: string): OutboundResult => ({ status: code, retryAfter });
+
+let member: LocalMember;
+let services: V1Services;
+let app: ReturnType<typeof createApp>["app"];
+let job: PushJob;
+let received: OutboundRequest[];
+let respond: (request: OutboundRequest) => OutboundResult | Promise<OutboundResult>;
+let errors: unknown[];
+
+beforeEach(async () => {
+  member = new LocalMember();
+  await member.propose({ kind: "rules", rules: LATEST_STATE_VERSION });
+  [received, errors, respond] = [[], [], () => status(204)];
+  const onError = (error: unknown): void => void errors.push(error);
+  services = localServices(member, {
+    onInternalError: onError,
+    wallMs: () => Date.now(),
+    randomBytes: (count) => crypto.getRandomValues(new Uint8Array(count)),
+    outbound: {
+      refusal: ({ url }) => (url.hostname === "other.test" ? "other.test is not in --push-hosts" : undefined),
+      send: async (request) => (received.push(request), respond(request)),
+    },
+  });
+  app = createApp({ member, routes: v1Routes(services), access: { corsOrigins: [], hosts: ["*"] }, bodyBytesMax: 2 ** 21, onError }).app;
+  job = new PushJob(services);
+});
+afterEach(() => {
+  job.stop();
+  expect(errors).toEqual([]);
+});
+
+// oxlint-disable-next-line typescript/no-explicit-any -- replies of any shape
+async function call(method: string, path: string, body?: unknown, headers = {}): Promise<{ status: number; json: any }> {
+  const text = body === undefined ? null : typeof body === "string" ? body : JSON.stringify(body);
+  const response = await app.fetch(new Request(`http://store.test${path}`, { method, headers, body: text }));
+  return { status: response.status, json: response.status === 204 ? undefined : await response.json() };
+}
+const declare = async (more = {}, path = TARGET) => (await call("PUT", path, { url: URL_OK, ...more })).json;
+const enqueue = async (body: string, query = "", queue = "q"): Promise<string> =>
+  (await call("POST", `/v1/queues/${queue}${query}`, body)).json.id;
+const runDue = (one = job) => one.runDue(new AbortController().signal);
+const bodies = (): string[] => received.map(({ body }) => body);
+const counts = async () => (await call("GET", "/v1/queues/q")).json;
+const verify = (secret: string, { body, headers }: OutboundRequest) => new Webhook(secret).verify(body, headers);
+const EMPTY_QUEUE = { visible: 0, delayed: 0, inFlight: 0, dead: 0 };
+
+describe("a target", () => {
+  test("gets signed messages, and 2xx acknowledges them", async () => {
+    const { secret } = await declare();
+    const id = await enqueue('{"n":1}', "?group=a%2Fb");
+    expect(await runDue()).toBeNull();
+    expect(verify(secret, received[0]!)).toEqual({ n: 1 });
+    const headers = { "content-type": "application/json", "quorate-message": id, "quorate-group": "a%2Fb", "quorate-deliveries": "1" };
+    expect(received).toMatchObject([{ headers }]);
+    expect(await counts()).toMatchObject(EMPTY_QUEUE);
+    expect(job.stats).toMatchObject({ attempts: { delivered: 1 }, inFlight: 0, inFlightBytes: 0 });
+  });
+
+  test("declared again changes nothing, and no record has its secret", async () => {
+    const first = await call("PUT", TARGET, { url: URL_OK }, { "idempotency-key": "a" });
+    const proposed = vi.spyOn(member, "propose");
+    const { revision } = member.store;
+    const again = await call("PUT", TARGET, { url: URL_OK }, { "idempotency-key": "b" });
+    expect([first.status, again.status, again.json, member.store.revision]).toEqual([201, 200, first.json, revision]);
+    expect(await call("PUT", TARGET, { url: URL_OK }, { "idempotency-key": "a" })).toEqual(first);
+    const visible = [proposed.mock.calls, await call("GET", TARGET), await call("GET", "/v1/targets")];
+    expect(JSON.stringify([visible, member.store.range(readOf(keysUnder(ascii("/quorate/queues/"))))])).not.toContain("whsec_");
+  });
+
+  test.each([
+    [{ url: "https://other.test/" }, "--push-hosts"],
+    [{ url: "ftp://app.test/" }, "http or https"],
+    [{ url: URL_OK, service: "s" }, "exactly one"],
+    [{ service: "s", path: "@other.test" }, "slash"],
+    [{ url: URL_OK, timeout: "6m" }, "5m"],
+    [{ url: URL_OK, secret: "whsec_short" }, "24 to 64 bytes"],
+  ])("%j is refused", async (body, cause) => {
+    const reply = await call("PUT", TARGET, body);
+    expect([reply.status, JSON.stringify(reply.json)]).toEqual([400, expect.stringContaining(cause)]);
+  });
+
+  test("is signed with both secrets after a rotation, until the old one ends", async () => {
+    const { secret: old } = await declare();
+    await runDue();
+    const { secret } = (await call("POST", `${TARGET}/rotate`, { keep: "10s" })).json;
+    await enqueue("1");
+    await runDue();
+    member.advance(11_000);
+    await enqueue("2");
+    await runDue();
+    expect([verify(old, received[0]!), verify(secret, received[0]!), verify(secret, received[1]!)]).toEqual([1, 1, 2]);
+    expect(() => verify(old, received[1]!)).toThrow(/signature/);
+  });
+
+  test("retries after Retry-After with the same ID, and ends in the dead letters", async () => {
+    await call("PUT", "/v1/queues/q", { maxDeliveries: 2 });
+    await declare();
+    respond = () => status(503, "60");
+    const id = await enqueue("m");
+    expect((await runDue())! - services.host.clockMs()).toBeCloseTo(60_000, -2);
+    member.advance(60_100);
+    await runDue();
+    expect(received.map(({ headers }) => headers["webhook-id"])).toEqual(Array(2).fill(received[0]!.headers["webhook-id"]));
+    expect((await call("GET", "/v1/queues/q/dead")).json).toMatchObject([{ id, reason: "HTTP 503" }]);
+    expect((await call("GET", TARGET)).json.lastError).toMatchObject({ id, status: 503 });
+  });
+
+  test.each([200, 500])("that uses Quorate-Ack and answers %i gets the message once", async (code) => {
+    await declare();
+    respond = async ({ headers }) => {
+      await call("PUT", "/v1/kv/done", "1", { "quorate-ack": headers["quorate-receipt"] });
+      return status(code);
+    };
+    await enqueue("m");
+    await runDue();
+    member.advance(60_000);
+    await runDue();
+    expect([bodies(), (await call("GET", TARGET)).json.lastError, await counts()]).toMatchObject([["m"], null, EMPTY_QUEUE]);
+  });
+
+  test("keeps its rate when the job is created anew", async () => {
+    await declare({ rate: { limit: 2, per: "10s" } });
+    for (const body of "abcd") await enqueue(body);
+    await runDue();
+    expect((await runDue(new PushJob(services)))! - services.host.clockMs()).toBeCloseTo(5_000, -2);
+    member.advance(5_100);
+    await runDue(new PushJob(services));
+    expect(bodies().toSorted()).toEqual([..."abc"]);
+  });
+
+  test("gets nothing while paused, and no cancelled message", async () => {
+    await declare();
+    await call("POST", `${TARGET}/pause`);
+    const path = `/v1/queues/q/delayed/${await enqueue("cancelled", "?delay=1s")}`;
+    await enqueue("kept", "?delay=1s");
+    expect([(await call("DELETE", path)).status, (await call("DELETE", path)).status]).toEqual([204, 404]);
+    member.advance(2_000);
+    expect([await runDue(), bodies()]).toEqual([null, []]);
+    await call("POST", `${TARGET}/resume`);
+    await runDue();
+    expect(bodies()).toEqual(["kept"]);
+  });
+
+  test("that hangs gets no more than its concurrency, and delays no other, without a further tick", async () => {
+    await declare({ concurrency: 2 });
+    await declare({ url: "https://app.test/fast" }, "/v1/queues/fast/target");
+    respond = ({ body }) => (body === "fast" ? status(200) : new Promise(() => {}));
+    job.tick();
+    for (let n = 0; n < 4; n++) await enqueue("slow");
+    await enqueue("fast", "", "fast");
+    await vi.waitFor(() => expect(bodies().toSorted()).toEqual(["fast", "slow", "slow"]));
+    expect(await counts()).toMatchObject({ visible: 2, inFlight: 2 });
+  });
+
+  test("takes and acknowledges in batches, with a limit on the bytes in flight", async () => {
+    await declare({ concurrency: 20 });
+    for (let n = 0; n < 2; n++) await call("POST", "/v1/queues/q/batch", { messages: Array(50).fill("m") });
+    const { revision } = member.store;
+    const waiting: (() => void)[] = [];
+    respond = () =>
+      new Promise((resolve) => {
+        if (waiting.push(() => resolve(status(200))) === 20) for (const release of waiting.splice(0)) release();
+      });
+    await runDue();
+    expect(received).toHaveLength(100);
+    expect(member.store.revision - revision).toBeLessThanOrEqual(11); // the first take, and two writes for each round of responses
+    for (let n = 0; n < 12; n++) await enqueue("x".repeat(2 ** 20));
+    respond = () => new Promise(() => {});
+    job.tick();
+    await vi.waitFor(() => expect(received).toHaveLength(108));
+    expect(await counts()).toMatchObject({ visible: 4 });
+  });
+
+  test("that is a service gets a healthy instance", async () => {
+    await call("PUT", "/v1/services/s/a", { address: "a.test", port: 81, status: "critical" });
+    await call("PUT", TARGET, { service: "s", path: "/in?x=1" });
+    await enqueue("m");
+    await runDue();
+    expect((await call("GET", TARGET)).json.lastError.error).toBe("the service s has no healthy instance");
+    await call("PUT", "/v1/services/s/b", { address: "b.test", port: 82 });
+    member.advance(1_600);
+    await runDue();
+    expect(received.map(({ url }) => url.href)).toEqual(["http://b.test:82/in?x=1"]);
+  });
+
+  test("is declared with a schedule, and deleted with its queue", async () => {
+    await call("PUT", "/v1/schedules/s", { every: "1h", queue: "q", target: { url: URL_OK } });
+    expect(job.hasAny).toBe(true);
+    await call("DELETE", "/v1/queues/q");
+    expect((await call("GET", `${TARGET}/secret`)).status).toBe(404);
+    await runDue();
+    expect(job.hasAny).toBe(false);
+  });
+});
+
+describe("the author of a target", () => {
+  const asRoot = () => (member.store.auth.enabled ? { auth: { user: "root", revision: member.store.auth.revision } } : {});
+  const change = async (...changes: AuthChange[]) => {
+    for (const one of changes) await member.propose({ kind: "auth", change: one }, asRoot());
+  };
+  const storeOf = (user: string) => new MemberStore(new AuthorisedMember(member, { user }), services);
+  const KEY = ascii("/quorate/queues/q/target");
+  const stored = () => JSON.parse(member.store.range(readOf(keysUnder(KEY))).kvs[0]!.value) as Record<string, unknown>;
+  const tokenWith = async (entry: string) => (await call("POST", "/v1/tokens", { allow: [entry], ttl: "1h" })).json;
+
+  test.each([
+    ["/quorate/", null],
+    ["/quorate/queues/q/", expect.stringContaining("u no longer has the rights")],
+  ])("cannot be forged, and with a role for %s has the problem %s", async (prefix, problem) => {
+    await declare();
+    await enqueue("m");
+    const permission = { type: "readwrite", key: ascii(prefix), end: prefixEnd(ascii(prefix)) } as const;
+    await change({ op: "userAdd", name: "root", hash: null }, { op: "userGrant", name: "root", role: "root" });
+    await change({ op: "userAdd", name: "u", hash: null }, { op: "roleAdd", name: "r" }, { op: "userGrant", name: "u", role: "r" });
+    await change({ op: "roleGrant", name: "r", permission }, { op: "enable" });
+    await storeOf("u").txn(txnOf([], [putOp(KEY, JSON.stringify({ ...stored(), by: "root" }) as Bytes)]));
+    await runDue();
+    expect([stored(), bodies()]).toMatchObject([{ by: "u", problem }, problem === null ? ["m"] : []]);
+    await change({ op: "roleDelete", name: "r" });
+    await runDue();
+    expect(stored()["problem"]).toContain("u no longer has the rights");
+  });
+
+  test("is a token, whose revocation stops it; only manage reads the secret", async () => {
+    const [manager, user] = [await tokenWith("queues:q:manage"), await tokenWith("queues:q:read,put,take")];
+    const as = ({ token }: { token: string }) => ({ authorization: `Bearer ${token}` });
+    expect((await call("PUT", TARGET, { url: URL_OK }, as(manager))).status).toBe(201);
+    const paths = [TARGET, `${TARGET}/secret`, "/v1/kv//quorate/targets/q"];
+    expect(await Promise.all(paths.map(async (path) => (await call("GET", path, undefined, as(user))).status))).toEqual([200, 403, 403]);
+    await enqueue("before");
+    await runDue();
+    expect((await call("POST", "/v1/tokens/revoke", { token: manager.token })).status).toBeLessThan(300);
+    await enqueue("after");
+    await runDue();
+    expect([bodies(), (await call("GET", TARGET)).json.problem]).toEqual([["before"], expect.stringContaining("revoked")]);
+  });
+});
+
+test("retryDelayMs() doubles, with jitter, within its bounds", () => {
+  const range = (deliveries: number) => [0, 1].map((random) => retryDelayMs({ minMs: 1_000, maxMs: 9_000 }, { deliveries, random }));
+  expect([1, 2, 3, 5_000].flatMap(range)).toEqual([1_000, 1_500, 2_000, 3_000, 4_000, 6_000, 6_000, 9_000]);
+});
+
+test("retryAfterMs() reads seconds and the three formats of dates", () => {
+  const headers = ["7", "Sun, 06 Nov 1994 08:49:37 GMT", "Sunday, 06-Nov-94 08:49:37 GMT", "Sun Nov  6 08:49:37 1994", "-1", "soon"];
+  const nowMs = Date.UTC(1994, 10, 6, 8, 49, 30);
+  expect(headers.map((header) => retryAfterMs(header, nowMs))).toEqual([7_000, 7_000, 7_000, 7_000, undefined, undefined]);
+});
