@@ -9,7 +9,7 @@ import type { AsOf, CallOptions, ReadOptions, RecipeContext, WatchRequest } from
 import type { Duration } from "../core/recipes/durations.ts";
 import { isCompacted, isTransient, jittered } from "../core/recipes/retry.ts";
 import { deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, txnOf } from "../core/recipes/requests.ts";
-import { randomLease } from "../core/recipes/session/session.ts";
+import { randomLease } from "../core/recipes/session/random-lease.ts";
 import type { KeyRange, KeyValue, LeaseId, Operation } from "../core/store/command.ts";
 import type { WatchEvent } from "../core/store/watch/watcher.ts";
 import { operationStore, callOf } from "./operations/operation.ts";

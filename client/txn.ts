@@ -7,7 +7,7 @@ import { utf8Decode, utf8Encode } from "../core/bytes/utf8.ts";
 import { type QuorateError, errBadField, errReceiptExpired, errStaleHolder, errUnsupported } from "../core/errors.ts";
 import type { CallOptions, Host, RecipeContext } from "../core/recipes/client-port.ts";
 import { type Duration, milliseconds } from "../core/recipes/durations.ts";
-import { randomLease } from "../core/recipes/session/session.ts";
+import { randomLease } from "../core/recipes/session/random-lease.ts";
 import { operationStore } from "./operations/operation.ts";
 import { appendOp, createdAt, deleteOp, isAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp } from "../core/recipes/requests.ts";
 import { bytes } from "./values.ts";
