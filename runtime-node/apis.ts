@@ -154,7 +154,7 @@ function openStore(local: LocalMember, shared: SharedV1Deps, { member, authentic
     onInternalError: (error, source) => onNotice("error", "a request of the v1 API failed", { ...source, error }),
     onJobRefused: ({ job, subject, user, error }) => {
       measures.jobsRefused[job]++;
-      const what = job === "schedule" ? "schedule" : "health check";
+      const what = { schedule: "schedule", check: "health check", target: "push target" }[job];
       onNotice("warn", `a ${what} lacks rights`, { name: subject, user, error: error.message });
     },
   };

@@ -18,6 +18,9 @@ import { withBcrypt } from "../core/api/auth/bcrypt-hashes.ts";
 import { type App, createApp, bodyBytesMaxFor } from "../core/api/app/create-app.ts";
 import { type StoreApis, storeApis } from "../core/api/app/store-apis.ts";
 import type { V1Sockets } from "../core/api/v1/routes.ts";
+import { HealthCheckJob, type ProgressStorage } from "../core/api/v1/jobs/health-check-job.ts";
+import { PushJob } from "../core/api/v1/jobs/push-job.ts";
+import { SubscriptionJob } from "../core/api/v1/jobs/subscription-job.ts";
 import { LATE_TIMER_TOLERANCE_MS, SCHEDULES, ScheduleJob } from "../core/api/v1/jobs/schedule-job.ts";
 import { type V1Deps, v1Services } from "../core/api/v1/framework/services.ts";
 import { decodeBase64, encodeBase64 } from "../core/bytes/base64.ts";
@@ -30,6 +33,11 @@ import { isInRange } from "../core/store/mvcc/key-range.ts";
 import { LATEST_STATE_VERSION } from "../core/store/state-machine-version.ts";
 import type { RevisionRecord } from "../core/store/version-store-port.ts";
 import { AlarmClock } from "./alarm-clock.ts";
+import { AlarmJobs } from "./alarm-jobs.ts";
+import { identitiesOf } from "./identities.ts";
+import { workerOutbound, workerProber } from "./outbound.ts";
+import { Subrequests } from "./subrequests.ts";
+import { whileNeeded } from "./while-needed.ts";
 import { Backups } from "./backups.ts";
 import type { Bucket } from "./bucket.ts";
 import { after, clock, every, randomBytes, randomId } from "./host.ts";
@@ -46,6 +54,8 @@ const MAINTENANCE_MS = 1_000;
 const COMPACTION_REVISIONS = { min: 100, max: 1_000 };
 /** Steps of a migration per alarm. Leases and schedules are served between alarms. */
 const MIGRATION_STEPS = 10;
+/** The progress of health checks is one row of at most 2 MB, in UTF-8. Checks beyond it count their failures only while the object is awake. */
+const CHECK_PROGRESS_CHARS_MAX = 600_000;
 const TOKEN_KEY_BYTES = 32;
 /** An object can store 10 GB. The rest is reserved for deletions and other space-freeing commands. */
 const DISK_BYTES_MAX = 9_500_000_000;
@@ -84,6 +94,8 @@ export class NamespaceMember {
   readonly backups: Backups | undefined;
   readonly #consensus: StoredSolo;
   readonly #schedules: ScheduleJob;
+  readonly #jobs: AlarmJobs;
+  readonly #subrequests = new Subrequests();
   readonly #scheduler = new Scheduler({ monotonicMs: () => clock.monotonicMs(), defer: (call) => after(0, call), after });
   readonly #alarm: AlarmClock;
   /** Whether the directory lists the namespace. */
@@ -168,6 +180,7 @@ export class NamespaceMember {
       wallMs: () => clock.wallMs(),
       hostNamesUsers: true, // the owner
       audit: options.audit,
+      identities: identitiesOf(settings, (message, details) => options.onNotice("warn", message, details)),
       // Tokens in memory would be lost when the object sleeps, so tokens are signed and contain the user name.
       signedTokens: new JwtTokens({
         algorithm: "HS256",
@@ -179,6 +192,11 @@ export class NamespaceMember {
     });
     const v1 = this.#v1Deps(options, authenticator);
     this.#schedules = new ScheduleJob(v1Services(v1), { seen: this.replica.store.revision, toleranceMs: LATE_TIMER_TOLERANCE_MS });
+    const checks = settings.serviceCheckHosts.length === 0 ? [] : [new HealthCheckJob(v1Services(v1), checkProgressIn(tables.sql))];
+    this.#jobs = new AlarmJobs(
+      [whileNeeded(new SubscriptionJob(v1Services(v1))), new PushJob(v1Services(v1)), ...checks],
+      this.#subrequests,
+    );
     const { routes, sockets } = storeApis({
       v1,
       every,
@@ -194,7 +212,7 @@ export class NamespaceMember {
   /** The platform drops an alarm after six failures, so due work may have none. */
   #armAlarm(): void {
     // Must come first: schedule times are not in the tables, so an existing alarm covers them, but one set below would not.
-    if (this.#alarm.at === null && this.#schedules.hasAny) this.#alarm.notLaterThan(clock.wallMs());
+    if (this.#alarm.at === null && (this.#schedules.hasAny || this.#jobs.hasAny)) this.#alarm.notLaterThan(clock.wallMs());
     this.#advanceAlarm();
   }
 
@@ -237,6 +255,8 @@ export class NamespaceMember {
       onJobRefused: ({ job, subject, error }) => onError(error, { what: `${job} ${subject}` }),
       version,
       nextTick,
+      outbound: workerOutbound(settings, this.#subrequests),
+      prober: workerProber(settings, this.#subrequests),
     };
   }
 
@@ -258,8 +278,9 @@ export class NamespaceMember {
     return this.#storage.sync();
   }
 
-  #committed({ kvs }: RevisionRecord): void {
-    if (kvs.some(({ key, version }) => version > 0 && isInRange(key, SCHEDULES))) this.#alarm.notLaterThan(clock.wallMs());
+  #committed(record: RevisionRecord): void {
+    const hasSchedule = record.kvs.some(({ key, version }) => version > 0 && isInRange(key, SCHEDULES));
+    if (this.#jobs.committed(record) || hasSchedule) this.#alarm.notLaterThan(clock.wallMs());
   }
 
   /** The alarm may be a minute late, so a request first ends the leases that have expired, and does so again while it waits. */
@@ -306,24 +327,34 @@ export class NamespaceMember {
       this.replica.tick();
       this.#schedules.rescan();
       await this.#schedules.tick();
-      await this.#backUp();
+      await Promise.all([this.#backUp(), this.#jobs.run(() => this.#tickDuringAlarm())]);
+      if (this.#isHalted) return;
       for (let step = 0; step < MIGRATION_STEPS && this.#state.isMigrationDue; step++) {
         this.#state.tables.migrateStep();
         await this.#storage.sync();
       }
       while (this.replica.pendingProposals > 0) await this.#scheduler.pause();
     } finally {
-      this.#alarm.rearm(clock.wallMs(), this.replica.nextTickDueMs, this.#schedules.nextAtMs, this.backups?.dueMs, this.#migrationDueMs);
+      this.#alarm.rearm(
+        clock.wallMs(),
+        this.replica.nextTickDueMs,
+        this.#schedules.nextAtMs,
+        this.#jobs.dueMs,
+        this.backups?.dueMs,
+        this.#migrationDueMs,
+      );
     }
   }
 
-  /** No other alarm fires during a backup, so this also expires leases and runs schedules. */
+  /** No other alarm fires while one waits for a backup or a request, so it also expires leases and runs schedules. */
+  #tickDuringAlarm(): void {
+    this.replica.tick();
+    void this.#schedules.tick();
+  }
+
   async #backUp(): Promise<void> {
     if ((this.backups?.dueMs ?? Infinity) > clock.wallMs()) return;
-    const endMeanwhile = every(BACKUP_TICK_MS, () => {
-      this.replica.tick();
-      void this.#schedules.tick();
-    });
+    const endMeanwhile = every(BACKUP_TICK_MS, () => this.#tickDuringAlarm());
     try {
       await this.backups!.tick();
     } catch (error) {
@@ -353,6 +384,7 @@ export class NamespaceMember {
 
   /** Ends all work on the tables, because they are about to be replaced. A new instance must then take over. */
   halt(): void {
+    this.#jobs.stop();
     this.#consensus.halt();
     this.#isHalted = true;
     this.#state.tables.close();
@@ -366,6 +398,20 @@ export class NamespaceMember {
     this.replica.quotaBytes = bytes;
     await this.#storage.sync();
   }
+}
+
+/** Stores the progress of health checks in one row, which is written only when it changes. */
+function checkProgressIn(sql: ClosableDatabase["sql"]): ProgressStorage {
+  const stored = (): string => readMetadata(sql, "checks") ?? "[]";
+  return {
+    load: () => JSON.parse(stored()) as ReturnType<ProgressStorage["load"]>,
+    save: (progress) => {
+      let chars = 0;
+      const fitting = progress.map((one) => JSON.stringify(one)).filter(({ length }) => (chars += length + 1) <= CHECK_PROGRESS_CHARS_MAX);
+      const text = `[${fitting.join()}]`;
+      if (text !== stored()) writeMetadata(sql, "checks", text);
+    },
+  };
 }
 
 /** A new namespace starts at the newest state-machine version, because no earlier release can open its tables anyway. */

@@ -6,6 +6,10 @@ const of = (vars: Record<string, unknown>) => settingsOf(vars as unknown as Env)
 test("without variables, the defaults apply", () => {
   expect(of({})).toEqual({
     names: null,
+    pushHosts: [],
+    pushBindings: new Map(),
+    serviceCheckHosts: [],
+    trustedIssuers: [],
     isOpen: false,
     hostSuffix: null,
     adminToken: null,

@@ -4,6 +4,9 @@
  */
 import type { Bucket } from "./bucket.ts";
 import { ROW_BYTES_MAX } from "../adapters/durable-object-storage/sql-database.ts";
+import { trustedIssuers } from "../adapters/jwt/issuer-schema.ts";
+import type { TrustedIssuer } from "../adapters/jwt/platform-tokens.ts";
+import { HOST_PATTERNS, isHostPattern } from "../adapters/outbound/host-guard.ts";
 import { JURISDICTIONS, LOCATION_HINTS } from "../client/binding.ts";
 import { parseDuration } from "../core/recipes/durations.ts";
 
@@ -35,6 +38,16 @@ export interface Env {
   readonly AUDIT_LOG?: Variable;
   readonly BACKUP_EVERY?: Variable;
   readonly BACKUPS_KEPT?: Variable;
+  readonly PUSH_HOSTS?: Variable;
+  readonly PUSH_BINDINGS?: Variable;
+  readonly SERVICE_CHECK_HOSTS?: Variable;
+  /** A list of tables, or its JSON. */
+  readonly TRUSTED_ISSUERS?: string | readonly unknown[];
+}
+
+/** A binding to another Worker. */
+export interface ServiceBinding {
+  fetch(request: Request): Promise<Response>;
 }
 
 export interface Settings {
@@ -67,6 +80,11 @@ export interface Settings {
   readonly backupEveryMs: number;
   /** Number of backups of a namespace. 0: all. */
   readonly backupsKept: number;
+  readonly pushHosts: readonly string[];
+  /** The bindings that queues may push to, by name. */
+  readonly pushBindings: ReadonlyMap<string, ServiceBinding>;
+  readonly serviceCheckHosts: readonly string[];
+  readonly trustedIssuers: readonly TrustedIssuer[];
 }
 
 /** A Durable Object can store 10 GB. A tenth is reserved for indexes, space not yet freed, and deletions when the quota is reached. */
@@ -98,7 +116,40 @@ export function settingsOf(env: Env): Settings {
     hasAuditLog: oneOf(env, "AUDIT_LOG", ["true", "false"]) === "true",
     backupEveryMs: durationMs(env, "BACKUP_EVERY", { from: 0, to: 31_536_000, otherwise: 86_400 }),
     backupsKept: whole(env, "BACKUPS_KEPT", { from: 0, to: 10_000, otherwise: 30 }),
+    pushHosts: hostsOf(env, "PUSH_HOSTS"),
+    pushBindings: new Map(listOf(env, "PUSH_BINDINGS", "").map((name) => [name, bindingOf(env, name)])),
+    serviceCheckHosts: hostsOf(env, "SERVICE_CHECK_HOSTS"),
+    trustedIssuers: issuersOf(env),
   };
+}
+
+function hostsOf(env: Env, name: "PUSH_HOSTS" | "SERVICE_CHECK_HOSTS"): string[] {
+  const hosts = listOf(env, name, "");
+  const invalid = hosts.find((host) => !isHostPattern(host));
+  if (invalid !== undefined) throw new SettingError(`${name} has ${JSON.stringify(invalid)}; expected ${HOST_PATTERNS}, or *`);
+  return hosts;
+}
+
+function bindingOf(env: Env, name: string): ServiceBinding {
+  const binding = Reflect.get(env, name) as Partial<ServiceBinding> | null | undefined;
+  if (typeof binding?.fetch === "function") return binding as ServiceBinding;
+  throw new SettingError(`PUSH_BINDINGS has ${JSON.stringify(name)}, which is not a service binding of this Worker`);
+}
+
+function issuersOf({ TRUSTED_ISSUERS: value = "" }: Env): readonly TrustedIssuer[] {
+  if (value === "") return [];
+  let given: unknown = value;
+  try {
+    if (typeof value === "string") given = JSON.parse(value);
+  } catch (error) {
+    throw new SettingError(`TRUSTED_ISSUERS is not valid JSON: ${(error as Error).message}`);
+  }
+  const { data, error } = trustedIssuers.safeParse(given);
+  if (error !== undefined)
+    throw new SettingError(`${["TRUSTED_ISSUERS", ...error.issues[0]!.path].join(".")}: ${error.issues[0]!.message}`);
+  if (data.some(({ keys }) => keys !== undefined && !/^https?:/i.test(keys)))
+    throw new SettingError("TRUSTED_ISSUERS: keys must be an https URL, because a Worker has no files");
+  return data;
 }
 
 /** Returns a variable as text; null if it is not set or empty. */
@@ -114,9 +165,9 @@ function adminTokenOf(env: Env): string | null {
   return textOf(env, "ADMIN_TOKEN");
 }
 
-/** Reads an array, or text with commas. Default: `*`. */
-function listOf(env: Env, name: "NAMESPACE_NAMES" | "CORS"): string[] {
-  const items = [env[name] ?? "*"].flat();
+/** Reads an array, or text with commas. */
+function listOf(env: Env, name: keyof Env, otherwise = "*"): string[] {
+  const items = [env[name] ?? otherwise].flat();
   if (items.some((item) => typeof item !== "string" && typeof item !== "number"))
     throw new SettingError(`${name} is ${JSON.stringify(env[name])}; expected a list of names, or text with commas between them`);
   return items

@@ -35,7 +35,7 @@ async function keysUrlOf(issuer: string): Promise<string> {
 
 async function getJson(url: string): Promise<unknown> {
   const reply = await fetch(url, {
-    redirect: "error",
+    redirect: "manual", // Workers do not support "error"
     signal: AbortSignal.timeout(TIMEOUT_MS),
     headers: { accept: "application/json", "user-agent": "quorate" },
   });

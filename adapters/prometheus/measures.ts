@@ -29,7 +29,7 @@ export class Measures {
   /** Seconds per sync of a snapshot's file. */
   readonly snapshotSync = new Histogram(doubling(0.001, 14));
   /** How often background jobs lacked permissions, by kind of job. */
-  readonly jobsRefused: Record<"schedule" | "check", number> = { schedule: 0, check: 0 };
+  readonly jobsRefused: Record<"schedule" | "check" | "target", number> = { schedule: 0, check: 0, target: 0 };
 }
 
 /** As in etcd, by default. */

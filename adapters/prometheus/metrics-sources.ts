@@ -11,6 +11,7 @@ import type { TransportStats } from "../../core/replica/transport-port.ts";
 import type { Histogram } from "../../core/api/histogram.ts";
 import type { LimitSources } from "./limit-metrics.ts";
 import type { Measures } from "./measures.ts";
+import type { StorePushStats } from "./push-metrics.ts";
 
 export interface MetricsSources extends LimitSources {
   readonly replica: Replica;
@@ -37,6 +38,7 @@ export interface MetricsSources extends LimitSources {
   readonly longestPauseMs: () => number;
   /** Number of open v3 watch streams. */
   readonly watchStreams: () => number;
+  readonly pushStats: () => readonly StorePushStats[];
   /** Requests of the v2 API. */
   readonly v2: Pick<StoreCounters, "actions">;
   readonly grpc: () => readonly MethodCounts[];

@@ -102,6 +102,7 @@ test("the page shows the current values of a member", async () => {
     grpcTraffic: () => ({ received: 6, sent: 7 }),
     longestPauseMs: () => 250,
     watchStreams: () => 5,
+    pushStats: () => [],
     peers: () => [],
     peersRefused: () => ({ "the cluster ID does not match": 2 }),
     raft: () => null,

@@ -21,6 +21,7 @@ import { sharedPage } from "./shared-scrapes.ts";
 import { Page } from "./page.ts";
 import { addProcess } from "./process-usage.ts";
 import type { MetricsSources } from "./metrics-sources.ts";
+import { addPush } from "./push-metrics.ts";
 import { addKeyspaces } from "./keyspace-metrics.ts";
 
 /** @param closed stops sampling the event loop. prom-client has no way to stop its observer of garbage collections */
@@ -33,6 +34,7 @@ export function prometheusMetrics(sources: MetricsSources, closed?: AbortSignal)
   addFlowControl(page, sources);
   addApis(page, sources);
   addKeyspaces(page, sources.replica);
+  addPush(page, sources.pushStats);
   addDisk(page, sources.measures);
   addPeers(page, sources);
   addHttp(page, sources);
@@ -79,7 +81,7 @@ function addApis(page: Page, { watchStreams, measures }: MetricsSources): void {
   page.labelled(
     "counter",
     "quorate_duty_refused_total",
-    "Schedules that were stopped and health checks whose result was not written, for lack of rights.",
+    "Schedules and push targets that were stopped and health checks whose result was not written, for lack of rights.",
     ["duty"],
     () => Object.entries(measures.jobsRefused).map(([duty, count]) => [{ duty }, count] as const),
   );

@@ -38,7 +38,7 @@ export function lazyMetrics(scheduler: Scheduler, cleanup: CleanupStack, sources
 }
 
 /** Collects everything that the metrics read. */
-export function metricsSources(local: LocalMember, { main, namespaces }: Apis, listeners: Listeners): MetricsSources {
+export function metricsSources(local: LocalMember, { main, namespaces, pushStats }: Apis, listeners: Listeners): MetricsSources {
   const { replica, measures, limits, version, transport, consensus, pauses } = local;
   const { grpc } = listeners;
   const stores = () => [main, ...(namespaces?.served() ?? [])];
@@ -60,6 +60,7 @@ export function metricsSources(local: LocalMember, { main, namespaces }: Apis, l
     roundTrips: () => transport.roundTrips(),
     descriptorsMax: limits.filesMax,
     longestPauseMs: () => pauses.longestMs,
+    pushStats,
     watchStreams: () => stores().reduce((sum, store) => sum + store.grpc.watch.streamCount, 0),
     grpc: () => grpc.counts(),
     grpcTraffic: () => grpc.traffic,

@@ -2,7 +2,7 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { Readable } from "node:stream";
-import { Miniflare } from "miniflare";
+import { Miniflare, kCurrentWorker } from "miniflare";
 import { buildConsole } from "../../scripts/build-console.ts";
 import { bundleWorker } from "./bundle.ts";
 import { OBJECTS, WORKER, compatibility } from "./workerd.ts";
@@ -14,6 +14,8 @@ export interface MiniflareOptions {
   readonly entry?: string;
   /** Text variables. */
   readonly vars?: Readonly<Record<string, string>>;
+  /** Names of service bindings to the Worker itself. */
+  readonly selfBindings?: readonly string[];
   /** Port on 127.0.0.1. Default: any that is free. */
   readonly port?: number;
   /** Whether objects and buckets are stored in the folder. Default: in memory. */
@@ -40,6 +42,7 @@ export async function startMiniflare(options: MiniflareOptions): Promise<Minifla
     compatibilityDate: date,
     compatibilityFlags: [...flags],
     bindings: { ...vars },
+    serviceBindings: Object.fromEntries((options.selfBindings ?? []).map((name) => [name, kCurrentWorker] as const)),
     // The same keys as for plain workerd, so that both find the same objects.
     durableObjects: Object.fromEntries(
       Object.entries(OBJECTS).map(([name, className]) => [name, { className, useSQLite: true, unsafeUniqueKey: className }]),

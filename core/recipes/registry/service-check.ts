@@ -118,6 +118,11 @@ interface Watched {
   renewed: { readonly lease: LeaseId; readonly againAtMs: number } | undefined;
 }
 
+/** What a runtime that sleeps stores about a check, because it is not in the instance. */
+export interface CheckProgress extends Pick<Watched, "text" | "createRevision" | "failures" | "nextAtMs" | "renewed"> {
+  readonly key: Bytes;
+}
+
 /** Maximum number of concurrent checks. Further ones are queued. */
 const PROBES_MAX = 64;
 /** Separate limits for healthy instances and for failing ones, whose checks often run until their timeout. */
@@ -150,10 +155,34 @@ export class ServiceChecks {
   readonly #due = { usual: new Map<Bytes, Watched>(), failing: new Map<Bytes, Watched>() };
   readonly #probing = { usual: 0, failing: 0 };
   #startsLeft = 0;
+  /** Progress of an earlier process, for instances that have not been seen yet. */
+  #earlier = new Map<Bytes, CheckProgress>();
 
   constructor(context: RecipeContext, options: ServiceChecksOptions) {
     this.#context = context;
     this.#options = options;
+  }
+
+  /** Whether a check is queued or running. */
+  get isBusy(): boolean {
+    return this.#probing.usual + this.#probing.failing + this.#due.usual.size + this.#due.failing.size > 0;
+  }
+
+  /** The state of all checks, for `resume`. */
+  progress(): CheckProgress[] {
+    return Array.from(this.#watched, ([key, { text, createRevision, failures, nextAtMs, renewed }]) => ({
+      key,
+      text,
+      createRevision,
+      failures,
+      nextAtMs,
+      renewed,
+    }));
+  }
+
+  /** Continues the checks of an earlier process that had the same monotonic clock. Call it before `see`. */
+  resume(progress: readonly CheckProgress[]): void {
+    this.#earlier = new Map(progress.map((one) => [one.key, one]));
   }
 
   /** Forgets everything, because another member is now responsible for the checks. */
@@ -175,11 +204,16 @@ export class ServiceChecks {
     try {
       const terms = checkSettingsOf(check as ServiceCheck);
       // New and changed checks run at once. Checks that a new leader takes over are spread over the interval.
-      const isNew = verdict === undefined || before !== undefined;
+      const earlier = this.#earlier.get(key);
+      this.#earlier.delete(key);
+      const isNew = verdict === undefined || (before ?? earlier) !== undefined;
       const spread = isNew ? 0 : (this.#context.host.randomBytes(1)[0]! / 256) * Math.min(terms.intervalMs, 10_000);
-      const nextAtMs = this.#context.host.monotonicMs() + spread;
+      const isSame = earlier?.text === text && earlier.createRevision === createRevision;
+      const { failures, nextAtMs, renewed } = isSame
+        ? earlier
+        : { failures: 0, nextAtMs: this.#context.host.monotonicMs() + spread, renewed: undefined };
       const renews = (check as ServiceCheck).renews === true;
-      this.#watched.set(key, { terms, renews, text, createRevision, verdict, failures: 0, nextAtMs, isProbing: false, renewed: undefined });
+      this.#watched.set(key, { terms, renews, text, createRevision, verdict, failures, nextAtMs, isProbing: false, renewed });
     } catch {
       this.#watched.delete(key); // written by another program
     }

@@ -196,3 +196,17 @@ tests:
               summary: a is close to its limit of watches
               description: Beyond it, clients are refused. Find the client that uses so much, or give the member more memory.
               runbook: Requests are slow or fail
+  - name: a target that rejects most messages
+    interval: 1m
+    input_series:
+      - { series: 'quorate_push_attempts_total{job="quorate",instance="a",outcome="delivered"}', values: "0+1x30" }
+      - { series: 'quorate_push_attempts_total{job="quorate",instance="a",outcome="rejected"}', values: "0+9x30" }
+    alert_rule_test:
+      - eval_time: 25m
+        alertname: QuoratePushFailing
+        exp_alerts:
+          - exp_labels: { severity: warning, job: quorate }
+            exp_annotations:
+              summary: Most attempts to push messages fail
+              description: Messages end in the dead letters. GET /v1/targets shows the last error of each target.
+              runbook: Requests are slow or fail

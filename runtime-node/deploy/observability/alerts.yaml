@@ -156,6 +156,14 @@ groups:
           summary: "{{ $labels.instance }} is close to its limit of {{ $labels.of }}"
           description: Beyond it, clients are refused. Find the client that uses so much, or give the member more memory.
           runbook: Requests are slow or fail
+      - alert: QuoratePushFailing
+        expr: sum by (job) (rate(quorate_push_attempts_total{job="quorate", outcome!="delivered"}[10m])) / sum by (job) (rate(quorate_push_attempts_total{job="quorate"}[10m])) > 0.5
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: Most attempts to push messages fail
+          description: Messages end in the dead letters. GET /v1/targets shows the last error of each target.
+          runbook: Requests are slow or fail
       - alert: QuorateFilesLow
         expr: process_open_fds{job="quorate"} / process_max_fds{job="quorate"} > 0.8
         for: 5m

@@ -17,8 +17,8 @@ import { scheduleSteps } from "../../scheduled-reads.ts";
 
 /** A background job that was denied permission. */
 export interface JobRefusal {
-  readonly job: "schedule" | "check";
-  /** Name of the schedule. */
+  readonly job: "schedule" | "check" | "target";
+  /** Name of the schedule, or of the queue of a target. */
   readonly subject?: string | undefined;
   /** The user it would have run as. */
   readonly user?: string | undefined;

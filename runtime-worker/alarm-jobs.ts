@@ -1,0 +1,96 @@
+/**
+ * Drives push delivery, subscriptions and health checks from alarms. The jobs run independently of each other. If their work outlasts an
+ * alarm's time or subrequests, the alarm ends and the next one takes the running work over, so no job waits for a slow request.
+ */
+import type { LeaderJob } from "../core/api/v1/jobs/leader-job.ts";
+import type { RevisionRecord } from "../core/store/version-store-port.ts";
+import { after, clock } from "./host.ts";
+import type { Subrequests } from "./subrequests.ts";
+
+/** An alarm may take 15 minutes, but by default only 30 seconds of processor time. */
+const ALARM_MS = 20_000;
+/** Interval at which an alarm looks for due work while it waits. */
+const POLL_MS = 100;
+
+interface Driven {
+  readonly job: Omit<LeaderJob, "tick">;
+  dueMs: number;
+  isRunning: boolean;
+}
+
+export class AlarmJobs {
+  readonly #all: readonly Driven[];
+  readonly #subrequests: Subrequests;
+  readonly #stopping = new AbortController();
+  /** Ends the current pause of an alarm. */
+  #wake: (() => void) | undefined;
+
+  constructor(jobs: readonly Driven["job"][], subrequests: Subrequests) {
+    this.#all = jobs.map((job) => ({ job, dueMs: Infinity, isRunning: false }));
+    this.#subrequests = subrequests;
+  }
+
+  /** Whether the store has anything that a job looks after. */
+  get hasAny(): boolean {
+    return this.#all.some(({ job }) => job.hasAny);
+  }
+
+  /** When the next alarm is needed; null if only a write can cause work. */
+  get dueMs(): number | null {
+    const first = Math.min(...this.#all.map(({ dueMs, isRunning }) => (isRunning ? 0 : dueMs)));
+    return first === Infinity ? null : first;
+  }
+
+  /** Call this with each revision. @returns whether it needs an alarm. A running one serves it, and the platform repeats one that fails */
+  committed(record: RevisionRecord): boolean {
+    const concerned = this.#all.filter(({ job }) => job.isConcernedBy(record));
+    if (concerned.length === 0) return false;
+    for (const one of concerned) one.dueMs = 0;
+    this.#wake?.();
+    return this.#wake === undefined;
+  }
+
+  /** Runs the jobs for one alarm. All are asked, because an earlier instance may have set it. @param meanwhile called while it waits */
+  async run(meanwhile: () => void): Promise<void> {
+    const endMs = clock.wallMs() + ALARM_MS;
+    this.#subrequests.renew();
+    for (const one of this.#all) one.dueMs = 0;
+    try {
+      while (!this.#stopping.signal.aborted && clock.wallMs() < endMs && !this.#subrequests.isExhausted) {
+        for (const one of this.#all) if (!one.isRunning && one.dueMs <= clock.wallMs()) void this.#start(one);
+        if (!this.#all.some(({ isRunning }) => isRunning)) return;
+        await this.#pause(meanwhile);
+      }
+    } finally {
+      this.#wake = undefined;
+    }
+  }
+
+  async #pause(meanwhile: () => void): Promise<void> {
+    const startedMs = clock.wallMs();
+    let cancel = (): void => {};
+    await new Promise<void>((resolve) => {
+      this.#wake = resolve;
+      cancel = after(POLL_MS - (startedMs % POLL_MS), resolve);
+    });
+    cancel();
+    const isNextInterval = Math.floor(clock.wallMs() / POLL_MS) > Math.floor(startedMs / POLL_MS);
+    if (isNextInterval && !this.#stopping.signal.aborted) meanwhile();
+  }
+
+  async #start(one: Driven): Promise<void> {
+    one.isRunning = true;
+    one.dueMs = Infinity;
+    const nextMs = (await one.job.runDue(this.#stopping.signal)) ?? Infinity;
+    // A job that is due again at once must not run in a tight loop.
+    one.dueMs = Math.min(one.dueMs, Math.max(nextMs, clock.wallMs() + 1));
+    one.isRunning = false;
+    this.#wake?.();
+  }
+
+  /** Abandons all work. */
+  stop(): void {
+    this.#stopping.abort();
+    for (const { job } of this.#all) job.stop();
+  }
+}

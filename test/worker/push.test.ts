@@ -1,0 +1,107 @@
+/** Push delivery, subscriptions, health checks and platform identities on the hosted store. */
+import { type IncomingMessage, type ServerResponse, createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { SignJWT, exportJWK, generateKeyPair } from "jose";
+import type { Miniflare } from "miniflare";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { startMiniflare } from "../helpers/start-miniflare.ts";
+import { workerd } from "../helpers/start-quorate-worker.ts";
+import { tempDir } from "../helpers/temp-dir.ts";
+import { untilTrue } from "../helpers/until-ready.ts";
+
+describe.skipIf(workerd === undefined)("requests of the hosted store (skipped where workerd is not there for this machine)", () => {
+  const handlers = new Map<string, (reply: ServerResponse, request: IncomingMessage) => unknown>();
+  const receiver = createServer((request, reply) => void handlers.get(request.url!)?.(reply, request.resume()));
+  const directory = tempDir("push");
+  let worker: Miniflare;
+  let origin: string;
+  let app: string;
+
+  async function start(): Promise<void> {
+    const issuer = { issuer: app, audience: "quorate", keys: `${app}/keys`, rules: [{ claims: { sub: "job" }, user: "root" }] };
+    const allowed = { PUSH_HOSTS: "127.0.0.1", PUSH_BINDINGS: "SELF", SERVICE_CHECK_HOSTS: "127.0.0.1" };
+    const vars = { OPEN: "true", TRUSTED_ISSUERS: JSON.stringify([issuer]), ...allowed };
+    worker = await startMiniflare({ directory, vars, selfBindings: ["SELF"] });
+    ({ origin } = await worker.ready);
+  }
+  beforeAll(async () => {
+    await new Promise<void>((resolve) => receiver.listen(0, "127.0.0.1", resolve));
+    app = `http://127.0.0.1:${(receiver.address() as AddressInfo).port}`;
+    await start();
+  });
+  afterAll(async () => {
+    await worker.dispose();
+    receiver.close().closeAllConnections();
+  });
+
+  async function call(method: string, path: string, body?: unknown): Promise<string> {
+    const reply = await fetch(origin + path, { method, body: body === undefined ? null : JSON.stringify(body) });
+    return `${reply.status} ${await reply.text()}`;
+  }
+  const ok = async (method: string, path: string, body?: unknown) => expect(await call(method, path, body)).toMatch(/^2/);
+  const until = (what: string, holds: () => boolean | Promise<boolean>) => untilTrue(async () => holds(), { what: () => what });
+  const untilKey = (key: string, status: number) =>
+    until(`${key}: ${status}`, async () => (await call("GET", `/v1/kv/${key}`)).startsWith(`${status}`));
+
+  test("a refusal names the setting", async () => {
+    expect(await call("PUT", "/v1/queues/no/target", { url: "http://127.0.0.2/" })).toContain("PUSH_HOSTS");
+    expect(await call("PUT", "/v1/queues/no/target", { binding: "NAMESPACES" })).toContain("PUSH_BINDINGS");
+  });
+
+  test("a slow target delays neither expiry nor more messages than one alarm may send", async () => {
+    let slow: ServerResponse | undefined;
+    let count = 0;
+    handlers.set("/slow", (reply) => (slow = reply)).set("/fast", (reply) => (count++, reply.end()));
+    await ok("PUT", "/v1/queues/slow/target", { url: `${app}/slow`, timeout: "2m" });
+    await ok("PUT", "/v1/subscriptions/fast", { source: { prefix: "k" }, target: { url: `${app}/fast` } });
+    await ok("POST", "/v1/queues/slow", 1);
+    await until("the slow delivery", () => slow !== undefined);
+    for (let n = 0; n < 50; n++) await ok("PUT", `/v1/kv/k${n}`, n);
+    await ok("PUT", "/v1/kv/k?ttl=2s", 1);
+    await until("51 puts and one expiry", () => count === 52);
+    expect(slow!.destroyed).toBe(false);
+    slow!.end();
+    await ok("DELETE", "/v1/subscriptions/fast");
+  });
+
+  test("a handler behind a binding writes to the same namespace", async () => {
+    await ok("PUT", "/v1/queues/bound/target", { binding: "SELF", path: "/v3/kv/put" });
+    await ok("POST", "/v1/queues/bound", { key: btoa("bound"), value: btoa("1") });
+    await untilKey("bound", 200);
+  });
+
+  test("a delayed message and the failures of a check survive a restart", async () => {
+    let checks = 0;
+    handlers.set("/health", (reply) => (checks++, reply.writeHead(500).end()));
+    await ok("PUT", "/v1/services/api/a?ttl=60s", { address: "a", check: { url: `${app}/health`, interval: "4s", failAfter: 2 } });
+    await until("the first check", () => checks === 1);
+    await ok("PUT", "/v1/queues/later/target", { url: `${app}/later` });
+    await ok("POST", "/v1/queues/later?delay=3s", 1);
+    await ok("PUT", "/v1/kv/first-round?ttl=2s", 1);
+    await untilKey("first-round", 404);
+    await worker.dispose();
+    handlers.set("/later", async (reply, { headers }) => {
+      await fetch(`${origin}/v1/kv/acked`, { method: "PUT", body: "1", headers: { "quorate-ack": String(headers["quorate-receipt"]) } });
+      reply.end();
+    });
+    await start();
+    await untilKey("acked", 200);
+    await until("the verdict", async () => (await call("GET", "/v1/services/api/a")).includes("HTTP 500"));
+    expect(checks).toBe(2);
+  });
+
+  test("a platform identity signs in", async () => {
+    const { publicKey, privateKey } = await generateKeyPair("ES256");
+    handlers.set("/keys", async (reply) => reply.end(JSON.stringify({ keys: [await exportJWK(publicKey)] })));
+    await ok("POST", "/ns/id/v3/auth/user/add", { name: "root", password: "secret" });
+    await ok("POST", "/ns/id/v3/auth/role/add", { name: "root" });
+    await ok("POST", "/ns/id/v3/auth/user/grant", { user: "root", role: "root" });
+    await ok("POST", "/ns/id/v3/auth/enable", {});
+    const statusAs = async (sub: string): Promise<number> => {
+      const jwt = new SignJWT({ sub, iss: app, aud: "quorate" }).setProtectedHeader({ alg: "ES256" }).setExpirationTime("1m");
+      const headers = { authorization: `Bearer ${await jwt.sign(privateKey)}` };
+      return (await fetch(`${origin}/ns/id/v1/kv/a`, { method: "PUT", body: "1", headers })).status;
+    };
+    expect([await statusAs("other"), await statusAs("job")]).toEqual([401, 201]);
+  });
+});
