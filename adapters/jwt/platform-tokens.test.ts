@@ -148,7 +148,7 @@ describe("the keys of an issuer", () => {
     ["a page", 200, "<html>", "JSON"],
     ["no set of keys", 200, "{}", "malformed"],
     ["too much", 200, " ".repeat(300_000), "more than"],
-    ["a redirect", 302, "", "fetch failed"],
+    ["a redirect", 302, "", "HTTP 302"],
   ])("are unavailable if it responds with %s", async (_, status, body, reported) => {
     issuer.answer = { status, body };
     await expect(open().verify(await issuer.token(SHOP))).rejects.toMatchObject({ code: "unavailable" });

@@ -86,7 +86,7 @@ describe.skipIf(workerd === undefined)("requests of the hosted store (skipped wh
     });
     await start();
     await untilKey("acked", 200);
-    await until("the verdict", async () => (await call("GET", "/v1/services/api/a")).includes("HTTP 500"));
+    await until("the verdict", async () => (await call("GET", "/v1/services/api?status=critical")).includes("HTTP 500"));
     expect(checks).toBe(2);
   });
 
