@@ -258,7 +258,7 @@ describe("invalid input is refused with the name of the field", () => {
     ["/v1/txn", op({ op: "put", key: 5, value: "" }), "success.0.key"],
     ["/v1/txn", op({ op: "put", key: "a", value: { base64: "?" } }), "success.0.value.base64"],
     ["/v1/txn", op({ op: "put", key: "a", value: "", lease: "x" }), "success.0.lease"],
-    ["/v1/txn", op({ op: "put", key: "a", value: "", ttl: 5 }), "success.0"],
+    ["/v1/txn", op({ op: "put", key: "a", value: "", expires: 5 }), "success.0"],
     ["/v1/txn", op({ op: "get", key: "a", prefix: "b" }), "success.0"],
     ["/v1/txn", op({ op: "get", prefix: "a", limit: -1 }), "success.0.limit"],
     ["/v1/txn", op({ op: "get", prefix: "a", sort: { by: "age" } }), "success.0.sort.by"],
