@@ -303,5 +303,7 @@ export const CONSOLE_ACTIONS: Readonly<Record<string, string>> = {
   "Deliver dead messages again": "POST /v1/queues/{name}/dead/redrive",
   "Bring keys back as they were": "POST /v1/undo",
   "Deliver one dead message again": "POST /v1/queues/{name}/dead/{id}/redrive",
+  "Pause a push target": "POST /v1/queues/{name}/target/pause",
+  "Resume a push target": "POST /v1/queues/{name}/target/resume",
   "Run a schedule now": "POST /v1/schedules/{name}/run",
 };

@@ -160,7 +160,8 @@ test("every action of the console is in the table, and nothing else", () => {
       found.add(methods().find(([, , { paths }]) => paths.includes(`/${path}`))?.[0] ?? path!);
     }
     for (const [, method, path] of text.matchAll(/method: "(POST|PUT|PATCH|DELETE)",\s*path: ["`]([^"`?]+)/g)) {
-      const sent = `${method} ${path!.replaceAll(/\$\{[^}]*\}/g, "x")}`;
+      const whole = path!.replace(/^\$\{path\}/, () => /const path = `([^`]+)`/.exec(text)?.[1] ?? "");
+      const sent = `${method} ${whole.replaceAll(/\$\{[^}]*\}/g, "x")}`;
       found.add(Object.keys(V1_DOORS).find((door) => new RegExp(`^${door.replaceAll(/\{[^}]*\}/g, "x")}$`).test(sent)) ?? sent);
     }
   }

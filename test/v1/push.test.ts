@@ -36,6 +36,7 @@ beforeEach(async () => {
   const onError = (error: unknown): void => void errors.push(error);
   services = localServices(member, {
     onInternalError: onError,
+    maxRequestBytes: 2 ** 21,
     wallMs: () => Date.now(),
     randomBytes: (count) => crypto.getRandomValues(new Uint8Array(count)),
     outbound: {

@@ -95,6 +95,7 @@ export function retryAfterMs(header: string | undefined, wallMs: number): number
   const text = header?.trim() ?? "";
   if (/^\d+$/.test(text)) return Number(text) * 1_000;
   // All three formats begin with the day of the week and are in GMT, which that of asctime does not say.
+  // oxlint-disable-next-line no-restricted-globals -- parses text, and reads no clock
   const atMs = /^[A-Z][a-z]{2}/.test(text) ? Date.parse(text.endsWith("GMT") ? text : `${text} GMT`) : Number.NaN;
   return Number.isNaN(atMs) ? undefined : Math.max(0, atMs - wallMs);
 }
