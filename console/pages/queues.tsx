@@ -1,6 +1,7 @@
-/** Queues with their message counts, and the page of a single queue: next messages, dead messages and condition. */
+/** Queues with their message counts, and the page of a single queue: next messages, dead messages, condition and push target. */
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
+import type { TargetState } from "../../client/client.ts";
 import { kindPrefix } from "../../core/recipes/names.ts";
 import { queueKey } from "../../core/recipes/queues/queue-keys.ts";
 import { type ApiCall, v3Write, send } from "../api.ts";
@@ -10,6 +11,7 @@ import { useLive } from "../parts/keys/changes.ts";
 import { Empty, Failure, Nothing, insteadOf } from "../parts/failure.tsx";
 import { Name, inText } from "../parts/name.tsx";
 import { NAMES_MAX } from "../parts/recipes/names-of.ts";
+import { PushTarget } from "../parts/recipes/push-target.tsx";
 import { type QueueState, getQueue as get, queueStates, unlessUnknown } from "../parts/recipes/queue-states.ts";
 import { Table } from "../parts/table.tsx";
 import { counted, duration } from "../parts/units.ts";
@@ -87,19 +89,20 @@ function OneQueue({ name }: { readonly name: string }) {
   const [reloads, setReloads] = useState(0);
   const load = async (signal: AbortSignal) => {
     const state = await send<QueueState>(get(path), signal);
-    const [messages, flying, dead, condition] = await Promise.all([
+    const [messages, flying, dead, condition, target] = await Promise.all([
       send<readonly Message[]>(get(`${path}/messages?limit=${PEEKED}`), signal),
       send<readonly Message[]>(get(`${path}/flight?limit=${PEEKED}`), signal),
       send<readonly Message[]>(get(`${path}/dead?limit=${PEEKED}`), signal),
-      // Most queues have no condition.
+      // Most queues have no condition, and no target.
       send<{ readonly kind: string; readonly open: boolean }>(get(`${path}/condition`), signal).catch(unlessUnknown),
+      send<TargetState>(get(`${path}/target`), signal).catch(unlessUnknown),
     ]);
-    return { state, messages, flying, dead, condition, asOf: state.revision };
+    return { state, messages, flying, dead, condition, target, asOf: state.revision };
   };
   const polled = useLive({ prefix: queueKey(name, "") }, load, { everyMs: EVERY_MS, changes: reloads });
   const { value, error } = polled;
   if (value === undefined) return insteadOf(polled, "the queue");
-  const { state, messages, flying, dead, condition } = value;
+  const { state, messages, flying, dead, condition, target } = value;
   const reload = (): void => setReloads(reloads + 1);
   return (
     <>
@@ -131,6 +134,7 @@ function OneQueue({ name }: { readonly name: string }) {
           <dd>{ageText(state.oldestAgeMs)}</dd>
         </div>
       </dl>
+      {target !== undefined && <PushTarget queue={name} target={target} onDone={reload} />}
       <h2>Next messages</h2>
       {messages.length === 0 ? <Nothing>There are no visible messages.</Nothing> : <Messages of="Next" messages={messages} />}
       <div class="bar">
@@ -224,7 +228,7 @@ function Messages({ of, messages, again }: MessagesProps) {
           )}
           {of === "Dead" && (
             <>
-              <td>
+              <td class="reason">
                 <Name text={reason} />
               </td>
               <td class="does">{again?.(id)}</td>
