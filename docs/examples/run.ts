@@ -4,6 +4,7 @@
  * `Q` is the address of the store: `QUORATE_URL`, or else a new, empty server. `EDGE` is the address of the edge function, and `EDGE_STOCK`
  * that of `edge-stock.ts`.
  */
+import { randomBytes } from "node:crypto";
 import { existsSync, readFileSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { scriptArguments } from "../../scripts/script-arguments.ts";
@@ -13,17 +14,19 @@ import { blocksOf, playSession } from "./session.ts";
 
 const FOLDER = import.meta.dirname;
 const names = readdirSync(FOLDER).filter((name) => existsSync(join(FOLDER, name, "edge.ts")));
+/** For the example `shop`. */
+const SECRETS = { PUSH_SECRET: `whsec_${randomBytes(24).toString("base64")}`, ADMIN_TOKEN: "example" };
 
 /** @throws Error if a command fails, or its output differs from the page */
 async function play(name: string): Promise<void> {
   const given = process.env["QUORATE_URL"]?.replace(/\/$/, "");
   await using started = new AsyncDisposableStack();
-  const flags = ["--service-check-hosts", "127.0.0.1"];
+  const flags = ["--service-check-hosts", "127.0.0.1", "--push-hosts", "127.0.0.1"];
   const store = given ?? started.adopt(await startQuorate({ flags }), (server) => server.stop()).url;
   const env: Record<string, string> = { Q: store };
   const workers: WorkerProcess[] = [];
   for (const file of readdirSync(join(FOLDER, name)).filter((one) => /^edge.*\.ts$/.test(one))) {
-    const worker = started.adopt(await startWorker(join(FOLDER, name, file), { QUORATE_URL: store }), (edge) => edge.stop());
+    const worker = started.adopt(await startWorker(join(FOLDER, name, file), { QUORATE_URL: store, ...SECRETS }), (edge) => edge.stop());
     env[file.slice(0, -".ts".length).replace("-", "_").toUpperCase()] = worker.url;
     workers.push(worker);
   }
