@@ -65,6 +65,9 @@ const runDue = (one = job) => one.runDue(new AbortController().signal);
 const bodies = (): string[] => received.map(({ body }) => body);
 const counts = async () => (await call("GET", "/v1/queues/q")).json;
 const verify = (secret: string, { body, headers }: OutboundRequest) => new Webhook(secret).verify(body, headers);
+/** Makes the receiver answer no request. Resolves when it has got this many in all. */
+const hangUntil = (count: number): Promise<void> =>
+  new Promise((resolve) => (respond = () => new Promise(() => received.length === count && resolve())));
 const EMPTY_QUEUE = { visible: 0, delayed: 0, inFlight: 0, dead: 0 };
 
 describe("a target", () => {
@@ -167,11 +170,12 @@ describe("a target", () => {
   test("that hangs gets no more than its concurrency, and delays no other, without a further tick", async () => {
     await declare({ concurrency: 2 });
     await declare({ url: "https://app.test/fast" }, "/v1/queues/fast/target");
-    respond = ({ body }) => (body === "fast" ? status(200) : new Promise(() => {}));
+    const arrived = hangUntil(3);
     job.tick();
     for (let n = 0; n < 4; n++) await enqueue("slow");
     await enqueue("fast", "", "fast");
-    await vi.waitFor(() => expect(bodies().toSorted()).toEqual(["fast", "slow", "slow"]));
+    await arrived;
+    expect(bodies().toSorted()).toEqual(["fast", "slow", "slow"]);
     expect(await counts()).toMatchObject({ visible: 2, inFlight: 2 });
   });
 
@@ -188,9 +192,9 @@ describe("a target", () => {
     expect(received).toHaveLength(100);
     expect(member.store.revision - revision).toBeLessThanOrEqual(11); // the first take, and two writes for each round of responses
     for (let n = 0; n < 12; n++) await enqueue("x".repeat(2 ** 20));
-    respond = () => new Promise(() => {});
+    const arrived = hangUntil(108);
     job.tick();
-    await vi.waitFor(() => expect(received).toHaveLength(108));
+    await arrived;
     expect(await counts()).toMatchObject({ visible: 4 });
   });
 
