@@ -16,6 +16,7 @@ declare global {
   const Deno: { serve(handler: (request: Request) => Promise<Response> | Response): void };
   /** Of the reader's own program. */
   const request: Request;
+  const secret: string;
   const signal: AbortSignal;
   const url: string;
   let cache: Map<string, unknown>;
@@ -23,12 +24,14 @@ declare global {
   const token: string;
   function apply(change: unknown): void;
   function call(node: unknown): Promise<void>;
+  function createApp(q: Client): { fetch: (request: Request) => Promise<Response> | Response };
   function job(q: Client): Promise<void>;
   function lookWhatIsThere(): void;
   function makeReport(from: Client | AbortSignal): Promise<unknown>;
   function rebalance(members: unknown): void;
   function render(): void;
   function send(message: string): Promise<void>;
+  function sendMail(message: unknown, signal: AbortSignal): Promise<void>;
   function use(instances: unknown): void;
   function work(): Promise<void>;
 }
