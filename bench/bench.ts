@@ -17,6 +17,7 @@ import { bystander, bystanderAtExtremes } from "./workloads/bystander.ts";
 import { memoryAndRestart } from "./workloads/memory-and-restart.ts";
 import { clusterThroughput, failover } from "./workloads/cluster.ts";
 import { edge } from "./workloads/edge.ts";
+import { push } from "./workloads/push.ts";
 import { openPage } from "./workloads/open-page.ts";
 import { recipes } from "./workloads/recipes.ts";
 import { hosted } from "./workloads/hosted.ts";
@@ -82,6 +83,7 @@ const WORKLOADS: Readonly<Record<string, () => Promise<readonly Row[]>>> = {
     "processor time is read from /proc, so it is skipped",
     () => recipeCpu(runOptions),
   ),
+  push: () => push(runOptions),
   edge: () => edge(runOptions),
   waiters: () => waiters(runOptions),
   leases: () => leases(runOptions),

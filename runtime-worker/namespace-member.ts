@@ -37,7 +37,6 @@ import { AlarmJobs } from "./alarm-jobs.ts";
 import { identitiesOf } from "./identities.ts";
 import { workerOutbound, workerProber } from "./outbound.ts";
 import { Subrequests } from "./subrequests.ts";
-import { whileNeeded } from "./while-needed.ts";
 import { Backups } from "./backups.ts";
 import type { Bucket } from "./bucket.ts";
 import { after, clock, every, randomBytes, randomId } from "./host.ts";
@@ -193,10 +192,7 @@ export class NamespaceMember {
     const v1 = this.#v1Deps(options, authenticator);
     this.#schedules = new ScheduleJob(v1Services(v1), { seen: this.replica.store.revision, toleranceMs: LATE_TIMER_TOLERANCE_MS });
     const checks = settings.serviceCheckHosts.length === 0 ? [] : [new HealthCheckJob(v1Services(v1), checkProgressIn(tables.sql))];
-    this.#jobs = new AlarmJobs(
-      [whileNeeded(new SubscriptionJob(v1Services(v1))), new PushJob(v1Services(v1)), ...checks],
-      this.#subrequests,
-    );
+    this.#jobs = new AlarmJobs([new SubscriptionJob(v1Services(v1)), new PushJob(v1Services(v1)), ...checks], this.#subrequests);
     const { routes, sockets } = storeApis({
       v1,
       every,

@@ -5,7 +5,7 @@ import type { Outbound, OutboundResult } from "../core/recipes/push/outbound-por
 import type { Prober } from "../core/recipes/registry/service-check.ts";
 import { after } from "./host.ts";
 import type { Settings } from "./settings.ts";
-import type { Subrequests } from "./subrequests.ts";
+import { CONNECTIONS_PER_DESTINATION, type Subrequests } from "./subrequests.ts";
 
 const isHttp = ({ protocol }: URL): boolean => protocol === "http:" || protocol === "https:";
 
@@ -18,6 +18,7 @@ export function workerOutbound({ pushHosts, pushBindings }: Settings, subrequest
   };
   return {
     refusal,
+    concurrencyMax: CONNECTIONS_PER_DESTINATION,
     send: async ({ url, binding, headers, body, timeoutMs, signal: abandoned }) => {
       const error = refusal({ url, binding });
       if (error !== undefined) return { status: null, error };

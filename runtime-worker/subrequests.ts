@@ -5,7 +5,7 @@
 
 const CONNECTIONS_MAX = 6;
 /** Leaves connections for others while one destination is slow. */
-const CONNECTIONS_PER_DESTINATION = 4;
+export const CONNECTIONS_PER_DESTINATION = 4;
 /** The free plan allows 50. The rest is for backups and the keys of issuers. */
 const PER_ALARM = 40;
 

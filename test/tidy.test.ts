@@ -151,6 +151,7 @@ function undocumented({ path, text }: SourceFile): string[] {
 const NO_SUITE: Readonly<Record<string, string>> = {
   "core/replica/clock-port.ts": "returns only two numbers from the host",
   "core/replica/consensus-port.ts": "Solo and Raft have different rules for proposals, and each has its own tests",
+  "core/recipes/push/outbound-port.ts": "what it may reach differs by platform: see adapters/outbound and test/worker/push.test.ts",
   "core/api/metrics-port.ts": "returns a single text, which runtime-node/process.test.ts and the conformance cases check",
 };
 

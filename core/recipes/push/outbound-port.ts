@@ -36,6 +36,8 @@ export type OutboundResult =
 
 /** Sends requests on behalf of users. */
 export interface Outbound {
+  /** How many requests to one destination it can have in progress. Further ones would spend their timeout waiting. Default: any number. */
+  readonly concurrencyMax?: number;
   /**
    * Checks a destination without sending anything. `send` checks it again, with the addresses that its name resolves to.
    * @returns why it is refused, in a sentence that names the operator's setting; undefined if it is allowed

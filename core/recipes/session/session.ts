@@ -14,6 +14,9 @@ import type { LeaseId } from "../../store/command.ts";
 import type { CallOptions, RecipeContext } from "../client-port.ts";
 import { type Duration, type LongestTtl, holdTtlSeconds } from "../durations.ts";
 import { isTransient, jittered, withRetries } from "../retry.ts";
+import { randomLease } from "./random-lease.ts";
+
+export { randomLease };
 
 const MARGIN_FRACTION = 0.1;
 const MARGIN_MS_MIN = 500;
@@ -284,13 +287,6 @@ function isGone(error: unknown): boolean {
 export async function finished({ host }: RecipeContext, end: Promise<void>): Promise<void> {
   if (!host.carriesOn) return end;
   host.background(end.catch(() => {}));
-}
-
-/** Returns a random decimal lease ID of 62 bits. That is below the IDs of shared leases, which any client may renew. */
-export function randomLease({ host }: RecipeContext): LeaseId {
-  let id = 0n;
-  for (const byte of host.randomBytes(8)) id = (id << 8n) | BigInt(byte);
-  return ((id >> 2n) | 1n).toString();
 }
 
 /** Returns the lease and the TTL of a session that is open, or of one that is to be opened. @throws QuorateError `badField` */

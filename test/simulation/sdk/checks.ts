@@ -29,6 +29,7 @@ export const GUARANTEES = {
   "redeclaration changes nothing": ["health-check-kept", "schedule-keeps-interval", "changed-limit-applies"],
   "a queue group stays in order": ["queue-group-order"],
   queues: ["queue-one-state", "queue-no-loss", "queue-one-ack", "queue-one-receipt", "queue-keeps-place"],
+  "push delivery": ["push-no-loss", "push-effect-once", "push-group-order", "push-stable-id", "subscription-no-gap", "subscription-groups"],
   "rate limits": ["limit-per-period", "limit-refill", "limit-retry-after", "limit-contended"],
   services: ["service-expires", "service-list-complete", "lease-needs-leader", "service-down-reason", "pool-avoids-failing-node"],
   "every run": ["no-unexpected-error", "terminates"],

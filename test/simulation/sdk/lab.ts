@@ -40,6 +40,8 @@ export class Lab {
   readonly report: Report;
   readonly nemesis: Nemesis;
   readonly handlers: Readonly<Record<Id, Handler>>;
+  /** Answers the requests that members push. */
+  receiver: Handler | undefined;
   readonly #rng: SeededRandom;
   readonly #tasks: Promise<void>[] = [];
   readonly #observers: Promise<void>[] = [];

@@ -3,6 +3,8 @@ import { nextTick } from "../../../adapters/cron/next-tick.ts";
 import { Authenticator } from "../../../core/api/auth/authenticator.ts";
 import { createApp } from "../../../core/api/app/create-app.ts";
 import { HealthCheckJob } from "../../../core/api/v1/jobs/health-check-job.ts";
+import { PushJob } from "../../../core/api/v1/jobs/push-job.ts";
+import { SubscriptionJob } from "../../../core/api/v1/jobs/subscription-job.ts";
 import { v1Routes } from "../../../core/api/v1/routes.ts";
 import { JOB_TICK_MS, ScheduleJob } from "../../../core/api/v1/jobs/schedule-job.ts";
 import { type V1Deps, v1Services } from "../../../core/api/v1/framework/services.ts";
@@ -10,6 +12,7 @@ import { Xoshiro128 } from "../../../core/raft/prng.ts";
 import type { SeenFacts } from "../../../core/replica/member-facts.ts";
 import { STARTED_AT, storeOptions, randomBytes } from "../../../testing/memory-member.ts";
 import type { Handler } from "../../../testing/test-network.ts";
+import { TestOutbound } from "../../../testing/test-outbound.ts";
 import type { Id } from "../../helpers/lab-cluster.ts";
 import type { Lab } from "./lab.ts";
 
@@ -33,13 +36,19 @@ const FACTS: SeenFacts = {
 /** Health checks of this URL fail. All others pass. */
 export const UNHEALTHY_URL = "http://unhealthy.test/";
 
+/** Messages that are pushed to this URL go to `Lab.receiver`. */
+export const FUNCTION_URL = "https://function.test/";
+
 /** Starts the background jobs of a member. @returns its request handler */
 export function serveV1(lab: Lab, id: Id): Handler {
   const { time, onError } = lab;
   const member = lab.cluster.replica(id);
   const prng = new Xoshiro128(lab.seed, `api ${id}`);
   const clocks = { wallMs: () => STARTED_AT + time.now, monotonicMs: () => time.now };
+  const outbound = new TestOutbound(time, member);
+  outbound.serve(FUNCTION_URL, (request) => lab.receiver!(request));
   const deps: V1Deps = {
+    outbound,
     ...storeOptions(),
     ...clocks,
     member,
@@ -62,7 +71,7 @@ export function serveV1(lab: Lab, id: Id): Handler {
     },
     prober: { allows: () => true, probe: async ({ href }) => (href === UNHEALTHY_URL ? "status 500" : null) },
   };
-  const jobs = [new ScheduleJob(v1Services(deps)), new HealthCheckJob(v1Services(deps))];
+  const jobs = [ScheduleJob, HealthCheckJob, PushJob, SubscriptionJob].map((Job) => new Job(v1Services(deps)));
   const runJobs = (): void => {
     for (const job of jobs) void job.tick();
     time.after(JOB_TICK_MS, runJobs);

@@ -21,6 +21,22 @@ export const PROMISES: Readonly<Record<string, Readonly<Record<string, Checkers>
     ],
     "A message added again with the same `Idempotency-Key` is in the queue once.": ["enqueue-once"],
   },
+  "push.md": {
+    "Every message is pushed until it is acknowledged or dead, also across changes of the leader.": ["push-no-loss"],
+    "Messages of a group are pushed in order, one at a time.": ["push-group-order"],
+    "A write with the receipt as `Quorate-Ack` takes effect once for each message.": ["push-effect-once"],
+  },
+  "subscriptions.md": {
+    "Each change of the source is added to the queue exactly once, in the order of revisions, also when the leader changes.": [
+      "subscription-no-gap",
+    ],
+    "The queue can deliver a message twice.": "advice",
+    "If changes were lost, one `reset` takes their place.": ["subscription-no-gap"],
+    "The messages of one key, or of one source other than a prefix, are in one group, and so are delivered in order.": [
+      "subscription-groups",
+      "push-group-order",
+    ],
+  },
   "services.md": {
     "A dead instance disappears one second after its TTL at the latest, or one TTL later after a change of leader.": ["service-expires"],
     "Pools avoid nodes that fail before that.": ["pool-avoids-failing-node"],

@@ -2,7 +2,7 @@
  * One run of the SDK simulation: a workload uses the published client and middleware, through v1, on three Raft members with faults.
  * Workloads reach the product only through its public entry points. Checkers compare what they saw with the committed history.
  */
-import { createHash } from "node:crypto";
+import { createHash, createHmac } from "node:crypto";
 import { LATEST_STATE_VERSION } from "../../../core/store/state-machine-version.ts";
 import { VirtualTime } from "../../../testing/virtual-time.ts";
 import { LabCluster } from "../../helpers/lab-cluster.ts";
@@ -12,6 +12,7 @@ import type { Report } from "./report.ts";
 import { functions } from "./workloads/functions.ts";
 import { holds } from "./workloads/holds.ts";
 import { limits } from "./workloads/limits.ts";
+import { push } from "./workloads/push.ts";
 import { queues } from "./workloads/queues.ts";
 import { schedules } from "./workloads/schedules.ts";
 import { services } from "./workloads/services.ts";
@@ -28,6 +29,7 @@ export const WORKLOADS: Readonly<Record<string, (lab: Lab) => Promise<void>>> = 
   limits,
   services,
   schedules,
+  push,
 };
 
 /** Virtual time after which a workload is stuck. */
@@ -36,8 +38,8 @@ const STUCK_MS = 600_000;
 /** Runs a workload. The same options give the same trace. Runs in one process must not overlap. */
 export async function simulate(options: RunOptions): Promise<Report> {
   const time = new VirtualTime();
-  // Web Crypto's threads finish in any order. `time.close()` restores the original.
-  Object.defineProperty(crypto.subtle, "digest", { value: digestOnThisThread, configurable: true });
+  // Web Crypto's threads finish in any order. `time.close()` restores the originals.
+  for (const [name, value] of Object.entries(ON_THIS_THREAD)) Object.defineProperty(crypto.subtle, name, { value, configurable: true });
   try {
     const cluster = await LabCluster.start(time, options.seed, { quotaBytes: QUOTA_BYTES });
     await time.run(cluster.replica(cluster.leader!).propose({ kind: "rules", rules: LATEST_STATE_VERSION })); // as in a new cluster
@@ -60,6 +62,13 @@ export async function simulate(options: RunOptions): Promise<Report> {
   }
 }
 
-async function digestOnThisThread(algorithm: string, data: ArrayBuffer | Uint8Array): Promise<ArrayBuffer> {
-  return Uint8Array.from(createHash(algorithm).update(new Uint8Array(data)).digest()).buffer;
-}
+const hmacOf = (key: Uint8Array, data: Uint8Array): Buffer => createHmac("sha256", key).update(data).digest();
+
+/** The parts of Web Crypto that the product uses. A key is its raw bytes. */
+const ON_THIS_THREAD = {
+  digest: async (algorithm: string, data: ArrayBuffer | Uint8Array) =>
+    Uint8Array.from(createHash(algorithm).update(new Uint8Array(data)).digest()).buffer,
+  importKey: async (_format: string, raw: Uint8Array) => raw,
+  sign: async (_algorithm: string, key: Uint8Array, data: Uint8Array) => Uint8Array.from(hmacOf(key, data)).buffer,
+  verify: async (_algorithm: string, key: Uint8Array, signature: Uint8Array, data: Uint8Array) => hmacOf(key, data).equals(signature),
+};

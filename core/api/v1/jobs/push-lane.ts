@@ -229,7 +229,8 @@ export class PushLane {
       return 0;
     }
     const shared = stats.inFlightBytes < BYTES_MAX.store ? STORE_IN_FLIGHT_MAX - stats.inFlight : 0;
-    const own = this.#bytes < BYTES_MAX.target ? target.settings.concurrency - this.#inFlight : 0;
+    const concurrency = Math.min(target.settings.concurrency, services.outbound?.concurrencyMax ?? Infinity);
+    const own = this.#bytes < BYTES_MAX.target ? concurrency - this.#inFlight : 0;
     const slots = Math.min(BATCH_MAX, own, Math.max(shared, this.#inFlight === 0 ? 1 : 0));
     if (slots <= 0) return 0;
     const decision = this.#rateDecision(target, slots);

@@ -167,3 +167,7 @@ describe("SubscriptionJob", () => {
     expect(keys()).toEqual(["a/1"]);
   });
 });
+
+test("without subscriptions, a run ends and nothing is due", async () => {
+  expect(await job.runDue(new AbortController().signal)).toBeNull();
+});

@@ -122,7 +122,8 @@ export class SubscriptionJob implements LeaderJob {
     do {
       await member.store.untilEventsQueued?.();
       this.#beginDue();
-      if (this.#work.size === 0) break;
+      // Without subscriptions the job has stopped itself, and another pass would start it again.
+      if (this.#work.size === 0 || this.#declarations === undefined) break;
       await Promise.race(this.#work);
     } while (!signal.aborted);
     this.#mayBegin = () => false;

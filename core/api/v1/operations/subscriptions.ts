@@ -1,7 +1,7 @@
 /** Operations for subscriptions: see core/recipes/push/subscription.ts. */
 import * as z from "zod";
-import { type Bytes, EMPTY, ascii } from "../../../bytes/bytes.ts";
-import { utf8Encode } from "../../../bytes/utf8.ts";
+import { type Bytes, EMPTY } from "../../../bytes/bytes.ts";
+import { utf8Decode, utf8Encode } from "../../../bytes/utf8.ts";
 import { errKeyAbsent } from "../../../errors.ts";
 import { unchangedOps } from "../../../recipes/declare.ts";
 import { segmentOf } from "../../../recipes/names.ts";
@@ -24,6 +24,7 @@ import { errForeignValue } from "../../../recipes/stored.ts";
 import type { Operation } from "../../../store/command.ts";
 import { nameParam } from "../framework/fields.ts";
 import { LazyList, lazyJson } from "../framework/long-json.ts";
+import type { ApiReply } from "../../http/exchange.ts";
 import { type Call, operation } from "../framework/operation.ts";
 import { empty, json } from "../framework/reply.ts";
 import type { V1Services } from "../framework/services.ts";
@@ -105,6 +106,18 @@ async function existing({ params: { name }, context, signal }: Call<{ readonly n
   return subscription;
 }
 
+/** The parts of the reply to a declaration that change later, and are therefore recorded for a repeat. */
+interface Progress {
+  readonly status: number;
+  /** undefined if it begins with the declaration. */
+  readonly cursor: number | undefined;
+  readonly problem: string | null;
+}
+
+function declaredReply(declared: object, { status, cursor, problem }: Progress, revision: number): ApiReply {
+  return json(status, { ...declared, cursor: cursor ?? revision, problem }, revision, NO_STORE);
+}
+
 const put = operation({
   method: "PUT",
   path: PATH,
@@ -136,11 +149,12 @@ const put = operation({
       const kept = old?.source.kind === source.kind && old.source.name === source.name ? old : undefined;
       const isSame = kept?.queue === queue && isSameAuthor(kept.author, author);
       const value = utf8Encode(JSON.stringify({ source: { [source.kind]: source.name }, queue, since: kept?.since, ...author }));
-      const status = kv === undefined ? 201 : 200;
+      const before = kept && toJson(services, kept);
+      const progress: Progress = { status: kv === undefined ? 201 : 200, cursor: before?.cursor, problem: isSame ? before!.problem : null };
       const writes = [
         ...(isSame ? unchangedOps({ ...context, recorder: undefined }, key, 0) : [check, putOp(key, value)]),
         ...(plan?.operations ?? []),
-        ...recordOps(context, ascii(String(status))),
+        ...recordOps(context, utf8Encode(JSON.stringify(progress))),
       ];
       const compare = [modifiedAt(key, kv?.modRevision ?? 0), ...(plan?.compare ?? [])];
       const { succeeded, revision } = await commit(context, txnOf(compare, writes), { signal });
@@ -150,16 +164,16 @@ const put = operation({
         target: targetToJson(services, { ...plan.target, ...(plan.isChanged && { revision }) }),
         secret: plan.secret,
       };
-      return json(status, { ...toJson(services, subscription), ...pushed }, revision, NO_STORE);
+      return declaredReply({ ...toJson(services, subscription), ...pushed }, progress, revision);
     }
   },
   // Reads the reply again, so that no secret is recorded.
-  replay: async (call, { note }) => {
+  replay: async (call, { note, revision }) => {
     const { context, services, body } = call;
     const subscription = await existing(call);
     const target = body.target && (await readTarget(context, subscription.queue));
     const pushed = target && { target: targetToJson(services, target), secret: await readSecret(context, subscription.queue) };
-    return json(Number(note), { ...toJson(services, subscription), ...pushed }, undefined, NO_STORE);
+    return declaredReply({ ...toJson(services, subscription), ...pushed }, JSON.parse(utf8Decode(note)) as Progress, revision);
   },
 });
 

@@ -18,7 +18,13 @@ import {
   matchesFilter,
   watchServices,
 } from "../../../../recipes/registry/services.ts";
-import { type Prober, type ServiceCheck, keepVerdict, checkSettingsOf } from "../../../../recipes/registry/service-check.ts";
+import {
+  CHECK_HOSTS_FLAG,
+  type Prober,
+  type ServiceCheck,
+  keepVerdict,
+  checkSettingsOf,
+} from "../../../../recipes/registry/service-check.ts";
 import { errBadField, errNoSuch } from "../../../../errors.ts";
 import { milliseconds } from "../../../../recipes/durations.ts";
 import { isLongEntry } from "../../../../recipes/registry/parsed-store.ts";
@@ -348,9 +354,12 @@ function refuseCheck({ check }: Value, prober: Prober | undefined): void {
   if (check === undefined) return;
   const { url } = checkSettingsOf(check as ServiceCheck);
   if (prober === undefined)
-    throw errBadField("check", "check: this store checks no services. A member on Node does if it is started with --service-check-hosts");
+    throw errBadField(
+      "check",
+      "check: this store checks no services. A member on Node does if it is started with --service-check-hosts, and a Worker with SERVICE_CHECK_HOSTS",
+    );
   if (!prober.allows(url))
-    throw errBadField("check.url", `check.url: must be an address that --service-check-hosts allows; ${url.host} is not`);
+    throw errBadField("check.url", `check.url: must be an address that ${prober.setting ?? CHECK_HOSTS_FLAG} allows; ${url.host} is not`);
 }
 
 /** @throws QuorateError badField if the registration would expire between two checks that should renew it */
