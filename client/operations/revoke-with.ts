@@ -1,4 +1,4 @@
-/** Releases a hold and revokes its lease with one request. See `Store.revokeWith`. */
+/** Renews or releases a hold with one request, which also finds out whether it was taken away. See `Store.revokeWith`. */
 import { isReason } from "../../core/errors.ts";
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import { type WaitQueueEntry, guardOf } from "../../core/recipes/session/hold.ts";
@@ -6,9 +6,19 @@ import { callOf } from "./operation.ts";
 import { requestId } from "./request-id.ts";
 import type { OperationStore } from "../wire.ts";
 
-/** Returns the `revokeWith` method for a wait-queue entry. */
-export function revokeWithMethod({ host }: RecipeContext, store: OperationStore): Required<Pick<WaitQueueEntry, "revokeWith">> {
+type GuardedMethods = Required<Pick<WaitQueueEntry, "revokeWith" | "renewWith">>;
+
+/** Returns the methods of a wait-queue entry that change its lease only while its key exists. */
+export function revokeWithMethod({ host }: RecipeContext, store: OperationStore): GuardedMethods {
   return {
+    renewWith: (id, guard, signal) => {
+      const renew = (headers: Record<string, string>) =>
+        store.call(callOf<{ ttl: number }>("PUT", `/v1/leases/${id}`, "ttl", undefined, { headers }), signal);
+      return renew({ "quorate-guard": guard }).catch((error: unknown) => {
+        if (!isReason(error, "badField")) throw error;
+        return renew({}); // an earlier release of the server
+      });
+    },
     revokeWith: async (id, key, created) => {
       // After a lost response, a retry finds no key. That must not be reported as a lost hold.
       let isRetry = false;

@@ -134,6 +134,15 @@ test("a refused request does not release what its session holds", async () => {
   expect(cluster.keys(hold.key)).toHaveLength(1);
 });
 
+test("renewing a lock that was taken away fails, even if its signal was never read", async () => {
+  const { client, time, ask, leader } = await threeMembers();
+  const hold = await time.run(client([leader]).lock("a"));
+  await time.run(hold.renew());
+  await time.run(ask(leader, "DELETE", "/v1/locks/a?force"));
+  await expect(time.run(hold.renew())).rejects.toMatchObject({ reason: "sessionLost" });
+  expect(hold.signal.aborted).toBe(true);
+});
+
 test("an aborted waiter has left the queue when its promise settles", async () => {
   const { client, time, leader, cluster } = await threeMembers();
   await time.run(client([leader]).lock("a"));

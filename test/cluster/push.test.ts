@@ -53,7 +53,7 @@ test("no message is lost, groups stay in order, and each acknowledged write happ
     const respond = (status: number): void => void response.writeHead(status).end();
     handle(request).then(respond, () => respond(503)); // a member was killed
   }).listen(0, "127.0.0.1");
-  onTestFinished(() => void receiver.close().closeAllConnections());
+  onTestFinished(() => receiver.close().closeAllConnections());
   await once(receiver, "listening");
 
   const queue = q.queue("jobs");

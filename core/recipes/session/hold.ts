@@ -6,7 +6,7 @@
  * can do the same by rejecting every fence lower than the highest it has seen.
  */
 import type { Bytes } from "../../bytes/bytes.ts";
-import { errSessionLost } from "../../errors.ts";
+import { errSessionLost, isReason } from "../../errors.ts";
 import type { KeyValue, LeaseId, TxnRequest } from "../../store/command.ts";
 import type { RecipeContext, Store } from "../client-port.ts";
 import { REFUSED_MS, isCompacted, isTransient, readKeys, withRetries } from "../retry.ts";
@@ -30,6 +30,8 @@ export interface WaitQueueEntry {
   beside: readonly Bytes[];
   /** Removes the entry and revokes its lease in one request. Default: the store's method, if it has one. */
   revokeWith?: NonNullable<Store["revokeWith"]>;
+  /** @internal Renews the lease if the guard still holds, in one request. @throws QuorateError `staleHolder` */
+  renewWith?: (id: LeaseId, guard: string, signal: AbortSignal) => Promise<unknown>;
 }
 
 /** Value for the `Quorate-Guard` header. */
@@ -104,10 +106,18 @@ export class Hold {
     return { ...txn, compare: [...txn.compare, createdAt(this.key, this.#entry.created)] };
   }
 
-  /** Renews the session now. It is also renewed automatically. @throws QuorateError `sessionLost` */
+  /** Renews the session now. It is also renewed automatically. @throws QuorateError `sessionLost`, also after a forced release */
   async renew(): Promise<void> {
     this.#check();
-    await this.session.renew();
+    const { renewWith, created } = this.#entry;
+    try {
+      await this.session.renewBy(renewWith && ((signal) => renewWith(this.lease, this.guardHeader, signal)));
+      if (renewWith !== undefined || (await ownKey(this.context, this.key))?.createRevision === created) return;
+    } catch (error) {
+      if (!isReason(error, "staleHolder")) throw error;
+    }
+    if (this.#entered > 0) this.#lose(); // otherwise it was released meanwhile
+    this.#check();
   }
 
   /** Acquires the hold reentrantly. Each call needs a matching `release`. @throws QuorateError `sessionLost` */

@@ -160,9 +160,14 @@ export class Session {
   }
 
   /** Renews the session now. It is also renewed automatically. @throws QuorateError `sessionLost` */
-  async renew(): Promise<void> {
+  renew(): Promise<void> {
+    return this.renewBy(undefined);
+  }
+
+  /** @internal Like `renew`. @param send replaces the store's `keepAlive` */
+  async renewBy(send: ((signal: AbortSignal) => Promise<unknown>) | undefined): Promise<void> {
     this.check();
-    await withRetries(this.#context, () => this.#renew(), { signal: this.signal, until: this.#validUntil });
+    await withRetries(this.#context, () => this.#renew(send), { signal: this.signal, until: this.#validUntil });
   }
 
   /** Marks the session as lost, because what it holds no longer exists. */
@@ -209,11 +214,12 @@ export class Session {
     this.#validUntil = Math.max(this.#validUntil, sentMs + this.#usableMs);
   }
 
-  async #renew(): Promise<void> {
+  async #renew(send?: (signal: AbortSignal) => Promise<unknown>): Promise<void> {
     const { store, host } = this.#context;
     const sentMs = host.monotonicMs();
     try {
-      await store.keepAlive(this.id, { signal: this.#over.signal });
+      const { signal } = this.#over;
+      await (send?.(signal) ?? store.keepAlive(this.id, { signal }));
       this.#renewed(sentMs);
     } catch (error) {
       if (isGone(error)) this.lose("its lease expired or was revoked");

@@ -217,7 +217,11 @@ const put = operation({
   summary: "Writes a value.",
   params,
   query: z.object({
-    ttl: durationField.optional().describe("Time after which the key expires, unless its lease is renewed."),
+    ttl: durationField
+      .optional()
+      .describe(
+        "Time after which the key expires, unless its lease is renewed. Rounded up to seconds. The lease ends when its last key is overwritten or deleted.",
+      ),
     lease: leaseParam.optional().describe("Lease with which the key expires."),
   }),
   headers: conditionHeaders.extend(typeHeader),
