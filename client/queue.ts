@@ -241,16 +241,19 @@ export class Queue<T, In = T> implements TxnQueue<In> {
     const { deadline, onError, ...rest } = options;
     const { host } = this.#context;
     const span = deadline instanceof Date ? Math.max(0, deadline.getTime() - (host.wallMs?.() ?? host.clockMs())) : deadline;
+    let undecodable = 0;
     const work = async (delivery: Delivery, signal: AbortSignal): Promise<void> => {
       const message = await this.#fitting(delivery, signal);
-      if (message !== undefined) await handle(message);
+      if (message === undefined) undecodable++;
+      else await handle(message);
     };
-    return drainMessages(this.#context, this.#name, work, {
+    const drained = await drainMessages(this.#context, this.#name, work, {
       ...rest,
       deadlineMs: span === undefined ? undefined : milliseconds(span, "deadline"),
       visibilityMs: this.#visibilityMs,
       onError: onError && ((error, { message }) => onError(error, message.id)),
     });
+    return { ...drained, failed: drained.failed + undecodable };
   }
 
   /** A condition that must be met before messages are delivered. */

@@ -164,6 +164,10 @@ export const errWaitCanceled = make("canceled", "waitCanceled", "context cancele
 
 // ---- the v1 API
 export const errKeyAbsent = make("notFound", "keyAbsent", "the key does not exist");
+/** The same reason, for something that a user knows by another name than its key. @param what such as `the schedule "a"` */
+export function errAbsent(what: string, details: ErrorDetails): QuorateError {
+  return new QuorateError("notFound", "keyAbsent", `${what} does not exist`, details);
+}
 /** @param modRevision current revision of the key; 0 if it does not exist */
 export function errPreconditionFailed(message: string, modRevision: number): QuorateError {
   const details = modRevision === 0 ? {} : { etag: `"${modRevision}"` };

@@ -13,7 +13,7 @@ import { takeUntil } from "./queue.ts";
 export interface Drained {
   /** Number of messages that were taken. */
   taken: number;
-  /** Number of those whose handler threw, or whose acknowledgement failed. */
+  /** Number of those whose handler threw, whose acknowledgement failed, or that the codec could not decode. */
   failed: number;
   /** Whether it stopped because no message was available. If false, the deadline or the signal stopped it. */
   empty: boolean;

@@ -63,7 +63,7 @@ describe("queue.drain()", () => {
     const handle = ({ value }: { value: number }): void => {
       if (value === 1) throw new Error("no");
     };
-    expect(await store.run(jobs.drain(handle, { onError: (error) => errors.push(error) }))).toEqual({ taken: 3, failed: 1, empty: true });
+    expect(await store.run(jobs.drain(handle, { onError: (error) => errors.push(error) }))).toEqual({ taken: 3, failed: 2, empty: true });
     expect(errors).toEqual([new Error("no")]);
     expect(await store.run(jobs.state())).toMatchObject({ visible: 0, delayed: 1, inFlight: 0, dead: 1 });
   });

@@ -16,6 +16,7 @@ import type { AuthChange } from "../../core/store/auth/auth-change.ts";
 import { LATEST_STATE_VERSION } from "../../core/store/state-machine-version.ts";
 import { LocalMember } from "../helpers/local-member.ts";
 import { localServices } from "../helpers/local-services.ts";
+import { V1Cluster } from "../helpers/v1-cluster.ts";
 
 const URL_OK = "https://app.test/hook";
 const TARGET = "/v1/queues/q/target";
@@ -273,3 +274,21 @@ test("retryAfterMs() reads seconds and the three formats of dates", () => {
   const nowMs = Date.UTC(1994, 10, 6, 8, 49, 30);
   expect(headers.map((header) => retryAfterMs(header, nowMs))).toEqual([7_000, 7_000, 7_000, 7_000, undefined, undefined]);
 });
+
+test("a service target keeps the query of the instance's URL", async () => {
+  await call("PUT", "/v1/services/api/a?ttl=1h", { url: "https://app.test/base/?code=1" });
+  await call("PUT", TARGET, { service: "api", path: "/hook?y=2" });
+  await enqueue("a");
+  await runDue();
+  expect(received.map(({ url }) => url.href)).toEqual(["https://app.test/base/hook?code=1&y=2"]);
+});
+
+test("a declaration waits for the state-machine version of a new cluster, and is refused if that does not come", () =>
+  V1Cluster.run(async (cluster) => {
+    const declareAtFollower = async () => (await cluster.request("PUT", TARGET, { url: URL_OK })(1)).status;
+    expect(await declareAtFollower()).toBe(409);
+    const declared = declareAtFollower();
+    await cluster.time.sleep(500);
+    await cluster.members[0]!.propose({ kind: "rules", rules: LATEST_STATE_VERSION });
+    expect(await declared).toBe(201);
+  }, 1));

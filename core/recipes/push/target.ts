@@ -1,7 +1,7 @@
 /** Declares, reads and changes the push target of a queue. See target-keys.ts for its keys, and push-job.ts for the deliveries. */
 import { type Bytes, EMPTY } from "../../bytes/bytes.ts";
 import { utf8Encode } from "../../bytes/utf8.ts";
-import { errKeyAbsent, isQuorateError } from "../../errors.ts";
+import { errAbsent, isQuorateError } from "../../errors.ts";
 import type { Compare, KeyValue, Operation } from "../../store/command.ts";
 import type { CallOptions, RecipeContext } from "../client-port.ts";
 import { deleteOp, foundAt, isAt, modifiedAt, oneKey, putOp, rangeOp, readOf, recordOps, txnOf } from "../requests.ts";
@@ -164,7 +164,7 @@ function rotated(old: Secrets | undefined, secret: string, untilMs: number): Sec
 /** Returns the current secret. @throws QuorateError `keyAbsent` */
 export async function readSecret(context: RecipeContext, queue: string, options: CallOptions = {}): Promise<string> {
   const { secrets } = await readCurrent(context, queue, options);
-  if (secrets === undefined) throw errKeyAbsent({ name: queue });
+  if (secrets === undefined) throw errNoTarget(queue);
   return secrets.secret;
 }
 
@@ -181,7 +181,7 @@ export async function rotateSecret(context: RecipeContext, queue: string, option
   checkSecret(secret);
   for (;;) {
     const { secrets, compare } = await readCurrent(context, queue, { signal });
-    if (secrets === undefined) throw errKeyAbsent({ name: queue });
+    if (secrets === undefined) throw errNoTarget(queue);
     const put = putOp(secretsKey(queue), jsonValue(rotated(secrets, secret, context.host.clockMs() + keepMs)));
     // The dispatcher watches only the keys of queues.
     const notice = putOp(rotatedKey(queue), EMPTY);
@@ -196,10 +196,12 @@ export const hasTarget = (queue: string): Compare => ({ ...oneKey(targetKey(queu
 export async function setPaused(context: RecipeContext, queue: string, isPaused: boolean, { signal }: CallOptions = {}): Promise<void> {
   const change = isPaused ? putOp(pausedKey(queue), EMPTY) : deleteOp(oneKey(pausedKey(queue)));
   const { succeeded } = await commit(context, txnOf([hasTarget(queue)], [change, ...recordOps(context)]), { signal });
-  if (!succeeded) throw errKeyAbsent({ name: queue });
+  if (!succeeded) throw errNoTarget(queue);
 }
 
 /** The operations that remove a target with its secrets. The messages stay in the queue. */
 export function removingTarget(queue: string): Operation[] {
   return [deleteOp(targetKeys(queue)), deleteOp(oneKey(secretsKey(queue)))];
 }
+
+const errNoTarget = (queue: string): Error => errAbsent(`the target of the queue ${JSON.stringify(queue)}`, { name: queue });

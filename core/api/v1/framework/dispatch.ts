@@ -149,11 +149,18 @@ export class Dispatcher {
 
   async #call(entry: Entry, head: Head, body: unknown): Promise<ApiReply> {
     await this.#catchUp(head.request);
+    if (entry.operation.needsTxnExtras?.(body as never) === true) await this.#awaitTxnExtras();
     const key = idempotencyKeyOf(head.request);
     const reply = await (key === undefined
       ? entry.operation.handle(this.#callOf(entry, head, body))
       : this.#callOnce(entry, head, body, key));
     return entry.hasEvents ? { ...reply, headers: { ...reply.headers, vary: "accept" } } : reply;
+  }
+
+  /** Gives up silently, because the handler refuses the request then. */
+  async #awaitTxnExtras(): Promise<void> {
+    const { member, host } = this.#services;
+    for (let left = UPGRADE_POLLS; left > 0 && member.store.hasTxnExtras !== true; left--) await host.sleep(UPGRADE_POLL_MS);
   }
 
   /** Handles a request with an idempotency key, according to the operation's `RepeatPolicy`. */
@@ -247,6 +254,8 @@ export class Dispatcher {
   }
 }
 
+/** Three seconds in total, which is less than the default timeout of the client. */
+const [UPGRADE_POLLS, UPGRADE_POLL_MS] = [30, 100];
 const METHODS = ["GET", "PUT", "POST", "PATCH", "DELETE", "HEAD"];
 /** Header of a write that may only happen while a lock or another hold is held. */
 const GUARD = "quorate-guard";

@@ -84,6 +84,8 @@ export interface OperationSpec<P extends z.ZodObject, Q extends z.ZodObject, H e
    * A reply without such a write, such as a refusal, is recorded as a whole.
    */
   readonly replay?: (call: Call<z.output<P>, z.output<Q>, z.output<H>, BodyOf<B>>, recorded: RecordedWrite) => Promise<ApiReply> | ApiReply;
+  /** Whether a request needs `Store.hasTxnExtras`. It then waits briefly for that, which a new cluster has a moment after its election. */
+  readonly needsTxnExtras?: (body: BodyOf<B>) => boolean;
   /** One sentence. */
   readonly summary: string;
   readonly description?: string;
@@ -132,7 +134,11 @@ export interface Call<P = unknown, Q = unknown, H = unknown, B = unknown> {
 }
 
 /** An operation without its type parameters, for the router and the OpenAPI document. */
-export type Operation = Omit<OperationSpec<z.ZodObject, z.ZodObject, z.ZodObject, z.ZodType | typeof BYTES>, "handle" | "replay"> & {
+export type Operation = Omit<
+  OperationSpec<z.ZodObject, z.ZodObject, z.ZodObject, z.ZodType | typeof BYTES>,
+  "handle" | "replay" | "needsTxnExtras"
+> & {
+  readonly needsTxnExtras?: (body: never) => boolean;
   readonly repeat: RepeatPolicy;
   readonly replay: ((call: Call, recorded: RecordedWrite) => Promise<ApiReply> | ApiReply) | undefined;
   readonly handle: (call: Call) => Promise<ApiReply> | ApiReply;

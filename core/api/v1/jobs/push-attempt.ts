@@ -73,7 +73,10 @@ function urlOf({ url, scheme = "http", address, port }: Instance, path: string |
   const text = url ?? `${scheme}://${hostname}${port === undefined ? "" : `:${port}`}`;
   const base = URL.canParse(text) ? new URL(text) : undefined;
   if (base?.protocol !== "http:" && base?.protocol !== "https:") return undefined;
-  return new URL(base.origin + (path === undefined ? base.pathname + base.search : base.pathname.replace(/\/$/, "") + path));
+  const joined = new URL(base.origin + (path === undefined ? base.pathname : base.pathname.replace(/\/$/, "") + path));
+  // The URL of a function may have its access code in the query.
+  joined.search = [base.search, joined.search].flatMap((query) => query.slice(1) || []).join("&");
+  return joined;
 }
 
 const STRICT_UTF8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });

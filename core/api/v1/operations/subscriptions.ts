@@ -2,7 +2,7 @@
 import * as z from "zod";
 import { type Bytes, EMPTY } from "../../../bytes/bytes.ts";
 import { utf8Decode, utf8Encode } from "../../../bytes/utf8.ts";
-import { errKeyAbsent } from "../../../errors.ts";
+import { errAbsent } from "../../../errors.ts";
 import { unchangedOps } from "../../../recipes/declare.ts";
 import { segmentOf } from "../../../recipes/names.ts";
 import { isSameAuthor } from "../../../recipes/push/author.ts";
@@ -100,7 +100,7 @@ function permissionCheck(key: Bytes, { read, write }: ReturnType<typeof needsOf>
 /** @throws QuorateError keyAbsent, conflict */
 async function existing({ params: { name }, context, signal }: Call<{ readonly name: string }>): Promise<Subscription> {
   const [kv] = (await readKeys(context, readOf(oneKey(subscriptionKey(name))), { signal })).kvs;
-  if (kv === undefined) throw errKeyAbsent({ name });
+  if (kv === undefined) throw errAbsent(`the subscription ${JSON.stringify(name)}`, { name });
   const subscription = subscriptionIn(kv);
   if (subscription === undefined) throw errForeignValue(kv, "a subscription");
   return subscription;
@@ -130,6 +130,7 @@ const put = operation({
     queue: nameParam.optional().describe("Queue that gets the messages. Default: the name of the subscription."),
     target: targetIn.optional().describe("Target of the queue, set in the same transaction. Default: the queue stays as it is."),
   }),
+  needsTxnExtras: ({ target }) => target !== undefined,
   replies: {
     200: { description: "The subscription existed.", schema: declaredOut },
     201: { description: "The subscription is created.", schema: declaredOut },

@@ -7,7 +7,7 @@ import { setQueue } from "../../../../recipes/queues/queue-settings.ts";
 import { type Peeked, messagesInFlight, peekMessages, purgeDead, queueState, redriveDead } from "../../../../recipes/queues/queue-state.ts";
 import type { TakenMessages } from "../../../../recipes/queues/queue-take.ts";
 import { type Gate, gateAsSet, readGate, removeGate, setGate } from "../../../../recipes/queues/queue-gate.ts";
-import { errBadField, errKeyAbsent } from "../../../../errors.ts";
+import { errBadField, errAbsent } from "../../../../errors.ts";
 import type { ApiReply } from "../../../http/exchange.ts";
 import type { MemberTxnOptions } from "../../../member-store.ts";
 import { withoutAuthor } from "../../../auth/authored-member.ts";
@@ -406,7 +406,7 @@ const redriveOne = operation({
   replies: { 204: { description: "The message is in the queue." } },
   handle: async (call) => {
     const { name, id } = call.params;
-    if ((await redrive(call)) === 0) throw errKeyAbsent({ name, id });
+    if ((await redrive(call)) === 0) throw errAbsent(`the dead message ${JSON.stringify(id)}`, { name, id });
     return empty(204);
   },
 });
@@ -456,7 +456,7 @@ const readCondition = operation({
   replies: { 200: { description: "The current state.", schema: gateOut } },
   handle: async ({ params: { name }, context, signal }) => {
     const gate = await readGate(context, name, { signal });
-    if (gate === null) throw errKeyAbsent({ name });
+    if (gate === null) throw errAbsent(`the condition of the queue ${JSON.stringify(name)}`, { name });
     return json(200, gate);
   },
 });

@@ -1,6 +1,6 @@
 /** Operations for schedules: see core/recipes/queues/schedule.ts. */
 import * as z from "zod";
-import { errBadField, errKeyAbsent } from "../../../../errors.ts";
+import { errBadField, errAbsent } from "../../../../errors.ts";
 import {
   type Schedule,
   type ScheduleState,
@@ -110,6 +110,7 @@ const put = operation({
   description: "Setting the same schedule again changes nothing. Its next time stays as long as `cron`, `every` and `tz` do.",
   params,
   body: scheduleIn,
+  needsTxnExtras: ({ target }) => target !== undefined,
   replies: { 200: { description: "The schedule is stored.", schema: z.object({ revision: z.int() }) } },
   handle: async (call) => {
     const { request, context, services, signal } = call;
@@ -135,7 +136,7 @@ const read = operation({
   replies: { 200: { description: "The current state.", schema: scheduleOut } },
   handle: async ({ params: { name }, context, member, signal }) => {
     const found = await readSchedule(context, name, { signal });
-    if (found === undefined) throw errKeyAbsent({ name });
+    if (found === undefined) throw errAbsent(`the schedule ${JSON.stringify(name)}`, { name });
     return json(200, toJson(member.store, found), undefined, { etag: etagOf(found.modRevision), "cache-control": "no-cache" });
   },
 });

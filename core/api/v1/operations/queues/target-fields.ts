@@ -83,7 +83,8 @@ export async function authorOfCall({ request, services }: Call): Promise<Author>
 export async function planTargetOf(call: Call, queue: string, target: TargetIn): Promise<TargetPlan> {
   const { context, member, services, signal } = call;
   const settings = settingsOf(target);
-  if (context.store.hasTxnExtras !== true) throw errUnsupported("queues cannot have targets until the upgrade of the cluster is complete");
+  if (context.store.hasTxnExtras !== true)
+    throw errUnsupported("queues cannot have targets until all members of a new cluster have started, or an upgrade is complete");
   const plan = await planTarget(context, queue, { settings, secret: target.secret, author: await authorOfCall(call) }, { signal });
   if (settings.service !== undefined) member.store.range(accessProbe(keysUnder(servicePrefix(settings.service))));
   const refusal = refusalOf(services, settings);

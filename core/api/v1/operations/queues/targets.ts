@@ -1,7 +1,7 @@
 /** Operations for the push targets of queues: see core/recipes/push/target.ts. No record of a request contains a secret. */
 import * as z from "zod";
 import { ascii, successor } from "../../../../bytes/bytes.ts";
-import { errKeyAbsent, isReason } from "../../../../errors.ts";
+import { errAbsent, isReason } from "../../../../errors.ts";
 import { SECRETS, queueOfSecrets, targetKeys } from "../../../../recipes/push/target-keys.ts";
 import { KEEP_MS, readSecret, readTarget, removingTarget, rotateSecret, setPaused } from "../../../../recipes/push/target.ts";
 import { type TargetState, targetIn as storedTarget } from "../../../../recipes/push/target.ts";
@@ -27,7 +27,7 @@ const secretOut = z.object({ secret: secretField });
 
 async function existing({ params: { name }, context, signal }: Named): Promise<TargetState> {
   const target = await readTarget(context, name, { signal });
-  if (target === undefined) throw errKeyAbsent({ name });
+  if (target === undefined) throw errAbsent(`the target of the queue ${JSON.stringify(name)}`, { name });
   return target;
 }
 
@@ -43,6 +43,7 @@ const put = operation({
     "Setting the same target again changes nothing. The secret and a pause are kept. If another secret is given, the old one also signs for 24 hours.",
   params,
   body: targetIn,
+  needsTxnExtras: () => true,
   replies: {
     200: { description: "The queue had a target.", schema: declaredOut },
     201: { description: "The target is new.", schema: declaredOut },
@@ -181,7 +182,7 @@ const cancel = operation({
   replies: { 204: { description: "The message is deleted." } },
   replay: () => empty(204),
   handle: async ({ params: { name, id }, context, signal }) => {
-    if (!(await cancelDelayed(context, name, id, { signal }))) throw errKeyAbsent({ name, id });
+    if (!(await cancelDelayed(context, name, id, { signal }))) throw errAbsent(`the delayed message ${JSON.stringify(id)}`, { name, id });
     return empty(204);
   },
 });
