@@ -187,7 +187,7 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
   { says: "a read of a range from", file: VERSIONS, find: "cursor.key >= to) break;", replace: "cursor.key > to) break;" },
   { says: "a long read has found", file: COUNTS, find: "total += count;", replace: "total = count;" },
   {
-    says: "are counted",
+    says: "are remembered",
     file: COUNTS,
     find: "count = present - this.#changeSince(past, range, revision, pending, budget);",
     replace: "count = present;",
