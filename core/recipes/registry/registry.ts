@@ -257,8 +257,15 @@ export async function deregister(
   } catch (error) {
     if (!isReason(error, "leaseNotFound")) throw error;
   }
-  if (context.recorder === undefined) await withRetries(context, () => store.revoke(lease, options), options);
-  else await commit(context, txnOf([], [extrasOp({ revokes: [lease] }), ...recordOps(context)]), options);
+  const revoke = (): Promise<void> => withRetries(context, () => store.revoke(lease, options), options);
+  if (context.recorder === undefined) return revoke();
+  try {
+    await commit(context, txnOf([], [extrasOp({ revokes: [lease] }), ...recordOps(context)]), options);
+  } catch (error) {
+    // Another delivery has found the entry gone, and has recorded its reply without revoking anything.
+    if (isReason(error, "requestRepeated")) await revoke();
+    throw error;
+  }
 }
 
 /** Reads the key of an entry. */

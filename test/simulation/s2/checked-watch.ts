@@ -61,10 +61,12 @@ export class CheckedWatch {
     return taken === undefined ? "none" : "some";
   }
 
-  /** If the member reports that no events are pending, the watch has everything up to the member's revision. @returns whether it did */
+  /** If the member reports that no events are pending, the watch has everything that the member has queued. @returns whether it did */
   progress(): boolean {
-    if (this.#watcher?.isSynced() !== true || this.#store!.revision < this.#next) return false;
-    this.#given(this.#store!.revision, []);
+    if (this.#watcher?.isSynced() !== true) return false;
+    const { queuedRevision = this.#store!.revision } = this.#store!;
+    if (queuedRevision < this.#next) return false;
+    this.#given(queuedRevision, []);
     return true;
   }
 

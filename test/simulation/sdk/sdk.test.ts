@@ -28,6 +28,7 @@ test("a seed determines the whole trace", { timeout: BUSY_MS_MAX }, async () => 
 
 test.each([
   ["a release whose member is partitioned before it responds is not reported as a lost lock", "holds", 20],
+  ["a repeated acquisition that runs during the release does not take the lock again", "holds", 106],
   ["a late copy of a publication that a full store has refused has no effect", "writes", 3],
   ["a renewal that was abandoned at a partitioned member does not extend the lease later", "services", 11],
 ])("%s", { timeout: BUSY_MS_MAX }, async (_, workload, seed) => {

@@ -12,6 +12,8 @@
 import { type Bytes, EMPTY, ascii } from "../../../bytes/bytes.ts";
 import { utf8Decode, utf8Encode } from "../../../bytes/utf8.ts";
 import { errRequestRepeated, errSessionLost, errTimeout, isQuorateError, isReason } from "../../../errors.ts";
+import { overlay } from "../../../overlay.ts";
+import type { Store } from "../../../recipes/client-port.ts";
 import { isTransient, isUnknown } from "../../../recipes/retry.ts";
 import { oneKey, readOf, txnOf } from "../../../recipes/requests.ts";
 import { isStoreFull } from "../../../replica/capacity.ts";
@@ -220,7 +222,8 @@ export class RepeatedRequests {
     const { store } = this.#services.member;
     const { lease, key } = JSON.parse(utf8Decode(reply.body as Bytes)) as { readonly lease: string; readonly key?: string };
     const lasts = key === undefined ? store.lease(lease) !== undefined : store.range(readOf(oneKey(utf8Encode(key)))).count > 0;
-    if (!lasts) throw errSessionLost("the request was carried out before, and what it acquired has been released or has expired");
+    if (!lasts) throw errEnded();
+    call.context.store = withoutNewLeases(call.context.store);
     return run(waitMs);
   }
 
@@ -281,6 +284,18 @@ export class RepeatedRequests {
     }
     this.#running.delete(claim);
   }
+}
+
+const errEnded = (): Error => errSessionLost("the request was carried out before, and what it acquired has been released or has expired");
+
+/** The store for a repeated acquisition. If its lease is revoked while it runs, it must not grant that again. */
+function withoutNewLeases(store: Store): Store {
+  const grant: Store["grant"] = async (id, _ttlSeconds, options) => {
+    await store.keepAlive(id, options).catch((error: unknown) => {
+      throw isReason(error, "leaseNotFound") ? errEnded() : error;
+    });
+  };
+  return overlay(store, { hasTxnExtras: false, grant });
 }
 
 function replyOf(ending: Ending): ApiReply {

@@ -37,7 +37,7 @@ const CHECKPOINT_MS = 5_000;
 /** Delay before held or failed work is tried again. Where that takes an alarm, it doubles up to the maximum. */
 const RETRY_MS = 1_000;
 const RETRY_MS_MAX = 60_000;
-/** Maximum number of subscriptions that read or write at the same time. They take turns. */
+/** Maximum number of subscriptions that read or write at the same time. The others wait in a queue. */
 const RUNNING_MAX = 32;
 const DECLARATIONS_BYTES = 256 * 1024;
 
