@@ -16,10 +16,10 @@ export const FIRST_STATE_VERSION = 1;
 export const SPACE_FREEING_STATE_VERSION = 2;
 
 /** The newest version that this build supports. */
-export const LATEST_STATE_VERSION = 7;
+export const LATEST_STATE_VERSION = 8;
 
 /** The newest version that takes effect after every upgrade. */
-export const GENERAL_STATE_VERSION = 7;
+export const GENERAL_STATE_VERSION = 8;
 
 /** Adds commands for namespaces. Where namespaces are served, it takes effect without the hold time. */
 export const NAMESPACE_STATE_VERSION = 3;
@@ -38,3 +38,6 @@ export const COMPACTED_DELETE_STATE_VERSION = 6;
 
 /** Transactions can grant and revoke leases and record requests (txn-extras.ts), and leases can be implicit. */
 export const TXN_EXTRAS_STATE_VERSION = 7;
+
+/** Namespaces can be created, limited and deleted by commands of their own: see namespace-registry.ts. */
+export const TENANT_STATE_VERSION = 8;
