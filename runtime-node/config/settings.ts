@@ -69,7 +69,7 @@ const SETTINGS = {
     "force-new-cluster": flag()
       .default(false)
       .describe(
-        "Only after a permanent loss of quorum: continue as a new cluster of this member and its data. The old directory is kept next to it.",
+        "Only after a permanent loss of quorum: continue as a new cluster of this member and its data. The old data is kept.",
       ),
     "upgrade-hold": duration()
       .default("72h")
@@ -247,6 +247,26 @@ const SETTINGS = {
       .optional()
       .describe("How much history to keep; older history is deleted. Default: all, until writes need its space."),
   },
+  Backups: {
+    "backup-to": text("TARGET", "a directory, or s3://BUCKET/PREFIX")
+      .optional()
+      .describe(
+        "Directory or s3://BUCKET/PREFIX to which the leader writes scheduled backups. The credentials for S3 come from AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN. Use the same values for this group on each member.",
+      ),
+    "backup-every": duration().default("1h").describe("Time between two backups, at least 1s."),
+    "backups-kept": whole(0, 1_000_000)
+      .default(24)
+      .describe("Number of this cluster's backups to keep. Older ones are deleted after a new one has been verified. 0 keeps all."),
+    "backup-recipient": texts("KEYS", "public keys of age (age1…), separated by commas")
+      .optional()
+      .describe("Public keys (age1…) to which backups are encrypted. Each of their private keys can decrypt them. Default: no encryption."),
+    "backup-s3-endpoint": baseUrl("http://HOST:PORT or https://HOST of an S3-compatible service")
+      .optional()
+      .describe("Address of an S3-compatible service, without the bucket. Default: Amazon S3."),
+    "backup-s3-region": text("REGION", "a region such as eu-west-1")
+      .optional()
+      .describe("Region of the bucket. Default: AWS_REGION, or us-east-1."),
+  },
   Logging: {
     "audit-log": path().optional().describe("File that records every change requested by a client of this member."),
     "log-level": word(Object.keys(LOG_LEVELS) as (keyof typeof LOG_LEVELS)[], "LEVEL")
@@ -295,6 +315,7 @@ const OURS: ReadonlySet<string> = new Set([
   "max-connections",
   "audit-log",
   "gateway-release",
+  ...Object.keys(SETTINGS.Backups),
 ]);
 
 type Group = keyof typeof SETTINGS;
@@ -307,6 +328,7 @@ export const settingsSchema = z.strictObject({
   ...SETTINGS["Client TLS"],
   ...SETTINGS.Limits,
   ...SETTINGS.Compaction,
+  ...SETTINGS.Backups,
   ...SETTINGS.Logging,
   ...SETTINGS.Tracing,
 });
