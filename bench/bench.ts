@@ -1,7 +1,7 @@
 /**
  * `npm run bench`: measures Quorate and the installed etcd side by side, and prints one table at the end. `npm run bench -- put watch` runs
  * only these workloads. `--rounds N` and `--seconds N` set the run length, and `--json FILE` also writes the rows to a file. `--case TEXT`
- * selects cases of `bystander` and `extremes` by name. docs/performance.md explains the results.
+ * selects cases of `bystander` and `extremes` by name. docs/reference/performance.md explains the results.
  */
 import { writeFileSync } from "node:fs";
 import { cpus } from "node:os";

@@ -1,5 +1,5 @@
 /**
- * Puts figures into docs/performance.md: `npm run docs:performance -- FILE...`, with files that `npm run bench -- --json FILE` has written.
+ * Puts figures into docs/reference/performance.md: `npm run docs:performance -- FILE...`, with files that `npm run bench -- --json FILE` has written.
  * The figures of a command stand behind it on the page, and are replaced if the files have rows of all its workloads.
  */
 import { readFileSync, writeFileSync } from "node:fs";
@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { scriptArguments } from "../scripts/script-arguments.ts";
 import { type NamedRow, type Row, figure } from "./row.ts";
 
-const PAGE = join(import.meta.dirname, "..", "docs", "performance.md");
+const PAGE = join(import.meta.dirname, "..", "docs", "reference", "performance.md");
 /** A command, and the table or list behind it. */
 const MEASURED = /^(`npm run bench -- (?<names>[^`]+)`\n\n)(?:[|-].*\n)+/gm;
 /** Rows left off the page: comparisons between releases, and redundant measures. */

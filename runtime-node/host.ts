@@ -1,6 +1,6 @@
 /**
  * The runtime: Node, Deno or Bun. Settings that a runtime cannot support are refused at the start, and missing features are logged.
- * docs/compatibility.md has the list, and the versions that were tested.
+ * docs/reference/runtimes.md has the list, and the versions that were tested.
  */
 import { ConfigError } from "./config/config-error.ts";
 import type { SettingName, Settings } from "./config/settings.ts";

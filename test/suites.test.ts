@@ -21,7 +21,7 @@ test("every pattern matches a file", () => {
 
 test.each([...SUITES.filter((suite) => suite !== "quick"), "all"])("npm run test:%s exists and is documented", (suite) => {
   expect(read("package.json")).toContain(`"test:${suite}": "vitest run --mode ${suite}"`);
-  expect(read("docs/contributing.md")).toContain(`\`npm run test:${suite}\``);
+  expect(read("docs/internals/contributing.md")).toContain(`\`npm run test:${suite}\``);
 });
 
 test(".ci/run runs the second command of README.md and the integration tests, once each", () => {

@@ -1,4 +1,4 @@
-/** Assigns each test file to one suite. CI runs `quick` and `integration`; docs/contributing.md lists the commands of all suites. */
+/** Assigns each test file to one suite. CI runs `quick` and `integration`; docs/internals/contributing.md lists the commands of all suites. */
 import { globSync } from "node:fs";
 import { join, matchesGlob } from "node:path";
 

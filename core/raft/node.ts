@@ -5,7 +5,7 @@
  * is true, it takes a `Ready` and carries out what that contains. All calls are synchronous, and the result depends only on the inputs and
  * the injected random numbers.
  *
- * Source: Diego Ongaro, "Consensus: Bridging Theory and Practice" (2014), cited as §n. docs/raft.md explains what a host must do, and
+ * Source: Diego Ongaro, "Consensus: Bridging Theory and Practice" (2014), cited as §n. docs/internals/raft.md explains what a host must do, and
  * where and why this implementation differs from the dissertation.
  */
 import { unreachable, verify } from "../invariant.ts";

@@ -16,7 +16,7 @@ import { feedAll } from "./replication.ts";
 import { type RaftState, type ReadFailure, configAt, currentConfig, currentConfigIndex, pruneConfigs } from "./state.ts";
 import type { Config, Entry, HardState, Index, NodeId, SnapshotMeta, Term, Role } from "./types.ts";
 
-/** Work for the host. docs/raft.md lists its responsibilities. */
+/** Work for the host. docs/internals/raft.md lists its responsibilities. */
 export interface Ready {
   readonly seq: number;
   /** Role, leader and term, if one of them changed. Need not be stored. */

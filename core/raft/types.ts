@@ -1,4 +1,4 @@
-/** Types shared by the Raft core, the log on disk and the transport. See docs/raft.md and chapter 3 of the Raft dissertation. */
+/** Types shared by the Raft core, the log on disk and the transport. See docs/internals/raft.md and chapter 3 of the Raft dissertation. */
 
 /**
  * Identifies a member. Opaque and never reused; ids are compared with `<` and `===`. In practice a decimal uint64, like etcd's member ids.

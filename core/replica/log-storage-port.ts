@@ -1,5 +1,5 @@
 /**
- * Port: a member's durable log and its snapshots. docs/raft.md describes what Raft requires of it. Implemented by adapters/file-storage and
+ * Port: a member's durable log and its snapshots. docs/internals/raft.md describes what Raft requires of it. Implemented by adapters/file-storage and
  * adapters/memory; both pass the same tests: test/contract/log-storage-port.ts.
  *
  * Hard state, entries and snapshot marks share one append-only stream, so that a term is never less durable than the entries that arrived

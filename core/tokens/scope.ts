@@ -1,6 +1,6 @@
 /**
  * What a scoped token allows, as ranges of keys. An entry such as `locks:deploy-*:acquire` contains a kind, a name or its beginning, and
- * verbs. It is translated to the keys that the recipe of this kind stores under `/quorate` (docs/tokens.md). Since all views end up reading
+ * verbs. It is translated to the keys that the recipe of this kind stores under `/quorate` (docs/guides/access-control.md). Since all views end up reading
  * and writing keys, they enforce it without knowing about recipes.
  */
 import { type Bytes, EMPTY, ZERO } from "../bytes/bytes.ts";

@@ -1,7 +1,7 @@
 /**
  * Scoped tokens, which grant a subset of a user's permissions. The holder of a token can derive a narrower one offline, without a key, but
  * cannot widen it. Each block is signed with the signature of the previous block, which the narrower token no longer contains (macaroons:
- * Birgisson et al., NDSS 2014). docs/decisions.md explains why these are not JWTs.
+ * Birgisson et al., NDSS 2014). docs/internals/decisions.md explains why these are not JWTs.
  *
  *     q1.<block>.<block>…<signature>      blocks: base64url of JSON; signature: base64url of HMAC-SHA-256
  *

@@ -5,87 +5,32 @@ import { defineConfig } from "vitepress";
 
 const DOCS = join(import.meta.dirname, "..");
 
-/** Pages of a folder, named by their headings; README.md is the folder's own page. */
-function pagesIn(folder: string): { text: string; link: string }[] {
-  return readdirSync(join(DOCS, folder))
-    .filter((name) => name.endsWith(".md") && name !== "README.md")
-    .map((name) => {
-      const [, title = name] = /^# (.+)$/m.exec(readFileSync(join(DOCS, folder, name), "utf8")) ?? [];
-      return { text: title.replaceAll("`", ""), link: `/${folder}/${name.replace(/\.md$/, "")}` };
-    });
+interface Link {
+  readonly text: string;
+  readonly link: string;
 }
 
-const page = (text: string, name: string): { text: string; link: string } => ({ text, link: `/${name}` });
+/**
+ * The pages of a folder, named by their headings.
+ * @param first pages to list first, in reading order; the others follow alphabetically
+ */
+function pagesIn(folder: string, first: readonly string[] = []): Link[] {
+  const names = readdirSync(join(DOCS, folder))
+    .filter((name) => name.endsWith(".md"))
+    .map((name) => name.slice(0, -".md".length));
+  return [...new Set([...first, ...names.toSorted()])].map((name) => {
+    const [, title = name] = /^# (.+)$/m.exec(readFileSync(join(DOCS, folder, `${name}.md`), "utf8")) ?? [];
+    return { text: title.replaceAll("`", ""), link: `/${folder}/${name === "README" ? "" : name}` };
+  });
+}
 
 const sidebar = [
-  {
-    text: "Learn",
-    items: [
-      page("Tutorial", "tutorial"),
-      page("Run a job on one machine", "one-machine"),
-      page("Examples", "examples/"),
-      page("Guarantees", "guarantees"),
-      page("Comparison", "comparison"),
-    ],
-  },
-  {
-    text: "Build",
-    items: [
-      page("Choosing an API", "apis"),
-      page("JavaScript client", "client"),
-      page("Hono, Keyv and unstorage", "libraries"),
-      page("Testing your code", "testing"),
-      page("Scoped tokens", "tokens"),
-      page("Sign in without a secret", "identities"),
-      page("Namespaces", "namespaces"),
-      page("Embedding and middleware", "embedding"),
-      page("Hono and OpenAPI clients", "typed-clients"),
-      page("Tested etcd clients", "clients"),
-      page("Differences from etcd", "differences-from-etcd"),
-    ],
-  },
-  { text: "Recipes", collapsed: true, items: [page("Which recipe?", "recipes/"), ...pagesIn("recipes")] },
-  {
-    text: "Operate",
-    items: [
-      page("Three members with TLS", "three-members"),
-      page("From one member to three", "growing"),
-      page("Operations", "operations"),
-      page("Upgrade and go back", "upgrading"),
-      page("Deployment", "deploy"),
-      page("Kubernetes", "kubernetes"),
-      page("TLS and users", "tls"),
-      page("Observability", "observability"),
-      page("Programs that find services", "programs"),
-      page("Files of other programs", "render"),
-      page("Programs with configuration", "run"),
-      page("Web console", "console"),
-      page("Migration", "moving"),
-    ],
-  },
-  {
-    text: "Platforms and capacity",
-    items: [
-      page("Runtimes", "compatibility"),
-      page("Cloudflare Workers", "workers"),
-      page("Browsers", "browser"),
-      page("Scale and cost", "scale"),
-      page("Performance", "performance"),
-    ],
-  },
-  { text: "Reference", collapsed: true, items: [...pagesIn("reference"), ...pagesIn("formats")] },
-  {
-    text: "Internals",
-    collapsed: true,
-    items: [
-      page("Contributing", "contributing"),
-      page("Architecture", "ARCHITECTURE"),
-      page("Decisions", "decisions"),
-      page("Raft", "raft"),
-      page("How it is tested", "verification"),
-      page("Releasing", "releasing"),
-    ],
-  },
+  { text: "Getting started", items: [...pagesIn("getting-started", ["quick-start"]), { text: "Examples", link: "/examples/" }] },
+  { text: "Guides", collapsed: true, items: pagesIn("guides", ["choosing-an-api", "javascript-client", "hono-middleware"]) },
+  { text: "Recipes", collapsed: true, items: pagesIn("recipes", ["README"]) },
+  { text: "Operations", collapsed: true, items: pagesIn("operations", ["deployment", "cluster"]) },
+  { text: "Reference", collapsed: true, items: pagesIn("reference") },
+  { text: "Internals", collapsed: true, items: [...pagesIn("internals", ["architecture", "contributing"]), ...pagesIn("formats")] },
 ];
 
 export default defineConfig({
@@ -111,6 +56,11 @@ export default defineConfig({
     sidebar,
     outline: [2, 3],
     search: { provider: "local" },
-    nav: [page("Tutorial", "tutorial"), page("Recipes", "recipes/"), page("Operations", "operations"), page("Reference", "reference/v1")],
+    nav: [
+      { text: "Quick start", link: "/getting-started/quick-start" },
+      { text: "Recipes", link: "/recipes/" },
+      { text: "Operations", link: "/operations/deployment" },
+      { text: "Reference", link: "/reference/v1" },
+    ],
   },
 });

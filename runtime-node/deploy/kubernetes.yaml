@@ -1,7 +1,7 @@
 # Three members, each on its own node and volume:
 #   kubectl apply -f runtime-node/deploy/kubernetes.yaml
 # Build the image with runtime-node/deploy/Dockerfile. Clients in the namespace use http://quorate:2379. TLS and users are not set up here:
-# docs/tls.md explains both. Use a NetworkPolicy to limit port 2380 to the members.
+# docs/operations/tls.md explains both. Use a NetworkPolicy to limit port 2380 to the members.
 apiVersion: v1
 kind: Service
 metadata:
@@ -43,7 +43,7 @@ metadata:
   name: quorate
   labels: { app.kubernetes.io/name: quorate }
 spec:
-  # To change the number of members, follow docs/operations.md, "Add a member". Changing this number is not enough.
+  # To change the number of members, follow docs/operations/cluster.md, "Add a member". Changing this number is not enough.
   replicas: 3
   serviceName: quorate-members
   # On the first start, a majority must start together.
@@ -115,7 +115,7 @@ spec:
             httpGet: { path: /readyz, port: metrics }
             periodSeconds: 2
             timeoutSeconds: 3
-          # The storage quota depends on the memory limit (docs/deploy.md, "Memory"), so all of it may be used. No CPU limit, since a
+          # The storage quota depends on the memory limit (docs/operations/deployment.md, "Memory"), so all of it may be used. No CPU limit, since a
           # throttled member misses its heartbeats.
           resources:
             requests: { cpu: 500m, memory: 2Gi }

@@ -1,4 +1,4 @@
-/** Converts etcd's response to `/v2/keys/?recursive=true` to Quorate's representation of v2 nodes: see docs/ARCHITECTURE.md. */
+/** Converts etcd's response to `/v2/keys/?recursive=true` to Quorate's representation of v2 nodes: see docs/internals/architecture.md. */
 import { createHash } from "node:crypto";
 import { unsharedLeaseId } from "../../core/store/lease/shared-lease-ids.ts";
 import { CommandError, EXIT } from "../cli/exit-codes.ts";

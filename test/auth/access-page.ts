@@ -18,11 +18,11 @@ const HEAD = `# Who may do what
 
 <!-- Made from test/auth/access-table.ts by \`npm run docs:access\`; a test tries every call with and without the permission. -->
 
-What each call needs while authentication is on; while it is off, everybody may do everything. [v1](v1.md) has its own list. The actions of the [console](../console.md) are these calls.
+What each call needs while authentication is on; while it is off, everybody may do everything. [v1](v1.md) has its own list. The actions of the [console](../operations/console.md) are these calls.
 
 - **anyone**: no credentials.
-- **any user**: a name and password, a token, a certificate, or a [platform's identity](../identities.md).
-- **any user or scoped token**: a [scoped token](../tokens.md) will do, whatever it allows.
+- **any user**: a name and password, a token, a certificate, or a [platform's identity](../guides/workload-identity.md).
+- **any user or scoped token**: a [scoped token](../guides/access-control.md) will do, whatever it allows.
 - **permissions for the keys**: a role or a scoped token for all keys that the call reads and writes. Recipes store theirs under \`/quorate/KIND/NAME\`.
 - **\`root\`**: the role \`root\`, and no scoped token.
 

@@ -23,7 +23,7 @@ const HEAD = `# Requests per operation
 
 <!-- Made by counting: \`npm run docs:requests\`; a test compares them. -->
 
-How many requests each operation of the [JavaScript client](../client.md) takes, and how many \`@upstash/redis\`, \`@upstash/lock\` and \`@upstash/ratelimit\` take for the same, by their documents.
+How many requests each operation of the [JavaScript client](../guides/javascript-client.md) takes, and how many \`@upstash/redis\`, \`@upstash/lock\` and \`@upstash/ratelimit\` take for the same, by their documents.
 `;
 
 /** The whole page. */

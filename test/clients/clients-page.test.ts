@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { PROJECT_ROOT } from "../helpers/start-quorate.ts";
 import { CLIENTS, CLIENTS_PAGE, clientsPage, tried } from "./clients-page.ts";
 
-test("docs/clients.md is up to date with the tests (to update it: node test/clients/clients-page.ts)", () => {
+test("docs/reference/etcd-clients.md is up to date with the tests (to update it: node test/clients/clients-page.ts)", () => {
   expect(readFileSync(CLIENTS_PAGE, "utf8")).toBe(clientsPage());
 });
 

@@ -1,10 +1,10 @@
-/** Generates docs/clients.md from the tests in this folder: `node test/clients/clients-page.ts`. */
+/** Generates docs/reference/etcd-clients.md from the tests in this folder: `node test/clients/clients-page.ts`. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { ETCD_OF_GO } from "../helpers/go-program.ts";
 import { PROJECT_ROOT } from "../helpers/start-quorate.ts";
 
-export const CLIENTS_PAGE = join(PROJECT_ROOT, "docs", "clients.md");
+export const CLIENTS_PAGE = join(PROJECT_ROOT, "docs", "reference", "etcd-clients.md");
 
 export interface TriedClient {
   readonly name: string;
@@ -81,7 +81,7 @@ export const CLIENTS: readonly TriedClient[] = [
     files: ["valkeyrie/valkeyrie_test.go"],
   },
   {
-    name: "Kubernetes' storage layer ([set it up](kubernetes.md))",
+    name: "Kubernetes' storage layer ([set it up](../operations/kubernetes-control-plane.md))",
     package: "k8s.io/apiserver",
     version: "0.37.2",
     speaks: "gRPC",

@@ -1,4 +1,4 @@
-/** Runs the recorded cases of one suite against a running server. Used by the tests and for docs/compatibility.md. */
+/** Runs the recorded cases of one suite against a running server. Used by the tests and for docs/reference/runtimes.md. */
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { WAIT_TIMEOUT_MS } from "../helpers/wait-timeout.ts";

@@ -22,12 +22,12 @@ import { truthSuite } from "./truth.ts";
 /** Evaluated in the page, because its security policy allows no other scripts. */
 const AXE = readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8");
 
-/** Whether to update the screenshots of docs/console.md. */
+/** Whether to update the screenshots of docs/operations/console.md. */
 const SCREENSHOTS = process.env["QUORATE_SCREENSHOTS"] === "yes";
 
 type Appearance = "light" | "dark";
 
-/** Every page with some content, and the appearance of its screenshot in docs/console.md, if there is one. */
+/** Every page with some content, and the appearance of its screenshot in docs/operations/console.md, if there is one. */
 const PLACES: readonly { readonly place: string; readonly picture?: Appearance }[] = [
   { place: "overview", picture: "dark" },
   { place: "incident", picture: "dark" },

@@ -261,8 +261,10 @@ describe("Prometheus and Grafana", () => {
     await server.kill("SIGKILL");
   });
 
-  test("the runbook of each alert is a heading of docs/operations.md", () => {
-    const page = readFileSync(join(PROJECT_ROOT, "docs", "operations.md"), "utf8");
+  test("the runbook of each alert is a heading of a page in docs/operations", () => {
+    const page = ["troubleshooting", "cluster", "backup-and-restore", "tls"]
+      .map((name) => readFileSync(join(PROJECT_ROOT, "docs", "operations", `${name}.md`), "utf8"))
+      .join("\n");
     const runbooks = [...file("observability", "alerts.yaml").matchAll(/^\s*runbook: (.+)$/gm)].map(([, name]) => name!);
     expect(runbooks.length).toBeGreaterThan(10);
     expect(runbooks.filter((name) => !page.includes(`\n## ${name}\n`))).toEqual([]);

@@ -1,5 +1,5 @@
 /**
- * `npm run programs [-- follow instances checks]`: how long the programs of docs/programs.md take to follow the registry, with the
+ * `npm run programs [-- follow instances checks]`: how long the programs of docs/guides/proxies-and-dns.md take to follow the registry, with the
  * configuration that is shown there; what many instances cost the store; and what they cost if it checks them. Programs that are not installed
  * are left out.
  */

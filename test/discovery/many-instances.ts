@@ -11,7 +11,7 @@ const APART_MS = 10;
 /** By then, all instances have renewed themselves and watch their entries, and V8 has compiled what the store does for them. */
 const SETTLED_MS = 60_000;
 const MEASURED_MS = 60_000;
-/** As Traefik and Prometheus do with the configuration in docs/programs.md. */
+/** As Traefik and Prometheus do with the configuration in docs/guides/proxies-and-dns.md. */
 const POLLS = [
   { path: "/v1/services?format=traefik", everyMs: 2_000 },
   { path: "/v1/services?format=prometheus", everyMs: 10_000 },

@@ -117,7 +117,7 @@ test("links to headings resolve", () => {
   expect(wrong).toEqual([]);
 });
 
-test("docs/reference/v1.md has each kind of scoped tokens with its verbs, but what docs/tokens.md says of them", () => {
+test("docs/reference/v1.md has each kind of scoped tokens with its verbs, but what docs/guides/access-control.md says of them", () => {
   const { text } = PAGES.find(({ path }) => path === "docs/reference/v1.md")!;
   const sections = new Map(text.split(/^## /m).map((section) => [section.split("\n")[0]!, section]));
   const { kv, ...recipes } = TOKEN_VERBS;

@@ -17,7 +17,7 @@ test("the site builds, without a dead link, and its menu has every page", async 
   const { code, stdout, stderr } = await runCommand(process.execPath, [program, "build"]);
   vi.unstubAllEnvs();
   expect(code, `${stdout}${stderr}`).toBe(0);
-  const menu = readFileSync(join(out, "tutorial.html"), "utf8");
+  const menu = readFileSync(join(out, "getting-started", "quick-start.html"), "utf8");
   const pages = readdirSync(DOCS, { recursive: true, encoding: "utf8" }).filter((name) => name.endsWith(".md") && !name.startsWith("."));
   const missing = pages.filter((name) => {
     const place = name.replace(/README\.md$/, "").replace(/\.md$/, "");

@@ -6,7 +6,7 @@ import { NOT_SERVED, type Protocol, cannotBeOn } from "./runtime-conformance.ts"
 const all = (protocol: Protocol, but: readonly string[] = []): Outcome =>
   new Map(casesFor(protocol).map((name) => [name, { ok: !but.includes(name) }]));
 
-test("docs/compatibility.md is up to date for all installed runtimes, and all cases pass (to update it: npm run docs:compatibility)", () => {
+test("docs/reference/runtimes.md is up to date for all installed runtimes, and all cases pass (to update it: npm run docs:compatibility)", () => {
   const page = readFileSync(COMPATIBILITY_PAGE, "utf8");
   const written = /^\| cases that pass +\|(.*)\|$/m
     .exec(page)![1]!

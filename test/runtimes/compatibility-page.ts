@@ -1,5 +1,5 @@
 /**
- * Generates docs/compatibility.md. `npm run docs:compatibility` starts the server on each runtime, runs the recorded cases over each
+ * Generates docs/reference/runtimes.md. `npm run docs:compatibility` starts the server on each runtime, runs the recorded cases over each
  * protocol, and writes how many pass. There is one column per runtime.
  */
 import { writeFileSync } from "node:fs";
@@ -21,7 +21,7 @@ import {
   suiteOf,
 } from "./runtime-conformance.ts";
 
-export const COMPATIBILITY_PAGE = join(PROJECT_ROOT, "docs", "compatibility.md");
+export const COMPATIBILITY_PAGE = join(PROJECT_ROOT, "docs", "reference", "runtimes.md");
 
 /** In the order of the columns. */
 export const PLACES: readonly Place[] = [...RUNTIME_NAMES, "workerd"];
@@ -55,7 +55,7 @@ After \`npm ci\`, \`deno task start\` runs the server from its sources; flags fo
 
 Deno's TLS lacks what some flags need, and the server refuses to start with them: \`--client-crl-file\`, \`--peer-crl-file\`, \`--cipher-suites\`, \`--client-cert-allowed-hostname\` and \`--peer-cert-allowed-hostname\`. Client certificates need an alternative name.
 
-Hosts such as Deno Deploy allow neither files nor connections between members. [The relay](deploy.md#relay) serves the same APIs there, from a cluster elsewhere.
+Hosts such as Deno Deploy allow neither files nor connections between members. [The relay](../operations/deployment.md#relay) serves the same APIs there, from a cluster elsewhere.
 
 ## Bun
 
@@ -67,7 +67,7 @@ After \`npm ci\`, \`bun run start:bun\` serves v1, v2 and v3 JSON. It can be a m
 
 ## Workers
 
-[Cloudflare Workers](workers.md) serve v1, v2 and v3 JSON. Replies cannot end with trailers there, so gRPC clients get status 12 (unimplemented).
+[Cloudflare Workers](../operations/durable-objects.md) serve v1, v2 and v3 JSON. Replies cannot end with trailers there, so gRPC clients get status 12 (unimplemented).
 
 ${casesThatDiffer(CANNOT_BE.workerd!)}
 `;

@@ -1,4 +1,4 @@
-/** Runs the recorded cases on a runtime, over each protocol that it serves. Used by the tests, and for docs/compatibility.md. */
+/** Runs the recorded cases on a runtime, over each protocol that it serves. Used by the tests, and for docs/reference/runtimes.md. */
 import { type CaseResult, OF_JSON, type Suite, runCases } from "../conformance/run-suite.ts";
 import { GrpcBridge } from "../conformance/grpc-bridge.ts";
 import type { RuntimeName } from "../helpers/runtimes.ts";

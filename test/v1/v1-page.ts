@@ -40,9 +40,9 @@ const HEAD = `# The v1 API
 
 <!-- Made from the operations in core/api/v1 by \`npm run docs:v1\`; a test compares them. -->
 
-Every operation of Quorate's own HTTP API, which [Choosing an API](../apis.md) introduces. [Recipes](../recipes/README.md) explain locks, queues and the others; \`GET /v1/openapi.json\` has replies and types, also for [generated clients](../typed-clients.md).
+Every operation of Quorate's own HTTP API, which [Choosing an API](../guides/choosing-an-api.md) introduces. [Recipes](../recipes/README.md) explain locks, queues and the others; \`GET /v1/openapi.json\` has replies and types, also for [generated clients](../guides/typed-clients.md).
 
-Brackets have the verb that a [scoped token](../tokens.md) needs, as in \`locks:NAME:acquire\`, or [who else may do it](access.md). Without brackets, it takes permissions for the keys.
+Brackets have the verb that a [scoped token](../guides/access-control.md) needs, as in \`locks:NAME:acquire\`, or [who else may do it](access.md). Without brackets, it takes permissions for the keys.
 
 ## Conventions
 

@@ -62,7 +62,7 @@ const RECIPE_PREFIXES: Readonly<Record<string, readonly string[]>> = {
   config: ["config", "config-acks"],
 };
 
-/** The key ranges of a scoped token: see docs/tokens.md. If it was narrowed several times, its last restriction is the narrowest. */
+/** The key ranges of a scoped token: see docs/guides/access-control.md. If it was narrowed several times, its last restriction is the narrowest. */
 async function scopeOf(text: string): Promise<readonly Range[]> {
   const { isScopedToken, readToken } = await import("../../../client/tokens.ts");
   if (!isScopedToken(text)) return [];

@@ -11,7 +11,7 @@ import { createdAt, modifiedAt, oneKey, rangeOp } from "../../../recipes/request
 import type { Compare, Operation, OperationResult } from "../../../store/command.ts";
 import { decodeBytes } from "./percent.ts";
 
-/** Key writes are deduplicated by the session table (docs/decisions.md), recipe writes by their own records. */
+/** Key writes are deduplicated by the session table (docs/internals/decisions.md), recipe writes by their own records. */
 export const idempotencyKey = z
   .string()
   .optional()

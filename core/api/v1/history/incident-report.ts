@@ -107,7 +107,7 @@ function withoutQuorum({ memberId }: IncidentInput, members: readonly SeenMember
     works: isCertain ? LOCAL_READS : `If a majority of the members reach each other, everything works through them. If not: ${LOCAL_READS}`,
     next: [
       `${restartAdvice(unreachable)} As long as their disks are intact, nothing is lost.`,
-      "Only if a majority of the disks is lost for good: continue with the remaining members, as docs/operations.md says under “Nothing can be written”.",
+      "Only if a majority of the disks is lost for good: continue with the remaining members, as docs/operations/troubleshooting.md says under “Nothing can be written”.",
     ],
   };
 }
@@ -146,7 +146,7 @@ function brokenStore(
       since,
       works: "Nothing, until the alarm is disarmed.",
       next: [
-        `Remove ${name}: \`quorate member remove ${hexId(corrupt.memberId)}\`. Then add it again with an empty disk, as docs/operations.md says under “Replace a disk or a machine”.`,
+        `Remove ${name}: \`quorate member remove ${hexId(corrupt.memberId)}\`. Then add it again with an empty disk, as docs/operations/cluster.md says under “Replace a disk or a machine”.`,
         "Run `quorate alarm disarm`.",
       ],
     };

@@ -47,7 +47,7 @@ export function command(): Command {
   command.addOption(new Option("--separator <TEXT>", "text between nested names of YAML or plain JSON").default(SEPARATOR, SEPARATOR));
   command.option("--no-leases", "import keys with a lease as permanent keys");
   command.option("--dry-run", "print what would be written and skipped");
-  command.withNotes("The file may be compressed with gzip. See docs/moving.md.");
+  command.withNotes("The file may be compressed with gzip. See docs/operations/migrating-from-etcd.md.");
   return onCluster<ImportFlags>(command, async ({ cluster, print }, [path], flags) => {
     const directory = path !== undefined && isEtcdDirectory(path) ? path : undefined;
     const file = directory !== undefined ? openEtcdDatabase(directory) : path !== undefined ? InputFile.open(path) : undefined;

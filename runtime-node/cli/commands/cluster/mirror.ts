@@ -49,7 +49,7 @@ export function command(): Command {
   command.option("--allow-lower-revision", "also cut over to a lower revision");
   command.option("--thaw", "allow writes to the source again, and exit");
   command.withNotes(
-    "You can stop the command at any time and start it again: its progress is stored in the destination. See docs/moving.md.",
+    "You can stop the command at any time and start it again: its progress is stored in the destination. See docs/operations/migrating-from-etcd.md.",
   );
   return onCluster<MirrorFlags>(command, async ({ cluster, print, settings }, [destination], flags) => {
     const ended = new AbortController();
