@@ -29,6 +29,13 @@ export interface ClusterEvent {
   readonly namespace?: string;
 }
 
+/** An active alarm of a namespace. */
+export interface NamespaceAlarm extends Alarm {
+  readonly namespace: string;
+  /** When it was raised, in milliseconds since 1970; undefined if unknown. */
+  readonly since?: number | undefined;
+}
+
 export interface ClusterEventLogOptions {
   readonly member: Pick<Member, "memberId" | "status" | "members"> & { readonly store: Pick<Member["store"], "alarms"> };
   readonly namespaces?: () => readonly { readonly name: string; readonly store: Pick<Member["store"], "alarms"> }[];
@@ -83,13 +90,21 @@ export class ClusterEventLog {
     return this.#events;
   }
 
+  /** The active alarms of all namespaces. */
+  namespaceAlarms(): NamespaceAlarm[] {
+    return (this.#options.namespaces?.() ?? []).flatMap(({ name, store }) =>
+      store.alarms().map((alarm) => {
+        const events = this.#events.filter(({ namespace }) => namespace === name);
+        return { ...alarm, namespace: name, since: alarmedSince(events, [this.#nameOf(alarm.memberId)]) };
+      }),
+    );
+  }
+
   /** Logs the changes since the last call. */
   poll(): void {
     const { member } = this.#options;
     const { leaderId, term, leaderSince, startedAt } = member.status();
-    const namespaces = this.#options.namespaces?.() ?? [];
-    const namespaceAlarms = namespaces.flatMap(({ name, store }) => store.alarms().map((alarm) => ({ ...alarm, namespace: name })));
-    const now: ClusterState = { leaderId, term, members: member.members(), alarms: [...member.store.alarms(), ...namespaceAlarms] };
+    const now: ClusterState = { leaderId, term, members: member.members(), alarms: [...member.store.alarms(), ...this.namespaceAlarms()] };
     const before = this.#seen;
     this.#seen = now;
     if (before === undefined) this.#append({ time: startedAt, kind: "member", name: this.#nameOf(member.memberId), text: this.#started });
