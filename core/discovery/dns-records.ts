@@ -1,14 +1,12 @@
 /** The DNS records of instances, as CoreDNS reads them. dns.ts shows their form. */
-import { type Bytes, ascii, toUint8Array } from "../bytes/bytes.ts";
-import { crc32 } from "../bytes/crc32.ts";
+import { type Bytes, ascii } from "../bytes/bytes.ts";
 import { utf8Encode } from "../bytes/utf8.ts";
 import type { Instance } from "../recipes/registry/services.ts";
-import type { Steps } from "../flow/steps.ts";
+import { type Steps, converted } from "../flow/steps.ts";
 import { type KeyValue, NO_LEASE } from "../store/command.ts";
-import { inService, wholeWeights } from "./instances.ts";
+import { hashedLabel, labelOwners } from "./dns-names.ts";
+import { hostKind, inService, wholeWeights } from "./instances.ts";
 
-/** A DNS label, in lower case. */
-export const LABEL = /^[a-z0-9](?:[a-z0-9_-]{0,61}[a-z0-9])?$/;
 /** Short, so that resolvers see a change soon. */
 const TTL_SECONDS = 1;
 /** Lower numbers are used first. 10 is also what CoreDNS takes for records without a priority. */
@@ -18,19 +16,30 @@ const WEIGHT_MAX = 65_535;
 /** One character string of a TXT record (RFC 1035, section 3.3.14). */
 const TEXT_BYTES_MAX = 250;
 
+/** What a name server has asked for. */
+export interface RecordOptions {
+  readonly preferredZone: string | undefined;
+  /** `addresses`: `web.DOMAIN`. `targets`: `_web._tcp.DOMAIN`. `instance`: the record of one instance. */
+  readonly wanted: "addresses" | "targets" | "instance";
+}
+
 /** Emits the records of a service's routable instances. @param prefix of their keys */
 export function* recordsOf(
   prefix: Bytes,
   instances: readonly Instance[],
-  preferredZone: string | undefined,
+  { preferredZone, wanted }: RecordOptions,
   take: (record: KeyValue) => void,
 ): Steps<void> {
-  const usable = yield* inService(instances);
+  const isNear = ({ zone }: Instance): boolean => preferredZone === undefined || zone === preferredZone;
+  const routable = yield* inService(instances);
+  const usable = wanted === "addresses" ? yield* withOneAliasAtMost(routable, isNear) : routable;
   const weights = wholeWeights(usable, WEIGHT_MAX);
+  // Of all instances, so that a name does not move to another one while its owner drains.
+  const owners = yield* labelOwners(instances.map(({ id }) => id));
   for (const [at, instance] of usable.entries()) {
-    const { id, address, port, zone, revision, incarnation } = instance;
-    const isNear = preferredZone === undefined || zone === preferredZone;
-    const host = { host: address, port, priority: isNear ? PRIORITY.near : PRIORITY.far, weight: weights[at]!, ttl: TTL_SECONDS };
+    const { id, address, port, revision, incarnation } = instance;
+    const priority = isNear(instance) ? PRIORITY.near : PRIORITY.far;
+    const host = { host: address, port, priority, weight: weights[at]!, ttl: TTL_SECONDS };
     const recordAt = (name: string, value: object): KeyValue => ({
       key: ascii(prefix + name),
       value: utf8Encode(JSON.stringify(value)),
@@ -39,20 +48,25 @@ export function* recordsOf(
       version: 1,
       lease: NO_LEASE,
     });
-    take(recordAt(labelOf(id), host));
+    const label = owners.get(id.toLowerCase()) === id ? id.toLowerCase() : hashedLabel(id);
+    take(recordAt(label, host));
+    // Earlier releases gave an id with capitals only this name.
+    if (wanted === "instance" && label !== id) take(recordAt(hashedLabel(id), host));
     // CoreDNS ignores the text of a record with a host, so the text gets its own record, under a name that cannot be queried.
-    take(recordAt(`${labelOf(id)}:text`, { text: textOf(instance), ttl: TTL_SECONDS }));
+    take(recordAt(`${label}:text`, { text: textOf(instance), ttl: TTL_SECONDS }));
     yield;
   }
 }
 
-/** The id itself, if it can be a label. Names in DNS do not distinguish upper and lower case. */
-function labelOf(id: string): string {
-  return LABEL.test(id)
-    ? id
-    : `id-${crc32(toUint8Array(utf8Encode(id)))
-        .toString(16)
-        .padStart(8, "0")}`;
+/**
+ * CoreDNS turns each host name into a CNAME record, but a name may have only one, and no addresses beside it (RFC 2181, section 10.1).
+ * @returns the instances with an IP address; if there are none, one with a host name, preferring the near zone and then the highest weight
+ */
+function* withOneAliasAtMost(instances: readonly Instance[], isNear: (one: Instance) => boolean): Steps<readonly Instance[]> {
+  const numeric = yield* converted(instances, (one) => (hostKind(one.address) === "name" ? undefined : one));
+  if (numeric.length > 0 || instances.length === 0) return numeric;
+  const isBetter = (a: Instance, b: Instance): boolean => (isNear(a) === isNear(b) ? a.weight > b.weight : isNear(a));
+  return [instances.reduce((best, one) => (isBetter(one, best) ? one : best))];
 }
 
 /** The content of a TXT record: as many fields as fit. */

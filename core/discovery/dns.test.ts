@@ -9,6 +9,7 @@ import { StateMachine } from "../store/state-machine.ts";
 import type { RangeRequest } from "../store/command.ts";
 import { LongRange, syncReadBudget } from "../store/mvcc/long-range.ts";
 import type { StoreView } from "../store/store-view.ts";
+import { hashedLabel, ownerOf } from "./dns-names.ts";
 import { withDnsRecords } from "./dns.ts";
 import { serviceTargets } from "./prometheus.ts";
 
@@ -69,6 +70,53 @@ test("only instances in service have records, and only services whose name is a 
   expect(names(under("web/"))).toEqual([expect.stringMatching(/^web\/id-[0-9a-f]{8}$/)]);
   expect(names(under(""))).toEqual([expect.stringMatching(/^web\/id-/), "web2/i1"]);
   expect(names(under("Web/"))).toEqual([]);
+});
+
+test("names with capitals are found in lower case, unless another spelling owns the name", () => {
+  const up = (address: string, status = "passing") => ({ address, status });
+  const { read, names } = storeWith({
+    [at("Web-1", "Node-A")]: up("10.0.0.1"),
+    [at("Web-1", "Node-B")]: up("10.0.0.2"),
+    [at("Web-1", "node-b")]: up("10.0.0.3", "draining"),
+    [at("wEB-1", "later")]: up("10.0.0.4"),
+    [at("WEB-12", "longer")]: up("10.0.0.5"),
+    [at("API", "upper")]: up("10.0.0.6"),
+    [at("api", "lower")]: up("10.0.0.7"),
+  });
+  const [hashedA, hashedB] = ["Node-A", "Node-B"].map(hashedLabel);
+  const web = [`web-1/${hashedB}`, "web-1/node-a"];
+  expect(names(under("web-1/"))).toEqual(web);
+  expect(names({ ...under("web-1/"), revision: 7 })).toEqual(web);
+  expect(names(under(""))).toEqual(["api/lower", ...web, "web-12/longer"]);
+  expect([names(under("api/")), names(under("web/"))]).toEqual([["api/lower"], []]);
+  const hostOf = (label: string) =>
+    read(oneKey(ascii(`/skydns/example/svc/web-1/${label}`))).kvs.map(({ value }) => /10[.\d]{3,}/.exec(value)![0]);
+  expect(["node-a", hashedA!, "node-b", hashedB!].map(hostOf)).toEqual([["10.0.0.1"], ["10.0.0.1"], [], ["10.0.0.2"]]);
+});
+
+test("the search for another spelling is bounded", () => {
+  let probes = 0;
+  expect(ownerOf("a".repeat(63), (prefix) => ++probes > 0 && !prefix.endsWith("/"))).toBeUndefined();
+  expect(probes).toBeLessThan(600);
+  const longest = `${"a".repeat(62)}A`;
+  expect(ownerOf(longest.toLowerCase(), (prefix) => `${longest}/`.startsWith(prefix))).toBe(longest);
+});
+
+test("the name of a service has IP addresses or one host name, and its SRV name has all instances", () => {
+  const { names } = storeWith(
+    {
+      [at("edge", "a")]: { address: "a.example", zone: "us-1", weight: 9 },
+      [at("edge", "b")]: { address: "b.example", zone: "eu-1" },
+      [at("edge", "c")]: { address: "c.example", zone: "eu-1", weight: 2 },
+      [at("mixed", "a")]: { address: "a.example" },
+      [at("mixed", "b")]: { address: "::7" },
+    },
+    "eu-1",
+  );
+  expect(names(under("edge/"))).toEqual(["edge/c"]);
+  expect(names(under("mixed/"))).toEqual(["mixed/b"]);
+  expect(names(under("_tcp/_edge/"))).toEqual(["_tcp/_edge/a", "_tcp/_edge/b", "_tcp/_edge/c"]);
+  expect(names(oneKey(ascii("/skydns/example/svc/mixed/a")))).toEqual(["mixed/a"]);
 });
 
 test("an instance with wrongly typed fields is still found, and breaks no list", () => {

@@ -6,8 +6,8 @@
  *     /skydns/example/svc/web/i1:text   {"text":"id=i1 zone=eu-1","ttl":1}
  *
  * With the domain `svc.example`, this is the instance `i1` of the service `web`: `web.svc.example` has the records of all its instances, and
- * `i1.web.svc.example` those of this one. `_web._tcp.svc.example` is the same, for SRV queries (RFC 2782).
- * Only services whose names are labels in lower case have a name in DNS.
+ * `i1.web.svc.example` those of this one. `_web._tcp.svc.example` is for SRV queries (RFC 2782), and only it lists all
+ * instances that have a host name instead of an IP address. dns-names.ts says which services have a name in DNS.
  * Source: CoreDNS, plugin/etcd.
  */
 import { type Bytes, EMPTY, ascii } from "../bytes/bytes.ts";
@@ -25,7 +25,8 @@ import { executeRange, executeSingle } from "../store/mvcc/range-request.ts";
 import type { ReadBudget } from "../store/mvcc/read-budget.ts";
 import { sortInSlices } from "../store/mvcc/sliced-sort.ts";
 import type { StoreView } from "../store/store-view.ts";
-import { LABEL, recordsOf } from "./dns-records.ts";
+import { isQueryLabel, labelOwners, ownerOf } from "./dns-names.ts";
+import { type RecordOptions, recordsOf } from "./dns-records.ts";
 
 export interface DnsOptions {
   /** Such as `svc.example`. */
@@ -44,7 +45,7 @@ const INSTANCE_COST = 50;
 const INSTANCE_BYTES = 1_024;
 
 /** The reads that serve a request for records. */
-interface Query {
+interface Query extends RecordOptions {
   readonly request: RangeRequest;
   /** Reads explicitly stored records. */
   readonly stored: RangeRequest;
@@ -52,7 +53,6 @@ interface Query {
   readonly instances: RangeRequest;
   /** Key prefix of the records, up to the service name. */
   readonly base: Bytes;
-  readonly preferredZone: string | undefined;
 }
 
 /** Wraps a store so that services can also be read as DNS records. Stored records stay visible, unless a service has the same name. */
@@ -64,9 +64,11 @@ export function withDnsRecords(store: StoreView, { domain, preferredZone }: DnsO
     const [, protocol = "", name] = SERVICE.exec(key.slice(prefix.length)) ?? [];
     const isOne = name !== undefined && (end === EMPTY || (end > key && end <= keysUnder(ascii(`${prefix}${protocol}${name}/`)).end));
     const stored = readOf({ key, end }, { revision });
-    const none = { key: prefix, end: prefix };
-    const range = isOne ? (LABEL.test(name) ? keysUnder(servicePrefix(name)) : none) : keysUnder(kindPrefix("services"));
-    return { request, stored, instances: readOf(range, { revision }), base: isOne ? ascii(prefix + protocol) : prefix, preferredZone };
+    // Counting keys is cheap only at the latest revision, so a read of the past looks for the owner of the name among all services.
+    const range = isOne && revision <= 0 ? instancesOf(store, name) : keysUnder(kindPrefix("services"));
+    const wanted = end === EMPTY ? "instance" : isOne && protocol !== "" ? "targets" : "addresses";
+    const base = isOne ? ascii(prefix + protocol) : prefix;
+    return { request, stored, instances: readOf(range, { revision }), base, preferredZone, wanted };
   };
   return overlay(store, {
     range: (request, budget) => (isOurs(request) ? read(store, queryOf(request), budget) : store.range(request, budget)),
@@ -74,6 +76,14 @@ export function withDnsRecords(store: StoreView, { domain, preferredZone }: DnsO
     // Even a few instances take longer than other light reads.
     isLight: (request) => ("compare" in request || !isOurs(request)) && store.isLight?.(request) !== false,
   });
+}
+
+/** The keys of the service that owns a label; an empty range if there is none. */
+function instancesOf(store: StoreView, label: string): Pick<RangeRequest, "key" | "end"> {
+  const all = kindPrefix("services");
+  const exists = (start: string): boolean => store.range(readOf(keysUnder(ascii(all + start)), { countOnly: true })).count > 0;
+  const name = isQueryLabel(label) ? ownerOf(label, exists) : undefined;
+  return name === undefined ? { key: all, end: all } : keysUnder(servicePrefix(name));
 }
 
 function read(store: StoreView, query: Query, budget: ReadBudget | undefined): RangeResult {
@@ -134,9 +144,9 @@ function* recordsIn(query: Query, stored: readonly KeyValue[], instances: readon
   const take = (record: KeyValue): void => void (isInRange(record.key, query.request) && byName.set(record.key, record));
   const collect = function* (): Steps<void> {
     yield* converted(stored, take);
-    for (const [service, own] of yield* servicesIn(instances)) {
-      if (LABEL.test(service)) yield* recordsOf(ascii(`${query.base}${service}/`), own, query.preferredZone, take);
-    }
+    const services = yield* servicesIn(instances);
+    for (const [label, name] of yield* labelOwners(services.keys()))
+      yield* recordsOf(ascii(`${query.base}${label}/`), services.get(name)!, query, take);
   };
   let entries = 0;
   for (const _ of collect()) if (++entries % INSTANCES_AT_ONCE === 0) yield;

@@ -135,6 +135,19 @@ test("Traefik gets URLs with weights, and only schemes that it knows", () => {
   expect(unsliced(traefikConfig(new Map(["a\nb", "a\x7F", "a\u2028b"].map((name) => [name, instances]))))).toEqual({});
 });
 
+test.each([
+  ["https://app.example/", { url: "https://app.example" }],
+  ["https://app.example/fn/v1?key=1", { url: "https://app.example/fn/v1", preservePath: true }],
+  ["https://app.example/a b/100%/%41", { url: "https://app.example/a%20b/100%25/%41", preservePath: true }],
+  ["mailto:@other.example", { url: "https://app.example" }],
+  ["https://", { url: "https://app.example" }],
+])("Traefik keeps the host and path of an instance at %s", (url, server) => {
+  const one = instance("a", { url, scheme: "https", address: "app.example", port: 443 });
+  expect(unsliced(traefikConfig(catalogue(one))).http?.services).toEqual({
+    web: { loadBalancer: { passHostHeader: false, servers: [{ ...server, weight: 1 }] } },
+  });
+});
+
 test("Envoy gets IP addresses with ports, by zone, and an assignment for each requested service", () => {
   const instances = [
     instance("a", { zone: "eu-1" }),

@@ -26,13 +26,13 @@ export const formatParam = z
   .describe("Output format: Prometheus (targets) or Traefik (services). Default: as in this API.");
 
 const targetsOut = z.array(z.object({ targets: z.array(z.string()), labels: z.record(z.string(), z.string()) }));
-const serverOut = z.object({ url: z.string(), weight: z.int() });
+const serverOut = z.object({ url: z.string(), weight: z.int(), preservePath: z.literal(true).optional() });
 const traefikOut = z.strictObject({
   http: z
     .object({
       services: z.record(
         z.string(),
-        z.object({ loadBalancer: z.object({ passHostHeader: z.literal(true), servers: z.array(serverOut).optional() }) }),
+        z.object({ loadBalancer: z.object({ passHostHeader: z.boolean(), servers: z.array(serverOut).optional() }) }),
       ),
     })
     .optional(),
