@@ -36,8 +36,8 @@ const LANGUAGES: Readonly<Record<string, (code: string) => void>> = {
   yaml: (code) => {
     const documents = parseAllDocuments(code);
     for (const { errors } of documents) if (errors[0] !== undefined) throw errors[0];
-    // What Kubernetes, Compose, Prometheus, GitHub and proxies read has one of these; the rest is a file of settings.
-    if (!/^(apiVersion|services|groups|scrape_configs|jobs|providers|clusters):/m.test(code))
+    // What Kubernetes, Helm, Compose, Prometheus, GitHub and proxies read has one of these; the rest is a file of settings.
+    if (!/^(apiVersion|services|groups|scrape_configs|jobs|providers|http|static_resources|image|restore):/m.test(code))
       readSettings({}, {}, parseConfig(code, "the block"));
   },
 };
