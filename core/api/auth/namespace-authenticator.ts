@@ -6,6 +6,7 @@ import { errTooManyRequests } from "../../errors.ts";
 import type { Member } from "../../replica/member.ts";
 import type { KeyRange } from "../../store/command.ts";
 import type { Credentials } from "../http/exchange.ts";
+import type { Requester } from "../requester.ts";
 import { Authenticator, type AuthenticatorOptions } from "./authenticator.ts";
 import { AuthorisedMember, checkAdmin, checkRead } from "./authorised-member.ts";
 import type { Caller } from "./caller.ts";
@@ -66,6 +67,22 @@ export class NamespaceAuthenticator extends Authenticator {
 
   override prepare(request: Credentials): Promise<void> | undefined {
     return this.#isGuarded ? this.#main.authenticator.prepare(request) : super.prepare(request);
+  }
+
+  /**
+   * While the namespace is guarded, the default store checks the password and issues the token. Its other users are refused here, because
+   * a client whose fresh token is refused would log in again and again.
+   * @throws QuorateError permissionDenied, and as `Authenticator.authenticate`
+   */
+  override async authenticate(name: string, password: string, requester?: Requester): Promise<string> {
+    if (!this.#isGuarded) return super.authenticate(name, password, requester);
+    const token = await this.#main.authenticator.authenticate(name, password, requester);
+    checkAdmin(this.#main.member, { user: name });
+    return token;
+  }
+
+  override acceptPassword(request: Credentials): Promise<void> {
+    return this.#isGuarded ? this.#main.authenticator.acceptPassword(request) : super.acceptPassword(request);
   }
 
   override hasUserCertificate(request: Credentials): boolean {
