@@ -27,6 +27,11 @@ export function segmentOf(name: string, field = "name"): Bytes {
   return ascii(encodeURIComponent(utf8Decode(bytes)));
 }
 
+/** Whether `segmentOf` accepts a name. The name in a hand-written key may be empty or too long. */
+export function isName(name: string): boolean {
+  return name !== "" && utf8Encode(name).length <= NAME_BYTES_MAX;
+}
+
 /** Reverses `segmentOf`. A hand-written segment that cannot be decoded is returned as it is, so that it does not break a listing. */
 export function nameOfSegment(segment: string): string {
   try {

@@ -125,11 +125,52 @@ test("values of any size can be compared by their keys, and too many are refused
   const path = `/v1/diff?prefix=app/&since=${since}`;
   expect(await ask("GET", path)).toMatchObject({ status: 400, text: expect.stringContaining("keysOnly: is required") });
   expect((await ask("GET", `${path}&keysOnly`)).json!["changes"]).toHaveLength(5);
-  const { json } = await ask("DELETE", "/v1/kv/app/?prefix");
-  const full = { prefix: "app/", since: (json!["revision"] as number) - 1 };
-  expect(await undo(full)).toMatchObject({ status: 400, text: expect.stringContaining("choose a longer prefix") });
-  expect((await undo({ ...full, dryRun: true })).json!["keys"]).toHaveLength(8);
+});
+
+test("a deletion of 3,000 keys that exceed the request limit is undone in several transactions, once", async () => {
+  for (let at = 0; at < 3_000; at += 100) {
+    await Promise.all(Array.from({ length: 100 }, (_, n) => put(`app/many/${at + n}`, String(at + n).padEnd(1_200, "x"))));
+  }
+  const deleted = (await ask("DELETE", "/v1/kv/app/?prefix")).json!["revision"] as number;
+  const back = { prefix: "app/", since: deleted - 1 };
+  expect((await undo({ ...back, dryRun: true })).json).toMatchObject({ transactions: 3, revision: deleted });
   expect(await values()).toEqual([]);
+  const headers = { "idempotency-key": `many ${deleted}` };
+  const first = await undo(back, headers);
+  expect(first.json).toMatchObject({ transactions: 3, revision: deleted + 3 });
+  expect(first.json!["keys"]).toHaveLength(3_003);
+  expect((await ask("GET", `/v1/diff?prefix=app/&since=${back.since}`)).json!["changes"]).toEqual([]);
+  await put("app/many/999", "newer");
+  expect((await undo(back, headers)).json).toEqual(first.json);
+  expect((await ask("GET", "/v1/kv/app/many/999")).text).toBe("newer");
+});
+
+test("an undo that fails after its first transaction says how many keys it restored", async () => {
+  await put("app/a", "x".repeat(1_000_000));
+  const last = (await put("app/b", "x".repeat(1_000_000))).json!["revision"] as number;
+  await put("app/a", "short");
+  const holder = (await put("app/b", "short")).json!["revision"] as number;
+  // The first transaction deletes this key, which ends the guard.
+  const created = (await put("app/0-guard", "")).json!["revision"] as number;
+  const reply = await undo({ prefix: "app/", since: last }, { "quorate-guard": `app%2F0-guard@${created}` });
+  expect(reply).toMatchObject({ status: 409, text: expect.stringContaining("2 keys were restored before that") });
+  expect((await ask("GET", "/v1/kv/app/b")).headers.get("etag")).toBe(`"${holder}"`);
+});
+
+test("configuration is restored only if it matches the current schema, or together with its schema", async () => {
+  const publish = async (port: string) => (await ask("PUT", "/v1/config/undone/port", { body: port })).json!["revision"] as number;
+  const text = await publish('"eighty"');
+  const number = await publish("80");
+  await ask("PUT", "/v1/config/undone/.schema", { body: { properties: { port: { type: "integer" } } } });
+  await publish("81");
+  const port = async () => (await ask("GET", "/v1/config/undone/port")).text;
+  const key = "/quorate/config/undone/port";
+  for (const dryRun of [true, false]) expect((await undo({ key, since: text, dryRun })).json).toMatchObject({ code: "schema_failed" });
+  expect(await port()).toBe("81");
+  await undo({ key, since: number });
+  expect(await port()).toBe("80");
+  await undo({ prefix: "/quorate/config/undone/", since: text });
+  expect(await port()).toBe('"eighty"');
 });
 
 test("undo respects the guard of a lock", async () => {

@@ -79,7 +79,8 @@ export function configKey(namespace: string, key: string): Bytes {
   return ascii(configPrefix(namespace) + segmentOf(key, "key").replace(/^\./, "%2E"));
 }
 
-function schemaKey(namespace: string): Bytes {
+/** The key of a namespace's JSON Schema. @throws QuorateError `badField` */
+export function schemaKey(namespace: string): Bytes {
   return ascii(configPrefix(namespace) + SCHEMA);
 }
 
@@ -194,8 +195,8 @@ export async function configSchema(context: RecipeContext, namespace: string, op
   return kvs[0] === undefined ? null : schemaIn(kvs[0]);
 }
 
-/** @throws QuorateError `conflict` if the key holds something else */
-function schemaIn(kv: KeyValue): object {
+/** Parses a stored schema. @throws QuorateError `conflict` if the key holds something else */
+export function schemaIn(kv: KeyValue): object {
   return storedIn(kv, "a JSON Schema", []);
 }
 

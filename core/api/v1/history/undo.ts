@@ -6,21 +6,20 @@
  */
 import * as z from "zod";
 import { type Bytes, EMPTY } from "../../../bytes/bytes.ts";
-import { errBadField, errCompacted, errConflict, errResultNotKept, isQuorateError } from "../../../errors.ts";
+import { QuorateError, errBadField, errCompacted, errConflict, errResultNotKept, isQuorateError } from "../../../errors.ts";
 import { isPlain } from "../../../recipes/names.ts";
 import { isCompacted } from "../../../recipes/retry.ts";
-import { deleteOp, modifiedAt, oneKey, putOp, txnOf } from "../../../recipes/requests.ts";
-import { type KeyRange, NO_LEASE, type Operation as StoreOperation, type TxnResult, type CommandSession } from "../../../store/command.ts";
-import { MemberStore } from "../../member-store.ts";
+import { type KeyRange, NO_LEASE, type CommandSession } from "../../../store/command.ts";
 import { recordStart, revisionOfStep, stepOf } from "../idempotency/start-revision.ts";
-import { type ConditionHeaders, conditionHeaders, conditionsOf } from "../framework/conditions.ts";
+import { conditionHeaders } from "../framework/conditions.ts";
 import { type Difference, type Differences, KEYS_MAX, differences, lengthOf } from "./differences.ts";
 import { flagParam, optionalBytesParam } from "../framework/fields.ts";
 import { mayRead, plainParam } from "./past-changes.ts";
 import { authorOut, authorToJson } from "./history.ts";
-import { type Call, operation } from "../framework/operation.ts";
+import { operation } from "../framework/operation.ts";
 import { LazyList, lazyJson } from "../framework/long-json.ts";
 import { type PastState, STATE, stateAt } from "./since.ts";
+import { type UndoCall, type UndoWrite, checkSchemas, restoreKeys, transactionsOf } from "./undo-writes.ts";
 import { type Keys, bytesField, bytesOut, bytesToJson, isOne, rangeIn } from "../framework/wire.ts";
 
 const RECIPES = "/quorate/";
@@ -144,7 +143,7 @@ async function plan(
     // Thousands of transient queue messages must not count against the limit for the keys to restore.
     const isNeeded = isOfRecipes(range) ? undefined : isPlain;
     const period = { since: String(since), until, nowMs: call.context.host.clockMs(), isNeeded };
-    return await differences(call, range, period, planner(call, range));
+    return await differences(call, range, period, planner(range));
   } catch (error) {
     const done = start && isCompacted(error) ? await revisionOfStep(call.store, start.session, range.key) : undefined;
     throw done === undefined ? error : errResultNotKept(done);
@@ -164,7 +163,8 @@ const undo = operation({
   path: "/v1/undo",
   tag: "kv",
   repeat: "command",
-  summary: "Restores keys to an earlier state, atomically. Writes former values, and deletes keys that did not exist.",
+  summary:
+    "Restores keys to an earlier state: writes former values, and deletes keys that did not exist. Atomic up to the size limit of a request.",
   headers: conditionHeaders.pick({ "quorate-guard": true, "idempotency-key": true }),
   body: z.strictObject({
     key: bytesField.optional().describe("One key."),
@@ -186,64 +186,81 @@ const undo = operation({
         keys: z
           .array(z.object({ key: bytesOut, action: actionOut }))
           .describe(`In the order of the keys. If more than ${KEYS_MAX} have changed, without those of recipes.`),
-        revision: z.int().describe("Revision at which it was done; for a dry run, the current one."),
+        revision: z.int().describe("Revision at which it was completed; for a dry run, the current one."),
+        transactions: z.int().describe("Number of transactions: more than 1 if the former values exceed the size limit of a request."),
       }),
     },
   },
   handle: async (call) => {
-    const { body, context } = call;
+    const { body, context, services } = call;
     const range = rangeOf(body);
     const once = body.dryRun ? undefined : call.once;
     await mayRead(call, range);
     let find = (): PastState => stateAt(call.member.store, body.since, context.host.clockMs());
-    for (let step = 0; ; step += 2) {
-      const start = once && (await startOf(call, stepOf(once, step), range.key, find));
+    /** What has been committed, by transaction. */
+    const done: (readonly Planned[])[] = [];
+    let step = 0;
+    const attempt = async (): Promise<Outcome | undefined> => {
+      const start = once && (await startOf(call, stepOf(once, step++), range.key, find));
       const since = start?.since ?? find();
       find = () => since; // every attempt restores the same state
-      const session = once && stepOf(once, step + 1);
-      const found = await plan(call, range, since, start && { revision: start.revision, session: session! });
+      const found = await plan(call, range, since, start && { revision: start.revision, session: stepOf(once, step) });
       const due = found.keys.filter(({ action }) => isChange(action));
       if (body.revision !== undefined && due.some(({ changedAt }) => changedAt > body.revision!)) throw errChangedSince(body.revision);
-      const revision = body.dryRun || due.length === 0 ? found.revision : await restore(call, due, session);
-      if (revision === undefined) continue; // lost a race with another write
-      const keys = listOf(found.keys.map(({ key, action }) => ({ key, action })));
-      return lazyJson(call, { since: sinceOf(since), keys, revision }, revision);
+      await checkSchemas(call, due, { since: since.revision, now: found.revision });
+      const transactions = transactionsOf(due, services.maxRequestBytes);
+      if (body.dryRun) return { since, keys: found.keys, revision: found.revision, transactions: transactions.length };
+      let revision: number | undefined = found.revision;
+      for (const writes of transactions) {
+        revision = await restoreKeys(call, writes, since.revision, once && stepOf(once, step++));
+        if (revision === undefined) return undefined; // lost a race with another write
+        done.push(writes);
+      }
+      return { since, keys: mergedByKey([...done.flat(), ...found.keys]), revision, transactions: done.length };
+    };
+    try {
+      let outcome: Outcome | undefined;
+      while (outcome === undefined) outcome = await attempt();
+      const { since, keys, revision, transactions } = outcome;
+      const actions = listOf(keys.map(({ key, action }) => ({ key, action })));
+      return lazyJson(call, { since: sinceOf(since), keys: actions, revision, transactions }, revision);
+    } catch (error) {
+      throw done.length > 0 && isQuorateError(error) ? errPartlyDone(error, done.flat().length) : error;
     }
   },
 });
 
-/** The planned action for a changed key. */
-interface Planned {
-  readonly key: Bytes;
-  readonly action: Action;
-  /** Revision of the last change; 0: the key does not exist. */
-  readonly modRevision: number;
-  /** The same, but also for a key that was deleted. */
-  readonly changedAt: number;
-  /** undefined if nothing is done. */
-  readonly operation: StoreOperation | undefined;
+interface Outcome {
+  readonly since: PastState;
+  readonly keys: readonly Planned[];
+  readonly revision: number;
+  readonly transactions: number;
 }
+
+/** The planned action for a changed key. */
+interface Planned extends UndoWrite {
+  readonly action: Action;
+  /** Revision of the last change, also for a key that was deleted. */
+  readonly changedAt: number;
+}
+
+/** Sorts by key, and keeps the last entry for each. */
+const mergedByKey = (planned: readonly Planned[]): Planned[] =>
+  [...new Map(planned.map((one) => [one.key, one])).values()].toSorted((a, b) => (a.key < b.key ? -1 : 1));
 
 /** Whether the request names the keys of recipes. */
 const isOfRecipes = ({ key }: KeyRange): boolean => key.startsWith(RECIPES);
 
 const isChange = (action: Action): boolean => action === "write" || action === "delete";
 
-/** @returns a function that plans one key, and throws when the transaction would be too large */
-function planner({ body, services }: Pick<UndoCall, "body" | "services">, range: KeyRange): (one: Difference) => Planned {
-  const { maxRequestBytes } = services;
-  let bytes = 0;
+/** @returns a function that plans one key after the other, in key order */
+function planner(range: KeyRange): (one: Difference) => Planned {
   let expired: Bytes | undefined;
   return (one) => {
     const { key, before, after, revision } = one;
     if (isExpiredDirectory(one) && (expired === undefined || !key.startsWith(expired))) expired = key;
     const action = expired !== undefined && key.startsWith(expired) ? "keepLeased" : actionFor(one, range);
-    const isDone = isChange(action) && !body.dryRun;
-    if (isDone) bytes += key.length + lengthOf(before);
-    if (bytes > maxRequestBytes)
-      throw errBadField("prefix", `prefix: more than ${maxRequestBytes} bytes would be written at once; choose a longer prefix`);
-    const operation = isDone ? operationFor(one) : undefined;
-    return { key, action, modRevision: after?.modRevision ?? 0, changedAt: revision, operation };
+    return { key, action, modRevision: after?.modRevision ?? 0, changedAt: revision, bytes: key.length + lengthOf(before) };
   };
 }
 
@@ -254,37 +271,13 @@ const isExpiredDirectory = ({ key, before, after }: Difference): boolean =>
 const errChangedSince = (revision: number) =>
   errConflict(`one of the keys has changed since revision ${revision}: review the changes again`, { revision });
 
+const errPartlyDone = ({ code, reason, message, details }: QuorateError, keys: number) =>
+  new QuorateError(code, reason, `${message}; ${keys} keys were restored before that, and a new undo restores the others`, details);
+
 function actionFor({ key, before, after }: Difference, range: KeyRange): Action {
   if ([before, after].some((kv) => kv !== undefined && kv.lease !== NO_LEASE)) return "keepLeased";
   if (key.startsWith(RECIPES) && !isOfRecipes(range)) return "keepRecipe";
   return before === undefined ? "delete" : "write";
-}
-
-type UndoCall = Call<unknown, unknown, Pick<ConditionHeaders, "quorate-guard">, { readonly dryRun: boolean }>;
-
-/** @returns the revision; undefined if one of the keys has changed meanwhile */
-async function restore(
-  { member, services, headers, context, signal }: UndoCall,
-  due: readonly Planned[],
-  session: CommandSession | undefined,
-): Promise<number | undefined> {
-  const same = due.map(({ key, modRevision }) => modifiedAt(key, modRevision));
-  const inner = txnOf(
-    same,
-    due.flatMap(({ operation }) => operation ?? []),
-  );
-  const conditions = conditionsOf({ "quorate-guard": headers["quorate-guard"] }, EMPTY, context.host.clockMs);
-  const store = new MemberStore(member, { ...services, maxTxnOps: KEYS_MAX + 1 });
-  const request = txnOf(conditions.compares, [{ op: "txn", ...inner }], conditions.failureReads);
-  const { succeeded, responses, revision } = await store.txn(request, { signal, session });
-  if (!succeeded) throw conditions.errorFor(responses);
-  return (responses[0] as TxnResult).succeeded ? revision : undefined;
-}
-
-function operationFor({ key, before }: Difference): StoreOperation {
-  if (before === undefined) return deleteOp(oneKey(key));
-  const { value, contentType } = before;
-  return { ...putOp(key, value), ...(contentType === undefined ? {} : { contentType }) } as StoreOperation;
 }
 
 export const undoOperations = [diff, undo] as const;

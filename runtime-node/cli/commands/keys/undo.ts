@@ -15,6 +15,8 @@ interface Undone {
   readonly since: Since;
   readonly keys: readonly { readonly key: Text; readonly action: keyof typeof ACTIONS }[];
   readonly revision: number;
+  /** Missing in the replies of earlier releases. */
+  readonly transactions?: number;
 }
 
 const ACTIONS = {
@@ -31,7 +33,7 @@ export function command(): Command {
     "undo app/ --prefix --since 41 --seen 57 --yes",
     "undo app/color --since '2026-01-31 08:00' --yes",
   ]).withNotes(
-    "Writes the former values and deletes what did not exist, all at one revision, so it can itself be undone. Keys with a lease stay as they are, and so do those of locks, queues and the like, unless the key begins with /quorate/.",
+    "Writes the former values and deletes what did not exist, at one revision unless the values exceed the size limit of a request. Configuration must match its current schema. Keys with a lease stay as they are, and so do those of locks, queues and the like, unless the key begins with /quorate/.",
   );
   withPast(command)
     .option("--yes", "apply the changes (default: dry run)")
@@ -51,6 +53,8 @@ export function command(): Command {
     if (done.keys.some(isConfig))
       console.error(`To bring configuration back: quorate undo ${CONFIG} --prefix --since ${done.since.revision}`);
     const changes = done.keys.filter(({ action }) => action === "write" || action === "delete").length;
+    if ((done.transactions ?? 1) > 1)
+      console.error(`The values are too large for one transaction, so they ${yes ? "were" : "will be"} written in ${done.transactions}.`);
     if (changes === 0) console.error("Nothing to bring back.");
     else if (yes) console.error(`${changes} ${changes === 1 ? "change" : "changes"} at revision ${done.revision}.`);
     else console.error(`Nothing is changed yet. To do this, repeat it with --since ${done.since.revision} --seen ${done.revision} --yes`);
