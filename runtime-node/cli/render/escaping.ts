@@ -2,6 +2,7 @@
  * Context-aware escaping for rendered files. Templates emit a placeholder for each value. Once the text is complete, each value is escaped
  * according to the file type and its position, so that it cannot inject syntax.
  */
+import { JsonText } from "./json-text.ts";
 
 /** Both are Unicode noncharacters, which do not occur in ordinary text. */
 export const BEGIN = "\uFDD0";
@@ -26,7 +27,7 @@ export class UnsafeValueError extends Error {
 
 /** Returns the text of a value. @throws UnsafeValueError for lists and objects */
 export function textOf(value: unknown): string {
-  if (typeof value !== "object") return String(value);
+  if (typeof value !== "object" || value instanceof JsonText) return String(value);
   // Large numbers are objects too, and serialise with their original digits.
   const json = JSON.stringify(value);
   if (/^[[{]/.test(json)) throw new UnsafeValueError(value, "is a list or an object: write its parts, or use the filter json");

@@ -1,5 +1,7 @@
 /** Escaping for formats with quoted words: nginx, HAProxy, shell, .env and TOML. */
+import { parseExactly } from "../../../core/exact-json.ts";
 import { BEGIN, END, type Insert, UnsafeValueError, plainOnly, textOf } from "./escaping.ts";
+import { JsonText } from "./json-text.ts";
 
 interface QuotingContext {
   /** The enclosing quote, `#` in a comment, or empty. */
@@ -151,15 +153,28 @@ export const intoToml: Insert = inserter({
   onlyFirst: "",
   escapes: '"',
   write(value, { inside, word, next }) {
-    if (inside === "" && word === "" && /^[\s,\]}]?$/.test(next) && (typeof value !== "object" || Array.isArray(value)))
-      return tomlText(value);
+    if (inside === "" && word === "" && /^[\s,\]}]?$/.test(next)) return tomlValue(dataIn(value), value);
     const text = textOf(value);
     if (inside === "") return plainOnly(value, "TOML needs quotes for");
-    if (inside === '"') return tomlText(text).slice(1, -1);
+    if (inside === '"') return tomlValue(text, value).slice(1, -1);
     // oxlint-disable-next-line no-control-regex
     refuse(value, text, /['\0-\x08\x0a-\x1f\x7f]/, "has a single quote or a control character: put double quotes around it");
     return text;
   },
 });
 
-const tomlText = (value: unknown): string => JSON.stringify(value).replaceAll("\x7f", "\\u007f");
+/** A value as plain JSON data. An object from the filter `json` stays text: JSON objects are not TOML, and programs read them from strings. */
+function dataIn(value: unknown): unknown {
+  return value instanceof JsonText && !textOf(value).startsWith("{") ? value.decoded() : parseExactly(JSON.stringify(value));
+}
+
+/** Writes JSON data on one line, with objects as inline tables. @param whole the value to name in errors @throws UnsafeValueError */
+function tomlValue(data: unknown, whole: unknown): string {
+  if (data === null) throw new UnsafeValueError(whole, "contains null, which TOML does not have");
+  if (Array.isArray(data)) return `[${data.map((item) => tomlValue(item, whole)).join(",")}]`;
+  if (typeof data === "string") refuse(whole, data, /\p{Surrogate}/u, "has an unpaired surrogate, which TOML does not allow");
+  const json = JSON.stringify(data);
+  if (!json.startsWith("{")) return json.replaceAll("\x7f", "\\u007f");
+  const fields = Object.entries(data as object).map(([name, field]) => `${tomlValue(name, whole)} = ${tomlValue(field, whole)}`);
+  return fields.length === 0 ? "{}" : `{ ${fields.join(", ")} }`;
+}

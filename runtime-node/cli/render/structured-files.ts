@@ -1,6 +1,7 @@
 /** Escaping for YAML, JSON, XML and HTML. */
 import { type Scalar, parseAllDocuments, visit } from "yaml";
 import { BEGIN, type Insert, MARK, UnsafeValueError, plainOnly, textOf } from "./escaping.ts";
+import { JsonText } from "./json-text.ts";
 
 /** Text that is safe without quotes in any position. */
 const PLAIN_YAML = /^[\p{L}\p{N}_./@+-]*[\p{L}\p{N}]$/u;
@@ -11,17 +12,18 @@ const jsonText = (value: unknown): string =>
 
 /**
  * Uses the parser to locate scalars in any quoting style. A scalar that consists of a single value keeps its type; others become strings.
+ * @param whole writes a value that is a whole scalar
  */
-export const intoYaml: Insert = (text, values) => {
+function intoScalars(text: string, values: readonly unknown[], whole: (value: unknown) => string): string {
   let written = "";
   let from = 0;
   const rest = (part: string): string =>
     part.replaceAll(MARK, (_, number: string) => plainOnly(values[Number(number)], "are not safe in comments, tags and anchors"));
   const filled = (source: string, isPlain: boolean): string => {
     const [mark, number] = [...source.matchAll(MARK)][0]!;
-    if (isPlain && mark === source) return jsonText(values[Number(number)]);
-    const whole = source.replaceAll(MARK, (_, one: string) => textOf(values[Number(one)]));
-    return isPlain && PLAIN_YAML.test(whole) ? whole : jsonText(whole);
+    if (isPlain && mark === source) return whole(values[Number(number)]);
+    const joined = source.replaceAll(MARK, (_, one: string) => textOf(values[Number(one)]));
+    return isPlain && PLAIN_YAML.test(joined) ? joined : jsonText(joined);
   };
   const scalar = (node: Scalar): void => {
     const source = node.type === "PLAIN" ? node.source! : String(node.value);
@@ -36,11 +38,15 @@ export const intoYaml: Insert = (text, values) => {
     visit(document, { Scalar: (_, node) => scalar(node) });
   }
   return written + rest(text.slice(from));
-};
+}
+
+/** The result of the filter `json` is written on one line, because further lines would need the indentation of their position. */
+export const intoYaml: Insert = (text, values) =>
+  intoScalars(text, values, (value) => jsonText(value instanceof JsonText ? value.decoded() : value));
 
 /** JSON is a subset of YAML. */
 export const intoJson: Insert = (text, values) => {
-  const written = intoYaml(text, values);
+  const written = intoScalars(text, values, (value) => (value instanceof JsonText ? textOf(value) : jsonText(value)));
   JSON.parse(written);
   return written;
 };

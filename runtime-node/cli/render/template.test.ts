@@ -6,6 +6,7 @@ import { parseEnv } from "node:util";
 import { parse as parseToml } from "smol-toml";
 import { describe, expect, test } from "vitest";
 import { parse as parseYaml } from "yaml";
+import { parseExactly } from "../../../core/exact-json.ts";
 import { tempDir } from "../../../test/helpers/temp-dir.ts";
 import { insertFor } from "./file-kinds.ts";
 import type { Data } from "./sources.ts";
@@ -206,4 +207,114 @@ test("templates and their includes can be saved by any editor", () => {
   expect(rendered).toThrow(/part\.liquid is not UTF-8 text: line 1 has the byte 0xFC/);
   writeFileSync(path, text, "latin1");
   expect(rendered).toThrow(/saved\.liquid is not UTF-8 text: line 1 has the byte 0xE9/);
+});
+
+test.each([
+  [false, "", "false"],
+  [0, "", "0"],
+  [null, "", "true"],
+  ["", "", "true"],
+  [false, ", allow_false: false", "true"],
+])("default: true turns %j%s into %s", (value, option, wanted) => {
+  expect(render("a.txt", `{{ config.app.value | default: true${option} }}`, dataWith(value))).toBe(wanted);
+});
+
+/** Only `a` has a zone and a rack. */
+const TWO_INSTANCES: Data = {
+  ...dataWith("eu"),
+  services: {
+    web: [
+      { id: "b", url: undefined, meta: {} },
+      { id: "a", zone: "eu", meta: { rack: 1 } },
+    ],
+  },
+};
+
+test.each([
+  ["{% for one in services.absent %}{{ one.id }}{% else %}none{% endfor %}", "none"],
+  ['{% for one in under["/absent/"] %}{{ one.name }}{% else %}none{% endfor %}', "none"],
+  ["<{% for one in services.absent %}{{ one.id }}{% else %}{% endfor %}>", "<>"],
+  ["{% for one in services.web reversed %}{{ one.id }}{% else %}none{% endfor %}", "ab"],
+  ["{% liquid\nfor one in services.absent\necho one.id\nelse\nendfor %}", ""],
+])("%j handles a list that is missing", (template, wanted) => {
+  expect(render("a.txt", template, TWO_INSTANCES)).toBe(wanted);
+});
+
+test.each([
+  ['where: "zone", "eu" | map: "id" | join', "a"],
+  ['where: "meta.rack", 1 | map: "id" | join', "a"],
+  ['where: "zone" | map: "id" | join', "a"],
+  ['reject: "zone", "eu" | map: "id" | join', "b"],
+  ['find: "zone", "eu" | map: "id" | join', "a"],
+  ['find_index: "zone", "eu"', "1"],
+  ['has: "zone", "us"', "false"],
+  ['group_by: "zone" | size', "2"],
+  ['where_exp: "one", "one.zone == config.app.value" | map: "id" | join', "a"],
+  ['reject_exp: "one", "one.meta.rack == 1" | map: "id" | join', "b"],
+  ['find_exp: "one", "one.zone" | map: "id" | join', "a"],
+  ['find_index_exp: "one", "one.zone"', "1"],
+  ['has_exp: "one", "one.zone"', "true"],
+  ['group_by_exp: "one", "one.zone" | size', "2"],
+])("%s accepts an instance without the field", (filters, wanted) => {
+  expect(render("a.txt", `{{ services.web | ${filters} }}`, TWO_INSTANCES)).toBe(wanted);
+});
+
+test.each([
+  ["{% for one in services.absent %}{% if one.zone %}a{% else %}{% endif %}{% endfor %}", "services.absent is missing"],
+  ["{% for one in services.web %}{{ one.zone }}{% else %}none{% endfor %}", "one.zone is missing"],
+  ['{{ services.web | where: "zone", config.app.zone | size }}', "config.app.zone is missing"],
+  ['{{ services.web | where_exp: "one", "one.zone == config.app.zone" | size }}', "config.app.zone is missing"],
+  ['{{ services.web | where: "zone" | size }}{{ config.app.zone }}', "config.app.zone is missing"],
+])("%s still needs its other values", (template, why) => {
+  expect(() => render("a.txt", template, TWO_INSTANCES)).toThrow(why);
+});
+
+const AS_JSON = "{{ config.app.value | json }}";
+const NESTED = [{ "a b": { c: [1.5, true, {}] }, "": HOSTILE }, []];
+
+describe.each([
+  ["a.json", (value: string) => `{"a": ${value}}`, JSON.parse as (text: string) => unknown],
+  ["a.yaml", (value: string) => `a: ${value}\n`, parseYaml as (text: string) => unknown],
+  ["a.toml", (value: string) => `a = ${value}\n`, parseToml as (text: string) => unknown],
+])("in %s", (file, around, parse) => {
+  const read = (template: string, value: unknown): unknown => (parse(render(file, template, dataWith(value))) as { a: unknown }).a;
+
+  test.each([
+    AS_JSON,
+    "{{ config.app.value | jsonify }}",
+    "{{ config.app.value | json: 2 }}",
+    "{% echo config.app.value | json %}",
+    "{% assign text = config.app.value | json %}{{ text }}",
+  ])("%s is encoded once", (template) => {
+    for (const value of [...HOSTILE, 80, false, NESTED]) expect(read(around(template), value)).toEqual(value);
+  });
+
+  test("lists and objects need no filter", () => {
+    for (const value of [NESTED, NESTED[0]]) expect(read(around(VALUE), value)).toEqual(value);
+  });
+
+  test("JSON between quotes is a string, and so is a stored string that looks like JSON", () => {
+    expect(read(around(`"${AS_JSON}"`), NESTED)).toBe(JSON.stringify(NESTED));
+    expect(read(around(VALUE), '{"a":1}')).toBe('{"a":1}');
+  });
+});
+
+test.each([
+  ["a.json", "{{ config.app.value | json: 1 }}", '{\n "a": 1\n}'],
+  ["a.json", "{{ config.app.value | json | raw }}", '{"a":1}'],
+  ["a.json", "{{ config.app.value | json | json }}", String.raw`"{\"a\":1}"`],
+  ["a.toml", `a = ${AS_JSON}`, String.raw`a = "{\"a\":1}"`],
+  ["a.env", `A=${AS_JSON}`, `A='{"a":1}'`],
+  ["a.txt", "{{ config.app.value | json | upcase }} {{ config.app.value | json | size }}", '{"A":1} 7'],
+  ["a.txt", "{% assign one = config.app.value | json | parse_json %}{{ one.a }}", "1"],
+])("%s with %s has the text of the filter json", (file, template, wanted) => {
+  expect(render(file, template, dataWith({ a: 1 }))).toBe(wanted);
+});
+
+test("TOML keeps the digits of numbers, omits absent fields, and refuses what it cannot express", () => {
+  const toml = (value: unknown): string => render("a.toml", `a = ${VALUE}`, dataWith(value));
+  expect(toml(parseExactly('[{"id":9007199254740993,"v":1.10}]'))).toBe('a = [{ "id" = 9007199254740993, "v" = 1.10 }]');
+  expect(toml([{ id: "b", url: undefined }])).toBe('a = [{ "id" = "b" }]');
+  expect(() => toml([{ a: null }])).toThrow("config.app.value contains null, which TOML does not have");
+  expect(() => toml(["\ud800"])).toThrow("config.app.value has an unpaired surrogate");
 });

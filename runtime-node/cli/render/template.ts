@@ -1,10 +1,23 @@
 /** Liquid templates. They can only transform their input data, and cannot run code. */
 import { readFileSync } from "node:fs";
 import { basename, dirname, resolve } from "node:path";
-import { CaptureTag, type Context, Liquid, LiquidError, type Template as Parsed, defaultOptions } from "liquidjs";
+import {
+  CaptureTag,
+  type Context,
+  EchoTag,
+  type Emitter,
+  Liquid,
+  LiquidError,
+  type Template as Parsed,
+  Value,
+  defaultOptions,
+  toValue,
+} from "liquidjs";
 import { CommandError } from "../exit-codes.ts";
 import { decodeText } from "../../config/saved-text.ts";
 import { BEGIN, END, type Insert, MARK, UnsafeValueError, textOf } from "./escaping.ts";
+import { JsonText } from "./json-text.ts";
+import { type Filter, handleMissingValues } from "./missing-values.ts";
 import { type Data, SOURCE_KINDS, type Source } from "./sources.ts";
 
 /** Rendering failed because a value is missing or cannot be escaped safely. */
@@ -42,6 +55,8 @@ export class Template {
       lenientIf: true,
       outputEscape: (value: unknown) => this.#mark(value),
     });
+    handleMissingValues(this.#engine);
+    markJson(this.#engine, (value) => this.#mark(value));
     // This tag bypasses `outputEscape`.
     delete this.#engine.tags["cycle"];
     this.#engine.registerFilter("raw", {
@@ -88,6 +103,29 @@ export class Template {
     this.#values.push(required(value));
     return `${BEGIN}${this.#values.length - 1}${END}`;
   }
+}
+
+/** Makes the filter `json` return `JsonText`. @param mark returns the placeholder for a value */
+function markJson(engine: Liquid, mark: (value: unknown) => string): void {
+  const json = engine.filters["json"] as Filter;
+  for (const name of ["json", "jsonify"]) {
+    engine.registerFilter(name, function (value: unknown, ...args: unknown[]) {
+      const text = json.call(this, value, ...args);
+      return typeof text === "string" ? new JsonText(text) : text;
+    });
+  }
+  engine.registerTag(
+    "echo",
+    /** Unlike `{{ }}`, the engine's tag converts `JsonText` to a string before it is escaped. */
+    class extends EchoTag {
+      override *render(context: Context, emitter: Emitter): Generator<unknown, void, unknown> {
+        const [expression] = this.arguments();
+        if (!(expression instanceof Value) || expression.filters.at(-1)?.raw === true) return yield* super.render(context, emitter);
+        const value = yield expression.value(context, false);
+        emitter.write(mark(value instanceof JsonText ? value : toValue(value)));
+      }
+    },
+  );
 }
 
 /** A filter can return nothing, for example `first` of an empty list. @throws Error */
