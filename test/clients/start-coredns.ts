@@ -21,11 +21,16 @@ export function buildCoredns(): Promise<string | Error> {
  * @param program path of CoreDNS
  * @param zone domain for which it answers @param plugins lines of its configuration
  */
-export async function startCoredns(program: string, zone: string, plugins: string): Promise<RunningCoredns> {
+export function startCoredns(program: string, zone: string, plugins: string): Promise<RunningCoredns> {
+  return startCorefile(program, (port) => `${zone}:${port} {\n bind 127.0.0.1\n errors\n ${plugins}\n}\n`);
+}
+
+/** @param corefile returns the whole configuration for a port */
+export async function startCorefile(program: string, corefile: (port: number) => string): Promise<RunningCoredns> {
   const file = join(tempDir("coredns"), "Corefile");
   for (;;) {
     const port = await freeUdpPort();
-    writeFileSync(file, `${zone}:${port} {\n bind 127.0.0.1\n errors\n ${plugins}\n}\n`);
+    writeFileSync(file, corefile(port));
     const running = new Program(program, ["-conf", file]);
     const [said] = await running.until(/CoreDNS-\d|address already in use/);
     if (said.startsWith("CoreDNS")) return { program: running, port };

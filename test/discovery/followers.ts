@@ -79,8 +79,9 @@ async function namesAndHaproxy(url: string): Promise<readonly Follower[]> {
   const proxy = await haproxy(
     `resolvers coredns
   nameserver one 127.0.0.1:${names.port}
-  hold valid 1s`,
-    "  server-template web 20 _web._tcp.svc.example resolvers coredns init-addr none",
+  accepted_payload_size 8192
+  hold nx 1s`,
+    "  server-template web 50 _web._tcp.svc.example resolvers coredns init-addr none",
   );
   return [
     { name, uses, stop: () => names.program.kill() },

@@ -1,13 +1,15 @@
 /**
- * Parses the responses for Envoy and Traefik with those programs' own parsers, because no package registry has the programs themselves.
+ * Parses the responses for Envoy and Traefik with those programs' own parsers. No package registry has Envoy itself.
  * Each test registers names and values that would be misinterpreted without escaping.
  */
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { parse as parseYaml } from "yaml";
 import { buildGo } from "../helpers/go-program.ts";
 import { startQuorate } from "../helpers/start-quorate.ts";
 import type { ServerProcess } from "../helpers/start-server.ts";
+import { snippet } from "./documented/page.ts";
 
 const HOSTILE = [
   "two words",
@@ -47,6 +49,14 @@ function read(program: string | Error, answer: string): Record<string, string[]>
 
 const [envoy, traefik] = programs as [string | Error, string | Error];
 const skipped = (program: string | Error): string => (program instanceof Error ? ` (skipped: ${program.message})` : "");
+
+test.skipIf(envoy instanceof Error)(`the documented configuration of Envoy follows its schema${skipped(envoy)}`, () => {
+  const check = (yaml: string) => spawnSync(envoy as string, ["bootstrap"], { input: JSON.stringify(parseYaml(yaml)), encoding: "utf8" });
+  const documented = snippet("static_resources");
+  expect(check(documented)).toMatchObject({ status: 0, stderr: "" });
+  expect(check(documented.replace("request_mutations", "mutations")).stderr).toContain("unknown field");
+  expect(check(documented.replace("key: authorization", 'key: ""')).stderr).toContain("invalid HeaderValue.Key");
+});
 
 describe("reads arbitrary names and values unchanged", () => {
   test.skipIf(envoy instanceof Error)(`Envoy${skipped(envoy)}`, async () => {

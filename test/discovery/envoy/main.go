@@ -1,4 +1,5 @@
 // Reads an answer of endpoint discovery as Envoy does: by its published protobuf messages and their rules. Prints the addresses by cluster.
+// With the argument "bootstrap", it checks a configuration file in JSON instead.
 package main
 
 import (
@@ -13,6 +14,13 @@ import (
 )
 
 func main() {
+	if len(os.Args) > 1 && os.Args[1] == "bootstrap" {
+		if err := checkBootstrap(os.Stdin); err != nil {
+			fmt.Fprintln(os.Stderr, err)
+			os.Exit(1)
+		}
+		return
+	}
 	found, err := clusters(os.Stdin)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
