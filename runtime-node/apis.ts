@@ -13,8 +13,11 @@ import { Authenticator, type AuthenticatorOptions } from "../core/api/auth/authe
 import { withBcrypt } from "../core/api/auth/bcrypt-hashes.ts";
 import { NamespaceAuthenticator } from "../core/api/auth/namespace-authenticator.ts";
 import { grpcServices } from "../core/api/grpc/services.ts";
+import type { NamespaceRules } from "../core/api/http/choose-namespace.ts";
 import type { ApiRequest } from "../core/api/http/exchange.ts";
+import { OpenRequests } from "../core/api/http/open-requests.ts";
 import type { SocketRoutes } from "../core/api/http/pipeline.ts";
+import { RequestRate } from "../core/api/http/request-rate.ts";
 import type { Metrics } from "../core/api/metrics-port.ts";
 import { type V1Deps, v1Services } from "../core/api/v1/framework/services.ts";
 import { CLUSTER_POLL_MS, ClusterEventLog } from "../core/api/v1/history/cluster-event-log.ts";
@@ -34,6 +37,7 @@ import { fetchMemberFacts } from "./cluster/member-facts.ts";
 import { minLeaseTtlSeconds, watchProgressMs } from "./config/config.ts";
 import type { Settings } from "./config/settings.ts";
 import { consoleFiles } from "./console-files.ts";
+import { namespaceAdminRoutes } from "./namespace-admin-routes.ts";
 import { type OpenNamespace, ServedNamespaces } from "./namespaces.ts";
 import { NotesFile } from "./observability/cluster-event-file.ts";
 import { debugVarsRoute } from "./observability/debug-vars-route.ts";
@@ -62,12 +66,14 @@ export function buildApis(local: LocalMember, metrics: Metrics, cleanup: Cleanup
   };
   const member = withDnsOf(settings, tracing.member(replica));
   const authenticator = new Authenticator({ ...authentication, member, signedTokens: local.signedTokens });
-  const store = openStore(local, shared, { member, authenticator, quotaBytes: limits.quota, onNotice });
+  const store = openStore(local, shared, { member, authenticator, quotaBytes: () => limits.quota, onNotice });
+  const rules = namespaceRules(settings);
   const main = store.serve({
     metrics,
     routes: [
       ...consoleRoutes(member, consoleFiles()),
       logLevelRoute({ member, authenticator, logger }),
+      ...namespaceAdminRoutes({ replica, authenticator, rules, audit: auditLog?.write }),
       debugVarsRoute({ raft: () => local.consensus.raftStatus(), descriptorsMax: limits.filesMax }),
     ],
   });
@@ -75,8 +81,9 @@ export function buildApis(local: LocalMember, metrics: Metrics, cleanup: Cleanup
   const pushing = new Set([store.pushing]);
   cleanup.defer(() => pushing.forEach((jobs) => jobs.stop()));
 
-  const namespaces = serveNamespaces(local, (name) => {
-    const keyspace = withDnsOf(settings, tracing.member(replica.namespace(name)));
+  const open = (name: string): OpenNamespace => {
+    const loaded = replica.namespace(name);
+    const keyspace = withDnsOf(settings, tracing.member(loaded));
     // No signed tokens here: they would be valid in every namespace that has a user of the same name.
     const own = new NamespaceAuthenticator({
       ...authentication,
@@ -92,21 +99,29 @@ export function buildApis(local: LocalMember, metrics: Metrics, cleanup: Cleanup
       member: keyspace,
       authenticator: own,
       namespace: name,
-      quotaBytes: limits.namespaceQuota,
+      quotaBytes: () => loaded.quotaBytes,
       onNotice: (level, message, details) => onNotice(level, message, { namespace: name, ...details }),
     });
     pushing.add(jobs);
     return {
       tick,
-      serve: () => serve({ routes: [], counting: main.served.table, healthCounts: main.served.healthCounts }),
-      isUnused: () => own.isUnused,
+      serve: () => {
+        const apis = serve({ routes: [], counting: main.served.table, healthCounts: main.served.healthCounts });
+        const rate = new RequestRate(
+          () => loaded.store.limits.requestsPerSecond,
+          () => clock.monotonicMs(),
+        );
+        const requests = { rate, open: new OpenRequests() };
+        return { ...apis, open: requests.open, served: { ...apis.served, ...requests }, grpc: { ...apis.grpc, ...requests } };
+      },
       retire: () => {
         jobs.stop();
         pushing.delete(jobs);
-        own.retire();
       },
     };
-  });
+  };
+  replica.namespacesMax = limits.namespacesMax;
+  const namespaces = rules && new ServedNamespaces({ replica, rules, open, monotonicMs: () => clock.monotonicMs() });
   cleanup.defer(() => namespaces?.stop());
 
   const runJobs = (): void => {
@@ -123,23 +138,21 @@ export function buildApis(local: LocalMember, metrics: Metrics, cleanup: Cleanup
   };
 }
 
-function serveNamespaces({ settings, replica, limits }: LocalMember, open: (name: string) => OpenNamespace): ServedNamespaces | undefined {
-  const { namespaces, "namespace-host-suffix": suffix } = settings;
+/** @returns undefined if this member serves no namespaces */
+function namespaceRules({ namespaces, "namespace-host-suffix": suffix }: Settings): NamespaceRules | undefined {
   if (namespaces === undefined) return undefined;
-  return new ServedNamespaces({
-    replica,
+  return {
     names: namespaces.includes("*") ? null : new Set(["default", ...namespaces]),
     hostSuffix: suffix === undefined ? null : `.${suffix.toLowerCase().replace(/^\./, "")}`,
-    open,
-    max: limits.namespacesMax,
-  });
+    namesSetting: "--namespaces",
+  };
 }
 
 /** What differs between the stores of a member. */
 interface StoreOptions extends Pick<V1Deps, "member" | "authenticator"> {
   /** Omitted for the default store. */
   readonly namespace?: string;
-  readonly quotaBytes: number;
+  readonly quotaBytes: () => number;
   readonly onNotice: LocalMember["onNotice"];
 }
 

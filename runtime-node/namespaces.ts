@@ -1,36 +1,21 @@
-/** Builds the APIs of a namespace on its first request, and limits their number. Only used with `--namespaces`. */
-import {
-  DEFAULT_NAMESPACE,
-  NAMESPACE_HEADER,
-  type NamespaceRules,
-  type NotChosen,
-  chooseNamespace,
-} from "../core/api/http/choose-namespace.ts";
+/** Builds the APIs of a namespace on its first request, and ends them when it is deleted. Only used with `--namespaces`. */
+import { DEFAULT_NAMESPACE, NAMESPACE_HEADER, type NamespaceRules, chooseNamespace } from "../core/api/http/choose-namespace.ts";
+import type { OpenRequests } from "../core/api/http/open-requests.ts";
 import type { HttpStore } from "../core/api/http/pipeline.ts";
-import type { GrpcStore } from "../adapters/grpc/grpc-server.ts";
-import type { ApiReply } from "../core/api/http/exchange.ts";
-import { faultProblem } from "../core/api/http/problem.ts";
+import type { GrpcNamespace } from "../adapters/grpc/grpc-server.ts";
 import type { StoreCounters } from "../core/api/v2/store-counters.ts";
-import { type ErrorCode, QuorateError } from "../core/errors.ts";
-import type { ErrorReason } from "../core/error-reasons.ts";
+import { QuorateError } from "../core/errors.ts";
 import type { Replica } from "../core/replica/replica.ts";
+import { errNamespaceGone } from "../core/store/namespace-registry.ts";
 
 /** The APIs of one namespace. */
 export interface ServedNamespace {
   readonly served: HttpStore;
-  readonly grpc: GrpcStore;
+  readonly grpc: GrpcNamespace;
+  readonly open: Pick<OpenRequests, "isIdle" | "end">;
   readonly v2Counters: StoreCounters;
   readonly stop: () => void;
 }
-
-/** Why a request is not served. */
-interface Refusal {
-  readonly status: NotChosen["status"] | 429;
-  readonly reason: ErrorReason;
-  readonly why: string;
-}
-
-const GRPC_CODES: Readonly<Record<Refusal["status"], ErrorCode>> = { 400: "invalidArgument", 404: "notFound", 429: "resourceExhausted" };
 
 /** A running namespace. */
 export interface OpenNamespace {
@@ -38,77 +23,82 @@ export interface OpenNamespace {
   readonly tick: () => void;
   /** Assembles its APIs, which take most of its memory. */
   readonly serve: () => ServedNamespace;
-  /** Whether it has only refused requests so far. */
-  readonly isUnused: () => boolean;
-  /** Called when it is dropped. */
+  /** Stops its jobs. */
   readonly retire: () => void;
 }
 
-/** Limit for nonexistent namespaces that had only unauthorised requests. The oldest is evicted first. */
-const UNUSED_MAX = 16;
+/** Number of namespaces that do not exist, but can be read and watched even when the member has reached its limit. */
+const ABSENT_MIN = 16;
+/** A namespace that does not exist is unloaded after one to two of these intervals without a request. */
+const SWEEP_MS = 30_000;
 
-export interface ServedNamespacesOptions extends Omit<NamespaceRules, "namesSetting"> {
-  readonly replica: Pick<Replica, "namespaces" | "forgetNamespace">;
+export interface ServedNamespacesOptions {
+  readonly replica: Pick<
+    Replica,
+    "namespaces" | "keyspaces" | "existingNamespace" | "forgetNamespace" | "onNamespaceDropped" | "namespacesMax"
+  >;
+  readonly rules: NamespaceRules;
   readonly open: (name: string) => OpenNamespace;
-  /** Requests create no new namespace once this many are served. */
-  readonly max: number;
+  readonly monotonicMs: () => number;
 }
 
 export class ServedNamespaces {
   readonly #options: ServedNamespacesOptions;
   readonly #opened = new Map<string, OpenNamespace>();
   readonly #served = new Map<string, ServedNamespace>();
+  /** Names that were requested since the last sweep. */
+  readonly #requested = new Set<string>();
+  #sweptAtMs: number;
   readonly rules: NamespaceRules;
 
   constructor(options: ServedNamespacesOptions) {
     this.#options = options;
-    this.rules = { names: options.names, hostSuffix: options.hostSuffix, namesSetting: "--namespaces" };
+    this.rules = options.rules;
+    this.#sweptAtMs = options.monotonicMs();
+    options.replica.onNamespaceDropped((name) => this.#close(name));
   }
 
   /** See `PipelineOptions.namespaces`. */
-  storeOf(name: string): HttpStore | ApiReply {
-    const found = this.#serve(name);
-    return "why" in found ? faultProblem(found.status, found.reason, found.why) : found.served;
+  storeOf(name: string): HttpStore {
+    return this.#serve(name).served;
   }
 
   /** Selects the namespace of a gRPC call by its metadata or host name. @returns undefined for the default store */
-  ofCall(head: { get(name: string): string | undefined; readonly authority: string }): GrpcStore | QuorateError | undefined {
+  ofCall(head: { get(name: string): string | undefined; readonly authority: string }): GrpcNamespace | QuorateError | undefined {
     const chosen = chooseNamespace(
       "",
       { header: head.get(NAMESPACE_HEADER) ?? null, host: head.get("host") ?? head.authority },
       this.rules,
     );
-    if ("why" in chosen) return new QuorateError(GRPC_CODES[chosen.status], "badField", chosen.why);
-    if (chosen.name === DEFAULT_NAMESPACE) return undefined;
-    const found = this.#serve(chosen.name);
-    return "why" in found ? new QuorateError(GRPC_CODES[found.status], found.reason, found.why) : found.grpc;
+    if ("why" in chosen) return new QuorateError(chosen.status === 404 ? "notFound" : "invalidArgument", "badField", chosen.why);
+    return chosen.name === DEFAULT_NAMESPACE ? undefined : this.#serve(chosen.name).grpc;
   }
 
-  #serve(name: string): ServedNamespace | Refusal {
+  #serve(name: string): ServedNamespace {
     let served = this.#served.get(name);
-    if (served !== undefined) return served;
-    const { max, replica } = this.#options;
-    const existing = new Set(replica.namespaces().map((one) => one.name));
-    if (!existing.has(name)) this.#dropUnused(existing);
-    if (this.#served.size >= max && !existing.has(name)) {
-      const why = `this member serves ${max} namespaces already, as many as fit: name those that you need in --namespaces, and restart it`;
-      return { status: 429, reason: "tooManyRequests", why };
+    if (served === undefined) {
+      this.#makeRoom();
+      this.#served.set(name, (served = this.#open(name).serve()));
     }
-    served = this.#open(name).serve();
-    this.#served.set(name, served);
+    this.#requested.add(name);
     return served;
   }
 
-  /** Any client can name a namespace, but with authentication only administrators create one. Other clients must not exhaust the limit. */
-  #dropUnused(existing: ReadonlySet<string>): void {
-    const unused = [...this.#served.keys()].filter((name) => !existing.has(name) && this.#open(name).isUnused());
-    for (const name of unused.slice(0, Math.max(0, unused.length + 1 - UNUSED_MAX))) {
-      this.#served.get(name)!.stop();
-      this.#open(name).retire();
-      this.#served.delete(name);
-      this.#opened.delete(name);
-      this.#options.replica.forgetNamespace(name);
+  /** Any client can name a namespace, so those that do not exist get only the memory that the others leave. Idle ones go first. */
+  #makeRoom(): void {
+    const { replica } = this.#options;
+    if (this.#served.size < replica.namespacesMax + ABSENT_MIN) return;
+    const absent = [...this.#served].filter(([name]) => replica.existingNamespace(name) === undefined);
+    if (absent.length >= ABSENT_MIN) replica.forgetNamespace((absent.find(([, { open }]) => open.isIdle) ?? absent[0]!)[0]);
+  }
+
+  /** Also unloads what the leader has loaded for the requests of other members. */
+  #sweep(): void {
+    const { replica } = this.#options;
+    for (const { name, exists } of replica.keyspaces()) {
+      if (!exists && !this.#requested.has(name) && this.#served.get(name)?.open.isIdle !== false) replica.forgetNamespace(name);
     }
+    this.#requested.clear();
   }
 
   #open(name: string): OpenNamespace {
@@ -117,9 +107,27 @@ export class ServedNamespaces {
     return opened;
   }
 
+  /** The next request gets new APIs, and with them an authenticator that knows no token or password of this namespace. */
+  #close(name: string): void {
+    const [opened, served] = [this.#opened.get(name), this.#served.get(name)];
+    this.#opened.delete(name);
+    this.#served.delete(name);
+    this.#requested.delete(name);
+    // Not while the entry is being applied, because a stream that ends may propose a command.
+    queueMicrotask(() => {
+      served?.open.end(errNamespaceGone(name));
+      served?.stop();
+      opened?.retire();
+    });
+  }
+
   /** Runs the background jobs of all namespaces, even those without requests. Call it several times a second. */
   tick(): void {
-    for (const { name } of this.#options.replica.namespaces()) this.#open(name).tick();
+    const { replica, monotonicMs } = this.#options;
+    for (const { name } of replica.namespaces()) this.#open(name).tick();
+    if (monotonicMs() - this.#sweptAtMs < SWEEP_MS) return;
+    this.#sweptAtMs = monotonicMs();
+    this.#sweep();
   }
 
   /** The namespaces whose APIs have been built. */

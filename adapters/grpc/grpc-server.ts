@@ -11,6 +11,7 @@ import { performance } from "node:perf_hooks";
 import type { Service } from "../../core/api/v3/services/services.ts";
 import { type QuorateError, errNoLeader, errTooManyRequests, isQuorateError } from "../../core/errors.ts";
 import type { ApiReply } from "../../core/api/http/exchange.ts";
+import type { HttpStore } from "../../core/api/http/pipeline.ts";
 import { LargeRequests } from "../node-http/large-requests.ts";
 import type { PageRequest } from "../../core/api/http/page-guard.ts";
 import { type Bytes, EMPTY } from "../../core/bytes/bytes.ts";
@@ -34,6 +35,9 @@ export interface GrpcStore extends Pick<MethodDeps, "watch" | "authenticator"> {
   readonly services: readonly Service[];
 }
 
+/** The services of a namespace. */
+export type GrpcNamespace = GrpcStore & Pick<HttpStore, "rate" | "open">;
+
 export interface GrpcServerOptions extends MethodDeps, GrpcStore, ConnectionOptions, OtherOptions {
   readonly member: Member;
   /** Calls that require a leader end after three of these periods without one. */
@@ -41,7 +45,7 @@ export interface GrpcServerOptions extends MethodDeps, GrpcStore, ConnectionOpti
   /** Refuses calls of web pages, which browsers send over TLS; see page-guard.ts. Default: they are allowed. */
   readonly refusePage?: (request: PageRequest) => ApiReply | undefined;
   /** Selects the store of a call. All stores have the same services. undefined, the default, selects the store of these options. */
-  readonly storeOf?: (head: RequestHead) => GrpcStore | QuorateError | undefined;
+  readonly storeOf?: (head: RequestHead) => GrpcNamespace | QuorateError | undefined;
   /** Maximum number of concurrent calls of all connections. Default: `CALLS_MAX`. */
   readonly callsMax?: number;
   /** Maximum size of all incomplete messages, and of all replies that clients have not read yet, in bytes. Default: 512 MiB and 1 GiB. */
@@ -211,7 +215,12 @@ export class GrpcServer {
     if (head.get("origin") !== undefined && this.#refusesPage(stream, connection)) return;
     const method = this.#methods.get(head.path);
     const beganMs = performance.now();
-    const call = new GrpcCall(stream, connection, (code) => method?.ended(code, beganMs), method?.messages);
+    let over: (() => void) | undefined;
+    const ended = (code: number): void => {
+      over?.();
+      method?.ended(code, beganMs);
+    };
+    const call = new GrpcCall(stream, connection, ended, method?.messages);
     connection.calls.add(call);
     if (method === undefined) return call.finish(this.#unknown(head.path));
     method.started++;
@@ -221,6 +230,9 @@ export class GrpcServer {
     if (!this.#admit(call)) return;
     const store = this.#options.storeOf?.(head);
     if (isQuorateError(store)) return call.fail(store);
+    const refusal = store?.rate?.admit();
+    if (refusal !== undefined) return call.fail(refusal);
+    over = store?.open?.add((why) => call.fail(why));
     const starter = store === undefined ? method.start : this.#starterIn(store, head.path);
     const start = (): void => {
       if (!call.isOver) connection.start(method, starter, call);

@@ -2,9 +2,10 @@
  * One keyspace on one member: a store with its own revisions, leases, users, quota, alarms, compaction and counters. The default store and
  * every namespace are instances of this class. They share the cluster's log, clock, leader and read barrier.
  */
-import { errUnsupported } from "../errors.ts";
+import { errUnsupported, isQuorateError } from "../errors.ts";
 import type { Term } from "../raft/types.ts";
 import type { Applied, CommandBody, LeaseId, ResultOf, StoreCommand } from "../store/command.ts";
+import { errNamespaceClosed, errNamespaceGone } from "../store/namespace-registry.ts";
 import type { StateWriter } from "../store/snapshot/snapshot.ts";
 import type { StateMachine } from "../store/state-machine.ts";
 import { AlarmManager } from "./alarm-manager.ts";
@@ -35,6 +36,10 @@ export interface KeyspaceHost
   readonly export: (store: StateMachine, write?: StateWriter) => AsyncIterable<Uint8Array>;
   /** Resolves when all members can apply commands for namespaces. @throws QuorateError notUpgraded, stopped */
   readonly untilUpgraded: () => Promise<void>;
+  /** Sends a command that creates a namespace, unless there are too many. @throws QuorateError tooManyRequests */
+  readonly creating: <T>(name: string, send: () => Promise<T>) => Promise<T>;
+  /** See `StateMachine.isClosed`. */
+  readonly isClosed: (name: string) => boolean;
 }
 
 export interface KeyspaceOptions extends Pick<ReplicaOptions, "deadlines" | "onCommit"> {
@@ -58,6 +63,10 @@ export class Keyspace extends ForwardingCluster implements Member {
   readonly #log: KeyspaceHost["onNotice"];
   /** The last compacted revision whose memory is free; null before the first check. */
   #freedTo: number | null = null;
+  /** The quota if none is set for this keyspace. */
+  readonly #defaultQuotaBytes: number;
+  /** Whether the namespace was deleted or unloaded. Another instance then has its name. */
+  #isDropped = false;
 
   constructor(host: KeyspaceHost, { name, store, deadlines = new LeaseClock(), onCommit }: KeyspaceOptions) {
     super(host.cluster);
@@ -69,13 +78,20 @@ export class Keyspace extends ForwardingCluster implements Member {
     this.store = store;
     this.#host = host;
     this.#autoCompaction = new AutoCompaction(host.autoCompaction);
-    this.#background = (what, job) => host.background(what, job, label);
+    this.#defaultQuotaBytes = store.quotaBytes;
+    store.state.onLimits = () => void (store.quotaBytes = this.quotaBytes);
+    store.state.onLimits();
+    const unlessDropped = (error: unknown): void => {
+      if (!this.#isDropped || !isQuorateError(error)) throw error;
+    };
+    this.#background = (what, job) => host.background(what, name === undefined ? job : () => job().catch(unlessDropped), label);
     this.#log = (level, message, details) => host.onNotice(level, message, { ...label, ...details });
     const propose: Member["propose"] = (command) => this.propose(command);
     const shared = { ...host, store, propose, background: this.#background, onNotice: this.#log };
     this.lessor = new Lessor({
       ...shared,
       table: store.leaseTable,
+      ownLimit: { max: () => store.limits.maxLeases, appliedIndex: host.appliedIndex },
       v2: store.v2,
       deadlines,
       stats,
@@ -87,6 +103,7 @@ export class Keyspace extends ForwardingCluster implements Member {
       ...shared,
       alarms: this.alarms,
       autoCompaction: this.#autoCompaction,
+      configuredQuotaBytes: () => this.quotaBytes,
       isLeading: () => host.leaderTerm() !== null,
       isLearner: () => this.isLearner,
       monotonicMs: () => host.clock.monotonicMs(),
@@ -99,6 +116,38 @@ export class Keyspace extends ForwardingCluster implements Member {
       if (puts + deletes > 1) stats.txns++;
       onCommit?.(record);
     });
+  }
+
+  /** The quota that applies, without temporary reductions under memory pressure. */
+  get quotaBytes(): number {
+    return this.store.limits.quotaBytes ?? this.#defaultQuotaBytes;
+  }
+
+  /** Whether this is part of the replicated state. A namespace that has only been read is not. */
+  get exists(): boolean {
+    return this.isDefault || (!this.#isDropped && this.store.appliedIndex > 0);
+  }
+
+  /** Called when the namespace is deleted or unloaded. Reads and writes fail from now on. */
+  dropped(): void {
+    this.#isDropped = true;
+  }
+
+  /** A member may learn of a deletion only while it waits, and must then not read the store that was deleted. */
+  override readBarrier(): Promise<void> | undefined {
+    const waiting = super.readBarrier();
+    if (this.isDefault) return waiting;
+    if (waiting !== undefined) return waiting.then(() => this.#checkCurrent());
+    try {
+      return void this.#checkCurrent();
+    } catch (error) {
+      return Promise.reject(error as Error);
+    }
+  }
+
+  #checkCurrent(): void {
+    if (this.#isDropped) throw errNamespaceGone(this.name);
+    if (!this.exists && this.#host.isClosed(this.name)) throw errNamespaceClosed(this.name);
   }
 
   /** The status of the member, which covers the default store, plus the alarms of a namespace. */
@@ -116,10 +165,14 @@ export class Keyspace extends ForwardingCluster implements Member {
   }
 
   propose<B extends CommandBody>(body: B, attributes?: ProposalAttributes): Promise<Applied<ResultOf<B["kind"]>>> {
-    const { cluster, untilUpgraded } = this.#host;
+    const { cluster, untilUpgraded, creating } = this.#host;
     if (this.isDefault) return cluster.propose(body, attributes);
-    const command = { kind: "namespace", name: this.name, command: body as StoreCommand } as const;
-    const send = () => cluster.propose(command, attributes) as Promise<Applied<ResultOf<B["kind"]>>>;
+    const { name } = this;
+    if (this.#isDropped) return Promise.reject(errNamespaceGone(name));
+    const { generation } = this.store.state.parent!;
+    const command = { kind: "namespace", name, ...(generation > 0 && { generation }), command: body as StoreCommand } as const;
+    const propose = () => cluster.propose(command, attributes) as Promise<Applied<ResultOf<B["kind"]>>>;
+    const send = () => (this.exists ? propose() : creating(name, propose));
     return this.store.rules < NAMESPACE_STATE_VERSION ? untilUpgraded().then(send) : send();
   }
 
@@ -147,6 +200,7 @@ export class Keyspace extends ForwardingCluster implements Member {
   /** Periodic work on the leader: lease expiry and automatic compaction. */
   lead(term: Term, now: number, elapsed: number): void {
     this.lessor.lead(term, now, elapsed);
+    if (!this.exists) return; // a compaction would create it
     const revision = this.#autoCompaction.due(now, this.store.revision, this.store.compactedRevision);
     if (revision !== undefined) this.#background("automatic compaction", () => this.propose({ kind: "compact", revision }));
   }

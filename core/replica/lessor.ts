@@ -4,8 +4,8 @@
  *
  * The replicated part of a lease is in the store's `LeaseTable`; its deadline is in `LeaseDeadlines`.
  */
-import { errLeaseNotFound, errTooManyLeases, isQuorateError } from "../errors.ts";
-import type { Term } from "../raft/types.ts";
+import { QuorateError, errLeaseNotFound, errTooManyLeases, isQuorateError } from "../errors.ts";
+import type { Index, Term } from "../raft/types.ts";
 import type { CommandBody, LeaseId, StoreCommand } from "../store/command.ts";
 import { isSharedLease, unsharedLeaseId } from "../store/lease/shared-lease-ids.ts";
 import { extrasIn } from "../store/txn-extras.ts";
@@ -28,6 +28,8 @@ export interface LessorOptions {
   readonly table: LeaseTable;
   /** Whether the lease limit, which covers all namespaces, is reached. @param reserve number of leases allowed beyond it */
   readonly isFull: (reserve: number) => boolean;
+  /** The limit of this keyspace alone, if it has one, and the last applied entry. */
+  readonly ownLimit?: { readonly max: () => number | null; readonly appliedIndex: () => Index };
   readonly v2: Pick<V2TreeView, "node">;
   readonly deadlines: LeaseDeadlines;
   readonly clock: Clock;
@@ -87,6 +89,8 @@ export class Lessor {
   /** The next batch of renewals, which waits for the previous batch; null if there is none. */
   #renewalBatch: RenewalBatch | null = null;
   #lastRenewal: Promise<unknown> = Promise.resolve();
+  /** Entries that may grant a lease and may not be applied yet. Only while the keyspace has a limit of its own. */
+  #pendingGrants: Index[] = [];
 
   constructor(options: LessorOptions) {
     this.#options = options;
@@ -142,9 +146,25 @@ export class Lessor {
     const { leaderTerm, isFull, stats } = this.#options;
     if (command.kind === "leaseRevoke" && command.term !== 0 && !this.#isExpired(command.id)) throw errLeaseNotFound();
     if (leaderTerm() === null || !this.#needsLease(command)) return;
-    if (!isFull(command.kind === "leaseGrant" && isSharedLease(command.id) ? SHARED_LEASES_RESERVE : 0)) return;
+    const reserve = command.kind === "leaseGrant" && isSharedLease(command.id) ? SHARED_LEASES_RESERVE : 0;
+    const refusal = isFull(reserve) ? errTooManyLeases() : this.#beyondOwnLimit(reserve);
+    if (refusal === undefined) return;
     stats.leasesRefused++;
-    throw errTooManyLeases();
+    throw refusal;
+  }
+
+  #beyondOwnLimit(reserve: number): QuorateError | undefined {
+    const { ownLimit } = this.#options;
+    const max = ownLimit?.max() ?? null;
+    if (max === null) return undefined;
+    this.#pendingGrants = this.#pendingGrants.filter((index) => index > ownLimit!.appliedIndex());
+    if (this.#table.size + this.#pendingGrants.length < max + reserve) return undefined;
+    return new QuorateError("resourceExhausted", "tooManyLeases", `etcdserver: too many leases: this namespace allows ${max}`);
+  }
+
+  /** Records a proposed command, so that a burst of grants cannot exceed a small limit. */
+  proposed(index: Index, command: StoreCommand): void {
+    if ((this.#options.ownLimit?.max() ?? null) !== null && this.#needsLease(command)) this.#pendingGrants.push(index);
   }
 
   /** Whether a lease has expired, and is not revoked yet. */
@@ -164,6 +184,7 @@ export class Lessor {
   leadershipChanged(): void {
     this.#caughtUpTerm = null;
     this.#scan = null;
+    this.#pendingGrants = [];
     if (this.#deadlines.areStored) return;
     this.#deadlines.clear();
     this.#areStarted = this.#options.leaderTerm() === null;

@@ -147,6 +147,7 @@ export class Proposals {
       if (proposed.why === "stopped") throw errStopped();
       return null;
     }
+    lessor.proposed(proposed.index, inner);
     if (inner.kind === "alarm") quota.alarmProposed(proposed.index, inner);
     // Overwriting a waiter would leave its caller waiting forever.
     assert(!this.#waiters.has(proposed.index), () => `another command already waits for entry ${proposed.index}`);

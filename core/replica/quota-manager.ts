@@ -33,6 +33,8 @@ export interface QuotaManagerOptions {
   readonly store: StateMachine;
   readonly alarms: AlarmManager;
   readonly autoCompaction: AutoCompaction;
+  /** The quota without temporary reductions under memory pressure. Default: the quota of the store at the start. */
+  readonly configuredQuotaBytes?: () => number;
   readonly isLeading: () => boolean;
   readonly isLearner: () => boolean;
   readonly appliedIndex: () => Index;
@@ -60,14 +62,14 @@ export class QuotaManager {
   /** Below this size, too little history has accumulated to scan it again. */
   #rescanAtBytes = 0;
   #checkedAt = -Infinity;
-  /** The configured quota, without temporary reductions under memory pressure. */
-  readonly #configuredQuotaBytes: number;
+  readonly #configuredQuotaBytes: () => number;
   /** Whether the last check found that quota exceeded. */
   #isOver = false;
 
   constructor(options: QuotaManagerOptions) {
     this.#options = options;
-    this.#configuredQuotaBytes = options.store.quotaBytes;
+    const { quotaBytes } = options.store;
+    this.#configuredQuotaBytes = options.configuredQuotaBytes ?? (() => quotaBytes);
   }
 
   /**
@@ -134,7 +136,7 @@ export class QuotaManager {
   #enforceFollowerQuota(): void {
     const { store, alarms, hasReplayed, isLearner } = this.#options;
     const wasOver = this.#isOver;
-    this.#isOver = hasReplayed() && !isLearner() && store.sizeInUseBytes() > this.#configuredQuotaBytes;
+    this.#isOver = hasReplayed() && !isLearner() && store.sizeInUseBytes() > this.#configuredQuotaBytes();
     if (!this.#isOver || !wasOver || store.alarms().some(({ alarm }) => alarm === "nospace")) return;
     if (!this.#freeSpace(0, true)) alarms.raiseNoSpace("the space quota of this member is exceeded");
   }

@@ -6,15 +6,17 @@
  */
 import { hexId } from "../bytes/hex-id.ts";
 import { InvariantError, assert } from "../invariant.ts";
-import { type QuorateError, errBadField, errLeaderChanged, errNotLeader, errNotUpgraded, errStopped } from "../errors.ts";
+import { QuorateError, errBadField, errLeaderChanged, errNotLeader, errNotUpgraded, errStopped } from "../errors.ts";
 import type { Entry, Index, SnapshotMeta, Term } from "../raft/types.ts";
-import type { Applied, CommandBody, LeaseId, ResultOf, Outcome } from "../store/command.ts";
+import type { Applied, CommandBody, LeaseId, NamespaceResult, ResultOf, Outcome } from "../store/command.ts";
 import {
   AUTHOR_STATE_VERSION,
   FIRST_STATE_VERSION,
   GENERAL_STATE_VERSION,
   NAMESPACE_STATE_VERSION,
+  TENANT_STATE_VERSION,
 } from "../store/state-machine-version.ts";
+import type { NamespaceChange } from "../store/namespace-registry.ts";
 import { checkSession } from "../store/sessions.ts";
 import type { StateWriter } from "../store/snapshot/snapshot.ts";
 import { StateMachine } from "../store/state-machine.ts";
@@ -39,6 +41,8 @@ import { BackgroundTask, batchSteps } from "../flow/background-task.ts";
 
 /** After a batch that took this long to apply, queued writes run before watchers are notified. */
 const LONG_BATCH_MS = 20;
+/** How long a change of a namespace waits for its state-machine version. Enough for a new cluster, which raises it at once. */
+const NEW_CLUSTER_MS = 2_000;
 
 /** A running member. As a `Member`, it serves the default keyspace. Call `start` first, then `tick` regularly. */
 export class Replica implements Member {
@@ -56,6 +60,11 @@ export class Replica implements Member {
   readonly #keyspaces = new Map<string | null, Keyspace>();
   readonly defaultKeyspace: Keyspace;
   readonly stats = new ReplicaStats();
+  /** This member proposes no new namespace once there are this many. */
+  namespacesMax = Infinity;
+  /** Namespaces that proposals of this member are creating, with the number of these proposals. */
+  readonly #creating = new Map<string, number>();
+  #onDropped: ((name: string) => void) | null = null;
   #appliedIndex = 0;
   #appliedTerm: Term = 0;
   /** The last entry of earlier leaders when this member became leader. */
@@ -179,7 +188,9 @@ export class Replica implements Member {
       hasReplayed: () => this.#appliedIndex >= this.#lastAtStart,
       freeCompacted: () => this.#freeCompacted(),
       export: (one, write) => this.#snapshots.chunks(write, one),
-      untilUpgraded: () => this.#untilUpgraded(),
+      untilUpgraded: () => this.#untilVersion(NAMESPACE_STATE_VERSION, FORWARD_MS_MAX, errNotUpgraded),
+      creating: (name, send) => this.#create(name, send),
+      isClosed: (name) => store.isClosed(name),
     };
     this.defaultKeyspace = new Keyspace(host, { ...options, store });
     this.#keyspaces.set(null, this.defaultKeyspace);
@@ -187,14 +198,19 @@ export class Replica implements Member {
       store.quotaBytes = options.namespaces?.quotaBytes ?? options.quotaBytes;
       this.#keyspaces.set(name, new Keyspace(host, { name, store }));
     });
+    store.onNamespaceDropped((name) => {
+      this.#keyspaces.get(name)!.dropped();
+      this.#keyspaces.delete(name);
+      this.#onDropped?.(name);
+    });
   }
 
-  /** Waits for the state-machine version that namespaces need. @throws QuorateError notUpgraded, stopped */
-  async #untilUpgraded(): Promise<void> {
+  /** Waits for a state-machine version. @throws QuorateError the refusal, stopped */
+  async #untilVersion(version: number, timeoutMs: number, refusal: () => QuorateError): Promise<void> {
     const { clock } = this.#options;
-    const deadline = clock.monotonicMs() + FORWARD_MS_MAX;
-    while (this.#store.rules < NAMESPACE_STATE_VERSION) {
-      if (clock.monotonicMs() > deadline) throw errNotUpgraded();
+    const deadline = clock.monotonicMs() + timeoutMs;
+    while (this.#store.rules < version) {
+      if (clock.monotonicMs() > deadline) throw refusal();
       await this.#leadership.untilTick();
     }
   }
@@ -205,9 +221,44 @@ export class Replica implements Member {
     return this.#keyspaces.get(name)!;
   }
 
-  /** Unloads a namespace that was never written. Remaining references to it stay empty forever. */
+  /** Returns a namespace if it exists, without loading it otherwise. */
+  existingNamespace(name: string): Keyspace | undefined {
+    return this.#store.existingNamespace(name) && this.#keyspaces.get(name);
+  }
+
+  /** Unloads a namespace that does not exist. Remaining references to it refuse reads and writes. */
   forgetNamespace(name: string): void {
-    if (this.#store.forgetNamespace(name)) this.#keyspaces.delete(name);
+    this.#store.forgetNamespace(name);
+  }
+
+  /** Sets the listener for namespaces that are deleted or unloaded. It may be called while an entry is applied. */
+  onNamespaceDropped(listener: (name: string) => void): void {
+    this.#onDropped = listener;
+  }
+
+  /** Creates, limits or deletes a namespace. The caller checks the permission. @throws QuorateError */
+  async changeNamespace(change: NamespaceChange): Promise<NamespaceResult> {
+    await this.#untilVersion(TENANT_STATE_VERSION, NEW_CLUSTER_MS, errNoNamespaceChanges);
+    const send = () => this.propose({ kind: "namespaceChange", change });
+    const isNew = (change.op === "put" || change.op === "create") && this.existingNamespace(change.name) === undefined;
+    return (await (isNew ? this.#create(change.name, send) : send())).result;
+  }
+
+  /** See `KeyspaceHost.creating`. */
+  async #create<T>(name: string, send: () => Promise<T>): Promise<T> {
+    const creating = this.#creating;
+    if (!creating.has(name)) {
+      const { size } = new Set([...this.#store.namespaces().map(([existing]) => existing), ...creating.keys()]);
+      if (size >= this.namespacesMax) throw errTooManyNamespaces(this.namespacesMax);
+    }
+    creating.set(name, (creating.get(name) ?? 0) + 1);
+    try {
+      return await send();
+    } finally {
+      const left = creating.get(name)! - 1;
+      if (left === 0) creating.delete(name);
+      else creating.set(name, left);
+    }
   }
 
   /** The namespaces that exist, in the order of their names. */
@@ -530,6 +581,18 @@ export class Replica implements Member {
     await this.#consensus.stop();
     this.#proposals.abandon(errStopped());
   }
+}
+
+function errTooManyNamespaces(max: number): QuorateError {
+  const message = `there are ${max} namespaces already, as many as fit into the memory of this member: delete one, or add memory`;
+  return new QuorateError("resourceExhausted", "tooManyRequests", message);
+}
+
+function errNoNamespaceChanges(): QuorateError {
+  const message =
+    "namespaces can be created, limited and deleted once the upgrade is complete: " +
+    "all members must run a release that supports it, and the time of --upgrade-hold must have passed";
+  return new QuorateError("failedPrecondition", "notUpgraded", message);
 }
 
 /** Returns the result of a request that only a leader can answer. @throws QuorateError notLeader if there is none, so nothing was done */

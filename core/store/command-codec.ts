@@ -30,6 +30,7 @@ import {
   commandWithin,
 } from "./command.ts";
 import { AUTHOR_BYTES_MAX } from "./author.ts";
+import type { NamespaceChange } from "./namespace-registry.ts";
 import { numberOf } from "./numbered-names.ts";
 import { LATEST_STATE_VERSION } from "./state-machine-version.ts";
 import { EXTRAS_FIELDS, readExtras, writeExtras } from "./extras-codec.ts";
@@ -57,6 +58,9 @@ const NAMESPACE_VERSION = 5;
 /** The author, followed by a command in any of the versions above. */
 const AUTHOR_VERSION = 6;
 
+/** Like version 5, with the generation of the namespace after its name. */
+const GENERATION_VERSION = 7;
+
 /** Maximum nesting depth of transactions. Deeper ones are rejected by the decoder. */
 const DEPTH_MAX = 128;
 
@@ -77,6 +81,7 @@ const KINDS = [
   "auth",
   "rules",
   "request",
+  "namespaceChange",
 ] as const;
 const REQUEST_ACTIONS = ["claim", "record", "release", "refuse"] as const;
 const OPERATIONS = ["range", "put", "append", "delete", "txn"] as const;
@@ -133,8 +138,9 @@ function encode(command: Command): Uint8Array {
     writer.bytes(author);
   }
   if (command.kind === "namespace") {
-    writer.byte(NAMESPACE_VERSION);
+    writer.byte(command.generation === undefined ? NAMESPACE_VERSION : GENERATION_VERSION);
     writer.bytes(ascii(command.name));
+    if (command.generation !== undefined) writer.number(command.generation);
   }
   writeCommand(writer, inner);
   return writer.finish();
@@ -201,6 +207,7 @@ function fieldCount(command: StoreCommand, typed: boolean): number {
     case "compact":
     case "hashMark":
     case "auth":
+    case "namespaceChange":
     case "rules":
       return 1;
     case "leaseGrant":
@@ -245,6 +252,7 @@ function writeBody(writer: MsgpackWriter, command: StoreCommand, typed: boolean)
     case "v2":
       return writeV2(writer, command);
     case "auth":
+    case "namespaceChange":
       return writer.bytes(utf8Encode(JSON.stringify(command.change)));
     case "hashMark":
       return writer.number(command.term);
@@ -392,10 +400,15 @@ export function decodeCommand(data: Uint8Array): Command {
 
 /** Reads a command for the default store or for a namespace. */
 function readWhole(reader: MsgpackReader, version: number): Command {
-  if (version !== NAMESPACE_VERSION) return readCommand(reader, version);
+  if (version !== NAMESPACE_VERSION && version !== GENERATION_VERSION) return readCommand(reader, version);
   const name = reader.bytes() as string;
+  const generation = version === GENERATION_VERSION ? reader.number() : undefined;
   const { time, session, auth, ...command } = readCommand(reader, reader.byte());
-  return { kind: "namespace", name, command, time, ...(session === undefined ? {} : { session }), ...(auth === undefined ? {} : { auth }) };
+  const whole: Filled<Extract<Command, { readonly kind: "namespace" }>> = { kind: "namespace", name, command, time };
+  if (generation !== undefined) whole.generation = generation;
+  if (session !== undefined) whole.session = session;
+  if (auth !== undefined) whole.auth = auth;
+  return whole;
 }
 
 function readCommand(reader: MsgpackReader, version: number): OwnCommand {
@@ -464,7 +477,9 @@ function readBody(reader: MsgpackReader, kind: StoreCommand["kind"], typed: bool
     case "v2":
       return ofKind(kind, readV2(reader));
     case "auth":
-      return { kind, change: readChange(utf8Decode(reader.bytes())) };
+      return { kind, change: readChange(reader, "users and roles") as AuthChange };
+    case "namespaceChange":
+      return { kind, change: readChange(reader, "a namespace") as NamespaceChange };
     case "hashMark":
       return { kind, term: reader.number() };
     case "hashVerify":
@@ -483,11 +498,12 @@ function readStateVersion(reader: MsgpackReader): number {
   return rules;
 }
 
-function readChange(text: string): AuthChange {
+function readChange(reader: MsgpackReader, of: string): unknown {
+  const text = utf8Decode(reader.bytes());
   try {
-    return JSON.parse(text) as AuthChange;
+    return JSON.parse(text);
   } catch {
-    throw errMalformed("the change of users and roles is not valid JSON");
+    throw errMalformed(`the change of ${of} is not valid JSON`);
   }
 }
 

@@ -2,6 +2,7 @@
  * Commands, which are the content of the replicated log, and their results. A command is complete: the time, ids and random numbers that it
  * needs are chosen by the proposer and are part of it, so that the same log gives the same state on every member.
  */
+import type { NamespaceChange } from "./namespace-registry.ts";
 import type { Bytes } from "../bytes/bytes.ts";
 import type { AuthChange, CommandAuth } from "./auth/auth-change.ts";
 import type { V2Command, V2Result } from "./v2-tree/v2-command.ts";
@@ -197,6 +198,8 @@ export type StoreCommand =
   | { readonly kind: "alarm"; readonly action: "activate" | "deactivate"; readonly alarm: Alarm }
   | ({ readonly kind: "v2" } & V2Command)
   | RequestCommand
+  /** Only for the default store. Its proposer checks the permission. Since state-machine version 8. */
+  | { readonly kind: "namespaceChange"; readonly change: NamespaceChange }
   /** Sent only by the leader. Raises the state-machine version for later entries, see state-machine-version.ts. Never lowers it. */
   | { readonly kind: "rules"; readonly rules: number };
 
@@ -204,6 +207,8 @@ export type StoreCommand =
 export interface NamespaceCommand {
   readonly kind: "namespace";
   readonly name: string;
+  /** See `NamespaceRecord.generation`. Absent if it is 0. */
+  readonly generation?: number;
   readonly command: StoreCommand;
 }
 
@@ -244,6 +249,7 @@ export function isLeaderCommand(command: CommandBody): boolean {
 export function commandWithin({
   kind: _,
   name: _name,
+  generation: _generation,
   command,
   ...attributes
 }: Extract<Command, { readonly kind: "namespace" }>): OwnCommand {
@@ -318,6 +324,14 @@ export interface RequestResult {
   readonly text: Bytes;
 }
 
+/** The namespace that an administrator has changed. */
+export interface NamespaceResult {
+  readonly op: "namespace";
+  readonly existed: boolean;
+  /** Its revision after the change, or before its deletion. */
+  readonly revision: number;
+}
+
 /** The result of any command. `ResultOf` has the type for a specific one. */
 export type Result =
   | PutResult
@@ -329,6 +343,7 @@ export type Result =
   | HashResult
   | Done
   | V2Result
+  | NamespaceResult
   | RequestResult;
 
 interface Results {
@@ -346,6 +361,7 @@ interface Results {
   alarm: AlarmResult;
   v2: V2Result;
   rules: Done;
+  namespaceChange: NamespaceResult;
   /** `refuse` returns the result of an earlier command of the session. */
   request: Result;
   /** The result of the wrapped command. */

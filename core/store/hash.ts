@@ -33,6 +33,8 @@ export interface HashedState {
   readonly rules: number;
   /** The result of `namespacesHash`. */
   readonly namespaces: number;
+  /** The result of `registryHash`. Default: 0. */
+  readonly registry?: number;
 }
 
 /** Hash of all namespaces, in any order; 0 if there are none. @param hashes the hash of each store, with the name of its namespace */
@@ -94,11 +96,12 @@ function afterLeases(hash: number, state: Omit<HashedState, "leases">): number {
  * Adds sessions, users, the state-machine version and namespaces if present. Otherwise the hash is the same as before these features
  * existed, so that older snapshots can still be verified.
  */
-function withLater(hash: number, state: Pick<HashedState, "sessions" | "auth" | "rules" | "namespaces">): number {
-  const { sessions, auth, rules, namespaces } = state;
+function withLater(hash: number, state: Pick<HashedState, "sessions" | "auth" | "rules" | "namespaces" | "registry">): number {
+  const { sessions, auth, rules, namespaces, registry = 0 } = state;
   let h = sessions.size === 0 ? hash : hashNumber(hashNumber(hash, sessions.size), sessions.hash);
   if (auth !== 0) h = hashNumber(h, auth);
   if (rules !== FIRST_STATE_VERSION) h = hashNumber(h, rules);
+  if (registry !== 0) h = hashNumber(h, registry);
   return namespaces === 0 ? h : hashNumber(h, namespaces);
 }
 

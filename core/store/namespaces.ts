@@ -7,6 +7,7 @@ import { namespacesHash } from "./hash.ts";
 /** The part of a state machine that is used here. */
 export interface NamespaceStore {
   readonly appliedIndex: number;
+  readonly watchCount: { detach(): void };
   flushSlice(): boolean;
   compactStep(budget: number): boolean;
 }
@@ -18,6 +19,8 @@ export class Namespaces<S extends NamespaceStore> {
   readonly #changed = new Set<S>();
   #listener: ((name: string, store: S) => void) | null = null;
 
+  #onDropped: ((name: string) => void) | null = null;
+
   /** @param create returns an empty store */
   constructor(create: (name: string) => S) {
     this.#create = create;
@@ -27,6 +30,17 @@ export class Namespaces<S extends NamespaceStore> {
   listen(listener: (name: string, store: S) => void): void {
     this.#listener = listener;
     for (const [name, store] of this.#stores) listener(name, store);
+  }
+
+  /** Sets the listener for stores that are deleted or unloaded. */
+  onDropped(listener: (name: string) => void): void {
+    this.#onDropped = listener;
+  }
+
+  /** The store of a namespace that is part of the replicated state. */
+  existing(name: string): S | undefined {
+    const store = this.#stores.get(name);
+    return store?.appliedIndex === 0 ? undefined : store;
   }
 
   /** Returns a store, creating it if necessary. */
@@ -41,7 +55,18 @@ export class Namespaces<S extends NamespaceStore> {
 
   /** Unloads a store unless it is part of the replicated state. @returns whether it did */
   forget(name: string): boolean {
-    return this.#stores.get(name)?.appliedIndex === 0 && this.#stores.delete(name);
+    const isEmpty = this.#stores.get(name)?.appliedIndex === 0;
+    if (isEmpty) this.drop(name);
+    return isEmpty;
+  }
+
+  /** Removes a loaded store, whatever it contains. */
+  drop(name: string): void {
+    const store = this.#stores.get(name)!;
+    this.#stores.delete(name);
+    this.#changed.delete(store);
+    store.watchCount.detach();
+    this.#onDropped?.(name);
   }
 
   /** Like `get`, and includes the store in the next flush. */

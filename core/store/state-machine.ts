@@ -19,6 +19,7 @@ import {
   type HashResult,
   type KeyRange,
   type LeaseId,
+  type NamespaceResult,
   type OwnCommand,
   type Result,
   type TxnRequest,
@@ -38,11 +39,21 @@ import {
   NAMESPACE_STATE_VERSION,
   SPACE_FREEING_STATE_VERSION,
   REQUEST_STATE_VERSION,
+  TENANT_STATE_VERSION,
   TXN_EXTRAS_STATE_VERSION,
 } from "./state-machine-version.ts";
 import { readSnapshot } from "./snapshot/snapshot-reader.ts";
 import type { SnapshotHeader, SnapshotPosition } from "./snapshot/snapshot.ts";
 import type { HashMismatch } from "./hash-mark.ts";
+import { NO_LIMITS, type NamespaceLimits } from "./namespace-limits.ts";
+import {
+  type NamespaceChange,
+  checkChange,
+  errNamespaceClosed,
+  errNamespaceGone,
+  raisedRecords,
+  revisionAfterDeletion,
+} from "./namespace-registry.ts";
 import { Namespaces } from "./namespaces.ts";
 import { applyV2, expireV2 } from "./v2-tree/v2-tree.ts";
 import type { CommittedRecord } from "./version-store-port.ts";
@@ -80,7 +91,7 @@ export class StateMachine extends StoreReader {
 
   /** @param parent set for a namespace */
   constructor(options: StateMachineOptions, parent?: ParentLink) {
-    const namespaces = new Namespaces((name): StateMachine => new StateMachine(options, { name, state: this.state }));
+    const namespaces = new Namespaces((name): StateMachine => this.#emptyNamespace(name, options));
     super(new StoreState(options, { parent, namespaces, commit: (note) => this.#commit(note) }));
     this.#namespaces = namespaces;
     this.quotaBytes = options.quotaBytes;
@@ -101,6 +112,34 @@ export class StateMachine extends StoreReader {
   /** Sets the listener for newly loaded namespaces, and calls it for the ones already loaded. */
   onNamespace(listener: (name: string, store: StateMachine) => void): void {
     this.#namespaces.listen(listener);
+  }
+
+  /** Sets the listener for namespaces that are deleted or unloaded. Their stores receive no more commands. */
+  onNamespaceDropped(listener: (name: string) => void): void {
+    this.#namespaces.onDropped(listener);
+  }
+
+  #emptyNamespace(name: string, options: StateMachineOptions): StateMachine {
+    const { generation, nextRevision, limits } = this.state.registry.get(name);
+    const store = new StateMachine(options, { name, generation, state: this.state });
+    if (nextRevision > 0) store.raiseRevision(nextRevision);
+    store.state.setLimits(limits);
+    return store;
+  }
+
+  /** The limits that are set for this store. */
+  get limits(): NamespaceLimits {
+    return this.state.limits;
+  }
+
+  /** Whether only an administrator can create a namespace. While the default store has authentication, all others are refused anyway. */
+  isClosed(name: string): boolean {
+    return !this.auth.enabled && this.state.registry.get(name).hadAuth;
+  }
+
+  /** The store of a namespace, if it is part of the replicated state. */
+  existingNamespace(name: string): StateMachine | undefined {
+    return this.#namespaces.existing(name);
   }
 
   /** The store of a namespace. It is empty until a command for it is applied. */
@@ -124,7 +163,45 @@ export class StateMachine extends StoreReader {
       return { ok: false, revision, error: errUnsupported("this store has no namespaces") };
     }
     if (this.state.alarms.has("corrupt")) return { ok: false, revision, error: errCorrupt() };
-    return this.#namespaces.change(command.name).#applyNext(commandWithin(command), entry);
+    const { name, generation = 0 } = command;
+    if (this.state.rules >= TENANT_STATE_VERSION) {
+      if (generation !== this.state.registry.get(name).generation) return { ok: false, revision, error: errNamespaceGone(name) };
+      if (this.#namespaces.existing(name) === undefined) {
+        if (this.isClosed(name)) return { ok: false, revision, error: errNamespaceClosed(name) };
+        this.#createNamespace(name, entry);
+      }
+    }
+    return this.#namespaces.change(name).#applyNext(commandWithin(command), entry);
+  }
+
+  #createNamespace(name: string, entry: EntryPosition, minRevision = 0): StateMachine {
+    // A reader of the empty store may have pinned its revision, which then cannot be raised.
+    if (minRevision > 0) this.#namespaces.forget(name);
+    const store = this.#namespaces.change(name);
+    if (minRevision > store.revision) store.raiseRevision(minRevision);
+    store.state.appliedIndex = entry.index;
+    this.state.registry.update(name, { sinceMs: this.state.clockMs, nextRevision: 0, hadAuth: false });
+    return store;
+  }
+
+  #changeNamespace(change: NamespaceChange, entry: EntryPosition): NamespaceResult {
+    const { rules, isPersistent, parent, registry } = this.state;
+    if (rules < TENANT_STATE_VERSION || isPersistent || parent !== undefined) throw errUnsupported("this store cannot change namespaces");
+    const { name } = change;
+    const existing = this.#namespaces.existing(name);
+    checkChange(change, existing?.revision);
+    if (change.op === "delete") {
+      const { revision, auth } = existing!;
+      const next = { generation: registry.get(name).generation + 1, nextRevision: revisionAfterDeletion(revision) };
+      registry.update(name, { ...next, sinceMs: null, hadAuth: auth.enabled, limits: NO_LIMITS });
+      this.#namespaces.drop(name);
+      return { op: "namespace", existed: true, revision };
+    }
+    const store = existing ?? this.#createNamespace(name, entry, change.minRevision);
+    const limits = { ...store.limits, ...change.limits };
+    registry.update(name, { limits });
+    store.state.setLimits(limits);
+    return { op: "namespace", existed: existing !== undefined, revision: store.revision };
   }
 
   // ---- applying
@@ -271,6 +348,8 @@ export class StateMachine extends StoreReader {
         return DONE;
       case "v2":
         return applyV2(command, this.state.clockMs, this.state.v2Context);
+      case "namespaceChange":
+        return this.#changeNamespace(command.change, entry);
       case "request":
         throw errUnsupported(`the record of a request needs a session and rules ${REQUEST_STATE_VERSION}`);
       case "rules": {
@@ -366,6 +445,7 @@ export class StateMachine extends StoreReader {
     this.flush();
     const by = revision - this.revision;
     for (const [, store] of this.namespaces()) store.raiseRevision(store.revision + by);
+    this.state.registry.load(raisedRecords(this.state.registry.all(), by));
     this.within(transaction, () => this.state.versions.raiseRevision(revision));
     this.state.hub.restored(this.state.versions);
     this.v2.reset();

@@ -9,6 +9,8 @@ import { fitResults } from "./sessions.ts";
 import { AuthStore } from "./auth/auth-store.ts";
 import { Alarms } from "./alarms.ts";
 import { HashMark } from "./hash-mark.ts";
+import { NO_LIMITS, type NamespaceLimits } from "./namespace-limits.ts";
+import { NamespaceRegistry } from "./namespace-registry.ts";
 import type { Namespaces, NamespaceStore } from "./namespaces.ts";
 import type { LeaseTable, SessionTable, StateStorage, StateVersions } from "./state-storage-port.ts";
 import type { V2Context } from "./v2-tree/v2-context.ts";
@@ -41,6 +43,8 @@ export type StorageTransaction = (work: () => void) => void;
 export interface ParentLink {
   /** Name of the namespace. */
   readonly name: string;
+  /** See `NamespaceRecord.generation`. */
+  readonly generation: number;
   readonly state: StoreState;
 }
 
@@ -51,7 +55,9 @@ export class StoreState {
   /** undefined for the default store. */
   readonly parent: ParentLink | undefined;
   /** Empty, except in the default store. */
-  readonly namespaces: Pick<Namespaces<NamespaceStore & { readonly state: StoreState }>, "all" | "replicated" | "change" | "hash">;
+  readonly namespaces: Pick<Namespaces<NamespaceStore & { readonly state: StoreState }>, "all" | "replicated" | "change" | "drop" | "hash">;
+  /** Empty, except in the default store. */
+  readonly registry = new NamespaceRegistry();
   readonly versions: StateVersions;
   readonly leases: LeaseTable;
   readonly sessions: SessionTable;
@@ -59,7 +65,7 @@ export class StoreState {
   readonly auth = new AuthStore();
   readonly alarms = new Alarms();
   readonly hashMark = new HashMark();
-  /** Shared by the default store and all namespaces. */
+  /** That of the default store includes all namespaces. */
   readonly watchCount: WatchCount;
   readonly hub: WatchHub;
   readonly context: TransactionContext;
@@ -73,6 +79,10 @@ export class StoreState {
   replacements = 0;
   /** Users and roles as last saved; undefined if a command has changed them since. */
   savedAuth: string | null | undefined = null;
+  /** From the registry, or from a host that keeps each namespace in a store of its own. Change them with `setLimits`. */
+  limits = NO_LIMITS;
+  /** Called when the limits are set. */
+  onLimits: (() => void) | null = null;
 
   constructor(options: StateMachineOptions, links: Pick<StoreState, "parent" | "namespaces"> & Pick<V2Context, "commit">) {
     const { storage = new MemoryStateStorage(), watchLimits = WATCH_LIMITS } = options;
@@ -86,7 +96,7 @@ export class StoreState {
     this.sessions = storage.sessions;
     this.#load();
     this.rules = this.parent?.state.rules ?? this.rules;
-    this.watchCount = this.parent?.state.watchCount ?? new WatchCount(watchLimits.watchersMax);
+    this.watchCount = new WatchCount(watchLimits.watchersMax, this.parent?.state.watchCount);
     this.keys = new LeasedKeys(versions, leases);
     this.hub = new WatchHub(versions, watchLimits, this.watchCount);
     this.context = { store: versions, leases, keys: this.keys };
@@ -152,6 +162,12 @@ export class StoreState {
     for (const [, { state }] of this.namespaces.all()) state.rules = version;
   }
 
+  setLimits(limits: NamespaceLimits): void {
+    this.limits = limits;
+    this.watchCount.ownMax = limits.maxWatches;
+    this.onLimits?.();
+  }
+
   /** Evicts stored session results until the default store and all namespaces together fit `sessionResultChars`. */
   fitResults(): void {
     const { sessions, namespaces } = this.parent?.state ?? this;
@@ -188,6 +204,7 @@ export class StoreState {
       alarms: this.alarms.all,
       sessions: { size: this.sessions.size, hash: this.sessions.hash },
       rules: this.rules,
+      registry: this.registry.hash,
     };
   }
 

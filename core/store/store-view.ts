@@ -100,7 +100,7 @@ export interface StoreView {
   untilEventsQueued?(): Promise<void> | undefined;
   /** For a host whose heap is nearly used up: see `WatchHub.shed`. Includes all namespaces. */
   shedWatchers?(): number;
-  /** Shared by all namespaces. */
+  /** That of the default store includes all namespaces. */
   readonly watchCount?: Pick<WatchCount, "setMemoryLeft">;
   /** The revision up to which all events have reached their watchers. Default: `revision`. */
   readonly queuedRevision?: number;

@@ -4,19 +4,14 @@ import type { MemoryGuardOptions } from "./memory-guard.ts";
 
 /**
  * @param quotaBytes quota of the default store
- * @param namespaceQuotaBytes quota of each namespace
  * @returns guard options limited only by memory. Under pressure, each store may grow by the remaining amount
  */
-export function allStores(
-  replica: Replica,
-  quotaBytes: number,
-  namespaceQuotaBytes: number,
-): Pick<MemoryGuardOptions, "replica" | "quotaBytes"> {
+export function allStores(replica: Replica, quotaBytes: number, _unused?: number): Pick<MemoryGuardOptions, "replica" | "quotaBytes"> {
   const stores = () => [
     { store: replica.store, own: quotaBytes, limit: (bytes: number) => void (replica.quotaBytes = bytes) },
     ...replica
       .namespaces()
-      .map(({ store }) => ({ store, own: namespaceQuotaBytes, limit: (bytes: number) => void (store.quotaBytes = bytes) })),
+      .map(({ store, quotaBytes: own }) => ({ store, own, limit: (bytes: number) => void (store.quotaBytes = bytes) })),
   ];
   const sizeInUseBytes = (): number => stores().reduce((sum, { store }) => sum + store.sizeInUseBytes(), 0);
   return {

@@ -5,7 +5,7 @@ import { EMPTY, ascii } from "../../bytes/bytes.ts";
 import { utf8Encode } from "../../bytes/utf8.ts";
 import type { Route } from "../http/exchange.ts";
 import { type ConnectionInfo, serveFetch } from "../http/exchange-fetch.ts";
-import { Pipeline, type PipelineOptions, type SocketRoutes } from "../http/pipeline.ts";
+import { type HttpStore, Pipeline, type PipelineOptions, type SocketRoutes } from "../http/pipeline.ts";
 import { type HealthCounts, healthRoutes, onlyGet } from "./health.ts";
 import type { Metrics } from "../metrics-port.ts";
 import { RouteTable } from "../http/route-table.ts";
@@ -17,7 +17,7 @@ export const ETCD_VERSION = { server: "3.7.4", cluster: "3.7.0" } as const;
 /** The body limit for a given request limit: base64 adds a third, JSON escapes and form encoding more. */
 export const bodyBytesMaxFor = (requestBytesMax: number): number => 3 * requestBytesMax + 512 * 1024;
 
-export interface AppDeps extends Pick<PipelineOptions, "bodyBytesMax" | "onError" | "monotonicMs"> {
+export interface AppDeps extends Pick<PipelineOptions, "bodyBytesMax" | "onError" | "monotonicMs">, Pick<HttpStore, "rate"> {
   readonly member: Member;
   /** Routes of the views: v1, v2, v3. */
   readonly routes: readonly Route[];
@@ -64,7 +64,7 @@ export function createApp(deps: AppDeps): App {
     hasUsers: () => member.store.auth.enabled,
     clientUrls: deps.pageUrls ?? (() => member.members().flatMap(({ clientUrls }) => clientUrls)),
   });
-  const pipeline = new Pipeline({ ...deps, store: { table, access, sockets: deps.sockets } });
+  const pipeline = new Pipeline({ ...deps, store: { table, access, sockets: deps.sockets, rate: deps.rate } });
   return { pipeline, app: { fetch: (request, connection) => serveFetch(pipeline, request, connection) }, table, access, healthCounts };
 }
 

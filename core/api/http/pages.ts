@@ -3,8 +3,10 @@
  * of etcd 3.4, which come from Go's `net/http` and etcd's JSON gateway.
  */
 import { type Bytes, EMPTY, ascii } from "../../bytes/bytes.ts";
+import { CODES, type QuorateError } from "../../errors.ts";
+import { statusOf } from "./error-table.ts";
 import type { ApiReply } from "./exchange.ts";
-import { faultProblem } from "./problem.ts";
+import { faultProblem, problemReply } from "./problem.ts";
 
 const PLAIN = Object.freeze({ "content-type": "text/plain; charset=utf-8", "x-content-type-options": "nosniff" });
 const JSON_TYPE = Object.freeze({ "content-type": "application/json" });
@@ -53,6 +55,13 @@ function faultReply(path: string, { status, code, reason, message }: Fault): Api
     return { status, headers: JSON_TYPE, body: encodeJson({ errorCode: 300, message: "Raft Internal Error", cause: message, index: 0 }) };
   }
   return textPage(status, message + "\n");
+}
+
+/** Refuses a request before it reaches its handler, in the format of its view. @param error its message is ASCII */
+export function errorReply(path: string, error: QuorateError): ApiReply {
+  if (path.startsWith("/v1/")) return problemReply(error);
+  const { code, reason, message } = error;
+  return faultReply(path, { status: statusOf(code), code: CODES[code], reason, message });
 }
 
 /** The reply after a bug: a handler threw an unexpected error. Details are in the log, not in the reply. */

@@ -11,9 +11,11 @@ import { isQuorateError } from "../../errors.ts";
 import type { Access } from "./access.ts";
 import { DEFAULT_NAMESPACE, NAMESPACE_HEADER, type NamespaceRules, chooseNamespace, withoutNamespace } from "./choose-namespace.ts";
 import type { ApiReply, ApiRequest, Route } from "./exchange.ts";
-import { internalErrorReply, textPage, unknownPathPage } from "./pages.ts";
+import type { OpenRequests } from "./open-requests.ts";
+import { errorReply, internalErrorReply, textPage, unknownPathPage } from "./pages.ts";
 import { faultProblem } from "./problem.ts";
 import { type HeaderList, ReplyHeaders } from "./reply-headers.ts";
+import type { RequestRate } from "./request-rate.ts";
 import { type RouteTable, type TableRoute, countReply, withinBudget } from "./route-table.ts";
 import type { TextSocket } from "./text-socket.ts";
 import type { Exchange } from "./transport.ts";
@@ -32,6 +34,10 @@ export interface HttpStore {
   readonly table: RouteTable;
   readonly access: Access;
   readonly sockets?: SocketRoutes | undefined;
+  /** Applies to the APIs, not to health checks. Default: unlimited. */
+  readonly rate?: RequestRate | undefined;
+  /** For a store that may end before its server does. */
+  readonly open?: OpenRequests | undefined;
 }
 
 /** Takes whole requests before the pipeline looks at them. This is how application middleware runs on the server's own listeners. */
@@ -59,6 +65,7 @@ export interface PipelineOptions {
 /** Where a request goes. `kind` tells the transport how to pass the body. */
 export type Destination = Pick<Route, "path" | "kind" | "handle">;
 
+const API_PATH = /^\/v\d/;
 const PREFLIGHT: ApiReply = { status: 200, headers: {}, body: EMPTY };
 
 export class Pipeline {
@@ -116,9 +123,13 @@ export class Pipeline {
     if (method === "OPTIONS") return PREFLIGHT;
     const store = this.#selectStore(exchange, fullPath);
     if ("status" in store) return store;
-    const { access, table, sockets } = store;
-    if (exchange.canUpgrade && sockets?.isAt(exchange.path) === true) return access.refuseSocket(exchange) ?? upgrade(exchange, sockets);
-    return access.refusePage(exchange) ?? (exchange.route = table.find(method, exchange.path)) ?? unrouted(exchange, table);
+    const destination = routeWithin(store, exchange);
+    const { rate, open } = store;
+    if ((rate === undefined && open === undefined) || "status" in destination) return destination;
+    const { path, kind, handle } = destination;
+    const refusal = API_PATH.test(path) ? rate?.admit() : undefined;
+    if (refusal !== undefined) return errorReply(exchange.path, refusal);
+    return open === undefined ? destination : { path, kind, handle: (request) => open.run(request, handle) };
   }
 
   #selectStore(exchange: Exchange, fullPath: string): HttpStore | ApiReply {
@@ -186,6 +197,12 @@ export class Pipeline {
     this.#report(error, exchange);
     this.reply(exchange, internalErrorReply(exchange.path), startMs);
   }
+}
+
+function routeWithin({ access, table, sockets }: HttpStore, exchange: Exchange): Destination | ApiReply {
+  const { method, path } = exchange;
+  if (exchange.canUpgrade && sockets?.isAt(path) === true) return access.refuseSocket(exchange) ?? upgrade(exchange, sockets);
+  return access.refusePage(exchange) ?? (exchange.route = table.find(method, path)) ?? unrouted(exchange, table);
 }
 
 function upgrade(exchange: Exchange, sockets: SocketRoutes): Destination {

@@ -6,6 +6,7 @@ import type { AuthState } from "../auth/auth-state.ts";
 import type { FrozenRecord, OrderedRecord } from "../mvcc/frozen-versions.ts";
 import { VersionStream } from "../mvcc/version-stream.ts";
 import type { VersionTotals } from "../mvcc/version-totals.ts";
+import { raisedRecords } from "../namespace-registry.ts";
 import { type PackedVersion, newestOf } from "../packed-version.ts";
 import { snapshotHash } from "./snapshot-reader.ts";
 import type { SnapshotContent, SnapshotPosition, SnapshotState } from "./snapshot.ts";
@@ -43,6 +44,7 @@ export function renewedSnapshot(
     ([name, state]) => [name, renewedSnapshot(state, rows.within(name), { ...position, index: state.header.index }, bump)] as const,
   );
   const hashes = within.map(([name, { hash }]) => [name, hash] as const);
+  const registry = raisedRecords(saved.registry ?? [], bump);
   return {
     position,
     versions: new VersionStream({
@@ -59,7 +61,8 @@ export function renewedSnapshot(
     auth: auth === null ? null : (JSON.parse(auth) as AuthState),
     clockMs,
     rules,
-    hash: snapshotHash({ header, versions: totals, leases, alarms: [], sessions, auth, namespaces: hashes }),
+    hash: snapshotHash({ header, versions: totals, leases, alarms: [], sessions, auth, namespaces: hashes, registry }),
     namespaces: within,
+    registry,
   };
 }

@@ -15,6 +15,8 @@ import type { LoadedVersions } from "../mvcc/store-parts.ts";
 import { UNIT_BYTES } from "../mvcc/version-block.ts";
 import { VersionLoader, type VersionLoaderOptions, type VersionSink } from "../mvcc/version-loader.ts";
 import { VersionRow } from "../mvcc/version-row.ts";
+import { LIMIT_NAMES, type NamespaceLimits } from "../namespace-limits.ts";
+import { type NamespaceRecord, registryHash } from "../namespace-registry.ts";
 import { FIRST_STATE_VERSION, LATEST_STATE_VERSION } from "../state-machine-version.ts";
 import { MemorySessionTable } from "../sessions.ts";
 import { type Frame, FrameSplitter } from "./snapshot-frames.ts";
@@ -29,6 +31,7 @@ import {
   MAGIC,
   NAMESPACE,
   ORDER,
+  REGISTRY,
   REVISIONS,
   ROWS,
   SESSIONS,
@@ -109,7 +112,7 @@ const NOTHING = new Uint8Array(0);
 /** The inputs of the state hash. */
 export interface HashedSnapshot extends Pick<
   SnapshotState<{ readonly hash: number }>,
-  "versions" | "leases" | "alarms" | "sessions" | "auth"
+  "versions" | "leases" | "alarms" | "sessions" | "auth" | "registry"
 > {
   readonly header: Pick<SnapshotHeader, "revision" | "compactedRevision" | "clockMs" | "rules">;
   /** The hash of each namespace. */
@@ -117,7 +120,7 @@ export interface HashedSnapshot extends Pick<
 }
 
 /** Computes the state hash for a snapshot's header. */
-export function snapshotHash({ header, versions, leases, alarms, sessions, auth, namespaces }: HashedSnapshot): number {
+export function snapshotHash({ header, versions, leases, alarms, sessions, auth, namespaces, registry }: HashedSnapshot): number {
   const { revision, compactedRevision, clockMs, rules } = header;
   const users = new AuthStore();
   users.load(auth);
@@ -132,6 +135,7 @@ export function snapshotHash({ header, versions, leases, alarms, sessions, auth,
     auth: users.hash(),
     rules,
     namespaces: namespacesHash(namespaces),
+    registry: registryHash(registry),
   });
 }
 
@@ -172,6 +176,7 @@ class StateReader<V extends { readonly hash: number }> {
   readonly #sessions = new MemorySessionTable();
   #auth: string | null = null;
   readonly #namespaces = new Map<string, SnapshotReader<V>>();
+  readonly #registry: NamespaceRecord[] = [];
   readonly #isLocal: boolean;
 
   constructor(sinkOf: SinkFactory<V>, isLocal: boolean) {
@@ -215,6 +220,9 @@ class StateReader<V extends { readonly hash: number }> {
         break;
       case AUTH:
         this.#auth = utf8Decode(reader.bytes());
+        break;
+      case REGISTRY:
+        while (!reader.atEnd) this.#readRecord(reader);
         break;
       case NAMESPACE:
         this.#readNamespace(reader);
@@ -302,6 +310,14 @@ class StateReader<V extends { readonly hash: number }> {
     this.#sessions.add({ client, sequence, usedAt, revision, outcome: reader.isNil() ? null : utf8Decode(reader.bytes()) });
   }
 
+  #readRecord(reader: MsgpackReader): void {
+    const optional = (): number | null => (reader.isNil() ? null : reader.number());
+    const [name, generation, nextRevision, hadAuth] = [reader.bytes() as string, reader.number(), reader.number(), reader.boolean()];
+    const sinceMs = optional();
+    const limits = Object.fromEntries(LIMIT_NAMES.map((limit) => [limit, optional()])) as NamespaceLimits;
+    this.#registry.push({ name, generation, sinceMs, nextRevision, hadAuth, limits });
+  }
+
   #readNamespace(reader: MsgpackReader): void {
     const name = reader.bytes() as string;
     let within = this.#namespaces.get(name);
@@ -327,8 +343,9 @@ class StateReader<V extends { readonly hash: number }> {
     const [leases, alarms, sessions, auth] = [this.#leases, this.#alarms, this.#sessions, this.#auth];
     const namespaces = new Map([...this.#namespaces].map(([name, within]) => [name, within.finish()]));
     const hashes = [...namespaces].map(([name, within]) => [name, within.header.hash] as const);
-    const hash = snapshotHash({ header, versions, leases, alarms, sessions, auth, namespaces: hashes });
+    const registry = this.#registry;
+    const hash = snapshotHash({ header, versions, leases, alarms, sessions, auth, namespaces: hashes, registry });
     if (hash !== header.hash) throw errMalformed(`the hash of the state is ${hash}, but the snapshot has ${header.hash}`);
-    return { header, versions, leases, alarms, sessions, auth, namespaces };
+    return { header, versions, leases, alarms, sessions, auth, namespaces, registry };
   }
 }

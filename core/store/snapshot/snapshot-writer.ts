@@ -14,6 +14,8 @@ import { KeySlices } from "../mvcc/read-budget.ts";
 import { sortKeysOf } from "../mvcc/sliced-sort.ts";
 import type { VersionCopier } from "../mvcc/version-copier.ts";
 import type { VersionStream } from "../mvcc/version-stream.ts";
+import { LIMIT_NAMES } from "../namespace-limits.ts";
+import type { NamespaceRecord } from "../namespace-registry.ts";
 import { writeNote } from "../note-codec.ts";
 import { numberOf } from "../numbered-names.ts";
 import { PackedCopies } from "../packed-copies.ts";
@@ -31,6 +33,7 @@ import {
   MAGIC,
   NAMESPACE,
   ORDER,
+  REGISTRY,
   REVISIONS,
   ROWS,
   SESSIONS,
@@ -134,6 +137,7 @@ function* frames(source: SnapshotContent, withCopies: boolean, counts: Counts): 
   if (deletions !== undefined) yield* deletionFrames(deletions, counts);
   yield* sessionFrames(source.sessions, counts);
   if (source.auth !== null) yield* authFrame(source.auth, counts);
+  yield* registryFrames(source.registry ?? [], counts);
   for (const [name, state] of source.namespaces) {
     for (const chunk of writeSnapshot(state, withCopies)) {
       if (chunk === YIELD_POINT) {
@@ -244,6 +248,24 @@ function* sessionFrames(sessions: readonly SessionRow[], counts: Counts): Genera
       else frame.bytes(utf8Encode(outcome));
     }
     yield endFrame(SESSIONS, frame, counts);
+  }
+}
+
+function* registryFrames(records: readonly NamespaceRecord[], counts: Counts): Generator<Uint8Array, void, void> {
+  for (let at = 0; at < records.length;) {
+    const frame = startFrame();
+    for (; at < records.length && frame.length < FRAME_BYTES; at++) {
+      const { name, generation, nextRevision, hadAuth, sinceMs, limits } = records[at]!;
+      frame.bytes(ascii(name));
+      frame.number(generation);
+      frame.number(nextRevision);
+      frame.boolean(hadAuth);
+      for (const value of [sinceMs, ...LIMIT_NAMES.map((limit) => limits[limit])]) {
+        if (value === null) frame.nil();
+        else frame.number(value);
+      }
+    }
+    yield endFrame(REGISTRY, frame, counts);
   }
 }
 

@@ -17,6 +17,7 @@ import type { MemoryLeaseTable } from "../lease/lease-table.ts";
 import type { FrozenVersions, SnapshotVersions } from "../mvcc/frozen-versions.ts";
 import type { LoadedVersions } from "../mvcc/store-parts.ts";
 import type { VersionStream } from "../mvcc/version-stream.ts";
+import type { NamespaceRecord } from "../namespace-registry.ts";
 import type { MemorySessionTable } from "../sessions.ts";
 import type { SessionRow, Lease } from "../state-storage-port.ts";
 
@@ -48,8 +49,10 @@ export const NAMESPACE = 9;
 export const ROWS = 10;
 /** The deletions of the compacted revision. Without such a frame, they are unknown. */
 export const DELETIONS = 11;
+/** Records of the namespace registry. Since state-machine version 8. */
+export const REGISTRY = 12;
 /** The order of frames in the stream. */
-export const ORDER = [HEADER, LEASES, ALARMS, VERSIONS, ROWS, REVISIONS, DELETIONS, SESSIONS, AUTH, NAMESPACE, TRAILER];
+export const ORDER = [HEADER, LEASES, ALARMS, VERSIONS, ROWS, REVISIONS, DELETIONS, SESSIONS, AUTH, REGISTRY, NAMESPACE, TRAILER];
 
 export const ALARM_NAMES = ["nospace", "corrupt"] as const;
 
@@ -89,6 +92,8 @@ export interface SnapshotContent {
   readonly hash: FrozenHash;
   /** The state of each namespace, in the order of their names. */
   readonly namespaces: readonly (readonly [name: string, state: SnapshotContent])[];
+  /** Default: no records. */
+  readonly registry?: readonly NamespaceRecord[] | undefined;
 }
 
 /** The frozen state of a running store. */
@@ -110,6 +115,8 @@ export interface SnapshotState<V = LoadedVersions> {
   readonly auth: string | null;
   /** By name. */
   readonly namespaces: ReadonlyMap<string, SnapshotState<V>>;
+  /** Default: no records. */
+  readonly registry?: readonly NamespaceRecord[] | undefined;
 }
 
 /** The numbers in the trailer, while a snapshot is written or read. */

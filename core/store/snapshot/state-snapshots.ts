@@ -73,6 +73,7 @@ function sourceOf(state: StoreState, position: SnapshotPosition, frozen: FrozenV
     rules,
     hash,
     namespaces,
+    registry: state.registry.all(),
   };
 }
 
@@ -89,6 +90,12 @@ export function replaceState(state: StoreState, read: ForeignState, transaction:
     state.clockMs = read.header.clockMs;
     state.setVersion(read.header.rules);
     state.appliedIndex = read.header.index;
+    state.registry.load(read.registry ?? []);
+    for (const [name, store] of state.namespaces.all()) {
+      const { generation, limits } = state.registry.get(name);
+      if (generation === store.state.parent!.generation) store.state.setLimits(limits);
+      else state.namespaces.drop(name); // deleted by an entry that the snapshot replaces
+    }
     for (const [name, content] of read.namespaces) {
       const store = state.namespaces.change(name);
       while (!store.flushSlice());

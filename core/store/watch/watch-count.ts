@@ -1,5 +1,5 @@
-/** Counts the watches of a member. All APIs and namespaces share one limit, because they share the memory. */
-import { errTooManyWatches } from "../../errors.ts";
+/** Counts watches. All APIs and namespaces of a member share one limit, because they share the memory. A namespace may also have its own. */
+import { QuorateError, errTooManyWatches } from "../../errors.ts";
 import type { KeyRange } from "../command.ts";
 
 /** A watch retains its key, so its weight increases by one per this many key bytes. */
@@ -15,13 +15,24 @@ export type MemoryLeft = "enough" | "little" | "none";
 const ADMITTED: Readonly<Record<MemoryLeft, number>> = { enough: Infinity, little: 1_000, none: 0 };
 
 export class WatchCount {
+  /** See `NamespaceLimits.maxWatches`. */
+  ownMax: number | null = null;
   readonly #max: number;
+  #shared: WatchCount | undefined;
   #ceiling = Infinity;
   #open = 0;
   #refused = 0;
 
-  constructor(max: number) {
+  /** @param shared for a namespace: the count of the default store, which includes it */
+  constructor(max: number, shared?: WatchCount) {
     this.#max = max;
+    this.#shared = shared;
+  }
+
+  /** Removes the watches of a deleted namespace from the shared count. */
+  detach(): void {
+    this.#shared?.closed(this.#open);
+    this.#shared = undefined;
   }
 
   /** The number of open watches, and of watches refused since the start. */
@@ -39,6 +50,11 @@ export class WatchCount {
 
   /** Called before a client opens a watch. @throws QuorateError tooManyWatches */
   admit(weight = 1): void {
+    if (this.ownMax !== null && this.#open + weight > this.ownMax) {
+      (this.#shared ?? this).#refused++;
+      throw new QuorateError("resourceExhausted", "tooManyWatches", `etcdserver: too many watches: this namespace allows ${this.ownMax}`);
+    }
+    if (this.#shared !== undefined) return this.#shared.admit(weight);
     if (this.#open + weight <= Math.min(this.#max, this.#ceiling)) return;
     this.#refused++;
     throw errTooManyWatches();
@@ -46,9 +62,11 @@ export class WatchCount {
 
   opened(weight = 1): void {
     this.#open += weight;
+    this.#shared?.opened(weight);
   }
 
   closed(weight = 1): void {
     this.#open -= weight;
+    this.#shared?.closed(weight);
   }
 }

@@ -54,7 +54,7 @@ export interface MaintenanceDeps {
   /** Dotted version of etcd, which clients compare. */
   readonly version: string;
   /** Space quota for keys, values and history. Default: none. */
-  readonly quotaBytes?: number | undefined;
+  readonly quotaBytes?: number | (() => number) | undefined;
   readonly scheduler: Scheduler;
   readonly sha256: () => Hasher;
   /** Writes a log entry. */
@@ -93,7 +93,8 @@ export class MaintenanceService {
 
   status(): StatusResponseMessage {
     const { store } = this.#member;
-    const { quotaBytes = Number.MAX_SAFE_INTEGER } = this.#deps;
+    const { quotaBytes: quota = Number.MAX_SAFE_INTEGER } = this.#deps;
+    const quotaBytes = typeof quota === "number" ? quota : quota();
     const status = this.#member.status();
     const errors = status.leaderId === "0" ? ["etcdserver: no leader"] : [];
     errors.push(...store.alarms().map(alarmText));
