@@ -1,7 +1,7 @@
 /** `quorate render` with a real server, and with the real programs that read its files. */
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { chmodSync, existsSync, lstatSync, readFileSync, readdirSync, statSync, symlinkSync, writeFileSync } from "node:fs";
+import { chmodSync, existsSync, lstatSync, mkdirSync, readFileSync, readdirSync, statSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { freePort } from "../helpers/free-port.ts";
@@ -40,7 +40,7 @@ interface Running {
 function started(command: string, ...args: string[]): Running {
   const child = spawn(command, args, {
     cwd: directory,
-    env: { ...process.env, QUORATE_ENDPOINTS: server.url },
+    env: { ...process.env, QUORATE_ENDPOINTS: server.url, TMPDIR: directory },
     stdio: ["ignore", "pipe", "pipe"],
   });
   children.push(child);
@@ -86,7 +86,18 @@ describe("quorate render", () => {
       await ask("POST", "/v3/kv/put", { key: btoa(key), value: btoa(value) });
     await register("b", 82);
     await register("a", 81);
-    const following = render("web.liquid", "web.txt", "keys.liquid", "keys.txt", "--", "sh", "-c", "cat web.txt >> seen; exit 3");
+    const following = render(
+      "web.liquid",
+      "web.txt",
+      "keys.liquid",
+      "keys.txt",
+      "--retry",
+      "0",
+      "--",
+      "sh",
+      "-c",
+      "cat web.txt >> seen; exit 3",
+    );
     await untilTrue(() => following.stderr() !== "", { what: () => "it waits for the missing value" });
     expect(following.stderr()).toBe("nothing is written: web.liquid: config.app.colour is missing (line 1)\n");
     expect(readdirSync(directory).toSorted()).toEqual(["keys.liquid", "web.liquid"]);
@@ -127,6 +138,7 @@ describe("quorate render", () => {
     expect(content("real.txt")).toBe("1");
     expect(lstatSync(file("link.txt")).isSymbolicLink()).toBe(true);
     expect(statSync(file("real.txt")).mode & 0o777).toBe(0o640);
+    expect(await render("--once", "n.liquid", "link.txt", "--", "true").ended).toMatchObject({ code: 0, stdout: "" });
     expect(await render("--once", "n.liquid", "link.txt", "--", "touch", "ran").ended).toMatchObject({ code: 0, stdout: "" });
     expect(readdirSync(directory).toSorted()).toEqual(["link.txt", "n.liquid", "real.txt"]);
   });
@@ -148,6 +160,121 @@ describe("quorate render", () => {
     expect(await once.ended).toMatchObject({ code: 0, stdout: expect.stringContaining("1.") });
   });
 
+  test("a command that has failed or was interrupted runs again at the next start, until it succeeds", async () => {
+    await publish({ n: 1 });
+    writeFileSync(file("n.liquid"), "{{ config.app.n }}.");
+    const call = (then: string): Running => render("--once", "n.liquid", "n.txt", "--", "sh", "-c", `cat n.txt >> seen; ${then}`);
+    const killed = call("exec sleep 1000");
+    await untilContent("seen", "1.");
+    killed.child.kill("SIGKILL");
+    await killed.ended;
+    expect(await call("exit 7").ended).toMatchObject({ code: 7, stdout: "" });
+    expect(await call("exit 0").ended).toMatchObject({ code: 0 });
+    expect(await call("exit 7").ended).toMatchObject({ code: 0 });
+    expect(content("seen")).toBe("1.1.1.");
+    expect(readdirSync(directory).toSorted()).toEqual(["n.liquid", "n.txt", "seen"]);
+  });
+
+  test("a failed check and a failed command run again after --retry, without a change", async () => {
+    await publish({ n: 1 });
+    writeFileSync(file("n.liquid"), "{{ config.app.n }}.");
+    const check = ["--check", 'test -s "$1" -a -e valid'];
+    const following = render("n.liquid", "n.txt", "--retry", "100ms", ...check, "--", "sh", "-c", "test -e up && cat n.txt >> seen");
+    await untilTrue(() => following.stderr().includes("nothing is written: the check failed with exit code 1\n"), {
+      what: following.stderr,
+    });
+    expect(existsSync(file("n.txt"))).toBe(false);
+    writeFileSync(file("valid"), "");
+    await untilTrue(() => following.stderr().includes("sh failed with exit code 1\n"), { what: following.stderr });
+    writeFileSync(file("up"), "");
+    await untilContent("seen", "1.");
+  });
+
+  test("the check gets all files in order before any is replaced, and their names and contents stay text", async () => {
+    const [odd, value] = ["it's $(touch ran) `touch ran`.txt", "$(touch ran)"];
+    await publish({ value });
+    writeFileSync(file("v.liquid"), "{{ config.app.value }};");
+    writeFileSync(file("same.txt"), `${value};`);
+    writeFileSync(file("b.txt"), "old;");
+    const call = (then: string): Running =>
+      render("--once", "v.liquid", odd, "v.liquid", "same.txt", "v.liquid", "b.txt", "--check", `cat "$1" "$2" "$3" b.txt > seen; ${then}`);
+    expect(await call("exit 3").ended).toEqual({ code: 1, stdout: "", stderr: "Error: the check failed with exit code 3\n" });
+    expect(content("seen")).toBe(`${value};${value};${value};old;`);
+    expect(readdirSync(directory).toSorted()).toEqual(["b.txt", "same.txt", "seen", "v.liquid"]);
+    expect(await call("exit 0").ended).toMatchObject({ code: 0, stdout: `${odd} written\nb.txt written\n` });
+    expect(readdirSync(directory).toSorted()).toEqual(["b.txt", odd, "same.txt", "seen", "v.liquid"]);
+    expect(await call("exit 3").ended).toMatchObject({ code: 0 }); // nothing has changed
+  });
+
+  test("a shutdown during the check writes nothing, even if the check then succeeds", async () => {
+    await publish({ n: 1 });
+    writeFileSync(file("n.liquid"), "{{ config.app.n }}.");
+    const following = render("n.liquid", "n.txt", "--check", `trap 'exit 0' TERM; cat "$1" > seen; while :; do sleep 0.1; done`);
+    await untilContent("seen", "1.");
+    following.child.kill("SIGTERM");
+    expect((await following.ended).code).toBe(0);
+    expect(readdirSync(directory).toSorted()).toEqual(["n.liquid", "seen"]);
+  });
+
+  test("SIGHUP reloads the templates, and keeps the former ones if one is invalid", async () => {
+    await publish({ n: 1 });
+    await register("a", 81);
+    writeFileSync(file("n.liquid"), "{{ config.app.n }}.");
+    const following = render("n.liquid", "n.txt");
+    await untilContent("n.txt", "1.");
+    writeFileSync(file("n.liquid"), "{% if");
+    following.child.kill("SIGHUP");
+    await untilTrue(() => following.stderr().startsWith("the templates are not reloaded: n.liquid"), { what: following.stderr });
+    await publish({ n: 2 });
+    await untilContent("n.txt", "2.");
+    writeFileSync(file("n.liquid"), "port {{ services.web[0].port }}");
+    following.child.kill("SIGHUP");
+    await untilContent("n.txt", "port 81");
+    await publish({ n: 3 });
+    await register("a", 82);
+    await untilContent("n.txt", "port 82");
+    following.child.kill("SIGTERM");
+    expect(await following.ended).toMatchObject({ code: 0, stdout: "n.txt written\n".repeat(4) });
+  });
+
+  /** The mounts exist only in a namespace of the test's own process. */
+  describe.runIf(spawnSync("unshare", ["-rm", "true"]).status === 0)("with bind mounts (needs unshare)", () => {
+    const withMounts = (script: string): Running["ended"] =>
+      started("unshare", "-rm", "sh", "-ec", script, "sh", process.execPath, QUORATE_SCRIPT, "render", "--once", "n.liquid").ended;
+
+    beforeEach(async () => {
+      await publish({ n: 1 });
+      mkdirSync(file("etc"));
+      writeFileSync(file("n.liquid"), "{{ config.app.n }}.");
+      writeFileSync(file("host.txt"), "the former content");
+      writeFileSync(file("etc/n.txt"), "");
+    });
+
+    test.each([
+      ["writable", ""],
+      ["read-only", "mount --bind etc etc; mount -o remount,bind,ro etc;"],
+    ])("a mounted file in a %s directory is checked and written, and its failed command is repeated", async (_, prepare) => {
+      const call = `"$@" etc/n.txt --check 'cat "$1"' --`;
+      const ended = await withMounts(`${prepare} mount --bind host.txt etc/n.txt; ${call} false || ${call} echo again`);
+      expect(ended).toEqual({ code: 0, stdout: "1.etc/n.txt written in place\nagain\n", stderr: "" });
+      expect(content("host.txt")).toBe("1.");
+      expect(readdirSync(directory, { recursive: true }).toSorted()).toEqual(["etc", "etc/n.txt", "host.txt", "n.liquid"]);
+    });
+
+    test("with --in-place, a change reaches the place where the file is mounted", async () => {
+      const ended = await withMounts('mount --bind host.txt etc/n.txt; "$@" host.txt --in-place -- cat etc/n.txt');
+      expect(ended).toEqual({ code: 0, stdout: "host.txt written in place\n1.", stderr: "" });
+    });
+
+    test("a full disk leaves the former content of a file that is written in place", async () => {
+      await publish({ n: "x".repeat(20_000) });
+      const ended = await withMounts(
+        'mount -t tmpfs -o size=8k none etc; cp host.txt etc; "$@" etc/host.txt --in-place || cat etc/host.txt',
+      );
+      expect(ended).toMatchObject({ stdout: "the former content", stderr: expect.stringContaining("ENOSPC") });
+    });
+  });
+
   test("exits immediately on invalid input, and explains the fix", async () => {
     writeFileSync(file("n.liquid"), "{{ config.app.n }}");
     expect(await render("--once", "n.liquid", "n.txt").ended).toMatchObject({
@@ -156,6 +283,10 @@ describe("quorate render", () => {
     });
     expect(await render("n.liquid", "n.txt", "other").ended).toMatchObject({ code: 128, stderr: expect.stringContaining("needs a file") });
     expect(await render("n.liquid", "n.conf").ended).toMatchObject({ code: 128, stderr: expect.stringContaining("Add --as") });
+    expect(await render("n.liquid", "n.txt", "--check", "nginx -t").ended).toMatchObject({
+      code: 128,
+      stderr: expect.stringContaining('--check must read the new content from the path "$1"'),
+    });
     expect(await render("absent", "n.txt").ended).toMatchObject({ code: 1, stderr: "Error: absent does not exist (ENOENT)\n" });
     await publish({ n: 1 });
     expect(await render("n.liquid", "n.txt", "--", "./absent").ended).toMatchObject({
@@ -258,3 +389,30 @@ describe.each(PROGRAMS)("$name", (program) => {
     }
   });
 });
+
+test.runIf(spawnSync("which", ["haproxy"]).status === 0)(
+  "a file that haproxy -c refuses never replaces the one in use (needs haproxy)",
+  async () => {
+    const port = await freePort();
+    await register("a", server.port);
+    await publish({ balance: "roundrobin", value: "first" });
+    writeFileSync(file("lb.liquid"), `${PROGRAMS[1]!.template(port)}  balance {{ config.app.balance }}\n`);
+    const args = ["lb.liquid", "haproxy.cfg", "--check", 'haproxy -c -f "$1"'];
+    expect(await render("--once", ...args).ended).toMatchObject({ code: 0 });
+    const haproxy = started("haproxy", "-W", "-db", "-f", "haproxy.cfg");
+    const untilServed = (value: string): Promise<void> =>
+      untilTrue(async () => (await fetch(`http://127.0.0.1:${port}/value`).then((reply) => reply.text(), String)) === value, {
+        what: haproxy.stderr,
+      });
+    await untilServed("first");
+    const accepted = content("haproxy.cfg");
+    const following = render(...args, "--", "sh", "-c", `echo >> reloads; kill -USR2 ${haproxy.child.pid}`);
+    await publish({ balance: "sideways", value: "second" });
+    await untilTrue(() => following.stderr().includes("the check failed with exit code 1"), { what: following.stderr });
+    expect(following.stderr()).toContain("balance only supports");
+    expect([content("haproxy.cfg"), content("reloads")]).toEqual([accepted, ""]);
+    await publish({ balance: "leastconn" });
+    await untilServed("second");
+    expect(content("reloads")).toBe("\n");
+  },
+);

@@ -1,7 +1,7 @@
 /** `quorate run` with real programs: what they get, and how changes reach several instances. */
-import { type ChildProcess, spawn } from "node:child_process";
+import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, readFileSync, readdirSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from "vitest";
 import { connect } from "../../client/client.ts";
@@ -39,9 +39,13 @@ interface Running {
   readonly ended: Promise<{ readonly code: number | null; readonly stderr: string }>;
 }
 
-function run(...args: string[]): Running {
-  const env = { ...process.env, QUORATE_ENDPOINTS: server.url, XDG_RUNTIME_DIR: directory };
-  const child = spawn(process.execPath, [QUORATE_SCRIPT, "run", ...args], { cwd: directory, env, stdio: ["ignore", "ignore", "pipe"] });
+const run = (...args: string[]): Running => runUnder([], args);
+
+/** @param wrapper a command that starts Node */
+function runUnder(wrapper: readonly string[], args: readonly string[]): Running {
+  const [program, ...rest] = [...wrapper, process.execPath, QUORATE_SCRIPT, "run", ...args];
+  const env = { ...process.env, QUORATE_ENDPOINTS: server.url, XDG_RUNTIME_DIR: directory, PORT: "81" };
+  const child = spawn(program!, rest, { cwd: directory, env, stdio: ["ignore", "ignore", "pipe"] });
   children.push(child);
   let stderr = "";
   child.stderr.on("data", (chunk: Buffer) => (stderr += chunk.toString()));
@@ -84,6 +88,91 @@ test("a change restarts it; a signal is enough for files", async () => {
   running.child.kill("SIGTERM");
   expect((await running.ended).code).toBe(3);
   expect(linesIn("seen").at(-1)).toBe("term");
+});
+
+/** A start script that exits at SIGTERM, and a server behind it that then works until the file `finish` exists. */
+function serverBehindScript(): readonly string[] {
+  const stop = 'echo "term $COLOUR" >> seen; until [ -e finish ]; do sleep 0.1; done; echo "finished $(cat "$KEY_FILE")" >> seen; exit';
+  writeFileSync(join(directory, "server.sh"), `trap '${stop}' TERM; echo "$COLOUR" >> seen; while :; do sleep 0.1; done`);
+  return ["--config", "app", "--file", "key", "--steady", "100ms", "--", "sh", "-c", "sh server.sh; exit $?"];
+}
+
+test("a server behind a start script finishes its work before a restart, and before the command exits", async () => {
+  await publish({ colour: "blue", key: "one" });
+  const running = run("--grace", "1h", ...serverBehindScript());
+  await untilLines("seen", "blue");
+  await publish({ colour: "red", key: "two" });
+  await untilLines("seen", "blue", "term blue");
+  writeFileSync(join(directory, "finish"), "");
+  await untilLines("seen", "blue", "term blue", "finished one", "red");
+  rmSync(join(directory, "finish"));
+  running.child.kill("SIGTERM");
+  await untilTrue(() => linesIn("seen").at(-1) === "term red", { what: () => "the server is asked to end" });
+  const seenAtExit = once(running.child, "exit").then(() => linesIn("seen").at(-1));
+  writeFileSync(join(directory, "finish"), "");
+  expect(await seenAtExit).toBe("finished two");
+});
+
+test("a server behind a start script is killed after --grace", async () => {
+  await publish({ colour: "blue", key: "one" });
+  const running = run("--grace", "300ms", ...serverBehindScript());
+  await untilLines("seen", "blue");
+  await publish({ colour: "red" });
+  await untilTrue(() => linesIn("seen").at(-1) === "red", { what: () => "it restarts" });
+  running.child.kill("SIGTERM");
+  // The standard error of the command closes only when both servers, which share it, have ended.
+  expect((await running.ended).code).toBe(143);
+});
+
+const AS_FIRST_PROCESS = ["--map-root-user", "--pid", "--mount-proc", "--kill-child"];
+
+test.runIf(spawnSync("unshare", [...AS_FIRST_PROCESS, "true"]).status === 0)(
+  "as the first process of a container, it does not wait for orphans that have ended (needs unshare)",
+  async () => {
+    await publish({ colour: "blue", key: "one" });
+    const running = runUnder(["unshare", ...AS_FIRST_PROCESS], ["--grace", "1h", ...serverBehindScript()]);
+    try {
+      await untilLines("seen", "blue");
+      await publish({ colour: "red" });
+      await untilLines("seen", "blue", "term blue");
+      writeFileSync(join(directory, "finish"), "");
+      await untilLines("seen", "blue", "term blue", "finished one", "red");
+    } finally {
+      running.child.kill("SIGKILL"); // unshare ignores SIGTERM
+      await running.ended;
+    }
+  },
+);
+
+test.each([
+  [[], ["main"]],
+  [["--signal-all"], ["main", "worker"]],
+])("with %j, --signal and a forwarded SIGHUP reach %j", async (flags, reached) => {
+  await publish({ key: "one" });
+  const loop = `trap 'echo hup >> $0' HUP; trap 'echo term >> $0; exit' TERM; echo started >> $0; while :; do sleep 0.1; done`;
+  const program = ["sh", "-c", `sh -c "$1" worker & ${loop}`, "main", loop];
+  const running = run("--config", "app", "--file", "key", "--signal", "HUP", "--steady", "100ms", ...flags, "--", ...program);
+  for (const name of ["main", "worker"]) await untilLines(name, "started");
+  await publish({ key: "two" });
+  for (const name of reached) await untilLines(name, "started", "hup");
+  running.child.kill("SIGHUP");
+  for (const name of reached) await untilLines(name, "started", "hup", "hup");
+  running.child.kill("SIGTERM");
+  await running.ended;
+  expect(linesIn("worker")).toEqual(reached.includes("worker") ? ["started", "hup", "hup", "term"] : ["started", "term"]);
+});
+
+test("a variable that is set already ends it at the start, unless a flag chooses the value", async () => {
+  await publish({ port: 80, Log__Level: "debug" });
+  const program = ["--config", "app", "--", "sh", "-c", 'echo "$PORT $LOG__LEVEL" >> seen'];
+  expect(await run(...program).ended).toEqual({
+    code: 125,
+    stderr:
+      "Error: the program is not started: port would replace the variable PORT, which is set already: choose with --override PORT or --keep PORT\n",
+  });
+  expect(await run("--override", "PORT", "--keep", "PORT", ...program).ended).toMatchObject({ code: 128 });
+  for (const flag of ["--override", "--keep"]) expect(await run(flag, "PORT", ...program).ended).toEqual({ code: 0, stderr: "" });
+  expect(linesIn("seen")).toEqual(["80 debug", "81 debug"]);
 });
 
 test("it waits for its configuration, and keeps one that works", async () => {

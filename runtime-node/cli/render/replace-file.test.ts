@@ -1,5 +1,5 @@
 import { execFileSync } from "node:child_process";
-import { lstatSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { linkSync, lstatSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, test } from "vitest";
@@ -22,4 +22,14 @@ test.skipIf(process.platform === "win32")("a pipe or a device gets the content, 
   const read = readFile(pipe, "utf8");
   await replaceFile(pipe, "content");
   expect([await read, lstatSync(pipe).isFIFO()]).toEqual(["content", true]);
+});
+
+test("in place, a file keeps its inode while it is created, grows and shrinks", async () => {
+  const [file, link] = [join(folder, "in-place"), join(folder, "hard-link")];
+  expect(await replaceFile(file, "first", { inPlace: true })).toBe(false);
+  linkSync(file, link);
+  for (const content of ["longer than before é", "short", ""]) {
+    expect(await replaceFile(file, content, { inPlace: true })).toBe(true);
+    expect(readFileSync(link, "utf8")).toBe(content);
+  }
 });

@@ -1,5 +1,6 @@
-/** Replaces a file atomically. */
+/** Replaces a file: atomically if possible, and otherwise in place. */
 import { randomUUID } from "node:crypto";
+import type { Stats } from "node:fs";
 import { type FileHandle, open, realpath, rename, rm, stat, writeFile } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 
@@ -8,14 +9,60 @@ const unlessAbsent = (error: NodeJS.ErrnoException): undefined => {
   throw error;
 };
 
+export interface ReplaceOptions {
+  /** Of a new file. Default: according to the umask. */
+  readonly mode?: number;
+  /** Keeps the inode of an existing file. A container that has the file mounted would not see a new one. */
+  readonly inPlace?: boolean;
+}
+
+/** The file is a mount point (EBUSY), its directory is not writable, or a new file cannot be given its owner. */
+const NOT_REPLACEABLE = new Set(["EBUSY", "EROFS", "EACCES", "EPERM"]);
+
 /**
  * Writes a file, preserving its owner, group and mode. Symbolic links are followed. A device or pipe, such as /dev/stdout, is written to
  * directly.
- * @param mode of a new file. Default: according to the umask
+ * @returns whether an existing file was overwritten in place, so that a reader may have seen a part of it
  */
-export async function replaceFile(path: string, content: string, mode = 0o666): Promise<void> {
+export async function replaceFile(path: string, content: string, { mode = 0o666, inPlace = false }: ReplaceOptions = {}): Promise<boolean> {
   const former = await stat(path).catch(unlessAbsent);
-  if (former !== undefined && !former.isFile() && !former.isDirectory()) return writeFile(path, content);
+  if (former !== undefined && !former.isFile() && !former.isDirectory()) {
+    await writeFile(path, content);
+    return false;
+  }
+  if (former === undefined || !inPlace) {
+    try {
+      await renameOver(path, content, former, mode);
+      return false;
+    } catch (error) {
+      if (former === undefined || !NOT_REPLACEABLE.has((error as NodeJS.ErrnoException).code ?? "")) throw error;
+    }
+  }
+  await overwrite(path, Buffer.from(content));
+  return true;
+}
+
+/** The file is never empty in between, and it grows before anything is overwritten, so that a full disk leaves the former content. */
+async function overwrite(path: string, content: Buffer): Promise<void> {
+  const file = await open(path, "r+");
+  const write = async (from: number, to: number): Promise<void> => {
+    for (let at = from; at < to;) at += (await file.write(content, at, to - at, at)).bytesWritten;
+  };
+  try {
+    const { size } = await file.stat();
+    await write(size, content.length).catch(async (error: unknown) => {
+      await file.truncate(size);
+      throw error;
+    });
+    await write(0, Math.min(size, content.length));
+    await file.truncate(content.length);
+    await file.sync();
+  } finally {
+    await file.close();
+  }
+}
+
+async function renameOver(path: string, content: string, former: Stats | undefined, mode: number): Promise<void> {
   const target = (await realpath(path).catch(unlessAbsent)) ?? path;
   const directory = dirname(target);
   // Programs that read all files of a directory, such as *.conf, do not read this one.
@@ -36,7 +83,7 @@ export async function replaceFile(path: string, content: string, mode = 0o666): 
   await parent.sync().finally(() => parent.close());
 }
 
-async function takeOver(file: FileHandle, { uid, gid, mode }: { uid: number; gid: number; mode: number }): Promise<void> {
+async function takeOver(file: FileHandle, { uid, gid, mode }: Stats): Promise<void> {
   const created = await file.stat();
   if (created.uid !== uid || created.gid !== gid) await file.chown(uid, gid);
   await file.chmod(mode & 0o7777);

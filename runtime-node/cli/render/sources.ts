@@ -37,6 +37,8 @@ export interface Snapshot {
 export interface FollowSourcesOptions {
   /** Debounce time. Changes are delayed by at most ten times this long. */
   readonly quietMs: number;
+  /** Whether the first read waits for the end of an outage, as later ones do. Default: it fails. */
+  readonly waitsForStore?: boolean;
   readonly signal: AbortSignal;
 }
 
@@ -72,7 +74,7 @@ async function readOnce(context: RecipeContext, sources: readonly Source[], opti
 export async function* followSources(
   context: RecipeContext,
   sources: readonly Source[],
-  { quietMs, signal }: FollowSourcesOptions,
+  { quietMs, waitsForStore = false, signal }: FollowSourcesOptions,
 ): AsyncGenerator<Snapshot, void, void> {
   const end = new AbortController();
   const over = AbortSignal.any([signal, end.signal]);
@@ -89,7 +91,7 @@ export async function* followSources(
   };
   over.addEventListener("abort", () => wake());
   try {
-    let seen = await readSources(context, sources, { signal: over });
+    let seen = await readSources(context, sources, { signal: over, ...(waitsForStore && { until: Infinity }) });
     for (const source of sources) void watchSource(context, source, seen.revision, { signal: over, changed }).catch(failed);
     while (!over.aborted) {
       yield seen;

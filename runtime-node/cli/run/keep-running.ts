@@ -54,7 +54,10 @@ export async function keepRunning(latest: LatestSettings, options: KeepRunningOp
       }
       await done();
     }
-    return await program.ended;
+    const code = await program.ended;
+    // In a container, the end of this process kills all others. It also removes the files of the settings.
+    if (signal.aborted) await program.drain();
+    return code;
   } finally {
     stopPassing();
     await done();

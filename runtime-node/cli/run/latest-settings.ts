@@ -1,8 +1,9 @@
 /** The newest usable settings of a program. They are retained while the store is unreachable. */
 import type { RecipeContext } from "../../../core/recipes/client-port.ts";
 import { REFUSED_MS } from "../../../core/recipes/retry.ts";
+import { CommandError } from "../exit-codes.ts";
 import { type Snapshot, type Source, followSources, readSources } from "../render/sources.ts";
-import { type ProgramSettings, UnusableSettings, type Wanted, isSame, settingsFor } from "./program-settings.ts";
+import { MissingSettings, type ProgramSettings, UnusableSettings, type Wanted, isSame, settingsFor } from "./program-settings.ts";
 
 /** Debounce time, so that values published in quick succession are applied together. */
 const QUIET_MS = 200;
@@ -39,7 +40,10 @@ export class LatestSettings {
     return this.#current;
   }
 
-  /** Waits for settings that differ from `known`. @throws the signal's reason, or the store's error if the first read fails */
+  /**
+   * Waits for settings that differ from `known`.
+   * @throws the signal's reason; before the first settings, the store's error, or CommandError if they are complete but unusable
+   */
   async otherThan(known: ProgramSettings | undefined): Promise<ProgramSettings> {
     for (;;) {
       this.#signal.throwIfAborted();
@@ -82,6 +86,9 @@ export class LatestSettings {
       this.#wake();
     } catch (error) {
       if (!(error instanceof UnusableSettings)) throw error;
+      // Missing values may be about to be published. Anything else needs an operator, who would not notice a process that only waits.
+      if (this.#current === undefined && !(error instanceof MissingSettings))
+        throw new CommandError(`the program is not started: ${error.message}`);
       this.#logOnce(`the configuration is not used: ${error.message}`);
     }
   }

@@ -27,3 +27,22 @@ test.each([
 test("a value for --file must exist", () => {
   expect(() => settings({ app: { a: 1 } }, { fileKeys: ["key"] })).toThrow("there is no value key, which --file names");
 });
+
+test("underscores in a key stay as they are", () => {
+  const { variables } = settings({ app: { A__B: 1, a_b: 2, __c__: 3, "d--e": 4, "f._g": 5 } });
+  expect(variables).toEqual({ A__B: "1", A_B: "2", __C__: "3", D_E: "4", F_G: "5" });
+});
+
+test.each([
+  [{ environment: { PORT: "80" } }, { PORT: "80" }],
+  [{ environment: { PORT: "81" }, overridden: ["PORT"] }, { PORT: "80" }],
+  [{ environment: { PORT: "81" }, kept: ["PORT"] }, {}],
+  [{ environment: {}, kept: ["PORT"] }, { PORT: "80" }],
+])("with %j, port=80 gives the variables %j", (wanted, variables) => {
+  expect(settings({ app: { port: 80 } }, wanted).variables).toEqual(variables);
+});
+
+test("--override applies to the variable that it names, and never to one that loads code", () => {
+  expect(() => settings({ app: { path: "x" } }, { overridden: ["PORT"] })).toThrow("--override PATH or --keep PATH");
+  expect(() => settings({ app: { ld_preload: "x" } }, { overridden: ["LD_PRELOAD"] })).toThrow("makes programs run other code");
+});

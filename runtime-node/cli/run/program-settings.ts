@@ -14,10 +14,17 @@ export interface Wanted {
   readonly fileKeys: readonly string[];
   /** The inherited environment. */
   readonly environment: Readonly<Record<string, string | undefined>>;
+  /** Inherited variables that the configuration may replace. */
+  readonly overridden?: readonly string[];
+  /** Inherited variables that take precedence over the configuration. */
+  readonly kept?: readonly string[];
 }
 
 /** The configuration cannot be passed to a program. */
 export class UnusableSettings extends Error {}
+
+/** Values have not been published yet. */
+export class MissingSettings extends UnusableSettings {}
 
 /** Variables that allow code injection. */
 const LOADERS = /^(LD_\w+|DYLD_\w+|NODE_OPTIONS|BASH_ENV|PYTHON(PATH|HOME|STARTUP)|PERL5(OPT|LIB)|RUBY(OPT|LIB)|JAVA_TOOL_OPTIONS)$/;
@@ -25,24 +32,24 @@ const LOADERS = /^(LD_\w+|DYLD_\w+|NODE_OPTIONS|BASH_ENV|PYTHON(PATH|HOME|STARTU
 /** Whether two settings, or the same part of both, are equal. */
 export const isSame = (a: object, b: object): boolean => JSON.stringify(a) === JSON.stringify(b);
 
-/** The variable for a key: `db.max-size` becomes `DB_MAX_SIZE`. */
+/** The variable for a key: `db.max-size` becomes `DB_MAX_SIZE`. Underscores stay: .NET and others read `A__B` as B in the section A. */
 export function variableFor(key: string): string {
   return key
-    .replaceAll(/[^A-Za-z0-9]+/g, "_")
+    .replaceAll(/[^A-Za-z0-9]+/g, (run) => (/^_+$/.test(run) ? run : "_"))
     .replace(/^(?=\d|$)/, "_")
     .toUpperCase();
 }
 
 /** @throws UnusableSettings */
-export function settingsFor(data: Data, { namespaces, fileKeys, environment }: Wanted): ProgramSettings {
+export function settingsFor(data: Data, { namespaces, fileKeys, environment, overridden = [], kept = [] }: Wanted): ProgramSettings {
   const values = new Map<string, unknown>();
   for (const namespace of namespaces) {
     const entries = Object.entries(data.config[namespace] as object);
-    if (entries.length === 0) throw new UnusableSettings(`the namespace ${namespace} has no values`);
+    if (entries.length === 0) throw new MissingSettings(`the namespace ${namespace} has no values`);
     for (const [key, value] of entries) values.set(key, value);
   }
   const missing = fileKeys.find((key) => !values.has(key));
-  if (missing !== undefined) throw new UnusableSettings(`there is no value ${missing}, which --file names`);
+  if (missing !== undefined) throw new MissingSettings(`there is no value ${missing}, which --file names`);
   const keys = new Map<string, string>();
   const variables: Record<string, string> = {};
   const files: Record<string, string> = {};
@@ -51,12 +58,17 @@ export function settingsFor(data: Data, { namespaces, fileKeys, environment }: W
     const name = variableFor(key) + (isFile ? "_FILE" : "");
     const other = keys.get(name);
     if (other !== undefined) throw new UnusableSettings(`${other} and ${key} would both be the variable ${name}`);
-    if (environment[name] !== undefined) throw new UnusableSettings(`${key} would replace the variable ${name}, which is set already`);
+    keys.set(name, key);
+    const inherited = environment[name];
+    if (inherited !== undefined && kept.includes(name)) continue;
     if (LOADERS.test(name)) throw new UnusableSettings(`${key} would be the variable ${name}, which makes programs run other code`);
     const text = typeof value === "string" ? value : JSON.stringify(value);
+    if (inherited !== undefined && (isFile || inherited !== text) && !overridden.includes(name))
+      throw new UnusableSettings(
+        `${key} would replace the variable ${name}, which is set already: choose with --override ${name} or --keep ${name}`,
+      );
     if (!isFile && text.includes("\0"))
       throw new UnusableSettings(`${key} has a zero byte, which variables cannot have: pass it with --file`);
-    keys.set(name, key);
     (isFile ? files : variables)[name] = text;
   }
   return { variables, files };

@@ -1,9 +1,13 @@
 /** A running program. New settings are applied by a restart, or by a signal if only files have changed. */
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { type Job, inBackground } from "../commands/recipes/job.ts";
+import { type BackgroundJob, inBackground } from "../commands/recipes/job.ts";
 import { replaceFile } from "../render/replace-file.ts";
+import { killAfterGrace } from "./process-group.ts";
 import { type ProgramSettings, isSame } from "./program-settings.ts";
+
+/** Signals that ask for the end of a program. Excludes SIGHUP, which many programs use to reload their files. */
+export const SHUTDOWN_SIGNALS: readonly NodeJS.Signals[] = ["SIGINT", "SIGTERM", "SIGQUIT"];
 
 export interface ProgramOptions {
   readonly command: readonly string[];
@@ -13,6 +17,8 @@ export interface ProgramOptions {
   readonly graceMs: number;
   /** Signal to send if only files have changed. Undefined: restart. */
   readonly reload: NodeJS.Signals | undefined;
+  /** Whether signals such as SIGHUP go to all processes of the program. Default: only to the first. */
+  readonly signalsAll?: boolean;
   /** Once aborted, the program is not restarted. */
   readonly signal: AbortSignal;
 }
@@ -20,7 +26,7 @@ export interface ProgramOptions {
 export class Program {
   readonly #options: ProgramOptions;
   #settings: ProgramSettings;
-  #job: Job;
+  #job: BackgroundJob;
   #isRunning = true;
 
   /** Starts the program. */
@@ -28,7 +34,7 @@ export class Program {
     return new Program(options, settings, await started(options, settings));
   }
 
-  private constructor(options: ProgramOptions, settings: ProgramSettings, job: Job) {
+  private constructor(options: ProgramOptions, settings: ProgramSettings, job: BackgroundJob) {
     this.#options = options;
     this.#settings = settings;
     this.#job = this.#watched(job);
@@ -43,8 +49,18 @@ export class Program {
     return this.#job.ended;
   }
 
+  /**
+   * A request to end goes to all processes, because a start script does not pass it on. Other signals are for the main process: its
+   * workers usually do not handle them, and would die.
+   */
   send(signal: NodeJS.Signals): void {
-    this.#job.send(signal);
+    if (SHUTDOWN_SIGNALS.includes(signal) || this.#options.signalsAll === true) this.#job.send(signal);
+    else this.#job.sendToMain(signal);
+  }
+
+  /** Waits for the processes that have been asked to end, and kills those that remain after the grace period. */
+  drain(): Promise<void> {
+    return killAfterGrace(this.#job, this.#options.graceMs);
   }
 
   /** Applies new settings, with a restart if necessary. @throws the reason of the signal */
@@ -69,7 +85,7 @@ export class Program {
     return isRunning;
   }
 
-  #watched(job: Job): Job {
+  #watched(job: BackgroundJob): BackgroundJob {
     this.#isRunning = true;
     const over = (): void => void (this.#isRunning = false);
     job.ended.then(over, over);
@@ -78,14 +94,12 @@ export class Program {
 
   async #end(): Promise<void> {
     this.send("SIGTERM");
-    const timer = setTimeout(() => this.send("SIGKILL"), this.#options.graceMs);
+    await this.drain();
     await this.ended;
-    clearTimeout(timer);
-    this.send("SIGKILL"); // background processes that it has left
   }
 }
 
-async function started(options: ProgramOptions, settings: ProgramSettings): Promise<Job> {
+async function started(options: ProgramOptions, settings: ProgramSettings): Promise<BackgroundJob> {
   await writeFiles(options, settings);
   const paths = Object.fromEntries(Object.keys(settings.files).map((name) => [name, join(options.directory, name)]));
   options.signal.throwIfAborted();
@@ -93,5 +107,5 @@ async function started(options: ProgramOptions, settings: ProgramSettings): Prom
 }
 
 async function writeFiles({ directory }: ProgramOptions, { files }: ProgramSettings): Promise<void> {
-  for (const [name, content] of Object.entries(files)) await replaceFile(join(directory, name), content, 0o600);
+  for (const [name, content] of Object.entries(files)) await replaceFile(join(directory, name), content, { mode: 0o600 });
 }

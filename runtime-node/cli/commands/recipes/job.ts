@@ -19,6 +19,13 @@ export interface Job {
   send(signal: NodeJS.Signals): void;
 }
 
+export interface BackgroundJob extends Job {
+  /** The ID of the command's first process and of its process group. Undefined if it could not be started. */
+  readonly pid: number | undefined;
+  /** Sends a signal to the first process only, if it still runs. */
+  sendToMain(signal: NodeJS.Signals): void;
+}
+
 type Environment = Readonly<Record<string, string | undefined>>;
 
 /** Starts a command. @param beforeResume is awaited before the command resumes after ctrl-Z, which stops this process too */
@@ -43,7 +50,7 @@ function hasTerminal(): boolean {
 }
 
 /** Starts a command that does not use the terminal. @param input what it reads from standard input. Default: that of this process */
-export function inBackground(command: readonly string[], env: Environment, input?: Uint8Array): Job {
+export function inBackground(command: readonly string[], env: Environment, input?: Uint8Array): BackgroundJob {
   const guard = startGuard();
   const stdin = input === undefined ? "inherit" : "pipe";
   const child = started(command[0]!, () =>
@@ -56,7 +63,13 @@ export function inBackground(command: readonly string[], env: Environment, input
     child.once("error", (error) => reject(notStarted(command[0]!, error)));
     child.once("exit", (status, signal) => resolve(codeOf(status, signal)));
   }).finally(() => guard.close());
-  return { hasTerminal: false, ended, send: (signal) => sendTo(child.pid, signal) };
+  return {
+    hasTerminal: false,
+    ended,
+    pid: child.pid,
+    send: (signal) => sendTo(child.pid, signal),
+    sendToMain: (signal) => void child.kill(signal),
+  };
 }
 
 /**

@@ -8,6 +8,7 @@ import type { Hold } from "../../../../core/recipes/session/hold.ts";
 import { acquirePermits, setSemaphoreLimit } from "../../../../core/recipes/locks/semaphore.ts";
 import { keepRunning } from "../../run/keep-running.ts";
 import { LatestSettings } from "../../run/latest-settings.ts";
+import { SHUTDOWN_SIGNALS } from "../../run/program.ts";
 import { printError } from "../../../visible-text.ts";
 import { durationOf, newCommand, onCluster, wholeOf } from "../../client-command.ts";
 import { CommandError, EXIT } from "../../exit-codes.ts";
@@ -18,22 +19,24 @@ interface RunFlags {
   readonly config?: readonly string[];
   readonly file?: readonly string[];
   readonly signal?: string;
+  readonly signalAll?: boolean;
+  readonly override?: readonly string[];
+  readonly keep?: readonly string[];
   readonly atOnce?: string;
   readonly steady: string;
   readonly grace: string;
 }
 
 const NOTES = `
-A key such as db.max-size is the variable DB_MAX_SIZE. With --file, the variable ends with _FILE and has the path of a file that only this user
-can read.
+A key such as db.max-size is the variable DB_MAX_SIZE; underscores stay as they are. With --file, the variable ends with _FILE and has the path
+of a file that only this user can read. If a variable is already set to another value, the program is not started, unless --override or --keep
+names the variable.
 
 After a change the program is ended with SIGTERM and started again. If it ends within --steady, it runs with the former configuration again until
 the next change. With --at-once, it holds its restart permit meanwhile, which halts the rollout to the remaining instances.
 
-If the program ends by itself, this command ends with its exit code. Signals are passed on to it.`;
-
-/** Excludes SIGHUP, which many programs use to reload their files. */
-const SHUTDOWN_SIGNALS = ["SIGINT", "SIGTERM", "SIGQUIT"] as const;
+If the program ends by itself, this command ends with its exit code. SIGTERM, SIGINT and SIGQUIT are passed on to all of its processes. Other
+signals, and that of --signal, go to its main process only, so a start script should run the server with exec.`;
 
 const collect = (one: string, before: readonly string[] | undefined): readonly string[] => [...(before ?? []), one];
 
@@ -46,24 +49,30 @@ export function command(): Command {
   syntax.argument("[command...]", "after --: program to run");
   syntax.option("--config <NAMESPACE>", "namespace of the configuration; can be repeated, and later ones take precedence", collect);
   syntax.option("--file <KEY>", "pass this value as a file; can be repeated", collect);
+  syntax.option("--override <VARIABLE>", "let the configuration replace this variable if it is set already; can be repeated", collect);
+  syntax.option("--keep <VARIABLE>", "keep this variable if it is set already, and ignore its configuration; can be repeated", collect);
   syntax.option("--signal <NAME>", "signal instead of a restart, if only values of --file have changed");
+  syntax.option("--signal-all", "send signals such as SIGHUP to all processes of the program, not only to the main one");
   syntax.option("--at-once <N>", "instances that may restart at the same time (default: no limit)");
   syntax.option("--steady <DURATION>", "time after which a start counts as successful", "10s");
-  syntax.option("--grace <DURATION>", "time between SIGTERM and SIGKILL", "10s");
+  syntax.option("--grace <DURATION>", "time between SIGTERM and SIGKILL, for all processes of the program", "10s");
   syntax.withNotes(NOTES);
   return onCluster<RunFlags>(
     syntax,
     async ({ cluster }, _, flags) => {
       const { behind: program = [] } = splitArguments(process.argv, syntax.args);
-      const { config: namespaces = [], file: fileKeys = [] } = flags;
+      const { config: namespaces = [], file: fileKeys = [], override: overridden = [], keep: kept = [] } = flags;
       if (namespaces.length === 0 || program.length === 0)
         throw new CommandError("a namespace and a program are needed: quorate run --config NAMESPACE -- COMMAND", EXIT.usage);
+      const both = kept.find((name) => overridden.includes(name));
+      if (both !== undefined) throw new CommandError(`--override and --keep both name ${both}; choose one`, EXIT.usage);
       const [steadyMs, graceMs] = [durationOf(flags.steady, "--steady"), durationOf(flags.grace, "--grace")];
       const reload = signalOf(flags.signal);
       const signal = shutdownSignal(SHUTDOWN_SIGNALS);
       const context = cluster.client();
       const acquirePermit = await restartSemaphore(context, namespaces, flags.atOnce);
-      const latest = new LatestSettings(context, { namespaces, fileKeys, environment: process.env }, signal, printError);
+      const wanted = { namespaces, fileKeys, environment: process.env, overridden, kept };
+      const latest = new LatestSettings(context, wanted, signal, printError);
       const directory = mkdtempSync(join(process.env["XDG_RUNTIME_DIR"] ?? tmpdir(), "quorate-run-"));
       try {
         process.exitCode = await keepRunning(latest, {
@@ -72,6 +81,7 @@ export function command(): Command {
           steadyMs,
           graceMs,
           reload,
+          signalsAll: flags.signalAll === true,
           signal,
           acquirePermit,
           log: printError,
