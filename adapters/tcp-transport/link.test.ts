@@ -1,7 +1,8 @@
 import { once } from "node:events";
 import { type AddressInfo, type Socket, connect, createServer } from "node:net";
-import { afterEach, describe, expect, test } from "vitest";
-import { Link } from "./link.ts";
+import { afterEach, describe, expect, test, vi } from "vitest";
+import { encodeFrame } from "./frame.ts";
+import { Link, PING_AFTER_MS, SILENT_MS_MAX } from "./link.ts";
 
 describe("Link", () => {
   const ends: (() => void)[] = [];
@@ -23,6 +24,24 @@ describe("Link", () => {
     expect(socket.writableLength).toBeGreaterThan(0);
     return { link, socket, closed };
   }
+
+  test("a side that only receives a slow transfer still sends something, so that the sender keeps the connection", async () => {
+    const server = createServer().listen(0, "127.0.0.1");
+    await once(server, "listening");
+    const sender = connect((server.address() as AddressInfo).port, "127.0.0.1");
+    const [socket] = (await once(server, "connection")) as [Socket];
+    vi.useFakeTimers({ toFake: ["setInterval", "clearInterval", "performance"] });
+    const link = new Link(socket, { value: () => {}, closed: () => {} });
+    ends.push(() => (link.close(new Error("done")), vi.useRealTimers(), sender.destroy(), server.close()));
+    const frame = encodeFrame({ data: new Uint8Array(1_000) });
+    for (let at = 0; at < SILENT_MS_MAX / (PING_AFTER_MS / 2) - 1; at++) {
+      sender.write(frame.subarray(at, at + 1));
+      await once(socket, "data");
+      vi.advanceTimersByTime(PING_AFTER_MS / 2);
+    }
+    await new Promise((resolve) => setImmediate(resolve));
+    expect(socket.bytesWritten).toBeGreaterThan(0);
+  });
 
   test("close() with an error frees the queue immediately, because a dead peer would keep it in memory", async () => {
     const { link, socket, closed } = await clogged();

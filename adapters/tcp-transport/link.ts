@@ -7,7 +7,7 @@ import { FRAME_BYTES_MAX, FrameError, FrameReader, encodeFrame } from "./frame.t
 
 /** Maximum number of bytes queued on one connection. Further messages are dropped, so that a slow peer uses a limited amount of memory. */
 export const QUEUE_BYTES_MAX = 64 * 1024 * 1024;
-/** Silence after which a ping is sent, in milliseconds. */
+/** Silence in either direction after which a ping is sent, in milliseconds. */
 export const PING_AFTER_MS = 2_000;
 /** Time between two pings on a busy connection, which only measure the round trip. */
 const MEASURE_MS = 10_000;
@@ -47,6 +47,7 @@ export class Link {
   #closed = false;
   #receivedAt = performance.now();
   #pingedAt = performance.now();
+  #sentAt = performance.now();
   readonly #watchdog: NodeJS.Timeout;
   #traffic = noTraffic();
 
@@ -144,6 +145,7 @@ export class Link {
     if (this.#closed || this.#waiting.length === 0) return;
     const frames = this.#waiting;
     this.#waiting = [];
+    this.#sentAt = performance.now();
     this.socket.write(frames.length === 1 ? frames[0]! : Buffer.concat(frames));
   }
 
@@ -175,8 +177,10 @@ export class Link {
   #watch(): void {
     if (this.socket.isPaused()) this.#receivedAt = performance.now(); // this side has stopped reading, so silence is expected
     const silent = this.silentMs;
+    // A side that only receives must also ping: on a slow network, the sender's own pings wait behind its data and get no timely response.
+    const idleMs = Math.max(silent, performance.now() - this.#sentAt);
     if (silent > SILENT_MS_MAX) this.close(new Error(`no data received for ${Math.round(silent)} ms`));
-    else if (silent > PING_AFTER_MS || performance.now() - this.#pingedAt > MEASURE_MS) {
+    else if (idleMs > PING_AFTER_MS || performance.now() - this.#pingedAt > MEASURE_MS) {
       this.#pingedAt = performance.now();
       this.send({ ping: this.#pingedAt });
     }
