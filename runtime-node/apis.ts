@@ -51,7 +51,7 @@ import { after, clock, every, randomBytes } from "./timing.ts";
 export type Apis = Readonly<ReturnType<typeof buildApis>>;
 
 /** Builds the APIs of the default store now, and those of a namespace on its first request. */
-export function buildApis(local: LocalMember, metrics: Metrics, cleanup: CleanupStack) {
+export function buildApis(local: LocalMember, metrics: Metrics, cleanup: CleanupStack, isLocked?: () => boolean) {
   const { settings, limits, logger, replica, tracing, auditLog, onNotice } = local;
   const shared = sharedV1Deps(local, cleanup);
   const authentication: Omit<AuthenticatorOptions, "member" | "signedTokens"> = {
@@ -63,15 +63,17 @@ export function buildApis(local: LocalMember, metrics: Metrics, cleanup: Cleanup
     identities: local.identities,
     tokenIdleMs: settings["auth-token-ttl"] * 1000,
     audit: auditLog?.write,
+    isLocked,
   };
   const member = withDnsOf(settings, tracing.member(replica));
   const authenticator = new Authenticator({ ...authentication, member, signedTokens: local.signedTokens });
   const store = openStore(local, shared, { member, authenticator, quotaBytes: () => limits.quota, onNotice });
+  const files = consoleFiles();
   const rules = namespaceRules(settings);
   const main = store.serve({
     metrics,
     routes: [
-      ...consoleRoutes(member, consoleFiles()),
+      ...consoleRoutes(member, files),
       logLevelRoute({ member, authenticator, logger }),
       ...namespaceAdminRoutes({ replica, authenticator, rules, audit: auditLog?.write }),
       debugVarsRoute({ raft: () => local.consensus.raftStatus(), descriptorsMax: limits.filesMax }),
@@ -106,7 +108,8 @@ export function buildApis(local: LocalMember, metrics: Metrics, cleanup: Cleanup
     return {
       tick,
       serve: () => {
-        const apis = serve({ routes: [], counting: main.served.table, healthCounts: main.served.healthCounts });
+        const routes = consoleRoutes(keyspace, files, name);
+        const apis = serve({ routes, counting: main.served.table, healthCounts: main.served.healthCounts });
         const rate = new RequestRate(
           () => loaded.store.limits.requestsPerSecond,
           () => clock.monotonicMs(),
@@ -163,6 +166,8 @@ function openStore(local: LocalMember, shared: SharedV1Deps, { member, authentic
     ...shared,
     member,
     authenticator,
+    namespace,
+    namespaceAlarms: namespace === undefined ? shared.namespaceAlarms : undefined,
     clusterLog: () => (shared.clusterLog?.() ?? []).filter((event) => (event.namespace ?? namespace) === namespace),
     onInternalError: (error, source) => onNotice("error", "a request of the v1 API failed", { ...source, error }),
     onJobRefused: ({ job, subject, user, error }) => {
@@ -240,6 +245,7 @@ function sharedV1Deps(local: LocalMember, cleanup: CleanupStack): SharedV1Deps {
     schemas: { timeBudget, validateOffThread },
     links,
     clusterLog: () => eventLog.events,
+    namespaceAlarms: () => eventLog.namespaceAlarms(),
     factsOf: (id) => fetchMemberFacts(id, { own: local.facts, ownId: replica.memberId, clock, transport }),
     memoryLimits: local.memoryLimits,
   };

@@ -1,28 +1,29 @@
-/** Administration of one namespace: status, quota and snapshots. worker.ts has already checked the permission. */
+/** Administration of one namespace: status, limits, snapshots and deletion. worker.ts has already checked the permission. */
 import { createHash } from "node:crypto";
 import { readChunks } from "../core/api/http/exchange-fetch.ts";
-import { utf8Decode } from "../core/bytes/utf8.ts";
-import { fromUint8Array } from "../core/bytes/bytes.ts";
-import { isQuorateError } from "../core/errors.ts";
+import { type DeletedNamespace, auditedChange, namespaceStatus } from "../core/api/admin/namespace-admin.ts";
+import { type NamespaceChange, checkChange } from "../core/store/namespace-registry.ts";
+import { errUnsupported, isQuorateError } from "../core/errors.ts";
 import { sealed } from "../core/store/snapshot/snapshot-seal.ts";
-import { replaceState } from "./replace-state.ts";
-import { QUOTA_BYTES_MAX } from "./settings.ts";
+import { isBeingReplaced, replaceState } from "./replace-state.ts";
 import { refusal } from "./refusal.ts";
 import type { Administered } from "./administered.ts";
 
-/** Maximum size of the JSON body of a `PUT`. */
-const BODY_BYTES_MAX = 1024;
 /** The same as for `quorate snapshot restore`: probably more than the number of writes since the backup. */
 const BUMP_DEFAULT = 1_000_000;
 
 const NO_BACKUPS = "there are no backups, because no bucket is bound to this Worker as BACKUPS";
 
-/** `GET …/backups` lists the backups of a namespace, and `POST` creates one. */
+/** `GET …/backups` lists the backups of a namespace, `POST` creates one, and `DELETE` deletes all. They outlast their namespace. */
 export async function administerBackups(request: Request, { member, audit }: Administered): Promise<Response> {
   const { backups } = member;
   if (backups === undefined) return refusal(404, "nothing_there", NO_BACKUPS);
   if (request.method === "GET") return Response.json({ backups: await backups.list() });
-  if (request.method !== "POST") return refusal(405, "method_not_allowed", "use GET or POST for backups");
+  if (request.method === "DELETE") {
+    audit({ operation: "backupsDelete" });
+    return Response.json({ backups: await backups.removeAll() });
+  }
+  if (request.method !== "POST") return refusal(405, "method_not_allowed", "use GET, POST or DELETE for backups");
   audit({ operation: "snapshot" });
   return Response.json(await backups.create(), { status: 201 });
 }
@@ -80,42 +81,35 @@ function streamOf(chunks: AsyncGenerator<Uint8Array>, hungUp: AbortSignal): Read
   });
 }
 
-/** `GET` returns the status of the namespace. `PUT {"quotaBytes": N}` sets its quota. */
-export async function administer(request: Request, { member, storage, audit }: Administered): Promise<Response> {
-  if (request.method === "PUT") {
-    const quota = quotaIn(fromUint8Array(new Uint8Array(await request.arrayBuffer()).slice(0, BODY_BYTES_MAX)));
-    if (typeof quota === "string") return refusal(400, "bad_field", quota);
-    await member.setQuota(quota);
-    audit({ operation: "quota", subject: String(quota) });
-  } else if (request.method !== "GET") return refusal(405, "method_not_allowed", "use GET or PUT for a namespace");
-  const { replica } = member;
-  const { store } = replica;
-  const { appliedIndex, problems } = replica.status();
-  return Response.json({
-    revision: store.revision,
-    compactedRevision: store.compactedRevision,
-    keys: store.keyCount(),
-    leases: store.leaseCount(),
-    bytes: store.sizeBytes(),
-    bytesInUse: store.sizeInUseBytes(),
-    diskBytes: storage.sql.databaseSize,
-    quotaBytes: replica.quotaBytes,
-    appliedIndex,
-    problems,
-  });
+/** What the status and the deletion of a namespace need besides. */
+export interface AdministeredNamespace extends Administered {
+  readonly name: string;
+  /** Deletes the namespace. This instance then serves no more requests. */
+  readonly remove: () => Promise<void>;
 }
 
-/** @returns the quota, or an error message */
-function quotaIn(body: Parameters<typeof utf8Decode>[0]): number | string {
-  let parsed: unknown;
-  try {
-    parsed = JSON.parse(utf8Decode(body));
-  } catch (error) {
-    return `the body is not valid JSON: ${(error as Error).message}`;
+/** Returns the status of the namespace, after a change if there is one, or deletes it. @throws QuorateError */
+export async function administer(change: NamespaceChange | null, administered: AdministeredNamespace): Promise<Response> {
+  const { member, storage, name, audit } = administered;
+  const { store, quotaBytes } = member.replica.defaultKeyspace;
+  if (change === null) {
+    const { appliedIndex, problems } = member.replica.status();
+    return Response.json(namespaceStatus(store, { name, quotaBytes, appliedIndex, problems, diskBytes: storage.sql.databaseSize }));
   }
-  const { quotaBytes, ...others } = (parsed ?? {}) as Record<string, unknown>;
-  const [unknownField] = Object.keys(others);
-  if (unknownField !== undefined) return `unknown field ${unknownField}: only quotaBytes can be set`;
-  if (Number.isSafeInteger(quotaBytes) && Number(quotaBytes) >= 1 && Number(quotaBytes) <= QUOTA_BYTES_MAX) return Number(quotaBytes);
-  return `quotaBytes: must be a whole number from 1 to ${QUOTA_BYTES_MAX}`;
+  const [{ revision }, existed] = [store, member.exists];
+  const operation = auditedChange(change, existed);
+  try {
+    checkChange(change, existed ? revision : undefined);
+    if (change.op !== "delete") await member.configure(change.limits, change.minRevision);
+    else if (isBeingReplaced(storage)) throw errUnsupported("a snapshot is being restored into this namespace: delete it afterwards");
+    else await administered.remove();
+  } catch (error) {
+    audit({ ...operation, error: isQuorateError(error) ? error.reason : "internal" });
+    throw error;
+  }
+  audit({ ...operation, revision: change.op === "delete" ? revision : store.revision });
+  if (change.op === "delete") return Response.json({ name, revision } satisfies DeletedNamespace);
+  // Earlier releases wrote this record, and alerts may look for it.
+  if (typeof change.limits.quotaBytes === "number") audit({ operation: "quota", subject: String(change.limits.quotaBytes) });
+  return administer(null, administered);
 }

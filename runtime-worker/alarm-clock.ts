@@ -16,6 +16,7 @@ export class AlarmClock {
   readonly #onError: (error: unknown) => void;
   /** Time of the alarm. null: none is set. */
   #at: number | null = null;
+  #isRemoved = false;
 
   /** @param onError called if the platform could not set the alarm */
   constructor(storage: AlarmStorage, onError: (error: unknown) => void) {
@@ -37,9 +38,14 @@ export class AlarmClock {
    * @param atMs null or undefined: nothing is due
    */
   notLaterThan(atMs: number | null | undefined): void {
-    if (atMs === null || atMs === undefined || (this.#at !== null && this.#at <= atMs)) return;
+    if (this.#isRemoved || atMs === null || atMs === undefined || (this.#at !== null && this.#at <= atMs)) return;
     this.#at = atMs;
     this.#storage.setAlarm(atMs).catch(this.#onError);
+  }
+
+  /** Call this when the alarm is deleted together with the storage. Work that is still ending then sets no new one. */
+  removed(): void {
+    this.#isRemoved = true;
   }
 
   /** Call this when the alarm has fired. The platform has removed it. */

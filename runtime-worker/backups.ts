@@ -113,6 +113,16 @@ export class Backups {
     return { name, bytes };
   }
 
+  /** Deletes all backups of this name. @returns them */
+  async removeAll(): Promise<readonly Backup[]> {
+    const all = await this.list();
+    await remove(
+      this.#options.bucket,
+      all.map(({ name }) => name),
+    );
+    return all;
+  }
+
   async #removeOld(): Promise<void> {
     const { bucket, kept } = this.#options;
     const old = kept === 0 ? [] : (await this.list()).slice(0, -kept);

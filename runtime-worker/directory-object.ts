@@ -1,10 +1,17 @@
 /** The list of all namespaces in a Durable Object, because the platform has no such list. Only worker.ts sends requests to it. */
+import type { NamespaceRecord } from "../core/store/namespace-registry.ts";
 import type { Env } from "./settings.ts";
 import { type ObjectAddress, fetchObject } from "./stubs.ts";
 
 /** Sends a request to the single directory object. It contains only names, but is in the same jurisdiction as the namespaces. */
 export function fetchDirectory(env: Pick<Env, "DIRECTORY">, settings: ObjectAddress["settings"], request: Request): Promise<Response> {
   return fetchObject({ binding: env.DIRECTORY, name: "directory", settings }, request);
+}
+
+/** What a new namespace has to know about the deployment, and about an earlier namespace of its name. */
+export interface NameHistory extends Partial<Pick<NamespaceRecord, "nextRevision" | "hadAuth">> {
+  /** Whether it allows anonymous access while it has no users. */
+  readonly wasOpen: boolean;
 }
 
 /** Maximum number of names in a response. */
@@ -16,26 +23,44 @@ export class QuorateDirectory {
   constructor(state: DurableObjectState) {
     this.#sql = state.storage.sql;
     this.#sql.exec("CREATE TABLE IF NOT EXISTS namespaces (name TEXT NOT NULL PRIMARY KEY, since INTEGER NOT NULL) WITHOUT ROWID");
+    this.#sql.exec(
+      "CREATE TABLE IF NOT EXISTS deleted (name TEXT NOT NULL PRIMARY KEY, next_revision INTEGER NOT NULL, had_auth INTEGER NOT NULL) WITHOUT ROWID",
+    );
     this.#sql.exec("CREATE TABLE IF NOT EXISTS beginning (was_open INTEGER NOT NULL)");
     // Earlier releases allowed anonymous access. Existing deployments keep it, also for new namespaces.
     this.#sql.exec("INSERT INTO beginning (was_open) SELECT EXISTS (SELECT 1 FROM namespaces) WHERE NOT EXISTS (SELECT 1 FROM beginning)");
   }
 
   /**
-   * `PUT /NAME` adds a namespace and returns whether new ones allow anonymous access. `GET /NAME` only returns that. `GET
-   * /?after=NAME&limit=N` lists namespaces by name.
+   * `GET /NAME` returns the `NameHistory`. `PUT /NAME` also adds the namespace, and `DELETE /NAME?nextRevision=N&hadAuth=BOOLEAN` removes
+   * it. `GET /?after=NAME&limit=N` lists namespaces by name.
    */
   fetch(request: Request): Response {
     const url = new URL(request.url);
     const name = url.pathname.slice(1);
     if (name !== "") {
       if (request.method === "PUT") this.#sql.exec("INSERT OR IGNORE INTO namespaces (name, since) VALUES (?, ?)", name, Date.now());
-      return Response.json({ wasOpen: this.#sql.exec("SELECT was_open FROM beginning").toArray()[0]?.["was_open"] === 1 });
+      if (request.method === "DELETE") this.#delete(name, url.searchParams);
+      return Response.json(this.#historyOf(name));
     }
     const limit = Math.min(Number(url.searchParams.get("limit") ?? PAGE_MAX), PAGE_MAX);
     const query = "SELECT name, since FROM namespaces WHERE name > ? ORDER BY name LIMIT ?";
     const rows = this.#sql.exec(query, url.searchParams.get("after") ?? "", limit + 1).toArray();
     const namespaces = rows.slice(0, limit).map(({ name, since }) => ({ name, since: new Date(Number(since)).toISOString() }));
     return Response.json({ namespaces, more: rows.length > limit });
+  }
+
+  #delete(name: string, fields: URLSearchParams): void {
+    const [nextRevision, hadAuth] = [Number(fields.get("nextRevision")), Number(fields.get("hadAuth") === "true")];
+    this.#sql.exec("INSERT OR REPLACE INTO deleted (name, next_revision, had_auth) VALUES (?, ?, ?)", name, nextRevision, hadAuth);
+    this.#sql.exec("DELETE FROM namespaces WHERE name = ?", name);
+  }
+
+  #historyOf(name: string): NameHistory {
+    const wasOpen = this.#sql.exec("SELECT was_open FROM beginning").toArray()[0]?.["was_open"] === 1;
+    const [deleted] = this.#sql.exec("SELECT next_revision, had_auth FROM deleted WHERE name = ?", name).toArray();
+    if (deleted === undefined) return { wasOpen };
+    const hadAuth = deleted["had_auth"] === 1;
+    return { wasOpen: wasOpen && !hadAuth, nextRevision: Number(deleted["next_revision"]), hadAuth };
   }
 }

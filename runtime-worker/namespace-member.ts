@@ -22,6 +22,7 @@ import { HealthCheckJob, type ProgressStorage } from "../core/api/v1/jobs/health
 import { PushJob } from "../core/api/v1/jobs/push-job.ts";
 import { SubscriptionJob } from "../core/api/v1/jobs/subscription-job.ts";
 import { LATE_TIMER_TOLERANCE_MS, SCHEDULES, ScheduleJob } from "../core/api/v1/jobs/schedule-job.ts";
+import { RequestRate } from "../core/api/http/request-rate.ts";
 import { type V1Deps, v1Services } from "../core/api/v1/framework/services.ts";
 import { decodeBase64, encodeBase64 } from "../core/bytes/base64.ts";
 import { fromUint8Array, toUint8Array } from "../core/bytes/bytes.ts";
@@ -30,10 +31,12 @@ import type { Identity } from "../core/replica/log-storage-port.ts";
 import { Replica } from "../core/replica/replica.ts";
 import { StoredSolo } from "../core/replica/stored-solo.ts";
 import { isInRange } from "../core/store/mvcc/key-range.ts";
+import { NO_LIMITS, type NamespaceLimits } from "../core/store/namespace-limits.ts";
 import { LATEST_STATE_VERSION } from "../core/store/state-machine-version.ts";
 import type { RevisionRecord } from "../core/store/version-store-port.ts";
 import { AlarmClock } from "./alarm-clock.ts";
 import { AlarmJobs } from "./alarm-jobs.ts";
+import type { NameHistory } from "./directory-object.ts";
 import { identitiesOf } from "./identities.ts";
 import { workerOutbound, workerProber } from "./outbound.ts";
 import { Subrequests } from "./subrequests.ts";
@@ -58,11 +61,18 @@ const CHECK_PROGRESS_CHARS_MAX = 600_000;
 const TOKEN_KEY_BYTES = 32;
 /** An object can store 10 GB. The rest is reserved for deletions and other space-freeing commands. */
 const DISK_BYTES_MAX = 9_500_000_000;
+/** How long the empty tables of a namespace that has only been read are kept for the next reader. */
+const UNUSED_MS = 10 * 60_000;
+
+/** Records that an administrator has created the namespace, so that it exists without a write. */
+export const markCreated = (sql: ClosableDatabase["sql"]): void => writeMetadata(sql, "created", "yes");
 
 export interface MemberOptions {
   readonly storage: DurableObjectStorage;
   readonly settings: Settings;
   readonly version: string;
+  /** Used if the storage is empty. Default: the name is new, and only the owner has access. */
+  readonly history?: NameHistory | undefined;
   /** For backups. undefined: there are none. */
   readonly bucket: Bucket | undefined;
   /** URL at which clients reach this namespace. null: not known yet. */
@@ -99,6 +109,7 @@ export class NamespaceMember {
   readonly #alarm: AlarmClock;
   /** Whether the directory lists the namespace. */
   #isListed: boolean;
+  #isCreated: boolean;
   #isClosed: boolean;
   #isHalted = false;
   #maintainedAtMs = -Infinity;
@@ -121,12 +132,13 @@ export class NamespaceMember {
     this.#onError = onError;
     this.#alarm = new AlarmClock(storage, (error) => onError(error, { what: "setting the alarm" }));
     const tables = (this.#tables = new ClosableDatabase(storage));
-    const state = (this.#state = openState(tables));
+    const state = (this.#state = openState(tables, options.history?.nextRevision));
     dropRestored(storage.sql);
     const known = readMetadata(storage.sql, "birth");
     this.#isListed = readMetadata(storage.sql, "listed") !== undefined;
+    this.#isCreated = !this.#isListed && readMetadata(storage.sql, "created") !== undefined;
     this.#isClosed = readMetadata(storage.sql, "closed") !== undefined;
-    const initial = known === undefined ? this.#create() : (JSON.parse(known) as InitialData);
+    const initial = known === undefined ? this.#create(options.history?.wasOpen === true) : (JSON.parse(known) as InitialData);
     const { autoCompactionRevisions: retentionRevisions, historyGivesWay: compactsForSpace } = settings;
     const everyRevisions = Math.max(COMPACTION_REVISIONS.min, Math.min(retentionRevisions, COMPACTION_REVISIONS.max));
     const { appliedIndex } = state.load();
@@ -148,7 +160,7 @@ export class NamespaceMember {
       pause: () => this.#scheduler.yield("system"),
       tickMs: 100,
       snapshotEntries: Infinity, // there is no log
-      quotaBytes: Number(readMetadata(storage.sql, "quota") ?? settings.quotaBytes),
+      quotaBytes: settings.quotaBytes,
       autoCompaction:
         retentionRevisions === 0 ? { mode: "off" } : { mode: "revision", retentionRevisions, everyRevisions, compactsForSpace },
       strictReconfigCheck: true,
@@ -166,6 +178,7 @@ export class NamespaceMember {
       // Rows take up to four times the size of their content.
       logReserve: () => (storage.sql.databaseSize < DISK_BYTES_MAX ? "ok" : "low"),
     });
+    this.replica.defaultKeyspace.store.state.setLimits(storedLimits(storage.sql));
     const { backupEveryMs: everyMs, backupsKept: kept } = settings;
     const backedUp = { sql: tables.sql, replica: this.replica, everyMs, kept, wallMs: () => clock.wallMs() };
     this.backups = options.bucket && new Backups({ bucket: options.bucket, ...backedUp });
@@ -225,13 +238,13 @@ export class NamespaceMember {
     if (this.backups?.setName(namespace) === true) this.#alarm.notLaterThan(this.backups.dueMs);
   }
 
-  #create(): InitialData {
+  #create(isOpen: boolean): InitialData {
     const identity = { clusterId: randomId(), memberId: randomId(), diskId: randomId() };
     const initial = { identity, tokenKey: encodeBase64(fromUint8Array(randomBytes(TOKEN_KEY_BYTES))) };
     writeMetadata(this.#storage.sql, "birth", JSON.stringify(initial));
     // Namespaces of earlier releases lack this entry, and allow anonymous access.
-    writeMetadata(this.#storage.sql, "closed", "yes");
-    this.#isClosed = true;
+    if (!isOpen) writeMetadata(this.#storage.sql, "closed", "yes");
+    this.#isClosed = !isOpen;
     return initial;
   }
 
@@ -262,6 +275,10 @@ export class NamespaceMember {
       routes,
       sockets: this.sockets,
       access: { corsOrigins: settings.corsOrigins, hosts: ["*"], corsSetting: "the variable CORS" },
+      rate: new RequestRate(
+        () => this.replica.defaultKeyspace.store.limits.requestsPerSecond,
+        () => clock.monotonicMs(),
+      ),
       pageUrls: () => [], // there are no other members
       bodyBytesMax: bodyBytesMaxFor(settings.maxRequestBytes),
       onError: (error, request) => onError(error, { ...request }),
@@ -360,6 +377,16 @@ export class NamespaceMember {
     }
   }
 
+  /** Whether the namespace has been written or created. If it has only been read, its tables are temporary. */
+  get exists(): boolean {
+    return this.#isListed || this.#isCreated || this.replica.defaultKeyspace.store.appliedIndex > 0;
+  }
+
+  /** Sets the alarm that deletes the tables of a namespace that does not exist. */
+  expireIfUnused(): void {
+    if (!this.exists) this.#alarm.notLaterThan(clock.wallMs() + UNUSED_MS);
+  }
+
   get isListed(): boolean {
     return this.#isListed;
   }
@@ -388,12 +415,44 @@ export class NamespaceMember {
     void this.replica.stop(); // fails pending requests
   }
 
-  /** Sets and stores the quota of this namespace. */
-  async setQuota(bytes: number): Promise<void> {
-    writeMetadata(this.#storage.sql, "quota", String(bytes));
-    this.replica.quotaBytes = bytes;
+  /** Halts before the directory forgets the namespace. If the deletion then fails, the next instance lists it again. */
+  haltForDeletion(): void {
+    markCreated(this.#storage.sql);
+    removeMetadata(this.#storage.sql, "listed");
+    this.halt();
+  }
+
+  /** Deletes all tables and the alarm. Call it after `halt`. */
+  async deleteStorage(): Promise<void> {
+    this.#alarm.removed();
+    await this.#storage.deleteAlarm();
+    await this.#storage.deleteAll();
+  }
+
+  /** Creates the namespace if it does not exist, and stores its limits. @param minRevision the revision is raised to it */
+  async configure(changed: Partial<NamespaceLimits>, minRevision = 0): Promise<void> {
+    const { store } = this.replica.defaultKeyspace;
+    const { sql } = this.#storage;
+    if (minRevision > store.revision) store.raiseRevision(minRevision, (work) => this.#storage.transactionSync(work));
+    const limits = { ...store.limits, ...changed };
+    const { quotaBytes, ...others } = limits;
+    this.#storage.transactionSync(() => {
+      if (!this.exists) markCreated(sql);
+      // Earlier releases read the quota from a row of its own.
+      if (quotaBytes === null) removeMetadata(sql, "quota");
+      else writeMetadata(sql, "quota", String(quotaBytes));
+      writeMetadata(sql, "limits", JSON.stringify(others));
+    });
+    this.#isCreated = true;
+    store.state.setLimits(limits);
     await this.#storage.sync();
   }
+}
+
+function storedLimits(sql: ClosableDatabase["sql"]): NamespaceLimits {
+  const quota = readMetadata(sql, "quota");
+  const others = JSON.parse(readMetadata(sql, "limits") ?? "{}") as Partial<NamespaceLimits>;
+  return { ...NO_LIMITS, ...others, quotaBytes: quota === undefined ? null : Number(quota) };
 }
 
 /** Stores the progress of health checks in one row, which is written only when it changes. */
@@ -410,13 +469,17 @@ function checkProgressIn(sql: ClosableDatabase["sql"]): ProgressStorage {
   };
 }
 
-/** A new namespace starts at the newest state-machine version, because no earlier release can open its tables anyway. */
-function openState(db: ClosableDatabase): SqlStateStorage {
+/**
+ * A new namespace starts at the newest state-machine version, because no earlier release can open its tables anyway.
+ * @param revision at which it starts, if its name was used before
+ */
+function openState(db: ClosableDatabase, revision: number | undefined): SqlStateStorage {
   if (hasTables(db.sql)) return new SqlStateStorage(db);
   return db.transactionSync(() => {
     const state = new SqlStateStorage(db);
     const empty = state.load();
     state.versionSupportedSince(ALWAYS);
+    if (revision !== undefined) state.versions.raiseRevision(revision);
     state.save({ ...empty, rules: LATEST_STATE_VERSION });
     return state;
   });

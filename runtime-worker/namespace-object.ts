@@ -2,23 +2,25 @@
  * A namespace as a Durable Object. It passes the platform's events to the member. Only worker.ts sends requests to it.
  */
 import { atPath, originOf, pathAndQuery, toResponse, withBase } from "../core/api/http/exchange-fetch.ts";
-import { closedReply } from "../core/api/http/pages.ts";
+import { readChange } from "../core/api/admin/namespace-admin.ts";
+import { errNamespaceClosed, errNoSuchNamespace, revisionAfterDeletion } from "../core/store/namespace-registry.ts";
+import { closedReply, errorReply } from "../core/api/http/pages.ts";
 import { Access } from "../core/api/http/access.ts";
 import { hasTables } from "../adapters/durable-object-storage/schema.ts";
 import { TIME } from "../core/api/v1/framework/reply.ts";
-import { fetchDirectory } from "./directory-object.ts";
+import { type NameHistory, fetchDirectory } from "./directory-object.ts";
 import { isOwnersUrl } from "../core/owner-address.ts";
 import { ROOT } from "../core/store/auth/auth-store.ts";
 import { administer, administerBackups, administerSnapshot } from "./administration.ts";
-import { noNamespace, adminRequired, refusal } from "./refusal.ts";
+import { noNamespace, adminRefusal, adminRequired, refusal } from "./refusal.ts";
 import { HibernatingSockets } from "./hibernating-sockets.ts";
 import { NamespaceMember } from "./namespace-member.ts";
 import { log, logAudit } from "./log.ts";
 import type { Audit, AuditRecord } from "../core/api/auth/audited-member.ts";
-import { type Chosen, DEFAULT_NAMESPACE } from "../core/api/http/choose-namespace.ts";
+import { DEFAULT_NAMESPACE } from "../core/api/http/choose-namespace.ts";
 import { ADMIN_PATH, MOUNT, namespaceOf } from "./namespaces.ts";
 import { mayAdminister, ownersRequest } from "./owner.ts";
-import { type Env, type Settings, settingsOf } from "./settings.ts";
+import { type Env, QUOTA_BYTES_MAX, type Settings, settingsOf } from "./settings.ts";
 import { VERSION } from "./version.ts";
 import type { AuditedOperation } from "./administered.ts";
 
@@ -39,6 +41,8 @@ function warnOfOpenStore(namespace: string | null): void {
 const RESPONSE_MS = 100;
 /** Delay for an alarm that the next instance must handle. */
 const NEXT_INSTANCE_MS = 1_000;
+/** RFC 6455 section 7.4.1. */
+const GOING_AWAY = 1001;
 
 interface Open {
   readonly member: NamespaceMember;
@@ -50,11 +54,13 @@ interface Open {
 export class QuorateNamespace {
   readonly #state: DurableObjectState;
   readonly #env: Env;
-  /** null: no authorised request has created the namespace yet. */
+  /** null while there are no tables. */
   #opened: Promise<Open> | null = null;
   #settings: Settings | undefined;
   #name: string | null = null;
   #clientUrl: string | null = null;
+  /** Requests that have no response yet. */
+  #requests = 0;
 
   constructor(state: DurableObjectState, env: Env) {
     this.#state = state;
@@ -64,11 +70,12 @@ export class QuorateNamespace {
     if (hasTables(state.storage.sql)) void this.#open();
   }
 
-  #open(): Promise<Open> {
-    return (this.#opened ??= this.#state.blockConcurrencyWhile(() => this.#assemble()));
+  /** @param history required if there are no tables */
+  #open(history?: NameHistory): Promise<Open> {
+    return (this.#opened ??= this.#state.blockConcurrencyWhile(() => this.#assemble(history)));
   }
 
-  async #assemble(): Promise<Open> {
+  async #assemble(history: NameHistory | undefined): Promise<Open> {
     const onError = (error: unknown, where: Readonly<Record<string, unknown>>): void =>
       log("error", "a request failed", { namespace: this.#name, ...where, error });
     const settings = (this.#settings ??= settingsOf(this.#env));
@@ -77,6 +84,7 @@ export class QuorateNamespace {
       storage: this.#state.storage,
       settings,
       version: VERSION,
+      history,
       bucket: this.#env.BACKUPS,
       clientUrl: () => this.#clientUrl,
       onError,
@@ -106,46 +114,114 @@ export class QuorateNamespace {
   /** Handles requests from worker.ts, and from the bindings of the owner's Workers. */
   async fetch(sent: Request): Promise<Response> {
     const settings = (this.#settings ??= settingsOf(this.#env));
-    const { path } = pathAndQuery(sent.url);
-    if (this.#isReplaced) return refusal(503, "unavailable", "the state has just been replaced: try again", { "retry-after": "1" });
-    const [, administered, part] = ADMIN_PATH.exec(path) ?? [];
-    // The Worker checks this too, but a user's own Worker may forward requests unchecked.
-    if (administered !== undefined && !(await mayAdminister(sent, settings))) return adminRequired();
+    const [, administered, part] = ADMIN_PATH.exec(pathAndQuery(sent.url).path) ?? [];
+    if (this.#isReplaced) return replaced();
+    this.#requests++;
+    try {
+      if (administered === undefined) return await this.#serve(sent, settings);
+      // The Worker checks this too, but a user's own Worker may forward requests unchecked.
+      if (!(await mayAdminister(sent, settings))) return adminRequired();
+      this.#name ??= administered;
+      return await this.#administer(sent, part, settings).catch(adminRefusal);
+    } finally {
+      this.#requests--;
+    }
+  }
+
+  async #serve(sent: Request, settings: Settings): Promise<Response> {
     const chosen = namespaceOf(sent, settings);
-    if (administered === undefined && "why" in chosen) return noNamespace(chosen); // only bindings get here without the check of the Worker
-    const request = "name" in chosen && chosen.path !== path ? atPath(sent, chosen.path) : sent;
-    this.#name ??= administered ?? (chosen as Chosen).name;
-    const base = administered === undefined ? (chosen as Chosen).base : `/ns/${administered}`;
-    const owners = administered === undefined ? await ownersRequest(request, settings) : request;
+    if ("why" in chosen) return noNamespace(chosen); // only bindings get here without the check of the Worker
+    const { name, path, base } = chosen;
+    const request = path === pathAndQuery(sent.url).path ? sent : atPath(sent, path);
+    this.#name ??= name;
+    const owners = await ownersRequest(request, settings);
     const isStranger = owners === undefined && !settings.isOpen;
     // Unauthorised requests must store nothing, or they could fill the directory and the storage.
-    if (isStranger && this.#opened === null && !(await this.#areNewOnesOpen("GET", settings))) return closed(request, accessOf(settings));
-    const open = await this.#open();
-    const { member } = open;
-    member.setName(this.#name);
-    const listing = member.isListed ? undefined : this.#register(open);
-    try {
-      if (administered !== undefined) {
-        const whose = { from: addressIn(request), request: `${request.method} ${path}`, user: ROOT };
-        const audit = (done: AuditedOperation): void => open.audit?.({ ...whose, ...done });
-        const { storage } = this.#state;
-        const onReplacing = (): void => void (this.#isReplaced = true);
-        const target = { member, storage, onReplacing, onReplaced: () => this.#restart(), audit };
-        if (part === "/backups") return await administerBackups(request, target);
-        return await (part === undefined ? administer(request, target) : administerSnapshot(request, target));
-      }
+    if (owners === undefined && !(await this.#exists())) {
+      const { wasOpen, hadAuth } = await this.#nameHistory(settings);
+      if (isStranger && !wasOpen) return closed(request, accessOf(settings));
+      if (hadAuth === true) return toResponse(errorReply(path, errNamespaceClosed(name)), request, accessOf(settings));
+    }
+    return this.#whileOpen(settings, async (open) => {
+      const { member } = open;
       if (isStranger) {
-        if (member.audience === "owner") await listing; // which may enable anonymous access
+        if (member.audience === "owner") await this.#listing; // which may enable anonymous access
         if (member.audience === "owner") return closed(request, member.app.access);
         if (member.audience === "everybody") warnOfOpenStore(this.#name);
       }
       // The URL of the request is known to reach this namespace.
       if (!isOwnersUrl(sent.url)) this.#clientUrl = originOf(sent.url) + (sent.headers.get(MOUNT) ?? "") + base;
       return withBase(await this.#respond(owners ?? request, open, owners && ROOT), base);
+    });
+  }
+
+  /** @param part of the path after the name @throws QuorateError */
+  async #administer(request: Request, part: string | undefined, settings: Settings): Promise<Response> {
+    const [name, { method }, { path, query }] = [this.#name!, request, pathAndQuery(request.url)];
+    const change = part === undefined ? readChange(name, { method, query, body: await request.text() }, QUOTA_BYTES_MAX) : null;
+    // As on Node, the default store can always be inspected. Backups outlast their namespace.
+    const mustExist = part === "/backups" ? method === "POST" : method === "GET";
+    if (mustExist && name !== DEFAULT_NAMESPACE && !(await this.#exists())) throw errNoSuchNamespace(name);
+    return this.#whileOpen(settings, async (open) => {
+      const whose = { from: addressIn(request), request: `${method} ${path}`, user: ROOT };
+      const audit = (done: AuditedOperation): void => open.audit?.({ ...whose, ...done });
+      const onReplacing = (): void => void (this.#isReplaced = true);
+      const target = { member: open.member, storage: this.#state.storage, onReplacing, onReplaced: () => this.#restart(), audit };
+      if (part === "/backups") return administerBackups(request, target);
+      if (part === "/snapshot") return administerSnapshot(request, target);
+      if (change?.op === "delete") await this.#listing; // which must reach the directory first
+      return this.#isReplaced ? replaced() : administer(change, { ...target, name, remove: () => this.#remove(open) });
+    });
+  }
+
+  async #exists(): Promise<boolean> {
+    return (await this.#opened)?.member.exists === true;
+  }
+
+  /** Opens the namespace for a request, and lists it once it exists. */
+  async #whileOpen(settings: Settings, respond: (open: Open) => Promise<Response>): Promise<Response> {
+    const history = this.#opened === null ? await this.#nameHistory(settings) : undefined;
+    const open = await this.#open(history);
+    if (this.#isReplaced) return replaced();
+    const { member } = open;
+    const existed = member.exists;
+    member.setName(this.#name!);
+    if (existed && !member.isListed) void this.#register(open);
+    try {
+      return await respond(open);
     } finally {
-      if (!this.#isReplaced) open.sockets.checkpoint();
-      member.runMaintenance();
+      if (!this.#isReplaced) {
+        open.sockets.checkpoint();
+        member.runMaintenance();
+        member.expireIfUnused();
+        if (!existed && member.exists && !member.isListed) await this.#register(open);
+      }
     }
+  }
+
+  /** The directory learns the revision first, so that it is never lost. If a step fails, the namespace still exists with all its data. */
+  async #remove({ member, settings }: Open): Promise<void> {
+    const { revision, auth } = member.replica.store;
+    const record = `?nextRevision=${revisionAfterDeletion(revision)}&hadAuth=${auth.enabled}`;
+    this.#isReplaced = true;
+    try {
+      member.haltForDeletion();
+      await this.#askDirectory("DELETE", settings, record);
+      for (const socket of this.#state.getWebSockets()) closeSocket(socket, GOING_AWAY, "the namespace was deleted");
+      await member.deleteStorage();
+      this.#isDeleted = true;
+    } finally {
+      this.#restart();
+    }
+  }
+
+  /** Deletes the tables of a namespace that has only been read. While sockets are open, the last one to close sets the alarm again. */
+  async #removeUnused({ member }: Open): Promise<void> {
+    if (this.#state.getWebSockets().length > 0) return;
+    if (this.#requests > 0 || member.replica.usage.watches.used > 0) return member.expireIfUnused();
+    this.#opened = null;
+    member.halt();
+    await this.#state.blockConcurrencyWhile(() => member.deleteStorage());
   }
 
   /** @param user overrides the request's credentials, if set */
@@ -158,8 +234,9 @@ export class QuorateNamespace {
     return reply;
   }
 
-  /** Whether a restore has made this instance stale. */
+  /** Whether a restore or a deletion has made this instance stale. */
   #isReplaced = false;
+  #isDeleted = false;
   /** Restarts the object, so that the next instance reads the new state. Open streams are closed, and their clients resume. */
   #restart(): void {
     setTimeout(() => this.#state.abort("the state was replaced"), RESPONSE_MS);
@@ -168,8 +245,8 @@ export class QuorateNamespace {
   /** Adds the namespace to the directory. Retried with each request until it succeeds. */
   #register({ member, settings }: Open): Promise<void> {
     if (this.#listing !== null) return this.#listing;
-    this.#listing = this.#areNewOnesOpen("PUT", settings)
-      .then((isOpen) => member.listed(isOpen))
+    this.#listing = this.#askDirectory("PUT", settings)
+      .then(({ wasOpen }) => member.listed(wasOpen))
       .catch((error: unknown) => log("error", "the namespace could not be listed", { namespace: this.#name, error }))
       .finally(() => (this.#listing = null));
     this.#state.waitUntil(this.#listing);
@@ -177,37 +254,56 @@ export class QuorateNamespace {
   }
   #listing: Promise<void> | null = null;
 
-  /** Queries the directory whether new namespaces allow anonymous access. @param method `PUT` also registers this one */
-  async #areNewOnesOpen(method: "GET" | "PUT", settings: Settings): Promise<boolean> {
-    const reply = await fetchDirectory(this.#env, settings, new Request(`https://directory/${this.#name}`, { method }));
+  /** Read once, because only this object changes it, and then restarts. */
+  async #nameHistory(settings: Settings): Promise<NameHistory> {
+    return (this.#history ??= await this.#askDirectory("GET", settings));
+  }
+  #history: NameHistory | undefined;
+
+  /** See `QuorateDirectory.fetch`. */
+  async #askDirectory(method: "GET" | "PUT" | "DELETE", settings: Settings, query = ""): Promise<NameHistory> {
+    const reply = await fetchDirectory(this.#env, settings, new Request(`https://directory/${this.#name}${query}`, { method }));
     if (!reply.ok) throw new Error(`the directory answered with status ${reply.status}`);
-    return ((await reply.json()) as { readonly wasOpen: boolean }).wasOpen;
+    return (await reply.json()) as NameHistory;
   }
 
   async alarm(): Promise<void> {
-    const { member, sockets } = await this.#open();
+    const open = await this.#opened;
+    if (open === null || this.#isDeleted) return;
     if (this.#isReplaced) return this.#state.storage.setAlarm(Date.now() + NEXT_INSTANCE_MS);
-    await member.handleAlarm();
-    if (!this.#isReplaced) sockets.checkpoint();
+    await open.member.handleAlarm();
+    if (this.#isReplaced) return;
+    open.sockets.checkpoint();
+    if (!open.member.exists) await this.#removeUnused(open);
   }
 
   async webSocketMessage(socket: HibernatableWebSocket, data: string | ArrayBuffer): Promise<void> {
-    (await this.#open()).sockets.message(socket, data);
+    const open = await this.#opened;
+    if (open === null) closeSocket(socket, GOING_AWAY, "the namespace was deleted");
+    else open.sockets.message(socket, data);
   }
 
   async webSocketClose(socket: HibernatableWebSocket, code: number, reason: string): Promise<void> {
-    (await this.#open()).sockets.closed(socket);
-    try {
-      socket.close(code === 1005 || code === 1006 ? 1000 : code, reason); // completes the closing handshake
-    } catch {
-      return; // already closed
-    }
+    await this.webSocketError(socket);
+    closeSocket(socket, code === 1005 || code === 1006 ? 1000 : code, reason); // completes the closing handshake
   }
 
   async webSocketError(socket: HibernatableWebSocket): Promise<void> {
-    (await this.#open()).sockets.closed(socket);
+    const open = await this.#opened;
+    open?.sockets.closed(socket);
+    if (!this.#isReplaced) open?.member.expireIfUnused();
   }
 }
+
+function closeSocket(socket: HibernatableWebSocket, code: number, reason: string): void {
+  try {
+    socket.close(code, reason);
+  } catch {
+    return; // already closed
+  }
+}
+
+const replaced = (): Response => refusal(503, "unavailable", "the state has just been replaced: try again", { "retry-after": "1" });
 
 /** The address of the client, which only the platform can set. */
 const addressIn = (request: Request): string | undefined => request.headers.get("cf-connecting-ip") ?? undefined;

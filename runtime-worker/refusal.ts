@@ -1,6 +1,9 @@
 /** Error responses of the Worker itself, as opposed to a store. */
 import { Access } from "../core/api/http/access.ts";
 import type { NotChosen } from "../core/api/http/choose-namespace.ts";
+import { headersFor } from "../core/api/admin/namespace-admin.ts";
+import { problemOf } from "../core/api/http/problem.ts";
+import { isQuorateError } from "../core/errors.ts";
 import { isOverloaded, isRead } from "./stubs.ts";
 
 /** When a client may send its request again. */
@@ -22,6 +25,13 @@ export function refusal(
     status,
     headers: { "content-type": "application/problem+json", "cache-control": "no-store", ...headers },
   });
+}
+
+/** Error response for an `/admin` request, the same as on Node. @throws the error if it is unexpected, or if the storage has failed */
+export function adminRefusal(error: unknown): Response {
+  if (!isQuorateError(error) || error.reason === "notStored") throw error;
+  const problem = problemOf(error);
+  return refusal(problem.status, problem.code, problem.detail, headersFor(error), problem);
 }
 
 interface Failure {

@@ -15,6 +15,7 @@ import { unsealing } from "../core/store/snapshot/snapshot-seal.ts";
 import { StateMachine } from "../core/store/state-machine.ts";
 import { forgetLastBackup } from "./backups.ts";
 import { clock } from "./host.ts";
+import { markCreated } from "./namespace-member.ts";
 import type { Administered } from "./administered.ts";
 
 export interface Replaced {
@@ -27,6 +28,9 @@ export interface Replaced {
 
 /** Storages into which a snapshot is being read. */
 const busy = new WeakSet<DurableObjectStorage>();
+
+/** Whether a snapshot is being read into a storage. */
+export const isBeingReplaced = (storage: DurableObjectStorage): boolean => busy.has(storage);
 
 /**
  * @param bump minimum increase of the revision. 0 keeps the history, unless the namespace already has a higher revision
@@ -71,6 +75,7 @@ async function replace(file: AsyncIterable<Uint8Array>, bump: number, administer
       // Alarms are dropped, because they refer to members and disks of the previous cluster.
       state.save({ appliedIndex: Math.max(appliedIndex, index), clockMs, alarms: [], auth, rules });
       forgetLastBackup(storage.sql);
+      markCreated(storage.sql);
       void storage.setAlarm(clock.wallMs());
     });
     await storage.sync();

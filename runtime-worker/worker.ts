@@ -3,6 +3,7 @@
  * token, and rejects what Workers do not support with a clear error.
  */
 import { pathAndQuery, withBase } from "../core/api/http/exchange-fetch.ts";
+import { readListRequest } from "../core/api/admin/namespace-admin.ts";
 import { consoleResponse } from "./console.ts";
 import { QuorateDirectory, fetchDirectory } from "./directory-object.ts";
 import { log } from "./log.ts";
@@ -11,7 +12,7 @@ import { mountOf } from "../core/api/app/mountable.ts";
 import { spoofsOwnerAddress } from "../core/owner-address.ts";
 import { ADMIN_PATH, MOUNT, namedNamespace, namespaceOf } from "./namespaces.ts";
 import { hasAdminToken } from "./owner.ts";
-import { noNamespace, adminRequired, refusal, unavailable } from "./refusal.ts";
+import { noNamespace, adminRefusal, adminRequired, refusal, unavailable } from "./refusal.ts";
 import { type Env, SettingError, type Settings, settingsOf } from "./settings.ts";
 import { type ObjectAddress, fetchObject, isOverloaded, isRead } from "./stubs.ts";
 
@@ -54,7 +55,7 @@ async function answer(request: Request, env: Env, settings: Settings): Promise<R
   if (path === "/admin" || path.startsWith("/admin/")) return administer(request, path, { env, settings });
   const chosen = namespaceOf(request, settings);
   if ("why" in chosen) return noNamespace(chosen);
-  const page = await consoleResponse(request, chosen.path, env.CONSOLE);
+  const page = await consoleResponse(request, chosen, env.CONSOLE);
   if (page !== undefined) return withBase(page, chosen.base);
   // Forward the original request, since a copy would double this Worker's cost. The object derives the same namespace from it. Redirects
   // must be manual, as they already are for network requests, or the platform would follow them past the checks above.
@@ -107,28 +108,29 @@ async function administer(request: Request, path: string, deployment: Deployment
   const { adminToken } = deployment.settings;
   if (adminToken === null) return refusal(403, "permission_denied", "administration is disabled because ADMIN_TOKEN is not set");
   if (!(await hasAdminToken(request, deployment.settings))) return adminRequired();
-  const [, name] = ADMIN_PATH.exec(path) ?? [null];
+  const [, name, part] = ADMIN_PATH.exec(path) ?? [null];
   if (name === null) return refusal(404, "nothing_there", "use /admin/namespaces or /admin/namespaces/NAME");
   if (name === undefined) return list(request, deployment);
   const chosen = namedNamespace(`/ns/${name}/`, deployment.settings);
   if ("why" in chosen) return refusal(chosen.status, "bad_field", chosen.why);
   const reply = await fetchObject(objectOf(chosen.name, deployment), request);
-  if (request.method !== "PUT" || !path.endsWith("/snapshot") || !reply.ok) return reply;
+  const restarts = part === undefined ? request.method === "DELETE" : request.method === "PUT" && part === "/snapshot";
+  if (!restarts || !reply.ok) return reply;
   const response = new Response(await reply.text(), reply);
   const headers = { authorization: request.headers.get("authorization")! };
-  const probe = (): Request => new Request(new URL(path.replace(/\/snapshot$/, ""), request.url), { headers });
+  const probe = (): Request => new Request(new URL(`/admin/namespaces/${name}`, request.url), { headers });
   await untilRestarted(chosen.name, probe, deployment);
   return response;
 }
 
 /**
- * Waits until the object has restarted with its new state, so that the next request finds it.
- * @param probe creates a request that succeeds after the restart
+ * Waits until the object has restarted with its new state, or without any, so that the next request finds it.
+ * @param probe creates a request that the object answers after the restart
  */
 async function untilRestarted(name: string, probe: () => Request, deployment: Deployment): Promise<void> {
   for (let tries = 0; tries < RESTART_TRIES; tries++) {
     try {
-      if ((await fetchObject(objectOf(name, deployment), probe(), false)).ok) return;
+      if ((await fetchObject(objectOf(name, deployment), probe(), false)).status < 500) return;
     } catch (error) {
       if (isOverloaded(error)) return;
       continue; // it has just stopped, and the next attempt reaches the new instance
@@ -138,13 +140,13 @@ async function untilRestarted(name: string, probe: () => Request, deployment: De
 }
 
 function list(request: Request, { env, settings }: Deployment): Promise<Response> | Response {
-  const url = new URL(request.url);
-  const limit = url.searchParams.get("limit") ?? "1000";
-  if (request.method !== "GET") return refusal(405, "method_not_allowed", "use GET for the list", { allow: "GET" });
-  if (!/^[1-9]\d{0,3}$/.test(limit) || Number(limit) > 1000)
-    return refusal(400, "bad_field", "limit: must be a whole number from 1 to 1000");
   const probe = new URL("https://directory/");
-  probe.searchParams.set("after", url.searchParams.get("after") ?? "");
-  probe.searchParams.set("limit", limit);
+  try {
+    const { after, limit } = readListRequest({ method: request.method, query: pathAndQuery(request.url).query });
+    probe.searchParams.set("after", after);
+    probe.searchParams.set("limit", String(limit));
+  } catch (error) {
+    return adminRefusal(error);
+  }
   return fetchDirectory(env, settings, new Request(probe));
 }

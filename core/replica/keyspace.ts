@@ -6,6 +6,7 @@ import { errUnsupported, isQuorateError } from "../errors.ts";
 import type { Term } from "../raft/types.ts";
 import type { Applied, CommandBody, LeaseId, ResultOf, StoreCommand } from "../store/command.ts";
 import { errNamespaceClosed, errNamespaceGone } from "../store/namespace-registry.ts";
+import { isRevocationWithinLimit } from "../store/revocation-list.ts";
 import type { StateWriter } from "../store/snapshot/snapshot.ts";
 import type { StateMachine } from "../store/state-machine.ts";
 import { AlarmManager } from "./alarm-manager.ts";
@@ -92,6 +93,7 @@ export class Keyspace extends ForwardingCluster implements Member {
       ...shared,
       table: store.leaseTable,
       ownLimit: { max: () => store.limits.maxLeases, appliedIndex: host.appliedIndex },
+      isExempt: (command) => command.kind === "txn" && isRevocationWithinLimit(command, store.state.versions),
       v2: store.v2,
       deadlines,
       stats,

@@ -30,6 +30,8 @@ export interface LessorOptions {
   readonly isFull: (reserve: number) => boolean;
   /** The limit of this keyspace alone, if it has one, and the last applied entry. */
   readonly ownLimit?: { readonly max: () => number | null; readonly appliedIndex: () => Index };
+  /** Whether a command may grant a lease beyond the limits. Default: none may. */
+  readonly isExempt?: (command: StoreCommand) => boolean;
   readonly v2: Pick<V2TreeView, "node">;
   readonly deadlines: LeaseDeadlines;
   readonly clock: Clock;
@@ -148,7 +150,7 @@ export class Lessor {
     if (leaderTerm() === null || !this.#needsLease(command)) return;
     const reserve = command.kind === "leaseGrant" && isSharedLease(command.id) ? SHARED_LEASES_RESERVE : 0;
     const refusal = isFull(reserve) ? errTooManyLeases() : this.#beyondOwnLimit(reserve);
-    if (refusal === undefined) return;
+    if (refusal === undefined || this.#options.isExempt?.(command) === true) return;
     stats.leasesRefused++;
     throw refusal;
   }

@@ -39,5 +39,8 @@ export const COMPACTED_DELETE_STATE_VERSION = 6;
 /** Transactions can grant and revoke leases and record requests (txn-extras.ts), and leases can be implicit. */
 export const TXN_EXTRAS_STATE_VERSION = 7;
 
-/** Namespaces can be created, limited and deleted by commands of their own: see namespace-registry.ts. */
+/**
+ * Namespaces can be created, limited and deleted by commands of their own: see namespace-registry.ts. Only administrators can undo the
+ * revocation of a token, and a full store accepts revocations: see revocation-list.ts.
+ */
 export const TENANT_STATE_VERSION = 8;

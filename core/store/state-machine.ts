@@ -25,6 +25,7 @@ import {
   type TxnRequest,
   type TxnResult,
   commandWithin,
+  isLeaderCommand,
   type Outcome,
 } from "./command.ts";
 import { WholeCheck, checkRevision, checkWritable, writableBy } from "./invariants.ts";
@@ -33,6 +34,8 @@ import { isSharedLease } from "./lease/shared-lease-ids.ts";
 import { isSpaceFreeing } from "./mvcc/space-freeing.ts";
 import { executeAppend, executeDelete, executePlan, executePut, executeTxn, planTxn, selectedExtras } from "./mvcc/transaction.ts";
 import { applyRequest, keepRecord } from "./request-records.ts";
+import { checkKeepsRevocations, countRevocations, isRevocationWithinLimit } from "./revocation-list.ts";
+import { ROOT } from "./auth/auth-store.ts";
 import { LeaseChanges, checkExtras, extrasIn } from "./txn-extras.ts";
 import {
   AUTHOR_STATE_VERSION,
@@ -298,6 +301,13 @@ export class StateMachine extends StoreReader {
     this.auth.checkCommand(command, command.auth, (lease) =>
       fewKeysOf(this.leaseTable, lease, writeAccessOf(this.auth, command.auth?.user ?? "")),
     );
+    if (!this.auth.enabled || this.state.rules < TENANT_STATE_VERSION || isLeaderCommand(command)) return;
+    if (this.auth.user(command.auth?.user ?? "")?.roles.includes(ROOT) === true) return;
+    checkKeepsRevocations(
+      command,
+      (lease, access) => fewKeysOf(this.leaseTable, lease, access),
+      () => countRevocations(this.state.versions) > 0,
+    );
   }
 
   /** Notifies watchers of everything committed since the last call. Call after each batch. */
@@ -424,6 +434,8 @@ export class StateMachine extends StoreReader {
   isSpaceFreeing(command: CommandBody): boolean {
     // Deleting a configuration value writes a deletion record, whose shared lease may have to be granted first. There are few such leases.
     if (command.kind === "leaseGrant") return isSharedLease(command.id);
+    if (command.kind === "txn" && this.state.rules >= TENANT_STATE_VERSION && isRevocationWithinLimit(command, this.state.versions))
+      return true;
     if (command.kind !== "txn" || extrasIn(command).some(({ grants }) => grants !== undefined)) return false;
     return isSpaceFreeing(command, this.state.versions);
   }

@@ -60,6 +60,11 @@ export const CATALOGUE: Readonly<Record<string, CatalogueEntry>> = {
     summary: "list and clear the alarms of the cluster: NOSPACE, CORRUPT",
     load: () => import("./commands/cluster/alarm.ts"),
   },
+  namespace: {
+    onCluster: true,
+    summary: "list, create, limit, restore and delete namespaces, which are separate stores in one cluster",
+    load: () => import("./commands/cluster/namespace.ts"),
+  },
   defrag: { onCluster: true, summary: "free the disk space of compacted history", load: () => import("./commands/cluster/defrag.ts") },
   auth: { onCluster: true, summary: "turn authentication on and off", load: () => import("./commands/auth/auth.ts") },
   user: { onCluster: true, summary: "manage users, their passwords and roles", load: () => import("./commands/auth/user.ts") },
