@@ -1,7 +1,7 @@
 # Three members, each on its own node and volume:
 #   kubectl apply -f runtime-node/deploy/kubernetes.yaml
 # Build the image with runtime-node/deploy/Dockerfile. Clients in the namespace use http://quorate:2379. TLS and users are not set up here:
-# docs/operations/tls.md explains both. Use a NetworkPolicy to limit port 2380 to the members.
+# the Helm chart in helm/quorate has both. Use a NetworkPolicy to limit port 2380 to the members.
 apiVersion: v1
 kind: Service
 metadata:

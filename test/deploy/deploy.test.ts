@@ -21,6 +21,7 @@ import { PROJECT_ROOT, QUORATE_SCRIPT, startQuorate } from "../helpers/start-quo
 import { startServer } from "../helpers/start-server.ts";
 import { defaultRuntime } from "../helpers/runtimes.ts";
 import { tempDir } from "../helpers/temp-dir.ts";
+import { imageEnvironment } from "./local-pods.ts";
 
 const DEPLOY = join(PROJECT_ROOT, "runtime-node", "deploy");
 const file = (...names: string[]): string => readFileSync(join(DEPLOY, ...names), "utf8");
@@ -31,12 +32,6 @@ type Environment = Readonly<Record<string, string>>;
 function refusedBy(environment: Environment): string[] {
   readSettings({}, environment);
   return unknownVariables(environment);
-}
-
-/** The variables that the image sets with `ENV`, which apply to all of its containers. */
-function imageEnvironment(): Record<string, string> {
-  const pairs = [...file("Dockerfile").matchAll(/\b([A-Z_]+)=(\S+)/g)].map(([, name, value]) => [name!, value!]);
-  return Object.fromEntries(pairs) as Record<string, string>;
 }
 
 describe("the container image", () => {
@@ -249,7 +244,7 @@ describe("Prometheus and Grafana", () => {
   });
 
   test("alerts and dashboard only use metrics that a member provides", async () => {
-    const server = await startQuorate();
+    const server = await startQuorate({ flags: ["--backup-to", tempDir("backups")] });
     const page = await (await fetch(`${server.url}/metrics`)).text();
     const types = new Map([...page.matchAll(/^# TYPE (\S+) (\S+)$/gm)].map(([, name, type]) => [name!, type!]));
     const there = new Set([...types].flatMap(([name, type]) => (type === "histogram" ? [`${name}_bucket`] : [name])));

@@ -1,0 +1,7 @@
+apiVersion: v2
+name: quorate
+description: A Quorate cluster with TLS, authentication and scheduled backups
+type: application
+version: 0.1.0
+appVersion: 0.1.0
+kubeVersion: ">=1.23.0-0"

@@ -1,0 +1,45 @@
+{{/* Refuses values that would give less protection than they seem to ask for. values.schema.json checks names and types. */}}
+{{- define "quorate.checks" -}}
+{{- $values := .Values -}}
+{{- if not $values.image.repository -}}
+  {{- fail "image.repository is required: no image is published, so build runtime-node/deploy/Dockerfile and push it to your registry" -}}
+{{- end -}}
+
+{{- range $name, $part := dict "tls.client" $values.tls.client "tls.peer" $values.tls.peer "auth" $values.auth -}}
+  {{- if and $part.enabled (not $part.secretName) -}}
+    {{- fail (printf "%s.secretName is required; to run without this protection, set %s.enabled=false" $name $name) -}}
+  {{- end -}}
+{{- end -}}
+{{- if and $values.tls.client.requireCertificate (not $values.tls.client.enabled) -}}
+  {{- fail "tls.client.requireCertificate needs tls.client.enabled" -}}
+{{- end -}}
+{{- if and $values.tls.peer.allowedCommonName (not $values.tls.peer.enabled) -}}
+  {{- fail "tls.peer.allowedCommonName needs tls.peer.enabled" -}}
+{{- end -}}
+
+{{- if and $values.backup.to $values.backup.existingClaim -}}
+  {{- fail "set only one of backup.to and backup.existingClaim" -}}
+{{- end -}}
+{{- if and (hasPrefix "s3://" (or $values.backup.to $values.restore.from)) (not $values.backup.s3.secretName) -}}
+  {{- fail "backup.s3.secretName is required for a bucket: a Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY" -}}
+{{- end -}}
+{{- with $values.restore.from -}}
+  {{- if and (hasPrefix "/" .) (not $values.backup.existingClaim) -}}
+    {{- fail "restore.from is in /backups, which needs backup.existingClaim" -}}
+  {{- end -}}
+  {{- /* With "the newest", a member that starts late could find a backup that the others have made in the meantime. */ -}}
+  {{- if not (regexMatch "\\.snap(\\.age)?$" .) -}}
+    {{- fail "restore.from must name one backup (NAME.snap or NAME.snap.age), so that all members restore the same" -}}
+  {{- end -}}
+  {{- if and (hasSuffix ".age" .) (not $values.restore.identitySecretName) -}}
+    {{- fail "restore.identitySecretName is required for an encrypted backup" -}}
+  {{- end -}}
+{{- end -}}
+
+{{- $own := "^(name|data-dir|initial-.*|listen-(client|peer|metrics)-urls|advertise-client-urls|backups?-.*|(peer-)?(cert-file|key-file|client-cert-auth|trusted-ca-file|auto-tls)|peer-cert-allowed-cn|.*-transport-security)$" -}}
+{{- range $name, $_ := $values.settings -}}
+  {{- if regexMatch $own $name -}}
+    {{- fail (printf "settings.%s cannot be set: the chart derives it from its other values" $name) -}}
+  {{- end -}}
+{{- end -}}
+{{- end -}}

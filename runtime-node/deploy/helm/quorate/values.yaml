@@ -1,0 +1,92 @@
+# docs/operations/helm.md explains how to install, back up and restore. The chart creates no Secrets: it reads those that you name here.
+
+image:
+  # Required. No image is published: build runtime-node/deploy/Dockerfile and push it to your registry.
+  repository: ""
+  # Default: the chart's appVersion.
+  tag: ""
+  pullPolicy: IfNotPresent
+  # Names of Secrets for the registry.
+  pullSecrets: []
+
+# Number of members. Changing it on a running cluster is not enough to add or remove one: see the docs.
+replicas: 3
+# What a member with an empty volume does: `new` founds a cluster, `existing` joins after `quorate member add`.
+clusterState: new
+clusterDomain: cluster.local
+
+# Each Secret has the keys tls.crt, tls.key and ca.crt, like those of cert-manager.
+tls:
+  client:
+    enabled: true
+    secretName: ""
+    # Accept only clients with a certificate from ca.crt. Its common name is then their user name.
+    requireCertificate: false
+  # Cannot be switched on or off later, because the cluster stores the URLs of its members.
+  peer:
+    enabled: true
+    secretName: ""
+    # Every certificate from ca.crt can act as a member. If that authority also signs others, give the members' common name here.
+    allowedCommonName: ""
+
+auth:
+  enabled: true
+  # Secret with the first password of the user root.
+  secretName: ""
+  passwordKey: password
+
+backup:
+  # s3://BUCKET/PREFIX. Set this or `existingClaim` to turn backups on.
+  to: ""
+  # A PersistentVolumeClaim that all members can mount at once (ReadWriteMany). It appears at /backups.
+  existingClaim: ""
+  every: 1h
+  kept: 24
+  # Public keys (age1…) to which backups are encrypted.
+  recipients: []
+  s3:
+    # Default: Amazon S3.
+    endpoint: ""
+    region: ""
+    # Secret with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and, if needed, AWS_SESSION_TOKEN.
+    secretName: ""
+
+restore:
+  # One backup, as s3://BUCKET/PREFIX/NAME or /backups/NAME. Members with an empty volume restore it before they start.
+  from: ""
+  # Secret with the private key of age, for an encrypted backup.
+  identitySecretName: ""
+  identityKey: identity
+
+# Further settings of the server, named as in docs/reference/configuration.md. A change restarts the members one by one.
+settings:
+  auto-compaction-retention: 1h
+
+persistence:
+  size: 10Gi
+  # Default: the cluster's default class. Choose one that encrypts its volumes.
+  storageClass: ""
+
+# The storage quota follows the memory limit. There is no CPU limit, because a throttled member misses its heartbeats.
+resources:
+  requests: { cpu: 500m, memory: 2Gi }
+  limits: { memory: 2Gi }
+
+podDisruptionBudget:
+  enabled: true
+
+# Needs the Prometheus Operator.
+serviceMonitor:
+  enabled: false
+  interval: 15s
+  # Labels by which your Prometheus selects ServiceMonitors.
+  labels: {}
+
+# `required` never puts two members on one node. `preferred` allows it, for a test cluster with fewer nodes than members.
+antiAffinity: required
+nodeSelector: {}
+tolerations: []
+priorityClassName: ""
+podAnnotations: {}
+# Further environment variables of the server, in the form of a container's `env`.
+extraEnv: []

@@ -1,0 +1,160 @@
+/** Follows docs/operations/helm.md with real members on loopback, started from the rendered chart, and a real S3 server. */
+import { mkdirSync, readFileSync, readdirSync } from "node:fs";
+import { request } from "node:https";
+import { join } from "node:path";
+import { connect } from "node:tls";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { Program } from "../clients/program.ts";
+import { freePort } from "../helpers/free-port.ts";
+import type { CommandResult } from "../helpers/run-command.ts";
+import { QUORATE_SCRIPT } from "../helpers/start-quorate.ts";
+import { tempDir } from "../helpers/temp-dir.ts";
+import { untilTrue } from "../helpers/until-ready.ts";
+import { type Manifest, PAGE_BLOCKS, render, skipped, statefulSetIn } from "./chart.ts";
+import { CLUSTER_DNS, LocalPods } from "./local-pods.ts";
+
+const CREDENTIALS = { AWS_ACCESS_KEY_ID: "key", AWS_SECRET_ACCESS_KEY: "secret" };
+const ALL = [0, 1, 2];
+const hostOf = (pod: number): string => `quorate-${pod}.quorate-members.quorate.svc.cluster.local`;
+
+/** Runs the page's commands that create Secrets, with a kubectl that only prints its arguments, and provides ways to use the members. */
+async function prepare() {
+  const [home, pods] = [tempDir("operator"), await LocalPods.create()];
+  onTestFinished(async () => void (await pods.stop()));
+  const read = (name: string): string => readFileSync(join(home, name), "utf8");
+  const commands = PAGE_BLOCKS.filter(({ code }) => code.includes("create secret")).map(({ code }) => code);
+  const script = ['cd "$1"', 'kubectl() { echo kubectl "$@"; }', "helm() { :; }", ...commands].join("\n");
+  const made = await new Program("sh", ["-ec", script, "sh", home], CREDENTIALS).ended;
+  expect(made.code, made.stderr).toBe(0);
+  for (const [, name, flags] of made.stdout.matchAll(/create secret generic (\S+)(.*)/g)) {
+    const entries = [...flags!.matchAll(/--from-(file|literal)=([^=]+)=(\S+)/g)];
+    pods.secrets.set(name!, Object.fromEntries(entries.map(([, kind, key, value]) => [key!, kind === "file" ? read(value!) : value!])));
+  }
+  const root = ["--user", `root:${read("root-password").trim()}`];
+  const quorate = (pod: number, ...args: readonly string[]): Promise<CommandResult> => {
+    const address = ["--endpoints", `https://${hostOf(pod)}:${pods.port(pod, 2379)}`, "--cacert", join(home, "client-ca.crt")];
+    return new Program(process.execPath, [QUORATE_SCRIPT, ...args, ...address], CLUSTER_DNS).ended;
+  };
+  const asRoot = async (pod: number, line: string): Promise<string> => {
+    const { code, stdout, stderr } = await quorate(pod, ...line.split(" "), ...root);
+    expect(code, `${line}: ${stderr}\n${pods.output()}`).toBe(0);
+    return stdout;
+  };
+  const until = (condition: () => Promise<boolean> | boolean): Promise<void> => untilTrue(condition, { what: () => pods.output() });
+  const probe = (pod: number, path: string) => fetch(`http://127.0.0.1:${pods.port(pod, 2381)}${path}`).catch(() => undefined);
+  /** Starts pods, and waits for their readiness probes. @returns the output of their init containers */
+  const start = async (manifests: readonly Manifest[], which = ALL): Promise<string[]> => {
+    const { readinessProbe } = statefulSetIn(manifests).spec!.template.spec!.containers[0]!;
+    const outputs = await Promise.all(which.map((pod) => pods.start(manifests, pod)));
+    for (const pod of which) await until(async () => (await probe(pod, readinessProbe!.httpGet!.path!))?.ok === true);
+    return outputs;
+  };
+  const recipient = /age1\w+/.exec(read("backup.key"))![0];
+  return { pods, read, quorate, asRoot, until, probe, start, recipient };
+}
+
+/** Starts an S3 server with the bucket `backups`. */
+async function startS3(): Promise<{ readonly endpoint: string; readonly bucket: string }> {
+  const [directory, address] = [tempDir("s3"), `127.0.0.1:${await freePort()}`];
+  mkdirSync(join(directory, "backups", "quorate"), { recursive: true });
+  const key = Object.values(CREDENTIALS).join();
+  const rclone = new Program("rclone", ["serve", "s3", directory, "--addr", address, "--auth-key", key, "--config", "/dev/null"]);
+  onTestFinished(async () => void (await rclone.kill("SIGKILL")));
+  await rclone.until(/Starting s3 server/i);
+  return { endpoint: `http://${address}`, bucket: join(directory, "backups") };
+}
+
+/** Waits for a backup with at least a revision. It is complete, because a later one exists. */
+async function backupWith(revision: number, directory: string, until: (condition: () => boolean) => Promise<void>): Promise<string> {
+  const recent = (): string[] => readdirSync(directory).filter((name) => Number(/-r(\d+)\.snap(\.age)?$/.exec(name)?.[1]) >= revision);
+  await until(() => recent().length >= 2);
+  return recent().sort().at(-2)!;
+}
+
+const revisionIn = (json: string): number => Number((JSON.parse(json) as { header: { revision: number } }).header.revision);
+const missing = skipped("helm", "openssl", "age-keygen", "rclone");
+
+describe.skipIf(missing)(`members from the Helm chart${missing}`, () => {
+  test("use TLS and authentication, back up to S3, replace a member, and restore onto empty volumes", async () => {
+    const { pods, read, quorate, asRoot, until, probe, start, recipient } = await prepare();
+    const { endpoint, bucket } = await startS3();
+    const values = { backup: { every: "2s", kept: 0, recipients: [recipient], s3: { endpoint } } };
+    await start(await render(values));
+
+    const anonymous = await quorate(0, "put", "greeting", "anonymous");
+    expect([anonymous.code === 0, anonymous.stderr]).toEqual([false, expect.stringMatching(/user name is empty|authentication/)]);
+    const revision = revisionIn(await asRoot(1, "put greeting hello -w json"));
+    expect(await (await probe(2, "/metrics"))!.text()).toMatch(/^etcd_server_has_leader 1$/m);
+
+    // The peer port has TLS for the member's name, and turns away a certificate of the clients' authority.
+    const stranger = { ca: read("peer-ca.crt"), cert: read("client.crt"), key: read("client.key"), servername: hostOf(0) };
+    const socket = connect({ ...stranger, host: "127.0.0.1", port: pods.port(0, 2380) }).on("error", () => {});
+    const [refusal] = await pods.member(0).until(/.*refused a connection from another member.*/);
+    await until(() => socket.resume().destroyed);
+    expect([socket.authorized, refusal]).toEqual([true, expect.stringContaining('"reason":"TLS: ')]);
+
+    const name = await backupWith(revision, join(bucket, "quorate"), until);
+    expect(readFileSync(join(bucket, "quorate", name), "latin1")).toMatch(/^age-encryption\.org\/v1\n/);
+
+    await pods.stop([2]);
+    pods.deleteClaim("data-quorate-2");
+    await until(async () => (await Promise.all([0, 1].map((pod) => probe(pod, "/readyz")))).every((reply) => reply?.ok));
+    const replacement = PAGE_BLOCKS.find(({ code }) => code.includes("quorate member remove"))!.code.match(/(?<=^quorate ).*/gm)!;
+    for (const line of replacement) await asRoot(0, pods.withLocalPorts(line));
+    await start(await render({ ...values, clusterState: "existing" }), [2]);
+    expect(await asRoot(2, "get greeting")).toBe("greeting\nhello\n");
+
+    await pods.stop();
+    for (const pod of ALL) pods.deleteClaim(`data-quorate-${pod}`);
+    const restore = { from: `s3://backups/quorate/${name}`, identitySecretName: "quorate-backup-key" };
+    const lacking = await render({ ...values, restore: { ...restore, from: "s3://backups/quorate/none.snap.age" } });
+    await expect(pods.start(lacking, 0)).rejects.toThrow(/init container restore.*none\.snap\.age/s);
+    const restoring = await render({ ...values, restore });
+    expect(await start(restoring)).toEqual(ALL.map(() => expect.stringContaining("Restored into")));
+    expect(await asRoot(2, "get greeting")).toBe("greeting\nhello\n");
+    expect((await quorate(0, "get", "greeting")).code).not.toBe(0);
+
+    await asRoot(0, "put greeting later");
+    await pods.stop();
+    expect(await start(restoring)).toEqual(ALL.map(() => expect.stringContaining("Nothing is restored")));
+    expect(await asRoot(1, "get greeting")).toBe("greeting\nlater\n");
+  });
+
+  test("back up to a shared volume and restore from it, and a second member can join", async () => {
+    const { pods, asRoot, until, start } = await prepare();
+    const values = { replicas: 1, backup: { to: "", existingClaim: "shared", every: "1s", kept: 0, recipients: [] } };
+    await start(await render(values), [0]);
+    const name = await backupWith(revisionIn(await asRoot(0, "put greeting hello -w json")), pods.claim("shared"), until);
+    await pods.stop();
+    pods.deleteClaim("data-quorate-0");
+    await start(await render({ ...values, restore: { from: `/backups/${name}` } }), [0]);
+    await asRoot(0, pods.withLocalPorts(`member add quorate-1 --peer-urls https://${hostOf(1)}:2380`));
+    await start(await render({ ...values, replicas: 2, clusterState: "existing" }), [1]);
+    expect(await asRoot(1, "get greeting")).toBe("greeting\nhello\n");
+  });
+
+  test("refuse even local reads before a quorum has turned authentication on", async () => {
+    const { pods, read } = await prepare();
+    const statusWith = async (values: object): Promise<number | undefined> => {
+      await pods.start(await render({ backup: { to: "" }, ...values }), 0);
+      await pods.member(0).until(/"listening"/);
+      const address = { host: "127.0.0.1", port: pods.port(0, 2379), servername: "quorate.quorate.svc", ca: read("client-ca.crt") };
+      const status = await new Promise<number | undefined>((resolve, reject) => {
+        const sent = request({ ...address, method: "POST", path: "/v3/kv/range" }, (reply) => resolve(reply.resume().statusCode));
+        sent.on("error", reject).end(JSON.stringify({ key: btoa("greeting"), serializable: true }));
+      });
+      await pods.stop();
+      return status;
+    };
+    expect([await statusWith({}), await statusWith({ auth: { enabled: false } })]).toEqual([503, 200]);
+  });
+
+  test("do not start with an empty password", async () => {
+    const { pods } = await prepare();
+    pods.secrets.set("quorate-root", { password: "\n" });
+    await pods.start(await render({ backup: { to: "" } }), 0);
+    const member = pods.member(0);
+    await member.until(/ETCD_ROOT_PASSWORD_FILE is .* empty/);
+    expect((await member.ended).code).toBe(2);
+  });
+});

@@ -1,0 +1,140 @@
+/** Checks what the Helm chart renders, and what it refuses. helm-cluster.test.ts runs the result. */
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { ServiceMonitor } from "@kubernetes-models/prometheus-operator/monitoring.coreos.com/v1";
+import { StatefulSet } from "kubernetes-models/apps/v1";
+import { PodDisruptionBudget } from "kubernetes-models/policy/v1";
+import { ConfigMap, Service } from "kubernetes-models/v1";
+import { describe, expect, test } from "vitest";
+import { parse as parseYaml } from "yaml";
+import { parseConfig } from "../../runtime-node/config/config-file.ts";
+import { readSettings, unknownVariables } from "../../runtime-node/config/config.ts";
+import { PROJECT_ROOT } from "../helpers/start-quorate.ts";
+import { CHART, type Manifest, helm, render, skipped, statefulSetIn } from "./chart.ts";
+import { imageEnvironment } from "./local-pods.ts";
+
+const MODELS = { ConfigMap, PodDisruptionBudget, Service, ServiceMonitor, StatefulSet };
+const OFF = { enabled: false };
+
+const VARIANTS: Readonly<Record<string, object>> = {
+  "the documented values": {},
+  "nothing optional": {
+    replicas: 1,
+    tls: { client: OFF, peer: OFF },
+    auth: OFF,
+    backup: { to: "", kept: 3 },
+    serviceMonitor: OFF,
+    podDisruptionBudget: OFF,
+  },
+  "everything optional": {
+    replicas: 5,
+    image: { tag: "1", pullSecrets: ["123"] },
+    tls: { client: { requireCertificate: true }, peer: { allowedCommonName: "a: b" } },
+    backup: { to: "", existingClaim: "shared", kept: 1_000_000, every: "1h30m" },
+    restore: { from: "/backups/a.snap.age", identitySecretName: "key" },
+    settings: { "quota-backend-bytes": 8_589_934_592, namespaces: ["shop", "blog"] },
+    persistence: { storageClass: "encrypted" },
+    serviceMonitor: { labels: { release: "prometheus" } },
+    antiAffinity: "preferred",
+    nodeSelector: { disk: "ssd" },
+    tolerations: [{ key: "dedicated", operator: "Exists" }],
+    priorityClassName: "high",
+    podAnnotations: { a: "1" },
+    extraEnv: [{ name: "QUORATE_LOG_LEVEL", value: "debug" }],
+  },
+};
+
+/** The settings of the first member, as the server reads them. */
+function settingsIn(manifests: readonly Manifest[]) {
+  const { metadata, spec } = statefulSetIn(manifests);
+  const { env, args } = spec!.template.spec!.containers[0]!;
+  const name = `${metadata!.name}-0`;
+  const own = env!.map((one) => [one.name, (one.value ?? name).replace("$(QUORATE_NAME)", name)] as const);
+  const environment = { ...imageEnvironment(), ...Object.fromEntries(own) };
+  expect(unknownVariables(environment)).toEqual([]);
+  const file = parseConfig(manifests.find(({ kind }) => kind === "ConfigMap")!.data!["quorate.yaml"]!, "the ConfigMap");
+  expect(file.warnings).toEqual([]);
+  const flags = Object.fromEntries(args!.slice(1).map((flag) => flag.slice(2).split("=") as [string, string]));
+  return readSettings(flags, environment, file);
+}
+
+describe.skipIf(skipped("helm"))(`the Helm chart${skipped("helm")}`, () => {
+  test.each(Object.entries(VARIANTS))("passes helm lint, the schemas of Kubernetes and the server's checks with %s", async (_, values) => {
+    const { code, stdout, stderr } = await helm(["lint", "--strict"], values);
+    expect([code, stderr], stdout).toEqual([0, ""]);
+    const manifests = await render(values, "a-release-with-the-longest-name-that-helm-allows-1234");
+    for (const manifest of manifests) {
+      const Model = MODELS[manifest.kind as keyof typeof MODELS] as new (data: object) => { validate(): void };
+      expect(() => new Model(manifest).validate(), manifest.kind).not.toThrow();
+      expect(manifest.metadata.name).toMatch(/^[a-z][a-z0-9-]{0,61}[a-z0-9]$/);
+    }
+    const settings = settingsIn(manifests);
+    expect(String(settings["initial-cluster"]).split(",")).toHaveLength(statefulSetIn(manifests).spec!.replicas!);
+  });
+
+  test("passes values on unchanged", async () => {
+    expect(settingsIn(await render(VARIANTS["everything optional"]))).toMatchObject({
+      "backup-to": "/backups",
+      "backups-kept": 1_000_000,
+      "client-cert-auth": true,
+      "peer-cert-allowed-cn": "a: b",
+      "quota-backend-bytes": 8_589_934_592,
+      namespaces: ["shop", "blog"],
+      "log-level": "debug",
+    });
+  });
+
+  test("has selectors and ports that match, and scrapes each member once as the job of the alerts", async () => {
+    const manifests = await render();
+    const specsOf = <T>(wanted: string) => manifests.filter(({ kind }) => kind === wanted) as (Manifest & { spec: T })[];
+    const { template, serviceName } = statefulSetIn(manifests).spec!;
+    const services = specsOf<NonNullable<Service["spec"]>>("Service");
+    for (const { spec } of services) {
+      expect(spec.selector).toEqual(template.metadata!.labels);
+      for (const { port, targetPort } of spec.ports!)
+        expect(template.spec!.containers[0]!.ports).toContainEqual({ name: targetPort, containerPort: port });
+    }
+    expect(specsOf("PodDisruptionBudget")[0]!.spec).toEqual({ maxUnavailable: 1, selector: { matchLabels: template.metadata!.labels } });
+    const { selector, jobLabel, endpoints } = specsOf<ServiceMonitor["spec"]>("ServiceMonitor")[0]!.spec;
+    const scraped = services.filter(({ metadata }) =>
+      Object.entries(selector.matchLabels!).every(([key, is]) => metadata.labels[key] === is),
+    );
+    expect(scraped.map(({ metadata }) => [metadata.name, metadata.labels[jobLabel!]])).toEqual([[serviceName, "quorate"]]);
+    expect(scraped[0]!.spec.ports!.map(({ name }) => name)).toContain(endpoints[0]!.port);
+  });
+
+  test("restarts members for a new setting, but not for a change of membership", async () => {
+    const podOf = async (values: object) => statefulSetIn(await render(values)).spec!.template;
+    expect(await podOf({ replicas: 4, clusterState: "existing" })).toEqual(await podOf({}));
+    expect(await podOf({ settings: { "log-level": "debug" } })).not.toEqual(await podOf({}));
+  });
+
+  test("mounts the private key of the backups only to restore them", async () => {
+    const { initContainers, containers } = statefulSetIn(await render(VARIANTS["everything optional"])).spec!.template.spec!;
+    const hasKey = [...initContainers!, ...containers].map(({ volumeMounts }) => volumeMounts!.some(({ name }) => name === "identity"));
+    expect(hasKey).toEqual([true, false]);
+  });
+
+  test.each<[object, string | RegExp]>([
+    [{ image: { repository: "" } }, "no image is published"],
+    [{ auth: { secretName: "" } }, "auth.secretName is required"],
+    [{ auth: { enable: true } }, /additional propert.*enable/i],
+    [{ auth: { enabled: null } }, "enabled"],
+    [{ tls: { peer: { secretName: "" } } }, "tls.peer.secretName is required"],
+    [{ tls: { client: { secretName: "" } } }, "tls.client.secretName is required"],
+    [{ tls: { client: { enabled: false, requireCertificate: true } } }, "needs tls.client.enabled"],
+    [{ tls: { peer: { enabled: false, allowedCommonName: "a" } } }, "needs tls.peer.enabled"],
+    [{ backup: { to: "/var/backups" } }, /backup.to/],
+    [{ backup: { existingClaim: "shared" } }, "only one of"],
+    [{ backup: { s3: { secretName: "" } } }, "backup.s3.secretName is required"],
+    [{ restore: { from: "s3://backups/quorate" } }, "must name one backup"],
+    [{ restore: { from: "s3://backups/a.snap.age" } }, "identitySecretName is required"],
+    [{ restore: { from: "/backups/a.snap" } }, "needs backup.existingClaim"],
+    [{ settings: { "peer-client-cert-auth": false } }, "settings.peer-client-cert-auth cannot be set"],
+  ])("refuses %j", (values, message) => expect(render(values)).rejects.toThrow(message));
+});
+
+test("the chart installs the image of this version", () => {
+  const { version } = JSON.parse(readFileSync(join(PROJECT_ROOT, "package.json"), "utf8")) as { version: string };
+  expect(parseYaml(readFileSync(join(CHART, "Chart.yaml"), "utf8"))).toMatchObject({ appVersion: version });
+});
