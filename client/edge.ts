@@ -6,6 +6,8 @@
  * `Quorate-Min-Revision` of at most R, however old it is, and a `?serializable` read for a short time. All other reads are linearizable and
  * go to the store. Concurrent ones are coalesced, and carry the ETag so that unchanged data is not sent again.
  *
+ * Only the store knows whether credentials are still valid, so a response to a request with credentials is never used beyond `maxAge`.
+ *
  * Long polls that wait for the same change share one request to the store.
  *
  * `quorate/client` reads with transactions (`POST /v1/txn`). Read-only transactions are treated like other reads, but have no ETag.
@@ -18,7 +20,10 @@ export interface EdgeOptions {
   url: string;
   /** Function that sends requests to the store. Default: the global `fetch`. */
   fetch?: (url: string, init: RequestInit) => Promise<Response>;
-  /** Maximum age of a cached response to a `?serializable` read. Default 2 s. */
+  /**
+   * Maximum age of a cached response to a `?serializable` read, or to any read with credentials. A revoked token can therefore read cached
+   * responses for this long. Default 2 s.
+   */
   maxAge?: Duration;
   /** Maximum size of all cached bodies, in bytes. Default 8 MiB. Bodies larger than an eighth of this are not cached. */
   bytesMax?: number;
@@ -126,7 +131,7 @@ class EdgeReplica {
     const headers = forwarded(request.headers);
     if (wait !== null && known !== null) return this.#wait(request, { key, at, headers, known, wait }, context);
     const cached = this.#cache.get(key);
-    if (cached !== undefined && this.#isNewEnough(cached, request.headers.get("quorate-min-revision"), isSerializable)) {
+    if (cached !== undefined && this.#isNewEnough(cached, request.headers, isSerializable)) {
       this.#touch(key, cached);
       return respond(request, cached, known, "hit");
     }
@@ -135,11 +140,16 @@ class EdgeReplica {
     return "cached" in result ? respond(request, result.cached, known, "fwd=stale") : plain(result);
   }
 
-  #isNewEnough(cached: CacheEntry, minRevision: string | null, isSerializable: boolean): boolean {
+  #isNewEnough(cached: CacheEntry, headers: Headers, isSerializable: boolean): boolean {
+    const minRevision = headers.get("quorate-min-revision");
     const isProved = minRevision !== null && /^\d+$/.test(minRevision);
     if (isProved && cached.revision < Number(minRevision)) return false;
-    if (!isSerializable) return isProved;
-    const ageMs = this.#now() - cached.atMs;
+    if (isSerializable) return this.#isRecent(cached);
+    return isProved && (!headers.has("authorization") || this.#isRecent(cached));
+  }
+
+  #isRecent({ atMs }: CacheEntry): boolean {
+    const ageMs = this.#now() - atMs;
     return ageMs >= 0 && ageMs <= this.#maxAgeMs; // the clock may have been set back
   }
 
@@ -248,7 +258,7 @@ class EdgeReplica {
     const unchanged = (detail: string): Response =>
       new Response(null, { status: 304, headers: { etag: known, [CACHE_STATUS]: `quorate; detail=${detail}` } });
     const cached = this.#cache.get(key);
-    if (cached?.etag === known && this.#isNewEnough(cached, null, true)) return unchanged("waited");
+    if (cached?.etag === known && this.#isRecent(cached)) return unchanged("waited");
     const reading = this.#readOnce(key, () => this.#read(key, read), context).catch(() => null);
     const result = await within(OVERDUE_MS_MAX, request.signal, reading);
     if (result === null) return unchanged("stale");

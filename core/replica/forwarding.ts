@@ -1,5 +1,5 @@
 /** Base classes for wrappers that override a few methods. Unlike `overlay`, which is a Proxy, they are fast enough for every request. */
-import type { Cluster, ClusterChange, MemberStatus, Member, PeerInfo, ProposalAttributes } from "./member.ts";
+import type { Cluster, ClusterChange, MemberStatus, Member, OnRevoked, PeerInfo, ProposalAttributes, RequestAudit } from "./member.ts";
 import type { StoreTime } from "./store-clock.ts";
 import type { Applied, CommandBody, LeaseId, ResultOf } from "../store/command.ts";
 import type { StateWriter } from "../store/snapshot/snapshot.ts";
@@ -65,6 +65,14 @@ export class ForwardingMember extends ForwardingCluster implements Member {
 
   get store(): StoreView {
     return this.inner.store;
+  }
+
+  get onRevoked(): OnRevoked | undefined {
+    return this.inner.onRevoked;
+  }
+
+  get audit(): RequestAudit | undefined {
+    return this.inner.audit;
   }
 
   propose<B extends CommandBody>(body: B, attributes?: ProposalAttributes): Promise<Applied<ResultOf<B["kind"]>>> {

@@ -83,9 +83,36 @@ export interface Cluster {
   reconfigure(change: ClusterChange): Promise<PeerInfo | undefined>;
 }
 
+/**
+ * Calls `listener` once, soon after the client's token was revoked, and never during this call.
+ * @returns a function that removes the listener
+ */
+export type OnRevoked = (listener: () => void) => () => void;
+
+/** Something that a client has done, and that its commands do not show. */
+export interface AuditedAction {
+  readonly operation: string;
+  readonly subject?: string;
+  /** The entries of a new token. */
+  readonly allow?: readonly string[];
+  /** When a new token expires, in milliseconds since 1970. */
+  readonly expiresAt?: number;
+}
+
+/** Writes records about one request to the audit log. */
+export interface RequestAudit {
+  record(action: AuditedAction): void;
+  /** Records that the request failed for lack of credentials or permissions, unless it has such a record. Ignores other errors. */
+  refused(error: unknown): void;
+}
+
 /** One keyspace, as a member of the cluster serves it. */
 export interface Member extends Cluster {
   readonly store: StoreView;
+  /** Set if this member acts for a client whose token can be revoked. */
+  readonly onRevoked?: OnRevoked | undefined;
+  /** Set if this member acts for a client, and there is an audit log. */
+  readonly audit?: RequestAudit | undefined;
   /**
    * Proposes a command. Resolves when it is durable on a quorum and applied on this member.
    * @param attributes `session` identifies a client that may repeat the command if it does not get the response; the command then takes

@@ -83,6 +83,20 @@ describe("a read replica", () => {
     expect((await read("/v1/kv/lost", known))[0]).toBe(401);
   });
 
+  test("asks the store again after maxAge if a read has credentials, whatever its minimum revision is", async () => {
+    const revision = await put("revoked", "one");
+    const given = await fetch(`${server.url}/v1/tokens`, {
+      method: "POST",
+      body: JSON.stringify({ allow: ["kv:revoked:read"], ttl: "1m" }),
+    });
+    const { token } = (await given.json()) as { token: string };
+    const known = { authorization: `Bearer ${token}`, "quorate-min-revision": String(revision) };
+    expect((await read("/v1/kv/revoked", known))[0]).toBe(200);
+    await fetch(`${server.url}/v1/tokens/revoke`, { method: "POST", body: JSON.stringify({ token }) });
+    nowMs += 2_001;
+    expect((await read("/v1/kv/revoked", known))[0]).toBe(401);
+  });
+
   test("updates the revision of a value that has not changed, without receiving it again", async () => {
     await put("same", "one");
     await read("/v1/kv/same");

@@ -1,11 +1,12 @@
 /**
  * Wraps a member to audit all changes that a client makes through it: user, address, request, keys (never values) and result. Changes that
- * the member makes by itself, such as expiring a lease, are not recorded.
+ * the member makes by itself, such as expiring a lease, are not recorded. Handlers add what commands do not show: see `RequestAudit`.
  */
 import { EMPTY } from "../../bytes/bytes.ts";
 import { utf8Decode } from "../../bytes/utf8.ts";
 import { isQuorateError } from "../../errors.ts";
-import type { Member, PeerInfo, ProposalAttributes, ClusterChange } from "../../replica/member.ts";
+import type { AuditedAction, Member, PeerInfo, ProposalAttributes, ClusterChange, RequestAudit } from "../../replica/member.ts";
+import type { AuthChange } from "../../store/auth/auth-change.ts";
 import { touchCommand } from "../../store/auth/touched-keys.ts";
 import type { Applied, CommandBody, KeyRange, ResultOf } from "../../store/command.ts";
 import type { StateWriter } from "../../store/snapshot/snapshot.ts";
@@ -14,11 +15,13 @@ import type { StoreView } from "../../store/store-view.ts";
 import type { RequestSource } from "../http/exchange.ts";
 import { ForwardingMember } from "../../replica/forwarding.ts";
 
-export interface AuditRecord extends RequestSource {
+export interface AuditRecord extends RequestSource, AuditedAction {
   /** Empty if authentication is off or the client sent no credentials; null for an invalid token. */
   readonly user: string | null;
   /** Whether the request used a scoped token. */
   readonly scoped?: true;
+  /** ID of that token, which tokens derived from it share. */
+  readonly tokenId?: string;
   /** Subject of the platform identity that signed in. */
   readonly identity?: string;
   /** Left out for the default store. */
@@ -27,8 +30,12 @@ export interface AuditRecord extends RequestSource {
   readonly operation: string;
   /** Keys that were written, or would have been; for a range, its start and end. */
   readonly keys?: readonly (string | readonly [string, string])[];
-  /** Object of the operation if it is not a key: a user, a role, a lease, a member. */
+  /** Object of the operation if it is not a key: a user, a role, a lease, a member, the ID of a token. */
   readonly subject?: string;
+  /** The role that a user gets or loses. */
+  readonly role?: string;
+  /** The access that a role gets to `keys`: `read`, `write` or `readwrite`. */
+  readonly permission?: string;
   /** Revision of the change. */
   readonly revision?: number;
   /** Reason of the failure, or of an unknown outcome. */
@@ -38,7 +45,10 @@ export interface AuditRecord extends RequestSource {
 export type Audit = (record: AuditRecord) => void;
 
 /** The client of a request. */
-export type AuditClient = Pick<AuditRecord, "user" | "scoped" | "identity"> & RequestSource;
+export type AuditClient = Pick<AuditRecord, "user" | "scoped" | "tokenId" | "identity"> & RequestSource;
+
+/** What a command does. */
+type Written = Pick<AuditRecord, "operation" | "keys" | "subject" | "role" | "permission">;
 
 /** Maximum number and total length of the keys in a record. Further ones are left out. */
 const KEYS_MAX = 200;
@@ -46,10 +56,11 @@ const KEY_BYTES_MAX = 1024 * 1024;
 
 const CLUSTER_OPERATIONS = { remove: "memberRemove", update: "memberUpdate", promote: "memberPromote", moveLeader: "moveLeader" };
 
-export class AuditedMember extends ForwardingMember {
+export class AuditedMember extends ForwardingMember implements RequestAudit {
   readonly #audit: Audit;
   readonly #client: AuditClient;
   readonly #unrestricted: Pick<StoreView, "lease">;
+  #hasRefusal = false;
 
   /** @param unrestricted the store without restrictions: a client can revoke a lease with keys that it may not read */
   constructor(member: Member, audit: Audit, client: AuditClient, unrestricted: Pick<StoreView, "lease"> = member.store) {
@@ -59,6 +70,20 @@ export class AuditedMember extends ForwardingMember {
     this.#client = client;
   }
 
+  override get audit(): RequestAudit {
+    return this;
+  }
+
+  record(action: AuditedAction): void {
+    this.#audit({ ...this.#client, ...action });
+  }
+
+  refused(error: unknown): void {
+    if (this.#hasRefusal || !isRefusal(error)) return;
+    this.#hasRefusal = true;
+    this.#audit({ ...this.#client, operation: "call", error: reasonOf(error) });
+  }
+
   override async propose<B extends CommandBody>(body: B, attributes?: ProposalAttributes): Promise<Applied<ResultOf<B["kind"]>>> {
     try {
       const applied = await this.inner.propose(body, attributes);
@@ -66,15 +91,16 @@ export class AuditedMember extends ForwardingMember {
       if (done !== undefined) this.#audit({ ...this.#client, ...done, revision: applied.revision });
       return applied;
     } catch (error) {
+      this.#hasRefusal ||= isRefusal(error);
       this.#audit({ ...this.#client, ...(this.#written(body, undefined) ?? { operation: body.kind }), error: reasonOf(error) });
       throw error;
     }
   }
 
   /** @returns undefined for a transaction that wrote nothing */
-  #written(body: CommandBody, result: unknown): Pick<AuditRecord, "operation" | "keys" | "subject"> | undefined {
+  #written(body: CommandBody, result: unknown): Written | undefined {
     const operation = operationOf(body);
-    if (body.kind === "auth") return { operation, subject: "name" in body.change ? body.change.name : "" };
+    if (body.kind === "auth") return { operation, subject: "name" in body.change ? body.change.name : "", ...grantOf(body.change) };
     if (body.kind === "compact") return { operation, subject: String(body.revision) };
     if (body.kind === "alarm") return { operation, subject: `${body.action} ${body.alarm.alarm}` };
     const subject = body.kind === "leaseGrant" || body.kind === "leaseRevoke" ? { subject: body.id } : {};
@@ -126,6 +152,18 @@ export class AuditedMember extends ForwardingMember {
 export function operationOf(body: CommandBody): string {
   if (body.kind === "auth") return body.change.op;
   return body.kind === "v2" ? `v2 ${body.method}` : body.kind;
+}
+
+/** What is granted or revoked. Fields are picked by name, because other changes contain password hashes, tokens and keys. */
+function grantOf(change: AuthChange): Partial<Written> {
+  if (change.op === "userGrant" || change.op === "userRevoke") return { role: change.role };
+  if (change.op === "roleGrant") return { permission: change.permission.type, keys: [textOf(change.permission)] };
+  return change.op === "roleRevoke" ? { keys: [textOf(change)] } : {};
+}
+
+/** Whether an error is due to the client's credentials or permissions. */
+function isRefusal(error: unknown): boolean {
+  return isQuorateError(error) && (error.code === "permissionDenied" || error.code === "unauthenticated" || error.reason === "userEmpty");
 }
 
 /** For a transaction with a known result, only the branch that was run. */

@@ -9,7 +9,7 @@
 import { decodeBase64 } from "../../bytes/base64.ts";
 import { EMPTY } from "../../bytes/bytes.ts";
 import { utf8Decode } from "../../bytes/utf8.ts";
-import { errAuthFailed, errAuthNotEnabled } from "../../errors.ts";
+import { errAuthFailed, errAuthNotEnabled, errNoLeader } from "../../errors.ts";
 import type { Member } from "../../replica/member.ts";
 import type { Credentials } from "../http/exchange.ts";
 import { CacheBudget, TextCache } from "../text-cache.ts";
@@ -23,6 +23,7 @@ import { AuthorisedMember, checkRead } from "./authorised-member.ts";
 import type { Caller } from "./caller.ts";
 import { CONCURRENT_PASSWORD_CHECKS, limitPasswordCheck } from "./password-checks.ts";
 import type { PlatformIdentities, PlatformIdentity } from "./platform-identities.ts";
+import { RevocationMonitor } from "./revocation-monitor.ts";
 import { isRevoked } from "./revoked-tokens.ts";
 import { ScopedTokenReader, bareTokenIn, scopedTokenIn } from "./scoped-tokens.ts";
 import { SignedTokenReader, type SignedToken, type SignedTokens } from "./signed-tokens.ts";
@@ -52,10 +53,13 @@ export interface AuthenticatorOptions {
   readonly audit?: Audit | undefined;
   /** A simple token expires when it has not been used for this time. Default: five minutes, as in etcd. */
   readonly tokenIdleMs?: number | undefined;
+  /** Whether requests are refused for now, because authentication is about to be enabled. Default: never. */
+  readonly isLocked?: (() => boolean) | undefined;
   readonly meters?: QueueMeters;
 }
 
 const ANONYMOUS: Caller = { user: "" };
+const REFUSED: Caller = { user: null };
 const TOKEN_IDLE_MS = 300_000;
 const TOKENS_MAX = 100_000;
 /** Random text and an index, as created by `authenticate`. */
@@ -74,6 +78,8 @@ export class Authenticator {
   /** Least recently used first. */
   readonly #tokens = new Map<string, { readonly token: string; readonly user: string; usedAt: number }>();
   readonly #basic = new TextCache<{ readonly user: string; readonly hash: string }>(BASIC_BUDGET);
+  /** See `acceptPassword`. */
+  readonly #byPassword = new WeakMap<Credentials, Caller>();
   readonly #checks: Semaphore;
   /** Hash that matches no user. It is checked for unknown users if the administrator has no password. */
   #dummyHash: Promise<string> | null = null;
@@ -83,26 +89,33 @@ export class Authenticator {
     this.#checks = new Semaphore(CONCURRENT_PASSWORD_CHECKS, options.meters?.passwords);
     this.#signed = options.signedTokens === undefined ? null : new SignedTokenReader(options.signedTokens);
     this.#identities = options.identities === undefined ? null : new SignedTokenReader(options.identities);
-    this.#scoped = new ScopedTokenReader(
-      () => options.member.store.auth.tokenKey,
-      (id) => isRevoked(options.member.store, id),
-      options.wallMs,
-      () => this.#caughtUp(),
-    );
+    const revocations = new RevocationMonitor(() => options.member.store);
+    this.#scoped = new ScopedTokenReader({
+      key: () => options.member.store.auth.tokenKey,
+      isRevoked: (id) => isRevoked(options.member.store, id),
+      revocations,
+      wallMs: options.wallMs,
+      caughtUp: () => this.#caughtUp(),
+    });
     this.#idleMs = options.tokenIdleMs ?? TOKEN_IDLE_MS;
     this.#anonymous = new AuthorisedMember(options.member, ANONYMOUS);
     options.member.store.auth.listen({
       token: (token, user) => this.#addToken(token, user),
-      revoked: (user) => this.#revokeTokens(user),
+      revoked: (user) => {
+        this.#revokeTokens(user);
+        if (user === null) revocations.checkAll(); // a snapshot may have replaced the key
+      },
+      keyReplaced: () => revocations.checkAll(),
     });
   }
 
   /**
    * Call this before anything else for a v3 request.
    * @returns undefined if there is nothing to wait for
-   * @throws QuorateError issuerAway
+   * @throws QuorateError issuerAway; noLeader while the store is locked, so that clients try again
    */
   prepare(request: Credentials): Promise<void> | undefined {
+    if (this.#isLocked) return Promise.reject(errNoLeader());
     const scoped = scopedTokenIn(request);
     if (scoped !== undefined) return this.#scoped.prepare(request, scoped);
     const identity = this.#identityIn(request);
@@ -110,6 +123,22 @@ export class Authenticator {
     if (this.#signed === null) return this.#awaitToken(request);
     const token = request.header("authorization");
     return token === undefined ? undefined : this.#signed.prepare(request, token);
+  }
+
+  get #isLocked(): boolean {
+    return this.#options.isLocked?.() === true;
+  }
+
+  /**
+   * Call this instead of `prepare` for a v3 request that may use basic authentication. Unlike a login, it needs no leader.
+   * @throws QuorateError authFailed, tooManyRequests, waitCanceled; noLeader while the store is locked
+   */
+  async acceptPassword(request: Credentials): Promise<void> {
+    if (this.#isLocked) throw errNoLeader();
+    const { auth } = this.#options.member.store;
+    const caller = auth.enabled ? await this.basicCaller(request) : ANONYMOUS;
+    if (auth.enabled && caller.user === "") throw errAuthFailed();
+    this.#byPassword.set(request, caller);
   }
 
   /** The platform identity token in the `authorization` header, with or without `Bearer`. */
@@ -146,7 +175,8 @@ export class Authenticator {
   memberFor(request: Credentials): Member {
     const { member, hostNamesUsers = false } = this.#options;
     const { enabled } = member.store.auth;
-    if (!enabled && !hostNamesUsers && request.header("authorization") === undefined) return this.signedBy(ANONYMOUS, request, member);
+    const isOpen = !enabled && !hostNamesUsers && !this.#isLocked;
+    if (isOpen && request.header("authorization") === undefined) return this.signedBy(ANONYMOUS, request, member);
     const caller = this.callerOf(request);
     const needsChecks = enabled || caller.user === null || caller.scope !== undefined;
     return this.signedBy(caller, request, needsChecks ? new AuthorisedMember(member, caller) : member);
@@ -160,7 +190,7 @@ export class Authenticator {
     const { member } = this.#options;
     const isBasic = /^basic /i.test(request.header("authorization") ?? "");
     if (isBasic && member.store.auth.enabled) return this.basicMemberFor(request);
-    const caller = isBasic ? ANONYMOUS : this.callerOf(request);
+    const caller = isBasic && !this.#isLocked ? ANONYMOUS : this.callerOf(request);
     const isAnonymous = caller.user === "" && caller.scope === undefined;
     return this.signedBy(caller, request, isAnonymous ? this.#anonymous : new AuthorisedMember(member, caller));
   }
@@ -183,8 +213,9 @@ export class Authenticator {
     const authored = new AuthoredMember(member, request, caller);
     const { audit } = this.#options;
     if (audit === undefined) return authored;
-    const { user, scope, identity } = caller;
-    const means = identity === undefined ? (scope === undefined ? {} : { scoped: true as const }) : { identity: identity.subject };
+    const { user, tokenId, identity } = caller;
+    const token = tokenId === undefined ? {} : { scoped: true as const, tokenId };
+    const means = identity === undefined ? token : { identity: identity.subject };
     const client = { ...request.source, user, ...means };
     return new AuditedMember(authored, audit, client, this.#options.member.store);
   }
@@ -201,6 +232,7 @@ export class Authenticator {
   /** Like `memberFor`, but with name and password, or with a certificate. */
   basicMemberFor(request: Credentials): Member | Promise<Member> {
     const { member } = this.#options;
+    if (this.#isLocked) return Promise.reject(errNoLeader());
     if (!member.store.auth.enabled && !this.#hasUniversalToken(request)) return this.signedBy(ANONYMOUS, request, member);
     return this.basicCaller(request).then((caller) => this.signedBy(caller, request, new AuthorisedMember(member, caller)));
   }
@@ -209,8 +241,11 @@ export class Authenticator {
    * The user of a request: by the token in the header `authorization`, as in etcd's gateway, or without one by the client's certificate.
    */
   callerOf(request: Credentials): Caller {
+    if (this.#isLocked) return REFUSED;
     const token = request.header("authorization");
     if (token === undefined || this.#isForHostApp(request, token)) return { user: request.certificateName ?? "" };
+    const byPassword = this.#byPassword.get(request);
+    if (byPassword !== undefined) return byPassword;
     if (scopedTokenIn(request) !== undefined) return this.#scoped.callerOf(request);
     const identity = this.#identities?.of(request) ?? undefined;
     if (identity !== undefined) return { user: identity.user, identity, ...(identity.scope && { scope: identity.scope }) };
@@ -239,7 +274,7 @@ export class Authenticator {
   /** @throws QuorateError userEmpty, invalidAuthToken, permissionDenied */
   checkRead(request: Credentials, range: KeyRange): void {
     const { auth } = this.#options.member.store;
-    if (auth.enabled || request.header("authorization") !== undefined) checkRead(auth, this.callerOf(request), range);
+    if (auth.enabled || this.#isLocked || request.header("authorization") !== undefined) checkRead(auth, this.callerOf(request), range);
   }
 
   /**
@@ -248,6 +283,7 @@ export class Authenticator {
    * @throws QuorateError tooManyRequests, waitCanceled
    */
   async basicCaller(request: Credentials): Promise<Caller> {
+    if (this.#isLocked) throw errNoLeader();
     const header = request.header("authorization");
     if (header === undefined) return { user: request.certificateName ?? "" };
     if (this.#hasUniversalToken(request)) {

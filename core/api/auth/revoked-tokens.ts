@@ -1,22 +1,21 @@
-/**
- * The revocation list for scoped tokens. Each entry is a key whose lease expires after the token does, so the list needs no cleanup. Every
- * member looks tokens up in its local copy of the store.
- *
- *     /quorate/tokens/revoked/<id>    the name of the user who revoked it
- */
-import { type Bytes, EMPTY, ZERO, ascii, prefixEnd } from "../../bytes/bytes.ts";
+/** Revokes scoped tokens, and looks them up in this member's copy of the revocation list (core/store/revocation-list.ts). */
+import type { Bytes } from "../../bytes/bytes.ts";
 import { utf8Encode } from "../../bytes/utf8.ts";
 import { errBadField } from "../../errors.ts";
 import type { RecipeContext } from "../../recipes/client-port.ts";
-import { keysUnder, oneKey, putOp, readOf, txnOf } from "../../recipes/requests.ts";
+import { createdAt, oneKey, putOp, readOf, txnOf } from "../../recipes/requests.ts";
 import { randomLease } from "../../recipes/session/session.ts";
-import type { KeyRange } from "../../store/command.ts";
+import type { CommandBody } from "../../store/command.ts";
+import { keysToCheck } from "../../store/lease/lease-keys.ts";
+import { REVOCATION_LIST, checkKeepsRevocations, countRevocations } from "../../store/revocation-list.ts";
 import type { StoreView } from "../../store/store-view.ts";
+import { isAdministrator } from "./before-proposing.ts";
+import type { Caller } from "./caller.ts";
 
-const PREFIX = ascii("/quorate/tokens/revoked/");
-const END = prefixEnd(PREFIX);
 /** Tolerated clock skew between members. */
 const MARGIN_SECONDS = 300;
+/** The name in an entry is cut to this length, so that a full store accepts the entry. */
+const NAME_CHARS_MAX = 100;
 const ID = /^[0-9a-f]{16}(?:-([0-9a-z]{1,9}))?$/;
 
 /** Creates the ID of a token. It contains the time of expiry, so that the ID alone is enough to revoke the token. */
@@ -32,30 +31,51 @@ export function expiryIn(id: string): number {
 }
 
 export function isRevoked(store: StoreView, id: string): boolean {
-  return store.range(readOf(oneKey(keyOf(id)), { countOnly: true })).count > 0;
+  return countRevocations(store, oneKey(keyOf(id))) > 0;
+}
+
+/** Whether a token was revoked, by itself or together with all others. @param kid ID of the key that signed it */
+export function isTokenRevoked(store: StoreView, id: string, kid: string | undefined): boolean {
+  return kid !== store.auth.tokenKey?.id || isRevoked(store, id);
 }
 
 /**
- * Revokes a token and all tokens derived from it. Idempotent.
+ * Revokes a token and all tokens derived from it. Writes nothing if it is revoked already. An expired token also gets an entry for a few
+ * minutes, because its schedules outlive it.
  * @param wallMs this member's wall clock; members check expiry against their own clocks, which may lag behind the store's time
  * @param by name of the revoking user, for information only
  */
 export async function revokeToken(context: RecipeContext, id: string, expSeconds: number, wallMs: number, by: string): Promise<void> {
   const { store, host } = context;
-  const leftSeconds = expSeconds - Math.floor(Math.min(wallMs, host.clockMs()) / 1_000);
-  if (leftSeconds <= -MARGIN_SECONDS) return; // it has expired
+  const key = keyOf(id);
+  if ((await store.range(readOf(oneKey(key), { countOnly: true }))).count > 0) return;
+  const ttlSeconds = Math.max(0, expSeconds - Math.floor(Math.min(wallMs, host.clockMs()) / 1_000)) + MARGIN_SECONDS;
   const lease = randomLease(context);
-  await store.grant(lease, leftSeconds + MARGIN_SECONDS);
-  await store.txn(txnOf([], [putOp(keyOf(id), utf8Encode(by), lease)]));
+  const request = txnOf([createdAt(key, 0)], [putOp(key, utf8Encode(by.slice(0, NAME_CHARS_MAX)), lease)]);
+  if (store.hasTxnExtras === true) {
+    await store.txn({ ...request, extras: { grants: [{ id: lease, ttlSeconds, isImplicit: true }] } });
+  } else {
+    await store.grant(lease, ttlSeconds);
+    await store.txn(request);
+  }
 }
 
-/** Whether a write could change the list, which scoped tokens must not do. */
-export function changesRevoked(store: StoreView, { key, end }: KeyRange): boolean {
-  if (key.startsWith(PREFIX)) return true;
-  const includesList = end !== EMPTY && key < END && (end === ZERO || end > PREFIX);
-  return includesList && store.range(readOf(keysUnder(PREFIX), { countOnly: true })).count > 0;
+/**
+ * Refuses a command that would change the list, unless it comes from an administrator without a scope. The state machine repeats this
+ * check, because entries may be added before the command is applied. It knows users but not scopes, so an administrator's scoped token may
+ * not delete a range that includes the list even while that is empty.
+ * @throws QuorateError permissionDenied
+ */
+export function checkRevocationList(store: StoreView, { user, scope }: Caller, body: CommandBody): void {
+  const isAdmin = isAdministrator(store.auth, user ?? "");
+  if (isAdmin && scope === undefined) return;
+  checkKeepsRevocations(
+    body,
+    (lease, access) => keysToCheck(store.lease(lease), access),
+    () => (isAdmin && store.auth.enabled) || countRevocations(store) > 0,
+  );
 }
 
 function keyOf(id: string): Bytes {
-  return (PREFIX + encodeURIComponent(id)) as Bytes;
+  return (REVOCATION_LIST.key + encodeURIComponent(id)) as Bytes;
 }

@@ -1,7 +1,8 @@
 /**
  * Records who wrote a schedule, a push target or a subscription. The cluster runs these with their author's permissions, and any client that
  * may write the key could forge the author. So the server sets the author on every write, in every API. Only administrators may name another
- * user. Targets and subscriptions also record the scoped token, if there is one, because they read data for as long as they run.
+ * user. All three record the scoped token, if there is one, so that revoking it stops them. Targets and subscriptions also record its
+ * scope and expiry, because they read data for as long as they run.
  */
 import { type Bytes, EMPTY } from "../../bytes/bytes.ts";
 import { utf8Encode } from "../../bytes/utf8.ts";
@@ -72,7 +73,7 @@ function mayNameAuthor(key: string, { user, scope }: Caller, auth: AuthView): bo
 
 /** Checks a write whose value is stored as it is. */
 function checkUnsigned(key: string, caller: Caller, auth: AuthView): void {
-  if (hasAuthor(key) && !mayNameAuthor(key, caller, auth)) throw errPermissionDenied();
+  if (hasAuthor(key) && (caller.tokenId !== undefined || !mayNameAuthor(key, caller, auth))) throw errPermissionDenied();
 }
 
 function writesAuthored(operations: readonly Operation[]): boolean {
@@ -99,10 +100,11 @@ function signed({ key, value }: { readonly key: Bytes; readonly value: Bytes }, 
   const keepsAuthor = typeof fields["by"] === "string" && mayNameAuthor(key, caller, auth);
   if (runsWithToken(key))
     return keepsAuthor ? value : utf8Encode(JSON.stringify({ ...fields, token: undefined, ...authorOf(caller, auth) }));
-  if (!auth.enabled) return value;
   const { queue } = fields;
-  const { user, scope } = caller;
-  const authored = keepsAuthor ? fields : { ...fields, by: user };
+  const { user, scope, tokenId } = caller;
+  const token = tokenId === undefined ? undefined : { id: tokenId, kid: auth.tokenKey?.id };
+  if (!auth.enabled) return utf8Encode(JSON.stringify({ ...fields, token }));
+  const authored = keepsAuthor ? { ...fields, token: token ?? fields["token"] } : { ...fields, by: user, token };
   const mayPut = scope === undefined || (typeof queue === "string" && scope.permits("write", messagesOf(queue)));
   return utf8Encode(
     JSON.stringify(mayPut ? authored : { ...authored, problem: "the token with which it was written does not allow its queue" }),

@@ -8,6 +8,7 @@ import { isScopedToken, readToken, verifyToken } from "../../tokens/scoped-token
 import type { Credentials } from "../http/exchange.ts";
 import { CacheBudget, TextCache } from "../text-cache.ts";
 import type { Caller } from "./caller.ts";
+import type { RevocationMonitor } from "./revocation-monitor.ts";
 
 interface VerifiedToken {
   readonly user: string;
@@ -32,29 +33,26 @@ export function scopedTokenIn(request: Credentials): string | undefined {
   return token !== undefined && isScopedToken(token) ? token : undefined;
 }
 
+export interface ScopedTokenReaderOptions {
+  /** Returns the current signing key. */
+  readonly key: () => TokenKey | null;
+  /** Whether the token with this ID was revoked. */
+  readonly isRevoked: (id: string) => boolean;
+  readonly revocations: RevocationMonitor;
+  readonly wallMs: () => number;
+  /** Resolves when this member has applied everything committed so far, which may include a new key from another member. */
+  readonly caughtUp: () => Promise<void> | undefined;
+}
+
 export class ScopedTokenReader {
+  readonly #options: ScopedTokenReaderOptions;
   readonly #key: () => TokenKey | null;
-  readonly #isRevoked: (id: string) => boolean;
-  readonly #wallMs: () => number;
-  readonly #caughtUp: () => Promise<void> | undefined;
   readonly #cache = new TextCache<VerifiedToken>(BUDGET);
   readonly #byRequest = new WeakMap<Credentials, VerifiedToken>();
 
-  /**
-   * @param key returns the current signing key
-   * @param isRevoked whether the token with this ID was revoked
-   * @param caughtUp resolves when this member has applied everything committed so far, which may include a new key from another member
-   */
-  constructor(
-    key: () => TokenKey | null,
-    isRevoked: (id: string) => boolean,
-    wallMs: () => number,
-    caughtUp: () => Promise<void> | undefined,
-  ) {
-    this.#key = key;
-    this.#isRevoked = isRevoked;
-    this.#wallMs = wallMs;
-    this.#caughtUp = caughtUp;
+  constructor(options: ScopedTokenReaderOptions) {
+    this.#options = options;
+    this.#key = options.key;
   }
 
   /** Verifies the token of a request. @returns undefined if it was cached */
@@ -68,14 +66,17 @@ export class ScopedTokenReader {
   /** The caller of a prepared request. Its user is null if the token is invalid, expired, or not valid for this request. */
   callerOf(request: Credentials): Caller {
     const known = this.#byRequest.get(request);
-    if (known === undefined || known.key !== this.#key()) return INVALID;
-    const { user, scope, id } = known;
-    const isCurrent = (): boolean => known.key === this.#key() && scope.isInTime(this.#wallMs()) && !this.#isRevoked(id);
-    return isCurrent() && scope.allowsAct(request.act) ? { user, scope, isCurrent, tokenId: id } : INVALID;
+    if (known === undefined) return INVALID;
+    const { user, scope, id, key } = known;
+    const { wallMs, isRevoked, revocations } = this.#options;
+    // By ID, because restoring a snapshot replaces the object.
+    const isCurrent = (): boolean => key.id === this.#key()?.id && scope.isInTime(wallMs()) && !isRevoked(id);
+    if (!isCurrent() || !scope.allowsAct(request.act)) return { user: null, tokenId: id };
+    return { user, scope, isCurrent, tokenId: id, onRevoked: revocations.of(id, key.id) };
   }
 
   async #verify(request: Credentials, token: string): Promise<void> {
-    if (this.#key()?.id !== keyIdOf(token)) await this.#caughtUp();
+    if (this.#key()?.id !== keyIdOf(token)) await this.#options.caughtUp();
     const key = this.#key();
     if (key === null) return;
     const verified = await verifyToken(token, (id) => (id === key.id ? key : undefined));

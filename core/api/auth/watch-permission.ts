@@ -4,6 +4,8 @@
  */
 import type { AuthView } from "../../store/auth/auth-store.ts";
 import type { KeyRange } from "../../store/command.ts";
+import type { StoreView } from "../../store/store-view.ts";
+import type { WatchOptions, Watcher } from "../../store/watch/watcher.ts";
 import { type Caller, nameOf } from "./caller.ts";
 
 export class WatchPermission {
@@ -45,4 +47,27 @@ export class WatchPermission {
       return false;
     }
   }
+}
+
+/**
+ * Opens a watch that closes as compacted when its permission is lost. The client's next read or watch then gets the real error.
+ * @param caller a caller whose read permission has just been checked
+ */
+export function watchWhilePermitted(store: StoreView, caller: Caller, options: WatchOptions): Watcher {
+  const permission = new WatchPermission(store.auth, caller);
+  const watcher = store.watch(options);
+  const unsubscribe = caller.onRevoked?.(options.onReady);
+  const close = (): void => {
+    unsubscribe?.();
+    watcher.close();
+  };
+  return {
+    take: (bytesMax) => {
+      if (!permission.needsRecheck() || permission.covers(options)) return watcher.take(bytesMax);
+      close();
+      return { kind: "compacted", compactRevision: store.revision };
+    },
+    isSynced: () => watcher.isSynced(),
+    close,
+  };
 }

@@ -5,6 +5,7 @@
  */
 import type { Bytes } from "../../bytes/bytes.ts";
 import { isQuorateError } from "../../errors.ts";
+import type { OnRevoked } from "../../replica/member.ts";
 import type { V2Event, V2Past } from "../../store/v2-tree/v2-history.ts";
 import type { V2TreeView, V2Watch, V2WatchOptions } from "../../store/v2-tree/v2-tree-view.ts";
 import type { ReplySink } from "../http/exchange.ts";
@@ -24,6 +25,7 @@ export interface KeyWatchOptions {
   readonly tree: V2TreeView;
   /** Whether the client may still read what it watches. Users, roles and tokens can change in the meantime. */
   readonly isAllowed: () => boolean;
+  readonly onRevoked?: OnRevoked | undefined;
   readonly path: Bytes;
   readonly recursive: boolean;
   readonly sinceIndex: number;
@@ -53,6 +55,7 @@ class WatchReply {
   /** Whether sending is waiting for the client or the scheduler. */
   #isBlocked = false;
   #hasEnded = false;
+  #unsubscribe: (() => void) | undefined;
 
   constructor(options: KeyWatchOptions, host: SlicingHost, unsent: UnsentEvents) {
     this.#options = options;
@@ -70,6 +73,7 @@ class WatchReply {
   open(sink: ReplySink): void {
     this.#sink = sink;
     if (this.#hasEnded) return sink.end(); // permission was revoked before the stream opened
+    this.#unsubscribe = this.#options.onRevoked?.(() => this.#end());
     sink.onClose(() => this.#close());
     this.#flush();
   }
@@ -164,6 +168,7 @@ class WatchReply {
 
   #close(): void {
     this.#hasEnded = true;
+    this.#unsubscribe?.();
     this.#replayed = [];
     this.#stopWatching();
   }

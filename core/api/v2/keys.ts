@@ -207,7 +207,8 @@ export class KeysHandler {
       const isAllowed = (): boolean =>
         // A watch opened before authentication was enabled has no authenticated user.
         this.#isRestricted ? this.#denial(path, recursive) === undefined : wasEnabled || !auth.enabled;
-      const body = watchBody({ tree, isAllowed, path, recursive, sinceIndex: waitIndex, stream }, this.#host, this.#unsent);
+      const { onRevoked } = this.#member;
+      const body = watchBody({ tree, isAllowed, onRevoked, path, recursive, sinceIndex: waitIndex, stream }, this.#host, this.#unsent);
       return { status: 200, headers: this.#headers(tree.index), body };
     } catch (error) {
       return refusalReply(error, this.#clusterId);

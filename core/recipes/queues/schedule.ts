@@ -64,13 +64,22 @@ export interface ScheduleState extends Schedule {
   problem: string | null;
   /** User with whose permissions it runs. Missing if it was written while authentication was off. */
   by?: string | undefined;
+  /** @internal Set by the server if it was written with a scoped token. */
+  token?: ScheduleToken | undefined;
   modRevision: number;
+}
+
+/** @internal The ID of a scoped token, and of the key that signed it. */
+export interface ScheduleToken {
+  readonly id: string;
+  readonly kid?: string | undefined;
 }
 
 interface StoredSchedule extends Schedule {
   readonly nextAtMs: number | null;
   readonly problem: string | null;
   readonly by?: string | undefined;
+  readonly token?: ScheduleToken | undefined;
 }
 
 /** Returns a schedule's next run after a time. @throws Error if the schedule is invalid */
@@ -79,6 +88,8 @@ export type NextTick = (schedule: Schedule, afterMs: number) => number | null;
 interface PutScheduleOptions extends CallOptions {
   /** The writing user, if known. Another author's schedule is rewritten even if unchanged, since it runs with the author's permissions. */
   readonly author?: string | undefined;
+  /** @internal ID of the writer's scoped token, if known. As with the author, a schedule of another token is rewritten. */
+  readonly tokenId?: string | undefined;
   /** @internal Its first run, if its times are new. Default: the leader calculates it, with a second write. */
   readonly firstAtMs?: number | null | undefined;
   /** @internal Returns more for the same transaction. Called again if that fails. */
@@ -93,12 +104,12 @@ export async function putSchedule(
   context: RecipeContext,
   name: string,
   schedule: Schedule,
-  { author, firstAtMs = null, beside, signal }: PutScheduleOptions = {},
+  { author, tokenId, firstAtMs = null, beside, signal }: PutScheduleOptions = {},
 ): Promise<AsOf> {
   checkSchedule(schedule);
   const key = scheduleKey(name);
   const put = (nextAtMs: number | null): Operation[] => [
-    putOp(key, encode({ ...schedule, nextAtMs, problem: null })),
+    putOp(key, encode({ ...schedule, nextAtMs, problem: null, token: undefined })),
     ...recordOps(context),
   ];
   for (;;) {
@@ -116,7 +127,9 @@ export async function putSchedule(
     const running = old?.problem === null && hasSameTimes(old, schedule) ? old : undefined;
     const wanted = { by: author, ...schedule };
     const isSame =
-      running !== undefined && (["queue", "body", "catchUp", "by"] as const).every((field) => running[field] === wanted[field]);
+      running !== undefined &&
+      running.token?.id === tokenId &&
+      (["queue", "body", "catchUp", "by"] as const).every((field) => running[field] === wanted[field]);
     const writes = isSame ? unchangedOps(context, key, running.modRevision) : put(running === undefined ? firstAtMs : running.nextAtMs);
     const request = txnOf([modifiedAt(key, old?.modRevision ?? 0), ...compare], [...writes, ...operations]);
     const { succeeded, revision } = await commit(context, request, { signal });
@@ -243,17 +256,38 @@ async function fireOrStop(context: RecipeContext, schedule: ScheduleState, nextT
     return await whenAdding(own, schedule.queue, () => fire(own, schedule, nextTick, options), { ...options, priority: "high" });
   } catch (error) {
     if (!isQuorateError(error) || !STOPPING.has(error.code)) throw error;
-    const { name, modRevision, ...stored } = schedule;
     const isRight = error.code === "permissionDenied" && schedule.by !== undefined;
     const problem = isRight
       ? `${schedule.by} no longer has the rights to run it, or never had: it needs the queue ${schedule.queue}`
       : error.message;
-    const stopped = putOp(scheduleKey(name), encode({ ...stored, problem }));
-    const request = txnOf([modifiedAt(scheduleKey(name), modRevision)], [stopped]);
-    const { succeeded } = await commit(context, request, options);
-    if (!succeeded) return context.host.clockMs(); // it was changed meanwhile, perhaps to one that can run
+    if (!(await stop(context, schedule, problem, options))) return context.host.clockMs(); // it was changed meanwhile, perhaps to one that can run
     options.onRefused?.(schedule, error);
     return null;
+  }
+}
+
+/** @returns false if the schedule was changed meanwhile */
+async function stop(context: RecipeContext, schedule: ScheduleState, problem: string, options: CallOptions = {}): Promise<boolean> {
+  const key = scheduleKey(schedule.name);
+  // A full store lets a value of any size grow a little, but only in a transaction that also deletes. No schedule has this second key.
+  const writes = [putOp(key, encode({ ...schedule, problem })), deleteOp(oneKey(`${key}/stopped` as Bytes))];
+  return (await commit(context, txnOf([modifiedAt(key, schedule.modRevision)], writes), options)).succeeded;
+}
+
+interface StopOptions {
+  /** Why a schedule may not run; undefined if it may. */
+  readonly problemOf: (schedule: ScheduleState) => string | undefined;
+  readonly onStopped: (schedule: ScheduleState) => void;
+}
+
+/** @internal Stops all running schedules that have a problem, until they are written again. */
+export async function stopSchedules(context: RecipeContext, { problemOf, onStopped }: StopOptions): Promise<void> {
+  for await (const found of eachSchedule(context, {})) {
+    for (let schedule: ScheduleState | undefined = found; schedule?.problem === null; schedule = await readSchedule(context, found.name)) {
+      const problem = problemOf(schedule);
+      if (problem === undefined) break;
+      if (await stop(context, schedule, problem)) onStopped(schedule);
+    }
   }
 }
 
@@ -322,7 +356,8 @@ export function stateIn({ key, value, modRevision }: KeyValue): ScheduleState {
   const name = nameOfKey(KIND, key) ?? "";
   const stored = objectIn(value) as StoredSchedule | undefined;
   const isSchedule = typeof stored?.queue === "string" && typeof stored.body === "string" && scheduleKey(name) === key;
-  if (isSchedule) return { ...stored, name, modRevision };
+  const hasValidToken = stored?.token === undefined || /^[\w-]+$/.test((stored.token as ScheduleToken | null)?.id ?? "");
+  if (isSchedule && hasValidToken) return { ...stored, name, modRevision };
   const nothing = { queue: "", body: "", catchUp: "none", nextAtMs: null } as const;
   return { ...nothing, problem: "written by another program", name, modRevision };
 }

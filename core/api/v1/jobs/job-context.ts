@@ -4,12 +4,21 @@ import type { RecipeContext } from "../../../recipes/client-port.ts";
 import type { Author, AuthorScope } from "../../../recipes/push/author.ts";
 import { Scope } from "../../../tokens/scope.ts";
 import { AuthorisedMember } from "../../auth/authorised-member.ts";
-import { isRevoked } from "../../auth/revoked-tokens.ts";
+import type { Caller } from "../../auth/caller.ts";
+import { isTokenRevoked } from "../../auth/revoked-tokens.ts";
 import { MemberStore } from "../../member-store.ts";
 import type { V1Services } from "../framework/services.ts";
 
-export function contextAs(services: V1Services, user: string): RecipeContext {
-  return { store: new MemberStore(new AuthorisedMember(services.member, { user }), services), host: services.host };
+/** The `problem` of a target, a subscription or a schedule. */
+export const TOKEN_REVOKED = "the token with which it was declared has been revoked: declare it again";
+
+/** The store with the permissions of a user. @param more the rest of the caller */
+export function contextAs(
+  services: V1Services,
+  user: string,
+  more?: Omit<Caller, "user">,
+): RecipeContext & { readonly store: MemberStore } {
+  return { store: new MemberStore(new AuthorisedMember(services.member, { ...more, user }), services), host: services.host };
 }
 
 /**
@@ -34,8 +43,7 @@ export function problemOfAuthor({ member: { store }, wallMs }: V1Services, { by,
   if (scopeOf(token) === undefined) return "its author was written by another program: declare it again";
   const { id, kid, exp } = token;
   if (exp !== undefined && wallMs() >= exp * 1_000) return "the token with which it was declared has expired: declare it again";
-  const isValid = id === undefined || (kid === auth.tokenKey?.id && !isRevoked(store, id));
-  return isValid ? undefined : "the token with which it was declared has been revoked: declare it again";
+  return id !== undefined && isTokenRevoked(store, id, kid) ? TOKEN_REVOKED : undefined;
 }
 
 const scopes = new WeakMap<AuthorScope, Scope>();

@@ -235,3 +235,41 @@ test("a health check is found among more instances than one time slice scans", a
   expect(utf8Decode(member.store.range(readOf(oneKey(keyOf("last")))).kvs[0]!.value)).toContain('"critical"');
   expect(yields).toBeGreaterThan(10);
 });
+
+describe("a schedule that was written with a scoped token", () => {
+  const ID = "0123456789abcdef-1";
+  const scope = new Scope({ restrictions: [{ allow: ["schedules:*:manage", "queues:q:put", "kv:/quorate/*:read,write"], exp: 1 }] });
+  const withToken = (user: string) => contextAs(services, user, { scope, tokenId: ID });
+  const newKey = (id: string) => change({ op: "tokenKey", key: { id, secret: ascii(id) }, first: false });
+
+  describe.each([
+    ["while authentication is off", ""],
+    ["of a user", "u"],
+    ["of an administrator", "root"],
+  ])("%s", (_, user) => {
+    test.each([
+      ["the token", () => member.propose(putOf(ascii(`/quorate/tokens/revoked/${ID}`), EMPTY), rootNow())],
+      ["its key", () => newKey("second")],
+    ])("runs after the token has expired, and stops when the job finds %s revoked", async (_, revoke) => {
+      if (user !== "") await enable("/quorate/");
+      await newKey("first");
+      const job = new ScheduleJob(services);
+      const forged = { ...EVERY, nextAtMs: null, problem: null, by: "root", token: { id: "other", kid: "first" } };
+      await withToken(user).store.txn(txnOf([], [putOp(SCHEDULE, utf8Encode(JSON.stringify(forged)))]));
+      await run(job, 2);
+      expect(messages()).toBe(2);
+      await revoke();
+      await run(job, 3);
+      expect([messages(), stored()["problem"]]).toEqual([2, expect.stringContaining("has been revoked")]);
+      expect(refusals).toMatchObject([{ job: "schedule", subject: "s" }]);
+    });
+  });
+
+  test("no longer depends on the token once it is declared without one", async () => {
+    await enable("/quorate/");
+    await putSchedule(withToken("u"), "s", EVERY, { author: "u", tokenId: ID });
+    expect(stored()["token"]).toMatchObject({ id: ID });
+    await putSchedule(contextAs(services, "u"), "s", EVERY, { author: "u" });
+    expect(stored()).not.toHaveProperty("token");
+  });
+});

@@ -1,18 +1,20 @@
 /**
  * Fires schedules, on the leader only: when a schedule is written, and when the next one is due. Running late, or on two members at once,
- * is harmless. While authentication is on, a schedule runs with its author's permissions.
+ * is harmless. While authentication is on, a schedule runs with its author's permissions. It stops when
+ * the scoped token that wrote it is revoked, but not when that expires.
  *
  * The first run reads all schedules and remembers when each is due. Later runs read only those that are due, or that the history shows to
  * have been written. Without that memory or history, a run reads all again.
  */
 import type { Bytes } from "../../../bytes/bytes.ts";
-import { errPermissionDenied, isQuorateError } from "../../../errors.ts";
+import { QuorateError, errPermissionDenied, isQuorateError } from "../../../errors.ts";
 import type { RecipeContext } from "../../../recipes/client-port.ts";
 import { readOf } from "../../../recipes/requests.ts";
-import { type ScheduleState, fireSchedules } from "../../../recipes/queues/schedule.ts";
+import { type ScheduleState, fireSchedules, stopSchedules } from "../../../recipes/queues/schedule.ts";
 import { ROOT } from "../../../store/auth/auth-store.ts";
+import { isTokenRevoked } from "../../auth/revoked-tokens.ts";
 import { SCHEDULES, couldMisuse } from "../../auth/schedule-author.ts";
-import { contextAs } from "./job-context.ts";
+import { TOKEN_REVOKED, contextAs } from "./job-context.ts";
 import { changesAfter } from "../framework/recent-changes.ts";
 import type { V1Services } from "../framework/services.ts";
 
@@ -116,13 +118,17 @@ export class ScheduleJob {
     return (modRevision > store.compactedRevision && store.origin(modRevision).time) || undefined;
   }
 
-  /** @throws QuorateError permissionDenied */
-  #contextOf({ name, queue, by }: ScheduleState): RecipeContext {
-    const { auth } = this.#services.member.store;
-    if (by !== undefined) return contextAs(this.#services, by);
+  /** @throws QuorateError permissionDenied, invalidAuthToken */
+  #contextOf(schedule: ScheduleState): RecipeContext {
+    const { name, queue, by, token } = schedule;
+    const services = this.#services;
+    const isCurrent = (): boolean => !hasRevokedToken(services, schedule);
+    if (!isCurrent()) throw errTokenRevoked();
     // Written before authentication was enabled, or by a member of an earlier release.
-    if (couldMisuse(auth, name, queue)) throw errPermissionDenied();
-    return this.#context;
+    if (by === undefined && couldMisuse(services.member.store.auth, name, queue)) throw errPermissionDenied();
+    // Each run rewrites the schedule, which records the token of its writer.
+    if (token !== undefined) return contextAs(services, by ?? ROOT, { tokenId: token.id, isCurrent });
+    return by === undefined ? this.#context : contextAs(services, by);
   }
 
   /** Makes the schedules due that were written since the last call, and forgets those that were deleted. */
@@ -154,6 +160,23 @@ export class ScheduleJob {
     return keys;
   }
 }
+
+/**
+ * Stops the schedules of revoked tokens. Call this after each revocation: its entry in the list may have expired by their next run. One that
+ * is written at the same time is stopped by the job, which looks at every schedule that changes.
+ */
+export function stopRevokedSchedules(services: V1Services): Promise<void> {
+  return stopSchedules(contextAs(services, ROOT), {
+    problemOf: (schedule) => (hasRevokedToken(services, schedule) ? TOKEN_REVOKED : undefined),
+    onStopped: ({ name, by }) => services.onJobRefused?.({ job: "schedule", subject: name, user: by, error: errTokenRevoked() }),
+  });
+}
+
+function hasRevokedToken({ member }: V1Services, { token }: ScheduleState): boolean {
+  return token !== undefined && isTokenRevoked(member.store, token.id, token.kid);
+}
+
+const errTokenRevoked = (): QuorateError => new QuorateError("unauthenticated", "invalidAuthToken", TOKEN_REVOKED);
 
 function earliest(times: Iterable<number>): number | null {
   let first = Infinity;

@@ -1,15 +1,18 @@
 /** Operations for scoped tokens: see core/tokens. */
 import * as z from "zod";
-import { errBadField } from "../../../errors.ts";
+import { QuorateError, errBadField } from "../../../errors.ts";
 import { must } from "../../../invariant.ts";
 import { ROOT } from "../../../store/auth/auth-store.ts";
+import { REVOCATIONS_WHEN_FULL_MAX, countRevocations } from "../../../store/revocation-list.ts";
+import type { StoreView } from "../../../store/store-view.ts";
 import { checkAdmin } from "../../auth/authorised-member.ts";
-import { checkUser } from "../../auth/before-proposing.ts";
-import { nameOf } from "../../auth/caller.ts";
-import { expiryIn, revokeToken } from "../../auth/revoked-tokens.ts";
+import { checkUser, isAdministrator } from "../../auth/before-proposing.ts";
+import { type Caller, nameOf } from "../../auth/caller.ts";
+import { expiryIn, isRevoked, revokeToken } from "../../auth/revoked-tokens.ts";
 import { TokenIssuer } from "../../auth/token-issuer.ts";
 import { callerOf } from "../framework/dispatch.ts";
 import { contextAs } from "../jobs/job-context.ts";
+import { stopRevokedSchedules } from "../jobs/schedule-job.ts";
 import { durationField } from "../framework/fields.ts";
 import { operation } from "../framework/operation.ts";
 import { empty, json } from "../framework/reply.ts";
@@ -43,10 +46,11 @@ const create = operation({
       }),
     },
   },
-  handle: async ({ body: { allow, ttl, act }, request, services }) => {
+  handle: async ({ body: { allow, ttl, act }, request, member, services }) => {
     if (ttl === 0) throw errBadField("ttl", "ttl: must be above 0, or the token has expired before you get it");
     const caller = await callerOf(request, services);
     const given = await new TokenIssuer(services).issue(caller, { allow, ttlMs: ttl, act });
+    member.audit?.record({ operation: "tokenCreate", subject: given.id, allow, expiresAt: given.expiresAtMs });
     return json(201, { token: given.token, id: given.id, expiresAt: given.expiresAtMs });
   },
 });
@@ -55,37 +59,49 @@ const revoke = operation({
   method: "POST",
   path: "/v1/tokens/revoke",
   tag: "tokens",
+  repeat: "none", // a repeat changes nothing, and a full disk would refuse the record of the request
   summary: "Revokes a scoped token, and all derived from it.",
-  description: "Send the token itself, which anyone who has it may do, or its ID, which requires the role `root`.",
+  description:
+    "Send the token itself, which anyone who has it may do, or its ID, which requires the role `root`. Its streams and waiting calls end, and its schedules, targets and subscriptions stop. A token belongs to one namespace, and must be revoked there.",
   body: z.strictObject({ token: z.string().optional(), id: z.string().optional() }),
   replies: { 204: { description: "The token is invalid." } },
-  handle: async ({ body: { token, id }, request, services }) => {
+  handle: async ({ body: { token, id }, request, member, services }) => {
     const caller = await callerOf(request, services);
-    const { auth } = services.member.store;
-    checkUser(auth, nameOf(caller));
+    const { store } = services.member;
+    const user = nameOf(caller);
+    checkUser(store.auth, user);
     if ((token === undefined) === (id === undefined)) throw errBadField("token", "token: send either the token or its id, but not both");
     if (id !== undefined) checkAdmin(services.member, caller);
     const root = token === undefined ? { jti: id!, exp: expiryIn(id!) } : await new TokenIssuer(services).rootOf(token);
-    if (root !== null)
-      await revokeToken(
-        contextAs(services, ROOT),
-        root.jti,
-        must(root.exp, () => "a token that the server issued without an expiry"),
-        services.wallMs(),
-        nameOf(caller),
-      );
+    if (root === null) return empty(204);
+    if (!isRevoked(store, root.jti)) checkRoomFor(caller, store);
+    const exp = must(root.exp, () => "a token that the server issued without an expiry");
+    await revokeToken(contextAs(services, ROOT), root.jti, exp, services.wallMs(), user);
+    member.audit?.record({ operation: "tokenRevoke", subject: root.jti });
+    await stopRevokedSchedules(services);
     return empty(204);
   },
 });
+
+/** A full store accepts a limited number of revocations. Half of them are reserved for administrators. @throws QuorateError noSpace */
+function checkRoomFor({ user, scope }: Caller, store: StoreView): void {
+  if (!store.alarms().some(({ alarm }) => alarm === "nospace")) return;
+  const max = REVOCATIONS_WHEN_FULL_MAX / (scope === undefined && isAdministrator(store.auth, user ?? "") ? 1 : 2);
+  if (countRevocations(store) < max) return;
+  const message = `the store is full, and ${max} tokens are revoked already: free space, or revoke all tokens, which needs none`;
+  throw new QuorateError("resourceExhausted", "noSpace", message);
+}
 
 const revokeAll = operation({
   method: "POST",
   path: "/v1/tokens/void",
   tag: "tokens",
-  summary: "Revokes all existing scoped tokens. Requires the role `root`.",
+  summary: "Revokes all existing scoped tokens of this namespace. Requires the role `root`.",
   replies: { 204: { description: "All tokens created so far are invalid." } },
   handle: async ({ member, services }) => {
     await new TokenIssuer(services).revokeAll(member);
+    member.audit?.record({ operation: "tokenRevokeAll" });
+    await stopRevokedSchedules(services);
     return empty(204);
   },
 });

@@ -18,6 +18,7 @@ import {
   errBadField,
   errEventTooLarge,
   errInternal,
+  errInvalidAuthToken,
   errNoLeader,
   errPermissionDenied,
   errWaitCanceled,
@@ -128,9 +129,14 @@ export class WatchSocket {
   }
 
   #listen(): void {
-    const unsubscribe = this.#watching.member.onLeaderless?.(() => this.#endLeaderless());
+    const { member } = this.#watching;
+    const subscriptions = [
+      // The client continues at a member that learns of changes.
+      member.onLeaderless?.(() => this.#fail(errNoLeader(), TRY_AGAIN, "this member has no leader")),
+      member.onRevoked?.(() => this.#fail(errInvalidAuthToken(), POLICY, "the token was revoked")),
+    ];
     this.#socket.onClose(() => {
-      unsubscribe?.();
+      for (const unsubscribe of subscriptions) unsubscribe?.();
       this.#closed();
     });
     this.#socket.onMessage((text) => this.#message(text));
@@ -154,11 +160,10 @@ export class WatchSocket {
     }
   }
 
-  /** Fails every watch and closes the socket, so that the client continues at a member that learns of changes. */
-  #endLeaderless(): void {
-    const error = errNoLeader();
+  /** Fails every watch and closes the socket. */
+  #fail(error: Error, code: number, reason: string): void {
     for (const name of this.#watches.size === 0 ? [""] : this.#watches.keys()) this.#refuse(name, error);
-    this.#socket.close(TRY_AGAIN, "this member has no leader");
+    this.#socket.close(code, reason);
     this.#closed();
   }
 
@@ -271,6 +276,7 @@ export class WatchSocket {
       this.#forget(name); // first, because the client can reuse the ID as soon as it reads `end`
       await this.#socket.send(JSON.stringify({ id: name, event: "end" }));
     } catch (error) {
+      if (this.#isClosed && isQuorateError(error)) return;
       this.#forget(name);
       this.#refuse(name, error);
     } finally {

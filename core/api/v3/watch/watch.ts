@@ -2,7 +2,7 @@
  * The watch streams of a member, for all formats. Sending takes place in rounds over all streams with pending messages. Events of one batch
  * of commands are sent with one write per stream, and encoded once for all of them.
  */
-import { errNotForLearner } from "../../../errors.ts";
+import { errInvalidAuthToken, errNotForLearner } from "../../../errors.ts";
 import type { Member } from "../../../replica/member.ts";
 import type { Authenticator } from "../../auth/authenticator.ts";
 import { WatchPermission } from "../../auth/watch-permission.ts";
@@ -81,10 +81,11 @@ export class WatchService {
   /** Opens a stream that answers requests until its sink is closed. */
   open({ credentials, format, sink, fail }: WatchOpening): WatchStream {
     const { authenticator, member } = this.#deps;
+    const caller = authenticator.callerOf(credentials);
     const stream = new WatchStream(sink, {
       store: member.store,
       permit: (range) => authenticator.checkRead(credentials, range),
-      permission: new WatchPermission(member.store.auth, authenticator.callerOf(credentials)),
+      permission: new WatchPermission(member.store.auth, caller),
       encoder: this.#encoderOf(format),
       fragmentPollBytes: this.messageBytesMax,
       schedule: (one) => this.#schedule(one),
@@ -95,7 +96,12 @@ export class WatchService {
     this.#endProgress ??= this.#deps.every(this.#deps.progressIntervalMs, () => {
       for (const one of this.#streams) one.progressInterval();
     });
+    const unsubscribe = caller.onRevoked?.(() => {
+      stream.send(ROUND_BYTES_MAX); // cancels the watches, with the reason
+      stream.fail(errInvalidAuthToken());
+    });
     sink.onClose(() => {
+      unsubscribe?.();
       this.#streams.delete(stream);
       if (this.#streams.size === 0) this.stop();
       stream.close();

@@ -1,9 +1,11 @@
 /** `quorate token`: creates, narrows and revokes scoped tokens, which allow less than their user may do. */
 import type { Command } from "commander";
-import { QuorateError } from "../../../../core/errors.ts";
+import { QuorateError, isQuorateError } from "../../../../core/errors.ts";
 import { attenuate, isScopedToken } from "../../../../core/tokens/scoped-token.ts";
 import { parseDuration } from "../../../../core/recipes/durations.ts";
 import { newCommand, onCluster } from "../../client-command.ts";
+import { listNamespaces, namespaceSettings } from "../../connection/namespaces.ts";
+import { Cluster } from "../cluster/cluster.ts";
 import { CommandError, EXIT } from "../../exit-codes.ts";
 
 interface TokenFlags {
@@ -60,10 +62,62 @@ function revoke(): Command {
     "the token, or its ID, which `token create --write-out json` prints",
   );
   command.option("--all", "revoke all tokens of the cluster");
+  command.withNotes(`
+Each namespace has its own tokens. With the endpoint of the default store, the command covers all namespaces, and fails with the names of
+those that refuse it. With the endpoint of a namespace, it covers only that one.`);
   return onCluster<{ readonly all?: boolean }>(command, async ({ cluster, print }, [token], { all = false }) => {
     if ((token === undefined) !== all) throw new CommandError("name either the token or --all", EXIT.usage);
-    if (token === undefined) await cluster.v1("POST", "/v1/tokens/void");
-    else await cluster.v1("POST", "/v1/tokens/revoke", isScopedToken(token) ? { token } : { id: token });
+    if (token === undefined) await revokeEverywhere(cluster, (store) => store.v1("POST", "/v1/tokens/void"));
+    else if (isScopedToken(token)) await revokeAtIssuer(cluster, token);
+    else await revokeEverywhere(cluster, (store) => store.v1("POST", REVOKE, { id: token }));
     print.write(all ? "All tokens revoked\n" : "Token revoked\n");
   });
+}
+
+const REVOKE = "/v1/tokens/revoke";
+
+/** Sends a request to one store: the default store, or a namespace. */
+type Send = (store: Cluster) => Promise<unknown>;
+
+/** Revokes as much as possible, because stopping at the first refusal would leave more tokens valid. */
+async function revokeEverywhere(cluster: Cluster, send: Send): Promise<void> {
+  await send(cluster);
+  const advice = "Repeat the command with --endpoints URL/ns/NAME, as an administrator of that namespace";
+  const namespaces = await listNamespaces(cluster).catch((error: unknown) => {
+    if (!isQuorateError(error)) throw error;
+    throw new CommandError(`revoked only in the default store, because the namespaces cannot be listed: ${error.message}. ${advice}`);
+  });
+  const failures: string[] = [];
+  for (const { name } of namespaces) {
+    const error = await failureIn(cluster, name, send);
+    if (error !== undefined) failures.push(`${name} (${error.message})`);
+  }
+  if (failures.length > 0) throw new CommandError(`revoked everywhere except in these namespaces: ${failures.join(", ")}. ${advice}`);
+}
+
+/** Only the store that has issued a token accepts it. */
+async function revokeAtIssuer(cluster: Cluster, token: string): Promise<void> {
+  const send: Send = (store) => store.v1("POST", REVOKE, { token });
+  try {
+    await send(cluster);
+  } catch (error) {
+    if (!isQuorateError(error) || error.details["field"] !== "token") throw error;
+    // If the caller may not list namespaces, the first error says what to do.
+    for (const { name } of await listNamespaces(cluster).catch(() => [])) if ((await failureIn(cluster, name, send)) === undefined) return;
+    throw error;
+  }
+}
+
+/** Sends a request to a namespace. @returns undefined if it succeeds */
+async function failureIn(cluster: Cluster, name: string, send: Send): Promise<QuorateError | undefined> {
+  const namespace = await Cluster.open(namespaceSettings(cluster.settings, name));
+  try {
+    await send(namespace);
+    return undefined;
+  } catch (error) {
+    if (!isQuorateError(error)) throw error;
+    return error;
+  } finally {
+    namespace.close();
+  }
 }

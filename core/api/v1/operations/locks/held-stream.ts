@@ -4,17 +4,23 @@
  * The holder must learn of a loss before the lease can expire. A member that cannot renew therefore ends the stream without waiting for the
  * cluster. A member that is frozen or unreachable cannot even do that, so heartbeats are sent only while the lease is certain to outlast the
  * holder's timeout.
+ *
+ * Revoking the holder's token ends the stream too. The member then releases the hold after that timeout, however long its TTL is.
  */
 import { ascii } from "../../../../bytes/bytes.ts";
-import { isReason } from "../../../../errors.ts";
+import { isQuorateError, isReason } from "../../../../errors.ts";
+import type { RecipeContext } from "../../../../recipes/client-port.ts";
 import type { Hold } from "../../../../recipes/session/hold.ts";
 import { withRetries } from "../../../../recipes/retry.ts";
 import { createdAt, deleteOp, oneKey, txnOf } from "../../../../recipes/requests.ts";
 import { whenAborted } from "../../../../recipes/when-aborted.ts";
+import { ROOT } from "../../../../store/auth/auth-store.ts";
 import type { LeaseId, CommandSession } from "../../../../store/command.ts";
 import { ONE_COMMAND } from "../../../../store/sessions.ts";
 import type { ApiReply, ReplySink } from "../../../http/exchange.ts";
+import type { MemberStore } from "../../../member-store.ts";
 import { recordStart, revisionOfStep } from "../../idempotency/start-revision.ts";
+import { contextAs } from "../../jobs/job-context.ts";
 import type { Call } from "../../framework/operation.ts";
 import { type ServerEvent, eventStream } from "../../framework/waiting.ts";
 
@@ -43,10 +49,12 @@ export function heldStream(call: Call, { id, acquire, eventOf }: StreamedHold): 
     if (id !== undefined) await call.member.readBarrier();
     const { revision } = services.member.store;
     const hold = await acquire(signal);
-    let release = (): Promise<void> => (id === undefined ? hold.release() : Promise.resolve());
+    let isOwner = id === undefined;
+    let isRevoked = false;
+    const unsubscribe = call.member.onRevoked?.(() => (isRevoked = true));
     let stopHeartbeats = (): void => {};
     try {
-      if (id !== undefined && (await claim(call, hold, revision))) release = () => releaseUnlessShared(call, hold);
+      isOwner ||= await claim(call, hold, revision);
       hold.session.check();
       isGranted = true;
       yield eventOf(hold);
@@ -58,8 +66,11 @@ export function heldStream(call: Call, { id, acquire, eventOf }: StreamedHold): 
     } finally {
       stopHeartbeats();
       hold.session.detach();
-      // If the member ends the stream, the lease is left to expire: the holder needs time to stop, or to continue at another member.
-      if (signal.aborted && !isReason(signal.reason, "noLeader")) await release();
+      unsubscribe?.();
+      // Without a leader, the lease is left to expire: the holder needs time to stop, or to continue at another member.
+      const isLeft = signal.aborted && !isReason(signal.reason, "noLeader");
+      if (isOwner && isRevoked) services.after(silenceMsOf(hold), () => void releaseRevoked(call, hold, id !== undefined));
+      else if (isOwner && isLeft && (id === undefined || (await deleteUnlessShared(call.store, call.context, hold)))) await hold.release();
     }
   }
 
@@ -82,9 +93,14 @@ export function heldStream(call: Call, { id, acquire, eventOf }: StreamedHold): 
   };
 }
 
+/** The time without a heartbeat after which the holder must stop. */
+function silenceMsOf(hold: Hold): number {
+  return Math.min((hold.session.ttlSeconds * 1_000) / 3, SILENCE_MS_MAX);
+}
+
 /** @returns a function that stops them */
 function sendHeartbeats({ services }: Call, sink: ReplySink, hold: Hold): () => void {
-  const silenceMs = Math.min((hold.session.ttlSeconds * 1_000) / 3, SILENCE_MS_MAX);
+  const silenceMs = silenceMsOf(hold);
   const intervalMs = Math.floor(silenceMs / HEARTBEATS_PER_TIMEOUT);
   let isWritable = true;
   const beat = (): void => {
@@ -119,9 +135,23 @@ async function claim({ context, store }: Call, hold: Hold, revision: number): Pr
   return false;
 }
 
-async function releaseUnlessShared({ context, store }: Call, hold: Hold): Promise<void> {
+/** Deletes the key of a hold, unless another stream has it too. @returns false if one has */
+async function deleteUnlessShared(store: MemberStore, context: RecipeContext, hold: Hold): Promise<boolean> {
   const request = txnOf([createdAt(hold.key, hold.toJSON().created)], [deleteOp(oneKey(hold.key))]);
   const { succeeded, responses } = await withRetries(context, () => store.txn(request, { session: onceFor(hold, "release") }));
-  const isShared = succeeded && responses.length === 0; // the recorded result of `revisionOfStep`
-  if (!isShared) await hold.release();
+  return !succeeded || responses.length > 0; // otherwise this is the recorded result of `revisionOfStep`
+}
+
+/**
+ * Releases a hold whose token no longer can. Never rejects.
+ * @param hasId whether the client chose the lease, so that it may have continued with a new token
+ */
+async function releaseRevoked({ services }: Call, hold: Hold, hasId: boolean): Promise<void> {
+  const context = contextAs(services, ROOT);
+  try {
+    if (hasId && !(await deleteUnlessShared(context.store, context, hold))) return;
+    await withRetries(context, () => context.store.revoke(hold.lease));
+  } catch (error) {
+    if (!isQuorateError(error)) services.onInternalError(error); // otherwise the lease expires
+  }
 }

@@ -107,12 +107,13 @@ export async function acquireReply(call: Call<unknown, AcquireQuery>, { acquire,
   const arrivedMs = context.host.monotonicMs();
   const { ttl, id, owner, wait } = query;
   if (!services.scheduler.tryRun("waiter")) await services.scheduler.yield("waiter", "acquire");
-  if (query.hold === "connection") {
-    return heldStream(call, { id, acquire: (signal) => acquire({ ttl, id, owner, wait, signal }), eventOf: grantedBy });
-  }
-  if (wantsEvents(call.request)) {
-    return eventStream(services, (signal) => grantedEvent(signal, id, () => acquire({ ttl, id, owner, wait, signal })));
-  }
+  const acquireInStream = (signal: AbortSignal): Promise<Hold> =>
+    acquire({ ttl, id, owner, wait, signal }).catch((error: unknown) => {
+      call.member.audit?.refused(error); // the dispatcher does not see the errors of a stream
+      throw error;
+    });
+  if (query.hold === "connection") return heldStream(call, { id, acquire: acquireInStream, eventOf: grantedBy });
+  if (wantsEvents(call.request)) return eventStream(services, (signal) => grantedEvent(signal, id, () => acquireInStream(signal)));
   const options = { ttl, id, owner, wait: wait ?? 0, signal: call.signal };
   try {
     const held = query.queue ? await queue(options) : await acquire(options);

@@ -1,0 +1,95 @@
+/** Tells open streams and waiting calls that their scoped token was revoked, so that they end without waiting for their next event. */
+import type { OnRevoked } from "../../replica/member.ts";
+import { REVOCATION_LIST } from "../../store/revocation-list.ts";
+import type { StoreView } from "../../store/store-view.ts";
+import type { Watcher } from "../../store/watch/watcher.ts";
+import { isTokenRevoked } from "./revoked-tokens.ts";
+
+interface Subscribers {
+  /** ID of the key that signed the token. */
+  readonly kid: string;
+  readonly listeners: Set<() => void>;
+}
+
+const TAKE_BYTES_MAX = 64 * 1024;
+
+export class RevocationMonitor {
+  readonly #store: () => StoreView;
+  /** By token ID. */
+  readonly #tokens = new Map<string, Subscribers>();
+  /** IDs of tokens that may have been revoked; `all` if any may. */
+  #suspects: Set<string> | "all" = new Set();
+  /** Follows the revocation list while there are listeners. */
+  #watcher: Watcher | undefined;
+  #isScheduled = false;
+
+  constructor(store: () => StoreView) {
+    this.#store = store;
+  }
+
+  /** Returns the function that adds listeners for a token. */
+  of(id: string, kid: string): OnRevoked {
+    return (given) => {
+      const listener = (): void => given(); // the same function may be added twice
+      const subscribers = this.#tokens.get(id) ?? { kid, listeners: new Set() };
+      this.#tokens.set(id, subscribers);
+      subscribers.listeners.add(listener);
+      this.#watcher ??= this.#watch();
+      if (subscribers.listeners.size === 1) this.#suspect(id); // it may have been revoked since its request was checked
+      return () => {
+        subscribers.listeners.delete(listener);
+        if (subscribers.listeners.size === 0 && this.#tokens.get(id) === subscribers) this.#forget(id);
+      };
+    };
+  }
+
+  /** Call this when the signing key or the whole state was replaced. */
+  checkAll(): void {
+    this.#suspects = "all";
+    this.#schedule();
+  }
+
+  #suspect(id: string): void {
+    if (this.#suspects !== "all") this.#suspects.add(id);
+    this.#schedule();
+  }
+
+  #watch(): Watcher {
+    const filters = { noPut: false, noDelete: true, prevKv: false };
+    // Brief, so that the limit of watches does not refuse it.
+    return this.#store().watch({ ...REVOCATION_LIST, ...filters, startRevision: 0, isBrief: true, onReady: () => this.#schedule() });
+  }
+
+  #forget(id: string): void {
+    this.#tokens.delete(id);
+    if (this.#tokens.size > 0) return;
+    this.#watcher?.close();
+    this.#watcher = undefined;
+  }
+
+  /** Listeners must not run while the state machine applies a command. */
+  #schedule(): void {
+    if (this.#isScheduled) return;
+    this.#isScheduled = true;
+    void Promise.resolve().then(() => this.#check());
+  }
+
+  #check(): void {
+    this.#readChanges();
+    const ids = this.#suspects === "all" ? [...this.#tokens.keys()] : this.#suspects;
+    [this.#suspects, this.#isScheduled] = [new Set(), false];
+    for (const id of ids) {
+      const subscribers = this.#tokens.get(id);
+      if (subscribers === undefined || !isTokenRevoked(this.#store(), id, subscribers.kid)) continue;
+      this.#forget(id);
+      for (const listener of subscribers.listeners) listener();
+    }
+  }
+
+  #readChanges(): void {
+    for (let taken; (taken = this.#watcher?.take(TAKE_BYTES_MAX)) !== undefined;) {
+      if (taken.kind === "compacted") [this.#suspects, this.#watcher] = ["all", this.#watch()];
+      else for (const { kv } of taken.events) this.#suspect(kv.key.slice(REVOCATION_LIST.key.length));
+    }
+  }
+}
