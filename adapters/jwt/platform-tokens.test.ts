@@ -64,6 +64,25 @@ describe("the identity of a token", () => {
     expect(refused).toEqual(['no rule applies to "job"']);
   });
 
+  const POD = { "kubernetes.io": { namespace: "shop", serviceaccount: { name: "worker-1", uid: "7" } } };
+  test.each([
+    [true, { "kubernetes.io": { namespace: "shop", serviceaccount: { name: "worker-*" } } }, POD],
+    [false, { "kubernetes.io": { namespace: "shop", serviceaccount: { name: "web" } } }, POD],
+    [false, { "kubernetes.io": { namespace: "shop" } }, { "kubernetes.io": "shop", namespace: "shop" }],
+    [true, { realm_access: { roles: ["admin", "ops"] } }, { realm_access: { roles: ["dev", "ops"] } }],
+    [false, { realm_access: { roles: ["admin", "ops"] } }, { realm_access: { roles: ["dev"] } }],
+    [true, { ref: ["refs/heads/main", "refs/tags/*"] }, { ref: "refs/tags/v1" }],
+    [true, { email_verified: true, id: 7 }, { email_verified: true, id: "7" }],
+    [false, { team: { name: "a", role: "owner" } }, { team: [{ name: "a" }, { name: "b", role: "owner" }] }],
+    [false, { constructor: { name: "Object" } }, {}],
+  ] as [boolean, IdentityRule["claims"], Record<string, unknown>][])(
+    "is found (%s) by the rule %j in %j",
+    async (isFound, claims, payload) => {
+      const found = await open({ rules: [{ claims, user: "ann" }] }).verify(await issuer.token(payload));
+      expect(found !== null).toBe(isFound);
+    },
+  );
+
   test("expires with the token", async () => {
     const token = await issuer.token(SHOP);
     const found = await open().verify(token);

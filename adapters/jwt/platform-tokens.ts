@@ -7,6 +7,7 @@ import type { PlatformIdentities, PlatformIdentity } from "../../core/api/auth/p
 import { Scope } from "../../core/tokens/scope.ts";
 import { type ReadText, keySource } from "./key-source.ts";
 import { PublishedKeys } from "./published-keys.ts";
+import { type WantedClaims, matches } from "./wanted-claims.ts";
 
 /** A platform whose tokens are accepted. */
 export interface TrustedIssuer {
@@ -22,8 +23,8 @@ export interface TrustedIssuer {
 
 /** Maps an identity to the user whose permissions it gets. */
 export interface IdentityRule {
-  /** Claims that the token must have, with their values. A `*` at the end matches all values that begin that way. */
-  readonly claims: Readonly<Record<string, string>>;
+  /** Claims that the token must have, with their values. */
+  readonly claims: WantedClaims;
   readonly user: string;
   /** See `PlatformIdentity`. */
   readonly allow?: readonly string[] | undefined;
@@ -109,7 +110,7 @@ export class PlatformTokens implements PlatformIdentities {
         currentDate: new Date(this.wallMs()),
       });
       const subject = String(payload.sub ?? "");
-      const rule = rules.find(({ claims }) => Object.entries(claims).every(([name, wanted]) => hasValue(payload[name], wanted)));
+      const rule = rules.find(({ claims }) => matches(payload, claims));
       if (rule === undefined) return refuse(`no rule applies to ${JSON.stringify(subject)}`);
       const { user, allow } = rule;
       return { user, allow, scope: scopes.get(rule), subject, expiresAtMs: (payload.exp! + CLOCK_SKEW_SECONDS) * 1000 };
@@ -118,12 +119,4 @@ export class PlatformTokens implements PlatformIdentities {
       throw error;
     }
   }
-}
-
-/** Whether a claim has the wanted value, or a list that contains it. */
-function hasValue(claim: unknown, wanted: string): boolean {
-  if (Array.isArray(claim)) return claim.some((one) => hasValue(one, wanted));
-  if (typeof claim !== "string" && typeof claim !== "number" && typeof claim !== "boolean") return false;
-  const text = String(claim);
-  return wanted.endsWith("*") ? text.startsWith(wanted.slice(0, -1)) : text === wanted;
 }

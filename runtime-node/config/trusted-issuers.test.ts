@@ -36,6 +36,12 @@ describe("--trusted-issuers", () => {
     expect(flag(settings)).toEqual(settings);
   });
 
+  test("has nested claims and lists of values", () => {
+    const file = FILE.replace("{ repository_id: 0074, ref: refs/heads/main }", "{ kubernetes.io: { namespace: [shop, bank] } }");
+    const settings = readSettings({}, {}, parseConfig(file, "q.yaml"))["trusted-issuers"];
+    expect(settings?.[0]?.rules[0]?.claims).toEqual({ "kubernetes.io": { namespace: ["shop", "bank"] } });
+  });
+
   test("is printed in a form that can be read back", () => {
     const path = join(tempDir("issuers"), "q.yaml");
     writeFileSync(path, FILE);
@@ -53,6 +59,11 @@ describe("--trusted-issuers", () => {
     [{ ...ISSUER, rules: [] }, "[0].rules: must not be empty"],
     [{ ...ISSUER, rules: [{ ...RULE, claims: {} }] }, "[0].rules[0].claims: must name at least one claim"],
     [{ ...ISSUER, rules: [RULE, { ...RULE, claims: { sub: "*" } }] }, "[0].rules[1].claims.sub: must not be * alone"],
+    [{ ...ISSUER, rules: [{ ...RULE, claims: { a: {} } }] }, "[0].rules[0].claims.a: must name at least one claim"],
+    [{ ...ISSUER, rules: [{ ...RULE, claims: { a: [] } }] }, "[0].rules[0].claims.a: must not be empty"],
+    [{ ...ISSUER, rules: [{ ...RULE, claims: { a: { b: ["x", "*"] } } }] }, "[0].rules[0].claims.a.b[1]: must not be * alone"],
+    [{ ...ISSUER, rules: [{ ...RULE, claims: { a: null } }] }, "[0].rules[0].claims.a: must be a value, a list of values, or an object"],
+    [{ ...ISSUER, rules: [{ user: "ann" }] }, "[0].rules[0].claims: must be an object"],
     [{ ...ISSUER, rules: [{ ...RULE, allow: ["locks:a"] }] }, '[0].rules[0].allow: "locks:a" is invalid: it must have the form'],
     [{ ...ISSUER, rules: [{ ...RULE, role: "root" }] }, '[0].rules[0]: Unrecognized key: "role"'],
   ])("refuses an invalid field, and names it: %j", (issuer, message) => {

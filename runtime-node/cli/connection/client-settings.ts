@@ -2,7 +2,9 @@
  * Settings that all client commands share: the addresses of the cluster, authentication, TLS and output. Flags take precedence over
  * variables, variables over the context, and the context over the defaults.
  */
+import { readFileSync } from "node:fs";
 import { Option } from "commander";
+import type { Token } from "../../../client/http-store.ts";
 import { parseDuration } from "../../../core/recipes/durations.ts";
 import type { ClientVariable } from "./client-variables.ts";
 import { withoutQuotes } from "../../config/quotes.ts";
@@ -39,6 +41,11 @@ const ROWS = {
   },
   password: { flags: "--password <TEXT>", variable: "QUORATE_PASSWORD", description: "password, if it is not in --user" },
   token: { flags: "--token <TEXT>", variable: "QUORATE_TOKEN", description: "token, instead of a user and password" },
+  tokenFile: {
+    flags: "--token-file <FILE>",
+    variable: "QUORATE_TOKEN_FILE",
+    description: "file with a token; it is read again whenever the store rejects the token",
+  },
   cacert: { flags: "--cacert <FILE>", variable: "QUORATE_CACERT", description: "certificate authorities (PEM) to trust for https" },
   cert: { flags: "--cert <FILE>", variable: "QUORATE_CERT", description: "client certificate (PEM)" },
   key: { flags: "--key <FILE>", variable: "QUORATE_KEY", description: "private key (PEM) of --cert" },
@@ -75,7 +82,8 @@ export interface ClientSettings {
   /** As given by the user. */
   readonly endpoints: readonly string[];
   readonly login?: Login;
-  readonly token?: string;
+  /** A function for a token file. */
+  readonly token?: Token;
   readonly cacert?: string;
   readonly cert?: string;
   readonly key?: string;
@@ -145,13 +153,22 @@ export function readClientSettings(
     .filter((one) => one !== "");
   if (endpoints.length === 0 || endpoints.some((one) => !isAddress(one, secure)))
     refuse("endpoints", "http://HOST:PORT, HOST:PORT or unix://PATH, separated by commas");
+  /** Flags, variables and the context rank 0, 1 and 2. */
+  const rankOf = (name: "token" | "tokenFile"): number => {
+    if (text(name) === undefined) return Infinity;
+    return flags[name] === undefined ? ((environment[ROWS[name].variable] ?? "").trim() === "" ? 2 : 1) : 0;
+  };
+  const [tokenRank, fileRank] = [rankOf("token"), rankOf("tokenFile")];
+  if (tokenRank === fileRank && fileRank < Infinity)
+    throw new CommandError(`${from.get("token")} and ${from.get("tokenFile")} cannot be used together`, EXIT.usage);
+  const token = fileRank < tokenRank ? tokenInFile(text("tokenFile")!, from.get("tokenFile")!) : text("token")?.trim();
   const login = loginOf(text("user"), text("password"));
   if ((text("cert") === undefined) !== (text("key") === undefined))
     throw new CommandError("--cert and --key must be used together", EXIT.usage);
   return {
     endpoints,
     ...(login === undefined ? {} : { login }),
-    ...(text("token") === undefined ? {} : { token: text("token")!.trim() }),
+    ...(token === undefined ? {} : { token }),
     ...optional("cacert"),
     ...optional("cert"),
     ...optional("key"),
@@ -160,6 +177,35 @@ export function readClientSettings(
     dialTimeoutMs: Math.min(dialTimeoutMs, commandTimeoutMs / 2),
     writeOut: writeOut as Format,
     hex: flags.hex === true,
+  };
+}
+
+/**
+ * Returns a function that reads a token file, which platforms such as Kubernetes replace before the token expires.
+ * @param source the flag or variable, for messages
+ * @throws CommandError if the file has no token now
+ */
+function tokenInFile(path: string, source: string): () => string {
+  const refuse = (why: string): never => {
+    throw new CommandError(`${source} is ${JSON.stringify(path)}, which ${why}`, EXIT.usage);
+  };
+  const read = (): string => {
+    let text = "";
+    try {
+      text = readFileSync(path, "utf8").trim();
+    } catch (error) {
+      refuse(`cannot be read: ${(error as Error).message}`);
+    }
+    return text === "" ? refuse("is empty") : text;
+  };
+  let last = read();
+  return () => {
+    try {
+      last = read();
+    } catch {
+      // It may be in the middle of being replaced, or be a pipe that can be read only once.
+    }
+    return last;
   };
 }
 

@@ -43,7 +43,7 @@ export function readContexts(environment: Environment): Contexts {
 
 /** Makes file paths absolute, so that the settings work from any directory. */
 export function asStored(values: ContextValues): ContextValues {
-  const isPath = (name: string): boolean => name === "cacert" || name === "cert" || name === "key";
+  const isPath = (name: string): boolean => ["cacert", "cert", "key", "tokenFile"].includes(name);
   return Object.fromEntries(
     Object.entries(values).map(([name, value]) => [name, isPath(name) && value !== "" ? resolve(String(value)) : value]),
   );
