@@ -6,9 +6,11 @@ import type { RouteTable } from "../../core/api/http/route-table.ts";
 import type { StoreCounters } from "../../core/api/v2/store-counters.ts";
 import type { Status } from "../../core/raft/status.ts";
 import type { NodeId } from "../../core/raft/types.ts";
+import type { CertificateExpiry } from "../../core/replica/member-facts.ts";
 import type { Replica } from "../../core/replica/replica.ts";
 import type { TransportStats } from "../../core/replica/transport-port.ts";
 import type { Histogram } from "../../core/api/histogram.ts";
+import type { BackupStats } from "./backup-metrics.ts";
 import type { LimitSources } from "./limit-metrics.ts";
 import type { Measures } from "./measures.ts";
 import type { StorePushStats } from "./push-metrics.ts";
@@ -39,6 +41,9 @@ export interface MetricsSources extends LimitSources {
   /** Number of open v3 watch streams. */
   readonly watchStreams: () => number;
   readonly pushStats: () => readonly StorePushStats[];
+  readonly certificates: () => readonly CertificateExpiry[];
+  /** Undefined without `--backup-to`. */
+  readonly backups?: BackupStats | undefined;
   /** Requests of the v2 API. */
   readonly v2: Pick<StoreCounters, "actions">;
   readonly grpc: () => readonly MethodCounts[];

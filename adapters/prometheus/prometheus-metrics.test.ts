@@ -103,6 +103,7 @@ test("the page shows the current values of a member", async () => {
     longestPauseMs: () => 250,
     watchStreams: () => 5,
     pushStats: () => [],
+    certificates: () => [],
     peers: () => [],
     peersRefused: () => ({ "the cluster ID does not match": 2 }),
     raft: () => null,

@@ -11,6 +11,7 @@ import type { Metrics } from "../../core/api/metrics-port.ts";
 import { CODES } from "../../core/errors.ts";
 import { whenAborted } from "../../core/recipes/when-aborted.ts";
 import type { TransportStats } from "../../core/replica/transport-port.ts";
+import { addBackups } from "./backup-metrics.ts";
 import { addDebuggingNames } from "./debugging-names.ts";
 import { addEtcdNames } from "./etcd-names.ts";
 import { PROM_CLIENT_RESOLUTION_MS, addEventLoop } from "./event-loop.ts";
@@ -35,6 +36,7 @@ export function prometheusMetrics(sources: MetricsSources, closed?: AbortSignal)
   addApis(page, sources);
   addKeyspaces(page, sources.replica);
   addPush(page, sources.pushStats);
+  addBackups(page, sources.backups);
   addDisk(page, sources.measures);
   addPeers(page, sources);
   addHttp(page, sources);
@@ -52,7 +54,7 @@ export function prometheusMetrics(sources: MetricsSources, closed?: AbortSignal)
   return { contentType: registry.contentType, render: sharedPage(() => page.render()) };
 }
 
-function addServer(page: Page, { replica, health, version, etcdVersion }: MetricsSources): void {
+function addServer(page: Page, { replica, health, version, etcdVersion, certificates }: MetricsSources): void {
   const leads = (): boolean => replica.status().leaderId === replica.memberId;
   page.gauge("etcd_server_has_leader", "1 if a leader is known, otherwise 0.", () => (replica.status().leaderId === "0" ? 0 : 1));
   page.gauge("etcd_server_is_leader", "1 if this member is the leader, otherwise 0.", () => (leads() ? 1 : 0));
@@ -68,13 +70,20 @@ function addServer(page: Page, { replica, health, version, etcdVersion }: Metric
   );
   page.counter("etcd_server_health_success", "Health checks that succeeded.", () => health.success);
   page.counter("etcd_server_health_failures", "Health checks that failed.", () => health.failures);
-  page.info("etcd_server_id", "Member ID in hexadecimal.", "server_id", () => BigInt(replica.memberId).toString(16));
+  page.info("etcd_server_id", "Member ID in hexadecimal.", "server_id", () => hexId(replica.memberId));
   page.info("etcd_server_version", "Version of the etcd API that this member provides.", "server_version", () => etcdVersion.server);
   page.info("etcd_cluster_version", "Version of the etcd API that all members provide.", "cluster_version", () =>
     etcdVersion.cluster.replace(/\.0$/, ""),
   );
   page.info("quorate_build_info", "Version of Quorate.", "version", () => version);
   page.gauge("quorate_raft_term", "Current Raft term.", () => replica.status().term);
+  page.labelled(
+    "gauge",
+    "quorate_certificate_expiry_timestamp_seconds",
+    "When the first certificate in the file of a TLS setting expires, in seconds since 1970.",
+    ["setting"],
+    () => certificates().map(({ setting, expiresAt }) => [{ setting }, expiresAt / 1_000] as const),
+  );
 }
 
 function addApis(page: Page, { watchStreams, measures }: MetricsSources): void {

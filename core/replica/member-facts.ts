@@ -3,6 +3,15 @@
  * leader. Older releases refuse the request.
  */
 
+/** The certificate that expires first in the file of a TLS setting. */
+export interface CertificateExpiry {
+  /** The flag without dashes, such as `peer-cert-file`. */
+  readonly setting: string;
+  readonly subject: string;
+  /** In milliseconds since 1970. */
+  readonly expiresAt: number;
+}
+
 export interface MemberFacts {
   readonly version: string;
   /** Its clock, in milliseconds since 1970. */
@@ -20,6 +29,8 @@ export interface MemberFacts {
   readonly slowestWriteMs: number;
   /** See `MemberStatus.problems`. */
   readonly problems: readonly string[];
+  /** The certificates in use. Earlier releases omit them. */
+  readonly certificates?: readonly CertificateExpiry[];
 }
 
 const NUMBERS = ["clockMs", "startedAt", "raftIndex", "appliedIndex", "diskBytes", "slowestWriteMs"] as const;
@@ -28,14 +39,19 @@ const NUMBERS = ["clockMs", "startedAt", "raftIndex", "appliedIndex", "diskBytes
 export function parseMemberFacts(response: unknown): MemberFacts | undefined {
   if (typeof response !== "object" || response === null) return undefined;
   const facts = response as Partial<MemberFacts>;
-  const { version, problems, freeBytes } = facts;
+  const { version, problems, freeBytes, certificates = [] } = facts;
   const isValid =
     typeof version === "string" &&
     Array.isArray(problems) &&
     problems.every((problem) => typeof problem === "string") &&
+    Array.isArray(certificates) &&
+    certificates.every(isExpiry) &&
     [freeBytes ?? 0, ...NUMBERS.map((name) => facts[name])].every(Number.isFinite);
   return isValid ? { ...(facts as MemberFacts), freeBytes: freeBytes ?? null } : undefined;
 }
+
+const isExpiry = (one: Partial<CertificateExpiry> | null): boolean =>
+  typeof one?.setting === "string" && typeof one.subject === "string" && Number.isFinite(one.expiresAt);
 
 /** `MemberFacts` with the timing that the requester measured. */
 export interface SeenFacts extends MemberFacts {

@@ -2,7 +2,7 @@
 import { statfs } from "node:fs/promises";
 import type { Clock } from "../../core/replica/clock-port.ts";
 import type { MemberStatus } from "../../core/replica/member.ts";
-import { type MemberFacts, type SeenFacts, parseMemberFacts } from "../../core/replica/member-facts.ts";
+import { type CertificateExpiry, type MemberFacts, type SeenFacts, parseMemberFacts } from "../../core/replica/member-facts.ts";
 import type { Transport } from "../../core/replica/transport-port.ts";
 
 /** A member that has not responded by then has no status. It may be suspended. */
@@ -15,9 +15,10 @@ export interface FactsOptions {
   readonly directory: string;
   readonly slowestWriteMs: () => number;
   readonly status: () => MemberStatus;
+  readonly certificates?: () => readonly CertificateExpiry[];
 }
 
-export async function ownFacts({ clock, version, directory, slowestWriteMs, status }: FactsOptions): Promise<MemberFacts> {
+export async function ownFacts({ clock, version, directory, slowestWriteMs, status, certificates }: FactsOptions): Promise<MemberFacts> {
   const freeBytes = await freeBytesAt(directory);
   const { startedAt, raftIndex, appliedIndex, diskBytes, problems } = status();
   return {
@@ -28,6 +29,7 @@ export async function ownFacts({ clock, version, directory, slowestWriteMs, stat
     diskBytes,
     freeBytes,
     problems,
+    certificates: certificates?.() ?? [],
     slowestWriteMs: Math.round(slowestWriteMs()),
     clockMs: clock.wallMs(),
   };

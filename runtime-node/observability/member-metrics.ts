@@ -8,6 +8,7 @@ import type { HttpListener } from "../../adapters/node-http/http-listener.ts";
 import type { Listeners } from "../listening.ts";
 import type { LocalMember } from "../open-member.ts";
 import { yieldAfterLoading } from "../timing.ts";
+import { certificatesInUse } from "../tls/certificate-expiry.ts";
 import type { MetricsSources } from "../../adapters/prometheus/metrics-sources.ts";
 import type { Scheduler } from "../../core/flow/scheduler.ts";
 
@@ -61,6 +62,7 @@ export function metricsSources(local: LocalMember, { main, namespaces, pushStats
     descriptorsMax: limits.filesMax,
     longestPauseMs: () => pauses.longestMs,
     pushStats,
+    certificates: () => certificatesInUse(local),
     watchStreams: () => stores().reduce((sum, store) => sum + store.grpc.watch.streamCount, 0),
     grpc: () => grpc.counts(),
     grpcTraffic: () => grpc.traffic,

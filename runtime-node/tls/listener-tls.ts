@@ -2,6 +2,7 @@
 import type { Socket } from "node:net";
 import type { SecureContextOptions, TLSSocket } from "node:tls";
 import type { GuardedTls } from "../../adapters/node-tls/certificate-guard.ts";
+import type { CertificateExpiry } from "../../core/replica/member-facts.ts";
 import type { Settings } from "../config/settings.ts";
 import { commonNameOf, isNamedAny, isTls } from "./certificate-names.ts";
 import type { TlsSource } from "./tls-source.ts";
@@ -33,6 +34,11 @@ export class ListenerTls implements GuardedTls {
   /** Options for the next connection. The same object as long as the files are unchanged. */
   current(): SecureContextOptions {
     return this.#source.current();
+  }
+
+  /** See `TlsSource.expiries`. */
+  expiries(): readonly CertificateExpiry[] {
+    return this.#source.expiries();
   }
 
   /** Reloads certificates whose files have changed. */

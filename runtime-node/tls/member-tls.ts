@@ -1,6 +1,7 @@
 /** TLS between members: their certificates, and which ones are accepted. */
 import type { SecureContextOptions, TLSSocket } from "node:tls";
 import type { PeerTls } from "../../adapters/tcp-transport/peer-tls.ts";
+import type { CertificateExpiry } from "../../core/replica/member-facts.ts";
 import type { Settings } from "../config/settings.ts";
 import { commonNameOf, isNamedAny, isOneOf } from "./certificate-names.ts";
 import type { TlsSource } from "./tls-source.ts";
@@ -33,6 +34,11 @@ export class MemberTls implements PeerTls {
 
   asClient(): SecureContextOptions {
     return this.#client.current();
+  }
+
+  /** See `TlsSource.expiries`. */
+  expiries(): readonly CertificateExpiry[] {
+    return [...new Set([this.#source, this.#client])].flatMap((source) => source.expiries());
   }
 
   /** Reloads certificates whose files have changed. */

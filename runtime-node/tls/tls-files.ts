@@ -5,6 +5,7 @@
 import { type KeyObject, X509Certificate, createPrivateKey } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { type SecureContextOptions, createSecureContext } from "node:tls";
+import type { CertificateExpiry } from "../../core/replica/member-facts.ts";
 import { ConfigError } from "../config/config-error.ts";
 import { type PemBlock, derAsPem, isDer, pemBlocks } from "./pem.ts";
 
@@ -28,6 +29,8 @@ export interface TlsMaterial {
   readonly options: SecureContextOptions;
   /** Problems that are not errors, such as an expired certificate. */
   readonly warnings: readonly string[];
+  /** For the certificate file and the file of authorities, the certificate that expires first. */
+  readonly expiries: readonly CertificateExpiry[];
   /** The certificate of this side, for the log. */
   readonly certificate?: { readonly subject: string; readonly validTo: string };
 }
@@ -40,6 +43,7 @@ export interface TlsMaterial {
 export function readTlsFiles(files: TlsFiles, base: SecureContextOptions, nowMs: number): TlsMaterial {
   const options: SecureContextOptions = { ...base };
   const warnings: string[] = [];
+  const expiries: CertificateExpiry[] = [];
   let leaf: X509Certificate | undefined;
   const found = files.cert === undefined ? [] : certificatesOf(files.cert);
   const key = files.key === undefined ? undefined : privateKey(files.key);
@@ -49,6 +53,7 @@ export function readTlsFiles(files: TlsFiles, base: SecureContextOptions, nowMs:
       throw refusal(files.key!, `which is not the key of the certificate in --${files.cert.flag} ${quoted(files.cert.path)}`);
     options.cert = chainOf(leaf, found).join("");
     warnings.push(...ageOf(leaf, files.cert, nowMs));
+    expiries.push(firstToExpire(found, files.cert));
   }
   if (key !== undefined) options.key = key.export({ format: "pem", type: "pkcs8" });
   if (files.ca !== undefined) {
@@ -57,6 +62,7 @@ export function readTlsFiles(files: TlsFiles, base: SecureContextOptions, nowMs:
     // As in Go: an intermediate authority is trusted without the one that issued its certificate. Servers of Node ignore the option.
     options.allowPartialTrustChain = true;
     warnings.push(...authorities.flatMap((one) => ageOf(one, files.ca!, nowMs)));
+    expiries.push(firstToExpire(authorities, files.ca));
   }
   if (files.crl !== undefined) options.crl = revocationLists(files.crl);
   try {
@@ -66,13 +72,18 @@ export function readTlsFiles(files: TlsFiles, base: SecureContextOptions, nowMs:
     const why = `TLS does not accept: ${(error as Error).message}`;
     throw blamed === undefined ? new ConfigError(why) : refusal(blamed, `which ${why}`);
   }
-  return { options, warnings, ...(leaf === undefined ? {} : { certificate: { subject: lineOf(leaf.subject), validTo: leaf.validTo } }) };
+  return {
+    options,
+    warnings,
+    expiries,
+    ...(leaf === undefined ? {} : { certificate: { subject: lineOf(leaf.subject), validTo: leaf.validTo } }),
+  };
 }
 
 const quoted = (text: string): string => JSON.stringify(text);
 const refusal = ({ flag, path }: TlsFile, why: string): ConfigError => new ConfigError(`--${flag} is ${quoted(path)}, ${why}`);
-/** Node separates the parts of a name with line breaks. */
-const lineOf = (name: string): string => name.split("\n").join(", ");
+/** Node separates the parts of a name with line breaks. A certificate that only has alternative names has no subject. */
+const lineOf = (name: string | undefined): string => (name ?? "").split("\n").join(", ");
 
 function read(file: TlsFile): Buffer {
   try {
@@ -151,6 +162,16 @@ function revocationLists(file: TlsFile): string[] {
     throw refusal(file, "which contains no revocation list in PEM or DER");
   }
   return lists;
+}
+
+/** An intermediate certificate or an authority that expires breaks connections just as the member's own one does. */
+function firstToExpire(certificates: readonly X509Certificate[], { flag }: TlsFile): CertificateExpiry {
+  const all = certificates.map(({ subject, validTo }) => ({
+    setting: flag,
+    subject: lineOf(subject),
+    expiresAt: Date.parse(validTo),
+  }));
+  return all.reduce((first, one) => (one.expiresAt < first.expiresAt ? one : first));
 }
 
 function ageOf({ subject, validFrom, validTo }: X509Certificate, { flag, path }: TlsFile, nowMs: number): string[] {

@@ -6,6 +6,7 @@
 import { statSync } from "node:fs";
 import type { SecureContextOptions } from "node:tls";
 import { errorCode } from "../../adapters/file-storage/file-system.ts";
+import type { CertificateExpiry } from "../../core/replica/member-facts.ts";
 import { type TlsFile, type TlsFiles, type TlsMaterial, readTlsFiles } from "./tls-files.ts";
 
 export type TlsLog = (level: "info" | "warn" | "error", message: string, details?: Record<string, unknown>) => void;
@@ -38,6 +39,12 @@ export class TlsSource {
   current(): SecureContextOptions {
     this.refresh();
     return this.#material.options;
+  }
+
+  /** When the certificates that the next connection would use expire. */
+  expiries(): readonly CertificateExpiry[] {
+    this.refresh();
+    return this.#material.expiries;
   }
 
   /** Reloads the files if one of them has changed. */

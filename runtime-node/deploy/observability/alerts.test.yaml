@@ -25,7 +25,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical, job: quorate }
             exp_annotations:
-              summary: The loss of one more member would stop all writes
+              summary: Quorum would be lost with one more member
               description: 2 members answer, which is just a majority.
               runbook: A member is lost
   - name: of three members two are lost, then all
@@ -42,17 +42,17 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical, job: quorate }
             exp_annotations:
-              summary: Nothing can be written
+              summary: "Quorum lost: nothing can be written"
               description: "2 members do not answer, and the others are not a majority."
-              runbook: Nothing can be written
+              runbook: Quorum lost
       - eval_time: 20m
         alertname: QuorateMajorityDown
         exp_alerts:
           - exp_labels: { severity: critical, job: quorate }
             exp_annotations:
-              summary: Nothing can be written
+              summary: "Quorum lost: nothing can be written"
               description: "3 members do not answer, and the others are not a majority."
-              runbook: Nothing can be written
+              runbook: Quorum lost
   - name: a member alone is no majority at risk
     interval: 1m
     input_series:
@@ -72,8 +72,8 @@ tests:
           - exp_labels: { severity: critical, job: quorate, instance: a }
             exp_annotations:
               summary: a knows no leader
-              description: This member accepts no writes. If all members report this, a majority is lost or its members cannot reach each other.
-              runbook: Nothing can be written
+              description: Its leader election does not succeed, so it accepts no writes. If all members report this, quorum is lost; if the others have a leader, it is a network partition.
+              runbook: Quorum lost
   - name: space and alarms
     interval: 1m
     input_series:
@@ -210,3 +210,76 @@ tests:
               summary: Most attempts to push messages fail
               description: Messages end in the dead letters. GET /v1/targets shows the last error of each target.
               runbook: Requests are slow or fail
+  - name: a partition differs from a member that is down
+    interval: 1m
+    input_series:
+      - { series: 'quorate_peer_connected{job="quorate",instance="a",To="b2"}', values: "1x5 0x15" }
+      - { series: 'quorate_peer_connected{job="quorate",instance="a",To="c3"}', values: "1x5 0x15" }
+      - { series: 'etcd_server_id{job="quorate",instance="b",server_id="b2"}', values: "1x5 stale" }
+      - { series: 'etcd_server_id{job="quorate",instance="c",server_id="c3"}', values: "1x20" }
+    alert_rule_test:
+      - { eval_time: 5m, alertname: QuorateNetworkPartition, exp_alerts: [] }
+      - eval_time: 8m
+        alertname: QuorateNetworkPartition
+        exp_alerts:
+          - exp_labels: { severity: critical, job: quorate, instance: a, To: c3 }
+            exp_annotations:
+              summary: "Network partition: a cannot reach member c3"
+              description: Both members are running. Repair the network between them, and do not use --force-new-cluster.
+              runbook: Network partition
+  - name: certificates that expire in 30 days, in 3 days and in an hour, of which the last is renewed
+    interval: 1m
+    input_series:
+      - {
+          series: 'quorate_certificate_expiry_timestamp_seconds{job="quorate",instance="a",setting="trusted-ca-file"}',
+          values: "2592000x20",
+        }
+      - { series: 'quorate_certificate_expiry_timestamp_seconds{job="quorate",instance="a",setting="cert-file"}', values: "259200x20" }
+      - {
+          series: 'quorate_certificate_expiry_timestamp_seconds{job="quorate",instance="a",setting="peer-cert-file"}',
+          values: "3600x5 2592000x15",
+        }
+    alert_rule_test:
+      - eval_time: 0m
+        alertname: QuorateCertificateExpiresSoon
+        exp_alerts:
+          - exp_labels: { severity: warning, job: quorate, instance: a, setting: cert-file }
+            exp_annotations:
+              summary: A certificate in --cert-file of a expires in 3d 0h 0m 0s
+              description: Replace the file. The member reloads it without a restart.
+              runbook: A certificate expires
+      - eval_time: 3m
+        alertname: QuorateCertificateExpiring
+        exp_alerts:
+          - exp_labels: { severity: critical, job: quorate, instance: a, setting: peer-cert-file }
+            exp_annotations:
+              summary: A certificate in --peer-cert-file of a has expired, or expires within a day
+              description: New connections that depend on it are refused from then on. Replace the file.
+              runbook: A certificate expires
+      - { eval_time: 10m, alertname: QuorateCertificateExpiring, exp_alerts: [] }
+  - name: hourly backups fail from the second one on
+    interval: 5m
+    input_series:
+      - { series: 'quorate_backup_interval_seconds{job="quorate",instance="a"}', values: "3600x40" }
+      - { series: 'quorate_backup_last_success_timestamp_seconds{job="quorate",instance="a"}', values: "60x40" }
+      - { series: 'quorate_backup_last_success_timestamp_seconds{job="quorate",instance="b"}', values: "0x40" }
+      - { series: 'quorate_backup_failures_total{job="quorate",instance="a"}', values: "0x12 1+1x28" }
+    alert_rule_test:
+      - { eval_time: 60m, alertname: QuorateBackupFailing, exp_alerts: [] }
+      - { eval_time: 130m, alertname: QuorateBackupTooOld, exp_alerts: [] }
+      - eval_time: 90m
+        alertname: QuorateBackupFailing
+        exp_alerts:
+          - exp_labels: { severity: warning, job: quorate }
+            exp_annotations:
+              summary: Backups fail repeatedly
+              description: Search the log of the leader for "backup failed".
+              runbook: Monitor backups
+      - eval_time: 140m
+        alertname: QuorateBackupTooOld
+        exp_alerts:
+          - exp_labels: { severity: critical, job: quorate }
+            exp_annotations:
+              summary: No backup has succeeded for two intervals
+              description: Search the log of the leader for "backup failed".
+              runbook: Monitor backups

@@ -9,8 +9,8 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} knows no leader"
-          description: This member accepts no writes. If all members report this, a majority is lost or its members cannot reach each other.
-          runbook: Nothing can be written
+          description: Its leader election does not succeed, so it accepts no writes. If all members report this, quorum is lost; if the others have a leader, it is a network partition.
+          runbook: Quorum lost
       - alert: QuorateMemberDown
         expr: up{job="quorate"} == 0
         for: 2m
@@ -24,9 +24,9 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: Nothing can be written
+          summary: "Quorum lost: nothing can be written"
           description: "{{ $value }} members do not answer, and the others are not a majority."
-          runbook: Nothing can be written
+          runbook: Quorum lost
       - alert: QuorateMajorityAtRisk
         expr: |
           sum by (job) (up{job="quorate"})
@@ -35,16 +35,16 @@ groups:
         for: 2m
         labels: { severity: critical }
         annotations:
-          summary: The loss of one more member would stop all writes
+          summary: Quorum would be lost with one more member
           description: "{{ $value }} members answer, which is just a majority."
           runbook: A member is lost
       - alert: QuorateLeaderChanges
         expr: increase(etcd_server_leader_changes_seen_total{job="quorate"}[15m]) >= 4
         labels: { severity: warning }
         annotations:
-          summary: The leader changes frequently
-          description: "{{ $labels.instance }} saw {{ $value }} changes in 15 minutes: a slow disk, a starved processor or a bad network."
-          runbook: Requests are slow or fail
+          summary: Frequent leader elections
+          description: "{{ $labels.instance }} saw {{ $value }} leader changes in 15 minutes: a slow disk, a starved processor or a bad network."
+          runbook: Frequent leader elections
       - alert: QuorateRequestsFail
         expr: |
           sum by (job, instance) (rate(quorate_http_replies_total{job="quorate", status=~"5..", route!~"/health|/livez|/readyz"}[5m]))
@@ -83,8 +83,19 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} cannot reach member {{ $labels.To }}"
-          description: The log of the member gives the reason.
-          runbook: Check the cluster
+          description: That member is down, or there is a network partition. The log of this member gives the reason.
+          runbook: Network partition
+      # Both ends of the connection answer Prometheus: `To` is the ID that the other member reports as `server_id`.
+      - alert: QuorateNetworkPartition
+        expr: |
+          quorate_peer_connected{job="quorate"} == 0
+            and on (job, To) label_replace(etcd_server_id{job="quorate"}, "To", "$1", "server_id", "(.+)")
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "Network partition: {{ $labels.instance }} cannot reach member {{ $labels.To }}"
+          description: Both members are running. Repair the network between them, and do not use --force-new-cluster.
+          runbook: Network partition
       - alert: QuoratePeerLags
         expr: quorate_peer_lag_entries{job="quorate"} > 10000
         for: 5m
@@ -164,6 +175,38 @@ groups:
           summary: Most attempts to push messages fail
           description: Messages end in the dead letters. GET /v1/targets shows the last error of each target.
           runbook: Requests are slow or fail
+      - alert: QuorateCertificateExpiresSoon
+        expr: quorate_certificate_expiry_timestamp_seconds{job="quorate"} - time() < 14 * 86400 >= 86400
+        labels: { severity: warning }
+        annotations:
+          summary: "A certificate in --{{ $labels.setting }} of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
+          description: Replace the file. The member reloads it without a restart.
+          runbook: A certificate expires
+      - alert: QuorateCertificateExpiring
+        expr: quorate_certificate_expiry_timestamp_seconds{job="quorate"} - time() < 86400
+        labels: { severity: critical }
+        annotations:
+          summary: "A certificate in --{{ $labels.setting }} of {{ $labels.instance }} has expired, or expires within a day"
+          description: New connections that depend on it are refused from then on. Replace the file.
+          runbook: A certificate expires
+      # The timestamp is 0 if no backup has ever succeeded, which fires too.
+      - alert: QuorateBackupTooOld
+        expr: |
+          time() - max by (job) (quorate_backup_last_success_timestamp_seconds{job="quorate"})
+            > 2 * max by (job) (quorate_backup_interval_seconds{job="quorate"})
+        for: 15m
+        labels: { severity: critical }
+        annotations:
+          summary: No backup has succeeded for two intervals
+          description: Search the log of the leader for "backup failed".
+          runbook: Monitor backups
+      - alert: QuorateBackupFailing
+        expr: sum by (job) (increase(quorate_backup_failures_total{job="quorate"}[30m])) >= 3
+        labels: { severity: warning }
+        annotations:
+          summary: Backups fail repeatedly
+          description: Search the log of the leader for "backup failed".
+          runbook: Monitor backups
       - alert: QuorateFilesLow
         expr: process_open_fds{job="quorate"} / process_max_fds{job="quorate"} > 0.8
         for: 5m
