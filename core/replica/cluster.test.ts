@@ -561,13 +561,18 @@ describe("Replica on RaftConsensus", () => {
     const [a, b] = others(leader);
     const of = (id: string) => cluster.notices.filter((notice) => notice.id === id).map(({ level, message }) => `${level}: ${message}`);
     const { term } = cluster.replica(leader).status();
-    expect(of(leader).at(-1)).toBe(`info: leader is this member in term ${term}`);
-    expect(of(a!).at(-1)).toBe(`info: leader is member ${hexId(leader)} in term ${term}`);
-    await cluster.kill(leader);
-    await cluster.kill(b!);
+    expect(of(leader).at(-1)).toBe(`info: leader election finished: leader is this member in term ${term}`);
+    expect(of(a!).at(-1)).toBe(`info: leader election finished: leader is member ${hexId(leader)} in term ${term}`);
+    for (const other of [leader, b!]) cluster.isolate(a!, other);
     const before = of(a!).length;
     await cluster.run(20_000); // many elections without a winner
-    expect(of(a!).slice(before)).toEqual(["warn: no leader: writes and linearizable reads wait for an election"]);
+    expect(of(a!).slice(before)).toEqual([
+      "warn: no leader: writes and linearizable reads wait for a leader election",
+      expect.stringMatching(/^warn: quorum lost: no leader election has succeeded for 3 s; .* network partition /),
+    ]);
+    cluster.network.heal();
+    await cluster.run(10_000);
+    expect(of(a!).filter((line) => line.includes("quorum restored"))).toHaveLength(1);
   });
 
   test("a forged boot number stops no member, and is not stored for unknown members", async () => {

@@ -25,6 +25,8 @@ const REQUEST_BYTES = 16 * 1024;
 
 /** Time without a leader after which `onLeaderless` fires. An ordinary election ends sooner, and interrupts no stream. */
 const LEADERLESS_MS = 3_000;
+/** Time after its start at which a member that has seen no leader says so. The other members may start a little later. */
+const FIRST_LEADER_MS = 30_000;
 /** Listeners called per tick. Each ends a request, and ending all at once would delay the election. */
 const LISTENERS_PER_TICK = 1_000;
 
@@ -39,6 +41,8 @@ export class Leadership {
   #lastLeader: NodeId | null = null;
   /** The leader in the latest log message. */
   #loggedLeader: NodeId | null = null;
+  /** Whether the log says that there is no quorum. */
+  #hasLoggedNoQuorum = false;
   /** Callers that wait for a leader. Woken by every tick and every change of leader. */
   #waiting: (() => void)[] = [];
   /** Memory of the requests that were admitted, and are not done. */
@@ -100,6 +104,7 @@ export class Leadership {
   tick(nowMs: number): void {
     if (this.#leader === null) this.#leaderlessSinceMs = Math.min(this.#leaderlessSinceMs, nowMs);
     if (!this.#isLeaderless) return;
+    this.#logNoQuorum(nowMs - this.#leaderlessSinceMs);
     let left = LISTENERS_PER_TICK;
     for (const listener of this.#leaderlessListeners) {
       if (left-- === 0) return;
@@ -189,11 +194,23 @@ export class Leadership {
     const term = this.#term;
     if (leader === null) {
       const previousLeader = this.#lastLeader === null ? null : hexId(this.#lastLeader);
-      onNotice("warn", "no leader: writes and linearizable reads wait for an election", { term, previousLeader });
+      onNotice("warn", "no leader: writes and linearizable reads wait for a leader election", { term, previousLeader });
       return;
     }
     const name = consensus.members().find(({ id }) => id === leader)?.meta.name ?? "";
     const who = leader === consensus.identity.memberId ? "this member" : `member ${hexId(leader)}`;
-    onNotice("info", `leader is ${who} in term ${term}`, name === "" ? {} : { name });
+    onNotice("info", `leader election finished: leader is ${who} in term ${term}`, name === "" ? {} : { name });
+    if (this.#hasLoggedNoQuorum) onNotice("info", "quorum restored: writes are accepted again", { term });
+    this.#hasLoggedNoQuorum = false;
+  }
+
+  /** Logs once per outage that it is more than an ordinary election. */
+  #logNoQuorum(leaderlessMs: number): void {
+    const hadLeader = this.#lastLeader !== null;
+    if (this.#hasLoggedNoQuorum || leaderlessMs < (hadLeader ? LEADERLESS_MS : FIRST_LEADER_MS)) return;
+    this.#hasLoggedNoQuorum = true;
+    const what = `${hadLeader ? "quorum lost" : "no quorum"}: no leader election has succeeded for ${Math.floor(leaderlessMs / 1_000)} s`;
+    const why = "a majority of the members is down, or a network partition separates this member from them";
+    this.#options.onNotice("warn", `${what}; ${why} (see quorate doctor)`, { term: this.#term });
   }
 }

@@ -7,6 +7,7 @@
  * not delay commits (§4.2.1). Names and client URLs of members are part of the Raft configuration: it is included in snapshots, and takes
  * effect as soon as it is written.
  */
+import { hexId } from "../bytes/hex-id.ts";
 import {
   errBadField,
   errBadLeaderTransferee,
@@ -226,7 +227,8 @@ export class Membership {
   #logChange(request: MembershipRequest, newId: NodeId | undefined): void {
     const { op, ...rest } = request;
     if (op === "publish") return;
-    this.#options.onNotice("info", `members changed: ${op}`, newId === undefined ? { ...rest } : { ...rest, id: newId });
+    const id = newId ?? ("id" in rest ? rest.id : undefined);
+    this.#options.onNotice("info", `members changed: ${op}`, id === undefined ? { ...rest } : { ...rest, id: hexId(id) });
   }
 
   /**
