@@ -12,9 +12,12 @@ export const SERIALIZABLE = "serializable";
 
 const SERIALIZABLE_PARAM = new RegExp(`(?:^|&)${SERIALIZABLE}(?:=(?:1|true)?)?(?:&|$)`);
 
+/** Whether a request has `?serializable`. */
+export const isLocalRead = ({ query }: Pick<ApiRequest, "query">): boolean => query !== "" && SERIALIZABLE_PARAM.test(query);
+
 /** Returns the member, without its read barrier if the request has `?serializable`. Writes are unaffected. */
-export function withReadConsistency(member: Member, { query }: Pick<ApiRequest, "query">): Member {
-  if (query === "" || !SERIALIZABLE_PARAM.test(query)) return member;
+export function withReadConsistency(member: Member, request: Pick<ApiRequest, "query">): Member {
+  if (!isLocalRead(request)) return member;
   return overlay(member, {
     readBarrier: () => undefined,
     // Only the leader tracks the remaining time. The TTL is an upper bound.

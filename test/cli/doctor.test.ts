@@ -96,7 +96,7 @@ test("explains a lost quorum in one sentence, and what still works", async () =>
     await untilTrue(async () => / and \S+ cannot be reached/.test(await found()), { what: () => "the last member misses the others" });
     await untilTrue(async () => (await statusOf(one!.url))?.leader === "0", { what: () => "the last member gives up leading" });
     expect(await found()).toMatch(
-      /^bad {5}cluster: \S+ and \S+ cannot be reached from \S+, so nothing can be written through \S+\. This began at \S+Z\. .*--consistency s.* Start /m,
+      /^bad {5}cluster: Quorum lost: \S+ and \S+ cannot be reached from \S+, so nothing can be written through \S+\. This began at \S+Z\. .*--consistency s.* Start /m,
     );
     expect(await found()).toMatch(/^bad {5}member \S+: has no leader/m);
     expect(await found()).not.toContain("no response");

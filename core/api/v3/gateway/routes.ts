@@ -10,6 +10,7 @@ import { v3Error } from "./error-reply.ts";
 import type { ApiReply, ApiRequest, Handler, Route } from "../../http/exchange.ts";
 import { methodNotAllowedPage, textPage, unknownPathPage } from "../../http/pages.ts";
 import { decodePath, redirectTo, redirectUnclean } from "../../http/url-path.ts";
+import { isLocalRead } from "../../local-reads.ts";
 import { repliesOf } from "./gateway-release.ts";
 import { withTimeout } from "./grpc-timeout.ts";
 import { bidiStreamHandler } from "./bidi-stream.ts";
@@ -40,6 +41,12 @@ const CERTIFICATE_IGNORED = textPage(
 /** Methods whose requests are read message by message as they arrive. */
 const READS_STREAM: ReadonlySet<Method["kind"]> = new Set<Method["kind"]>(["watch", "bidiStream"]);
 
+/**
+ * Methods that only read. With `?serializable` they also accept basic authentication, as the v1 API does: these reads are for a cluster
+ * without a leader, where nobody can log in.
+ */
+const ACCEPTS_PASSWORD = /^\/v3\/(kv\/range|cluster\/member\/list|maintenance\/(status|hashkv))$/;
+
 export function v3Routes({ services, watch, every, scheduler, ...options }: V3Deps): Route[] {
   const routes: Route[] = [];
   /** By path. */
@@ -65,15 +72,16 @@ export function v3Routes({ services, watch, every, scheduler, ...options }: V3De
   routes.push({ method: "*", path: "/v3", kind: "unary", handle: ({ method, query }) => redirectTo(ascii("/v3/"), method, query) });
   return routes.map((route) => {
     const handle = withTimeout(route.handle, route.kind, every);
-    return { ...route, handle: repliesOf(authenticated(handle, options), release) };
+    return { ...route, handle: repliesOf(authenticated(handle, options, ACCEPTS_PASSWORD.test(route.path)), release) };
   });
 }
 
 /** Authenticates a request before its handler runs. */
-function authenticated(handle: Handler, { authenticator, onInternalError }: JsonOptions): Handler {
+function authenticated(handle: Handler, { authenticator, onInternalError }: JsonOptions, acceptsPassword: boolean): Handler {
   return (request) => {
     if (authenticator.hasUserCertificate(request)) return CERTIFICATE_IGNORED;
-    const preparing = authenticator.prepare(request);
+    const hasPassword = acceptsPassword && isLocalRead(request) && /^basic /i.test(request.header("authorization") ?? "");
+    const preparing = hasPassword ? authenticator.acceptPassword(request) : authenticator.prepare(request);
     if (preparing === undefined) return handle(request);
     return preparing.then(
       () => handle(request),

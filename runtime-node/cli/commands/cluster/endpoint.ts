@@ -5,17 +5,13 @@ import { parseDuration } from "../../../../core/recipes/durations.ts";
 import { humanBytes } from "../../../snapshot/status.ts";
 import { printError } from "../../../visible-text.ts";
 import { hexOf, newCommand, onCluster, wholeOf } from "../../client-command.ts";
-import type { Cluster, Header, StatusReply } from "./cluster.ts";
-import { type EndpointResult, CLUSTER, callEach, endpointsOf } from "../../connection/each-endpoint.ts";
+import type { Cluster, StatusReply } from "./cluster.ts";
+import { type EndpointResult, CLUSTER, callEach, endpointsOf, readableError } from "../../connection/each-endpoint.ts";
+import type { Finding } from "../../doctor/finding.ts";
+import { type HashReply, namespaceAlarms, namespaceHashes, namespaceQuotas, surveyNamespaces } from "../../doctor/namespaces.ts";
 import { CommandError, EXIT } from "../../exit-codes.ts";
 import { headerFields } from "../../connection/messages.ts";
 import { type FieldLine, base64Of } from "../../output/printer.ts";
-
-interface HashReply {
-  readonly header?: Header;
-  readonly hash?: number;
-  readonly compact_revision?: string;
-}
 
 interface ClusterFlags {
   readonly cluster?: boolean;
@@ -28,6 +24,9 @@ export function command(): Command {
     "endpoint health --wait 1m            # wait until a started member is healthy",
     "endpoint hashkv --cluster            # equal for members with the same keys",
   ]);
+  group.withNotes(`
+Standard output describes the store of the endpoints. On standard error, health and status name the namespaces that have an alarm or are
+near their quota, and hashkv compares the hashes of each namespace. Only hashes that differ change the exit code.`);
   for (const part of [health(), status(), hashKv()]) group.addCommand(part.option("--cluster", CLUSTER));
   return group;
 }
@@ -41,6 +40,19 @@ function reportFailures<T>(
   for (const one of results) if ("error" in one) printError(`Failed to get the ${what} of endpoint ${one.endpoint} (${one.error})`);
   if (answered.length < results.length) process.exitCode = 1;
   return answered;
+}
+
+/** Findings about namespaces go to standard error, so that standard output stays that of etcdctl. */
+function printNotes(findings: readonly Finding[]): void {
+  for (const { what, state, found } of findings)
+    printError(`${{ ok: "Note", warning: "Warning", bad: "Error" }[state]}: ${what}: ${found}`);
+}
+
+/** Warns of namespaces with problems. @param endpoint a member that has responded, if any has */
+async function warnOfNamespaces(cluster: Cluster, endpoint: string | undefined): Promise<void> {
+  if (endpoint === undefined) return;
+  const survey = await surveyNamespaces(cluster, endpoint);
+  printNotes([...namespaceAlarms(survey), ...namespaceQuotas(survey)].filter(({ state }) => state !== "ok"));
 }
 
 /**
@@ -94,12 +106,13 @@ function health(): Command {
         rows: all.map(({ endpoint, why, tookMs }) => [endpoint, String(why === ""), took(tookMs), why]),
       }),
     });
+    await warnOfNamespaces(cluster, all.find(({ why }) => why === "")?.endpoint);
     if (all.some(({ why }) => why !== "")) throw new CommandError("unhealthy cluster");
   });
 }
 
 /** The columns of `simple` and `table`. */
-function rowOf(endpoint: string, one: StatusReply): string[] {
+function rowOf(endpoint: string, one: StatusReply, textOf = (error: string): string => error): string[] {
   return [
     endpoint,
     hexOf(one.header?.member_id),
@@ -110,7 +123,7 @@ function rowOf(endpoint: string, one: StatusReply): string[] {
     one.raftTerm ?? "0",
     one.raftIndex ?? "0",
     one.raftAppliedIndex ?? "0",
-    (one.errors ?? []).join(", "),
+    (one.errors ?? []).map(textOf).join(", "),
   ];
 }
 
@@ -126,8 +139,9 @@ function status(): Command {
         simple: () => all.map(({ endpoint, reply }) => `${rowOf(endpoint, reply).join(", ")}\n`).join(""),
         json: () => all.map(({ endpoint, reply }) => ({ Endpoint: endpoint, Status: reply })),
         fields: () => all.flatMap(({ endpoint, reply }) => statusFields(endpoint, reply)),
-        table: () => ({ heads: STATUS_HEADS, rows: all.map(({ endpoint, reply }) => rowOf(endpoint, reply)) }),
+        table: () => ({ heads: STATUS_HEADS, rows: all.map(({ endpoint, reply }) => rowOf(endpoint, reply, readableError)) }),
       });
+      await warnOfNamespaces(cluster, all[0]?.endpoint);
     },
   );
 }
@@ -167,5 +181,10 @@ function hashKv(): Command {
         ]),
       table: () => ({ heads: ["ENDPOINT", "HASH"], rows: all.map(({ endpoint, reply }) => [endpoint, String(reply.hash ?? 0)]) }),
     });
+    if (all.length === 0) return;
+    const answering = all.map(({ endpoint }) => endpoint);
+    const findings = await namespaceHashes(cluster, answering, await surveyNamespaces(cluster, answering[0]!));
+    printNotes(findings);
+    if (findings.some(({ state }) => state === "bad")) throw new CommandError("");
   });
 }

@@ -4,6 +4,7 @@ import { printError } from "../../../visible-text.ts";
 import { hexOf, idOf, newCommand, onCluster } from "../../client-command.ts";
 import type { Cluster, MemberMessage, MembersReply } from "./cluster.ts";
 import { CommandError, EXIT } from "../../exit-codes.ts";
+import { listMembers } from "../../connection/each-endpoint.ts";
 import { headerFields } from "../../connection/messages.ts";
 import type { FieldLine, Shown } from "../../output/printer.ts";
 import { startAdvice, startCommand } from "../../start-command.ts";
@@ -34,7 +35,7 @@ const rowOf = ({ ID, name = "", peerURLs = [], clientURLs = [], isLearner = fals
 
 function list(): Command {
   return onCluster(newCommand("list", "list the members"), async ({ cluster, print }) => {
-    const reply = await cluster.call<MembersReply>("cluster/member/list", {}, { repeatable: true });
+    const reply = await listMembers(cluster);
     const members = reply.members ?? [];
     print.show({
       simple: () => Buffer.from(members.map((member) => `${rowOf(member).join(", ")}\n`).join("")).toString("latin1"),
@@ -80,7 +81,7 @@ export async function memberId(cluster: Cluster, given: string, what = "member I
   return named?.ID ?? idOf(given, what);
 }
 
-const clusterOf = ({ header }: MembersReply): string => `cluster ${hexOf(header?.cluster_id, 16)}`;
+const clusterOf = ({ header }: MembersReply): string => `cluster ${hexOf(header?.cluster_id)}`;
 
 function add(): Command {
   const command = newCommand("add", "add a member, before it is started").argument("<name>", "name of the new member");
@@ -93,7 +94,7 @@ function add(): Command {
     const nameOf = (one: MemberMessage): string => (one.ID === id ? name! : (one.name ?? ""));
     const all = (reply.members ?? []).flatMap((one) => (one.peerURLs ?? []).map((url) => `${nameOf(one)}=${url}`));
     const lines = [
-      `Member ${hexOf(id, 16)} added to ${clusterOf(reply)}`,
+      `Member ${hexOf(id)} added to ${clusterOf(reply)}`,
       "",
       `ETCD_NAME="${name}"`,
       `ETCD_INITIAL_CLUSTER="${all.join(",")}"`,
@@ -115,7 +116,7 @@ function promote(): Command {
   return onCluster(command, async ({ cluster, print }, [id]) => {
     const ID = await memberId(cluster, id!);
     const reply = await cluster.call<MembersReply>("cluster/member/promote", { ID });
-    print.show(changed(reply, `Member ${hexOf(ID, 16)} promoted in ${clusterOf(reply)}`));
+    print.show(changed(reply, `Member ${hexOf(ID)} promoted in ${clusterOf(reply)}`));
   });
 }
 
@@ -126,7 +127,7 @@ function update(): Command {
   return onCluster<{ peerUrls?: string }>(command, async ({ cluster, print }, [id], { peerUrls }) => {
     const ID = await memberId(cluster, id!);
     const reply = await cluster.call<MembersReply>("cluster/member/update", { ID, peerURLs: peerUrlsOf(peerUrls) });
-    print.show(changed(reply, `Member ${hexOf(ID, 16)} updated in ${clusterOf(reply)}`));
+    print.show(changed(reply, `Member ${hexOf(ID)} updated in ${clusterOf(reply)}`));
   });
 }
 
@@ -135,6 +136,6 @@ function remove(): Command {
   return onCluster(command, async ({ cluster, print }, [id]) => {
     const ID = await memberId(cluster, id!);
     const reply = await cluster.call<MembersReply>("cluster/member/remove", { ID });
-    print.show(changed(reply, `Member ${hexOf(ID, 16)} removed from ${clusterOf(reply)}`));
+    print.show(changed(reply, `Member ${hexOf(ID)} removed from ${clusterOf(reply)}`));
   });
 }

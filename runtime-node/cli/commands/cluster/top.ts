@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { type Command, Option } from "commander";
 import { humanBytes } from "../../../snapshot/status.ts";
 import { newCommand, onCluster, wholeOf } from "../../client-command.ts";
-import { type EndpointResult, CLUSTER, callEach, endpointsOf } from "../../connection/each-endpoint.ts";
+import { type EndpointResult, CLUSTER, callEach, endpointsOf, readableError } from "../../connection/each-endpoint.ts";
 import { shutdownSignal } from "../recipes/hold-command.ts";
 import type { Table } from "../../output/printer.ts";
 import { tableOf } from "../../output/table.ts";
@@ -96,7 +96,7 @@ function tableFrom({ atMs, answers }: Sample, before: Sample | undefined): Table
 }
 
 function wrongWith(one: EndpointResult<StatusReply>): string {
-  if ("reply" in one) return (one.reply.errors ?? []).join(", ");
+  if ("reply" in one) return (one.reply.errors ?? []).map(readableError).join(", ");
   return one.tookMs >= EVERY_MS ? `no response within ${EVERY_MS / 1_000} s` : one.error;
 }
 

@@ -45,7 +45,10 @@ export function getSyntax(): Command {
 
 export function command(): Command {
   return onCluster<GetFlags>(getSyntax(), async ({ cluster, print }, [key, end], flags) => {
-    const reply = await cluster.call<RangeReply>("kv/range", getMessage(key!, end, flags), { repeatable: true });
+    const message = getMessage(key!, end, flags);
+    const reply = await (flags.consistency === "s"
+      ? cluster.readLocal<RangeReply>("kv/range", message)
+      : cluster.call<RangeReply>("kv/range", message, { repeatable: true }));
     print.show(getShown(print, reply, flags));
   });
 }

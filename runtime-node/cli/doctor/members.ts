@@ -1,0 +1,99 @@
+/**
+ * Asks every member for its view of the cluster. The members that --endpoints lacks are asked too, because a partition can only be told
+ * from an outage by hearing from both sides.
+ */
+import { diagnose } from "../../../client/diagnosis.ts";
+import type { Incident } from "../../../client/incident.ts";
+import { isQuorateError } from "../../../core/errors.ts";
+import type { Cluster, MemberMessage, MembersReply, StatusReply } from "../commands/cluster/cluster.ts";
+import { isSecure, urlOf } from "../connection/client-settings.ts";
+import { type EndpointResult, callEach, hasLeader, namespacePathOf, readableError } from "../connection/each-endpoint.ts";
+import type { Finding } from "./finding.ts";
+
+const LEADERLESS = "has no leader. Check that a majority of the members is running and can reach each other";
+const LOOPBACK = /^https?:\/\/(localhost|127\.[\d.]+|0\.0\.0\.0|\[::1?\]|\w+\.socket\.invalid)(:|\/|$)/;
+
+/** What the members say. */
+export interface Views {
+  /** For each of --endpoints. */
+  readonly statuses: readonly EndpointResult<StatusReply>[];
+  /** The incident reports, by endpoint. etcd has none. */
+  readonly reports: ReadonlyMap<string, Incident>;
+  /** Empty if no member lists them. */
+  readonly members: readonly MemberMessage[];
+}
+
+/** Collects the views. This needs no leader. */
+export async function viewsOf(cluster: Cluster): Promise<Views> {
+  const { endpoints } = cluster.settings;
+  const [statuses, reports] = await Promise.all([
+    callEach<StatusReply>(cluster, endpoints, "maintenance/status", {}),
+    reportsOf(cluster, endpoints, "/v1/incident"),
+  ]);
+  const answered = statuses.flatMap((one) => ("reply" in one ? [one] : []));
+  const asked = answered.find(({ reply }) => hasLeader(reply)) ?? answered[0];
+  if (asked === undefined) return { statuses, reports: new Map(reports), members: [] };
+  const { members = [] } = await cluster
+    .readLocal<MembersReply>("cluster/member/list", {}, { endpoint: asked.endpoint })
+    .catch((error: unknown): MembersReply => {
+      if (!isQuorateError(error)) throw error;
+      return {};
+    });
+  const known = new Set(reports.map(([, { seenBy }]) => seenBy));
+  const others = reports.length === 0 ? [] : members.filter(({ ID = "0" }) => !known.has(ID));
+  const more = await reportsOf(cluster, addressesOf(cluster, asked.endpoint, others), "/v1/incident?brief");
+  // An address may lead somewhere else from this machine.
+  const wanted = more.filter(([, { seenBy }]) => others.some(({ ID }) => ID === seenBy));
+  return { statuses, reports: new Map([...reports, ...wanted]), members };
+}
+
+/**
+ * A client URL of each member, if it may get the user's credentials: not one without TLS if `from` has it, nor a loopback address that
+ * belongs to another machine.
+ */
+function addressesOf(cluster: Cluster, from: string, members: readonly MemberMessage[]): string[] {
+  const given = urlOf(from, isSecure(cluster.settings));
+  const isUsable = (url: string): boolean =>
+    (given.startsWith("https:") ? /^https:/ : /^https?:/).test(url) && (!LOOPBACK.test(url) || LOOPBACK.test(given));
+  const urls = members.flatMap(({ clientURLs = [] }) => clientURLs.find(isUsable) ?? []);
+  return urls.map((url) => url + namespacePathOf(cluster)).filter((url) => !cluster.settings.endpoints.includes(url));
+}
+
+async function reportsOf(cluster: Cluster, endpoints: readonly string[], path: string): Promise<(readonly [string, Incident])[]> {
+  const results = endpoints.map(async (endpoint) => [endpoint, await cluster.v1At<Incident>(endpoint, path)] as const);
+  return (await Promise.allSettled(results)).flatMap((one) => (one.status === "fulfilled" ? [one.value] : []));
+}
+
+/**
+ * A finding for each of --endpoints.
+ * @param early whether the member on this machine may not have been started yet
+ * @param isPartitioned whether the verdict has already explained why members have no leader
+ */
+export function endpointFindings(
+  { statuses, reports }: Views,
+  { early, isPartitioned }: { early: boolean; isPartitioned: boolean },
+): Finding[] {
+  const leaderless = isPartitioned ? "has no leader, because of the network partition" : LEADERLESS;
+  const each = statuses.map((one): Finding => {
+    const what = `member ${one.endpoint}`;
+    if (!("reply" in one)) {
+      // In an earlier release, the status needs a token, which only a leader can issue.
+      const report = reports.get(one.endpoint);
+      if (report !== undefined && !diagnose([report]).hasQuorum) return { what, state: "bad", found: leaderless };
+      if (report !== undefined) return { what, state: "bad", found: `responds, but its status is unknown: ${one.error}` };
+      if (/authentication failed|user name is empty|invalid auth token|permission denied/.test(one.error))
+        return { what, state: "bad", found: `responds, but refuses the request: ${one.error}. Check --user or --token` };
+      return early
+        ? { what, state: "warning", found: `no response, which is expected before its first start: ${one.error}` }
+        : { what, state: "bad", found: `no response: ${one.error}. Check that the member is running and that --endpoints has its address` };
+    }
+    const { errors = [] } = one.reply;
+    if (!hasLeader(one.reply)) return { what, state: "bad", found: leaderless };
+    if (errors.length > 0) return { what, state: "bad", found: errors.map(readableError).join(", ") };
+    return { what, state: "ok", found: `responded in ${one.tookMs.toFixed(1)} ms` };
+  });
+  const leaders = new Set(statuses.flatMap((one) => ("reply" in one && hasLeader(one.reply) ? [one.reply.leader] : [])));
+  if (leaders.size <= 1) return each;
+  const found = "members report different leaders: a leader election is in progress, or they belong to different clusters";
+  return [...each, { what: "leader", state: "warning", found }];
+}

@@ -1,0 +1,103 @@
+/** The namespaces in commands that judge a whole cluster: their alarms, quotas and hashes, or the reason why they were not checked. */
+import type { ListedNamespace } from "../../../core/api/admin/namespace-admin.ts";
+import { isQuorateError } from "../../../core/errors.ts";
+import { humanBytes } from "../../snapshot/status.ts";
+import type { Cluster, Header } from "../commands/cluster/cluster.ts";
+import { callEach } from "../connection/each-endpoint.ts";
+import { listNamespaces, namespaceEndpoint } from "../connection/namespaces.ts";
+import type { Finding } from "./finding.ts";
+
+/** As in the alert `QuorateNamespaceSpaceLow`. */
+const USED_MAX = 0.8;
+/** Number of namespaces that a line names. */
+const NAMES_MAX = 10;
+
+/** The namespaces that one member knows, or why it does not list them. */
+export type Survey = { readonly namespaces: readonly ListedNamespace[] } | { readonly refusal: string };
+
+/** Asks one member, which needs no leader. */
+export async function surveyNamespaces(cluster: Cluster, endpoint: string): Promise<Survey> {
+  try {
+    return { namespaces: await listNamespaces(cluster, endpoint) };
+  } catch (error) {
+    if (!isQuorateError(error)) throw error;
+    const isRefused = error.code === "permissionDenied" || error.code === "unauthenticated" || error.reason === "userEmpty";
+    return { refusal: isRefused ? "only an administrator may list them" : error.message };
+  }
+}
+
+const counted = (count: number): string => `${count} ${count === 1 ? "namespace" : "namespaces"}`;
+
+function namesOf(names: readonly string[]): string {
+  return names.length > NAMES_MAX ? `${names.slice(0, NAMES_MAX).join(", ")} and ${names.length - NAMES_MAX} more` : names.join(", ");
+}
+
+const unchecked = (why: string): Finding => ({ what: "namespaces", state: "warning", found: `not checked: ${why}` });
+
+/** A finding for each alarm. @param reported names of namespaces whose alarms have been printed already */
+export function namespaceAlarms(survey: Survey, reported: readonly string[] = []): Finding[] {
+  return ("namespaces" in survey ? survey.namespaces : [])
+    .filter(({ name }) => !reported.includes(name))
+    .flatMap(({ name, alarms = [] }) =>
+      [...new Set(alarms.map(({ alarm }) => alarm.toUpperCase()))].map((alarm): Finding => ({
+        what: `alarm of namespace ${name}`,
+        state: "warning",
+        found: alarm,
+      })),
+    );
+}
+
+/** A finding for each namespace that is nearly full. If all is well, one that says so; none if there are no namespaces. */
+export function namespaceQuotas(survey: Survey): Finding[] {
+  if ("refusal" in survey) return [unchecked(survey.refusal)];
+  const { namespaces } = survey;
+  const unknown = namespaces.filter(({ quotaBytes }) => quotaBytes === undefined).map(({ name }) => name);
+  if (unknown.length > 0)
+    return [unchecked(`the server lists only their names (${namesOf(unknown)}). Check each with --endpoints URL/ns/NAME`)];
+  const full = namespaces.flatMap(({ name, bytesInUse = 0, quotaBytes = Infinity }): Finding[] => {
+    if (bytesInUse <= USED_MAX * quotaBytes) return [];
+    const used = `uses ${Math.floor((100 * bytesInUse) / quotaBytes)}% of its quota of ${humanBytes(quotaBytes)}`;
+    return [{ what: `namespace ${name}`, state: "warning", found: `${used}. Delete keys, or raise the quota with quorate namespace` }];
+  });
+  if (full.length > 0 || namespaces.length === 0 || namespaceAlarms(survey).length > 0) return full;
+  return [{ what: "namespaces", state: "ok", found: `${counted(namespaces.length)}, none with an alarm or near its quota` }];
+}
+
+/** The reply to `maintenance/hashkv`. */
+export interface HashReply {
+  readonly header?: Header;
+  readonly hash?: number;
+  readonly compact_revision?: string;
+}
+
+/** Compares the hashes of each namespace between the endpoints. None if there are no namespaces. */
+export async function namespaceHashes(cluster: Cluster, endpoints: readonly string[], survey: Survey): Promise<Finding[]> {
+  if ("refusal" in survey) return [unchecked(survey.refusal)];
+  if (survey.namespaces.length === 0) return [];
+  if (endpoints.length < 2)
+    return [unchecked("this is the hash of the default store. With several endpoints or --cluster, they are compared")];
+  const findings: Finding[] = [];
+  // One after the other, because hashing takes the members' CPU.
+  for (const { name } of survey.namespaces) findings.push(...(await compareHashes(cluster, endpoints, name)));
+  const equal = survey.namespaces.length - findings.length;
+  return equal === 0 ? findings : [...findings, { what: "namespaces", state: "ok", found: `the hashes of ${counted(equal)} are equal` }];
+}
+
+/** @returns one finding, unless the hashes are equal */
+async function compareHashes(cluster: Cluster, members: readonly string[], name: string): Promise<Finding[]> {
+  const endpoints = members.map((endpoint) => namespaceEndpoint(cluster.settings, endpoint, name));
+  const finding = (state: Finding["state"], found: string): Finding[] => [{ what: `namespace ${name}`, state, found }];
+  const hashesAt = (revision: number) => callEach<HashReply>(cluster, endpoints, "maintenance/hashkv", { revision });
+  let results = await hashesAt(0);
+  const revisions = results.flatMap((one) => ("reply" in one ? [Number(one.reply.header?.revision ?? 0)] : []));
+  // A hash covers the revision at which it began, and the header has the one at which it ended. So the revision must be named.
+  if (revisions.length === endpoints.length) results = await hashesAt(Math.min(...revisions));
+  const failed = results.find((one) => "error" in one);
+  if (failed !== undefined) return finding("warning", `not checked: ${failed.endpoint}: ${failed.error}`);
+  const replies = results.flatMap((one) => ("reply" in one ? [one.reply] : []));
+  if (new Set(replies.map((one) => one.compact_revision)).size > 1)
+    return finding("warning", "not checked: it is being compacted. Try again");
+  if (new Set(replies.map(({ hash }) => hash)).size === 1) return [];
+  const each = replies.map(({ hash = 0 }, at) => `${members[at]} has ${hash}`).join(", ");
+  return finding("bad", `the hashes differ at revision ${Math.min(...revisions)}: ${each}`);
+}

@@ -1,0 +1,50 @@
+/** The expiry of a member's certificates in its metrics and in `quorate doctor`. */
+import { X509Certificate } from "node:crypto";
+import { copyFileSync } from "node:fs";
+import { expect, test } from "vitest";
+import { Authority, hasOpenssl, text } from "../helpers/authority.ts";
+import { freePort } from "../helpers/free-port.ts";
+import { runCommand } from "../helpers/run-command.ts";
+import { Cluster } from "../helpers/start-cluster.ts";
+import { QUORATE_SCRIPT } from "../helpers/start-quorate.ts";
+import { tempDir } from "../helpers/temp-dir.ts";
+
+/** In OpenSSL's format. */
+const inDays = (days: number): string => new Date(Date.now() + days * 86_400_000).toISOString().replace(/\.\d+|[-:T]/g, "");
+const expiryOf = (path: string): number => Date.parse(new X509Certificate(text(path)).validTo) / 1_000;
+
+test.skipIf(!hasOpenssl())("every certificate has a metric, doctor warns of the first, and both follow a renewal", async () => {
+  const authority = new Authority(tempDir("tls"));
+  // The helper's authority is only valid for two days. Nobody connects with TLS here, so any certificate can stand in for it.
+  const trusted = authority.issue("trusted", { to: inDays(60.5) }).cert;
+  const [server, peer, renewed] = [40.5, 3.5, 90.5].map((days) => authority.issue(`for-${days}`, { to: inDays(days) }));
+  const flags = [
+    ...["--listen-metrics-urls", `https://127.0.0.1:${await freePort()}`, "--cert-file", server!.cert, "--key-file", server!.key],
+    ...["--trusted-ca-file", trusted, "--peer-trusted-ca-file", trusted],
+    ...["--peer-cert-file", peer!.cert, "--peer-key-file", peer!.key],
+  ];
+  const cluster = await Cluster.start({ size: 1, scheme: "https", flags });
+  try {
+    const { url } = cluster.member("m1");
+    const metrics = async (): Promise<Record<string, number>> => {
+      const page = await (await fetch(`${url}/metrics`)).text();
+      const rows = page.matchAll(/^quorate_certificate_expiry_timestamp_seconds\{setting="(.+)"\} (\d+)$/gm);
+      return Object.fromEntries(Array.from(rows, ([, setting, seconds]) => [setting!, Number(seconds)]));
+    };
+    const doctor = async (): Promise<string> => (await runCommand(process.execPath, [QUORATE_SCRIPT, "doctor", "--endpoints", url])).stdout;
+    expect(await metrics()).toEqual({
+      "cert-file": expiryOf(server!.cert),
+      "peer-cert-file": expiryOf(peer!.cert),
+      "trusted-ca-file": expiryOf(trusted),
+      "peer-trusted-ca-file": expiryOf(trusted),
+    });
+    expect(await doctor()).toMatch(/^warning certificate in --peer-cert-file of member m1: CN=\S+ is valid for 3 more days/m);
+
+    copyFileSync(renewed!.cert, peer!.cert);
+    copyFileSync(renewed!.key, peer!.key);
+    expect(await doctor()).toMatch(/^ok {6}certificates: the first to expire, in --cert-file of member m1, is valid for 40 more days/m);
+    expect((await metrics())["peer-cert-file"]).toBe(expiryOf(renewed!.cert));
+  } finally {
+    await cluster.stop();
+  }
+});
