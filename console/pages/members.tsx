@@ -1,29 +1,26 @@
 /** Members with their role, lag, size and alarms. */
-import type { Incident } from "../../client/incident.ts";
-import { MEMBER_LIST, v3Write, send } from "../api.ts";
+import { hexId } from "../../core/bytes/hex-id.ts";
+import { MEMBER_LIST, v3Write } from "../api.ts";
+import { NAMESPACE } from "../base.ts";
 import { AsCurl, Confirm } from "../parts/action.tsx";
 import { Alarms } from "../parts/cluster/alarms.tsx";
 import { type MemberState, useCluster } from "../parts/cluster/cluster.ts";
+import { diagnosis } from "../parts/cluster/diagnosis.ts";
 import { Failure, insteadOf } from "../parts/failure.tsx";
 import { Name } from "../parts/name.tsx";
-import { usePoll } from "../parts/poll.ts";
 import { Table } from "../parts/table.tsx";
 import { size } from "../parts/units.ts";
 
-const TONES = { leader: "good", follower: "", learner: "", down: "bad" } as const;
+const TONES = { leader: "good", follower: "", learner: "", "no leader": "bad", down: "bad" } as const;
 
-/** Releases change rarely. */
-const RELEASES_MS = 10_000;
-
-/** Quorate version of each member, by ID. The status only reports the emulated etcd version. */
-async function releasesNow(signal: AbortSignal): Promise<ReadonlyMap<string, string>> {
-  const { members, seenBy, version: own } = await send<Incident>({ method: "GET", path: "/v1/incident?brief" }, signal);
-  return new Map([[seenBy, own], ...members.flatMap(({ id, version }) => (version === undefined ? [] : [[id, version] as const]))]);
+/** Quorate version of a member. The status only reports the emulated etcd version. */
+function releaseOf(id: string): string | undefined {
+  const found = diagnosis.value;
+  return found?.seenBy === id ? found.version : found?.members.find((one) => one.id === id)?.version;
 }
 
 export function Members() {
   const polled = useCluster();
-  const { last: releases } = usePoll(releasesNow, RELEASES_MS);
   const { value, error } = polled;
   if (value === undefined) return insteadOf(polled, "members");
   const leader = value.members.find(({ role }) => role === "leader");
@@ -46,7 +43,7 @@ export function Members() {
         ]}
       >
         {value.members.map((member) => (
-          <Row key={member.id} member={member} leader={leader} release={releases?.get(member.id)} />
+          <Row key={member.id} member={member} leader={leader} release={releaseOf(member.id)} />
         ))}
       </Table>
       <div class="bar">
@@ -69,7 +66,7 @@ function Row({ member, leader, release }: RowProps) {
     <tr data-member={name} data-role={role}>
       <th scope="row">
         <Name text={name} />
-        <small class="mono">{BigInt(id).toString(16)}</small>
+        <small class="mono">{hexId(id)}</small>
       </th>
       <td>
         <span class={`tag ${TONES[role]}`}>{role}</span>
@@ -83,7 +80,7 @@ function Row({ member, leader, release }: RowProps) {
         <Name text={urls.join(" ")} />
       </td>
       <td class="does">
-        {role === "follower" && leader !== undefined && (
+        {NAMESPACE === undefined && role === "follower" && leader !== undefined && (
           <Confirm
             trigger="Make leader …"
             title={`Make ${name} the leader?`}

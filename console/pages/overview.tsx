@@ -1,10 +1,13 @@
 /** State of the cluster, what needs attention, and the load of a member. */
 import type { ComponentChildren } from "preact";
+import { NAMESPACE } from "../base.ts";
 import { Alarms } from "../parts/cluster/alarms.tsx";
 import { Attention } from "../parts/cluster/attention.tsx";
 import { Charts } from "../parts/cluster/charts.tsx";
 import { type ClusterState, useCluster } from "../parts/cluster/cluster.ts";
+import { diagnosis } from "../parts/cluster/diagnosis.ts";
 import { Failure, insteadOf } from "../parts/failure.tsx";
+import { NamespaceAlarms } from "../parts/namespaces/namespace-alarms.tsx";
 import { size } from "../parts/units.ts";
 import { Link } from "../router.tsx";
 
@@ -19,17 +22,20 @@ export function Overview() {
       ) : (
         <>
           <Alarms of={value} />
+          <NamespaceAlarms />
           <Attention cluster={value} />
           <Tiles of={value} />
         </>
       )}
-      <Charts members={value?.members ?? []} />
+      {/* The metrics are those of the whole member. */}
+      {NAMESPACE === undefined && <Charts members={value?.members ?? []} />}
     </>
   );
 }
 
 function Tiles({ of: { members, term } }: { readonly of: ClusterState }) {
-  const leader = members.find(({ role }) => role === "leader");
+  // A leader that has lost its majority takes a moment to notice.
+  const leader = diagnosis.value?.hasQuorum === false ? undefined : members.find(({ role }) => role === "leader");
   const answering = members.filter(({ status }) => status !== undefined);
   const behind = Math.max(...answering.map((member) => member.behind ?? 0));
   const largest = (of: "revision" | "dbSize"): number =>

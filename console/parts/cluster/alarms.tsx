@@ -1,15 +1,25 @@
 /** Errors reported by members, and alarms with a button to disarm them. */
+import { hexId } from "../../../core/bytes/hex-id.ts";
 import { v3Write } from "../../api.ts";
+import { NAMESPACE } from "../../base.ts";
 import { Confirm } from "../action.tsx";
 import type { ClusterState, MemberState } from "./cluster.ts";
 import { Failure } from "../failure.tsx";
 
 /** Meaning of each alarm, and what to do before it is disarmed. */
-const MEANINGS: Readonly<Record<string, string>> = {
+const OF_CLUSTER: Readonly<Record<string, string>> = {
   NOSPACE:
     "The store has reached its quota, or the disk of this member is full, so the cluster accepts only deletions. Make room before you disarm the alarm: delete keys and compact, raise --quota-backend-bytes, or free space on the disk. Otherwise it will be raised again.",
   CORRUPT: "The data of this member differs from the other members. Replace the member before you disarm the alarm.",
 };
+
+const OF_NAMESPACE: Readonly<Record<string, string>> = {
+  NOSPACE:
+    "The namespace has reached its quota, or the disk of this member is full, so it accepts only deletions. Make room before you disarm the alarm: delete keys and compact, or have an administrator of the cluster raise the quota with quorate namespace. Otherwise it will be raised again.",
+  CORRUPT: "Writes to this namespace were stopped, usually by the cut-over of a mirror.",
+};
+
+const MEANINGS = NAMESPACE === undefined ? OF_CLUSTER : OF_NAMESPACE;
 
 interface AlarmsProps {
   readonly of: Pick<ClusterState, "alarms"> & { readonly members: readonly Pick<MemberState, "id" | "name" | "problems">[] };
@@ -24,7 +34,7 @@ export function Alarms({ of: { alarms, members } }: AlarmsProps) {
         )),
       )}
       {alarms.map(({ memberID, alarm }) => {
-        const name = members.find(({ id }) => id === memberID)?.name ?? BigInt(memberID).toString(16);
+        const name = members.find(({ id }) => id === memberID)?.name ?? hexId(memberID);
         return (
           <div key={memberID + alarm} class="failure" role="alert">
             <span>

@@ -1,5 +1,6 @@
 /** Problems that need attention, the worst first, each with a link to its page. */
 import { isQuorateError } from "../../../client/client.ts";
+import type { Diagnosis } from "../../../client/diagnosis.ts";
 import { useMemo } from "preact/hooks";
 import { waitQueuesOf, waitsIn, displayName } from "../../../core/recipes/locks/holders.ts";
 import { kindPrefix } from "../../../core/recipes/names.ts";
@@ -7,6 +8,7 @@ import { nameSegment } from "../../key-value.ts";
 import { Link } from "../../router.tsx";
 import { useLive } from "../keys/changes.ts";
 import type { ClusterState } from "./cluster.ts";
+import { diagnosis } from "./diagnosis.ts";
 import { Failure, Nothing } from "../failure.tsx";
 import { healthOf } from "./health.ts";
 import { Icon } from "../icon.tsx";
@@ -104,27 +106,24 @@ function servicesProblems(instances: readonly Instance[]): Problem[] {
   });
 }
 
-/** Unreachable members and a missing leader. Alarms and errors that members report are shown separately. */
-function clusterProblems({ members }: ClusterState): readonly Problem[] {
-  const down = members.filter(({ status }) => status === undefined);
-  const voters = members.filter(({ isLearner }) => !isLearner);
-  const spare = Math.ceil(voters.length / 2) - 1 - voters.filter(({ status }) => status === undefined).length;
-  const rest =
-    spare > 0
-      ? `The cluster can lose ${counted(spare, "more member")}.`
-      : spare === 0
-        ? "The cluster cannot lose another member."
-        : "The cluster rejects writes until a member is back.";
-  const text = `${down.length === 1 ? "is" : "are"} not responding. ${rest}`;
-  const lost: Problem[] = down.length === 0 ? [] : [{ tone: "bad", name: down.map(({ name }) => name).join(", "), text, page: "incident" }];
-  if (members.some(({ role }) => role === "leader")) return lost;
-  return [...lost, { tone: "bad", name: "No leader", text: "Writes are blocked until a leader is elected.", page: "incident" }];
+/** The verdict of `quorate doctor`, and members that only this browser cannot reach. */
+function clusterProblems({ members }: ClusterState, found: Diagnosis | undefined): readonly Problem[] {
+  const isReported = (id: string): boolean => found?.members.some((one) => one.id === id && !one.reachable) === true;
+  const silent = members.filter(({ id, status }) => status === undefined && !isReported(id));
+  const problems: Problem[] = [];
+  if (found !== undefined && found.state !== "ok")
+    problems.push({ tone: found.state === "bad" ? "bad" : "warn", name: "Cluster", text: found.summary, page: "incident" });
+  if (silent.length > 0) {
+    const text = `${silent.length === 1 ? "is" : "are"} not responding to this browser.`;
+    problems.push({ tone: "warn", name: silent.map(({ name }) => name).join(", "), text, page: "incident" });
+  }
+  return problems;
 }
 
 export function Attention({ cluster }: { readonly cluster: ClusterState }) {
   const { problems, isKnown, error } = useWork();
-  const all = [...clusterProblems(cluster), ...problems].toSorted((a, b) => a.tone.localeCompare(b.tone));
-  const isHealthy = all.length === 0 && cluster.alarms.length === 0 && isKnown;
+  const all = [...clusterProblems(cluster, diagnosis.value), ...problems].toSorted((a, b) => a.tone.localeCompare(b.tone));
+  const isHealthy = all.length === 0 && cluster.alarms.length === 0 && isKnown && diagnosis.value !== undefined;
   return (
     <section class="attention" aria-label="Needs attention">
       {isQuorateError(error) && error.reason === "permissionDenied" ? (

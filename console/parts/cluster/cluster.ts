@@ -13,7 +13,8 @@ const PARTIAL_RESULT_MS = 700;
 /** Timeout after which a member counts as down. Long enough for a slow member. */
 const DOWN_MS = 2_500;
 const NO_LEADER = errNoLeader().message;
-const STATUS = v3Read("maintenance/status");
+/** With `?serializable`, a password is accepted, which is all that a user has who signed in without a leader. */
+const STATUS = v3Read("maintenance/status?serializable");
 
 export interface MemberInfo {
   readonly ID: string;
@@ -34,7 +35,7 @@ export interface Status {
   readonly errors?: readonly string[];
 }
 
-export type Role = "leader" | "follower" | "learner" | "down";
+export type Role = "leader" | "follower" | "learner" | "no leader" | "down";
 
 export interface MemberState {
   readonly id: string;
@@ -147,5 +148,6 @@ function alarmIn(error: string): Alarm[] {
 function roleOf(status: Status | undefined, term: number): Role {
   if (status === undefined) return "down";
   if (status.leader === status.header.member_id && Number(status.raftTerm) === term) return "leader";
-  return status.isLearner === true ? "learner" : "follower";
+  if (status.isLearner === true) return "learner";
+  return (status.leader ?? "0") === "0" ? "no leader" : "follower";
 }
