@@ -3,6 +3,7 @@ import { resolve } from "node:path";
 import { FileLogStorage } from "../adapters/file-storage/file-log-storage.ts";
 import type { FileSystem } from "../adapters/file-storage/file-system.ts";
 import { NodeFileSystem } from "../adapters/file-storage/node-file-system.ts";
+import { hexId } from "../core/bytes/hex-id.ts";
 import { MemoryBudget } from "../core/flow/memory-budget.ts";
 import { MeasuredConsensus, MeasuredFileSystem, Measures } from "../adapters/prometheus/measures.ts";
 import { MemoryLimits } from "../core/api/memory-limits.ts";
@@ -12,6 +13,7 @@ import { Replica } from "../core/replica/replica.ts";
 import { LATEST_STATE_VERSION } from "../core/store/state-machine-version.ts";
 import { WATCH_LIMITS } from "../core/store/watch/watch-group.ts";
 import type { QueueMeters } from "../core/flow/queue-meter.ts";
+import { type BackupRecord, withRecord } from "./backup/backup-record.ts";
 import type { CleanupStack } from "./cleanup-stack.ts";
 import { refuseEtcdDirectory } from "./cluster/etcd-directory.ts";
 import { ownFacts } from "./cluster/member-facts.ts";
@@ -34,9 +36,10 @@ import { allStores } from "./process/all-stores.ts";
 import { MemoryGuard } from "./process/memory-guard.ts";
 import { pressureOn } from "./process/memory.ts";
 import { TICKER_MS, onTick } from "./process/ticker.ts";
-import { refuseInterrupted } from "./snapshot/directory-swap.ts";
+import { refuseInterrupted, removeRestoreFolder } from "./snapshot/directory-swap.ts";
 import { finishNewCluster, forceNewCluster } from "./snapshot/force-new-cluster.ts";
 import { clock, every, randomBytes, nodeScheduler } from "./timing.ts";
+import { certificatesInUse } from "./tls/certificate-expiry.ts";
 import { clientTls, memberTls } from "./tls/tls-settings.ts";
 
 const DAY_MS = 86_400_000;
@@ -71,7 +74,16 @@ export async function openMember(settings: Settings, limits: MemberLimits, logge
   });
   const version = packageVersion();
   const facts = (): Promise<MemberFacts> =>
-    ownFacts({ clock, version, directory, slowestWriteMs: () => measures.slowestWrite.value * 1_000, status: () => replica.status() });
+    ownFacts({
+      clock,
+      version,
+      directory,
+      slowestWriteMs: () => measures.slowestWrite.value * 1_000,
+      status: () => replica.status(),
+      certificates: () => certificatesInUse(security),
+    });
+  /** Set if backups are scheduled. */
+  let backupRecord: () => BackupRecord | undefined = () => undefined;
   const scheduler = nodeScheduler();
   const replica: Replica = new Replica({
     consensus: new MeasuredConsensus(tracing.consensus(consensus), measures),
@@ -88,11 +100,12 @@ export async function openMember(settings: Settings, limits: MemberLimits, logge
     onRemoved: () => onRemoved(),
     onNotice,
     diskBytes: () => storage.sizeBytes(),
-    facts,
+    facts: async () => withRecord(await facts(), backupRecord()),
     logReserve: () => storage.reserve(),
   });
   await replica.start();
   cleanup.defer(() => replica.stop());
+  await removeRestoreFolder(directory);
   refuseOtherDirectory(directory, consensus.members(), consensus.identity.memberId, {
     name: settings.name,
     peerUrls: settings["initial-advertise-peer-urls"],
@@ -126,6 +139,8 @@ export async function openMember(settings: Settings, limits: MemberLimits, logge
     removed,
     /** Publishes the client URLs to the cluster. */
     advertise: (urls: readonly string[]): void => void (clientUrls = urls),
+    /** Adds the record of backups to the facts that other members ask for. */
+    shareBackupRecord: (read: () => BackupRecord | undefined): void => void (backupRecord = read),
   };
 }
 
@@ -180,7 +195,7 @@ function guardMemory(
   logger: Logger,
   cleanup: CleanupStack,
 ) {
-  const { memory, shares, quota, namespaceQuota, max } = limits;
+  const { memory, shares, quota, max } = limits;
   const onNotice = logCallback(logger);
   const requestBudget = new MemoryBudget(max.incomplete_bytes);
   const onFull = throttleLog(
@@ -200,7 +215,7 @@ function guardMemory(
     shed: () => shedders.reduce((ended, one) => ended + one.shed(), replica.store.shedWatchers?.() ?? 0),
     watches: () => replica.usage.watches.used,
     setHeapLeft: (left) => replica.store.watchCount?.setMemoryLeft(left),
-    ...(settings.namespaces === undefined ? { quotaBytes: quota, replica } : allStores(replica, quota, namespaceQuota)),
+    ...(settings.namespaces === undefined ? { quotaBytes: quota, replica } : allStores(replica, quota)),
     onNotice,
   });
   cleanup.defer(() => guard.close());
@@ -213,12 +228,14 @@ function guardMemory(
 async function recoverQuorumLoss(settings: Settings, directory: string, fileSystem: FileSystem, logger: Logger): Promise<void> {
   if (await finishNewCluster(directory, fileSystem)) logger.warn("finished creating a new cluster, which a crash had interrupted");
   if (!settings["force-new-cluster"]) return;
-  const { kind, ...made } = await forceNewCluster({
+  const forced = await forceNewCluster({
     directory,
     name: settings.name,
     peerUrls: settings["initial-advertise-peer-urls"],
     fileSystem,
   });
-  if (kind === "alone") logger.warn(made, "--force-new-cluster has no effect: this member is already the only one");
-  else logger.warn(made, "this member is now a new cluster with one member; add the others as new members, with empty data directories");
+  const clusterId = hexId(forced.clusterId);
+  if (forced.kind === "alone") return logger.warn({ clusterId }, "--force-new-cluster has no effect: this member is already the only one");
+  const { kind: _, ...made } = { ...forced, clusterId, memberId: hexId(forced.memberId), clusterIdBefore: hexId(forced.clusterIdBefore) };
+  logger.warn(made, "this member is now a new cluster with one member; add the others as new members, with empty data directories");
 }

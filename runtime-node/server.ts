@@ -22,6 +22,7 @@ import { openWarning } from "./observability/open-addresses.ts";
 import { openMember } from "./open-member.ts";
 import { useFastBytes } from "./process/buffer-copier.ts";
 import { onTick } from "./process/ticker.ts";
+import { enableAuthentication } from "./root-password.ts";
 import { sleepMs } from "./timing.ts";
 
 export type { QuorateApp };
@@ -32,6 +33,8 @@ const APP_OPTIONS: readonly string[] = ["middleware", "upgradeWebSocket"] satisf
 export interface ServerOptions extends AppOptions {
   /** By default, warnings and errors go to standard error. */
   readonly logger?: Logger;
+  /** If authentication is off at the start, enables it with this password for the user `root`. No client is served before that. */
+  readonly rootPassword?: string | undefined;
 }
 
 export interface RunningServer {
@@ -63,7 +66,11 @@ export interface RunningServer {
  */
 export async function startServer(given: Partial<Settings>, options: ServerOptions | Logger = {}): Promise<RunningServer> {
   if (typeof options === "function") throw new ConfigError("the options must be an object, such as { middleware: [handler] }");
-  const { logger = createLogger("warn", false), ...appOptions } = "warn" in options ? { logger: options } : options;
+  const {
+    logger = createLogger("warn", false),
+    rootPassword,
+    ...appOptions
+  }: ServerOptions = "warn" in options ? { logger: options } : options;
   checkArguments(given, appOptions, logger);
   const settings = settingsOf(given);
   useFastBytes();
@@ -71,11 +78,17 @@ export async function startServer(given: Partial<Settings>, options: ServerOptio
   refuseOn(host, settings);
   const lack = missingFeatures(host);
   if (lack !== undefined) logger.warn(lack);
+  const startBackups =
+    settings["backup-to"] === undefined
+      ? undefined
+      : await (await import("./backup/start-backups.ts")).prepareBackups(settings, process.env);
   const cleanup = new CleanupStack();
   try {
     const local = await openMember(settings, resolveLimits(settings, logger), logger, cleanup);
-    const metrics = lazyMetrics(local.scheduler, cleanup, async () => metricsSources(local, apis, await listening));
-    const apis: Apis = buildApis(local, metrics, cleanup);
+    const backups = startBackups?.(local, cleanup);
+    const metrics = lazyMetrics(local.scheduler, cleanup, async () => ({ ...metricsSources(local, apis, await listening), backups }));
+    const securing = rootPassword === undefined ? undefined : enableAuthentication(local.replica, rootPassword, logger);
+    const apis: Apis = buildApis(local, metrics, cleanup, securing?.isLocked);
     const app = new MemberApp({ ...apis.http, store: apis.main.served, namespaces: apis.namespaces }, appOptions);
     const listening: Promise<Listeners> = openListeners(local, apis, app, cleanup);
     const { clientUrls, allUrls } = await listening;
@@ -88,7 +101,7 @@ export async function startServer(given: Partial<Settings>, options: ServerOptio
       dataDirectory: local.directory,
       paths: [...new Set(apis.main.served.table.all().map(({ path }) => path))],
       app: app.hono,
-      serving: untilServing(replica).then(() => {
+      serving: (securing?.done ?? untilServing(replica)).then(() => {
         // Only now is it certain that all changes to users have been applied.
         const warning = openWarning(allUrls, tls?.requiresCertificate === true, replica.store.auth);
         if (warning !== undefined) logger.warn(warning);

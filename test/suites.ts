@@ -36,7 +36,7 @@ export const RULES: readonly (readonly [suite: Suite, patterns: readonly string[
       "core/api/v3/services/long-reply.test.ts",
       "core/store/mvcc/{large-versions,many-keys}.test.ts",
       "runtime-node/{config/config-file,one-arena,process,process/v8-tuning}.test.ts",
-      "runtime-node/snapshot/{backup-file,force-new-cluster}.test.ts",
+      "runtime-node/snapshot/{backup-file,force-new-cluster,restore}.test.ts",
     ],
   ],
   ["quick", [UNIT_TESTS, "runtime-browser/**/*.test.ts", "test/*.test.ts", "test/{helpers,scenario}/*.test.ts", "test/v1/v1-page.test.ts"]],

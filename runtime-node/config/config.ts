@@ -8,6 +8,7 @@ import { closest, distance } from "fastest-levenshtein";
 import { toDotPath } from "zod/v4/core"; // `z.core` would pull the whole namespace and 50 locales into the bundle
 import type { KeepAliveTimes } from "../../adapters/grpc/grpc-connection.ts";
 import type { AutoCompactionPolicy } from "../../core/replica/auto-compaction.ts";
+import { checkBackups } from "../backup/backup-settings.ts";
 import { CLIENT_VARIABLES } from "../cli/connection/client-variables.ts";
 import { type NamedMember, parseInitialCluster, sameUrls } from "../cluster/initial-cluster.ts";
 import { ConfigError } from "./config-error.ts";
@@ -81,6 +82,7 @@ export function readSettings(
   compactionPolicy(parsed.data, source.get("auto-compaction-retention"));
   initialCluster(parsed.data, source.get("initial-cluster"));
   checkTiming(parsed.data, source.get("election-timeout"));
+  checkBackups(parsed.data, (name) => source.get(name) ?? `--${name}`);
   return parsed.data;
 }
 

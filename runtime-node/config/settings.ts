@@ -68,9 +68,7 @@ const SETTINGS = {
     "max-learners": whole(0, 1_000).default(1).describe("Largest number of learners. Use the same value on each member. From etcd 3.6."),
     "force-new-cluster": flag()
       .default(false)
-      .describe(
-        "Only after a permanent loss of quorum: continue as a new cluster of this member and its data. The old data is kept.",
-      ),
+      .describe("Only after a permanent loss of quorum: continue as a new cluster of this member and its data. The old data is kept."),
     "upgrade-hold": duration()
       .default("72h")
       .describe(
@@ -262,7 +260,7 @@ const SETTINGS = {
       .describe("Public keys (age1…) to which backups are encrypted. Each of their private keys can decrypt them. Default: no encryption."),
     "backup-s3-endpoint": baseUrl("http://HOST:PORT or https://HOST of an S3-compatible service")
       .optional()
-      .describe("Address of an S3-compatible service, without the bucket. Default: Amazon S3."),
+      .describe("Address of an S3-compatible service, without the bucket. Default: AWS_ENDPOINT_URL, or Amazon S3."),
     "backup-s3-region": text("REGION", "a region such as eu-west-1")
       .optional()
       .describe("Region of the bucket. Default: AWS_REGION, or us-east-1."),

@@ -1,71 +1,109 @@
 /**
- * Replaces data directories atomically: the new one is built under another name next to its final place, and renamed. Both must be on the
- * same file system, so the directory must not be a mount point.
+ * Puts the files of a new member into a data directory. They are built in a folder inside it and then moved up one by one, because the
+ * directory itself often cannot be renamed: it may be a mount point or a link, or its parent may be read-only.
+ *
+ * Invariant: the directory has an identity file only while all other files belong to that identity. The old identity leaves first, the new
+ * one arrives last, and each move is durable before the next.
  */
 import { existsSync, readdirSync } from "node:fs";
-import { readdir, rm, stat } from "node:fs/promises";
-import { dirname, join, resolve } from "node:path";
+import { readdir, rm } from "node:fs/promises";
+import { dirname, join } from "node:path";
 import { type FileSystem, errorCode } from "../../adapters/file-storage/file-system.ts";
 import { IDENTITY_NAME } from "../../adapters/file-storage/identity-file.ts";
 import { errStorageLocked, QuorateError } from "../../core/errors.ts";
 import { ConfigError } from "../config/config-error.ts";
 
-/** Names of files in a data directory; see file-log-storage.ts. */
-const OUR_NAMES = /^(identity|identity\.tmp|origin|origin\.tmp|lock|lock-journal|log|snapshots)$/;
+/** The files of a member in the order in which they are moved; see file-log-storage.ts. */
+export const MEMBER_FILES: readonly string[] = ["log", "snapshots", "origin", "origin.tmp", "identity.tmp", IDENTITY_NAME];
+/** These stay where they are, so that the lock holds throughout. */
+export const LOCK_FILES: readonly string[] = ["lock", "lock-journal"];
+/** The folder in which a restore works. */
+export const RESTORE_FOLDER = "restore.part";
 
-/** Where a restored directory is built. */
-export const partOf = (directory: string): string => `${directory}.part`;
+const isOurs = (name: string): boolean => MEMBER_FILES.includes(name) || LOCK_FILES.includes(name);
+
+/** Where earlier releases built a restored directory. */
+const formerPartOf = (directory: string): string => `${directory}.part`;
 
 /**
  * Refuses to start a new, empty member where a restore was interrupted, since its data would seem to be lost.
  * @throws ConfigError
  */
 export function refuseInterrupted(directory: string): void {
-  const part = partOf(directory);
-  if (existsSync(join(directory, IDENTITY_NAME)) || !isUnfinished(part)) return;
+  if (existsSync(join(directory, IDENTITY_NAME))) return;
+  const [inside, beside] = [join(directory, RESTORE_FOLDER), formerPartOf(directory)];
+  const part = existsSync(inside) ? inside : isUnfinished(beside) ? beside : undefined;
+  if (part === undefined) return;
   throw new ConfigError(
     `${directory} has no data, but ${part} is there: quorate snapshot restore was interrupted, or still runs. Run it again, which replaces ${part}; ` +
-      `to start with an empty store instead, delete ${part}`,
+      `to start with an empty store instead, delete ${part === inside ? `everything in ${directory}` : part}`,
   );
 }
 
 /** Whether the path was left by a restore, perhaps of another user. Browsers and other programs use the same suffix, but for files. */
 function isUnfinished(part: string): boolean {
   try {
-    return readdirSync(part).every((name) => OUR_NAMES.test(name));
+    return readdirSync(part).every(isOurs);
   } catch (error) {
-    return errorCode(error) === "EACCES";
+    return errorCode(error) === "EACCES" && existsSync(part);
   }
 }
 
-/** Refuses a directory that cannot be renamed. @throws QuorateError `mountPoint` */
-export async function refuseMountPoint(directory: string): Promise<void> {
-  if (!existsSync(directory)) return;
-  const [own, parent] = [await stat(directory), await stat(dirname(resolve(directory)))];
-  if (own.dev === parent.dev) return;
-  const message = `${directory} is a mount point and cannot be replaced: use a directory inside it as --data-dir`;
-  throw new QuorateError("failedPrecondition", "mountPoint", message, { directory });
+/** Removes the folder of a restore that was interrupted after its last move. It may contain a decrypted backup. */
+export async function removeRestoreFolder(directory: string): Promise<void> {
+  if (existsSync(join(directory, IDENTITY_NAME))) await removeTree(join(directory, RESTORE_FOLDER));
 }
 
 /**
- * Removes the directory that an earlier, interrupted run left, if there is one.
- * @throws QuorateError `locked` if such a run is in progress; `exists` if the directory contains files that no data directory has
+ * Removes what an interrupted restore of an earlier release left next to the directory.
+ * @throws QuorateError `locked` if such a restore is in progress; `exists` if it contains files that no data directory has
  */
-export async function removeLeftover(fileSystem: FileSystem, directory: string): Promise<void> {
-  if (!existsSync(directory)) return;
-  const strange = (await readdir(directory)).find((name) => !OUR_NAMES.test(name));
+export async function removeFormerPart(fileSystem: FileSystem, directory: string): Promise<void> {
+  const part = formerPartOf(directory);
+  if (!existsSync(part)) return;
+  const strange = (await readdir(part)).find((name) => !isOurs(name));
   if (strange !== undefined) {
-    const message = `${directory} already exists and is not removed, because it contains "${strange}", which is not part of a data directory`;
-    throw new QuorateError("alreadyExists", "exists", message, { directory });
+    const message = `${part} already exists and is not removed, because it contains "${strange}", which is not part of a data directory`;
+    throw new QuorateError("alreadyExists", "exists", message, { directory: part });
   }
-  const release = await fileSystem.lock(`${directory}/lock`);
-  if (release === undefined) throw errStorageLocked(directory);
-  release();
-  await rm(directory, { recursive: true, force: true });
+  await whileLocked(fileSystem, part, () => Promise.resolve());
+  await removeTree(part);
 }
 
-/** Renames a directory, durably when it resolves. `to` must not exist, or be an empty directory. */
+/** Runs `work` while no member or other tool can open the directory. @throws QuorateError `locked` */
+export async function whileLocked<T>(fileSystem: FileSystem, directory: string, work: () => Promise<T>): Promise<T> {
+  const release = await fileSystem.lock(`${directory}/lock`);
+  if (release === undefined) throw errStorageLocked(directory);
+  try {
+    return await work();
+  } finally {
+    release();
+  }
+}
+
+export interface Move {
+  /** The folder with the new files. */
+  readonly from: string;
+  /** The data directory, which the caller has locked. */
+  readonly directory: string;
+  /** An existing folder that receives the old files, if there are any. */
+  readonly kept?: string;
+}
+
+/** Moves the files of a member. It can be repeated after a crash: as long as `from` has a file, the one of that name in `directory` is old. */
+export async function moveMemberFiles(fileSystem: FileSystem, { from, directory, kept }: Move): Promise<void> {
+  const left = MEMBER_FILES.filter((name) => existsSync(join(from, name)));
+  for (const name of left.toReversed()) {
+    if (kept !== undefined && existsSync(join(directory, name))) await renameDurably(fileSystem, join(directory, name), join(kept, name));
+  }
+  for (const name of left) await renameDurably(fileSystem, join(from, name), join(directory, name));
+}
+
+/** Renames a file or directory, durably when it resolves. */
 export async function renameDurably(fileSystem: FileSystem, from: string, to: string): Promise<void> {
   await fileSystem.rename(from, to);
-  await fileSystem.syncDirectory(dirname(resolve(to)));
+  for (const parent of new Set([dirname(to), dirname(from)])) await fileSystem.syncDirectory(parent);
 }
+
+/** Removes a file or a directory with its content, if it exists. */
+export const removeTree = (path: string): Promise<void> => rm(path, { recursive: true, force: true });

@@ -1,4 +1,4 @@
-import { existsSync, mkdirSync, readFileSync, readdirSync, renameSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, expect, test } from "vitest";
 import { FileLogStorage } from "../../adapters/file-storage/file-log-storage.ts";
@@ -9,6 +9,7 @@ import type { Recovered } from "../../core/replica/log-storage-port.ts";
 import { encodeCommand } from "../../core/store/command-codec.ts";
 import { StateMachine } from "../../core/store/state-machine.ts";
 import { rangeOf } from "../../test/contract/version-store-port.ts";
+import { VolumeFileSystem, crashAfter } from "../../test/helpers/each-crash.ts";
 import { putOf, sampleState } from "../../test/helpers/sample-backup.ts";
 import { removeTempDir, tempDir } from "../../test/helpers/temp-dir.ts";
 import { type ForcedNewCluster, finishNewCluster, forceNewCluster } from "./force-new-cluster.ts";
@@ -136,36 +137,54 @@ test("two remaining members become two clusters", async () => {
   expect(ids.size).toBe(3);
 });
 
-/** Stops the file system before the n-th rename of a directory, like a crash. */
-class CrashingFileSystem extends NodeFileSystem {
-  #left: number;
-  constructor(renames: number) {
-    super();
-    this.#left = renames;
-  }
-  override rename(from: string, to: string): Promise<void> {
-    // Only count renames of directories next to the data directory, not those of files by the storage.
-    if (from.startsWith(dataPath) && !from.slice(dataPath.length).includes("/") && this.#left-- === 0)
-      return Promise.reject(new Error("crash"));
-    return super.rename(from, to);
-  }
-}
-
-test("after a crash before any rename, the next run produces the same state", async () => {
-  for (let renames = 0; renames < 3; renames++) {
-    dataPath = join(dir, `crash-${renames}`);
-    await survivor(5, 4);
+test.each(["a directory", "a mount point"])(
+  "in %s, a crash at any step leaves the old member or the new one, and loses neither",
+  async (kind) => {
+    const mountPoint = kind === "a mount point" ? dataPath : undefined;
+    const kept = mountPoint === undefined ? `${dataPath}.before-1234` : join(dataPath, "before-1234");
     const options = { directory: dataPath, name: "left", peerUrls: ["http://10.0.0.1:2380"], bumpRevision: 500 };
-    await expect(forceNewCluster({ ...options, fileSystem: new CrashingFileSystem(renames) })).rejects.toThrowError("crash");
-    expect(existsSync(dataPath)).toBe(renames < 2);
-    expect(await finishNewCluster(dataPath, fileSystem)).toBe(renames === 2);
-    const again = await forceNewCluster({ ...options, fileSystem });
-    expect([renames, again.kind]).toEqual([renames, renames === 2 ? "alone" : "made"]);
-    const { state, recovered } = await open(dataPath);
-    expect([state.revision, state.keyCount(), recovered.snapshot!.config.voters]).toEqual([511, 7, [MEMBER]]);
-    expect(names().filter((name) => name.startsWith(`crash-${renames}`))).toEqual([`crash-${renames}`, `crash-${renames}.before-1234`]);
-    expect(await finishNewCluster(dataPath, fileSystem)).toBe(false);
-  }
+    const restarted = new VolumeFileSystem(mountPoint);
+    const outcomes = new Set<string>();
+    for (let steps = 0, hasCrashed = true; hasCrashed; steps++) {
+      for (const name of names()) rmSync(join(dir, name), { recursive: true });
+      await survivor(5, 4);
+      mkdirSync(join(dataPath, "lost+found"));
+      hasCrashed = await crashAfter(steps, mountPoint, (killed) => forceNewCluster({ ...options, fileSystem: killed }));
+      // The next start, without the flag, crashes too.
+      await crashAfter(steps % 5, mountPoint, (killed) => finishNewCluster(dataPath, killed));
+      const wasFinished = await finishNewCluster(dataPath, restarted);
+      const isOld = (await open(dataPath)).recovered.identity!.clusterId === OLD_CLUSTER;
+      outcomes.add(isOld ? "old" : wasFinished ? "finished" : "new");
+
+      expect([steps, (await forceNewCluster({ ...options, fileSystem: restarted })).kind]).toEqual([steps, isOld ? "made" : "alone"]);
+      const { state, recovered } = await open(dataPath);
+      expect([steps, state.revision, state.keyCount(), recovered.snapshot!.config.voters]).toEqual([steps, 511, 7, [MEMBER]]);
+      expect(readdirSync(dataPath).filter((name) => /new-cluster|lost/.test(name))).toEqual(["lost+found"]);
+      // A crash just before the last rename leaves the old files inside.
+      const old = (await open(hasCrashed && !existsSync(kept) ? join(dataPath, "before-1234") : kept)).recovered;
+      expect([steps, old.identity!.clusterId, old.entries.length]).toEqual([steps, OLD_CLUSTER, 5]);
+      expect(await finishNewCluster(dataPath, restarted)).toBe(false);
+    }
+    expect([...outcomes].toSorted()).toEqual(["finished", "new", "old"]);
+  },
+  240_000,
+);
+
+test("in a mount point too, a flag left on the command line does not remove members that were added since", async () => {
+  await survivor(1, 2);
+  const options = { directory: dataPath, name: "left", peerUrls: ["http://10.0.0.1:2380"], fileSystem: new VolumeFileSystem(dataPath) };
+  expect(await forceNewCluster(options)).toMatchObject({ keptDirectory: join(dataPath, "before-1234") });
+  const { recovered } = await open(dataPath);
+  const grown = applyChange(recovered.snapshot!.config, { add: [{ id: "2", meta: "{}", as: "voter" }] }) as Config;
+  await append([{ term: 3, index: 2, kind: "config", data: encodeConfig(grown) }], 2);
+  await expect(forceNewCluster(options)).rejects.toThrow(`move ${join(dataPath, "before-1234")} away first`);
+});
+
+test("a swap of whole directories, which an earlier release left unfinished, is finished", async () => {
+  await survivor(1, 2);
+  renameSync(dataPath, `${dataPath}.new-cluster`);
+  expect([await finishNewCluster(dataPath, fileSystem), names()]).toEqual([true, ["data"]]);
+  expect((await open(dataPath)).recovered.entries.length).toBe(1);
 });
 
 test("refuses a directory without a member, without data or in use, and an existing directory from an earlier run", async () => {

@@ -8,30 +8,34 @@
  * the old cluster may have made.
  * Source: etcd, https://etcd.io/docs/v3.4/op-guide/recovery/ (restarting a cluster from one member's data)
  *
- * The directories are swapped in these steps, each durable before the next:
+ * The files are swapped in these steps, each durable before the next:
  *
- *     1  build DIR.new-cluster.part                   after a crash, the next run builds it again
- *     2  rename it to DIR.new-cluster                 after a crash, the next run builds it again, unless DIR is missing
- *     3  rename DIR to DIR.before-ID                  after a crash, `finishNewCluster` does step 4
- *     4  rename DIR.new-cluster to DIR
+ *     1  build DIR/new-cluster.part                   after a crash, the old member is unchanged and the next run builds it again
+ *     2  rename it to DIR/new-cluster                 after a crash, `finishNewCluster` does steps 3 and 4
+ *     3  move the old files to DIR/before-ID, and the new ones to DIR
+ *     4  rename DIR/before-ID to DIR.before-ID        unless DIR is a mount point, or its parent is read-only
  */
 import { existsSync } from "node:fs";
-import { readdir, rm } from "node:fs/promises";
-import { basename, dirname, resolve } from "node:path";
+import { readdir } from "node:fs/promises";
+import { basename, dirname, join, resolve } from "node:path";
 import { FileLogStorage } from "../../adapters/file-storage/file-log-storage.ts";
-import type { FileSystem } from "../../adapters/file-storage/file-system.ts";
+import { type FileSystem, errorCode } from "../../adapters/file-storage/file-system.ts";
 import { IDENTITY_NAME } from "../../adapters/file-storage/identity-file.ts";
 import { QuorateError } from "../../core/errors.ts";
+import { must } from "../../core/invariant.ts";
 import { decodeConfig } from "../../core/raft/config-change.ts";
 import type { Config } from "../../core/raft/types.ts";
 import type { Identity, Recovered } from "../../core/replica/log-storage-port.ts";
 import { decodeCommand } from "../../core/store/command-codec.ts";
 import { StateMachine } from "../../core/store/state-machine.ts";
 import { clusterIdOf } from "../cluster/ids.ts";
-import { refuseMountPoint, removeLeftover, renameDurably } from "./directory-swap.ts";
+import { moveMemberFiles, removeTree, renameDurably, whileLocked } from "./directory-swap.ts";
 import { BUMP_REVISION_DEFAULT } from "./limits.ts";
 import { type RevisionChange, resetForNewCluster, snapshotOf, writeNewMember } from "./new-cluster.ts";
 import { randomId } from "../../adapters/web-platform/host.ts";
+
+/** Begins the name of the folder with the old files. The ID of the old cluster follows. */
+const KEPT = "before-";
 
 export interface ForceNewClusterOptions {
   /** Data directory of the remaining member. No process may have it open. */
@@ -59,7 +63,7 @@ export type ForcedNewCluster =
       /** Whether this member had lost acknowledged entries before. Then more data may be missing. */
       readonly amnesiac: boolean;
       readonly revision: RevisionChange;
-      /** Path of the old data directory, which is kept. */
+      /** Path of a directory with the old data, which is kept. */
       readonly keptDirectory: string;
       /** Repairs that were needed to open the old directory. */
       readonly repairs: readonly string[];
@@ -68,53 +72,75 @@ export type ForcedNewCluster =
   | { readonly kind: "alone"; readonly clusterId: string };
 
 /**
- * Finishes a swap that a crash interrupted between the two renames. Call it at every start before the data directory is opened, with or
- * without the flag: otherwise a member whose directory is missing at that moment would start as a new one.
+ * Finishes a swap that a crash interrupted. Call it at every start before the data directory is opened, with or without the flag: otherwise
+ * a member whose files are missing at that moment would start as a new one.
  * @returns whether there was a swap to finish
  */
 export async function finishNewCluster(directory: string, fileSystem: FileSystem): Promise<boolean> {
   const { dataPath, ready } = namesOf(directory);
-  if (existsSync(dataPath) || !existsSync(ready)) return false;
-  await renameDurably(fileSystem, ready, dataPath);
+  // Earlier releases swapped whole directories.
+  const beside = `${dataPath}.new-cluster`;
+  if (!existsSync(dataPath) && existsSync(beside)) await renameDurably(fileSystem, beside, dataPath);
+  else if (existsSync(ready)) await whileLocked(fileSystem, dataPath, () => swap(dataPath, fileSystem));
+  else return false;
   return true;
+}
+
+/** Steps 3 and 4. @returns where the old files are; undefined if an interrupted run has moved them to their place already */
+async function swap(dataPath: string, fileSystem: FileSystem): Promise<string | undefined> {
+  const { ready } = namesOf(dataPath);
+  const name = (await readdir(ready)).find((one) => one.startsWith(KEPT));
+  if (name !== undefined) {
+    await moveMemberFiles(fileSystem, { from: ready, directory: dataPath, kept: join(ready, name) });
+    await renameDurably(fileSystem, join(ready, name), join(dataPath, name));
+  }
+  await removeTree(ready);
+  await fileSystem.syncDirectory(dataPath);
+  if (name === undefined) return undefined;
+  const [inside, beside] = [join(dataPath, name), `${dataPath}.${name}`];
+  try {
+    await renameDurably(fileSystem, inside, beside);
+  } catch (error) {
+    if (errorCode(error) === undefined) throw error;
+  }
+  return existsSync(inside) ? inside : beside;
 }
 
 /**
  * Turns the data directory of a member into a new cluster with this member only.
  * @throws QuorateError `nothingToRecover` if the directory has no member or no data; `exists` if it still has a directory from an earlier
- *   run next to it; `mountPoint`; errors of the storage if it is damaged or in use. The directory is unchanged then.
+ *   run; errors of the storage if it is damaged or in use. The directory is unchanged then.
  */
 export async function forceNewCluster(options: ForceNewClusterOptions): Promise<ForcedNewCluster> {
   const { fileSystem, name, peerUrls } = options;
   const { dataPath, part, ready } = namesOf(options.directory);
   await finishNewCluster(dataPath, fileSystem);
-  await refuseMountPoint(dataPath);
   const { recovered, identity, state } = await readMember(dataPath, fileSystem);
   const { clusterId: clusterIdBefore, memberId } = identity;
   const config = newestConfig(recovered);
   if (config === null || isAlone(config, memberId)) return { kind: "alone", clusterId: clusterIdBefore };
 
   await refuseSecondTime(dataPath);
-  const keptDirectory = `${dataPath}.before-${BigInt(clusterIdBefore).toString(16)}`;
   const revision = resetForNewCluster(state, options.bumpRevision ?? BUMP_REVISION_DEFAULT);
   const clusterId = clusterIdOf([memberId, clusterIdBefore, randomId()]);
-  await removeLeftover(fileSystem, part);
-  await removeLeftover(fileSystem, ready);
-  try {
-    await writeNewMember({
-      directory: part,
-      identity: { clusterId, memberId, diskId: randomId() },
-      members: [{ id: memberId, meta: { name, peerUrls, clientUrls: [] } }],
-      snapshot: (dataPath) => snapshotOf(state, dataPath),
-      fileSystem,
-    });
-    await renameDurably(fileSystem, part, ready);
-  } catch (error) {
-    await rm(part, { recursive: true, force: true });
-    throw error;
-  }
-  await renameDurably(fileSystem, dataPath, keptDirectory);
-  await renameDurably(fileSystem, ready, dataPath);
+  const kept = await whileLocked(fileSystem, dataPath, async () => {
+    await removeTree(part);
+    try {
+      await writeNewMember({
+        directory: part,
+        identity: { clusterId, memberId, diskId: randomId() },
+        members: [{ id: memberId, meta: { name, peerUrls, clientUrls: [] } }],
+        snapshot: (position) => snapshotOf(state, position),
+        fileSystem,
+      });
+      await fileSystem.makeDirectory(join(part, KEPT + BigInt(clusterIdBefore).toString(16)));
+      await renameDurably(fileSystem, part, ready);
+    } catch (error) {
+      await removeTree(part);
+      throw error;
+    }
+    return swap(dataPath, fileSystem);
+  });
 
   const { entries, hard, repairs } = recovered;
   return {
@@ -127,14 +153,14 @@ export async function forceNewCluster(options: ForceNewClusterOptions): Promise<
     entriesUncertain: entries.filter(({ index }) => index > hard.commit).length,
     amnesiac: hard.amnesiac === true,
     revision,
-    keptDirectory,
+    keptDirectory: must(kept, () => "the old files were not kept"),
     repairs,
   };
 }
 
 function namesOf(directory: string): { dataPath: string; part: string; ready: string } {
   const dataPath = resolve(directory);
-  return { dataPath, part: `${dataPath}.new-cluster.part`, ready: `${dataPath}.new-cluster` };
+  return { dataPath, part: join(dataPath, "new-cluster.part"), ready: join(dataPath, "new-cluster") };
 }
 
 /**
@@ -142,12 +168,16 @@ function namesOf(directory: string): { dataPath: string; part: string; ready: st
  * first run shows that there was one, until it is moved away.
  */
 async function refuseSecondTime(dataPath: string): Promise<void> {
-  const previous = (await readdir(dirname(dataPath))).find((name) => name.startsWith(`${basename(dataPath)}.before-`));
+  const find = async (folder: string, prefix: string): Promise<string[]> => {
+    const names = await readdir(folder).catch(() => []); // the parent of a mount point need not be readable
+    return names.filter((name) => name.startsWith(prefix)).map((name) => join(folder, name));
+  };
+  const [previous] = [...(await find(dataPath, KEPT)), ...(await find(dirname(dataPath), `${basename(dataPath)}.${KEPT}`))];
   if (previous === undefined) return;
   const message =
     `--force-new-cluster was already used for ${dataPath}, and the cluster has other members again. Start without the flag. ` +
     `If a majority has been lost once more, move ${previous} away first`;
-  throw new QuorateError("alreadyExists", "exists", message, { directory: `${dirname(dataPath)}/${previous}` });
+  throw new QuorateError("alreadyExists", "exists", message, { directory: previous });
 }
 
 /** Reads all data on the disk into one state, and closes the directory. */

@@ -63,7 +63,7 @@ export function* snapshotOf(state: StateMachine, position: SnapshotPosition, wri
 const PACE = { writeBytes: 1 << 20, syncBytes: 32 << 20 } as const;
 
 export interface NewMember {
-  /** Must not exist. Its content is durable afterwards; the caller makes its name durable by renaming it. */
+  /** Must not exist. Its content is durable afterwards. */
   readonly directory: string;
   readonly identity: Identity;
   /** All voters of the new cluster, including this member. */

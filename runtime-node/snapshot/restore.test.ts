@@ -8,11 +8,12 @@ import type { Bytes } from "../../core/bytes/bytes.ts";
 import type { Recovered } from "../../core/replica/log-storage-port.ts";
 import { StateMachine } from "../../core/store/state-machine.ts";
 import { rangeOf } from "../../test/contract/version-store-port.ts";
+import { VolumeFileSystem, crashAfter } from "../../test/helpers/each-crash.ts";
 import { SAMPLE_CLUSTER_ID, sampleState, writeBackup } from "../../test/helpers/sample-backup.ts";
 import { removeTempDir, tempDir } from "../../test/helpers/temp-dir.ts";
 import { clusterIdOf, memberIdOf } from "../cluster/ids.ts";
 import { parseInitialCluster } from "../cluster/initial-cluster.ts";
-import { refuseInterrupted } from "./directory-swap.ts";
+import { refuseInterrupted, removeRestoreFolder } from "./directory-swap.ts";
 import { type RestoreOptions, restoreSnapshot } from "./restore.ts";
 
 const fileSystem = new NodeFileSystem();
@@ -157,7 +158,7 @@ describe("refuses without leaving files behind:", () => {
     writeBackup(file);
     class FailingFileSystem extends NodeFileSystem {
       override rename(from: string, to: string): Promise<void> {
-        return from.endsWith(".part") ? Promise.reject(new Error("no more")) : super.rename(from, to);
+        return to === join(dir, "a", "identity") ? Promise.reject(new Error("no more")) : super.rename(from, to);
       }
     }
     await expect(restore("a", { fileSystem: new FailingFileSystem() })).rejects.toThrowError("no more");
@@ -192,8 +193,8 @@ test("no empty member starts where a restore was interrupted", async () => {
   const directory = join(dir, "a");
   const start = (): void => refuseInterrupted(directory);
   class KilledFileSystem extends NodeFileSystem {
-    override lock(): ReturnType<NodeFileSystem["lock"]> {
-      expect(start).toThrow(`${directory}.part is there`);
+    override open(): ReturnType<NodeFileSystem["open"]> {
+      expect(start).toThrow(`${directory}/restore.part is there`);
       throw new Error("killed");
     }
   }
@@ -208,6 +209,50 @@ test("no empty member starts where a restore was interrupted", async () => {
   expect(start).not.toThrow();
   mkdirSync(`${directory}.part`);
   expect(start).not.toThrow();
+});
+
+test("in a mount point, a crash at any step leaves no incomplete member, and the restore can be repeated", async () => {
+  writeBackup(file);
+  const directory = join(dir, "a");
+  const outcomes = new Set<string>();
+  for (let steps = 0, hasCrashed = true; hasCrashed; steps++) {
+    rmSync(directory, { recursive: true, force: true });
+    mkdirSync(join(directory, "lost+found"), { recursive: true });
+    hasCrashed = await crashAfter(steps, directory, (killed) => restore("a", { fileSystem: killed }));
+    const isComplete = existsSync(join(directory, "identity"));
+    outcomes.add(isComplete ? "complete" : "refused");
+    if (isComplete) await expect(restore("a")).rejects.toMatchObject({ reason: "exists" });
+    else {
+      expect(() => refuseInterrupted(directory)).toThrow("Run it again");
+      // A failed repetition must not let an empty member start either.
+      await expect(restore("a", { file: `${file}.not` })).rejects.toMatchObject({ reason: "notFound" });
+      expect(() => refuseInterrupted(directory)).toThrow("Run it again");
+      await restore("a", { fileSystem: new VolumeFileSystem(directory) });
+    }
+    refuseInterrupted(directory);
+    await removeRestoreFolder(directory);
+    const { state, recovered } = await open(directory);
+    expect([steps, state.revision, state.keyCount(), recovered.repairs, recovered.hard.amnesiac]).toEqual([steps, 1006, 2, [], undefined]);
+    expect(readdirSync(directory).filter((name) => /part|lost/.test(name))).toEqual(["lost+found"]);
+  }
+  expect([...outcomes]).toEqual(["refused", "complete"]);
+}, 240_000);
+
+test("the backup may be on the volume itself, but the log of another member may not", async () => {
+  mkdirSync(join(dir, "a", "log"), { recursive: true });
+  const inside = join(dir, "a", "backup.snap");
+  const bytes = writeBackup(inside);
+  await expect(restore("a", { file: inside })).rejects.toMatchObject({ reason: "exists" });
+  rmSync(join(dir, "a", "log"), { recursive: true });
+  await restore("a", { file: inside });
+  expect([(await open(join(dir, "a"))).state.keyCount(), readFileSync(inside).equals(bytes)]).toEqual([2, true]);
+});
+
+test("a second restore into the same directory is refused while the first runs", async () => {
+  writeBackup(file);
+  const results = await Promise.allSettled([restore("a"), restore("a")]);
+  expect(results.map(({ status }) => status).toSorted()).toEqual(["fulfilled", "rejected"]);
+  expect((await open(join(dir, "a"))).state.keyCount()).toBe(2);
 });
 
 test("accepts an empty directory, and replaces the files of a killed run", async () => {

@@ -8,23 +8,28 @@
  * the same way gives the same IDs; use another token to separate a second attempt from a first one that has already run.
  */
 import { existsSync } from "node:fs";
-import { readdir, rm, rmdir } from "node:fs/promises";
-import { dirname, resolve } from "node:path";
+import { readdir, rmdir } from "node:fs/promises";
+import { join, resolve, sep } from "node:path";
 import type { FileSystem } from "../../adapters/file-storage/file-system.ts";
+import { IDENTITY_NAME } from "../../adapters/file-storage/identity-file.ts";
 import { QuorateError } from "../../core/errors.ts";
+import { type SourceOptions, withPlainBackup } from "../backup/backup-source.ts";
 import { clusterIdOf, memberIdOf } from "../cluster/ids.ts";
 import { type NamedMember, sameUrls } from "../cluster/initial-cluster.ts";
-import { partOf, refuseMountPoint, removeLeftover, renameDurably } from "./directory-swap.ts";
+import { LOCK_FILES, MEMBER_FILES, RESTORE_FOLDER, moveMemberFiles, removeFormerPart, removeTree, whileLocked } from "./directory-swap.ts";
 import { BUMP_REVISION_DEFAULT } from "./limits.ts";
 import { type RevisionChange, raisedRevision, writeNewMember } from "./new-cluster.ts";
 import { withSavedState } from "./open-saved.ts";
 import type { SavedState } from "./saved-state.ts";
 import { randomId } from "../../adapters/web-platform/host.ts";
 
-export interface RestoreOptions {
-  /** See open-saved.ts. */
+/** What file systems and storage servers put into an empty volume. */
+const VOLUME_FILES: readonly string[] = ["lost+found", ".snapshot", ".zfs"];
+
+export interface RestoreOptions extends Omit<SourceOptions, "scratch"> {
+  /** See `withPlainBackup` and open-saved.ts. */
   readonly file: string;
-  /** Must not exist, or be empty. */
+  /** Must not exist, or be empty except for `VOLUME_FILES` and the backup itself. It may be a mount point. */
   readonly directory: string;
   /** Name of the member that is restored here. */
   readonly name: string;
@@ -50,14 +55,16 @@ export interface Restored extends RevisionChange {
   readonly memberId: string;
   /** ID of the cluster of the backup; "0" for the data of an etcd, which does not have it. */
   readonly clusterIdBefore: string;
+  /** Names of the namespaces that were restored with the default store. */
+  readonly namespaces: readonly string[];
 }
 
 /**
- * Restores a backup. The data directory is built as DIR.part and renamed, so it is complete or does not exist.
- * @throws QuorateError `notMember`, `exists`, `mountPoint`, and errors of `withSavedState` and the storage. The directory is unchanged then.
+ * Restores a backup. After a crash, the directory is either complete, or no member starts in it until the restore has been repeated.
+ * @throws QuorateError `notMember`, `exists`, `locked`, and errors of the source and the storage. No files of this run are left then.
  */
 export async function restoreSnapshot(options: RestoreOptions): Promise<Restored> {
-  const { file, name, initialCluster } = options;
+  const { file, name, initialCluster, fileSystem } = options;
   const self = initialCluster.find((member) => member.name === name);
   if (self === undefined || !sameUrls(self.peerUrls, options.peerUrls)) {
     const wanted = `${name} at ${options.peerUrls.join(",")} (--name, --initial-advertise-peer-urls)`;
@@ -65,20 +72,39 @@ export async function restoreSnapshot(options: RestoreOptions): Promise<Restored
     throw new QuorateError("invalidArgument", "notMember", message);
   }
   const directory = resolve(options.directory);
-  await refuseUsed(directory);
-  await refuseMountPoint(directory);
-  await options.fileSystem.makeDirectory(dirname(directory));
-  // The folder for temporary files is often small, and in memory.
-  const opening = { hashCheck: options.skipHashCheck === true ? "skipped" : "required", scratch: dirname(directory) } as const;
-  // Created before the slow read, so that a member started after an interruption detects the unfinished restore.
-  const part = partOf(directory);
-  await options.fileSystem.makeDirectory(part);
-  try {
-    return await withSavedState(file, opening, (saved) => restoreInto(directory, saved, self, options));
-  } catch (error) {
-    await rmdir(part).catch(() => undefined); // another restore may be writing to it
-    throw error;
-  }
+  const folder = join(directory, RESTORE_FOLDER);
+  const isNew = !existsSync(directory);
+  await refuseUsed(directory, file);
+  await fileSystem.makeDirectory(directory);
+  return whileLocked(fileSystem, directory, async () => {
+    await refuseUsed(directory, file); // a member may have run in the meantime
+    const wasInterrupted = existsSync(folder);
+    try {
+      // Created before the slow read, so that a member started after an interruption detects the unfinished restore.
+      await fileSystem.makeDirectory(folder);
+      await removeFormerPart(fileSystem, directory);
+      await clear(directory);
+      // The system's folder for temporary files is often small, in memory, or not encrypted.
+      const opening = { hashCheck: options.skipHashCheck === true ? "skipped" : "required", scratch: folder } as const;
+      const restored = await withPlainBackup(file, { ...options, scratch: folder }, (path) =>
+        withSavedState(path, opening, (saved) => restoreInto(directory, saved, self, options)),
+      );
+      await removeTree(folder);
+      return restored;
+    } catch (error) {
+      await clear(directory);
+      if (!wasInterrupted) for (const one of [RESTORE_FOLDER, ...LOCK_FILES]) await removeTree(join(directory, one));
+      if (isNew) await rmdir(directory).catch(() => undefined); // another program has put files there
+      throw error;
+    }
+  });
+}
+
+/** Removes what a restore has written, except for its folder, which keeps a member from starting. */
+async function clear(directory: string): Promise<void> {
+  const folder = join(directory, RESTORE_FOLDER);
+  for (const name of MEMBER_FILES.toReversed()) await removeTree(join(directory, name));
+  if (existsSync(folder)) for (const name of await readdir(folder)) await removeTree(join(folder, name));
 }
 
 async function restoreInto(directory: string, saved: SavedState, self: NamedMember, options: RestoreOptions): Promise<Restored> {
@@ -95,26 +121,28 @@ async function restoreInto(directory: string, saved: SavedState, self: NamedMemb
   const clusterId = clusterIdOf(members.map(({ id }) => id));
   const memberId = members[initialCluster.indexOf(self)]!.id;
 
-  const part = partOf(directory);
-  await removeLeftover(fileSystem, part);
-  try {
-    await writeNewMember({
-      directory: part,
-      identity: { clusterId, memberId, diskId: randomId() },
-      members,
-      snapshot: (position) => saved.renewed(position, bumpRevision),
-      fileSystem,
-    });
-    await renameDurably(fileSystem, part, directory);
-  } catch (error) {
-    await rm(part, { recursive: true, force: true });
-    throw error;
-  }
-  return { directory, clusterId, memberId, clusterIdBefore: header.clusterId, ...change };
+  const from = join(directory, RESTORE_FOLDER, "member");
+  await writeNewMember({
+    directory: from,
+    identity: { clusterId, memberId, diskId: randomId() },
+    members,
+    snapshot: (position) => saved.renewed(position, bumpRevision),
+    fileSystem,
+  });
+  await moveMemberFiles(fileSystem, { from, directory });
+  return { directory, clusterId, memberId, clusterIdBefore: header.clusterId, namespaces: [...saved.namespaces.keys()], ...change };
 }
 
-async function refuseUsed(directory: string): Promise<void> {
-  if (!existsSync(directory) || (await readdir(directory)).length === 0) return;
+/** @param source may be in the directory, because a container often has no other volume */
+async function refuseUsed(directory: string, source: string): Promise<void> {
+  if (!existsSync(directory)) return;
+  const names = await readdir(directory);
+  const isInterrupted = names.includes(RESTORE_FOLDER) && !names.includes(IDENTITY_NAME);
+  const isAllowed = (name: string): boolean =>
+    [RESTORE_FOLDER, ...MEMBER_FILES].includes(name)
+      ? isInterrupted
+      : [...VOLUME_FILES, ...LOCK_FILES].includes(name) || (resolve(source) + sep).startsWith(join(directory, name) + sep);
+  if (names.every(isAllowed)) return;
   throw new QuorateError("alreadyExists", "exists", `${directory} is not empty: choose a new directory`, { directory });
 }
 

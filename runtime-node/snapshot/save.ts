@@ -24,7 +24,7 @@ export interface SaveOptions extends Access {
 }
 
 /** Summary of the saved state. */
-export type Saved = Pick<SavedState, "header" | "bytes" | "auth" | "isOfEtcd">;
+export type Saved = Pick<SavedState, "header" | "bytes" | "auth" | "isOfEtcd" | "namespaces">;
 
 /**
  * Downloads and verifies a backup.

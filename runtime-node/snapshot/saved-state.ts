@@ -2,6 +2,7 @@
 import type { AuthView } from "../../core/store/auth/auth-store.ts";
 import { AuthStore } from "../../core/store/auth/auth-store.ts";
 import type { ReadVersion } from "../../core/store/mvcc/version.ts";
+import type { NamespaceLimits } from "../../core/store/namespace-limits.ts";
 import { newestOf, unpacked } from "../../core/store/packed-version.ts";
 import { type SavedRows, type SavedTotals, renewedSnapshot } from "../../core/store/snapshot/renewed-snapshot.ts";
 import { writeSnapshot } from "../../core/store/snapshot/snapshot-writer.ts";
@@ -22,6 +23,10 @@ export interface SavedState extends SavedFile {
   readonly keyCount: number;
   readonly auth: Pick<AuthView, "enabled" | "user" | "userNames" | "role" | "roleNames">;
   readonly leases: Pick<LeaseTable, "get">;
+  /** The state of each namespace, in the order of their names. The other fields describe only the default store. */
+  readonly namespaces: ReadonlyMap<string, SavedState>;
+  /** For a namespace: the limits that an administrator had set, if any. */
+  readonly limits?: NamespaceLimits | undefined;
   /** The newest version of each key that exists, in byte order. Each is only valid until the next one. The file must still be open. */
   newest(): Iterable<ReadVersion>;
   /**
@@ -30,19 +35,29 @@ export interface SavedState extends SavedFile {
    * @param bump see `renewedSnapshot`
    */
   renewed(position: SnapshotPosition, bump: number): Iterable<Uint8Array>;
+  /** This state with its history, in the format of a backup but without the checksum. The file must still be open. */
+  snapshot(): Iterable<Uint8Array>;
 }
 
 /** @param rows called each time that the state is read */
 export function savedState(file: SavedFile, totals: SavedTotals, rows: () => SavedRows): SavedState {
   const auth = new AuthStore();
   auth.load(totals.auth);
+  const limits = new Map(totals.registry?.map((record) => [record.name, record.limits]));
   return {
     ...file,
     header: totals.header,
     keyCount: totals.versions.keyCount,
     auth,
     leases: totals.leases,
+    namespaces: new Map(
+      [...totals.namespaces].map(([name, within]) => [
+        name,
+        { ...savedState(file, within, () => rows().within(name)), limits: limits.get(name) },
+      ]),
+    ),
     newest: () => unpacked(newestOf(rows().versions())),
+    snapshot: () => writeSnapshot(renewedSnapshot(totals, rows(), totals.header, 0)),
     renewed: (position, bump) => writeSnapshot(renewedSnapshot(totals, rows(), position, bump), true),
   };
 }

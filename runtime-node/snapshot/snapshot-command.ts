@@ -8,6 +8,8 @@ import { usersWithoutBcrypt } from "../../core/api/auth/bcrypt-hashes.ts";
 import type { SnapshotFormat } from "../../core/api/v3/services/snapshot-format.ts";
 import { hexId } from "../../core/bytes/hex-id.ts";
 import { isQuorateError } from "../../core/errors.ts";
+import type { SourceOptions } from "../backup/backup-source.ts";
+import { addSourceFlags, addStorageFlags } from "../backup/source-flags.ts";
 import { type NamedMember, parseInitialCluster } from "../cluster/initial-cluster.ts";
 import { newCommand, settingsOf, reportErrors } from "../cli/client-command.ts";
 import { isSecure, urlOf, withPassword } from "../cli/connection/client-settings.ts";
@@ -18,9 +20,9 @@ import { ConfigError } from "../config/config-error.ts";
 import { printError } from "../visible-text.ts";
 import { BUMP_REVISION_DEFAULT } from "./limits.ts";
 import type { Restored } from "./restore.ts";
-import { humanBytes, statusShown } from "./status.ts";
+import { humanBytes, listShown, namespaceTotals, statusShown } from "./status.ts";
 
-interface RestoreFlags {
+interface RestoreFlags extends SourceOptions {
   readonly configFile?: string;
   readonly dataDir: string;
   readonly name: string;
@@ -32,19 +34,33 @@ interface RestoreFlags {
   readonly skipHashCheck?: boolean;
 }
 
+/** The flags of a restore that a settings file has too. */
+const FROM_SETTINGS = [
+  "data-dir",
+  "name",
+  "initial-cluster",
+  "initial-cluster-token",
+  "initial-advertise-peer-urls",
+  "backup-s3-endpoint",
+  "backup-s3-region",
+] as const;
+
 /** Description of the argument `<file>`. */
-const SAVED = "backup written by quorate snapshot save, a snapshot of etcd, or the data directory of a stopped etcd member";
+const SAVED =
+  "backup file, a directory or s3://BUCKET/PREFIX of scheduled backups for the newest one, s3://BUCKET/PREFIX/NAME, a snapshot of etcd, or the data directory of a stopped etcd member";
 
 export function command(): Command {
   const group = newCommand("snapshot", "save, verify and restore backups", [
     "snapshot save backup.snap --endpoints 127.0.0.1:2379",
     "snapshot save backup.snap --endpoints https://10.0.0.1:2379 --cacert ca.pem --cert backup.pem --key backup.key",
     "snapshot status backup.snap -w table",
+    "snapshot list s3://backups/quorate -w table",
+    "snapshot restore s3://backups/quorate --identity backup.key --config-file /etc/quorate.yaml",
     "snapshot restore backup.snap --data-dir /var/lib/quorate/new",
     "snapshot restore backup.snap --config-file /etc/quorate.yaml",
     "snapshot restore /var/lib/etcd --data-dir /var/lib/quorate/new   # from etcd",
   ]);
-  for (const part of [saveCommand(), statusCommand(), restoreCommand()]) group.addCommand(part);
+  for (const part of [saveCommand(), listCommand(), statusCommand(), restoreCommand()]) group.addCommand(part);
   return group;
 }
 
@@ -75,11 +91,17 @@ function saveCommand(): Command {
         const endpoint = urlOf(address, isSecure(settings));
         const progress = new Progress("received", { show: humanBytes });
         try {
-          const { header, bytes, auth } = await saveSnapshot({ ...save, endpoint, onBytes: (more) => progress.add(more) }).finally(() =>
-            progress.end(),
-          );
+          const { header, bytes, auth, namespaces } = await saveSnapshot({
+            ...save,
+            endpoint,
+            onBytes: (more) => progress.add(more),
+          }).finally(() => progress.end());
           console.log(`Snapshot saved at ${file}`);
           printError(`revision ${header.revision}, ${bytes} bytes, from ${endpoint}`);
+          if (format === "etcd" && namespaces.size > 0)
+            printError(
+              `etcd serves only the default store, not the namespaces ${[...namespaces.keys()].join(", ")}. To move one to etcd, save it alone with --endpoints URL/ns/NAME`,
+            );
           const strangers = format === "etcd" ? usersWithoutBcrypt(auth) : [];
           if (strangers.length > 0)
             printError(`etcd cannot verify the passwords of ${strangers.join(", ")}: set them anew there with etcdctl user passwd NAME`);
@@ -98,12 +120,27 @@ function saveCommand(): Command {
   );
 }
 
+function listCommand(): Command {
+  const command = newCommand("list", "list scheduled backups, oldest first").argument("<place>", "directory or s3://BUCKET/PREFIX");
+  return addStorageFlags(command).action((place: string) =>
+    reportErrors(async () => {
+      const { listBackups } = await import("../backup/backup-source.ts");
+      new Printer(settingsOf(command)).show(listShown(await listBackups(place, command.opts<SourceOptions>())));
+    }),
+  );
+}
+
 function statusCommand(): Command {
   const command = newCommand("status", "verify a backup and print its revision, number of keys and size").argument("<file>", SAVED);
-  return command.action((file: string) =>
+  return addSourceFlags(command).action((file: string) =>
     reportErrors(async () => {
+      const { withPlainBackup } = await import("../backup/backup-source.ts");
       const { withSavedState } = await import("./open-saved.ts");
-      new Printer(settingsOf(command)).show(await withSavedState(file, { hashCheck: "ifThere" }, statusShown));
+      const source = { ...command.opts<SourceOptions>(), onNotice: printError };
+      const saved = await withPlainBackup(file, source, (path) => withSavedState(path, { hashCheck: "ifThere" }, (state) => state));
+      new Printer(settingsOf(command)).show(statusShown(saved));
+      for (const { name, revision, totalKey } of namespaceTotals(saved))
+        printError(`namespace ${name}: revision ${revision}, ${totalKey} ${totalKey === 1 ? "key" : "keys"}`);
     }),
   );
 }
@@ -111,6 +148,9 @@ function statusCommand(): Command {
 function restoreCommand(): Command {
   const command = newCommand("restore", "create the data directory of a member from a backup, as the start of a new cluster");
   command.argument("<file>", SAVED);
+  command.withNotes(
+    "All namespaces of the backup are restored. To restore one namespace into a running cluster, use quorate namespace restore.",
+  );
   command.option("--config-file <FILE>", "settings file of the member, which has the flags below");
   command.option("--data-dir <DIR>", "data directory to create; must be empty or not exist", "quorate.data");
   command.option("--name <NAME>", "name of the member", "default");
@@ -129,7 +169,7 @@ function restoreCommand(): Command {
   );
   command.option("--skip-hash-check", "accept a snapshot of etcd without a correct checksum, such as a copied member/snap/db");
   command.option("--mark-compacted", "no effect: a changed revision always compacts the history");
-  return command.action((file: string) =>
+  return addSourceFlags(command).action((file: string) =>
     reportErrors(async () => {
       const flags = await restoreFlags(command);
       if (flags.markCompacted === true && flags.bumpRevision === 0)
@@ -139,6 +179,10 @@ function restoreCommand(): Command {
       const { restoreSnapshot } = await import("./restore.ts");
       const restored = await restoreSnapshot({
         file,
+        identity: flags.identity,
+        backupS3Endpoint: flags.backupS3Endpoint,
+        backupS3Region: flags.backupS3Region,
+        onNotice: printError,
         directory: flags.dataDir,
         name: flags.name,
         peerUrls: own[0]!.peerUrls,
@@ -163,7 +207,7 @@ async function restoreFlags(command: Command): Promise<RestoreFlags> {
   if (configFile !== undefined) {
     const { readConfigFile } = await import("../config/config-file.ts");
     const { values } = readConfigFile(configFile);
-    for (const name of ["data-dir", "name", "initial-cluster", "initial-cluster-token", "initial-advertise-peer-urls"] as const) {
+    for (const name of FROM_SETTINGS) {
       const attribute = new Option(`--${name}`).attributeName();
       if (command.getOptionValueSource(attribute) !== "cli" && values[name] !== undefined)
         Object.assign(flags, { [attribute]: values[name] });
@@ -201,6 +245,9 @@ function report(restored: Restored, { name, configFile }: RestoreFlags): string 
     `Restored into ${restored.directory}`,
     `Member ${hexId(restored.memberId)} of the new cluster ${hexId(restored.clusterId)}${before}`,
     `Revision ${revisionAfter}, ${history}`,
+    ...(restored.namespaces.length === 0
+      ? []
+      : [`Namespaces: ${restored.namespaces.join(", ")}. Members serve them if --namespaces is set`]),
     configFile === undefined
       ? `Start it with: quorate serve --name ${name} --data-dir ${restored.directory}, and add its addresses`
       : `Start it with: quorate serve --config-file ${configFile}`,

@@ -14,7 +14,9 @@ export function savedInMemory(file: SavedFile, state: StateMachine): SavedState 
     keyCount: state.keyCount(),
     auth,
     leases,
+    namespaces: new Map(state.namespaces().map(([name, within]) => [name, savedInMemory(file, within)])),
     newest: () => state.range(readOf({ key: ZERO, end: ZERO })).kvs,
+    snapshot: () => snapshotOf(state, { clusterId: "0", index: 0, term: 0 }, (source) => writeSnapshot(source)),
     renewed(position, bump) {
       resetForNewCluster(state, bump);
       return snapshotOf(state, position, (source) => writeSnapshot(source, true));

@@ -1,9 +1,15 @@
-/** What `quorate snapshot status` prints: the four columns of etcdctl, followed by index, term and cluster ID of the backup. */
+/** What `quorate snapshot status` and `list` print. */
+import type { StoredBackup } from "../backup/backup-names.ts";
 import type { Shown } from "../cli/output/printer.ts";
 import type { SavedState } from "./saved-state.ts";
 
-/** The status in all output formats. */
-export function statusShown({ header, keyCount: totalKey, bytes }: Pick<SavedState, "header" | "keyCount" | "bytes">): Shown {
+/** The four columns of etcdctl, followed by index, term and cluster ID of the backup. */
+export function statusShown({
+  header,
+  keyCount: totalKey,
+  bytes,
+  namespaces,
+}: Pick<SavedState, "header" | "keyCount" | "bytes" | "namespaces">): Shown {
   const { hash, revision, index, term, clusterId } = header;
   const cells = [
     hash.toString(16),
@@ -16,7 +22,16 @@ export function statusShown({ header, keyCount: totalKey, bytes }: Pick<SavedSta
   ];
   return {
     simple: () => `${cells.join(", ")}\n`,
-    json: () => ({ hash, revision, totalKey, totalSize: bytes, index, term, clusterId }),
+    json: () => ({
+      hash,
+      revision,
+      totalKey,
+      totalSize: bytes,
+      index,
+      term,
+      clusterId,
+      ...(namespaces.size > 0 && { namespaces: namespaceTotals({ namespaces }) }),
+    }),
     fields: () => [
       ["Hash", String(hash)],
       ["Revision", String(revision)],
@@ -27,6 +42,32 @@ export function statusShown({ header, keyCount: totalKey, bytes }: Pick<SavedSta
       ["ClusterID", String(clusterId)],
     ],
     table: () => ({ heads: ["HASH", "REVISION", "TOTAL KEYS", "TOTAL SIZE", "INDEX", "TERM", "CLUSTER ID"], rows: [cells] }),
+  };
+}
+
+/** The totals of each namespace, which those of the default store do not include. */
+export function namespaceTotals({ namespaces }: Pick<SavedState, "namespaces">): { name: string; revision: number; totalKey: number }[] {
+  return [...namespaces].map(([name, { header, keyCount }]) => ({ name, revision: header.revision, totalKey: keyCount }));
+}
+
+/** A list of scheduled backups. */
+export function listShown(backups: readonly StoredBackup[]): Shown {
+  const items = backups.map(({ name, timeMs, revision, bytes, cluster, series, isEncrypted }) => {
+    return {
+      name,
+      time: new Date(timeMs).toISOString().replace(".000", ""),
+      revision,
+      totalSize: bytes,
+      cluster,
+      series,
+      encrypted: isEncrypted,
+    };
+  });
+  const rows = items.map(({ name, time, revision, totalSize }) => [name, time, String(revision), humanBytes(totalSize)]);
+  return {
+    simple: () => rows.map((cells) => `${cells.join(", ")}\n`).join(""),
+    json: () => ({ backups: items }),
+    table: () => ({ heads: ["NAME", "TIME", "REVISION", "TOTAL SIZE"], rows }),
   };
 }
 

@@ -43,11 +43,14 @@ function elsewhere({ code }: Block): string | undefined {
   return Object.keys({ ...ELSEWHERE, ...NOWHERE }).find((beginning) => new RegExp(`^(sudo )?(${beginning})(?![\\w:-])`, "m").test(code));
 }
 
+/** Played by test/backup/drill.test.ts, which checks more than the page shows. */
+const DRILL = "docs/operations/backup-and-restore.md";
+
 /** Pages with an edge function are played by `npm run example`. */
 const pages = PAGES.filter(({ path }) => !/^docs\/examples\/.+\//.test(path)).map((page) => ({ ...page, blocks: blocksOf(page.text) }));
 const played = pages
   .map((page) => ({ ...page, blocks: page.blocks.filter((block) => elsewhere(block) === undefined) }))
-  .filter(({ blocks }) => blocks.length > 0);
+  .filter(({ path, blocks }) => blocks.length > 0 && path !== DRILL);
 
 test("commands that are tested elsewhere appear on a page", () => {
   const used = new Set(pages.flatMap(({ blocks }) => blocks.map(elsewhere)));

@@ -1,0 +1,78 @@
+/**
+ * The names of scheduled backups, which say everything that retention and restore need to know without the key of an encrypted file:
+ *
+ *     20261224T180000Z-cdf818194e3a8c32-5f0c9a7e-r1042.snap.age
+ *     time             cluster ID       series   revision
+ *
+ * A series is the backups of one life of a cluster. The cluster ID cannot identify that, because it is derived from flags: a cluster that has
+ * lost its disks and starts empty has the same one. So the series is random, and kept on those disks (backup-record.ts).
+ */
+import { QuorateError } from "../../core/errors.ts";
+import { BUMP_REVISION_DEFAULT } from "../snapshot/limits.ts";
+import type { StoredFile } from "./backup-storage.ts";
+
+export interface BackupName {
+  /** When the state was captured, in milliseconds since 1970. The name has whole seconds. */
+  readonly timeMs: number;
+  /** In hexadecimal digits, as is the series. */
+  readonly cluster: string;
+  readonly series: string;
+  /** Of the default store. */
+  readonly revision: number;
+  readonly isEncrypted: boolean;
+}
+
+export interface StoredBackup extends BackupName, StoredFile {}
+
+const NAME = /^(\d{8}T\d{6}Z)-([0-9a-f]{1,16})-([0-9a-f]{8})-r(\d{1,16})\.snap(\.age)?$/;
+
+export function formatName({ timeMs, cluster, series, revision, isEncrypted }: BackupName): string {
+  const time = new Date(timeMs).toISOString().replaceAll(/[-:]|\.\d+/g, "");
+  return `${time}-${cluster}-${series}-r${revision}.snap${isEncrypted ? ".age" : ""}`;
+}
+
+/** @returns undefined for any other file */
+export function parseName(name: string): BackupName | undefined {
+  const [, time = "", cluster = "", series = "", revision, age] = NAME.exec(name) ?? [];
+  const timeMs = Date.parse(time.replace(/(....)(..)(..)T(..)(..)/, "$1-$2-$3T$4:$5:"));
+  return Number.isNaN(timeMs) ? undefined : { timeMs, cluster, series, revision: Number(revision), isEncrypted: age !== undefined };
+}
+
+/** The backups among some files, oldest first. */
+export function backupsAmong(files: readonly StoredFile[]): StoredBackup[] {
+  const backups = files.flatMap((file) => {
+    const parsed = parseName(file.name);
+    return parsed === undefined ? [] : [{ ...file, ...parsed }];
+  });
+  return backups.toSorted((a, b) => (a.name < b.name ? -1 : 1));
+}
+
+type Series = Pick<BackupName, "cluster" | "series">;
+
+export const isSameSeries = (a: Series, b: Series): boolean => a.cluster === b.cluster && a.series === b.series;
+
+/** The backups of a series, newest first. The revision decides, because the clocks of members can be wrong. */
+export function seriesOf(backups: readonly StoredBackup[], series: Series): StoredBackup[] {
+  return backups.filter((one) => isSameSeries(one, series)).toSorted((a, b) => b.revision - a.revision || b.timeMs - a.timeMs);
+}
+
+/**
+ * Chooses the series to restore: the latest one, if its cluster evidently was restored after all others had ended.
+ * @param backups at least one, oldest first
+ * @param locate returns the path or URL of a file
+ * @returns its backups, newest first
+ * @throws QuorateError `conflict` if the latest series may be that of an unrelated cluster, or of one that was started empty by accident
+ */
+export function latestSeries(backups: readonly StoredBackup[], locate: (name: string) => string): StoredBackup[] {
+  const latest = seriesOf(backups, backups.at(-1)!);
+  const [newest, oldest] = [latest[0]!, latest.at(-1)!];
+  const isPredecessor = ({ cluster, timeMs, revision }: StoredBackup): boolean =>
+    cluster !== newest.cluster && timeMs <= oldest.timeMs && newest.revision > Math.max(revision, BUMP_REVISION_DEFAULT);
+  if (backups.every((one) => isSameSeries(one, newest) || isPredecessor(one))) return latest;
+  const lastOfEach = new Map(backups.map((one) => [`${one.cluster}-${one.series}`, one]));
+  const choices = [...lastOfEach.values()].map((one) => `\n  ${locate(seriesOf(backups, one)[0]!.name)}`);
+  const message =
+    "these backups are from different clusters, or from one that was started again without its data. " +
+    `Name the one that you want; the number after "r" is its revision. The newest of each are:${choices.join("")}`;
+  throw new QuorateError("failedPrecondition", "conflict", message);
+}

@@ -1,0 +1,209 @@
+/**
+ * Signed requests to one bucket of an S3-compatible service, with timeouts and retries.
+ * Source: https://docs.aws.amazon.com/AmazonS3/latest/API/
+ */
+import { createHash } from "node:crypto";
+import { setTimeout as pause } from "node:timers/promises";
+import { AwsV4Signer } from "aws4fetch";
+import { QuorateError } from "../../core/errors.ts";
+import { ConfigError } from "../config/config-error.ts";
+
+/** Time for sending a request, and for each chunk of a response. A part of 8 MiB needs 0.6 Mbit/s. */
+const IDLE_MS = 120_000;
+/** Pauses before a request is repeated after a lost connection or an error of the service. */
+const RETRY_MS: readonly number[] = [200, 1_000, 3_000];
+/** A page of 1,000 keys of 1,024 bytes fits. */
+const TEXT_BYTES_MAX = 8 << 20;
+
+export interface S3Options {
+  readonly bucket: string;
+  readonly endpoint: string | undefined;
+  readonly region: string | undefined;
+  /** Has the credentials, and defaults for endpoint and region. */
+  readonly environment: Readonly<Record<string, string | undefined>>;
+  /** Replaces `RETRY_MS` in tests. */
+  readonly retryMs?: readonly number[];
+}
+
+export interface S3Request {
+  readonly method: "GET" | "PUT" | "POST" | "DELETE";
+  /** Empty for the bucket itself. */
+  readonly key: string;
+  readonly query?: Readonly<Record<string, string>>;
+  readonly body?: Uint8Array<ArrayBuffer>;
+  readonly signal: AbortSignal | undefined;
+}
+
+interface Reply {
+  readonly status: number;
+  readonly headers: Headers;
+  /** Must be read, at least in part. */
+  readonly chunks: AsyncIterable<Uint8Array>;
+}
+
+export class S3Client {
+  /** The URL of the bucket, without a slash at the end. */
+  readonly url: string;
+  readonly #bucket: string;
+  readonly #signing: { accessKeyId: string; secretAccessKey: string; sessionToken?: string; region: string; service: "s3" };
+  readonly #retryMs: readonly number[];
+
+  /** @throws ConfigError for missing credentials, or an invalid endpoint or region */
+  constructor({ bucket, environment, retryMs = RETRY_MS, ...given }: S3Options) {
+    // Secrets that were made from files often end with a line break.
+    const variable = (name: string): string | undefined => environment[name]?.trim() || undefined;
+    const required = (name: string): string => {
+      const value = variable(name);
+      if (value !== undefined) return value;
+      throw new ConfigError(`s3://${bucket} needs credentials in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, but ${name} is not set`);
+    };
+    const region = given.region ?? variable("AWS_REGION") ?? "us-east-1";
+    if (!/^[\w-]+$/.test(region)) throw new ConfigError(`the S3 region is ${JSON.stringify(region)}; expected a name such as eu-west-1`);
+    const sessionToken = variable("AWS_SESSION_TOKEN");
+    this.url = bucketUrl(bucket, region, given.endpoint ?? variable("AWS_ENDPOINT_URL"));
+    this.#bucket = bucket;
+    this.#signing = {
+      accessKeyId: required("AWS_ACCESS_KEY_ID"),
+      secretAccessKey: required("AWS_SECRET_ACCESS_KEY"),
+      ...(sessionToken === undefined ? {} : { sessionToken }),
+      region,
+      service: "s3",
+    };
+    this.#retryMs = retryMs;
+  }
+
+  /** Sends a request whose response is short. @throws QuorateError `notFound` or `unavailable` */
+  async call(request: S3Request): Promise<{ readonly headers: Headers; readonly text: string }> {
+    const { headers, chunks } = await this.#send(request);
+    const text = await textOf(chunks);
+    // The completion of a multipart upload can fail after the status 200 has been sent.
+    if (text.includes("<Error>")) throw this.#refusal(request, 200, text);
+    return { headers, text };
+  }
+
+  /** Reads an object. @throws QuorateError `notFound` or `unavailable` */
+  async *download(key: string, signal: AbortSignal | undefined): AsyncIterable<Uint8Array> {
+    yield* (await this.#send({ method: "GET", key, signal })).chunks;
+  }
+
+  async #send(request: S3Request): Promise<Reply> {
+    for (let attempt = 0; ; attempt++) {
+      let isTemporary = true;
+      try {
+        const reply = await this.#sendOnce(request);
+        if (reply.status < 300) return reply;
+        isTemporary = reply.status >= 500 || reply.status === 429;
+        throw this.#refusal(request, reply.status, await textOf(reply.chunks));
+      } catch (error) {
+        const delayMs = this.#retryMs[attempt];
+        if (!isTemporary || delayMs === undefined || request.signal?.aborted === true) throw error;
+        await pause(delayMs, undefined, { signal: request.signal });
+      }
+    }
+  }
+
+  async #sendOnce(request: S3Request): Promise<Reply> {
+    const { method, key, query = {}, body, signal } = request;
+    const search = Object.entries(query).map(([name, value]) => `${name}=${encode(value)}`);
+    const url = `${this.url}/${key.split("/").map(encode).join("/")}${search.length === 0 ? "" : "?"}${search.join("&")}`;
+    // The service then refuses a damaged body. Buckets with Object Lock require this header.
+    const checksum = body === undefined ? {} : { "content-md5": await md5Of(body) };
+    const { headers } = await new AwsV4Signer({ ...this.#signing, method, url, headers: checksum }).sign();
+    const ended = new AbortController();
+    const idle = setTimeout(() => ended.abort(new Error(`no response for ${IDLE_MS / 1_000} s`)), IDLE_MS).unref();
+    const fail = (error: unknown): never => {
+      clearTimeout(idle);
+      throw this.#failure(request, causeOf(error));
+    };
+    const response = await fetch(url, {
+      method,
+      headers,
+      body: body ?? null,
+      redirect: "manual", // a backup goes only to the configured address
+      signal: signal === undefined ? ended.signal : AbortSignal.any([signal, ended.signal]),
+    }).catch(fail);
+    async function* chunks(): AsyncIterable<Uint8Array> {
+      try {
+        for await (const chunk of response.body ?? []) {
+          idle.refresh();
+          yield chunk;
+        }
+      } catch (error) {
+        fail(error);
+      } finally {
+        clearTimeout(idle);
+      }
+    }
+    return { status: response.status, headers: response.headers, chunks: chunks() };
+  }
+
+  #refusal(request: S3Request, status: number, text: string): QuorateError {
+    const said = [status, ...elementsIn(text, "Code"), ...elementsIn(text, "Message")].join(" ").slice(0, 500);
+    const advice =
+      status === 403
+        ? " (check AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and their permissions)"
+        : status >= 300 && status < 400
+          ? " (check --backup-s3-region and --backup-s3-endpoint)"
+          : "";
+    return this.#failure(request, `the service replied ${said}${advice}`, status === 404 ? "notFound" : "unavailable");
+  }
+
+  #failure({ method, key }: S3Request, why: string, reason: "notFound" | "unavailable" = "unavailable"): QuorateError {
+    const verb = method === "GET" ? (key === "" ? "list" : "read") : method === "DELETE" ? "delete" : "write";
+    return new QuorateError(reason, reason, `cannot ${verb} s3://${this.#bucket}/${key} at ${new URL(this.url).origin}: ${why}`);
+  }
+}
+
+function bucketUrl(bucket: string, region: string, endpoint: string | undefined): string {
+  if (endpoint === undefined) {
+    const host = `s3.${region}.amazonaws.com${region.startsWith("cn-") ? ".cn" : ""}`;
+    // Amazon's certificate does not cover host names with further dots.
+    return /^[a-z0-9-]+$/.test(bucket) ? `https://${bucket}.${host}` : `https://${host}/${bucket}`;
+  }
+  if (endpoint.includes("@"))
+    throw new ConfigError("the S3 endpoint contains credentials: put them into AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY");
+  if (/^https?:\/\/[^?#]+$/.test(endpoint) && URL.canParse(endpoint)) return `${endpoint.replace(/\/+$/, "")}/${bucket}`;
+  throw new ConfigError(`the S3 endpoint is ${JSON.stringify(endpoint)}; expected http://HOST:PORT or https://HOST`);
+}
+
+/** Percent-encodes everything that the signature does. */
+const encode = (text: string): string =>
+  encodeURIComponent(text).replaceAll(/[!'()*]/g, (character) => `%${character.charCodeAt(0).toString(16).toUpperCase()}`);
+
+/** Hashes in slices, so that requests of clients are served in between. */
+async function md5Of(body: Uint8Array): Promise<string> {
+  const [hash, sliceBytes] = [createHash("md5"), 1 << 20];
+  for (let at = 0; at < body.length; at += sliceBytes) {
+    if (at > 0) await pause(0);
+    hash.update(body.subarray(at, at + sliceBytes));
+  }
+  return hash.digest("base64");
+}
+
+async function textOf(chunks: AsyncIterable<Uint8Array>): Promise<string> {
+  const all: Uint8Array[] = [];
+  let bytes = 0;
+  for await (const chunk of chunks) {
+    all.push(chunk);
+    if ((bytes += chunk.length) > TEXT_BYTES_MAX) break;
+  }
+  return Buffer.concat(all).toString();
+}
+
+/** The error of `fetch` only says "fetch failed". */
+function causeOf(error: unknown): string {
+  if (error instanceof AggregateError) return error.errors.map(causeOf).join("; ");
+  if (!(error instanceof Error)) return String(error);
+  return error.cause === undefined ? error.message : causeOf(error.cause);
+}
+
+const ENTITIES: Readonly<Record<string, string>> = { amp: "&", lt: "<", gt: ">", quot: '"', apos: "'" };
+
+/** The texts of the XML elements of a name that have no children. The responses of S3 need no more of a parser. */
+export function elementsIn(xml: string, name: string): string[] {
+  return [...xml.matchAll(new RegExp(`<${name}>([^<]*)</${name}>`, "g"))].map(([, text]) =>
+    text!.replaceAll(/&(?:#(\d{1,5}|x[0-9a-fA-F]{1,4})|(\w+));/g, (whole, code?: string, entity?: string) =>
+      code === undefined ? (ENTITIES[entity!] ?? whole) : String.fromCodePoint(Number(`0${code}`)),
+    ),
+  );
+}

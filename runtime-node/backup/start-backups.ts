@@ -1,0 +1,86 @@
+/** Connects scheduled backups to a member. Loaded only if `--backup-to` is set, and loads libraries only if the settings need them. */
+import { access, constants } from "node:fs/promises";
+import { resolve, sep } from "node:path";
+import { NodeFileSystem } from "../../adapters/file-storage/node-file-system.ts";
+import { parseDuration } from "../../core/recipes/durations.ts";
+import type { CleanupStack } from "../cleanup-stack.ts";
+import { ConfigError } from "../config/config-error.ts";
+import type { Settings } from "../config/settings.ts";
+import type { LocalMember } from "../open-member.ts";
+import { onTick } from "../process/ticker.ts";
+import { clock } from "../timing.ts";
+import { type BackupRecord, readRecord, recordIn, writeRecord } from "./backup-record.ts";
+import { BackupSchedule } from "./backup-schedule.ts";
+import type { BackupStorage } from "./backup-storage.ts";
+import { parseBucketUrl } from "./bucket-url.ts";
+import { DirectoryStorage } from "./directory-storage.ts";
+
+const TICK_MS = 200;
+const PEER_TIMEOUT_MS = 1_000;
+
+type Environment = Readonly<Record<string, string | undefined>>;
+
+/**
+ * Checks keys, credentials and the directory. Call it before the data directory is opened, so that a mistake changes nothing there.
+ * @returns a function that starts the schedule
+ * @throws ConfigError
+ */
+export async function prepareBackups(
+  settings: Settings,
+  environment: Environment,
+): Promise<(local: LocalMember, cleanup: CleanupStack) => BackupSchedule> {
+  const recipients = settings["backup-recipient"];
+  const newCipher = recipients === undefined ? undefined : await (await import("./encryption.ts")).cipherFor(recipients);
+  const storage = await openStorage(settings, environment);
+  return (local, cleanup) => {
+    const { directory, onNotice } = local;
+    const schedule = new BackupSchedule({
+      member: local.replica,
+      storage,
+      newCipher,
+      everyMs: parseDuration(settings["backup-every"])!,
+      kept: settings["backups-kept"],
+      clock,
+      record: readRecord(directory),
+      saveRecord: (record) => writeRecord(new NodeFileSystem(), directory, record),
+      peerRecords: () => peerRecords(local),
+      log: onNotice,
+    });
+    local.shareBackupRecord(() => schedule.record);
+    cleanup.defer(() => schedule.stop());
+    cleanup.defer(onTick(TICK_MS, () => void schedule.tick()));
+
+    // Reports wrong credentials now, not when this member becomes the leader. It still starts: the service may only be down.
+    const closed = new AbortController();
+    cleanup.defer(() => closed.abort());
+    storage.list(closed.signal).catch((error: Error) => {
+      if (!closed.signal.aborted) onNotice("error", "backups will fail: --backup-to cannot be read", { error: error.message });
+    });
+    return schedule;
+  };
+}
+
+async function openStorage(settings: Settings, environment: Environment): Promise<BackupStorage> {
+  const place = settings["backup-to"]!;
+  const url = parseBucketUrl(place, "--backup-to");
+  if (url !== undefined) {
+    const { S3Storage } = await import("./s3-storage.ts");
+    return new S3Storage(url, { endpoint: settings["backup-s3-endpoint"], region: settings["backup-s3-region"], environment });
+  }
+  const directory = resolve(place);
+  if ((directory + sep).startsWith(resolve(settings["data-dir"]) + sep))
+    throw new ConfigError(`--backup-to is ${directory}, in the data directory, and would be lost with it: choose another volume`);
+  try {
+    await new NodeFileSystem().makeDirectory(directory);
+    await access(directory, constants.R_OK | constants.W_OK);
+  } catch (error) {
+    throw new ConfigError(`--backup-to is ${directory}, which is not a writable directory: ${(error as Error).message}`);
+  }
+  return new DirectoryStorage(directory);
+}
+
+async function peerRecords({ replica, transport }: LocalMember): Promise<BackupRecord[]> {
+  const peers = replica.members().filter(({ id }) => id !== replica.memberId);
+  const replies = await Promise.allSettled(peers.map(async ({ id }) => transport.call(id, { facts: true }, PEER_TIMEOUT_MS)));
+  return replies.flatMap((reply) => (reply.status === "fulfilled" ? (recordIn(reply.value) ?? []) : []));
+}
