@@ -9,6 +9,15 @@ export interface Incident {
   readonly next: readonly string[];
   readonly members: readonly IncidentMember[];
   readonly alarms?: readonly { readonly member: string; readonly alarm: string }[];
+  /** The namespace that the report is for. Absent for the default store. */
+  readonly namespace?: string;
+  /** In the report of the default store. Only administrators get the names. */
+  readonly namespaceAlarms?: readonly {
+    readonly namespace?: string;
+    readonly member: string;
+    readonly alarm: string;
+    readonly since?: number;
+  }[];
   readonly failing?: Listed<{
     readonly service: string;
     readonly id: string;
@@ -52,6 +61,7 @@ export interface IncidentMember {
   readonly slowestWriteMs?: number;
   readonly aheadMs?: number;
   readonly startedAt?: number;
+  readonly certificates?: readonly { readonly setting: string; readonly subject: string; readonly expiresAt: number }[];
 }
 
 interface Listed<T> {
@@ -70,7 +80,7 @@ const CONSUMED = { queues: "queue", topics: "topic", config: "configuration" } a
 
 /** All lines of the report: problems first, then general information. */
 export function incidentLines(incident: Incident): readonly IncidentLine[] {
-  const { members, alarms = [], failing, held, still } = incident;
+  const { members, alarms = [], namespaceAlarms = [], failing, held, still } = incident;
   const nameOf = (id: string): string => members.find((one) => one.id === id)?.name ?? BigInt(id).toString(16);
   const lines: readonly IncidentLine[] = [
     { what: "cluster", state: incident.state, found: verdictOf(incident) },
@@ -78,6 +88,11 @@ export function incidentLines(incident: Incident): readonly IncidentLine[] {
       what: `alarm of member ${nameOf(member)}`,
       state: "bad" as const,
       found: alarm.toUpperCase(),
+    })),
+    ...namespaceAlarms.map(({ namespace, alarm, since }) => ({
+      what: namespace === undefined ? "alarm of a namespace" : `alarm of namespace ${namespace}`,
+      state: "warning" as const,
+      found: `${alarm.toUpperCase()}${began(since)}`,
     })),
     ...members.map((one) => ({ what: `member ${one.name}`, state: stateOf(one), found: memberText(one) })),
     ...(failing?.first ?? []).map(({ service, id, status, output, since }) => ({
@@ -153,7 +168,8 @@ const singleLine = (text: string): string => text.replaceAll(/[\p{Cc}\u2028\u202
 /** The report as a file. */
 export function incidentText(incident: Incident, nowMs: number): string {
   const seenBy = incident.members.find(({ id }) => id === incident.seenBy)?.name ?? incident.seenBy;
-  const head = `Quorate, as seen by member ${singleLine(seenBy)} at ${exact(incident.time ?? nowMs)}`;
+  const store = incident.namespace === undefined ? "Quorate" : `Quorate, namespace ${incident.namespace}`;
+  const head = `${store}, as seen by member ${singleLine(seenBy)} at ${exact(incident.time ?? nowMs)}`;
   return [head, "", ...incidentLines(incident).map(lineText), ""].join("\n");
 }
 

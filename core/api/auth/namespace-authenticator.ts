@@ -2,13 +2,13 @@
  * Authenticates requests to a namespace, which has its own users. A new namespace has none and would be open to all. So while
  * authentication is on in the default store and off in the namespace, only administrators of the default store have access.
  */
-import { errTooManyRequests } from "../../errors.ts";
 import type { Member } from "../../replica/member.ts";
 import type { KeyRange } from "../../store/command.ts";
 import type { Credentials } from "../http/exchange.ts";
 import type { Requester } from "../requester.ts";
 import { Authenticator, type AuthenticatorOptions } from "./authenticator.ts";
 import { AuthorisedMember, checkAdmin, checkRead } from "./authorised-member.ts";
+import { isAdministrator } from "./before-proposing.ts";
 import type { Caller } from "./caller.ts";
 
 export interface NamespaceAuthenticatorOptions extends AuthenticatorOptions {
@@ -16,30 +16,16 @@ export interface NamespaceAuthenticatorOptions extends AuthenticatorOptions {
   readonly main: { readonly member: Member; readonly authenticator: Authenticator };
 }
 
-/** An anonymous caller, with the access that the namespace grants while its authentication is off. */
-const ADMITTED: Caller = { user: "" };
 const REFUSED: Caller = { user: null };
 
 export class NamespaceAuthenticator extends Authenticator {
   readonly #member: Member;
   readonly #main: NamespaceAuthenticatorOptions["main"];
-  #hasAdmitted = false;
-  #isRetired = false;
 
   constructor(options: NamespaceAuthenticatorOptions) {
     super(options);
     this.#member = options.member;
     this.#main = options.main;
-  }
-
-  /** Whether no request has been admitted yet. */
-  get isUnused(): boolean {
-    return this.#isGuarded && !this.#hasAdmitted;
-  }
-
-  /** Makes authorised callers retry from now on, because another authenticator replaces this one. */
-  retire(): void {
-    this.#isRetired = true;
   }
 
   get #isGuarded(): boolean {
@@ -52,9 +38,9 @@ export class NamespaceAuthenticator extends Authenticator {
     } catch {
       return REFUSED;
     }
-    if (this.#isRetired) throw errTooManyRequests();
-    this.#hasAdmitted = true;
-    return ADMITTED;
+    // An anonymous caller, with the access that the namespace grants while its authentication is off, for as long as it is an administrator.
+    const { auth } = this.#main.member.store;
+    return { user: "", isCurrent: () => isAdministrator(auth, caller.user!) };
   }
 
   /**

@@ -130,3 +130,17 @@ test("unreachable members are reported with the reason and the time", () => {
     members: [{ role: "follower", reachable: true }, { problem: "connect ECONNREFUSED", since: 20 }, {}],
   });
 });
+
+test("the alarms of namespaces and a lost member do not hide each other", () => {
+  const namespaceAlarms = ["a", "b", "c", "d", "e"].map((namespace) => ({ namespace, memberId: "1", alarm: "nospace" as const }));
+  const { state, summary, works, next } = incidentReport(facts({ links: [link("2"), link("3", "refused")], namespaceAlarms }));
+  expect(summary).toMatch(/^c cannot be reached.* The namespaces a, b, c, and 2 more have an alarm/);
+  expect([state, works, next.length]).toEqual(["warning", "The default store and the other namespaces work.", 2]);
+});
+
+test("in a namespace, only the cluster's alarm CORRUPT advises replacing a member", () => {
+  const alarms = [{ memberId: "1", alarm: "corrupt" as const }];
+  const adviceFor = (more: Partial<IncidentInput>): string => incidentReport(facts({ namespace: "orders", ...more })).next.join(" ");
+  expect(adviceFor({ alarms })).toContain("member remove");
+  expect(adviceFor({ namespaceAlarms: alarms })).toMatch(/^If the namespace has moved.*alarm disarm --endpoints URL\/ns\/orders`\.$/);
+});

@@ -16,14 +16,25 @@ export interface IncidentInput {
   readonly members: readonly PeerInfo[];
   /** The connections to the other members. */
   readonly links: readonly TransportStats[];
+  /** The alarms of the default store. In a namespace, only those that affect it. */
   readonly alarms: readonly Alarm[];
   /** When the first of them was raised, in milliseconds since 1970. */
   readonly alarmedSince?: number | undefined;
+  /** The namespace that the report is for. Absent for the default store. */
+  readonly namespace?: string | undefined;
+  /** The alarms of that namespace, or of all namespaces if the report is for the default store. */
+  readonly namespaceAlarms?: readonly SeenNamespaceAlarm[];
   /** The status that each member reported, by ID. */
   readonly facts?: ReadonlyMap<string, SeenFacts>;
   /** When `facts` were requested, and when the last request completed or timed out, on the same clock as `links`. */
   readonly askedMs?: number;
   readonly nowMs?: number;
+}
+
+export interface SeenNamespaceAlarm extends Alarm {
+  /** Absent if the caller may not know it. */
+  readonly namespace?: string | undefined;
+  readonly since?: number | undefined;
 }
 
 export interface IncidentReport {
@@ -55,12 +66,19 @@ export const memberOut = z.object({
   slowestWriteMs: figure("The longest time that a write to the log took in the last minute."),
   aheadMs: figure("How far its clock is ahead of this member's."),
   startedAt: figure("In milliseconds since 1970."),
+  certificates: z
+    .array(z.object({ setting: z.string(), subject: z.string(), expiresAt: z.number().describe("In milliseconds since 1970.") }))
+    .optional()
+    .describe("For each of its TLS settings, such as `peer-cert-file`, the certificate that expires first."),
 });
 export type SeenMember = Readonly<z.infer<typeof memberOut>>;
 
 const ALL_WORKS = "Everything works.";
 const LOCAL_READS =
   "Each member answers reads of its own data: `quorate get KEY --consistency s`. Writes, other reads, locks and leases wait.";
+const WORKS_WHEN_FULL = "Reads, deletions, the end of leases and locks, and taking messages out of queues work.";
+/** Number of namespaces that a summary names. */
+const NAMES_MAX = 3;
 const RUN_DOCTOR = "Run `quorate doctor --config-file FILE` on its machine, and look at the end of its log.";
 /** As for `quorate doctor`. */
 const CLOCKS_MS_MAX = 1_000;
@@ -79,7 +97,15 @@ type Diagnosis = Omit<IncidentReport, "members">;
 
 export function incidentReport(facts: IncidentInput): IncidentReport {
   const members = seenMembers(facts);
-  return { ...(withoutQuorum(facts, members) ?? brokenStore(facts, members) ?? atRisk(facts, members) ?? HEALTHY), members };
+  const outage = withoutQuorum(facts, members) ?? brokenStore(facts, members) ?? brokenNamespace(facts, members);
+  const diagnosis = outage ?? combined(atRisk(facts, members), alarmedNamespaces(facts)) ?? HEALTHY;
+  return { ...diagnosis, members };
+}
+
+/** Neither warning may hide the other. */
+function combined(first: Diagnosis | undefined, second: Diagnosis | undefined): Diagnosis | undefined {
+  if (first === undefined || second === undefined) return first ?? second;
+  return { ...first, summary: `${first.summary} ${second.summary}`, works: second.works, next: [...first.next, ...second.next] };
 }
 
 const HEALTHY: Diagnosis = { state: "ok", summary: "Nothing is wrong with the cluster.", works: ALL_WORKS, next: [] };
@@ -107,7 +133,7 @@ function withoutQuorum({ memberId }: IncidentInput, members: readonly SeenMember
     works: isCertain ? LOCAL_READS : `If a majority of the members reach each other, everything works through them. If not: ${LOCAL_READS}`,
     next: [
       `${restartAdvice(unreachable)} As long as their disks are intact, nothing is lost.`,
-      "Only if a majority of the disks is lost for good: continue with the remaining members, as docs/operations/troubleshooting.md says under “Nothing can be written”.",
+      "Only if a majority of the disks is lost for good: continue with the remaining members, as docs/operations/troubleshooting.md says under “Quorum lost”.",
     ],
   };
 }
@@ -151,31 +177,91 @@ function brokenStore(
       ],
     };
   }
-  if (alarms.length === 0) return undefined;
-  const works = "Reads, deletions, the end of leases and locks, and taking messages out of queues work.";
+  return alarms.length === 0 ? undefined : (fullDisks(alarms, members, since) ?? fullStore(since));
+}
+
+function fullDisks(alarms: readonly Alarm[], members: readonly SeenMember[], since: number | undefined): Diagnosis | undefined {
   const full = members.filter(({ id, freeBytes = Infinity }) => freeBytes < FULL_BYTES && alarms.some((alarm) => alarm.memberId === id));
-  if (full.length > 0) {
-    const disks = full.length === 1 ? `The disk of ${namesOf(full)} is` : `The disks of ${namesOf(full)} are`;
-    return {
-      state: "bad",
-      summary: `${disks} full, so the store accepts no more data.`,
-      since,
-      works,
-      next: [
-        "Free space there, for example with `journalctl --vacuum-size=200M`, or enlarge the disk. 32 MiB and the size of the last snapshot are enough, and the store then continues by itself.",
-      ],
-    };
-  }
+  if (full.length === 0) return undefined;
+  const disks = full.length === 1 ? `The disk of ${namesOf(full)} is` : `The disks of ${namesOf(full)} are`;
   return {
     state: "bad",
-    summary: "The store is full, so it accepts no more data.",
+    summary: `${disks} full, so the store accepts no more data.`,
     since,
-    works,
+    works: WORKS_WHEN_FULL,
     next: [
-      "Delete unused keys, for example with `quorate del KEY --prefix`, or run `quorate compact` if the history is kept.",
-      "Run `quorate alarm disarm`.",
+      "Free space there, for example with `journalctl --vacuum-size=200M`, or enlarge the disk. 32 MiB and the size of the last snapshot are enough, and the store then continues by itself.",
     ],
   };
+}
+
+const fullStore = (since: number | undefined): Diagnosis => ({
+  state: "bad",
+  summary: "The store is full, so it accepts no more data.",
+  since,
+  works: WORKS_WHEN_FULL,
+  next: [
+    "Delete unused keys, for example with `quorate del KEY --prefix`, or run `quorate compact` if the history is kept.",
+    "Run `quorate alarm disarm`.",
+  ],
+});
+
+/** The alarms of the namespace that the report is for. Its commands name the namespace, or they would act on the default store. */
+function brokenNamespace({ namespace, namespaceAlarms = [] }: IncidentInput, members: readonly SeenMember[]): Diagnosis | undefined {
+  if (namespace === undefined || namespaceAlarms.length === 0) return undefined;
+  const since = earliest(namespaceAlarms);
+  const there = `--endpoints URL/ns/${namespace}`;
+  // Diverged members raise CORRUPT in the default store, so here a client has raised it.
+  if (namespaceAlarms.some(({ alarm }) => alarm === "corrupt")) {
+    return {
+      state: "bad",
+      summary: `The namespace ${namespace} accepts no writes: it has the alarm CORRUPT, which the cut-over of a mirror raises.`,
+      since,
+      works: "Reads and watches work.",
+      next: [`If the namespace has moved, use its new address. Otherwise, run \`quorate alarm disarm ${there}\`.`],
+    };
+  }
+  return (
+    fullDisks(namespaceAlarms, members, since) ?? {
+      state: "bad",
+      summary: `The namespace ${namespace} is full, so it accepts no more data.`,
+      since,
+      works: WORKS_WHEN_FULL,
+      next: [
+        `Delete unused keys, for example with \`quorate del KEY --prefix ${there}\`, or ask an administrator of the cluster to raise the quota of the namespace.`,
+        `Run \`quorate alarm disarm ${there}\`.`,
+      ],
+    }
+  );
+}
+
+/** For the cluster, the alarm of a namespace is a warning, because all other stores keep working. */
+function alarmedNamespaces({ namespace, namespaceAlarms = [] }: IncidentInput): Diagnosis | undefined {
+  if (namespace !== undefined || namespaceAlarms.length === 0) return undefined;
+  const names = [...new Set(namespaceAlarms.flatMap((alarm) => alarm.namespace ?? []))];
+  const shown = names.length > NAMES_MAX ? [...names.slice(0, NAMES_MAX), `${names.length - NAMES_MAX} more`] : names;
+  const one = names.length === 0 ? "At least one namespace" : `The namespace ${names[0]}`;
+  return {
+    state: "warning",
+    summary:
+      names.length > 1
+        ? `The namespaces ${new Intl.ListFormat("en").format(shown)} have an alarm, so they accept no more data.`
+        : `${one} has an alarm, so it accepts no more data.`,
+    since: earliest(namespaceAlarms),
+    works: "The default store and the other namespaces work.",
+    next: [
+      names.length === 0
+        ? "Tell an administrator, whose report names the namespace."
+        : "Run `quorate namespace list` to compare sizes and quotas. For NOSPACE, raise the quota or have keys deleted, and then run `quorate alarm disarm --endpoints URL/ns/NAME`. CORRUPT in a namespace is raised by the cut-over of a mirror.",
+    ],
+  };
+}
+
+function earliest(alarms: readonly SeenNamespaceAlarm[]): number | undefined {
+  return alarms
+    .flatMap(({ since }) => since ?? [])
+    .toSorted((a, b) => a - b)
+    .at(0);
 }
 
 /** Problems that do not affect service yet. */
@@ -253,9 +339,11 @@ function problemsOf({ problems = [], freeBytes = null }: Partial<SeenFacts> = {}
   return [...withoutAlarms(problems), ...(freeBytes !== null && freeBytes < FREE_BYTES_MIN ? ["its disk is nearly full"] : [])];
 }
 
-function reportedFields({ version, appliedIndex, diskBytes, freeBytes, slowestWriteMs, aheadMs, startedAt }: SeenFacts, newest: number) {
+function reportedFields(facts: SeenFacts, newest: number) {
+  const { version, appliedIndex, diskBytes, freeBytes, slowestWriteMs, aheadMs, startedAt, certificates = [] } = facts;
+  const tls = certificates.length === 0 ? {} : { certificates: [...certificates] };
   const free = freeBytes === null ? {} : { freeBytes };
-  return { version, lag: Math.max(0, newest - appliedIndex), diskBytes, ...free, slowestWriteMs, aheadMs, startedAt };
+  return { version, lag: Math.max(0, newest - appliedIndex), diskBytes, ...free, slowestWriteMs, aheadMs, startedAt, ...tls };
 }
 
 const nameOf = (members: readonly SeenMember[], id: string): string => members.find((one) => one.id === id)?.name ?? hexId(id);
@@ -268,7 +356,7 @@ function restartAdvice(unreachable: readonly SeenMember[]): string {
   const hanging = unreachable.filter(({ problem }) => problem?.startsWith(NO_ANSWER));
   const gone = unreachable.filter((one) => !hanging.includes(one));
   const where = gone.length === 1 ? "on its machine" : "on each machine";
-  const start = `Start ${namesOf(gone)}, for example with \`systemctl start quorate\` ${where}, or repair the network between the members.`;
+  const start = `Start ${namesOf(gone)}, for example with \`systemctl start quorate\` ${where}, or repair the network between the members if it is a partition.`;
   // Starting a running process has no effect.
   const [runs, machine] = hanging.length === 1 ? ["runs, but does", "its machine"] : ["run, but do", "each machine"];
   const restart = `${namesOf(hanging)} ${runs} not answer: look at ${machine}, and restart with \`systemctl restart quorate\`.`;

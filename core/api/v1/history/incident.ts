@@ -1,15 +1,16 @@
 /** The incident report, which any running member can serve. */
 import * as z from "zod";
 import { KINDS, type Kind } from "../../../recipes/locks/holders.ts";
-import { checkUser } from "../../auth/before-proposing.ts";
-import { nameOf } from "../../auth/caller.ts";
+import { checkUser, isAdministrator } from "../../auth/before-proposing.ts";
+import { type Caller, nameOf } from "../../auth/caller.ts";
 import { alarmedSince } from "./cluster-event-log.ts";
 import { callerOf } from "../framework/dispatch.ts";
 import { flagParam } from "../framework/fields.ts";
-import { incidentReport, memberOut } from "./incident-report.ts";
+import { type IncidentInput, incidentReport, memberOut } from "./incident-report.ts";
 import { LISTED_MAX, workOf } from "./incident-work.ts";
 import { operation } from "../framework/operation.ts";
 import { json } from "../framework/reply.ts";
+import type { V1Services } from "../framework/services.ts";
 
 const sinceOut = z.int().optional();
 const listOf = <Item extends z.ZodType>(item: Item) =>
@@ -41,13 +42,40 @@ const stillOut = z.object({
   since: sinceOut,
 });
 
+const alarmOut = z.object({ member: z.string().describe("Its ID."), alarm: z.enum(["nospace", "corrupt"]) });
+
+type AlarmFacts = Required<Pick<IncidentInput, "alarms" | "alarmedSince" | "namespaceAlarms">>;
+
+/** The alarms that concern a store. Only administrators of the default store learn the names of other namespaces. */
+function alarmsOf({ member, namespace, clusterLog, namespaceAlarms }: V1Services, caller: Caller): AlarmFacts {
+  const { store } = member;
+  const sinceOf = (alarms: AlarmFacts["alarms"], of: string | undefined): number | undefined => {
+    const alarmed = member.members().filter(({ id }) => alarms.some(({ memberId }) => memberId === id));
+    const events = (clusterLog?.() ?? []).filter((event) => event.namespace === of);
+    return alarmedSince(
+      events,
+      alarmed.map(({ name }) => name),
+    );
+  };
+  const own = store.alarms();
+  if (namespace === undefined) {
+    const isAdmin = caller.scope === undefined && isAdministrator(store.auth, nameOf(caller));
+    const others = (namespaceAlarms?.() ?? []).map((alarm) => (isAdmin ? alarm : { ...alarm, namespace: undefined }));
+    return { alarms: own, alarmedSince: sinceOf(own, undefined), namespaceAlarms: others };
+  }
+  const inherited = store.effectiveAlarms().slice(own.length);
+  const since = sinceOf(own, namespace);
+  return { alarms: inherited, alarmedSince: sinceOf(inherited, undefined), namespaceAlarms: own.map((alarm) => ({ ...alarm, since })) };
+}
+
 const incident = operation({
   method: "GET",
   path: "/v1/incident",
   tag: "about",
   summary: "Reports what is wrong with the cluster, what still works, and what to do next.",
   description:
-    "Any member responds from its local state, even without a leader. The report contains no values, and only names that you may read.",
+    "Any member responds from its local state, even without a leader. The report contains no values, and only names that you may read. " +
+    "In a namespace, it covers that namespace and the members of the cluster.",
   query: z.object({ brief: flagParam.describe("Leave out `failing`, `held` and `still`.") }),
   replies: {
     200: {
@@ -59,7 +87,12 @@ const incident = operation({
         works: z.string(),
         next: z.array(z.string()).describe("What to do, in this order. Commands are between backticks."),
         members: z.array(memberOut),
-        alarms: z.array(z.object({ member: z.string().describe("Its ID."), alarm: z.enum(["nospace", "corrupt"]) })),
+        namespace: z.string().optional().describe("The namespace that the report is for. Missing for the default store."),
+        alarms: z.array(alarmOut),
+        namespaceAlarms: z
+          .array(alarmOut.extend({ namespace: z.string().optional().describe("Only administrators see it."), since: sinceOut }))
+          .optional()
+          .describe("In the report of the default store: the alarms of namespaces, if there are any."),
         failing: listOf(failingOut).optional().describe("Instances of services whose health check fails."),
         held: listOf(heldOut).optional().describe("Locks that have been held for a minute or longer, contended ones first."),
         still: listOf(stillOut).optional().describe("Stalled consumers: pending work, but no progress for a minute."),
@@ -76,22 +109,25 @@ const incident = operation({
     const askedMs = services.wallMs();
     const requests = members.map(async ({ id }) => [id, await services.factsOf?.(id)] as const);
     const responses = (await Promise.all(requests)).flatMap(([id, facts]) => (facts === undefined ? [] : [[id, facts] as const]));
-    const alarms = member.store.effectiveAlarms();
-    const alarmed = members.filter(({ id }) => alarms.some(({ memberId }) => memberId === id)).map(({ name }) => name);
+    const { namespace } = services;
+    const alarms = alarmsOf(services, caller);
+    const others = namespace === undefined ? alarms.namespaceAlarms : [];
     const report = incidentReport({
       memberId: member.memberId,
       status: member.status(),
       members,
       links: services.links?.() ?? [],
-      alarms,
-      alarmedSince: alarmedSince(services.clusterLog?.() ?? [], alarmed),
+      ...alarms,
+      namespace,
       facts: new Map(responses),
       askedMs,
       nowMs: services.wallMs(),
     });
     return json(200, {
       ...report,
-      alarms: alarms.map(({ memberId, alarm }) => ({ member: memberId, alarm })),
+      namespace,
+      alarms: member.store.effectiveAlarms().map(({ memberId, alarm }) => ({ member: memberId, alarm })),
+      ...(others.length === 0 ? {} : { namespaceAlarms: others.map(({ memberId, ...rest }) => ({ member: memberId, ...rest })) }),
       ...(brief ? {} : await workOf(services, caller, signal)),
       seenBy: member.memberId,
       time: Math.floor(services.wallMs()),
