@@ -86,9 +86,10 @@ async function savedEtcd(file: EtcdFile, database: InputFile, hasRows = true): P
     header: extension,
     sessions,
     namespaces,
+    registry = [],
     auth: extensionAuth,
   } = await readExtension(file, (options) => new VersionTotaller(options));
-  const part = { versions: versions.totals, leases, alarms: [], sessions, auth: authOf(file, extensionAuth) };
+  const part = { versions: versions.totals, leases, alarms: [], sessions, registry, auth: authOf(file, extensionAuth) };
   // The cluster ID and log position are unknown.
   const header = { clusterId: "0", index: 0, term: 0, revision, compactedRevision, clockMs: extension.clockMs, rules: extension.rules };
   const hashes = [...namespaces].map(([name, within]) => [name, within.header.hash] as const);
@@ -97,6 +98,16 @@ async function savedEtcd(file: EtcdFile, database: InputFile, hasRows = true): P
     const others = new SnapshotCursor(file.extensionChunks());
     return { versions: () => versions.versions(), records: () => versions.records(), within: (name) => others.within(name) };
   });
+}
+
+/** The namespaces in a file that Quorate has saved in etcd's format. The caller must have verified its hash. */
+export async function readEtcdNamespaces(database: InputFile): Promise<ReadonlyMap<string, SavedState>> {
+  const file = new EtcdFile(database, "elsewhere");
+  const { namespaces } = await readExtension(file, (options) => new VersionTotaller(options));
+  if (namespaces.size === 0) return new Map();
+  const about = aboutOf(database, file.hash ?? hashOf(database), 0);
+  const rowsOf = (name: string) => () => new SnapshotCursor(file.extensionChunks()).within(name);
+  return new Map([...namespaces].map(([name, totals]) => [name, savedState(about, totals, rowsOf(name))]));
 }
 
 /** Whether a process has locked a file, as a running etcd does with its database. Only detected on Linux. */
@@ -119,7 +130,7 @@ export async function readEtcdState(file: EtcdFile): Promise<StateMachine> {
   return state;
 }
 
-type Extension<V> = Pick<SnapshotState<V>, "sessions" | "auth" | "namespaces"> & Pick<ForeignState, "header">;
+type Extension<V> = Pick<SnapshotState<V>, "sessions" | "auth" | "namespaces" | "registry"> & Pick<ForeignState, "header">;
 
 /** The Quorate-specific section, if the file originated from Quorate. @param sinkOf receives the versions in namespaces */
 async function readExtension<V extends { readonly hash: number }>(file: EtcdFile, sinkOf: SinkFactory<V>): Promise<Extension<V>> {

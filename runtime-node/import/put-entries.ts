@@ -2,7 +2,10 @@
  * Writes the entries of a source, in transactions that are as large as every store accepts. Leases keep their IDs, so that their owners can
  * renew them as before. They are renewed during the import, so that none expires before it ends.
  */
+import type { Client } from "../../client/connect.ts";
 import { isQuorateError } from "../../core/errors.ts";
+import { putOp, txnOf } from "../../core/recipes/requests.ts";
+import { withRetries } from "../../core/recipes/retry.ts";
 import { CommandError } from "../cli/exit-codes.ts";
 import { forEachConcurrently } from "../cli/concurrently.ts";
 import type { Cluster, Header } from "../cli/commands/cluster/cluster.ts";
@@ -27,9 +30,14 @@ const RENEWAL_CHECK_MS = 500;
  */
 export async function putEntries(cluster: Cluster, pairs: Iterable<Pair>, onPut: (count: number, revision: number) => void): Promise<void> {
   const leases = new GrantedLeases(cluster);
+  let client: Client | undefined;
+  const write = (batch: readonly Pair[]): Promise<number> =>
+    batch.some(({ contentType }) => contentType !== undefined)
+      ? putWithTypes((client ??= cluster.client()), batch)
+      : put(cluster, batch).then(({ header }) => Number(header.revision));
   for (const round of roundsOf(pairs)) {
     await leases.hold(round.flat().flatMap(({ lease }) => lease ?? []));
-    const puts = round.map((batch) => put(cluster, batch).then(({ header }) => onPut(batch.length, Number(header.revision))));
+    const puts = round.map((batch) => write(batch).then((revision) => onPut(batch.length, revision)));
     await Promise.allSettled(puts); // if one fails, the others are still counted
     await Promise.all(puts);
   }
@@ -45,6 +53,16 @@ function put(cluster: Cluster, batch: readonly Pair[]): Promise<Written> {
   if (puts.length === 1)
     return cluster.call<Written>("kv/put", puts[0]!, { repeatable: true }).catch((error: unknown) => refuse(batch[0]!, error));
   return cluster.call<Written>("kv/txn", { success: puts.map((put) => ({ request_put: put })) }, { repeatable: true });
+}
+
+/** Writes through the v1 API, because etcd's has no content types. @returns the revision */
+async function putWithTypes(client: Client, batch: readonly Pair[]): Promise<number> {
+  const puts = batch.map(({ key, value, lease, contentType }) => ({
+    ...putOp(bytesOf(key), bytesOf(value), lease?.id),
+    ...(contentType === undefined ? {} : { contentType }),
+  }));
+  const written = withRetries(client, () => client.store.txn(txnOf([], puts)));
+  return (await written.catch((error: unknown) => refuse(batch[0]!, error))).revision;
 }
 
 /** @throws CommandError with the key if its value is too large, otherwise the given error */

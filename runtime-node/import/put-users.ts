@@ -29,8 +29,11 @@ export async function putUsers(cluster: Cluster, users: Users): Promise<boolean>
   return true;
 }
 
-/** Probes with an invalid user, which every store refuses. Only Quorate complains about the hash, and only to administrators. */
-async function takesHashes(cluster: Cluster): Promise<boolean> {
+/**
+ * Whether the caller is an administrator of a Quorate store. Probes with an invalid user, which every store refuses. Only Quorate complains
+ * about the hash, and only to administrators.
+ */
+export async function takesHashes(cluster: Cluster): Promise<boolean> {
   const impossible = { name: "", hashedPassword: "?", options: { no_password: true } };
   return cluster.call("auth/user/add", impossible).then(
     () => false,

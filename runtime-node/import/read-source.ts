@@ -4,6 +4,7 @@ import { CommandError, EXIT } from "../cli/exit-codes.ts";
 import { isBackup } from "../snapshot/backup-file.ts";
 import { isBolt } from "./bolt-file.ts";
 import { readEtcdDatabase } from "./etcd-database.ts";
+import { readEtcdNamespaces } from "./etcd-state.ts";
 import type { InputFile } from "./input-file.ts";
 import { isExport, readJson } from "./json.ts";
 import { readQuorateBackup } from "./quorate-backup.ts";
@@ -17,7 +18,7 @@ const READERS = {
   json: readJson,
   yaml: async (file, separator) => (await import("./names.ts")).readYaml(file, separator),
   env: async (file) => (await import("./names.ts")).readEnv(file),
-  etcd: readEtcdDatabase,
+  etcd: async (file) => ({ ...readEtcdDatabase(file), namespaces: await readEtcdNamespaces(file) }),
   zookeeper: readZooKeeperSnapshot,
   quorate: readQuorateBackup,
 } as const satisfies Record<string, (file: InputFile, separator: string) => Source | Promise<Source>>;

@@ -1,5 +1,7 @@
 /** The common form of all import formats: a sequence of entries, each of which is either imported or reported as skipped. */
 
+import type { Bytes } from "../../core/bytes/bytes.ts";
+import type { SavedState } from "../snapshot/saved-state.ts";
 import type { Users } from "./put-users.ts";
 
 /** Key and value in base64, as in the JSON gateway. */
@@ -8,6 +10,8 @@ export interface Pair {
   readonly value: string;
   /** Undefined: the key is permanent. */
   readonly lease?: Lease;
+  /** Only a Quorate store accepts it. */
+  readonly contentType?: Bytes;
 }
 
 export interface Lease {
@@ -33,6 +37,8 @@ export interface Source {
   readonly isNamed?: boolean;
   /** Users and roles, if the format has them. */
   readonly users?: Users;
+  /** The namespaces of a cluster's backup. The other fields describe only its default store. */
+  readonly namespaces?: ReadonlyMap<string, SavedState>;
   /** Reads all entries, from the start each time. @throws CommandError with file and position if it finds damage */
   entries(): Iterable<Pair | LeftOut>;
 }

@@ -10,6 +10,7 @@ export function sourceOf(saved: SavedState, what: string): Source {
   return {
     about: `${what} at revision ${saved.header.revision}`,
     users: saved.auth,
+    namespaces: saved.namespaces,
     *entries(): Generator<Pair | LeftOut, void, void> {
       for (const { key, value, lease, contentType } of saved.newest()) {
         const pair = { key: encodeBase64(key), value: encodeBase64(typeof value === "string" ? value : fromUint8Array(value)) };

@@ -6,6 +6,7 @@
 import type { AuthState } from "../../store/auth/auth-state.ts";
 import { frozenHash } from "../../store/hash.ts";
 import { MemoryVersionStore } from "../../store/mvcc/memory-version-store.ts";
+import { registryHash } from "../../store/namespace-registry.ts";
 import { MemorySessionTable } from "../../store/sessions.ts";
 import type { SnapshotSource } from "../../store/snapshot/snapshot.ts";
 
@@ -14,9 +15,9 @@ export const EXTENSION_BUCKET = "quorate";
 
 /** @returns null if etcd's format can represent the whole state */
 export function extensionStateOf(source: SnapshotSource): SnapshotSource | null {
-  const { sessions, namespaces, clockMs, rules } = source;
+  const { sessions, namespaces, clockMs, rules, registry = [] } = source;
   const tokenKey = source.auth?.tokenKey;
-  if (sessions.length === 0 && namespaces.length === 0 && tokenKey === undefined) return null;
+  if (sessions.length === 0 && namespaces.length === 0 && registry.length === 0 && tokenKey === undefined) return null;
   const auth: AuthState | null = tokenKey === undefined ? null : { enabled: false, revision: 1, users: [], roles: [], tokenKey };
   const table = new MemorySessionTable();
   for (const row of sessions) table.add(row);
@@ -33,6 +34,7 @@ export function extensionStateOf(source: SnapshotSource): SnapshotSource | null 
     auth,
     rules,
     namespaces: namespaces.map(([name, within]) => [name, within.hash]),
+    registry: registryHash(registry),
   });
   return { ...source, versions, leases: [], alarms: [], auth, hash };
 }

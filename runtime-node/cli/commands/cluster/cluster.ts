@@ -91,6 +91,34 @@ export class Cluster {
     return this.#call(this.#store(`only ${endpoint}`, [endpoint], 1), path, message, options);
   }
 
+  /**
+   * Calls a method that reads a member's own state, which works without a leader. The request carries name and password, because only a
+   * leader can issue a token. etcd and earlier releases refuse those, and get a token instead.
+   * @param endpoint default: any @throws QuorateError
+   */
+  async readLocal<T>(
+    path: string,
+    message: object,
+    { endpoint, signal }: { endpoint?: string; signal?: AbortSignal | undefined } = {},
+  ): Promise<T> {
+    const { login, endpoints } = this.settings;
+    const [local, options] = [`${path}?serializable`, { repeatable: true, signal }];
+    if (login !== undefined) {
+      const target = endpoint === undefined ? this.#options(endpoints, etcdWire()) : this.#options([endpoint], etcdWire(), 1);
+      try {
+        return await this.#call<T>(openBoundedStore({ ...target, token: basicOf(login) }).store, local, message, options);
+      } catch (error) {
+        if (!isQuorateError(error) || (error.code !== "unauthenticated" && !error.message.includes("invalid auth token"))) throw error;
+      }
+    }
+    return endpoint === undefined ? this.call(local, message, options) : this.callAt(endpoint, local, message, options);
+  }
+
+  /** Sends a GET request without credentials to one endpoint. @returns the response, whatever its status is */
+  getAt(endpoint: string, path: string): Promise<Response> {
+    return this.#net.fetch(`${this.#urlOf(endpoint)}${path}`, { signal: AbortSignal.timeout(this.settings.commandTimeoutMs) });
+  }
+
   /** Sends a HEAD request to one endpoint. @returns the response, whatever its status is */
   headAt(endpoint: string, path: string): Promise<Response> {
     return this.#net.fetch(`${this.#urlOf(endpoint)}${path}`, {
@@ -116,8 +144,7 @@ export class Cluster {
     const { login } = this.settings;
     const { token: _, ...options } = this.#options([endpoint], v1Wire(), 1);
     if (login === undefined) return this.#v1(this.#options([endpoint], v1Wire(), 1), "GET", path);
-    const basic = `Basic ${Buffer.from(`${login.name}:${login.password}`).toString("base64")}`;
-    return this.#v1({ ...options, token: basic, wire: { ...v1Wire(), authorization: (sent) => sent } }, "GET", path);
+    return this.#v1({ ...options, token: basicOf(login), wire: { ...v1Wire(), authorization: (sent) => sent } }, "GET", path);
   }
 
   /**
@@ -211,6 +238,9 @@ export class Cluster {
   }
 }
 
+const basicOf = ({ name, password }: NonNullable<ClientSettings["login"]>): string =>
+  `Basic ${Buffer.from(`${name}:${password}`).toString("base64")}`;
+
 /** Opens a store in which the attempt timeout bounds each whole call, including retries. */
 function openBoundedStore(options: OpenOptions & { readonly retry: { readonly attemptMs: number } }): ReturnType<typeof openStore> {
   const { store, host } = openStore(options);
@@ -257,6 +287,7 @@ export interface StatusReply {
   readonly version?: string;
   readonly dbSize?: string;
   readonly dbSizeInUse?: string;
+  readonly dbSizeQuota?: string;
   readonly leader?: string;
   readonly raftIndex?: string;
   readonly raftTerm?: string;

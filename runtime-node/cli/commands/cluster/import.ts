@@ -3,7 +3,11 @@
  * so damage is found early. Importing again after an interruption is safe, since it writes the same values.
  */
 import { type Command, Option } from "commander";
+import { DEFAULT_NAMESPACE } from "../../../../core/api/http/choose-namespace.ts";
 import { utf8Encode } from "../../../../core/bytes/utf8.ts";
+import type { SourceOptions } from "../../../backup/backup-source.ts";
+import { addSourceFlags } from "../../../backup/source-flags.ts";
+import { namespaceOf } from "../../../import/backup-namespaces.ts";
 import { isEtcdDirectory, openEtcdDatabase, readEtcdDirectory } from "../../../import/etcd-state.ts";
 import { InputFile } from "../../../import/input-file.ts";
 import { adviceOnNumbers, numberIn } from "../../../import/numbered-keys.ts";
@@ -12,13 +16,18 @@ import { type Users, putUsers } from "../../../import/put-users.ts";
 import { FORMAT_NAMES, type Format, SEPARATOR, readSource } from "../../../import/read-source.ts";
 import { LEASE_STAYS, type LeftOut, type Pair, type Source } from "../../../import/source.ts";
 import { sourceOf } from "../../../import/state-source.ts";
-import { newCommand, onCluster } from "../../client-command.ts";
+import { printError } from "../../../visible-text.ts";
+import { type Run, newCommand, onCluster } from "../../client-command.ts";
+import { CommandError, EXIT } from "../../exit-codes.ts";
 import { goQuote } from "../../output/go-quote.ts";
-import { bytesOf } from "../../output/printer.ts";
+import { type Printer, bytesOf } from "../../output/printer.ts";
 import { Progress } from "../../output/progress.ts";
 import { readStandardInput } from "../../standard-input.ts";
+import { addressedStore, inNamespace, namesText } from "../../whole-cluster.ts";
+import type { Cluster } from "./cluster.ts";
 
-interface ImportFlags {
+interface ImportFlags extends SourceOptions {
+  readonly fromNamespace?: string;
   readonly only: string;
   readonly prefix: string;
   readonly format?: Format;
@@ -36,6 +45,7 @@ export function command(): Command {
     "import tree.json                           # from curl etcd:2379/v2/keys/?recursive=true",
     "import --prefix zk version-2/snapshot.1a0  # from ZooKeeper",
     "import --only config/ backup.snap          # from quorate snapshot save",
+    "import --from-namespace orders backup.snap # into the namespace orders",
     "import --prefix app/ --dry-run config.yaml # or plain JSON, or .env: prints the keys that it would write",
   ]);
   command.argument("[file]", "file to import; or the data directory of a stopped etcd member (default: standard input)");
@@ -45,45 +55,84 @@ export function command(): Command {
     new Option("--format <NAME>", `${FORMAT_NAMES.join(", ")} (default: detected; yaml is also for plain JSON)`).choices(FORMAT_NAMES),
   );
   command.addOption(new Option("--separator <TEXT>", "text between nested names of YAML or plain JSON").default(SEPARATOR, SEPARATOR));
+  command.option("--from-namespace <NAME>", "store of a cluster's backup to read, or default (default: the one in --endpoints)");
   command.option("--no-leases", "import keys with a lease as permanent keys");
   command.option("--dry-run", "print what would be written and skipped");
-  command.withNotes("The file may be compressed with gzip. See docs/operations/migrating-from-etcd.md.");
-  return onCluster<ImportFlags>(command, async ({ cluster, print }, [path], flags) => {
-    const directory = path !== undefined && isEtcdDirectory(path) ? path : undefined;
-    const file = directory !== undefined ? openEtcdDatabase(directory) : path !== undefined ? InputFile.open(path) : undefined;
-    try {
-      const source = directory === undefined ? await sourceIn(file, flags) : await readEtcdMember(directory, file!);
-      const { count, highestNumber } = scanSource(source, flags);
-      if (flags.dryRun === true) {
-        if (source.isNamed === true) for (const pair of pairsOf(source, flags)) print.write(utf8Encode(lineOf(pair)));
-        return print.write(`${count} keys would be written\n`);
-      }
-      const progress = new Progress(`of ${count} keys written`);
-      let revision = 0;
-      try {
-        await putEntries(cluster, pairsOf(source, flags), (put, at) => {
-          progress.add(put);
-          revision = Math.max(revision, at);
-        });
-      } catch (error) {
-        console.error(`${progress.end()} of ${count} keys were written before the error. Run the same command again to retry.`);
-        throw error;
-      }
-      print.write(`${progress.end()} keys written\n`);
-      if (highestNumber > revision) console.error(adviceOnNumbers(highestNumber, revision));
-      const { users } = source;
-      if (users !== undefined && isWhole(flags) && countOf(users) > 0) {
-        const isDone = await putUsers(cluster, users);
-        console.error(
-          isDone
-            ? `added with their passwords: ${namesOf(users)}`
-            : `skipped: ${namesOf(users)}, which only an administrator of a Quorate store can import`,
-        );
-      }
-    } finally {
-      file?.close();
-    }
+  addSourceFlags(command);
+  command.withNotes(
+    "The file may be compressed with gzip. A backup may also be given as for quorate snapshot restore. See docs/operations/migrating-from-etcd.md.",
+  );
+  return onCluster<ImportFlags>(command, async (run, [path], flags) => {
+    if (path === undefined) return importFrom(undefined, run, flags);
+    const { withPlainBackup } = await import("../../../backup/backup-source.ts");
+    await withPlainBackup(path, { ...flags, onNotice: printError }, (plain) => importFrom(plain, run, flags));
   });
+}
+
+/** @param path undefined: standard input */
+async function importFrom(path: string | undefined, { cluster, print }: Run, flags: ImportFlags): Promise<void> {
+  const directory = path !== undefined && isEtcdDirectory(path) ? path : undefined;
+  const file = directory !== undefined ? openEtcdDatabase(directory) : path !== undefined ? InputFile.open(path) : undefined;
+  try {
+    const whole = directory === undefined ? await sourceIn(file, flags) : await readEtcdMember(directory, file!);
+    const source = chosenStore(whole, cluster, flags);
+    // Without a path in the endpoints, the keys of a namespace go to the namespace of the same name.
+    const name = addressedStore(cluster) ?? flags.fromNamespace ?? DEFAULT_NAMESPACE;
+    await inNamespace(cluster, name, (target) => write(source, target, print, flags));
+  } finally {
+    file?.close();
+  }
+}
+
+/**
+ * The store of a cluster's backup to import: the one that the flag names, or else the one that the endpoints name. The default store is
+ * never assumed, because a host name can select a namespace too.
+ * @throws CommandError if the file has several stores and none is selected, or lacks the selected one
+ */
+function chosenStore(whole: Source, cluster: Cluster, { fromNamespace }: ImportFlags): Source {
+  const names = [...(whole.namespaces?.keys() ?? [])];
+  if (names.length === 0 && fromNamespace === undefined) return whole;
+  const name = fromNamespace ?? addressedStore(cluster);
+  const advice = "Select one store with --from-namespace NAME, where the default store is named default";
+  if (name === undefined) {
+    throw new CommandError(
+      `the file has the default store and ${namesText(names)}, but import writes one store. Nothing was written. ${advice}. ` +
+        "To bring back all of them, use quorate snapshot restore",
+      EXIT.usage,
+    );
+  }
+  const saved = namespaceOf(whole, name, advice);
+  return saved === undefined ? whole : sourceOf(saved, `namespace ${name} of the backup`);
+}
+
+async function write(source: Source, cluster: Cluster, print: Printer, flags: ImportFlags): Promise<void> {
+  const { count, highestNumber } = scanSource(source, flags);
+  if (flags.dryRun === true) {
+    if (source.isNamed === true) for (const pair of pairsOf(source, flags)) print.write(utf8Encode(lineOf(pair)));
+    return print.write(`${count} keys would be written\n`);
+  }
+  const progress = new Progress(`of ${count} keys written`);
+  let revision = 0;
+  try {
+    await putEntries(cluster, pairsOf(source, flags), (put, at) => {
+      progress.add(put);
+      revision = Math.max(revision, at);
+    });
+  } catch (error) {
+    console.error(`${progress.end()} of ${count} keys were written before the error. Run the same command again to retry.`);
+    throw error;
+  }
+  print.write(`${progress.end()} keys written\n`);
+  if (highestNumber > revision) console.error(adviceOnNumbers(highestNumber, revision));
+  const { users } = source;
+  if (users !== undefined && isWhole(flags) && countOf(users) > 0) {
+    const isDone = await putUsers(cluster, users);
+    console.error(
+      isDone
+        ? `added with their passwords: ${namesOf(users)}`
+        : `skipped: ${namesOf(users)}, which only an administrator of a Quorate store can import`,
+    );
+  }
 }
 
 /** @param file undefined: standard input */

@@ -1,5 +1,7 @@
 /** `quorate mirror`: continuously copies keys to another store, until a cut-over to that store. */
 import { type Command, Option } from "commander";
+import type { ListedNamespace } from "../../../../core/api/admin/namespace-admin.ts";
+import { printError } from "../../../visible-text.ts";
 import { newCommand, onCluster } from "../../client-command.ts";
 import { type ClientSettings, readClientSettings } from "../../connection/client-settings.ts";
 import { Cluster } from "./cluster.ts";
@@ -10,6 +12,7 @@ import { recordsAt } from "../../mirror/progress-record.ts";
 import { Side } from "../../mirror/side.ts";
 import type { Printer } from "../../output/printer.ts";
 import { Progress } from "../../output/progress.ts";
+import { clusterNamespaces, endpointsFlag, namesOf, omittedNamespaces, requireOneStore } from "../../whole-cluster.ts";
 
 interface MirrorFlags {
   readonly prefix: string;
@@ -23,6 +26,7 @@ interface MirrorFlags {
   readonly overwrite?: boolean;
   readonly cutOver?: boolean;
   readonly allowLowerRevision?: boolean;
+  readonly freezeNamespaces?: boolean;
   readonly thaw?: boolean;
   readonly status?: boolean;
 }
@@ -47,9 +51,11 @@ export function command(): Command {
   command.option("--status", "print the progress, and exit");
   command.option("--cut-over", "replace the source by the destination, and exit");
   command.option("--allow-lower-revision", "also cut over to a lower revision");
+  command.option("--freeze-namespaces", "also cut over a default store whose namespaces have not moved");
   command.option("--thaw", "allow writes to the source again, and exit");
   command.withNotes(
-    "You can stop the command at any time and start it again: its progress is stored in the destination. See docs/operations/migrating-from-etcd.md.",
+    "You can stop the command at any time and start it again: its progress is stored in the destination. " +
+      "A mirror copies one store: if the source has namespaces, run one for each /ns/NAME, and cut over /ns/default last. See docs/operations/migrating-from-etcd.md.",
   );
   return onCluster<MirrorFlags>(command, async ({ cluster, print, settings }, [destination], flags) => {
     const ended = new AbortController();
@@ -57,10 +63,14 @@ export function command(): Command {
     process.once("SIGINT", end).once("SIGTERM", end);
     const destCluster = await Cluster.open(destinationOf(destination!, settings, flags));
     try {
+      if (flags.thaw !== true && flags.status !== true) await checkNamespaces(cluster, flags);
       const source = await Side.open(cluster);
       if (flags.thaw === true) {
         await source.thaw();
-        return print.write("the source accepts writes again\n");
+        print.write("the source accepts writes again\n");
+        const frozen = (await omittedNamespaces(cluster)).filter(isFrozen);
+        if (frozen.length > 0) printError(`Note: ${namesOf(frozen)} must be thawed separately, with ${endpointsFlag(cluster, "NAME")}`);
+        return;
       }
       const dest = await Side.open(destCluster);
       if (flags.status === true) return await status(source, dest, print);
@@ -78,6 +88,21 @@ export function command(): Command {
       process.off("SIGINT", end).off("SIGTERM", end);
     }
   });
+}
+
+const isFrozen = ({ alarms = [] }: ListedNamespace): boolean => alarms.some(({ alarm }) => alarm === "corrupt");
+
+/** Refuses to leave namespaces of the source behind unnoticed. @throws CommandError */
+async function checkNamespaces(source: Cluster, { prefix, cutOver: isCutOver, freezeNamespaces }: MirrorFlags): Promise<void> {
+  if (prefix === "") await requireOneStore(source, "mirror", "Cut over the default store last. Nothing was copied");
+  if (isCutOver !== true || freezeNamespaces === true) return;
+  // The alarm that freezes the default store stops the whole cluster.
+  const live = (await clusterNamespaces(source)).filter((one) => !isFrozen(one));
+  if (live.length === 0) return;
+  throw new CommandError(
+    `a cut-over of the default store would also stop all writes to ${namesOf(live)}, which this mirror does not copy. ` +
+      `Cut over each of them first with ${endpointsFlag(source, "NAME")}, or allow this with --freeze-namespaces. Nothing was changed`,
+  );
 }
 
 async function cut(

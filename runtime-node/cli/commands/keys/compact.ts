@@ -3,6 +3,7 @@ import type { Command } from "commander";
 import { newCommand, onCluster } from "../../client-command.ts";
 import { CommandError } from "../../exit-codes.ts";
 import type { StatusReply } from "../cluster/cluster.ts";
+import { noteOmitted } from "../../whole-cluster.ts";
 
 export function command(): Command {
   const command = newCommand("compact", "delete the history before a revision", ["compact 1000", "compact --physical"]);
@@ -14,5 +15,6 @@ export function command(): Command {
     if (!/^[0-9]+$/.test(revision)) throw new CommandError(`the revision ${JSON.stringify(revision)} is not a whole number`);
     await cluster.call("kv/compaction", { revision, physical });
     print.write(`compacted revision ${BigInt(revision)}\n`);
+    await noteOmitted(cluster, "this has compacted");
   });
 }

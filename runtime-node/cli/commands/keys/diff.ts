@@ -6,6 +6,7 @@ import { isQuorateError } from "../../../../core/errors.ts";
 import { visible } from "../../../visible-text.ts";
 import type { Cluster } from "../cluster/cluster.ts";
 import { newCommand, onCluster } from "../../client-command.ts";
+import { noteOmitted } from "../../whole-cluster.ts";
 import { type By, timeIn, whoIn } from "./history.ts";
 import { type PastFlags, type Since, type Text, requestFields, lineOf, stateOf, warnIfOldest, withPast } from "./past.ts";
 
@@ -53,6 +54,7 @@ export function command(): Command {
       json: () => found,
       table: () => ({ heads: ["CHANGE", "KEY", "REVISION", "TIME", "BY"], rows: found.changes.map(head) }),
     });
+    if (key === undefined) await noteOmitted(cluster, "these are the changes of");
   });
 }
 

@@ -7,6 +7,7 @@ import type { Cluster } from "../cluster/cluster.ts";
 import { rangeOf } from "./key-range.ts";
 import type { KeyValue, RangeReply } from "../../connection/messages.ts";
 import { Progress } from "../../output/progress.ts";
+import { requireOneStore } from "../../whole-cluster.ts";
 
 const PAGE = 1_000;
 
@@ -18,9 +19,11 @@ export function command(): Command {
   ]);
   command.addOption(new Option("--prefix <TEXT>", "only keys that start with this text").default("", "all keys"));
   command.withNotes(
-    'Each line is {"key":"…","value":"…"} with both in base64. Keys with a lease also have "lease", its ID, and "ttl", its full time to live in seconds.',
+    'Each line is {"key":"…","value":"…"} with both in base64. Keys with a lease also have "lease", its ID, and "ttl", its full time to live in seconds. ' +
+      "If the cluster has namespaces, select one store with the path of --endpoints: /ns/NAME or /ns/default.",
   );
   return onCluster<{ prefix: string }>(command, async ({ cluster }, _, { prefix }) => {
+    if (prefix === "") await requireOneStore(cluster, "export", "For all of them in one file, use quorate snapshot save");
     const progress = new Progress("keys");
     const { key: first, range_end } = rangeOf(prefix, undefined, { prefix: true });
     const terms = new Map<string, number | undefined>();

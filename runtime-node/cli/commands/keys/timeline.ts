@@ -3,6 +3,7 @@ import type { Command } from "commander";
 import { utf8Encode } from "../../../../core/bytes/utf8.ts";
 import { newCommand, onCluster, wholeOf } from "../../client-command.ts";
 import { CommandError, EXIT } from "../../exit-codes.ts";
+import { noteOmitted } from "../../whole-cluster.ts";
 import { type By, whoIn } from "./history.ts";
 import { lineOf, stateOf } from "./past.ts";
 
@@ -79,5 +80,6 @@ export function command(): Command {
       json: () => ({ entries: shown }),
       table: () => ({ heads: ["TIME", "KIND", "NAME", "WHAT HAPPENED", "REVISION", "BY"], rows }),
     });
+    if (name === undefined) await noteOmitted(cluster, "these are the events of the members and of");
   });
 }

@@ -1,0 +1,183 @@
+/** `quorate namespace restore`: brings back one namespace from a backup of the whole cluster, while the cluster keeps running. */
+import { createHash } from "node:crypto";
+import { rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import type { Command } from "commander";
+import { NAMESPACES_PATH, type NamespaceStatus } from "../../../../core/api/admin/namespace-admin.ts";
+import { DEFAULT_NAMESPACE, isNamespaceName } from "../../../../core/api/http/choose-namespace.ts";
+import { isQuorateError } from "../../../../core/errors.ts";
+import { isTransient } from "../../../../core/recipes/retry.ts";
+import { Seal } from "../../../../core/store/snapshot/snapshot-seal.ts";
+import type { SourceOptions } from "../../../backup/backup-source.ts";
+import { addSourceFlags } from "../../../backup/source-flags.ts";
+import { namespaceOf } from "../../../import/backup-namespaces.ts";
+import { putUsers, takesHashes } from "../../../import/put-users.ts";
+import { type RestorePlan, applyRestore, planRestore } from "../../../import/restore-store.ts";
+import type { SavedState } from "../../../snapshot/saved-state.ts";
+import { printError } from "../../../visible-text.ts";
+import { newCommand, onCluster } from "../../client-command.ts";
+import { servesAdmin } from "../../connection/namespaces.ts";
+import { CommandError, EXIT } from "../../exit-codes.ts";
+import type { Printer } from "../../output/printer.ts";
+import { Progress } from "../../output/progress.ts";
+import { addressedStore, inNamespace } from "../../whole-cluster.ts";
+import type { Cluster } from "./cluster.ts";
+
+interface RestoreFlags extends SourceOptions {
+  readonly from?: string;
+  readonly overwrite?: boolean;
+  readonly dryRun?: boolean;
+  readonly allowLowerRevision?: boolean;
+  readonly toFile?: string;
+}
+
+const FROM_ADVICE = "Select a store with --from; for the backup of a single namespace, that is --from default";
+
+export function restoreCommand(): Command {
+  const command = newCommand("restore", "restore one namespace from a backup of the cluster, without changing the others");
+  command.argument("<name>", "namespace to restore; it is created if it does not exist");
+  command.argument("<backup>", "backup file, directory of scheduled backups, or s3://BUCKET/PREFIX[/NAME]");
+  command.option("--from <NAME>", "namespace of the backup to read (default: the same name)");
+  command.option("--overwrite", "change and delete the keys that were written since the backup");
+  command.option("--dry-run", "print how many keys would change");
+  command.option("--allow-lower-revision", "also restore into a namespace with a lower revision than the backup");
+  command.option("--to-file <FILE>", "write a backup of only this namespace, and change no store");
+  addSourceFlags(command);
+  command.withNotes(`
+Afterwards the namespace has exactly the keys of the backup. Their leases start again with their full time to live. Users and roles of
+the backup are added; existing users keep their passwords, and revoked tokens stay revoked. If the namespace had authentication, it is
+turned on. The restore is not atomic: stop the namespace's clients first, and run the command again if it is interrupted.`);
+  return onCluster<RestoreFlags>(command, async ({ cluster, print }, [name, backup], flags) => {
+    checkName(name!, cluster);
+    const [{ withPlainBackup }, { withSavedState }] = await Promise.all([
+      import("../../../backup/backup-source.ts"),
+      import("../../../snapshot/open-saved.ts"),
+    ]);
+    const use = async (whole: SavedState): Promise<void> => {
+      const saved = namespaceOf(whole, flags.from ?? name!, FROM_ADVICE) ?? whole;
+      if (flags.toFile !== undefined) return saveAlone(saved, flags.toFile, print);
+      await inNamespace(cluster, name!, (target) => restore({ cluster, target, name: name!, saved, flags, print }));
+    };
+    await withPlainBackup(backup!, { ...flags, onNotice: printError }, (path) =>
+      withSavedState(path, { hashCheck: "ifThere", scratch: tmpdir() }, use),
+    );
+  });
+}
+
+/** @throws CommandError */
+function checkName(name: string, cluster: Cluster): void {
+  if (!isNamespaceName(name)) throw new CommandError(`${JSON.stringify(name)} is not the name of a namespace`, EXIT.usage);
+  const addressed = addressedStore(cluster) ?? name;
+  if (addressed === name) return;
+  throw new CommandError(`--endpoints selects the namespace ${addressed}, but ${name} is to be restored`, EXIT.usage);
+}
+
+interface Restore {
+  /** The endpoints as they were given, and those of the namespace. */
+  readonly cluster: Cluster;
+  readonly target: Cluster;
+  readonly name: string;
+  readonly saved: SavedState;
+  readonly flags: RestoreFlags;
+  readonly print: Printer;
+}
+
+async function restore(restoring: Restore): Promise<void> {
+  const { target, name, saved, flags, print } = restoring;
+  const backup = `revision ${saved.header.revision} of the backup`;
+  const status = await statusOf(restoring);
+  if (status === "absent") {
+    if (flags.dryRun === true) return print.write(`${name} would be created from ${backup}, with ${saved.keyCount} keys\n`);
+    await create(restoring);
+  }
+  const plan = await planRestore(target, saved).catch((error: unknown) => {
+    const isRefused = isQuorateError(error) && (error.code === "unauthenticated" || error.reason === "authFailed");
+    if (!isRefused || typeof status === "string" || !status.authEnabled) throw error;
+    throw new CommandError(
+      `${name} has its own users: give --user an administrator of the namespace, or delete the namespace first. Nothing was written`,
+    );
+  });
+  const { missing, changed, added } = plan;
+  const counts = `${missing.length} keys created, ${changed.length} changed, ${added.length} deleted`;
+  if (flags.dryRun === true) return print.write(`${name} would be restored to ${backup}: ${counts}\n`);
+  await checkAllowed(restoring, plan);
+  const progress = new Progress(`of ${missing.length + changed.length + added.length} keys restored`);
+  try {
+    await applyRestore(target, saved, plan, (count) => progress.add(count)).finally(() => progress.end());
+    await restoreUsers(restoring);
+  } catch (error) {
+    printError(`The restore of ${name} is incomplete. Run the same command again to finish it.`);
+    throw error;
+  }
+  print.write(`${name} is restored to ${backup}: ${counts}\n`);
+  if (changed.length + added.length > 0) printError(`The replaced keys remain in the history, at revision ${plan.revision}.`);
+}
+
+/** What the admin API says about the namespace. Administrators of only the namespace cannot ask, but theirs exists. */
+async function statusOf({ cluster, name }: Restore): Promise<NamespaceStatus | "absent" | "unknown"> {
+  if (name === DEFAULT_NAMESPACE || !(await servesAdmin(cluster))) return "unknown";
+  try {
+    return await cluster.v1<NamespaceStatus>("GET", `${NAMESPACES_PATH}/${name}`);
+  } catch (error) {
+    if (!isQuorateError(error) || isTransient(error)) throw error;
+    return error.code === "notFound" ? "absent" : "unknown";
+  }
+}
+
+/** Creates the namespace with its former limits, at no lower revision than the backup's. */
+async function create({ cluster, name, saved }: Restore): Promise<void> {
+  await cluster.v1("PUT", `${NAMESPACES_PATH}/${name}?only=create`, { ...saved.limits, minRevision: saved.header.revision });
+}
+
+/** Everything that can refuse a restore is checked before the first key is written. @throws CommandError */
+async function checkAllowed({ target, name, saved, flags }: Restore, { revision, changed, added }: RestorePlan): Promise<void> {
+  const refuse = (why: string): never => {
+    throw new CommandError(`${why}. Nothing was written`);
+  };
+  if (!(await takesHashes(target))) refuse(`only an administrator of the namespace ${name} can restore it`);
+  if (revision < saved.header.revision && flags.allowLowerRevision !== true) {
+    refuse(
+      `${name} is at revision ${revision}, below that of the backup (${saved.header.revision}), so fencing tokens and message numbers would repeat. ` +
+        "Delete the namespace, so that this command creates it at a higher revision, or allow this with --allow-lower-revision",
+    );
+  }
+  if (changed.length + added.length > 0 && flags.overwrite !== true) {
+    refuse(
+      `${name} has keys that were written since the backup: ${changed.length} would be changed and ${added.length} deleted. ` +
+        "Allow this with --overwrite, or keep the new keys with quorate import",
+    );
+  }
+}
+
+/** Authentication is turned on last, because the caller's own credentials may not be valid in the namespace after that. */
+async function restoreUsers({ target, name, saved: { auth } }: Restore): Promise<void> {
+  const [users, roles] = [auth.userNames().length, auth.roleNames().length];
+  if (users + roles === 0) return;
+  if (!(await putUsers(target, auth))) throw new CommandError(`the users of ${name} could not be added`);
+  printError(`users (${users}) and roles (${roles}) of the backup are present`);
+  if (!auth.enabled || (await target.call<{ readonly enabled?: boolean }>("auth/status", {}, { repeatable: true })).enabled === true)
+    return;
+  await target.call("auth/enable", {});
+  printError(`authentication is on in ${name}, as it was in the backup`);
+}
+
+/** Writes a file like that of `quorate snapshot save` at the namespace, with its history. An existing file is not overwritten. */
+async function saveAlone(saved: SavedState, file: string, print: Printer): Promise<void> {
+  if (saved.namespaces.size > 0) throw new CommandError("--to-file needs a namespace: the default store includes the others", EXIT.usage);
+  function* chunks(): Generator<Uint8Array, void, void> {
+    const seal = new Seal(createHash("sha256"));
+    for (const chunk of saved.snapshot()) {
+      seal.add(chunk);
+      yield chunk;
+    }
+    yield* seal.end();
+  }
+  try {
+    await writeFile(file, chunks(), { flag: "wx", mode: 0o600, flush: true });
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "EEXIST") throw new CommandError(`${file} already exists and is not overwritten`);
+    await rm(file, { force: true });
+    throw error;
+  }
+  print.write(`Snapshot saved at ${file}\n`);
+}
