@@ -12,7 +12,7 @@ import { v1Wire } from "../client/v1.ts";
 import type { Call, HttpWire } from "../client/wire.ts";
 import { type Bytes, EMPTY, ZERO } from "../core/bytes/bytes.ts";
 import { isTransient } from "../core/recipes/retry.ts";
-import { STORE } from "./base.ts";
+import { NAMESPACE_PATH, STORE } from "./base.ts";
 import { percentOf } from "./key-value.ts";
 import { SharedPoll } from "./parts/shared-poll.ts";
 import { sharedSocketBody } from "./parts/shared-socket.ts";
@@ -37,6 +37,8 @@ export interface ApiCall {
   readonly unless?: () => Promise<string | undefined>;
   /** URL of the member that must handle the request. Default: any member. */
   readonly at?: string;
+  /** Replaces the token of the page. */
+  readonly token?: string;
 }
 
 /** Timeout before failing over to another member. */
@@ -70,7 +72,7 @@ function watchingWire(): HttpWire {
   const wire = v1Wire();
   return {
     ...wire,
-    authorization: (sent) => (hasPassword() ? sent : wire.authorization(sent)),
+    authorization: (sent) => (sent.startsWith("Basic ") ? sent : wire.authorization(sent)),
     prefersSockets: true,
     watchForms: ["socket", "poll"],
     watch: ({ key, end, ...request }, form) => {
@@ -96,13 +98,13 @@ const isRepeatable = ({ method, repeatable = method === "GET" }: ApiCall): boole
 
 function storeFor(call: ApiCall, attemptMs: number): ReturnType<typeof openStore>["store"] {
   const api = isV1(call) ? "v1" : "v3";
-  const id = `${api} ${attemptMs} ${call.at ?? ""}`;
+  const id = `${api} ${attemptMs} ${call.at ?? ""} ${call.token ?? "own"}`;
   let store = stores.get(id);
   if (store === undefined) {
     const targets = call.at === undefined ? endpoints.value : [call.at];
     // Limit the retries, so that a dead member is detected quickly.
     const retry = { attemptMs, ...(call.at === undefined ? {} : { attempts: ATTEMPTS_AT }) };
-    ({ store } = openStore({ endpoints: targets, wire: WIRES[api](), token: () => token.value, retry }, (url, signal) =>
+    ({ store } = openStore({ endpoints: targets, wire: WIRES[api](), token: () => call.token ?? token.value, retry }, (url, signal) =>
       sharedSocketBody(url, endpoints.value, signal),
     ));
     stores.set(id, store);
@@ -145,11 +147,13 @@ interface Listed {
 }
 
 /**
- * URLs of a member. A single member keeps its current endpoint: when mounted in a host application, it does not know its own URL.
+ * URLs of this store at a member. A single member keeps its current endpoint: when mounted in a host application, it does not know its own URL.
  * @param members all members of the cluster
  */
 export function addressesOf({ clientURLs = [] }: Listed, members: readonly Listed[]): readonly string[] {
-  return members.length === 1 && endpoints.value.length === 1 ? endpoints.value : clientURLs;
+  if (members.length === 1 && endpoints.value.length === 1) return endpoints.value;
+  // Members advertise the default store, where the requests of a namespace must never arrive.
+  return NAMESPACE_PATH === "" ? clientURLs : clientURLs.map((url) => url.replace(/\/+$/, "") + NAMESPACE_PATH);
 }
 
 const sharedPoll = new SharedPoll<readonly ReachableMember[]>();
@@ -182,7 +186,10 @@ async function findReachable(signal: AbortSignal): Promise<readonly ReachableMem
   const probes = members.map(async (member): Promise<ReachableMember> => {
     const urls = addressesOf(member, members);
     if (urls[0] === undefined) throw new Error("not started yet");
-    return { urls, leader: (await send<{ readonly leader?: string }>({ ...v3Read("maintenance/status"), at: urls[0] }, soon)).leader };
+    return {
+      urls,
+      leader: (await send<{ readonly leader?: string }>({ ...v3Read("maintenance/status?serializable"), at: urls[0] }, soon)).leader,
+    };
   });
   const results = await Promise.allSettled(probes);
   const reachable = results.flatMap((one) => (one.status === "fulfilled" ? [one.value] : []));
@@ -242,7 +249,7 @@ async function withFailover<T>(attempt: (attemptMs: number) => Promise<T>): Prom
 /** Whether a request changes nothing. Requests to the v3 gateway are all sent with POST. */
 const isRead = ({ method, path, repeatable }: ApiCall): boolean => method === "GET" || (repeatable === true && path.startsWith("/v3/"));
 
-const isV1 = ({ path }: ApiCall): boolean => path.startsWith("/v1/");
+const isV1 = ({ path }: ApiCall): boolean => path.startsWith("/v1/") || path.startsWith("/admin/");
 
 function wired<T>(call: ApiCall): Call<T> {
   const { method, path, headers, body } = call;

@@ -17,6 +17,7 @@ export interface PageEntry {
     | "incident"
     | "timeline"
     | "members"
+    | "namespaces"
     | "backups"
     | "access"
     | "keys"
@@ -42,6 +43,12 @@ export const PAGE_GROUPS: Readonly<Record<string, readonly PageEntry[]>> = {
     { path: "incident", title: "Incident", shortcut: "i", view: onDemand(async () => (await import("./pages/incident.tsx")).Incident) },
     { path: "timeline", title: "Timeline", shortcut: "h", view: onDemand(async () => (await import("./pages/timeline.tsx")).Timeline) },
     { path: "members", title: "Members", shortcut: "m", view: Members },
+    {
+      path: "namespaces",
+      title: "Namespaces",
+      shortcut: "n",
+      view: onDemand(async () => (await import("./pages/namespaces.tsx")).Namespaces),
+    },
     { path: "backups", title: "Backups", shortcut: "b", view: onDemand(async () => (await import("./pages/backups.tsx")).Backups) },
     { path: "access", title: "Access", shortcut: "a", view: Access },
   ],

@@ -1,23 +1,22 @@
 /** The frame around every page: navigation, connection status, unsaved changes, appearance, read-only mode and sign-in. */
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
-import { isTransient } from "../core/recipes/retry.ts";
-import { isLeaderless, probeMembers } from "./api.ts";
+import { isLeaderless } from "./api.ts";
+import { NAMESPACE } from "./base.ts";
 import { PAGE_GROUPS, pageAt } from "./pages.ts";
 import { DraftLinks } from "./parts/editor/draft-links.tsx";
 import { GoTo } from "./parts/go-to.tsx";
 import { Icon } from "./parts/icon.tsx";
 import { Help, onShortcuts } from "./parts/keyboard.tsx";
 import { useTokenLater } from "./parts/auth/log-in.ts";
+import { CurrentNamespace } from "./parts/namespaces/current-namespace.tsx";
 import { isOffered } from "./parts/offered.ts";
-import { type Polled, usePoll } from "./parts/poll.ts";
+import { useConnectionState } from "./parts/cluster/diagnosis.ts";
 import { SignIn, SignOut } from "./parts/auth/sign-in.tsx";
 import { Toasts } from "./parts/toasts.tsx";
 import { Link, currentRoute } from "./router.tsx";
 import { currentLocation, readOnly, signingIn, theme, token, user } from "./state.ts";
 
-const MEMBERS_MS = 1_000;
 const THEMES = { system: "System", light: "Light", dark: "Dark" };
-const STATES = { connecting: "connecting", live: "live", leaderless: "no leader", lost: "offline" } as const;
 const timeOf = (ms: number): string => new Date(ms).toLocaleTimeString("en-GB");
 
 export function Shell() {
@@ -29,7 +28,9 @@ export function Shell() {
   // In a layout effect, so that no keystroke is lost after the first paint.
   useLayoutEffect(() => onShortcuts({ help: () => setOpen("help"), goToAnything: () => setOpen("go to") }), []);
   useEffect(() => {
-    document.title = [rest.replace(/^\w+\//, ""), entry?.title ?? "Not found", "Quorate"].filter((part) => part !== "").join(" · ");
+    document.title = [rest.replace(/^\w+\//, ""), entry?.title ?? "Not found", NAMESPACE ?? "", "Quorate"]
+      .filter((part) => part !== "")
+      .join(" · ");
   }, [entry, rest]);
   useTokenLater();
   const isFirst = useRef(true);
@@ -79,7 +80,7 @@ function Header({ current, onGoTo, onHelp }: HeaderProps) {
   const [isOpen, setOpen] = useState(false);
   useEffect(() => setOpen(false), [currentLocation.value]);
   // Polled on every page, for the connection status and for the list of endpoints to fail over to.
-  const state = stateOf(usePoll(probeMembers, MEMBERS_MS));
+  const { tone: state, text } = useConnectionState();
   const answeredMs = useRef(0);
   if (state !== "lost") answeredMs.current = Date.now();
   return (
@@ -88,13 +89,14 @@ function Header({ current, onGoTo, onHelp }: HeaderProps) {
         <Mark />
         <strong>Quorate</strong>
         <span class={`state ${state}`} role="status">
-          {STATES[state]}
+          {text}
           {state === "lost" && answeredMs.current > 0 && ` since ${timeOf(answeredMs.current)}`}
         </span>
         <button class="menu" aria-expanded={isOpen} aria-label="Menu" onClick={() => setOpen(!isOpen)}>
           <Icon name="menu" />
         </button>
       </div>
+      <CurrentNamespace />
       <button class="jump" onClick={onGoTo}>
         <Icon name="search" /> Go to … <kbd>Ctrl K</kbd>
       </button>
@@ -117,13 +119,6 @@ function Header({ current, onGoTo, onHelp }: HeaderProps) {
       <Settings onHelp={onHelp} />
     </header>
   );
-}
-
-/** A member that refuses a request is still reachable. */
-function stateOf({ value, error }: Polled<unknown>): keyof typeof STATES {
-  if (error !== undefined) return isTransient(error) ? "lost" : "live";
-  if (isLeaderless.value) return "leaderless";
-  return value === undefined ? "connecting" : "live";
 }
 
 /** The logo: three members, one of them the leader. */

@@ -1,5 +1,6 @@
 /** State that all pages share. Most of it is kept in the browser's storage. */
 import { signal } from "@preact/signals";
+import { NAMESPACE } from "./base.ts";
 
 const persisted = (store: Storage, name: string, initial: string, mayPersist: (now: string) => boolean = () => true) => {
   const value = signal(store.getItem(name) ?? initial);
@@ -9,12 +10,24 @@ const persisted = (store: Storage, name: string, initial: string, mayPersist: (n
 
 const isPassword = (sent: string): boolean => sent.startsWith("Basic ");
 
+/** Each namespace has its own users, but all share the browser's storage. @param namespace undefined for the default store */
+export const storageName = (what: "token" | "user", namespace: string | undefined): string =>
+  `quorate.${what}${namespace === undefined ? "" : `.${namespace}`}`;
+
 /** Empty if not signed in. Forgotten when the tab is closed. */
-export const token = persisted(sessionStorage, "quorate.token", "", (now) => !isPassword(now));
+export const token = persisted(sessionStorage, storageName("token", NAMESPACE), "", (now) => !isPassword(now));
 /** Whether name and password replace the token, because there is no leader to issue one. They are never persisted. */
 export const hasPassword = (): boolean => isPassword(token.value);
 /** Name of the signed-in user. Empty if not signed in or signed in with a token. */
-export const user = persisted(sessionStorage, "quorate.user", "");
+export const user = persisted(sessionStorage, storageName("user", NAMESPACE), "");
+
+// Signing out ends the tab's sessions in all namespaces, so that the next person cannot switch to one of them.
+let wasSignedIn = false;
+token.subscribe((now) => {
+  const sessions = Object.keys(sessionStorage).filter((name) => /^quorate\.(token|user)\./.test(`${name}.`));
+  if (wasSignedIn && now === "") for (const name of sessions) sessionStorage.removeItem(name);
+  wasSignedIn = now !== "";
+});
 /** `system`, `light` or `dark`. */
 export const theme = persisted(localStorage, "quorate.theme", "system");
 /** `yes` hides all controls that write. */

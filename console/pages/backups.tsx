@@ -1,5 +1,6 @@
 /** Takes and verifies a backup of the whole store. Also verifies existing backup files. */
 import { useEffect, useRef, useState } from "preact/hooks";
+import { NAMESPACE, STORE } from "../base.ts";
 import { Failure, Nothing } from "../parts/failure.tsx";
 import { Icon } from "../parts/icon.tsx";
 import { Name } from "../parts/name.tsx";
@@ -27,7 +28,7 @@ export function Backups() {
     }
   };
   const take = (): void => {
-    const name = `quorate-${new Date().toLocaleString("sv").replaceAll(":", "").replace(" ", "-")}.snap`;
+    const name = `quorate-${NAMESPACE === undefined ? "" : `${NAMESPACE}-`}${new Date().toLocaleString("sv").replaceAll(":", "").replace(" ", "-")}.snap`;
     void run(name, async (onBytes) => {
       const file = await takeBackup(onBytes, over.current.signal);
       saveFile(name, file);
@@ -38,7 +39,8 @@ export function Backups() {
   return (
     <>
       <p>
-        A backup has all keys with their history, leases, users and roles. Your browser saves it as a file after it has checked every byte.
+        A backup has all keys {NAMESPACE !== undefined && `of the namespace ${NAMESPACE} `}with their history, leases, users and roles. Your
+        browser saves it as a file after it has checked every byte.
       </p>
       <div class="bar">
         <button class="primary" disabled={isRunning} onClick={take}>
@@ -76,10 +78,20 @@ export function Backups() {
       </div>
       {state.is === "bad" && <Failure error={state.error} />}
       <h2>Restore</h2>
-      <p>
-        On the machine of a new member: <code>quorate snapshot restore FILE --data-dir DIR</code>. To bring back only some keys, use{" "}
-        <code>quorate import --only PREFIX FILE</code>.
-      </p>
+      {NAMESPACE === undefined ? (
+        <p>
+          On the machine of a new member: <code>quorate snapshot restore FILE --data-dir DIR</code>. To bring back only some keys, use{" "}
+          <code>quorate import --only PREFIX FILE</code>.
+        </p>
+      ) : (
+        <p>
+          Run{" "}
+          <code>
+            quorate namespace restore {NAMESPACE} FILE --from default --endpoints {STORE}
+          </code>
+          . To bring back only some keys, use <code>quorate import --only PREFIX FILE --endpoints {STORE}</code>.
+        </p>
+      )}
     </>
   );
 }

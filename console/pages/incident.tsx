@@ -7,10 +7,11 @@ import { type Incident as Report, type IncidentMember, clockSkewText, incidentTe
 import { KINDS } from "../../core/recipes/locks/holders.ts";
 import { isTransient } from "../../core/recipes/retry.ts";
 import { type ApiCall, send } from "../api.ts";
-import { STORE } from "../base.ts";
+import { CLUSTER, STORE } from "../base.ts";
 import { nameSegment } from "../key-value.ts";
 import { AsCurl } from "../parts/action.tsx";
 import { Alarms } from "../parts/cluster/alarms.tsx";
+import { diagnosed } from "../parts/cluster/diagnosis.ts";
 import { Commands } from "../parts/commands.tsx";
 import { Failure, Nothing, insteadOf } from "../parts/failure.tsx";
 import { Icon } from "../parts/icon.tsx";
@@ -56,7 +57,8 @@ function workIn(report: Report | undefined): Pick<Report, "failing" | "held" | "
 
 export function Incident() {
   const read = useRef<ReturnType<typeof reader>>();
-  const { last: report, error } = usePoll((read.current ??= reader()), EVERY_MS);
+  const { last, error } = usePoll((read.current ??= reader()), EVERY_MS);
+  const report = last === undefined ? undefined : diagnosed(last);
   const lastResponseMs = useRef(0);
   if (error === undefined && report !== undefined) lastResponseMs.current = Date.now();
   if (report === undefined && error === undefined) return insteadOf({}, "the report") ?? null;
@@ -161,7 +163,7 @@ function Verdict({ report }: { readonly report: Report }) {
             <ol>
               {next.map((step) => (
                 <li key={step}>
-                  <Commands text={step} />
+                  <Commands text={step.replaceAll("--endpoints URL/ns/", `--endpoints ${CLUSTER}/ns/`)} />
                 </li>
               ))}
             </ol>

@@ -1,7 +1,8 @@
 /** Placeholders for missing content: errors, empty states and loading messages. */
 import type { ComponentChildren } from "preact";
 import { isQuorateError } from "../../client/client.ts";
-import { hasPassword, signingIn, user } from "../state.ts";
+import { NAMESPACE, STORE } from "../base.ts";
+import { hasPassword, signingIn, token, user } from "../state.ts";
 
 /** Messages for errors of requests, by reason. */
 const TEXTS: Readonly<Record<string, string>> = {
@@ -22,6 +23,8 @@ export function textOf(error: unknown): string {
   if (!isQuorateError(error)) return error.message;
   if (hasPassword() && NEEDS_SIGN_IN.includes(error.reason))
     return "This can be read as soon as there is a leader. Until then, the page Incident works.";
+  // A guarded namespace refuses a missing token like an invalid one.
+  if (error.reason === "invalidAuthToken" && token.value === "") return TEXTS["userEmpty"]!;
   if (error.reason === "permissionDenied") return `${user.value || "This token"} does not have permission to do this.`;
   return TEXTS[error.reason] ?? error.message.replace(/^(etcdserver|quorate): /, "");
 }
@@ -55,7 +58,7 @@ export function Empty({ children, example }: EmptyProps) {
     <div class="nothing empty">
       <p>{children}</p>
       <p>
-        Try <code>{example}</code>
+        Try <code>{NAMESPACE === undefined ? example : example.replace(/^quorate /, `quorate --endpoints ${STORE} `)}</code>
       </p>
     </div>
   );

@@ -7,6 +7,7 @@ const PATHS = {
   backups: "M8 2v7.5M5 6.8l3 3 3-3M2.5 11v2.5h11V11",
   schedules: "M2.5 3.5h11v10h-11zM2.5 6.5h11M5.5 2v3M10.5 2v3M8 8.5v2l1.5 1",
   members: "M2.5 3h11v4h-11zM2.5 9h11v4h-11zM5 5h.01M5 11h.01",
+  namespaces: "M8 2l6 3-6 3-6-3zM2 8l6 3 6-3M2 11l6 3 6-3",
   keys: "M8 10.5a2.75 2.75 0 1 1-5.5 0 2.75 2.75 0 0 1 5.5 0ZM7.2 8.6 13 2.8M10.5 5.3l2 2",
   leases: "M14 8A6 6 0 1 1 2 8a6 6 0 0 1 12 0ZM8 4.5V8l2.5 1.5",
   services: "M1.5 8.5h3l2-5 3 9 2-4h3",

@@ -3,6 +3,7 @@ import { PAGES } from "../pages.ts";
 import { goTo } from "../router.tsx";
 import { singleKeys } from "../state.ts";
 import { Dialog } from "./dialog.tsx";
+import { hasNamespaces } from "./namespaces/namespaces.ts";
 
 const KEYS = {
   "Ctrl K": "go to a page, key, service …",
@@ -11,11 +12,13 @@ const KEYS = {
   "?": "show this list",
 };
 
+const pagesHere = () => PAGES.filter(({ path }) => path !== "namespaces" || hasNamespaces.value);
+
 export function Help({ onClose }: { readonly onClose: () => void }) {
   return (
     <Dialog title="Keyboard shortcuts" onClose={onClose}>
       <dl class="facts">
-        {[...Object.entries(KEYS), ...PAGES.map(({ shortcut, title }) => [`g ${shortcut}`, title] as const)].map(([keys, what]) => [
+        {[...Object.entries(KEYS), ...pagesHere().map(({ shortcut, title }) => [`g ${shortcut}`, title] as const)].map(([keys, what]) => [
           <dt key={`${keys} keys`}>
             {keys.split(" ").map((key) => (
               <kbd key={key}>{key}</kbd>
@@ -62,7 +65,7 @@ export function onShortcuts({ help, goToAnything }: Shortcuts): () => void {
       event.preventDefault();
     }
     if (event.ctrlKey || event.metaKey || event.altKey || singleKeys.value !== "yes" || isTyping(event)) return;
-    const page = before === "g" ? PAGES.find(({ shortcut }) => shortcut === key) : undefined;
+    const page = before === "g" ? pagesHere().find(({ shortcut }) => shortcut === key) : undefined;
     before = key;
     if (page !== undefined) goTo(page.path);
     else if (key === "?") help();

@@ -7,6 +7,7 @@ import { v3Read, send } from "../api.ts";
 import type { PageEntry } from "../pages.ts";
 import { token } from "../state.ts";
 import { readableIn } from "./keys/readable-ranges.ts";
+import { hasNamespaces } from "./namespaces/namespaces.ts";
 
 type Path = PageEntry["path"];
 
@@ -31,7 +32,7 @@ const NEEDED: Partial<Readonly<Record<Path, () => Promise<boolean>>>> = {
 
 const refused = signal<ReadonlySet<Path>>(new Set());
 
-export const isOffered = (path: Path): boolean => !refused.value.has(path);
+export const isOffered = (path: Path): boolean => (path === "namespaces" ? hasNamespaces.value : !refused.value.has(path));
 
 // Without a token, either authentication is off or the user has yet to sign in.
 token.subscribe((now) => {

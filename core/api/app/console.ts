@@ -27,9 +27,12 @@ const LEVELS_MAX = 256;
 const ROOT = "/console/";
 const HASHED_PREFIX = "assets/";
 
-/** @param load called for each request; rejects with a message that helps the user to fix the problem */
-export function consoleRoutes(member: MemberList, load: () => Promise<ConsoleFiles>): Route[] {
-  const handle = (request: ApiRequest): Promise<ApiReply> => consoleReply(request, member, load);
+/**
+ * @param load called for each request; rejects with a message that helps the user to fix the problem
+ * @param namespace the name of the store, unless it is the default one
+ */
+export function consoleRoutes(member: MemberList, load: () => Promise<ConsoleFiles>, namespace?: string): Route[] {
+  const handle = ({ method, path }: ApiRequest): Promise<ApiReply> => consoleReply({ method, path, namespace }, member, load);
   return [
     { method: "*", path: "/", kind: "unary", handle: toConsole },
     { method: "*", path: "/console", kind: "unary", handle },
@@ -49,18 +52,20 @@ export function toConsole(request: Pick<ApiRequest, "method" | "header">): ApiRe
   return request.method === "HEAD" ? withoutBody(reply) : reply;
 }
 
+export interface ConsoleRequest extends Pick<ApiRequest, "method" | "path"> {
+  /** The namespace that the request has selected, whose name is already validated. Absent for the default store. */
+  readonly namespace?: string | undefined;
+}
+
 /** Answers a request for the console. @param load see `consoleRoutes` */
-export async function consoleReply(
-  { method, path }: Pick<ApiRequest, "method" | "path">,
-  member: MemberList,
-  load: () => Promise<ConsoleFiles>,
-): Promise<ApiReply> {
+export async function consoleReply(request: ConsoleRequest, member: MemberList, load: () => Promise<ConsoleFiles>): Promise<ApiReply> {
+  const { method } = request;
   if (method !== "GET" && method !== "HEAD") return textPage(405, "Method Not Allowed\n", { allow: "GET, HEAD" });
-  const reply = await fileReply(member, path, load);
+  const reply = await fileReply(member, request, load);
   return method === "HEAD" ? withoutBody(reply) : reply;
 }
 
-async function fileReply(member: MemberList, path: string, load: () => Promise<ConsoleFiles>): Promise<ApiReply> {
+async function fileReply(member: MemberList, { path, namespace }: ConsoleRequest, load: () => Promise<ConsoleFiles>): Promise<ApiReply> {
   const name = path.slice(ROOT.length);
   const isAsset = name.startsWith(HASHED_PREFIX);
   if (name.split("/", LEVELS_MAX + 1).length > LEVELS_MAX) return textPage(414, `a path of the console has at most ${LEVELS_MAX} levels\n`);
@@ -85,8 +90,14 @@ async function fileReply(member: MemberList, path: string, load: () => Promise<C
       "x-content-type-options": "nosniff",
       "x-frame-options": "DENY",
     },
-    body: withAssetPaths(file.body, path),
+    body: withNamespace(withAssetPaths(file.body, path), namespace),
   };
+}
+
+/** Tells the page its namespace. Its URL does not show that if a host name or a proxy's header selects the namespace. */
+function withNamespace(page: Bytes, namespace: string | undefined): Bytes {
+  if (namespace === undefined) return page;
+  return page.replace("<title>", `<meta name="quorate-namespace" content="${namespace}" /><title>`) as Bytes;
 }
 
 /** Rewrites the page's asset URLs for the depth of a client-side route. They are relative, because the store may be mounted at any path. */

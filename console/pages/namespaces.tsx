@@ -1,0 +1,136 @@
+/** The namespaces with their usage and limits, and links to their consoles. Only administrators of the cluster can list them. */
+import { useEffect } from "preact/hooks";
+import { NAMESPACE } from "../base.ts";
+import { Empty, Failure, insteadOf } from "../parts/failure.tsx";
+import {
+  DEFAULT_STORE,
+  type ListedNamespace,
+  type NamespacePage,
+  consoleOf,
+  handOverSession,
+  listNamespaces,
+  statusOf,
+} from "../parts/namespaces/namespaces.ts";
+import { usePoll } from "../parts/poll.ts";
+import { type Column, Table } from "../parts/table.tsx";
+import { size } from "../parts/units.ts";
+import { currentRoute, goTo, goToPartBefore } from "../router.tsx";
+
+const ROWS = 25;
+const EVERY_MS = 3_000;
+const COLUMNS: readonly Column[] = [
+  "Namespace",
+  "State",
+  { number: "Keys" },
+  { number: "Size" },
+  { number: "Leases" },
+  { number: "Watches" },
+  { number: "Rate limit" },
+  "Users",
+];
+
+/** Usage by name, where the list has none. It is read only once, because on Workers each request wakes a namespace. */
+const usage = new Map<string, ListedNamespace>();
+
+async function pageAfter(after: string, signal: AbortSignal): Promise<NamespacePage> {
+  const { namespaces, more } = await listNamespaces(after, ROWS, signal);
+  const withUsage = namespaces.map(async (listed) => {
+    if (listed.keys !== undefined) return listed;
+    // One namespace that fails must not hide the others.
+    if (!usage.has(listed.name))
+      await statusOf(listed.name, signal).then(
+        (status) => usage.set(listed.name, { ...listed, ...status }),
+        () => {},
+      );
+    return usage.get(listed.name) ?? listed;
+  });
+  return { namespaces: await Promise.all(withUsage), more };
+}
+
+export function Namespaces() {
+  const after = currentRoute().query.get("after") ?? "";
+  const polled = usePoll((signal) => pageAfter(after, signal), EVERY_MS, after);
+  useEffect(() => () => usage.clear(), []);
+  const { value, error } = polled;
+  if (value === undefined) return insteadOf(polled, "namespaces") ?? null;
+  const { namespaces, more } = value;
+  const next = `namespaces?after=${namespaces.at(-1)?.name}`;
+  return (
+    <>
+      {error !== undefined && <Failure error={error} />}
+      <p>
+        Each namespace is a separate store with its own keys, leases and users. Choose one to open its console
+        {NAMESPACE !== undefined && (
+          <>
+            , or go back to the <StoreLink name={DEFAULT_STORE} text="default store" />
+          </>
+        )}
+        .
+      </p>
+      {namespaces.length === 0 ? (
+        <Empty example="quorate namespace create orders">There are no namespaces yet.</Empty>
+      ) : (
+        <Table label="Namespaces" columns={COLUMNS}>
+          {namespaces.map((one) => (
+            <Row key={one.name} of={one} />
+          ))}
+        </Table>
+      )}
+      {(more || after !== "") && (
+        <div class="bar">
+          <button disabled={after === ""} onClick={() => goToPartBefore("namespaces")}>
+            Previous
+          </button>
+          <button disabled={!more} onClick={() => goTo(next, { isNextPart: true })}>
+            Next
+          </button>
+        </div>
+      )}
+    </>
+  );
+}
+
+const count = (number: number): string => number.toLocaleString("en");
+
+/** @returns text such as `3 of 100` */
+function usedOf(used: number | undefined, limit: number | null | undefined, format = count): string {
+  if (used === undefined) return "";
+  return typeof limit === "number" ? `${format(used)} of ${format(limit)}` : format(used);
+}
+
+function Row({ of }: { readonly of: ListedNamespace }) {
+  const { name, keys, bytes, quotaBytes, leases, watches, limits, authEnabled, alarms } = of;
+  const raised = [...new Set(alarms?.map(({ alarm }) => alarm.toUpperCase()))];
+  const rate = limits?.requestsPerSecond ?? undefined;
+  return (
+    <tr data-row={name}>
+      <th scope="row">
+        {/* The admin token of a Worker, which has a disk size for each namespace, is valid in all of them. */}
+        <StoreLink name={name} text={name} hasOwnUsers={authEnabled === true && of.diskBytes === null} />
+        {name === (NAMESPACE ?? DEFAULT_STORE) && <small> (you are here)</small>}
+      </th>
+      <td>{raised.length > 0 ? <span class="tag bad">{raised.join(", ")}</span> : alarms === undefined ? "unknown" : "ok"}</td>
+      <td class="number">{usedOf(keys, null)}</td>
+      <td class="number">{usedOf(bytes, quotaBytes, size)}</td>
+      <td class="number">{usedOf(leases, limits?.maxLeases)}</td>
+      <td class="number">{usedOf(watches, limits?.maxWatches)}</td>
+      <td class="number">{limits === undefined ? "" : rate === undefined ? "none" : `${count(rate)} per s`}</td>
+      <td>{authEnabled === undefined ? "" : authEnabled ? "its own" : "none of its own"}</td>
+    </tr>
+  );
+}
+
+interface StoreLinkProps {
+  readonly name: string;
+  readonly text: string;
+  readonly hasOwnUsers?: boolean;
+}
+
+/** Loads another console, so that nothing of this store stays on the page. */
+function StoreLink({ name, text, hasOwnUsers = false }: StoreLinkProps) {
+  return (
+    <a href={consoleOf(name, "keys")} onClick={() => handOverSession(name, hasOwnUsers)}>
+      {text}
+    </a>
+  );
+}

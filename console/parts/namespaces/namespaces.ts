@@ -1,0 +1,82 @@
+/** The admin API of namespaces, and switching between their consoles. */
+import { signal as valueSignal } from "@preact/signals";
+import { type ApiCall, endpoints, send } from "../../api.ts";
+import { CLUSTER, NAMESPACE, NAMESPACE_PATH, STORE } from "../../base.ts";
+import { storageName, token, user } from "../../state.ts";
+
+/** The name under which the default store is shown and addressed. */
+export const DEFAULT_STORE = "default";
+
+/** As in `GET /admin/namespaces`. A Worker lists only the names. */
+export interface ListedNamespace {
+  readonly name: string;
+  readonly keys?: number;
+  readonly leases?: number;
+  readonly watches?: number;
+  readonly bytes?: number;
+  /** null on Node, where namespaces share their files. */
+  readonly diskBytes?: number | null;
+  readonly quotaBytes?: number;
+  readonly limits?: Readonly<Record<"maxLeases" | "maxWatches" | "requestsPerSecond", number | null>>;
+  readonly authEnabled?: boolean;
+  readonly alarms?: readonly { readonly alarm: string }[];
+}
+
+export interface NamespacePage {
+  readonly namespaces: readonly ListedNamespace[];
+  readonly more: boolean;
+}
+
+interface Session {
+  readonly token: string;
+  readonly user: string;
+}
+
+/** The session for the admin API: that of the default store, which the tab keeps while it is in a namespace with its own users. */
+function adminSession(): Session {
+  const stored = (what: "token" | "user"): string => sessionStorage.getItem(storageName(what, undefined)) ?? "";
+  if (NAMESPACE === undefined || stored("token") === "") return { token: token.value, user: user.value };
+  return { token: stored("token"), user: stored("user") };
+}
+
+/** A request that follows the page to another member. @param path after `/admin/namespaces` */
+function adminCall(path: string): ApiCall {
+  const [member = STORE] = endpoints.value;
+  const at = endpoints.value.includes(STORE) ? CLUSTER : member.slice(0, member.length - NAMESPACE_PATH.length);
+  return { method: "GET", path: `/admin/namespaces${path}`, at, token: adminSession().token };
+}
+
+/** Lists namespaces by name. Members answer from their own state, so this needs no leader. @throws QuorateError */
+export function listNamespaces(after: string, limit: number, signal?: AbortSignal): Promise<NamespacePage> {
+  return send(adminCall(`?after=${encodeURIComponent(after)}&limit=${limit}&serializable`), signal);
+}
+
+/** @throws QuorateError */
+export const statusOf = (name: string, signal: AbortSignal): Promise<ListedNamespace> => send(adminCall(`/${name}`), signal);
+
+/** Whether the store has namespaces, and the user may list them. */
+export const hasNamespaces = valueSignal(false);
+
+token.subscribe((now) => {
+  hasNamespaces.value = false;
+  void listNamespaces("", 1).then(
+    () => (hasNamespaces.value ||= token.value === now),
+    () => {},
+  );
+});
+
+/** URL of a page in the console of a store. */
+export const consoleOf = (name: string, page: string): string => `${CLUSTER}${name === DEFAULT_STORE ? "" : `/ns/${name}`}/console/${page}`;
+
+/**
+ * Lets the administrator stay signed in when the tab opens the console of another store.
+ * @param hasOwnUsers such a namespace does not accept the session, so the user signs in there
+ */
+export function handOverSession(name: string, hasOwnUsers: boolean): void {
+  const session = adminSession();
+  // Passwords are never stored.
+  if (session.token === "" || session.token.startsWith("Basic ")) return;
+  const stores = name === DEFAULT_STORE || hasOwnUsers ? [undefined] : [undefined, name];
+  for (const store of stores)
+    for (const what of ["token", "user"] as const) sessionStorage.setItem(storageName(what, store), session[what]);
+}
