@@ -16,7 +16,7 @@ if (major < WANTED[0] || (major === WANTED[0] && minor < WANTED[1])) {
   console.error(
     inRepository
       ? "Use npx quorate, which runs on the version that npm ci has installed."
-      : "Install a newer version from https://nodejs.org, or run npx -p node@24 -p quorate quorate.",
+      : "Install a newer version from https://nodejs.org.",
   );
   process.exit(1);
 }

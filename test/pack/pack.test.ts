@@ -168,7 +168,7 @@ describe("the package", () => {
     "npx quorate init worker writes a Worker with a store (skipped where workerd is not there for this machine)",
     async () => {
       const init = () => spawnSync("npx", ["quorate", "init", "worker", "shop"], { cwd: folder, env: SHELL, encoding: "utf8" });
-      expect(init().stdout).toContain("cd shop && npm install && npx wrangler dev");
+      expect(init().stdout).toMatch(/cd shop && npm install \S+\.tgz && npx wrangler dev/);
       expect(init()).toMatchObject({ status: 128, stderr: expect.stringContaining("wrangler.toml and src/index.ts exist already") });
       expectCompiles(join(folder, "shop"), []);
       const worker = await startMiniflare({ entry: join(folder, "shop", "src", "index.ts"), vars: { ADMIN_TOKEN: "secret" } });

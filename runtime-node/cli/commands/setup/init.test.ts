@@ -1,4 +1,4 @@
-import { readdirSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { runCommand } from "../../../../test/helpers/run-command.ts";
@@ -11,4 +11,16 @@ test("init worker writes nothing where Wrangler would not read it", async () => 
   const done = await runCommand(process.execPath, [QUORATE_SCRIPT, "init", "worker", directory]);
   expect(done).toMatchObject({ code: 128, stderr: expect.stringContaining("wrangler.jsonc exists already") });
   expect(readdirSync(directory)).toEqual(["wrangler.jsonc"]);
+});
+
+test("init worker does not make npm look for quorate in the registry", async () => {
+  const init = async (directory: string) => (await runCommand(process.execPath, [QUORATE_SCRIPT, "init", "worker", directory])).stdout;
+  const [empty, project, installed] = [tempDir("init"), tempDir("init"), tempDir("init")];
+  for (const directory of [project, installed]) writeFileSync(join(directory, "package.json"), "{}");
+  mkdirSync(join(installed, "node_modules", "quorate"), { recursive: true });
+
+  expect(await init(empty)).toMatch(/ && npm install \/path\/to\/quorate-[\d.]+tgz && npx wrangler dev/);
+  expect(readFileSync(join(empty, "package.json"), "utf8")).not.toContain('"quorate":');
+  expect(await init(project)).toMatch(/ && npm install \/path\/to\/quorate-[\d.]+tgz hono && /);
+  expect(await init(installed)).toContain(" && npm install hono && ");
 });

@@ -37,8 +37,13 @@ function initWorker(directory: string): void {
     console.log(`wrote ${join(directory, path)}`);
   }
   const enter = resolve(directory) === process.cwd() ? "" : `cd ${quoted(directory)} && `;
-  const install = hasPackage ? "npm install quorate hono && npm install --save-dev wrangler" : "npm install";
+  // Quorate is not on npm, so neither this command nor package.json may ask the registry for it by name.
+  const isInstalled = existsSync(join(directory, "node_modules", "quorate"));
+  const tarball = isInstalled ? "" : ` /path/to/quorate-${packageVersion()}.tgz`;
+  const install = `npm install${tarball}${hasPackage ? " hono && npm install --save-dev wrangler" : ""}`;
   console.log(`\nNext, run it on this machine:\n\n  ${enter}${install} && npx wrangler dev`);
+  if (!isInstalled)
+    console.log("\nUse the path of the file that npm pack creates in a clone of Quorate, or the Git URL of the repository.");
 }
 
 /** For a shell. */
@@ -61,7 +66,7 @@ export function workerFiles(name: string): Map<string, string> {
     private: true,
     type: "module",
     scripts: { dev: "wrangler dev", deploy: "wrangler deploy", types: "tsc" },
-    dependencies: { hono: "^4", quorate: `^${packageVersion()}` },
+    dependencies: { hono: "^4" },
     devDependencies: { typescript: "^7", wrangler: "^4" },
   };
   return new Map([
