@@ -41,7 +41,8 @@ import {
   listServices,
   watchServices,
 } from "../core/recipes/registry/services.ts";
-import { type RunScheduleOptions, type Schedule, deleteSchedule, listSchedules, readSchedule } from "../core/recipes/queues/schedule.ts";
+import { type RunScheduleOptions, type Schedule, deleteSchedule, readSchedule } from "../core/recipes/queues/schedule.ts";
+import { listSchedules } from "./operations/listings.ts";
 import { putSchedule, runSchedule } from "./operations/schedule.ts";
 import {
   type SubscriptionSpec,

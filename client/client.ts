@@ -245,6 +245,7 @@ export {
 export { PoolMember } from "./operations/pool-member.ts";
 export { instanceUrl, pickInstance, pickNode } from "./operations/pick.ts";
 export * from "../core/recipes/queues/schedule.ts";
+export { listSchedules } from "./operations/listings.ts";
 export { putSchedule, runSchedule } from "./operations/schedule.ts";
 export {
   type DeclaredTarget,

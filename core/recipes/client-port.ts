@@ -11,6 +11,7 @@
 import type { Bytes } from "../bytes/bytes.ts";
 import type { KeyRange, LeaseId, RangeRequest, RangeResult, RequestRecord, TxnRequest, TxnResult } from "../store/command.ts";
 import type { WatchEvent } from "../store/watch/watcher.ts";
+import type { DedupLayout } from "./dedup-parts.ts";
 
 /** Revision of the store as of which a response is correct. */
 export interface AsOf {
@@ -135,4 +136,6 @@ export interface RecipeContext {
   host: Host;
   /** @internal Set while an operation that declares `replay` handles a request with an idempotency key. */
   recorder?: RequestRecorder | undefined;
+  /** @internal Set while a member handles an authenticated request with the caller's own idempotency key. */
+  dedup?: DedupLayout | undefined;
 }

@@ -4,16 +4,21 @@
  * stored result does not apply to it.
  *
  *     /quorate/dedup/<kind>/<name>/<sha256 of the Idempotency-Key> = <digest of the request, 16 digits> + <result>
+ *
+ * A member keeps the records of its callers apart: see core/api/v1/idempotency/caller-records.ts.
  */
 import { type Bytes, EMPTY } from "../bytes/bytes.ts";
 import { sha256 } from "../bytes/digest.ts";
 import { errBadField, errKeyReused } from "../errors.ts";
-import type { Compare, KeyValue, LeaseId, Operation } from "../store/command.ts";
+import type { Compare, LeaseId } from "../store/command.ts";
 import type { RecipeContext } from "./client-port.ts";
+import type { DedupParts } from "./dedup-parts.ts";
 import { prefixOf } from "./names.ts";
 import { REQUEST_ID_PREFIX } from "./request-id.ts";
 import { createdAt, oneKey, putOp, rangeOp, recordOps } from "./requests.ts";
 import { type SharedLease, withSharedLease } from "./session/shared-lease.ts";
+
+export type { DedupParts, DedupRecord } from "./dedup-parts.ts";
 
 /** Prefix of all dedup records. */
 export const DEDUP_PREFIX = "/quorate/dedup/" as Bytes;
@@ -22,22 +27,6 @@ const RETENTION: SharedLease = { family: 1, sliceMs: 3_600_000, keepMs: 24 * 3_6
 const SHORT_RETENTION: SharedLease = { family: 255, sliceMs: 60_000, keepMs: 600_000 };
 const KEY_CHARS_MAX = 256;
 const DIGEST_CHARS = 16;
-
-/** The parts of a transaction that make it happen only once. */
-export interface DedupParts {
-  readonly compare: readonly Compare[];
-  /** Added to the writes. @param result returned to a retry, besides the revision; at most a few hundred bytes */
-  readonly record: (result?: Bytes) => readonly Operation[];
-  /** Reads the dedup record if the transaction fails. */
-  readonly reads: readonly Operation[];
-  /** Returns the result of the first attempt, if there was one. @param found by `reads` @throws QuorateError `keyReused` */
-  readonly recorded: (found: readonly KeyValue[]) => DedupRecord | undefined;
-}
-
-export interface DedupRecord {
-  readonly revision: number;
-  readonly result: Bytes;
-}
 
 /** A request that may be repeated. */
 export interface DedupRequest {
@@ -70,7 +59,10 @@ export async function once<T>(
   return withSharedLease(
     context,
     key.startsWith(REQUEST_ID_PREFIX) ? SHORT_RETENTION : RETENTION,
-    (lease) => operation(partsOf(noteKey, digest, lease)),
+    (lease) => {
+      const partsAt = (at: Bytes): DedupParts => partsOf(at, digest, lease);
+      return context.dedup === undefined ? operation(partsAt(noteKey)) : context.dedup(noteKey, partsAt, operation);
+    },
     { signal },
   );
 }

@@ -47,6 +47,11 @@ export function accessSuite(lab: () => ConsoleLab): void {
       await lab().button("Grant", dialog).click();
       await lab().confirm(role.getByRole("button", { name: "Revoke write secret" }), "Revoke");
       await role.getByText("write secret").waitFor({ state: "detached" });
+      await lab().button("Allow recipe …", role).click();
+      await dialog.getByLabel("Name").fill("shop-*");
+      await lab().button("Grant", dialog).click();
+      await lab().confirm(role.getByRole("button", { name: "Revoke queues:shop-*:read" }), "Revoke");
+      await role.getByText("queues:shop-*:read").waitFor({ state: "detached" });
       const { perm } = await lab().v3("auth/role/get", { role: "reader" });
       expect(perm).toEqual([{ key: btoa("app/"), range_end: btoa("app0") }]); // READ is zero, which is omitted
 

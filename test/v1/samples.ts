@@ -1,5 +1,6 @@
 /** A sample call for every operation of v1. */
 import type { Sample } from "./sample.ts";
+import { ACCESS_SAMPLES } from "./samples-access.ts";
 import { COUNTER_SAMPLES } from "./samples-counters.ts";
 import { DELETION_SAMPLES } from "./samples-deletions.ts";
 import { HOLD_SAMPLES } from "./samples-holds.ts";
@@ -25,5 +26,6 @@ export const SAMPLES: readonly Sample[] = [
   ...LIMIT_SAMPLES,
   ...REGISTRY_SAMPLES,
   ...CONFIG_SAMPLES,
+  ...ACCESS_SAMPLES,
   ...DELETION_SAMPLES,
 ];

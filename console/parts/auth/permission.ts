@@ -1,5 +1,6 @@
 /** Permissions of a role as etcd defines them: a type and a range of keys. */
 import { type Bytes, prefixEnd } from "../../../core/bytes/bytes.ts";
+import { entryOfPermission } from "../../../core/store/auth/role-entries.ts";
 import { bytesOf, shown } from "../../key-value.ts";
 
 export interface Permission {
@@ -11,8 +12,15 @@ export interface Permission {
 
 export const PERMISSIONS = { READ: "read", WRITE: "write", READWRITE: "read and write" } as const;
 
+/** The entry that a permission stands for, such as `queues:shop-*:put`; undefined for a range of keys. */
+export function entryOf({ key = "", range_end = "" }: Permission): string | undefined {
+  return entryOfPermission({ key: bytesOf(key), end: bytesOf(range_end) });
+}
+
 /** Text such as `read app/…`. */
 export function permissionText({ permType = "READ", key = "", range_end = "" }: Permission): string {
+  const entry = entryOf({ key, range_end });
+  if (entry !== undefined) return entry;
   const verb = PERMISSIONS[permType];
   const from = bytesOf(key);
   if (range_end === "") return `${verb} ${shown(from)}`;

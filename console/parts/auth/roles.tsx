@@ -1,4 +1,4 @@
-/** Roles and their permissions, for a key, a prefix or a range. */
+/** Roles and their permissions, for a key, a prefix, a range or a recipe. */
 import { useState } from "preact/hooks";
 import { type Bytes, ZERO, prefixEnd } from "../../../core/bytes/bytes.ts";
 import { utf8Encode } from "../../../core/bytes/utf8.ts";
@@ -9,6 +9,7 @@ import { Failure, Nothing, insteadOf } from "../failure.tsx";
 import { Choice, Field, Form } from "../form.tsx";
 import { Name, inText } from "../name.tsx";
 import { OpenDialog } from "../open-dialog.tsx";
+import { useEntryFields } from "./entry-fields.tsx";
 import { PERMISSIONS, type Permission, permissionText } from "./permission.ts";
 import { usePoll } from "../poll.ts";
 import { Table } from "../table.tsx";
@@ -56,6 +57,7 @@ export function Roles() {
               <td>{role === "root" ? "full access" : <PermissionsOf role={role} permissions={permissions} onDone={reload} />}</td>
               <td class="does">
                 {role !== "root" && <GrantPermission role={role} onDone={reload} />}
+                {role !== "root" && <GrantRecipe role={role} onDone={reload} />}
                 <Confirm
                   trigger="Delete …"
                   title={`Delete the role ${inText(role)}?`}
@@ -163,6 +165,37 @@ function GrantPermission({ role, onDone }: OfRole) {
               disabled={reach !== "all" && key === ""}
               onDone={() => {
                 setKey("");
+                close();
+                onDone();
+              }}
+            />
+          </div>
+        </Form>
+      )}
+    </OpenDialog>
+  );
+}
+
+function GrantRecipe({ role, onDone }: OfRole) {
+  const { fields, entry, clear } = useEntryFields("queues");
+  return (
+    <OpenDialog trigger="Allow recipe …" title={`Allow ${role} to use a recipe`}>
+      {(close) => (
+        <Form>
+          {fields}
+          <div class="bar">
+            <Action
+              label="Grant"
+              call={{
+                method: "POST",
+                path: `/v1/roles/${encodeURIComponent(role)}/grant`,
+                body: { allow: [entry ?? ""] },
+                repeatable: true,
+              }}
+              done={`Granted “${entry}” to ${role}.`}
+              disabled={entry === undefined}
+              onDone={() => {
+                clear();
                 close();
                 onDone();
               }}

@@ -1,14 +1,14 @@
 /** Scoped tokens: forms to create and to revoke one, and a button to revoke all. */
 import { useState } from "preact/hooks";
-import { TOKEN_VERBS, isScopedToken } from "../../../client/tokens.ts";
+import { isScopedToken } from "../../../client/tokens.ts";
 import { toast } from "../toasts.tsx";
 import { readOnly } from "../../state.ts";
 import { Action, Confirm } from "../action.tsx";
 import { Nothing } from "../failure.tsx";
 import { Choice, Field, Form } from "../form.tsx";
+import { useEntryFields } from "./entry-fields.tsx";
 
 const TTLS = { "15m": "15 minutes", "1h": "1 hour", "12h": "12 hours", "7d": "7 days", "30d": "30 days" };
-const KINDS = Object.fromEntries(Object.keys(TOKEN_VERBS).map((kind) => [kind, kind === "kv" ? "keys" : kind]));
 
 interface Given {
   readonly token: string;
@@ -47,36 +47,15 @@ export function Tokens() {
 }
 
 function Create({ onGiven }: { readonly onGiven: (given: Given) => void }) {
-  const [kind, setKind] = useState("kv");
-  const [name, setName] = useState("");
-  const [verbs, setVerbs] = useState<readonly string[]>(["read"]);
+  const { fields, entry, clear } = useEntryFields("kv");
   const [ttl, setTtl] = useState("1h");
   const [allow, setAllow] = useState<readonly string[]>([]);
-  const known = TOKEN_VERBS[kind] ?? [];
-  const chosen = known.filter((verb) => verbs.includes(verb));
-  // In an entry, `*` and `%` have a special meaning. A slash can be part of a key, but must be escaped in other names.
-  const entry = `${kind}:${kind === "kv" ? name : name.replaceAll("%", "%25").replaceAll("/", "%2F")}:${chosen.join(",")}`;
-  const isWhole = name !== "" && chosen.length > 0;
-  const all = isWhole && !allow.includes(entry) ? [...allow, entry] : allow;
+  const all = entry !== undefined && !allow.includes(entry) ? [...allow, entry] : allow;
   return (
     <section class="card" aria-label="New token">
       <Form>
         <div class="bar top">
-          <Choice label="Resource" value={kind} options={KINDS} onInput={setKind} />
-          <Field label="Name" mono value={name} onInput={setName} hint="End with * to match a prefix." />
-          <fieldset class="field">
-            <legend>Permissions</legend>
-            {known.map((verb) => (
-              <label key={verb}>
-                <input
-                  type="checkbox"
-                  checked={chosen.includes(verb)}
-                  onChange={(event) => setVerbs(event.currentTarget.checked ? [...chosen, verb] : chosen.filter((one) => one !== verb))}
-                />{" "}
-                {verb}
-              </label>
-            ))}
-          </fieldset>
+          {fields}
           <Choice label="Valid for" value={ttl} options={TTLS} onInput={setTtl} />
         </div>
         {all.length > 0 && (
@@ -103,10 +82,10 @@ function Create({ onGiven }: { readonly onGiven: (given: Given) => void }) {
           />
           <button
             type="button"
-            disabled={!isWhole}
+            disabled={entry === undefined}
             onClick={() => {
               setAllow(all);
-              setName("");
+              clear();
             }}
           >
             Add another permission

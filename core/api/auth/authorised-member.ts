@@ -1,28 +1,30 @@
 /**
- * A member restricted to one caller's permissions. Proposals carry the caller's name. Access to keys is checked when they are applied, all
- * other permissions before (before-proposing.ts). Reads are checked immediately. Created for each request while authentication is on.
+ * A member restricted to one caller's permissions. Proposals carry the caller's name. Ranges of keys are checked when they are applied, all
+ * other permissions before (before-proposing.ts, role-access.ts). Reads are checked immediately. Created for each request while
+ * authentication is on.
  */
 import { type Bytes, EMPTY } from "../../bytes/bytes.ts";
 import { errAuthOldRevision, errInvalidAuthToken, errPermissionDenied, isQuorateError } from "../../errors.ts";
 import { overlay } from "../../overlay.ts";
 import { isSharedLease } from "../../store/lease/shared-lease-ids.ts";
-import type { Member, PeerInfo, ProposalAttributes, ClusterChange } from "../../replica/member.ts";
+import type { Member, OnRevoked, PeerInfo, ProposalAttributes, ClusterChange } from "../../replica/member.ts";
+import type { CommandAuth } from "../../store/auth/auth-change.ts";
 import type { AuthView } from "../../store/auth/auth-store.ts";
 import type { Applied, CommandBody, KeyRange, LeaseId, RangeRequest, ResultOf, TxnRequest } from "../../store/command.ts";
 import type { StateWriter } from "../../store/snapshot/snapshot.ts";
 import { LazyLease, keysToCheck } from "../../store/lease/lease-keys.ts";
 import { idsOf } from "../../store/lease/lease-list.ts";
 import type { StoreView } from "../../store/store-view.ts";
-import type { Watcher } from "../../store/watch/watcher.ts";
-import { type KeysOf, touchCommand, touchTxn } from "../../store/auth/touched-keys.ts";
+import { touchTxn } from "../../store/auth/touched-keys.ts";
 import type { Need, Scope } from "../../tokens/scope.ts";
 import { type Caller, nameOf } from "./caller.ts";
 import { canRead, checkLease, checkProposal, checkUser, isAdministrator, leasesUsed } from "./before-proposing.ts";
-import { scopeChangeAccess, readAccessOf, scopeWriteAccess } from "./lease-access.ts";
-import { WatchPermission } from "./watch-permission.ts";
-import { changesRevoked } from "./revoked-tokens.ts";
+import { checkOf, scopeAccess, userAccess } from "./lease-access.ts";
+import { dependsOnLeases, proposerOf } from "./role-access.ts";
+import { watchWhilePermitted } from "./watch-permission.ts";
+import { checkRevocationList } from "./revoked-tokens.ts";
 import { withAuthor } from "./schedule-author.ts";
-import { changesOf } from "./scoped-changes.ts";
+import { checkVerbs } from "./verb-access.ts";
 import { ForwardingMember } from "../../replica/forwarding.ts";
 
 /** Commands that scoped tokens can allow. All others are refused. */
@@ -38,8 +40,6 @@ const SCOPED_COMMANDS: ReadonlySet<CommandBody["kind"]> = new Set<CommandBody["k
 /** Commands that require key permissions. Others require the role `root`, and for them the age of the token does not matter, as in etcd. */
 const KEY_COMMANDS: ReadonlySet<CommandBody["kind"]> = new Set<CommandBody["kind"]>(["put", "append", "delete", "txn"]);
 
-const ONLY_READ: readonly Need[] = ["read"];
-
 export class AuthorisedMember extends ForwardingMember {
   readonly #caller: Caller;
   readonly #store: StoreView;
@@ -54,23 +54,36 @@ export class AuthorisedMember extends ForwardingMember {
     return this.#store;
   }
 
+  override get onRevoked(): OnRevoked | undefined {
+    return this.#caller.onRevoked;
+  }
+
   /**
    * Users and roles may change between the proposal and its position in the log. The command is then proposed again and checked against the
    * new ones.
    */
   override async propose<B extends CommandBody>(body: B, attributes: ProposalAttributes = {}): Promise<Applied<ResultOf<B["kind"]>>> {
     const user = nameOf(this.#caller);
-    this.#checkScope(body);
     const { store } = this.inner;
+    const isStale = this.#caller.scope === undefined ? undefined : this.#checkOrCatchUp(user, () => this.#checkScope(body));
+    if (isStale !== undefined) await isStale;
+    if (user !== "" || !store.auth.enabled) checkRevocationList(store, this.#caller, body);
     const authored = withAuthor(body, this.#caller, store.auth);
     if (!store.auth.enabled) return this.inner.propose(authored, attributes);
     const known = KEY_COMMANDS.has(body.kind) ? this.#caller.revision : undefined;
+    // A token can be newer than this member's roles, which decide about its grants in recipe terms.
+    if ((known ?? 0) > store.auth.revision || dependsOnLeases(store.auth, user, body)) await this.inner.readBarrier();
     for (;;) {
-      const behind = this.#checkOrCatchUp(user, () => checkProposal(store, user, authored));
+      let auth: CommandAuth | undefined;
+      const behind = this.#checkOrCatchUp(user, () => {
+        checkProposal(store, user, authored);
+        const proposer = proposerOf(this.inner, user, body);
+        const revision = known ?? store.auth.revision;
+        auth = { user: proposer, revision: proposer === user ? revision : Math.min(revision, store.auth.revision) };
+      });
       if (behind !== undefined) await behind;
-      const auth = { user, revision: known ?? store.auth.revision };
       try {
-        return await this.inner.propose(authored, { ...attributes, auth });
+        return await this.inner.propose(authored, { ...attributes, auth: auth! });
       } catch (error) {
         if (known !== undefined || !isQuorateError(error) || error.reason !== "authOldRevision") throw error;
         await this.inner.readBarrier(); // so that this member knows the change
@@ -79,13 +92,13 @@ export class AuthorisedMember extends ForwardingMember {
     }
   }
 
-  /** Runs a check. If it refuses a user, this member may have stale permissions, so it catches up and checks again. */
+  /** Runs a check. If it refuses a user or a token, this member may have stale permissions or keys, so it catches up and checks again. */
   #checkOrCatchUp(user: string, check: () => void): Promise<void> | undefined {
     try {
       check();
       return undefined;
     } catch (error) {
-      const barrier = user === "" ? undefined : this.inner.readBarrier();
+      const barrier = user === "" && this.#caller.scope === undefined ? undefined : this.inner.readBarrier();
       if (barrier === undefined) throw error;
       return barrier.then(check);
     }
@@ -96,12 +109,7 @@ export class AuthorisedMember extends ForwardingMember {
     const { scope } = this.#caller;
     if (scope === undefined) return;
     if (!SCOPED_COMMANDS.has(body.kind)) throw errPermissionDenied();
-    const { store } = this.inner;
-    const keysOf: KeysOf = (lease) => keysToCheck(store.lease(lease), scopeChangeAccess(scope, store));
-    touchCommand(body, keysOf, (need, range, by, compare) => {
-      if (need === "write" && changesRevoked(store, range)) throw errPermissionDenied();
-      for (const one of need === "read" ? ONLY_READ : changesOf(by, compare)) checkScope(scope, one, range);
-    });
+    checkVerbs(this.inner, scopeAccess(scope), body);
     for (const lease of leasesUsed(body)) this.#checkScopeOfLease(scope, lease);
   }
 
@@ -117,7 +125,8 @@ export class AuthorisedMember extends ForwardingMember {
 
   #checkScopeOfLease(scope: Scope, id: LeaseId): void {
     if (isSharedLease(id)) return;
-    for (const key of keysToCheck(this.inner.store.lease(id), scopeWriteAccess(scope))) checkScope(scope, "write", { key, end: EMPTY });
+    for (const key of keysToCheck(this.inner.store.lease(id), checkOf(scopeAccess(scope), "write")))
+      checkScope(scope, "write", { key, end: EMPTY });
   }
 
   override async leaseRemainingSeconds(id: LeaseId): Promise<number> {
@@ -188,19 +197,6 @@ function checkScope(scope: Scope, need: Need, range: KeyRange): void {
   if (!scope.permits(need, range)) throw errPermissionDenied();
 }
 
-/** Closes a watch as compacted when its permission is revoked. The client's next read or watch then gets the real error. */
-function whilePermitted(store: StoreView, permission: WatchPermission, range: KeyRange, watcher: Watcher): Watcher {
-  return {
-    take: (bytesMax) => {
-      if (!permission.needsRecheck() || permission.covers(range)) return watcher.take(bytesMax);
-      watcher.close();
-      return { kind: "compacted", compactRevision: store.revision };
-    },
-    isSynced: () => watcher.isSynced(),
-    close: () => watcher.close(),
-  };
-}
-
 function authorisedStore(store: StoreView, caller: Caller): StoreView {
   const checkKnown = (): void => checkCurrent(store.auth, caller);
   const isReadable = (key: Bytes): boolean =>
@@ -211,7 +207,7 @@ function authorisedStore(store: StoreView, caller: Caller): StoreView {
     checkUser(store.auth, user);
     if (isAdministrator(store.auth, user)) return store.listLeases(isShown);
     return store.listLeases(
-      (id) => isShown?.(id) !== false && keysToCheck(store.lease(id), readAccessOf(store.auth, user)).every(isReadable),
+      (id) => isShown?.(id) !== false && keysToCheck(store.lease(id), checkOf(userAccess(store.auth, user), "read")).every(isReadable),
     );
   };
   const checkRange = (request: RangeRequest): void => {
@@ -249,7 +245,7 @@ function authorisedStore(store: StoreView, caller: Caller): StoreView {
     },
     watch: (options) => {
       checkRead(store.auth, caller, options);
-      return whilePermitted(store, new WatchPermission(store.auth, caller), options, store.watch(options));
+      return watchWhilePermitted(store, caller, options);
     },
     /** Only administrators see more of the author than the user name. */
     origin: (revision) => {

@@ -7,11 +7,12 @@
  */
 import { type Bytes, EMPTY } from "../../bytes/bytes.ts";
 import { errPermissionDenied, errUserEmpty } from "../../errors.ts";
-import { keysToCheck, writeAccessOf } from "../../store/lease/lease-keys.ts";
+import { keysToCheck } from "../../store/lease/lease-keys.ts";
 import { isSharedLease } from "../../store/lease/shared-lease-ids.ts";
 import { type AuthView, ROOT } from "../../store/auth/auth-store.ts";
 import { type CommandBody, type LeaseId, NO_LEASE, type Operation } from "../../store/command.ts";
 import type { StoreView } from "../../store/store-view.ts";
+import { checkOf, userAccess } from "./lease-access.ts";
 
 /** Requires an existing user, unless authentication is off. @throws QuorateError userEmpty, permissionDenied */
 export function checkUser(auth: AuthView, user: string): void {
@@ -52,7 +53,7 @@ function leasesIn(operations: readonly Operation[]): LeaseId[] {
 export function checkLease(store: StoreView, user: string, id: LeaseId): void {
   checkUser(store.auth, user);
   if (isAdministrator(store.auth, user) || isSharedLease(id)) return;
-  for (const key of keysToCheck(store.lease(id), writeAccessOf(store.auth, user)))
+  for (const key of keysToCheck(store.lease(id), checkOf(userAccess(store.auth, user), "write")))
     store.auth.checkRange(user, "write", { key, end: EMPTY });
 }
 

@@ -1,5 +1,6 @@
 /** The identity behind a request, according to its credentials. */
 import { errInvalidAuthToken } from "../../errors.ts";
+import type { OnRevoked } from "../../replica/member.ts";
 import type { Scope } from "../../tokens/scope.ts";
 import type { PlatformIdentity } from "./platform-identities.ts";
 
@@ -19,6 +20,8 @@ export interface Caller {
   readonly identity?: PlatformIdentity;
   /** Whether the scoped token is still valid. It can expire or be revoked during a long request. */
   readonly isCurrent?: () => boolean;
+  /** Set for a scoped token. */
+  readonly onRevoked?: OnRevoked;
   /**
    * Whether the login is still valid after a user change, such as a new password. Only checked while the original request executes, because
    * a login may expire during a long-lived one.

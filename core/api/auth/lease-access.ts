@@ -1,9 +1,15 @@
 /** Access checks over all keys of a lease. A large lease caches their results by name: see core/store/lease/key-set.ts. */
 import type { AuthView } from "../../store/auth/auth-store.ts";
+import type { KeyRange } from "../../store/command.ts";
 import type { AccessCheck } from "../../store/lease/key-set.ts";
-import type { StoreView } from "../../store/store-view.ts";
-import type { Scope } from "../../tokens/scope.ts";
-import { changesRevoked } from "./revoked-tokens.ts";
+import type { Need, Scope } from "../../tokens/scope.ts";
+
+/** The permissions of a token or a user. */
+export interface Access {
+  /** Differs between different permissions. */
+  readonly name: string;
+  permits(need: Need, range: KeyRange): boolean;
+}
 
 /** Token IDs cannot identify a scope, because derived tokens share their parent's ID. */
 const numbers = new WeakMap<Scope, number>();
@@ -14,20 +20,20 @@ function numberOf(scope: Scope): number {
   return numbers.get(scope)!;
 }
 
-/** A scoped token's write access. */
-export const scopeWriteAccess = (scope: Scope): AccessCheck => ({
+/** The permissions of a scoped token. */
+export const scopeAccess = (scope: Scope): Access => ({
   name: `scope ${numberOf(scope)}`,
-  covers: (range) => scope.permits("write", range),
+  permits: (need, range) => scope.permits(need, range),
 });
 
-/** Write access excluding the revocation list, which scoped tokens may not change. */
-export const scopeChangeAccess = (scope: Scope, store: StoreView): AccessCheck => ({
-  name: `changes of scope ${numberOf(scope)}`,
-  covers: (range) => scope.permits("write", range) && !changesRevoked(store, range),
+/** All permissions of a user, valid until users or roles change. */
+export const userAccess = (auth: AuthView, user: string): Access => ({
+  name: `user ${auth.revision} ${user}`,
+  permits: (need, range) => auth.permits(user, need, range),
 });
 
-/** A user's read access, valid until users or roles change. */
-export const readAccessOf = (auth: AuthView, user: string): AccessCheck => ({
-  name: `reads ${auth.revision} ${user}`,
-  covers: (range) => auth.permits(user, "read", range),
+/** The check of one kind of access. */
+export const checkOf = (access: Access, need: Need): AccessCheck => ({
+  name: `${need} ${access.name}`,
+  covers: (range) => access.permits(need, range),
 });

@@ -1,10 +1,10 @@
 /**
- * Tests each verb of a scoped token against the recipes. Recipes also run in clients, so tokens are enforced at the key level.
+ * Tests each verb of a token or a role against the recipes. Recipes also run in clients, so verbs are enforced at the key level.
  * test/v1/tokens.test.ts does the same over HTTP.
  */
 import { beforeEach, describe, expect, test } from "vitest";
 import { LocalMember } from "../../../test/helpers/local-member.ts";
-import { ascii } from "../../bytes/bytes.ts";
+import { EMPTY, ascii } from "../../bytes/bytes.ts";
 import { closeBarrier, openBarrier } from "../../recipes/locks/barrier.ts";
 import type { RecipeContext } from "../../recipes/client-port.ts";
 import { publishConfig, setConfigSchema } from "../../recipes/config/config.ts";
@@ -12,7 +12,7 @@ import { addToCounter, deleteCounter, setCounter } from "../../recipes/counters/
 import { campaign } from "../../recipes/locks/election.ts";
 import { checkFence } from "../../recipes/locks/fence.ts";
 import { Membership } from "../../../client/operations/membership.ts";
-import { setLimit, takeFromLimit } from "../../recipes/counters/limit.ts";
+import { resetLimit, setLimit, takeFromLimit } from "../../recipes/counters/limit.ts";
 import { acquireLock } from "../../recipes/locks/lock.ts";
 import { PoolMember } from "../../../client/operations/pool-member.ts";
 import { acknowledge, extendMessage, rejectMessage } from "../../recipes/queues/queue-flight.ts";
@@ -22,7 +22,7 @@ import { peekMessages, purgeDead, redriveDead } from "../../recipes/queues/queue
 import { takeMessages } from "../../recipes/queues/queue-take.ts";
 import { enqueue } from "../../recipes/queues/queue.ts";
 import { enterRendezvous } from "../../../client/operations/rendezvous.ts";
-import { deleteOp, keysUnder, oneKey, putOp, readOf, txnOf } from "../../recipes/requests.ts";
+import { appendOp, deleteOp, keysUnder, modifiedAt, oneKey, putOp, readOf, txnOf } from "../../recipes/requests.ts";
 import { acknowledgeConfig } from "../../recipes/config/rollout.ts";
 import { acquireWrite } from "../../recipes/locks/rwlock.ts";
 import { deleteSchedule, putSchedule } from "../../recipes/queues/schedule.ts";
@@ -30,18 +30,47 @@ import { acquirePermits, setSemaphoreLimit } from "../../recipes/locks/semaphore
 import { Session } from "../../recipes/session/session.ts";
 import { deleteTask, directTask, forgetWorker, reportProgress } from "../../recipes/queues/task.ts";
 import { deleteCursor, moveCursor, publish, setRetention } from "../../recipes/queues/topic.ts";
+import type { AuthChange } from "../../store/auth/auth-change.ts";
+import type { AuthStore } from "../../store/auth/auth-store.ts";
+import { permissionOfEntry } from "../../store/auth/role-entries.ts";
+import { overlay } from "../../overlay.ts";
+import type { Member } from "../../replica/member.ts";
 import { Scope } from "../../tokens/scope.ts";
 import { MemberStore } from "../member-store.ts";
 import { AuthorisedMember } from "./authorised-member.ts";
 import { instantScheduler } from "../../../testing/instant-scheduler.ts";
 
 let member: LocalMember;
-beforeEach(() => void (member = new LocalMember()));
+let grantedTo: (typeof HOLDERS)[number];
+beforeEach(() => void ([member, grantedTo] = [new LocalMember(), "token"]));
 
-/** A new client. @param allow entry of its token; undefined: it has none */
+const HOLDERS = ["token", "role"] as const;
+
+/** Turns on authentication, and gives a new user a role with this entry. */
+function userWith(allow: string | undefined): string {
+  const name = allow ?? "root";
+  const changes: AuthChange[] = [
+    { op: "userAdd", name: "root", hash: null },
+    { op: "userGrant", name: "root", role: "root" },
+    { op: "enable" },
+    { op: "userAdd", name, hash: null },
+    { op: "roleAdd", name },
+    { op: "roleGrant", name, permission: permissionOfEntry(name) },
+    { op: "userGrant", name, role: name },
+  ];
+  const { auth } = member.store;
+  for (const change of changes) {
+    const exists = (change.op === "userAdd" && auth.user(change.name)) || (change.op === "roleAdd" && auth.role(change.name));
+    if (!exists) (auth as AuthStore).apply(change);
+  }
+  return name;
+}
+
+/** A new client. @param allow entry of its token or role; undefined: it may do everything */
 function clientOf(allow?: string): RecipeContext {
   const scope = allow === undefined ? undefined : new Scope({ restrictions: [{ allow: [allow] }] });
-  const store = new MemberStore(scope === undefined ? member : new AuthorisedMember(member, { user: "", scope }), {
+  const caller = grantedTo === "role" ? { user: userWith(allow) } : { user: "", ...(scope && { scope }) };
+  const store = new MemberStore(new AuthorisedMember(member, caller), {
     scheduler: instantScheduler(),
     maxTxnOps: 128,
     minLeaseTtlSeconds: 2,
@@ -171,7 +200,8 @@ const USES: readonly (readonly [entry: string, action: Action, before?: Action])
   ],
 ];
 
-describe("a verb allows what its name says", () => {
+describe.each(HOLDERS)("in a %s, a verb allows what its name says", (holder) => {
+  beforeEach(() => void (grantedTo = holder));
   test.each(USES.map((use) => [use[0], use] as const))("%s", async (entry, [, action, before]) => {
     await before?.(clientOf());
     const [kind, , verb] = entry.split(":");
@@ -224,7 +254,8 @@ const BEYOND: readonly (readonly [entry: string, what: string, action: Action, i
   ["barriers:x:open", "close", (context) => closeBarrier(context, "x"), "close"],
 ];
 
-describe("a verb allows no more", () => {
+describe.each(HOLDERS)("in a %s, a verb allows no more", (holder) => {
+  beforeEach(() => void (grantedTo = holder));
   test.each(BEYOND)("%s does not allow to %s", async (entry, _, action, instead) => {
     const [kind] = entry.split(":");
     if (kind === "queues") {
@@ -235,6 +266,122 @@ describe("a verb allows no more", () => {
     await expect(action(clientOf(entry))).rejects.toMatchObject({ reason: "permissionDenied" });
     await action(clientOf(`${kind}:x:${instead}`));
   });
+});
+
+const keysOf = async ({ store }: RecipeContext, prefix: string) => (await store.range(readOf(keysUnder(ascii(`/quorate/${prefix}`))))).kvs;
+
+/** Replaces the first key with a prefix by a compare-and-swap, as recipes do. */
+const swap =
+  (prefix: string, change: (value: string) => string, lease?: (context: RecipeContext) => Promise<string>): Action =>
+  async (context) => {
+    const [kv] = await keysOf(context, prefix);
+    const put = putOp(kv!.key, ascii(change(kv!.value)), (await lease?.(context)) ?? kv!.lease);
+    return context.store.txn(txnOf([modifiedAt(kv!.key, kv!.modRevision)], [put]));
+  };
+const withFields = (fields: object) => (value: string) => JSON.stringify({ ...(JSON.parse(value) as object), ...fields });
+const revokeLeaseOf =
+  (prefix: string): Action =>
+  async (context) =>
+    context.store.revoke((await keysOf(context, prefix))[0]!.lease);
+const newLease = async (context: RecipeContext): Promise<string> => (await Session.open(context)).id;
+
+const EVENTS = keysUnder(ascii("/quorate/topics/x/e/"));
+const trim =
+  (count: number, ...beside: ReturnType<typeof putOp>[]): Action =>
+  async (context) => {
+    const kvs = await keysOf(context, "topics/x/e/");
+    return write(deleteOp({ key: EVENTS.key, end: ascii(`${kvs[count - 1]!.key}\0`) }), ...beside)(context);
+  };
+const event = appendOp(EVENTS.key, EMPTY, body);
+const publishThree =
+  (maxCount: number | null): Action =>
+  async (context) => {
+    await setRetention(context, "x", { maxAgeMs: 60_000, maxCount });
+    for (let n = 0; n < 3; n++) await publish(context, "x", body);
+  };
+const exhaust: Action = async (context) => {
+  await setLimit(context, "x", { limit: 2, per: "1h" });
+  await takeFromLimit(context, "x", "ann", { n: 2 });
+};
+const gated: Action = (context) => setGate(context, "x", { kind: "manual", open: false, mode: "latch" });
+const counted: Action = (context) => addToCounter(context, "x", 5n);
+const fenced: Action = (context) => checkFence(context, "x", 5n);
+const move =
+  (value: string, copies = 1): Action =>
+  async (context) => {
+    const { key, modRevision } = (await keysOf(context, "queues/x/i/"))[0]!;
+    const puts = Array.from({ length: copies }, (_, at) => putOp(ascii(key.replace("/i/5/", `/i/${at}/`)), ascii(value)));
+    return context.store.txn(txnOf([modifiedAt(key, modRevision)], [deleteOp(oneKey(key)), ...puts]));
+  };
+
+/** Writes to the keys that a verb needs, which its recipe would never make. */
+const MISUSES: readonly (readonly [entry: string, what: string, before: Action, action: Action])[] = [
+  ["topics:x:publish", "delete all events", publishThree(3), write(deleteOp(EVENTS))],
+  ["topics:x:publish", "trim a topic without a maximum", publishThree(null), trim(1, event)],
+  ["topics:x:publish", "trim without publishing", publishThree(3), trim(1)],
+  ["topics:x:publish", "trim below the maximum", publishThree(3), trim(2, event)],
+  ["topics:x:publish", "revoke the lease of the events", publishThree(null), revokeLeaseOf("topics/x/e/")],
+  ["limits:x:take", "reset a subject", exhaust, (context) => resetLimit(context, "x", "ann")],
+  ["limits:x:take", "overwrite a subject", exhaust, write(putOp(ascii("/quorate/limits/x/ann"), ascii('{"tat":0,"part":0}')))],
+  ["limits:x:take", "set a subject back", exhaust, swap("limits/x/ann", withFields({ tat: 0 }))],
+  ["limits:x:take", "claim another rule", exhaust, swap("limits/x/ann", withFields({ under: [1, 1, 1e12] }))],
+  ["limits:x:take", "move a subject to its own lease", exhaust, swap("limits/x/ann", String, newLease)],
+  ["limits:x:take", "revoke the lease of a subject", exhaust, revokeLeaseOf("limits/x/ann")],
+  ["counters:x:add", "overwrite the total", counted, write(putOp(ascii("/quorate/counters/x"), ascii("0")))],
+  ["counters:x:add", "store text", counted, swap("counters/x", () => "many")],
+  ["fences:x:advance", "lower the fence", fenced, swap("fences/x", () => "4")],
+  ["fences:x:advance", "store text", fenced, swap("fences/x", () => "none")],
+  ["queues:x:put", "open a manual condition", gated, swap("queues/x/condition", withFields({ open: true }))],
+  ["queues:x:take", "replace the condition", gated, swap("queues/x/condition", withFields({ kind: "size", size: 1, open: true }))],
+  ["queues:x:take", "add a message by its key", fill, write(putOp(ascii(`/quorate/queues/x/i/5/${"9".repeat(20)}`), body))],
+  ["queues:x:take", "alter a message", fill, move("forged")],
+  ["queues:x:take", "copy a message", fill, move(body, 2)],
+];
+
+describe.each(HOLDERS)("in a %s, a verb allows only the steps of its recipe", (holder) => {
+  beforeEach(() => void (grantedTo = holder));
+
+  test.each(MISUSES)("%s does not allow to %s", async (entry, _, before, action) => {
+    await before(clientOf());
+    await expect(action(clientOf(entry))).rejects.toMatchObject({ reason: "permissionDenied" });
+    await action(clientOf());
+  });
+
+  test("clients with outdated values lose their comparison, and try again", async () => {
+    const [ann, bob] = [clientOf("counters:x:add"), clientOf("counters:x:add")];
+    for (const client of [ann, bob, ann]) await addToCounter(client, "x", 1n);
+    expect((await addToCounter(bob, "x", 1n)).value).toBe(4n);
+    await setLimit(clientOf(), "x", { limit: 3, per: "1h" });
+    const taken = await Promise.all([1, 2, 3, 4].map(() => takeFromLimit(clientOf("limits:x:take"), "x", "ann")));
+    expect(taken.filter(({ ok }) => ok)).toHaveLength(3);
+  });
+
+  test("publishers that take turns keep the newest events", async () => {
+    await publishThree(2)(clientOf());
+    const [ann, bob] = [clientOf("topics:x:publish"), clientOf("topics:x:publish")];
+    for (const client of [ann, bob, ann, ann, bob, bob]) await publish(client, "x", body);
+    expect(await keysOf(clientOf(), "topics/x/e/")).toHaveLength(2);
+  });
+});
+
+test("a role's entries allow nothing but keys, although its commands are proposed in the name of root", async () => {
+  const user = new AuthorisedMember(member, { user: userWith("kv:*:write") });
+  const change = { op: "roleAdd", name: "mine" } as const;
+  await expect(user.propose({ kind: "auth", change })).rejects.toMatchObject({ reason: "permissionDenied" });
+});
+
+test("a command is refused if its entry is revoked between the check and the log", async () => {
+  const name = userWith("counters:x:manage");
+  const late = overlay<Member>(member, {
+    propose: (command, attributes) => {
+      const auth = member.store.auth as AuthStore;
+      if (auth.entriesOf(name).length > 0) auth.apply({ op: "userRevoke", name, role: name });
+      return member.propose(command, attributes);
+    },
+  });
+  const put = putOp(ascii("/quorate/counters/x"), ascii("1"));
+  const proposal = new AuthorisedMember(late, { user: name }).propose({ kind: "txn", ...txnOf([], [put]) });
+  await expect(proposal).rejects.toMatchObject({ reason: "permissionDenied" });
 });
 
 test("a reader of a queue sees messages and a condition that is due, and changes neither", async () => {

@@ -7,8 +7,8 @@ import { hexOf } from "../../bytes/digest.ts";
 import { errBadField, errUserEmpty } from "../../errors.ts";
 import { must } from "../../invariant.ts";
 import type { Member } from "../../replica/member.ts";
+import { parseNewEntry } from "../../tokens/entry.ts";
 import type { TokenKey } from "../../store/auth/auth-change.ts";
-import { checkEntries } from "../../tokens/scope.ts";
 import {
   type AllowedRequest,
   type Root,
@@ -18,11 +18,15 @@ import {
   readToken,
   verifyToken,
 } from "../../tokens/scoped-token.ts";
+import type { Authenticator } from "./authenticator.ts";
 import { type Caller, nameOf } from "./caller.ts";
+import { checkAccepted, checkAct, checkHeld, checkTtl } from "./token-checks.ts";
 import { tokenId } from "./revoked-tokens.ts";
 
 export interface TokenIssuerOptions {
   readonly member: Member;
+  /** The one that will check the tokens. */
+  readonly authenticator?: Pick<Authenticator, "callerOf"> | undefined;
   /** Cryptographically secure random bytes. */
   readonly randomBytes: (count: number) => Uint8Array;
   /** Milliseconds since 1970. */
@@ -48,6 +52,9 @@ export interface GivenToken {
 /** A platform identity is valid for minutes. A token derived from it must not become a long-lived secret. */
 const IDENTITY_TTL_MS_MAX = 12 * 3_600_000;
 
+/** The beginning of a key ID, which its successors keep. It tells a replaced key from that of another store. */
+const STORE_ID_CHARS = 8;
+
 export class TokenIssuer {
   readonly #options: TokenIssuerOptions;
 
@@ -56,11 +63,11 @@ export class TokenIssuer {
   }
 
   /**
-   * Issues a token with at most the caller's permissions.
-   * @throws QuorateError badField, userEmpty, invalidAuthToken
+   * Issues a token for permissions that the caller has.
+   * @throws QuorateError badField, permissionDenied, userEmpty, invalidAuthToken
    */
   async issue(caller: Caller, { allow, ttlMs, act }: TokenRequest): Promise<GivenToken> {
-    const { wallMs, randomBytes, member } = this.#options;
+    const { wallMs, randomBytes, member, authenticator } = this.#options;
     const user = nameOf(caller);
     const { identity } = caller;
     if (caller.scope !== undefined && identity === undefined)
@@ -69,11 +76,16 @@ export class TokenIssuer {
     if (identity !== undefined && ttlMs > IDENTITY_TTL_MS_MAX)
       throw errBadField("ttl", "ttl: must be at most 12h for a job or function that signs in with the identity of its platform");
     checkTokenLength(allow.join().length + (act?.path.length ?? 0));
-    checkEntries(allow);
+    const entries = allow.map(parseNewEntry);
+    checkTtl(ttlMs);
+    if (act !== undefined) checkAct(act);
+    if (authenticator !== undefined) checkAccepted(authenticator);
+    const key = await this.#key(); // also brings the roles up to date
+    for (const [at, entry] of entries.entries()) checkHeld(member.store.auth, caller, entry, allow[at]!);
     const now = Math.floor(wallMs() / 1000);
     const exp = now + Math.ceil(ttlMs / 1000);
     const jti = tokenId(hexOf(randomBytes(8)), exp);
-    const whole = await mintToken(await this.#key(), { sub: user, jti, iat: now, exp, allow, ...(act === undefined ? {} : { act }) });
+    const whole = await mintToken(key, { sub: user, jti, iat: now, exp, allow, ...(act === undefined ? {} : { act }) });
     const token = identity?.allow === undefined ? whole : await attenuate(whole, { allow: identity.allow });
     return { id: jti, token, expiresAtMs: exp * 1000 };
   }
@@ -87,7 +99,9 @@ export class TokenIssuer {
     await this.#options.member.readBarrier();
     const key = this.#options.member.store.auth.tokenKey;
     const { root } = readToken(token);
-    if (root.kid !== key?.id) return null;
+    if (root.kid.slice(0, STORE_ID_CHARS) !== key?.id.slice(0, STORE_ID_CHARS))
+      throw errBadField("token", "token: was not issued by this store; revoke it in the cluster and the namespace that issued it");
+    if (root.kid !== key.id) return null;
     const verified = await verifyToken(token, () => key);
     if (verified === null) throw errBadField("token", "token: its signature is invalid");
     return verified.root;
@@ -112,7 +126,8 @@ export class TokenIssuer {
   }
 
   #newKey(): TokenKey {
-    const { randomBytes } = this.#options;
-    return { id: hexOf(randomBytes(4)), secret: fromUint8Array(randomBytes(32)) };
+    const { randomBytes, member } = this.#options;
+    const storeId = member.store.auth.tokenKey?.id.slice(0, STORE_ID_CHARS) ?? "";
+    return { id: storeId + hexOf(randomBytes(STORE_ID_CHARS / 2)), secret: fromUint8Array(randomBytes(32)) };
   }
 }

@@ -15,8 +15,10 @@ import { limitSubjectOperations } from "./operations/limit-subjects.ts";
 import { lockOperations } from "./operations/locks/locks.ts";
 import { poolOperations } from "./operations/registry/pools.ts";
 import { limitDeletion, queueDeletion, semaphoreDeletion, topicDeletion } from "./operations/recipe-deletions.ts";
+import { namesOperation } from "./operations/recipe-names.ts";
 import { registrationOperations } from "./operations/registry/registrations.ts";
 import { revisionOperations } from "./history/revisions.ts";
+import { roleOperations } from "./operations/roles.ts";
 import { rwlockOperations } from "./operations/locks/rwlocks.ts";
 import { semaphoreOperations } from "./operations/locks/semaphores.ts";
 import { queueOperations } from "./operations/queues/queues.ts";
@@ -42,32 +44,48 @@ const GROUPS = [
   watchOperations,
   leaseOperations,
   lockOperations,
+  [namesOperation("locks")],
   electionOperations,
+  [namesOperation("elections")],
   rwlockOperations,
+  [namesOperation("rwlocks", "read-write locks")],
   semaphoreOperations,
   [semaphoreDeletion],
+  [namesOperation("semaphores")],
   barrierOperations,
+  [namesOperation("barriers", "closed barriers")],
   rendezvousOperations,
+  [namesOperation("rendezvous")],
   fenceOperations,
+  [namesOperation("fences")],
   serviceOperations,
   discoveryOperations,
   groupOperations,
+  [namesOperation("groups")],
   configOperations,
+  [namesOperation("config", "configurations")],
   poolOperations,
+  [namesOperation("pools")],
   registrationOperations,
   counterOperations,
+  [namesOperation("counters")],
   queueOperations,
   [queueDeletion],
+  [namesOperation("queues")],
   targetOperations,
   scheduleOperations,
   subscriptionOperations,
   topicOperations,
   [topicDeletion],
+  [namesOperation("topics")],
   taskOperations,
+  [namesOperation("tasks")],
   limitOperations,
   limitSubjectOperations,
   [limitDeletion],
+  [namesOperation("limits", "rate limits")],
   tokenOperations,
+  roleOperations,
   incidentOperations,
   timelineOperations,
 ] as const;

@@ -5,7 +5,7 @@
  * Users with the role `root` may do everything. Changing users and roles requires `root`, and accessing a key requires a permission of one
  * of the user's roles.
  */
-import { type Bytes, EMPTY } from "../../bytes/bytes.ts";
+import { type Bytes, EMPTY, ZERO } from "../../bytes/bytes.ts";
 import {
   errAuthFailed,
   errAuthOldRevision,
@@ -24,6 +24,8 @@ import {
 } from "../../errors.ts";
 import { firstIndex } from "../../first-index.ts";
 import { assert, verify } from "../../invariant.ts";
+import { type Entry, commonOf, entryPermits, readableRangesOf } from "../../tokens/entry.ts";
+import type { Need } from "../../tokens/verbs.ts";
 import { type CommandBody, type KeyRange, type TxnRequest, isLeaderCommand } from "../command.ts";
 import { isInRange } from "../mvcc/key-range.ts";
 import type { AuthChange, CommandAuth, TokenKey } from "./auth-change.ts";
@@ -32,6 +34,7 @@ import { type AuthState, type Role, type User, hashAuth } from "./auth-state.ts"
 import { ByName } from "./by-name.ts";
 import { PermissionCache } from "./permission-cache.ts";
 import type { Permission } from "./permissions.ts";
+import { isImplied } from "./role-entries.ts";
 import { type KeysOf, touchCommand, touchTxn } from "./touched-keys.ts";
 
 export type { Role, User };
@@ -56,10 +59,16 @@ export interface AuthView {
   readonly tokenKey: TokenKey | null;
   /** Checks that a user is an administrator. @throws QuorateError userEmpty, permissionDenied */
   checkAdmin(user: string): void;
-  /** Checks access to a range of keys. @throws QuorateError userEmpty, permissionDenied */
-  checkRange(user: string, need: "read" | "write", range: KeyRange): void;
+  /** Checks access to a range of keys, by ranges or in recipe terms. @throws QuorateError userEmpty, permissionDenied */
+  checkRange(user: string, need: Need, range: KeyRange): void;
   /** Like `checkRange`, but returns a boolean: creating an error takes far longer than the check. */
-  permits(user: string, need: "read" | "write", range: KeyRange): boolean;
+  permits(user: string, need: Need, range: KeyRange): boolean;
+  /** Like `permits`, by etcd's rules alone. The state machine decides by these, so they can never change. */
+  permitsByRanges(user: string, need: "read" | "write", range: KeyRange): boolean;
+  /** What the roles of a user grant in recipe terms: see role-entries.ts. */
+  entriesOf(user: string): readonly Entry[];
+  /** The ranges that a user may read, in any order and possibly overlapping. Dedup records are left out. */
+  readableRanges(user: string): readonly KeyRange[];
   /** Checks access to all keys of a transaction. @throws QuorateError userEmpty, permissionDenied */
   checkTxn(user: string, request: TxnRequest): void;
   /** Sets the listener for new and revoked tokens. */
@@ -72,6 +81,8 @@ export interface AuthListener {
   token(token: string, user: string): void;
   /** All tokens of this user are revoked; null for all users. */
   revoked(user: string | null): void;
+  /** All scoped tokens are revoked. */
+  keyReplaced?(): void;
 }
 
 /** Users and roles of the store. */
@@ -204,6 +215,7 @@ export class AuthStore implements AuthView {
       }
       case "tokenKey":
         if (!change.first || this.#tokenKey === null) this.#tokenKey = change.key;
+        if (!change.first) this.#listener?.keyReplaced?.();
         return false;
     }
   }
@@ -290,11 +302,31 @@ export class AuthStore implements AuthView {
     if (this.#users.get(user)?.roles.includes(ROOT) !== true) throw errPermissionDenied();
   }
 
-  checkRange(user: string, need: "read" | "write", range: KeyRange): void {
-    if (!this.permits(user, need, range)) throw user === "" ? errUserEmpty() : errPermissionDenied();
+  checkRange(user: string, need: Need, range: KeyRange): void {
+    if (!this.permits(user, need, range)) throw errRefused(user);
   }
 
-  permits(user: string, need: "read" | "write", { key, end }: KeyRange): boolean {
+  permits(user: string, need: Need, range: KeyRange): boolean {
+    if (this.permitsByRanges(user, need === "read" ? "read" : "write", range)) return true;
+    const common = commonOf(range);
+    if (this.entriesOf(user).some((entry) => entryPermits(entry, need, common))) return true;
+    return isImplied(need, common, (access, recipe) => this.permitsByRanges(user, access, recipe));
+  }
+
+  entriesOf(user: string): readonly Entry[] {
+    const known = this.#users.get(user);
+    return known === undefined ? [] : this.#permissions.of(known.roles).entries;
+  }
+
+  readableRanges(user: string): readonly KeyRange[] {
+    const known = this.#users.get(user);
+    if (!this.#enabled || known?.roles.includes(ROOT) === true) return [{ key: ZERO, end: ZERO }];
+    if (known === undefined) return [];
+    const { read, entries } = this.#permissions.of(known.roles);
+    return [...read.ranges, ...entries.flatMap(readableRangesOf)];
+  }
+
+  permitsByRanges(user: string, need: "read" | "write", { key, end }: KeyRange): boolean {
     if (!this.#enabled) return true;
     const known = user === "" ? undefined : this.#users.get(user);
     if (known === undefined) return false;
@@ -327,7 +359,9 @@ export class AuthStore implements AuthView {
     if (auth !== undefined && user !== "" && auth.revision < this.#revision) throw errAuthOldRevision();
     if (command.kind !== "auth") {
       // As in etcd 3.4, granting leases, compaction and alarms require no permission.
-      touchCommand(command, keysOf, (need, range) => this.checkRange(user, need, range));
+      touchCommand(command, keysOf, (need, range) => {
+        if (!this.permitsByRanges(user, need, range)) throw errRefused(user);
+      });
     } else if (command.change.op === "tokenKey" ? !command.change.first : command.change.op !== "token") this.checkAdmin(user);
   }
 
@@ -399,6 +433,8 @@ export class AuthStore implements AuthView {
     this.#listener?.revoked(null);
   }
 }
+
+const errRefused = (user: string): Error => (user === "" ? errUserEmpty() : errPermissionDenied());
 
 /** Index of a role's permission for a range, or its insertion point: after permissions with the same key, as in etcd. */
 function positionOf({ permissions }: Role, { key, end }: KeyRange): { readonly at: number; readonly isTaken: boolean } {

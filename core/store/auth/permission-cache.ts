@@ -3,8 +3,10 @@
  * entry.
  */
 import { assert } from "../../invariant.ts";
+import type { Entry } from "../../tokens/entry.ts";
 import type { Role, User } from "./auth-state.ts";
 import { type Permission, RangeSet, byKey } from "./permissions.ts";
+import { entriesIn } from "./role-entries.ts";
 
 /** Minimum capacity, in permissions. Each takes two references. */
 const CAPACITY_MIN = 50_000;
@@ -12,7 +14,12 @@ const CAPACITY_MIN = 50_000;
 const BYTES_PER_SLOT = 16;
 
 /** The merged permissions of a set of roles. */
-export type MergedPermissions = Readonly<Record<"read" | "write", RangeSet>>;
+export interface MergedPermissions {
+  readonly read: RangeSet;
+  readonly write: RangeSet;
+  /** The grants in recipe terms. */
+  readonly entries: readonly Entry[];
+}
 
 /** The users and roles of a store. */
 interface Source {
@@ -86,5 +93,5 @@ export class PermissionCache {
 function merge(all: readonly Permission[]): MergedPermissions {
   const read = new RangeSet(all.filter(({ type }) => type !== "write"));
   const isSame = all.every(({ type }) => type === "readwrite");
-  return { read, write: isSame ? read : new RangeSet(all.filter(({ type }) => type !== "read")) };
+  return { read, write: isSame ? read : new RangeSet(all.filter(({ type }) => type !== "read")), entries: entriesIn(all) };
 }

@@ -49,6 +49,11 @@ export class RangeSet {
     });
   }
 
+  /** Sorted, and without overlaps. */
+  get ranges(): readonly Granted[] {
+    return this.#ranges;
+  }
+
   /** Whether another set has the same ranges. */
   equals(other: RangeSet): boolean {
     return JSON.stringify(this.#ranges.map(intervalOf)) === JSON.stringify(other.#ranges.map(intervalOf));

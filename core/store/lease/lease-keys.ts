@@ -105,8 +105,8 @@ export const someKeysOf = (lease: LeaseView | undefined, max: number): readonly 
 export const keysToCheck = (lease: LeaseView | undefined, access: AccessCheck): readonly Bytes[] =>
   lease instanceof LazyLease ? lease.toCheck(access) : (lease?.keys ?? []);
 
-/** The write access of a user, valid until users or roles change. */
+/** The write access of a user as the state machine checks it, valid until users or roles change. */
 export const writeAccessOf = (auth: AuthView, user: string): AccessCheck => ({
   name: `${auth.revision} ${user}`,
-  covers: (range) => auth.permits(user, "write", range),
+  covers: (range) => auth.permitsByRanges(user, "write", range),
 });

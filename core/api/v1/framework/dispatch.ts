@@ -12,10 +12,12 @@ import {
   errUserEmpty,
   isQuorateError,
 } from "../../../errors.ts";
+import { commonOf, entryPermits } from "../../../tokens/entry.ts";
 import { DEDUP_PREFIX } from "../../../recipes/dedup.ts";
 import { keysUnder } from "../../../recipes/requests.ts";
 import type { Member } from "../../../replica/member.ts";
 import { type Caller, nameOf } from "../../auth/caller.ts";
+import { RecipeMember } from "../../auth/verb-access.ts";
 import type { ApiReply, ApiRequest } from "../../http/exchange.ts";
 import { NAMESPACE_HEADER } from "../../http/choose-namespace.ts";
 import { Router } from "../../http/router.ts";
@@ -41,6 +43,7 @@ import {
   leaseOfSession,
   replySession,
 } from "../idempotency/idempotency-key.ts";
+import { recordsOfCaller } from "../idempotency/caller-records.ts";
 import { RepeatAwareMember } from "../idempotency/repeat-aware-member.ts";
 import { RepeatedRequests } from "../idempotency/repeated-requests.ts";
 import { wantsEvents } from "./waiting.ts";
@@ -148,13 +151,18 @@ export class Dispatcher {
   }
 
   async #call(entry: Entry, head: Head, body: unknown): Promise<ApiReply> {
-    await this.#catchUp(head.request);
-    if (entry.operation.needsTxnExtras?.(body as never) === true) await this.#awaitTxnExtras();
-    const key = idempotencyKeyOf(head.request);
-    const reply = await (key === undefined
-      ? entry.operation.handle(this.#callOf(entry, head, body))
-      : this.#callOnce(entry, head, body, key));
-    return entry.hasEvents ? { ...reply, headers: { ...reply.headers, vary: "accept" } } : reply;
+    try {
+      await this.#catchUp(head.request);
+      if (entry.operation.needsTxnExtras?.(body as never) === true) await this.#awaitTxnExtras();
+      const key = idempotencyKeyOf(head.request);
+      const reply = await (key === undefined
+        ? entry.operation.handle(this.#callOf(entry, head, body))
+        : this.#callOnce(entry, head, body, key));
+      return entry.hasEvents ? { ...reply, headers: { ...reply.headers, vary: "accept" } } : reply;
+    } catch (error) {
+      head.member.audit?.refused(error);
+      throw error;
+    }
   }
 
   /** Gives up silently, because the handler refuses the request then. */
@@ -173,7 +181,8 @@ export class Dispatcher {
     const isStream = hold !== undefined || (hasEvents && wantsEvents(request));
     if (policy === "none" || isStream) return operation.handle(this.#callOf(entry, head, body));
     const caller = await callerOf(request, this.#services);
-    const { auth, recordsRequests = false, hasTxnExtras = false } = this.#services.member.store;
+    const { store } = this.#services.member;
+    const { auth, recordsRequests = false, hasTxnExtras = false } = store;
     if (policy !== "command" && auth.enabled && nameOf(caller) === "") throw errUserEmpty(); // a claim is a write
     // Until an upgrade is complete, request IDs need deduplication records too.
     const usesDedupRecord = (): boolean =>
@@ -181,7 +190,10 @@ export class Dispatcher {
     const usesBoth = policy === "note" && isRequestId(key) && recordsReply !== undefined && !(hasTxnExtras && replay !== undefined);
     if (policy === "command" || usesBoth || (policy === "note" && usesDedupRecord())) {
       // The session of a request ID holds the reply, so the commands need another one.
-      const call = this.#callOf(entry, head, body, await commandSession(request, caller, usesBoth ? `commands of ${key}` : key));
+      const call = this.#callOf(entry, head, body, await commandSession(request, caller, usesBoth ? `commands of ${key}` : key, store));
+      // A password is ignored while authentication is off.
+      if (policy === "note" && !isRequestId(key) && (caller.scope !== undefined || (auth.enabled && caller.user !== "")))
+        call.context.dedup = await recordsOfCaller(caller);
       if (!usesBoth && recordsReply !== "always") return operation.handle(call);
       return this.#repeatedRequests.handle({
         session: await replySession(request, caller, key),
@@ -204,8 +216,8 @@ export class Dispatcher {
   #callOf({ operation }: Entry, head: Head, body: unknown, once?: CommandSession): CheckedCall {
     const { params, query, headers, request } = head;
     const services = this.#services;
-    const writer =
-      operation.method === "GET" ? head.member : new RepeatAwareMember(head.member, services.member, operation.repeat !== "command");
+    const allowed = CHECKED_RECIPES.has(operation.tag) ? new RecipeMember(head.member) : head.member;
+    const writer = operation.method === "GET" ? allowed : new RepeatAwareMember(allowed, services.member, operation.repeat !== "command");
     const store = this.#storeFor(operation, request, writer);
     // Requests for recipes share work if they have the same member.
     const member = operation.repeat === "command" ? writer : head.member;
@@ -261,6 +273,8 @@ const METHODS = ["GET", "PUT", "POST", "PATCH", "DELETE", "HEAD"];
 const GUARD = "quorate-guard";
 /** Tags of operations that do not consist of transactions. */
 const UNGUARDED: ReadonlySet<string> = new Set(["leases", "tokens"]);
+/** Tags of the recipes whose verbs allow only their own steps: see core/api/auth/recipe-steps.ts. */
+const CHECKED_RECIPES: ReadonlySet<string> = new Set(["counters", "fences", "limits", "queues", "topics"]);
 /** Store wrappers that let concurrent readers share list entries, by operation tag. */
 const WRAPPERS: Readonly<Record<string, typeof parsedStore>> = {
   services: parsedStore,
@@ -277,7 +291,7 @@ const RECIPE_OPS_MAX = 512;
 
 /** Like `Call.once`, for an idempotency key that does not come from the header. */
 export async function sessionOf(request: ApiRequest, services: V1Services, key: string): Promise<CommandSession> {
-  return commandSession(request, await callerOf(request, services), key);
+  return commandSession(request, await callerOf(request, services), key, services.member.store);
 }
 
 /** The user of a request, for operations that check more than access to keys. @throws QuorateError invalidAuthToken, userEmpty */
@@ -289,13 +303,21 @@ export async function callerOf(request: ApiRequest, { authenticator }: V1Service
 }
 
 /**
- * Whether the caller may manage a recipe, for operations that key permissions cannot distinguish. Only scoped tokens without the verb
- * `manage` may not.
+ * Whether the caller may manage a recipe, for operations that key permissions cannot distinguish. Callers whose token or role names the
+ * recipe without the verb `manage` may not.
  * @param prefix the key prefix of the named resource
  */
 export async function manages({ request, services }: { request: ApiRequest; services: V1Services }, prefix: Bytes): Promise<boolean> {
-  const { scope } = await callerOf(request, services);
-  return scope === undefined || scope.permits("manage", keysUnder(prefix));
+  const caller = await callerOf(request, services);
+  const { auth } = services.member.store;
+  const keys = keysUnder(prefix);
+  if (caller.scope?.permits("manage", keys) === false) return false;
+  const user = caller.user ?? "";
+  if (auth.permits(user, "manage", keys)) return true;
+  await services.member.readBarrier(); // the role may just have been granted
+  const common = commonOf(keys);
+  // Ranges that cover only some of the keys decide by themselves.
+  return auth.permits(user, "manage", keys) || !auth.entriesOf(user).some((entry) => entryPermits(entry, "read", common));
 }
 
 /**

@@ -31,6 +31,7 @@ import type { Steps } from "../../../flow/steps.ts";
 import { wantsEvents } from "./waiting.ts";
 import type { ClientInput, ClientOutput, RouteTypes } from "./hono-schema.ts";
 import { requireLeader } from "./require-leader.ts";
+import { untilRevoked } from "./until-revoked.ts";
 import type { V1Services } from "./services.ts";
 import type { CommandSession } from "../../../store/command.ts";
 
@@ -166,7 +167,8 @@ export function operation<
     // A stream reports the missing leader as its last event.
     return wait > 0 && !(hasEvents && wantsEvents(call.request)) ? requireLeader(call, spec.handle) : spec.handle(call);
   };
-  const handle = query !== undefined && "wait" in query.shape ? handlePoll : spec.handle;
+  const waits = query !== undefined && "wait" in query.shape;
+  const handle = waits || hasEvents ? untilRevoked(waits ? handlePoll : spec.handle) : spec.handle;
   const repeat = spec.repeat ?? (spec.method === "GET" ? "none" : "reply");
   // The casts are safe: the fields are validated with the schemas that define the handler's types.
   const handlers = { handle: handle as Operation["handle"], replay: spec.replay as Operation["replay"] };

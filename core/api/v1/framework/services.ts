@@ -10,7 +10,7 @@ import type { Authenticator } from "../../auth/authenticator.ts";
 import type { OnInternalError } from "../../http/error-table.ts";
 import type { HostWithSemaphore } from "../../../recipes/permits.ts";
 import { KeyedSemaphore } from "../../../flow/semaphore.ts";
-import type { ClusterEvent } from "../history/cluster-event-log.ts";
+import type { ClusterEvent, NamespaceAlarm } from "../history/cluster-event-log.ts";
 import type { SchemaHost } from "../operations/config/schema-checks.ts";
 import type { MemberStoreOptions } from "../../member-store.ts";
 import { scheduleSteps } from "../../scheduled-reads.ts";
@@ -52,6 +52,10 @@ export interface V1Deps extends MemberStoreOptions {
   readonly links?: (() => readonly TransportStats[]) | undefined;
   /** The cluster event log: leader, membership and alarm changes seen by this member. */
   readonly clusterLog?: (() => readonly ClusterEvent[]) | undefined;
+  /** Name of the namespace. Absent for the default store. */
+  readonly namespace?: string | undefined;
+  /** The active alarms of all namespaces. Only the default store of a cluster has it. */
+  readonly namespaceAlarms?: (() => readonly NamespaceAlarm[]) | undefined;
   /** Requests a member's status. Resolves to undefined if it does not or cannot respond. Absent in a single-member store. */
   readonly factsOf?: ((memberId: string) => Promise<SeenFacts | undefined>) | undefined;
   /** Limits the time that checking values against a schema may take. Default: no limit. */

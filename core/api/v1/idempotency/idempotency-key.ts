@@ -1,12 +1,14 @@
 /** Derives sessions of the store (core/store/sessions.ts) from the header `Idempotency-Key`. */
 import { type Bytes, fromUint8Array, toUint8Array } from "../../../bytes/bytes.ts";
 import { utf8Encode } from "../../../bytes/utf8.ts";
-import { errBadField } from "../../../errors.ts";
+import { errBadField, isQuorateError } from "../../../errors.ts";
 import { REQUEST_ID_PREFIX } from "../../../recipes/request-id.ts";
 import type { LeaseId, CommandSession } from "../../../store/command.ts";
 import { unsharedLeaseId } from "../../../store/lease/shared-lease-ids.ts";
 import { finishHash, hashBytes } from "../../../store/mvcc/version.ts";
 import { ONE_COMMAND, ONE_REQUEST, isRequestSession } from "../../../store/sessions.ts";
+import { TENANT_STATE_VERSION } from "../../../store/state-machine-version.ts";
+import type { StoreView } from "../../../store/store-view.ts";
 import type { Caller } from "../../auth/caller.ts";
 import type { ApiRequest } from "../../http/exchange.ts";
 import { queryWithoutToken } from "../framework/request-credentials.ts";
@@ -30,24 +32,47 @@ export function isRequestId(key: string): boolean {
 }
 
 /**
- * The session of a request that is a single command. The store refuses a different request of the user with the same key. Hashing keeps the
- * name of the session within its limits, whatever key the client chooses.
+ * Whose idempotency keys a request uses. A renewed token has the same user and entries, so a retry with it is recognised. The ID of a token
+ * would not allow that.
  */
-export async function commandSession(request: ApiRequest, caller: Caller, key: string): Promise<CommandSession> {
-  if (isRequestId(key)) return requestSession(request, caller, key);
-  const name = await sha256(utf8Encode([caller.user ?? "", key].join("\n")));
-  const digest = await sha256(contentOf(request));
-  const sequence = [...digest.slice(0, 6)].reduce((number, byte) => number * 256 + byte.charCodeAt(0), 0);
-  return { client: ONE_COMMAND + btoa(name), sequence: 1 + sequence };
+export function senderOf({ user, scope, identity }: Caller): string {
+  return JSON.stringify([user, identity?.subject, scope?.entries.map((entries) => entries.toSorted())]);
 }
 
 /**
- * The session under which a reply is recorded. Replays skip permission checks, so only the same request of the same user with the same
- * scope finds it. A different request with the key is independent, because earlier releases ignored the key for these operations.
+ * The session of a request that is a single command. The store refuses a different request of the sender with the same key. Hashing keeps
+ * the name of the session within its limits, whatever key the client chooses.
+ */
+export async function commandSession(request: ApiRequest, caller: Caller, key: string, store: StoreView): Promise<CommandSession> {
+  if (isRequestId(key)) return requestSession(request, caller, key);
+  const digest = await sha256(contentOf(request));
+  const sequence = 1 + [...digest.slice(0, 6)].reduce((number, byte) => number * 256 + byte.charCodeAt(0), 0);
+  const sessionOf = async (sender: string): Promise<CommandSession> => {
+    return { client: ONE_COMMAND + btoa(await sha256(utf8Encode(`${sender}\n${key}`))), sequence };
+  };
+  const ofUser = await sessionOf(caller.user ?? "");
+  if (caller.scope === undefined && caller.identity === undefined) return ofUser;
+  // Members of earlier releases use the user's session for tokens too, so a retry must look there during an upgrade and just after it.
+  return store.rules < TENANT_STATE_VERSION || isRecorded(store, ofUser) ? ofUser : sessionOf(senderOf(caller));
+}
+
+/** Whether this very request was executed in the session. */
+function isRecorded(store: StoreView, session: CommandSession): boolean {
+  try {
+    return store.recorded?.(session) !== undefined;
+  } catch (error) {
+    if (!isQuorateError(error)) throw error;
+    return error.reason === "resultNotKept";
+  }
+}
+
+/**
+ * The session under which a reply is recorded. Replays skip permission checks, so only the same request of the same
+ * sender finds it. A different request with the key is independent, because earlier releases ignored the key for these operations.
  */
 export async function replySession(request: ApiRequest, caller: Caller, key: string): Promise<CommandSession> {
   if (isRequestId(key)) return requestSession(request, caller, key);
-  const sender = [caller.user, caller.scope?.entries, key, ...SIGNIFICANT_HEADERS.map((name) => request.header(name))];
+  const sender = [senderOf(caller), key, ...SIGNIFICANT_HEADERS.map((name) => request.header(name))];
   const name = await sha256((utf8Encode(JSON.stringify(sender)) + contentOf(request)) as Bytes);
   return { client: ONE_COMMAND + btoa(name), sequence: 1 };
 }

@@ -26,6 +26,7 @@ import { nameParam } from "../framework/fields.ts";
 import { LazyList, lazyJson } from "../framework/long-json.ts";
 import type { ApiReply } from "../../http/exchange.ts";
 import { type Call, operation } from "../framework/operation.ts";
+import { keysIn, readableParts } from "../framework/readable-keys.ts";
 import { empty, json } from "../framework/reply.ts";
 import type { V1Services } from "../framework/services.ts";
 import { bytesField, bytesOut, bytesToJson } from "../framework/wire.ts";
@@ -192,11 +193,14 @@ const list = operation({
   method: "GET",
   path: "/v1/subscriptions",
   tag: "subscriptions",
-  summary: "Returns all subscriptions.",
+  summary: "Returns the subscriptions that the caller may read.",
   replies: { 200: { description: "The subscriptions.", schema: z.array(subscriptionOut) } },
-  handle: async ({ request, context, services, signal }) => {
+  handle: async (call) => {
+    const { request, context, services, signal } = call;
     const { store } = services.member;
-    const { kvs } = await readKeys(context, readOf(SUBSCRIPTIONS), { signal });
+    const parts = await readableParts(call, SUBSCRIPTIONS);
+    const readAll = async () => (await readKeys(context, readOf(SUBSCRIPTIONS), { signal, serializable: true })).kvs;
+    const kvs = await (parts[0] === SUBSCRIPTIONS ? readAll() : keysIn(call, parts));
     const checkpoint = readCheckpoint(store);
     const all = kvs.flatMap((kv) => subscriptionIn(kv) ?? []);
     const lazy = new LazyList(

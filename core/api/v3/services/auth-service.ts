@@ -3,6 +3,9 @@ import { decodeBase64 } from "../../../bytes/base64.ts";
 import { errBadField, errRoleNotFound, errUserNotFound } from "../../../errors.ts";
 import type { Member } from "../../../replica/member.ts";
 import type { AuthChange } from "../../../store/auth/auth-change.ts";
+import { entryOfPermission } from "../../../store/auth/role-entries.ts";
+import type { KeyRange } from "../../../store/command.ts";
+import { parseNewEntry, textsOf } from "../../../tokens/entry.ts";
 import type { Authenticator } from "../../auth/authenticator.ts";
 import { checkUnscoped } from "../../auth/authorised-member.ts";
 import { type Caller, nameOf } from "../../auth/caller.ts";
@@ -36,6 +39,14 @@ function hashIn(base64: string): string {
   const hash = decodeBase64(base64);
   if (hash !== undefined && PASSWORD_HASH.test(hash)) return hash;
   throw errBadField("hashedPassword", "quorate: hashedPassword is not the base64 of a bcrypt or scrypt hash");
+}
+
+/** A permission that stands for an entry must be valid, and spelt as v1 would, so that revoking the entry finds it. */
+function checkEntryIn(range: KeyRange): void {
+  const entry = entryOfPermission(range);
+  if (entry === undefined) return;
+  const texts = textsOf(parseNewEntry(entry));
+  if (texts.length > 1 || texts[0] !== entry) throw errBadField("perm.key", `quorate: grant this entry as ${texts.join(" and ")}`);
 }
 
 export class AuthService {
@@ -145,6 +156,7 @@ export class AuthService {
     const type = PERMISSION_TYPES[perm?.permType ?? 0];
     if (perm === null) throw errBadField("perm", "etcdserver: permission not given");
     if (type === undefined) throw errBadField("perm.permType", `quorate: unknown permission type ${perm.permType}`);
+    checkEntryIn({ key: perm.key, end: perm.rangeEnd });
     return this.#change({ op: "roleGrant", name, permission: { type, key: perm.key, end: perm.rangeEnd } });
   }
 

@@ -1,6 +1,7 @@
-/** `quorate role`: manages roles, which grant permissions on ranges of keys. */
+/** `quorate role`: manages roles, which grant permissions on ranges of keys and on recipes. */
 import type { Command } from "commander";
 import { type Bytes, prefixEnd } from "../../../../core/bytes/bytes.ts";
+import { entryOfPermission } from "../../../../core/store/auth/role-entries.ts";
 import { newCommand, onCluster } from "../../client-command.ts";
 import type { Header } from "../cluster/cluster.ts";
 import { CommandError, EXIT } from "../../exit-codes.ts";
@@ -22,13 +23,14 @@ export interface RoleReply {
 }
 
 export function command(): Command {
-  const group = newCommand("role", "manage roles and their permissions on keys", [
+  const group = newCommand("role", "manage roles and their permissions on keys and recipes", [
     "role add reader",
     "role grant-permission reader read --prefix config/",
+    "role grant reader queues:shop-*:read locks:deploy:read",
     "role get reader",
     "role revoke-permission reader --prefix config/",
   ]);
-  for (const part of [add(), get(), list(), remove(), grant(), revoke()]) group.addCommand(part);
+  for (const part of [add(), get(), list(), remove(), grant(), revoke(), grantEntries(), revokeEntries()]) group.addCommand(part);
   return group;
 }
 
@@ -45,12 +47,15 @@ const changed = (reply: RoleReply, line: string): Shown => ({
 
 /** A role and its permissions in the format `simple`, with a line end. */
 export function roleLines(role: string, { perm = [] }: RoleReply): Bytes {
+  const entryOf = ({ key, range_end }: Permission) => entryOfPermission({ key: bytesOf(key), end: bytesOf(range_end) });
+  const entries = perm.flatMap((one) => entryOf(one) ?? []).map((entry) => text(`\t${entry}`));
+  const recipes = entries.length === 0 ? "" : `Recipes:\n${entries.join("")}`;
   const of = (...types: readonly string[]): string =>
     perm
-      .filter(({ permType = "READ" }) => types.includes(permType))
+      .filter((one) => types.includes(one.permType ?? "READ") && entryOf(one) === undefined)
       .map((one) => `\t${rangeText(one)}\n`)
       .join("");
-  return `${text(`Role ${role}`)}KV Read:\n${of("READ", "READWRITE")}KV Write:\n${of("WRITE", "READWRITE")}` as Bytes;
+  return `${text(`Role ${role}`)}KV Read:\n${of("READ", "READWRITE")}KV Write:\n${of("WRITE", "READWRITE")}${recipes}` as Bytes;
 }
 
 function rangeText({ key, range_end }: Permission): string {
@@ -128,5 +133,18 @@ function revoke(): Command {
     const to = bytesOf(range.range_end);
     const of = to === "" ? `key ${bytesOf(range.key)}` : `range [${bytesOf(range.key)}, ${to === "\0" ? "<open ended>" : `${to})`}`;
     print.show(changed(reply, `Permission of ${of} is revoked from role ${text(role!)}`));
+  });
+}
+
+const grantEntries = (): Command => changeEntries("grant", "grant access to recipes, in the terms of scoped tokens");
+const revokeEntries = (): Command => changeEntries("revoke", "revoke access to recipes");
+
+function changeEntries(action: "grant" | "revoke", description: string): Command {
+  const command = newCommand(action, description)
+    .argument("<role>", ROLE)
+    .argument("<entry...>", "KIND:NAME:VERBS, such as queues:shop-*:put,take");
+  return onCluster(command, async ({ cluster, print }, [role, ...allow]) => {
+    const reply = await cluster.v1<{ allow: string[] }>("POST", `/v1/roles/${encodeURIComponent(role!)}/${action}`, { allow });
+    print.show({ simple: () => text(`Role ${role} updated`), json: () => reply });
   });
 }

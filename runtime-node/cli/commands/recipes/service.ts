@@ -4,13 +4,13 @@ import type { Bytes } from "../../../../core/bytes/bytes.ts";
 import { utf8Encode } from "../../../../core/bytes/utf8.ts";
 import { type Catalogue, authorityOf } from "../../../../core/discovery/instances.ts";
 import { isQuorateError } from "../../../../core/errors.ts";
+import { listAllServices } from "../../../../client/operations/listings.ts";
 import { registerService } from "../../../../client/operations/services.ts";
 import {
   type Instance,
   STATUSES,
   type ServiceStatus,
   WEIGHT_MAX,
-  listAllServices,
   listServices,
   watchServices,
 } from "../../../../core/recipes/registry/services.ts";

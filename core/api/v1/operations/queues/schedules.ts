@@ -12,7 +12,6 @@ import {
   scheduleKey,
   stateIn,
 } from "../../../../recipes/queues/schedule.ts";
-import { readKeys } from "../../../../recipes/retry.ts";
 import { declaredAt } from "../../../../recipes/declare.ts";
 import { prefixOf } from "../../../../recipes/names.ts";
 import { keysUnder, oneKey, rangeOp, readOf } from "../../../../recipes/requests.ts";
@@ -22,6 +21,7 @@ import { idempotencyKey } from "../../framework/conditions.ts";
 import { callerOf } from "../../framework/dispatch.ts";
 import { durationField, nameParam } from "../../framework/fields.ts";
 import { SCHEDULES } from "../../../auth/schedule-author.ts";
+import { keysIn, readableParts } from "../../framework/readable-keys.ts";
 import { lazyKeys } from "../../framework/lazy-lists.ts";
 import { LazyList, lazyJson } from "../../framework/long-json.ts";
 import { operation } from "../../framework/operation.ts";
@@ -69,7 +69,7 @@ const scheduleOut = z.object({
 });
 
 function toJson(store: StoreView, state: ScheduleState): z.infer<typeof scheduleOut> {
-  const { everyMs, nextAtMs, modRevision: _, ...rest } = state;
+  const { everyMs, nextAtMs, modRevision: _, token: __, ...rest } = state;
   const every = everyMs === undefined ? {} : { every: everyMs };
   return { ...rest, ...every, next: nextAtMs === null ? null : Math.round(nextAtMs), last: lastRunOf(store, state) };
 }
@@ -118,10 +118,11 @@ const put = operation({
     const schedule = { ...rest, everyMs: every };
     checkSchedule(schedule);
     check(schedule, services);
-    const author = (services.member.store.auth.enabled && (await callerOf(request, services)).user) || undefined;
+    const { user, tokenId } = await callerOf(request, services);
+    const author = (services.member.store.auth.enabled && user) || undefined;
     const beside = target && (() => planTargetOf(call, schedule.queue, target));
     const firstAtMs = firstRunOf(schedule, author, services);
-    const { revision } = await putSchedule(context, call.params.name, schedule, { author, firstAtMs, beside, signal });
+    const { revision } = await putSchedule(context, call.params.name, schedule, { author, tokenId, firstAtMs, beside, signal });
     return json(200, { revision });
   },
   replay: (_, recorded) => json(200, { revision: declaredAt(recorded) }),
@@ -145,12 +146,13 @@ const list = operation({
   method: "GET",
   path: "/v1/schedules",
   tag: "schedules",
-  summary: "Returns all schedules.",
+  summary: "Returns the schedules that the caller may read.",
   replies: { 200: { description: "The schedules.", schema: z.array(scheduleOut) } },
-  handle: async ({ request, context, member, services, signal }) => {
-    await readKeys(context, readOf(SCHEDULES, { countOnly: true }), { signal }); // waits until the member is up to date
+  handle: async (call) => {
+    const { request, member, services } = call;
+    const parts = await readableParts(call, SCHEDULES);
     const read = () => lazyKeys(member.store, rangeOp(SCHEDULES)).kvs;
-    const all = await scheduleRead(services, { read });
+    const all = await (parts[0] === SCHEDULES ? scheduleRead(services, { read }) : keysIn(call, parts));
     // The caller may read these keys, and a long reply must not be aborted because its token expires.
     const list = new LazyList(
       all,

@@ -10,7 +10,6 @@ import {
   WEIGHT_MAX,
   checkService,
   instanceOf,
-  listAllServices,
   listServices,
   candidateOf,
   statusesToPick,
@@ -32,6 +31,7 @@ import type { KeyValue } from "../../../../store/command.ts";
 import { durationField, nameParam, objectField, ttlParam, waitParam } from "../../framework/fields.ts";
 import { Listing, listJson } from "../../framework/long-json.ts";
 import { operation } from "../../framework/operation.ts";
+import { readableServices } from "./readable-services.ts";
 import { FORMATS_OUT, formatParam, writeAs } from "./service-formats.ts";
 import { empty, etagOf, json } from "../../framework/reply.ts";
 import { withAddress } from "./service-url.ts";
@@ -218,7 +218,7 @@ const list = operation({
   tag: "services",
   summary: "Returns the instances.",
   description:
-    "With `wait` and the ETag of an earlier reply in `If-None-Match`, waits until the list changes. With `Accept: text/event-stream`, streams all instances and then each change. If the store cannot answer, it returns an error, never an empty list.",
+    "With `wait` and the ETag of an earlier reply in `If-None-Match`, waits until the list changes. With `Accept: text/event-stream`, streams all instances and then each change. If the store cannot answer, it returns an error, never an empty list. A caller that may read no service gets 403.",
   params: z.object({ name: nameParam }),
   query: z.object({
     ...filterParams,
@@ -300,7 +300,7 @@ const listAll = operation({
   method: "GET",
   path: "/v1/services",
   tag: "services",
-  summary: "Returns the instances of all services.",
+  summary: "Returns the instances of all services that the caller may read.",
   description: "Services without instances are not included. If the store cannot answer, it returns an error, never an empty list.",
   query: z.object(filterParams),
   headers: z.object({
@@ -315,9 +315,9 @@ const listAll = operation({
     304: { description: "No instance has changed." },
   },
   handle: async (call) => {
-    const { context, query, headers, signal } = call;
+    const { context, query, headers } = call;
     const { format, ...filter } = query;
-    const { services, revision, etag } = await listAllServices(context, filter, { signal });
+    const { services, revision, etag } = await readableServices(call, filter);
     const cached = { etag, "cache-control": CACHE };
     const known = headers["if-none-match"];
     if (known === etag || known === `W/${etag}`) return empty(304, revision, cached);

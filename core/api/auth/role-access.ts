@@ -1,0 +1,59 @@
+/**
+ * Enforces what roles allow beyond their ranges: grants in recipe terms, and the dedup records of recipes (core/store/auth/role-entries.ts).
+ *
+ * The state machine only knows ranges, and would refuse such a command. So it is checked here, and proposed in the name of `root`. It carries
+ * the auth revision that it was checked against, so it is still refused if roles have changed since (before-proposing.ts). The recorded
+ * author and the audit log name the real user.
+ */
+import { isReason } from "../../errors.ts";
+import type { Member } from "../../replica/member.ts";
+import { type AuthView, ROOT } from "../../store/auth/auth-store.ts";
+import { touchCommand } from "../../store/auth/touched-keys.ts";
+import type { CommandBody } from "../../store/command.ts";
+import { isAdministrator } from "./before-proposing.ts";
+import { userAccess } from "./lease-access.ts";
+import { checkVerbs, leasesRevoked } from "./verb-access.ts";
+
+/** Commands that need nothing but access to keys. No other command may run in the name of `root`. */
+const KEY_COMMANDS: ReadonlySet<CommandBody["kind"]> = new Set<CommandBody["kind"]>([
+  "put",
+  "append",
+  "delete",
+  "txn",
+  "v2",
+  "leaseRevoke",
+]);
+
+/**
+ * The user in whose name a command is proposed. Propose it with the current auth revision.
+ * @param member not restricted to the caller
+ * @throws QuorateError permissionDenied
+ */
+export function proposerOf(member: Member, user: string, body: CommandBody): string {
+  const { auth } = member.store;
+  if (!KEY_COMMANDS.has(body.kind) || isAdministrator(auth, user)) return user;
+  const hasEntries = auth.entriesOf(user).length > 0;
+  if (!hasEntries && isWithinRanges(auth, user, body)) return user;
+  try {
+    checkVerbs(member, userAccess(auth, user), body);
+    return ROOT;
+  } catch (error) {
+    if (hasEntries || !isReason(error, "permissionDenied")) throw error;
+    return user; // the state machine refuses it, with etcd's order of errors
+  }
+}
+
+/** Whether `proposerOf` decides by the keys of a lease, which a member that is behind may not know. */
+export function dependsOnLeases(auth: AuthView, user: string, body: CommandBody): boolean {
+  return auth.entriesOf(user).length > 0 && leasesRevoked(body).length > 0;
+}
+
+function isWithinRanges(auth: AuthView, user: string, body: CommandBody): boolean {
+  let isWithin = true;
+  touchCommand(
+    body,
+    () => [],
+    (need, range) => void (isWithin &&= auth.permitsByRanges(user, need, range)),
+  );
+  return isWithin;
+}

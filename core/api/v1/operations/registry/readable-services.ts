@@ -1,0 +1,41 @@
+/** The instances of all services, as far as the caller may read them. */
+import { isReason } from "../../../../errors.ts";
+import { inSlices } from "../../../../flow/steps.ts";
+import { tagOf } from "../../../../recipes/follow.ts";
+import { kindPrefix } from "../../../../recipes/names.ts";
+import { isLongEntry, parsedKeys } from "../../../../recipes/registry/parsed-store.ts";
+import {
+  type ServiceCatalogue,
+  type ServiceFilter,
+  listAllServices,
+  matchesFilter,
+  servicesIn,
+} from "../../../../recipes/registry/services.ts";
+import { keysUnder } from "../../../../recipes/requests.ts";
+import type { Call } from "../../framework/operation.ts";
+import { keysIn, readableParts } from "../../framework/readable-keys.ts";
+
+const SERVICES = keysUnder(kindPrefix("services"));
+
+/**
+ * A caller that may read no service at all is refused. An empty list would make a load balancer that has lost its role drop all backends.
+ * @throws QuorateError permissionDenied
+ */
+export async function readableServices(call: Call, filter: ServiceFilter = {}): Promise<ServiceCatalogue> {
+  const { context, services, signal } = call;
+  try {
+    return await listAllServices(context, filter, { signal });
+  } catch (error) {
+    const parts = isReason(error, "permissionDenied") ? await readableParts(call, SERVICES) : [];
+    if (parts.length === 0) throw error;
+    const { revision } = services.member.store;
+    const stored = await keysIn(call, parts);
+    const kvs = stored.some(isLongEntry) ? await inSlices(context.host, Infinity, parsedKeys(stored)) : stored;
+    const all = await inSlices(context.host, kvs.length, servicesIn(kvs));
+    const matching = [...all].map(([name, instances]) => [name, instances.filter((one) => matchesFilter(filter, one))] as const);
+    const found = new Map(matching.filter(([, instances]) => instances.length > 0));
+    // Other roles can show other services with the same count and newest revision.
+    const etag = tagOf([...found.values()].flat()).replace(/"$/, `-${services.member.store.auth.revision}"`);
+    return { services: found, revision, etag };
+  }
+}
