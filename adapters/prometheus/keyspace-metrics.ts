@@ -63,8 +63,19 @@ export function addKeyspaces(page: Page, replica: Replica): void {
   const { defaultKeyspace } = replica;
   const sum = (keyspaces: readonly Keyspace[], read: Metric[2]): number => keyspaces.reduce((total, one) => total + read(one), 0);
   // A namespace that was never written is left out: it can be unloaded, and a counter must not decrease.
-  const counter = (...[name, help, read]: Metric): void =>
-    page.counter(name, help, () => sum([defaultKeyspace, ...replica.namespaces()], read));
+  // For the same reason only increases are added, so what a deleted namespace has counted remains.
+  const counter = (...[name, help, read]: Metric): void => {
+    const counted = new WeakMap<Keyspace, number>();
+    let total = 0;
+    page.counter(name, help, () => {
+      for (const one of [defaultKeyspace, ...replica.namespaces()]) {
+        const value = read(one);
+        total += value - (counted.get(one) ?? 0);
+        counted.set(one, value);
+      }
+      return total;
+    });
+  };
   const perNamespace = (kind: "counter" | "gauge", ...[name, help, read]: Metric): void =>
     page.labelled(kind, `quorate_namespace_${name}`, help, ["namespace"], () =>
       replica.namespaces().map((one) => [{ namespace: one.name }, read(one)] as const),
