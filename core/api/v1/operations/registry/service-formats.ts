@@ -8,7 +8,7 @@ import { traefikConfig } from "../../../../discovery/traefik.ts";
 import { errBadField } from "../../../../errors.ts";
 import type { RecipeContext } from "../../../../recipes/client-port.ts";
 import { tagOf } from "../../../../recipes/follow.ts";
-import { type ServiceCatalogue, type ServiceList, listAllServices, listServices } from "../../../../recipes/registry/services.ts";
+import { type ServiceCatalogue, type ServiceList, listServices } from "../../../../recipes/registry/services.ts";
 import { inSlices } from "../../../../flow/steps.ts";
 import { checkUser } from "../../../auth/before-proposing.ts";
 import { nameOf } from "../../../auth/caller.ts";
@@ -16,6 +16,7 @@ import { callerOf } from "../../framework/dispatch.ts";
 import { Listing, listJson } from "../../framework/long-json.ts";
 import { type Call, operation } from "../../framework/operation.ts";
 import { json } from "../../framework/reply.ts";
+import { readableServices } from "./readable-services.ts";
 
 const FORMATS = ["prometheus", "traefik"] as const;
 type Format = (typeof FORMATS)[number];
@@ -92,7 +93,7 @@ const endpoints = operation({
   description:
     "This is Envoy's endpoint discovery over REST. Instances without a port, or with a host name instead of an IP address, are not included, because Envoy accepts none.",
   body: z.looseObject({
-    resource_names: z.array(z.string()).max(1_000).optional().describe("Names of services. Default: all."),
+    resource_names: z.array(z.string()).max(1_000).optional().describe("Names of services. Default: all that the caller may read."),
     type_url: z.string().optional(),
   }),
   replies: {
@@ -106,10 +107,10 @@ const endpoints = operation({
     },
   },
   handle: async (call) => {
-    const { body, context, signal } = call;
+    const { body, context } = call;
     const { resource_names: names = [], type_url: type = "" } = body;
     if (type !== "" && type !== ENDPOINTS_TYPE) throw errBadField("type_url", `type_url: only ${ENDPOINTS_TYPE} is served here`);
-    const { services, etag } = await (names.length === 0 ? listAllServices(context, {}, { signal }) : listNamed(call, names));
+    const { services, etag } = await (names.length === 0 ? readableServices(call) : listNamed(call, names));
     const resources = await inSlices(context.host, instanceCount(services), loadAssignments(services, names));
     return listJson(call, new Listing({ version_info: etag.slice(1, -1), type_url: ENDPOINTS_TYPE, resources }, SERVERS_DEPTH));
   },
