@@ -1,8 +1,9 @@
 /** What ends when a scoped token is revoked: in the default store and in a namespace, on Node and on Workers. */
+import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { WebSocket } from "ws";
 import { grpcMessage } from "../../core/api/v3/codec/grpc-message.ts";
 import type { Bytes } from "../../core/bytes/bytes.ts";
@@ -135,6 +136,8 @@ describe.each(PLACES)("in %s", (place) => {
       expect(await v3()).toContain("invalid auth token");
       expect([v2.status, await v2.text()]).toEqual([200, ""]);
       expect(String((await refusal)[0])).toContain("invalid auth token");
+      await untilTrue(() => socket.readyState !== socket.OPEN, { what: () => "the close frame arrives" });
+      socket.terminate(); // workerd keeps the connection for another ten seconds
       expect((await closed)[0]).toBe(1008);
     });
 
@@ -257,6 +260,27 @@ test("a command continues with the new token in its token file", async () => {
   writeFileSync(done, "");
   expect(await running).toMatchObject({ code: 0, stderr: "" });
   expect(records()).toContain(`"tokenId":"${second.id}"`);
+});
+
+test("quorate watch continues with the new token in its token file, and misses nothing", async () => {
+  const store = stores["the default store"]!;
+  const [first, second] = [await store.give(["kv:followed:read"]), await store.give(["kv:followed:read"])];
+  const file = join(directory, "watch-token");
+  writeFileSync(file, first.token);
+  const { revision } = await store.json<{ revision: number }>("PUT", "/v1/kv/followed", { body: "before" });
+  const args = ["watch", "followed", "--rev", String(revision), "--endpoints", node.url, "--token-file", file];
+  const child = spawn(process.execPath, [QUORATE_SCRIPT, ...args]);
+  onTestFinished(() => void child.kill());
+  let output = "";
+  for (const stream of [child.stdout, child.stderr]) stream.on("data", (chunk: Buffer) => (output += chunk.toString()));
+  const untilPrinted = (text: string): Promise<void> =>
+    untilTrue(() => output.includes(text) || child.exitCode !== null, { what: () => output });
+  await untilPrinted("before");
+  writeFileSync(file, second.token);
+  await WAYS["one token"]!(store, first);
+  await store.status("PUT", "/v1/kv/followed", { body: "after" });
+  await untilPrinted("after");
+  expect(output).toBe('PUT\nfollowed\n"before"\nPUT\nfollowed\n"after"\n');
 });
 
 test("the audit log has the life of a token, grants and refused calls, and no secrets", async () => {

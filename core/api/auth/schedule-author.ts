@@ -105,7 +105,7 @@ function signed({ key, value }: { readonly key: Bytes; readonly value: Bytes }, 
   const token = tokenId === undefined ? undefined : { id: tokenId, kid: auth.tokenKey?.id };
   if (!auth.enabled) return utf8Encode(JSON.stringify({ ...fields, token }));
   const authored = keepsAuthor ? { ...fields, token: token ?? fields["token"] } : { ...fields, by: user, token };
-  const mayPut = scope === undefined || (typeof queue === "string" && scope.permits("write", messagesOf(queue)));
+  const mayPut = scope === undefined || (typeof queue === "string" && scope.permits("append", messagesOf(queue)));
   return utf8Encode(
     JSON.stringify(mayPut ? authored : { ...authored, problem: "the token with which it was written does not allow its queue" }),
   );
@@ -123,14 +123,5 @@ export function messagesOf(queue: string): KeyRange {
 export function couldMisuse(auth: AuthView, name: string, queue: string): boolean {
   if (!auth.enabled) return false;
   const schedule = { key: (PREFIX + segmentOf(name)) as Bytes, end: EMPTY };
-  return auth.userNames().some((user) => canWrite(auth, user, schedule) && !canWrite(auth, user, messagesOf(queue)));
-}
-
-function canWrite(auth: AuthView, user: string, range: KeyRange): boolean {
-  try {
-    auth.checkRange(user, "write", range);
-    return true;
-  } catch {
-    return false;
-  }
+  return auth.userNames().some((user) => auth.permits(user, "write", schedule) && !auth.permits(user, "append", messagesOf(queue)));
 }

@@ -200,10 +200,10 @@ describe("while authentication is on", () => {
 
   test("a token never allows more than its user may do, even after later changes", async () => {
     const root = await v3Call(undefined, "/v3/auth/authenticate", { name: "root", password: "r" });
-    await v3Call(root.json["token"] as string, "/v3/auth/user/grant", { user: "ann", role: "root" });
     const tooMuch = issuer.issue({ user: "ann" }, { allow: ["kv:*:read,write"], ttlMs: 60_000 });
     await expect(tooMuch).rejects.toMatchObject({ reason: "permissionDenied" });
-    const { token } = await issuer.issue({ user: "ann" }, { allow: ["kv:/a/*:read,write"], ttlMs: 60_000 });
+    await v3Call(root.json["token"] as string, "/v3/auth/user/grant", { user: "ann", role: "root" });
+    const { token } = await issuer.issue({ user: "ann" }, { allow: ["kv:*:read,write"], ttlMs: 60_000 });
     await v3Call(root.json["token"] as string, "/v3/auth/user/revoke", { name: "ann", role: "root" });
     expect(await put(token, "/a/1")).toMatchObject({ status: 200 });
     expect((await put(token, "/b")).status).toBe(403);

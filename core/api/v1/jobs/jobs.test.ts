@@ -265,6 +265,13 @@ describe("a schedule that was written with a scoped token", () => {
     });
   });
 
+  test("does not run if the token may only take from its queue", async () => {
+    await enable("/quorate/");
+    const taking = new Scope({ restrictions: [{ allow: ["schedules:*:manage", "queues:q:take"] }] });
+    await putSchedule(contextAs(services, "u", { scope: taking }), "s", EVERY);
+    expect(stored()["problem"]).toBe("the token with which it was written does not allow its queue");
+  });
+
   test("no longer depends on the token once it is declared without one", async () => {
     await enable("/quorate/");
     await putSchedule(withToken("u"), "s", EVERY, { author: "u", tokenId: ID });
