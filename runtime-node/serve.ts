@@ -12,6 +12,7 @@ import { isConnectionError } from "../adapters/node-http/connections/connection-
 import { hostOf } from "./host.ts";
 import { LogOutputs } from "./observability/log-outputs.ts";
 import { type Logger, changeLogLevel, createLogger } from "./observability/logger.ts";
+import { rootPasswordIn } from "./root-password.ts";
 import { type RunningServer, startServer } from "./server.ts";
 import { SETTING_NAMES, type Settings } from "./config/settings.ts";
 import { notifyReady } from "./process/systemd.ts";
@@ -53,7 +54,7 @@ export async function serve(settings: Settings, reread: () => Settings, warnings
   for (const one of ignored) logger.warn(`${one}; the variable is ignored`);
   let server: RunningServer;
   try {
-    server = await startServer(settings, logger);
+    server = await startServer(settings, { logger, rootPassword: rootPasswordIn(process.env) });
   } catch (error) {
     if (error instanceof ConfigError) throw error;
     logger.fatal({ failure: plain(error) }, explain(error, settings));
