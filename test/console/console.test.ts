@@ -215,7 +215,7 @@ describe.skipIf(chromiumProgram === undefined)(title, () => {
     await fillWithSamples(lab, samples.signal);
     await lab.open("overview");
     const attention = page.getByRole("region", { name: "Needs attention" });
-    await attention.getByText("is not responding. The cluster cannot lose another member.").waitFor();
+    await attention.getByText(/cannot be reached from m\d\. The cluster cannot lose another member\./).waitFor();
     await attention.getByText("are waiting for each other").waitFor();
     await attention.getByText("3 instances: 1 critical").waitFor();
     await attention.getByText("3 consumers: 1 outdated").waitFor();
