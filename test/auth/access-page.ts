@@ -23,7 +23,7 @@ What each call needs while authentication is on; while it is off, everybody may 
 - **anyone**: no credentials.
 - **any user**: a name and password, a token, a certificate, or a [platform's identity](../guides/workload-identity.md).
 - **any user or scoped token**: a [scoped token](../guides/access-control.md) will do, whatever it allows.
-- **permissions for the keys**: a role or a scoped token for all keys that the call reads and writes. Recipes store theirs under \`/quorate/KIND/NAME\`.
+- **permissions for the keys**: a role or a scoped token for all keys that the call reads and writes. Recipes store theirs under \`/quorate/KIND/NAME\`, and can also be [granted by name](../guides/access-control.md#grant-access-to-recipes).
 - **\`root\`**: the role \`root\`, and no scoped token.
 
 Renewing or revoking a lease needs permission to write all its keys. Listing leases needs permission to read the keys of all of them; JSON in the form of etcd 3.4 leaves out those that the user may not read.

@@ -141,14 +141,15 @@ test("a client asks for a new identity when it needs one", async () => {
 });
 
 describe("a scoped token that an identity requests", () => {
-  const request = async (token: string, ttl: string) => {
+  const request = async (token: string, ttl: string, entry = "kv:own:read,write") => {
     const headers = { authorization: `Bearer ${token}` };
-    const reply = await fetch(`${url}/v1/tokens`, { method: "POST", headers, body: JSON.stringify({ allow: ["kv:own:read,write"], ttl }) });
+    const reply = await fetch(`${url}/v1/tokens`, { method: "POST", headers, body: JSON.stringify({ allow: [entry], ttl }) });
     return (await reply.json()) as { readonly token: string; readonly detail: string };
   };
 
   test("allows no more than the identity, and lasts half a day at most", async () => {
-    const [whole, less] = await Promise.all([request(build, "12h"), request(narrow, "1h")]);
+    const [whole, less] = await Promise.all([request(build, "12h"), request(narrow, "1h", "kv:own:read")]);
+    expect((await request(narrow, "1h")).detail).toContain("more than the rule for this platform identity allows");
     expect(await ask("PUT", "/v1/kv/own", whole.token, "x")).toBe(200);
     expect(await ask("GET", "/v1/kv/own", less.token)).toBe(200);
     expect(await ask("PUT", "/v1/kv/own", less.token, "x")).toBe(403);

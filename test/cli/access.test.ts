@@ -67,6 +67,12 @@ describe.skipIf(!hasOpenssl())("over TLS with certificates on both sides", () =>
     });
     expect(await quorate("put", "a", "2", ...root)).toMatchObject({ code: 0 });
     expect(await quorate("lock", "deploy", ...root, "--", "echo", "inside")).toMatchObject({ code: 0, stdout: "inside\n" });
+    await quorate("role", "add", "shop", ...root);
+    expect(await quorate("role", "grant", "shop", "queues:shop-*:put,take", "locks:é:read", ...root)).toMatchObject({ code: 0 });
+    await quorate("role", "revoke", "shop", "queues:shop-*:take", ...root);
+    expect((await quorate("role", "get", "shop", ...root)).stdout).toBe(
+      "Role shop\nKV Read:\nKV Write:\nRecipes:\n\tlocks:é:read\n\tqueues:shop-*:put\n",
+    );
     const { stdout } = await quorate("token", "create", "--allow", "kv:a:read", ...root);
     const token = [...at, "--token", stdout.trim()];
     expect(await quorate("get", "a", ...token)).toMatchObject({ code: 0, stdout: "a\n2\n" });

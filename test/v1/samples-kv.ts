@@ -66,7 +66,7 @@ export const KV_SAMPLES: readonly Sample[] = [
   },
   { method: "GET", path: "/v1/leases/{lease}", status: 200, request: () => ({ path: "/v1/leases/4711" }) },
   { method: "DELETE", path: "/v1/leases/{lease}", status: 204, request: () => ({ path: "/v1/leases/4711" }) },
-  { method: "POST", path: "/v1/tokens", status: 201, request: () => ({ path: "/v1/tokens", body: { allow: ["kv:a:read"], ttl: "1m" } }) },
+  { method: "POST", path: "/v1/tokens", status: 201, request: () => ({ path: "/v1/tokens", body: { allow: ["kv:own:read"], ttl: "1m" } }) },
   {
     method: "POST",
     path: "/v1/tokens/revoke",

@@ -9,7 +9,9 @@ import { isReason } from "../../errors.ts";
 import type { Member } from "../../replica/member.ts";
 import { type AuthView, ROOT } from "../../store/auth/auth-store.ts";
 import { touchCommand } from "../../store/auth/touched-keys.ts";
-import type { CommandBody } from "../../store/command.ts";
+import { type CommandBody, NO_LEASE } from "../../store/command.ts";
+import { keysToCheck } from "../../store/lease/lease-keys.ts";
+import { checkKeepsRevocations } from "../../store/revocation-list.ts";
 import { isAdministrator } from "./before-proposing.ts";
 import { userAccess } from "./lease-access.ts";
 import { checkVerbs, leasesRevoked } from "./verb-access.ts";
@@ -33,9 +35,15 @@ export function proposerOf(member: Member, user: string, body: CommandBody): str
   const { auth } = member.store;
   if (!KEY_COMMANDS.has(body.kind) || isAdministrator(auth, user)) return user;
   const hasEntries = auth.entriesOf(user).length > 0;
-  if (!hasEntries && isWithinRanges(auth, user, body)) return user;
+  if (!(hasEntries && usesLeasedKeys(body)) && isWithinRanges(auth, user, body)) return user;
   try {
     checkVerbs(member, userAccess(auth, user), body);
+    // The state machine would not protect the list from `root`, and it may gain entries before the command is applied.
+    checkKeepsRevocations(
+      body,
+      (lease, access) => keysToCheck(member.store.lease(lease), access),
+      () => true,
+    );
     return ROOT;
   } catch (error) {
     if (hasEntries || !isReason(error, "permissionDenied")) throw error;
@@ -46,6 +54,11 @@ export function proposerOf(member: Member, user: string, body: CommandBody): str
 /** Whether `proposerOf` decides by the keys of a lease, which a member that is behind may not know. */
 export function dependsOnLeases(auth: AuthView, user: string, body: CommandBody): boolean {
   return auth.entriesOf(user).length > 0 && leasesRevoked(body).length > 0;
+}
+
+/** Whether the state machine also checks the keys of a lease, which `isWithinRanges` leaves out. */
+function usesLeasedKeys(body: CommandBody): boolean {
+  return (body.kind === "put" && body.lease !== NO_LEASE) || leasesRevoked(body).length > 0;
 }
 
 function isWithinRanges(auth: AuthView, user: string, body: CommandBody): boolean {

@@ -289,9 +289,10 @@ const WRAPPERS: Readonly<Record<string, typeof parsedStore>> = {
  */
 const RECIPE_OPS_MAX = 512;
 
-/** Like `Call.once`, for an idempotency key that does not come from the header. */
+/** Like `Call.once`, for a random ID that does not come from the header. It holds for all credentials of the user. */
 export async function sessionOf(request: ApiRequest, services: V1Services, key: string): Promise<CommandSession> {
-  return commandSession(request, await callerOf(request, services), key, services.member.store);
+  const { user } = await callerOf(request, services);
+  return commandSession(request, { user }, key, services.member.store);
 }
 
 /** The user of a request, for operations that check more than access to keys. @throws QuorateError invalidAuthToken, userEmpty */
