@@ -9,20 +9,21 @@ import { WebSocket } from "ws";
 import { connect } from "../client/client.ts";
 import { ascii } from "../core/bytes/bytes.ts";
 import { oneKey, readOf } from "../core/recipes/requests.ts";
-import type { Keyspace } from "../core/replica/keyspace.ts";
 import { SEAL_BYTES_MIN, sealedBytes } from "../core/store/snapshot/snapshot-seal.ts";
 import { StateMachine } from "../core/store/state-machine.ts";
 import { RANGE_REQUEST, RANGE_RESPONSE } from "../core/api/v3/codec/messages.ts";
+import { grpcMessage } from "../core/api/v3/codec/grpc-message.ts";
+import { WAIT_TIMEOUT_MS } from "../test/helpers/wait-timeout.ts";
 import { GrpcClient } from "../test/helpers/grpc-client.ts";
 import { tempDir } from "../test/helpers/temp-dir.ts";
 import { untilTrue } from "../test/helpers/until-ready.ts";
 import { readSettings } from "./config/config.ts";
 import { createLogger } from "./observability/logger.ts";
-import { type ServedNamespace, ServedNamespaces } from "./namespaces.ts";
 import { type RunningServer, startServer } from "./server.ts";
 import { downloadSnapshot } from "./snapshot/snapshot-download.ts";
 
 const directory = tempDir("namespaces");
+const POLL = { timeout: WAIT_TIMEOUT_MS };
 const ROOT = { authorization: `Basic ${btoa("root:pw")}` };
 
 let server: RunningServer;
@@ -144,7 +145,6 @@ test("is counted by the metrics of the member", async () => {
 test.each([
   ["GET", "/ns/A_B/v1/kv/k", 400, 'namespace \\"A_B\\" must have'],
   ["GET", "/ns/one/nothing", 404, ""],
-  ["GET", "/ns/one/console", 404, ""],
   ["POST", "/ns/one/v3/cluster/member/add", 412, "members belong to the whole cluster"],
 ])("refuses %s %s", async (method, path, status, message) => {
   const body = method === "POST" ? '{"peerURLs":["http://127.0.0.1:1"]}' : undefined;
@@ -169,35 +169,25 @@ test("refuses writes when full, without affecting others", async () => {
   }
 });
 
-test("requests for unknown names create only a limited number", () => {
-  const found = { served: {}, stop: () => {} } as ServedNamespace;
-  const namespaces = new ServedNamespaces({
-    ...{ names: null, hostSuffix: null, max: 2 },
-    replica: { namespaces: () => [{ name: "there" } as Keyspace], forgetNamespace: () => expect.unreachable() },
-    open: () => ({ tick: () => {}, serve: () => found, isUnused: () => false, retire: () => {} }),
-  });
-  const of = (name: string) => namespaces.storeOf(name);
-  expect([of("a"), of("b"), of("a"), of("there")]).toEqual(Array(4).fill(found.served));
-  expect(of("c")).toMatchObject({ status: 429 });
-});
-
-test("only authorised requests count against the limit", () => {
-  const dropped: string[] = [];
-  const namespaces = new ServedNamespaces({
-    ...{ names: null, hostSuffix: null, max: 20 },
-    replica: { namespaces: () => [], forgetNamespace: (name) => void dropped.push(name) },
-    open: (name) => ({
-      tick: () => {},
-      serve: () => ({ served: {}, stop: () => {} }) as ServedNamespace,
-      isUnused: () => name.startsWith("stranger"),
-      retire: () => {},
-    }),
-  });
-  const of = (name: string) => namespaces.storeOf(name);
-  const wanted = ["a", "b", "c"].map((name) => of(name));
-  for (let n = 0; n < 100; n++) expect(of(`stranger-${n}`)).not.toHaveProperty("status");
-  expect(["a", "b", "c"].map((name) => wanted.indexOf(of(name)))).toEqual([0, 1, 2]);
-  expect(dropped).toEqual(Array.from({ length: 84 }, (_, n) => `stranger-${n}`));
+test("gRPC calls obey the request rate, and a deletion ends them together with the watches and metrics of the namespace", async () => {
+  const client = new GrpcClient(url);
+  const headers = { "quorate-namespace": "grpc" };
+  const range = () => client.unary("/etcdserverpb.KV/Range", ascii("\n\x01k"), headers);
+  const metrics = async () => (await send("GET", "/metrics")).text;
+  const watches = async () => Number(/^quorate_limit_used\{of="watches"\} (\d+)/m.exec(await metrics())![1]);
+  await send("PUT", "/ns/grpc/v1/kv/k", "v");
+  const stream = client.call("/etcdserverpb.Watch/Watch", headers);
+  stream.send(grpcMessage(ascii("\n\x03\n\x01k")));
+  await stream.until(1);
+  const open = await watches();
+  await send("PUT", "/admin/namespaces/grpc", '{"requestsPerSecond":1}');
+  await expect.poll(range, POLL).toMatchObject({ status: 8, text: expect.stringContaining("allows 1 per second") });
+  expect(await metrics()).toContain('namespace="grpc"');
+  await send("DELETE", "/admin/namespaces/grpc");
+  expect(await stream.outcome).toMatchObject({ status: 14, text: expect.stringContaining("was deleted") });
+  expect(await metrics()).not.toContain('namespace="grpc"');
+  expect(await watches()).toBe(open - 1);
+  client.close();
 });
 
 test("a backup contains all namespaces, or only the requested one", async () => {
@@ -249,7 +239,14 @@ describe("users", () => {
         expect([path, await statusOf("GET", path, undefined, { authorization: `Basic ${btoa("root:no")}` })]).toEqual([path, 401]);
       }
       expect(await statusOf("POST", "/ns/open/v3/kv/range", '{"key":"aw=="}')).toBe(401);
-      // Further ones replace the first of these.
+      for (const method of ["GET", "PUT", "DELETE"]) expect(await statusOf(method, "/admin/namespaces/open")).toBe(401);
+      expect(await statusOf("GET", "/admin/namespaces")).toBe(401);
+      await v3("default", "auth/user/add", { name: "ann", password: "pw" }, { authorization: token });
+      expect(await statusOf("DELETE", "/admin/namespaces/open", undefined, { authorization: `Basic ${btoa("ann:pw")}` })).toBe(403);
+      for (const headers of [ROOT, { authorization: token }, { authorization: `Bearer ${token}` }])
+        expect(await statusOf("GET", "/admin/namespaces", undefined, headers)).toBe(200);
+      expect(await statusOf("DELETE", "/admin/namespaces/default", undefined, ROOT)).toBe(409);
+      expect(await statusOf("GET", "/ns/open/admin/namespaces", undefined, ROOT)).toBe(404);
       for (let n = 0; n < 20; n++) expect(await statusOf("GET", `/ns/none-${n}/v1/kv/k`)).toBe(401);
       expect(await statusOf("PUT", "/ns/none-0/v1/kv/k", "x", ROOT)).toBe(201);
       expect((await send("GET", "/ns/none-0/v1/kv/k", undefined, ROOT)).text).toBe("x");
@@ -276,5 +273,7 @@ test("survives a restart, and is not served without the setting", async () => {
   server = await start({ namespaces: "kept" });
   url = server.urls[0]!;
   expect((await send("GET", "/ns/kept/v1/kv/k")).text).toBe("kept");
-  expect(await send("GET", "/ns/one/v1/kv/k")).toMatchObject({ status: 404, text: expect.stringContaining("(see --namespaces)") });
+  const unlisted = { status: 404, text: expect.stringContaining("(see --namespaces)") };
+  expect(await send("GET", "/ns/one/v1/kv/k")).toMatchObject(unlisted);
+  expect(await send("PUT", "/admin/namespaces/another")).toMatchObject(unlisted);
 });

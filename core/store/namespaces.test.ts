@@ -4,6 +4,7 @@ import { expect, test } from "vitest";
 import { ascii } from "../bytes/bytes.ts";
 import { oneKey, readOf } from "../recipes/requests.ts";
 import type { StoreCommand } from "./command.ts";
+import type { NamespaceChange } from "./namespace-registry.ts";
 import { StateMachine } from "./state-machine.ts";
 
 class Log {
@@ -18,8 +19,12 @@ class Log {
     return { index: ++this.#index, term: 1 };
   }
 
-  apply(name: string, command: StoreCommand) {
-    const outcome = this.state.apply({ kind: "namespace", name, command, time: 1_000 * this.#index }, this.#next());
+  change(change: NamespaceChange) {
+    return this.state.apply({ kind: "namespaceChange", change, time: 1_000 * this.#index }, this.#next());
+  }
+
+  apply(name: string, command: StoreCommand, generation = 0) {
+    const outcome = this.state.apply({ kind: "namespace", name, generation, command, time: 1_000 * this.#index }, this.#next());
     this.state.flush();
     return outcome;
   }
@@ -31,9 +36,8 @@ const put = (key: string): StoreCommand => ({
 });
 const has = (state: StateMachine, key: string): boolean => state.range(readOf(oneKey(ascii(key)))).count === 1;
 
-async function restored(from: StateMachine): Promise<StateMachine> {
+async function restored(from: StateMachine, state = new StateMachine({ quotaBytes: 1e9 })): Promise<StateMachine> {
   const frozen = from.freeze({ clusterId: "1", index: 99, term: 1 });
-  const state = new StateMachine({ quotaBytes: 1e9 });
   await state.restore(
     (async function* () {
       yield* frozen.chunks();
@@ -120,4 +124,53 @@ test("before state-machine version 3, every member refuses a command for a names
   const log = new Log(2);
   expect(log.apply("a", put("k"))).toMatchObject({ ok: false, error: { reason: "unsupported" } });
   expect(log.state.namespaces()).toEqual([]);
+});
+
+test("namespaces cannot be changed before state-machine version 8", () => {
+  const log = new Log(7);
+  log.apply("a", put("k"));
+  expect(log.change({ op: "delete", name: "a" })).toMatchObject({ ok: false, error: { reason: "unsupported" } });
+  expect(has(log.state.namespace("a"), "k")).toBe(true);
+});
+
+test("a command that was proposed before a deletion neither creates the namespace again nor reaches its successor", () => {
+  const log = new Log(8);
+  log.apply("a", put("old"));
+  log.change({ op: "delete", name: "a" });
+  expect([log.apply("a", put("late")).ok, log.state.namespaces()]).toEqual([false, []]);
+  expect(log.apply("a", put("new"), 1)).toMatchObject({ ok: true, revision: 5 });
+  expect(log.apply("a", put("late")).ok).toBe(false);
+  expect(["old", "late", "new"].map((key) => has(log.state.namespace("a"), key))).toEqual([false, false, true]);
+});
+
+test("a snapshot drops the namespaces that were deleted since, and brings limits", async () => {
+  const [leader, behind] = [new Log(8), new Log(8)];
+  for (const log of [leader, behind]) for (const name of ["gone", "kept", "reused"]) log.apply(name, put("old"));
+  for (const name of ["gone", "reused"]) leader.change({ op: "delete", name });
+  leader.change({ op: "create", name: "reused", limits: {} });
+  leader.change({ op: "update", name: "kept", limits: { maxWatches: 4 } });
+  const dropped: string[] = [];
+  behind.state.onNamespaceDropped((name) => dropped.push(name));
+  const state = await restored(leader.state, behind.state);
+  expect([dropped, state.hash()]).toEqual([["gone", "reused"], leader.state.hash()]);
+  expect(state.namespaces().map(([name, store]) => [name, has(store, "old"), store.limits.maxWatches])).toEqual([
+    ["kept", true, 4],
+    ["reused", false, null],
+  ]);
+  expect(state.namespace("gone").revision).toBe(4);
+});
+
+test("limits are part of the hash", () => {
+  const [one, other] = [new Log(8), new Log(8)];
+  one.change({ op: "put", name: "a", limits: { maxLeases: 1 } });
+  other.change({ op: "put", name: "a", limits: { maxLeases: 2 } });
+  expect(one.state.hash()).not.toBe(other.state.hash());
+});
+
+test("raising the revisions of a restored cluster includes deleted names, which may have been used since the backup", () => {
+  const log = new Log(8);
+  log.apply("a", put("k"));
+  log.change({ op: "delete", name: "a" });
+  log.state.raiseRevision(log.state.revision + 1_000);
+  expect(log.apply("a", put("k"), 1)).toMatchObject({ revision: 1_005 });
 });

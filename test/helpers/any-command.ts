@@ -84,6 +84,10 @@ const bodies = fc.oneof(
   fc.record({ kind: fc.constant("request"), action: fc.constantFrom("claim", "record", "release", "refuse"), text: bytes }),
   fc.record({ kind: fc.constant("rules"), rules: fc.integer({ min: FIRST_STATE_VERSION, max: LATEST_STATE_VERSION }) }),
   fc.record({
+    kind: fc.constant("namespaceChange"),
+    change: fc.constantFrom({ op: "delete", name: "a" }, { op: "put", name: "a", limits: { maxLeases: 3, quotaBytes: null } }),
+  }),
+  fc.record({
     kind: fc.constant("alarm"),
     action: fc.constantFrom("activate", "deactivate"),
     alarm: fc.record({ memberId: fc.bigInt({ min: 0n, max: 2n ** 64n - 1n }).map(String), alarm: fc.constantFrom("nospace", "corrupt") }),
@@ -105,12 +109,12 @@ const bodies = fc.oneof(
 
 const session = fc.record({ client: fc.string({ unit: "grapheme-ascii", minLength: 1, maxLength: 64 }), sequence: fc.integer({ min: 1 }) });
 
-const namespace = fc.option(fc.constantFrom("a", "orders-2"), { nil: undefined });
+const namespace = fc.option(fc.constantFrom({ name: "a" }, { name: "orders-2" }, { name: "a", generation: 300 }), { nil: undefined });
 const author = fc.option(bytes, { nil: undefined });
 
 export const anyCommand = fc
   .tuple(bodies, fc.nat(), fc.option(session, { nil: undefined }), namespace, author)
-  .map(([command, time, of, name, by]) => {
-    const body = name === undefined ? command : { kind: "namespace", name, command };
+  .map(([command, time, of, within, by]) => {
+    const body = within === undefined ? command : { kind: "namespace", ...within, command };
     return { ...body, time, ...(of === undefined ? {} : { session: of }), ...(by === undefined ? {} : { author: by }) } as Command;
   });

@@ -59,7 +59,7 @@ describe.skipIf(workerd === undefined)("a store inside a Worker (skipped where w
     const members = await ask(shop, "/store/ns/places/v3/cluster/member/list", "POST", forged, {});
     expect(JSON.parse(members.text)).toMatchObject({ members: [{ clientURLs: ["http://shop.example/store/ns/places"] }] });
     // Also if its owner has asked first.
-    expect(await ask(shop, "/store/admin/namespaces/asked", "GET", BEARER)).toMatchObject({ status: 200 });
+    expect(await ask(shop, "/store/admin/namespaces/asked", "PUT", BEARER)).toMatchObject({ status: 200 });
     const again = await ask(shop, "/store/ns/asked/v3/cluster/member/list", "POST", BEARER, {});
     expect(JSON.parse(again.text)).toMatchObject({ members: [{ clientURLs: ["http://shop.example/store/ns/asked"] }] });
   });
@@ -98,8 +98,8 @@ describe.skipIf(workerd === undefined)("a store inside a Worker (skipped where w
   });
 
   test("strangers create no namespaces", async () => {
-    expect(await ask(shop, "/store/ns/stranger/v1/kv/a")).toMatchObject({ status: 401 });
-    expect(await ask(shop, "/store/ns/friend/v1/kv/a", "GET", BEARER)).toMatchObject({ status: 404 });
+    expect(await ask(shop, "/store/ns/stranger/v1/kv/a", "PUT", {}, {})).toMatchObject({ status: 401 });
+    expect(await ask(shop, "/store/ns/friend/v1/kv/a", "PUT", BEARER, {})).toMatchObject({ status: 201 });
     const listed = async () => (await ask(shop, "/store/admin/namespaces", "GET", BEARER)).text;
     await untilTrue(async () => (await listed()).includes('"friend"'), { what: () => "that of the owner is listed" });
     expect(await listed()).not.toContain('"stranger"');

@@ -1,0 +1,68 @@
+/** Limits and deletions of namespaces in a cluster of three real processes. */
+import { join } from "node:path";
+import { afterEach, expect, test } from "vitest";
+import { NEEDS_HISTORY, hasRelease, unpackRelease } from "../helpers/release.ts";
+import { Cluster } from "../helpers/start-cluster.ts";
+import { QUORATE_SCRIPT } from "../helpers/start-quorate.ts";
+import { WAIT_TIMEOUT_MS } from "../helpers/wait-timeout.ts";
+
+const POLL = { timeout: WAIT_TIMEOUT_MS };
+/** A release that has namespaces, but cannot administer them. */
+const EARLIER = "7599b8fe";
+
+let started: Cluster | undefined;
+afterEach(() => started?.stop());
+
+async function ask(url: string, method: string, path: string, body?: object) {
+  const reply = await fetch(url + path, { method, ...(body && { body: JSON.stringify(body) }) });
+  return { status: reply.status, text: await reply.text() };
+}
+const statusAt = async (url: string, name: string): Promise<unknown> =>
+  JSON.parse((await ask(url, "GET", `/admin/namespaces/${name}`)).text);
+
+test("a member that catches up by a snapshot learns of limits and deletions, and all keep them over a restart", async () => {
+  const cluster = (started = await Cluster.start({ size: 3, flags: ["--namespaces", "*", "--snapshot-count", "100"] }));
+  const leader = cluster.member(await cluster.untilLeader());
+  const [away, follower] = cluster.members.filter((one) => one !== leader);
+  const admin = (method: string, name: string, body?: object) => ask(follower!.url, method, `/admin/namespaces/${name}`, body);
+  await expect.poll(() => admin("PUT", "kept"), POLL).toMatchObject({ status: 200 });
+  for (const name of ["gone", "reused"]) expect((await ask(away!.url, "PUT", `/ns/${name}/v1/kv/old`, {})).status).toBe(201);
+  await away!.process.stop();
+
+  await admin("PUT", "kept", { maxLeases: 1, quotaBytes: 900_000 });
+  for (const name of ["gone", "reused"]) expect((await admin("DELETE", name)).status).toBe(200);
+  expect((await ask(follower!.url, "PUT", "/ns/reused/v1/kv/new", {})).text).toContain('"revision":5');
+  // More entries than the leader keeps in its log.
+  for (let round = 0; round < 104; round++)
+    await Promise.all(Array.from({ length: 50 }, () => ask(leader.url, "PUT", "/v1/kv/filler", {})));
+  await cluster.restart(away!.name);
+
+  const check = async (url: string): Promise<void> => {
+    await expect.poll(() => statusAt(url, "kept"), POLL).toMatchObject({ quotaBytes: 900_000, limits: { maxLeases: 1 } });
+    expect(await statusAt(url, "gone")).toMatchObject({ status: 404 });
+    expect(await statusAt(url, "reused")).toMatchObject({ revision: 5, keys: 1 });
+    expect((await ask(url, "GET", "/ns/reused/v1/kv/old")).status).toBe(404);
+  };
+  await check(away!.url);
+  expect(away!.process.output()).toContain("fetching a snapshot to catch up");
+  const grant = () => ask(away!.url, "POST", "/ns/kept/v3/lease/grant", { TTL: 600 });
+  expect([await grant(), await grant()]).toMatchObject([{ status: 200 }, { status: 429, text: expect.stringContaining("allows 1") }]);
+
+  await Promise.all(cluster.members.map(({ name }) => cluster.restart(name)));
+  for (const url of cluster.urls) await check(url);
+  expect((await ask(away!.url, "PUT", "/ns/gone/v1/kv/k", {})).text).toContain('"revision":5');
+});
+
+test.skipIf(!hasRelease(EARLIER))(`changes are refused while a member has an earlier release (${NEEDS_HISTORY})`, async () => {
+  const earlier = join(unpackRelease(EARLIER), "runtime-node", "quorate.js");
+  const script = (name: string): string => (name === "m3" ? earlier : QUORATE_SCRIPT);
+  const cluster = (started = await Cluster.start({ size: 3, flags: ["--namespaces", "*"], script }));
+  const { url } = cluster.member("m1");
+  await expect.poll(() => ask(url, "PUT", "/ns/orders/v1/kv/k", {}), POLL).toMatchObject({ text: expect.stringContaining('"revision"') });
+  for (const method of ["PUT", "DELETE"]) {
+    const refusal = { status: 409, text: expect.stringContaining("once the upgrade is complete") };
+    expect(await ask(url, method, "/admin/namespaces/orders")).toMatchObject(refusal);
+  }
+  expect(await statusAt(url, "orders")).toMatchObject({ keys: 1 });
+  expect((await ask(cluster.member("m3").url, "GET", "/ns/orders/v1/kv/k")).status).toBe(200);
+});
