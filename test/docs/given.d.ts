@@ -1,6 +1,6 @@
 /** Ambient declarations for the code samples in docs/. */
-import type { Client } from "../../client/client.ts";
-import type { TestStore } from "../../testing/test-store.ts";
+import type { Client } from "quorate/client";
+import type { TestStore } from "quorate/testing";
 
 declare global {
   /** Of a test runner. */

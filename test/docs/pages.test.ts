@@ -2,8 +2,7 @@
  * Checks README.md and docs/, except for shell sessions: programs compile, data parses, the server accepts the settings, and inline
  * commands exist.
  */
-import { spawnSync } from "node:child_process";
-import { existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { Command, CommanderError } from "commander";
 import { parse as parseToml } from "smol-toml";
@@ -15,8 +14,8 @@ import { readSettings } from "../../runtime-node/config/config.ts";
 import { run } from "../../runtime-node/main.ts";
 import { runCommand } from "../helpers/run-command.ts";
 import { PROJECT_ROOT } from "../helpers/start-quorate.ts";
-import { tempDir } from "../helpers/temp-dir.ts";
 import { PAGES, type Page, codeBlocks } from "./pages.ts";
+import { PAGES_WITH_PROGRAMS, compileAgainstSources } from "./programs.ts";
 
 const at = ({ path }: Page, line: number): string => `${path}:${line}`;
 
@@ -129,80 +128,10 @@ test("docs/reference/v1.md has each kind of scoped tokens with its verbs, but wh
   expect(entries.filter(([kind, verb]) => sections.get(kind)?.includes(`\` (${verb}): `) !== true)).toEqual([]);
 });
 
-describe("programs", () => {
-  /**
-   * Combines a page's code blocks into one program, preserving line numbers. Each block is nested in the scope of the earlier ones, and may
-   * use or shadow their names.
-   */
-  function programOf(page: Page): string {
-    const lines = page.text.split("\n").map(() => "");
-    const imports = new Map<string, Set<string>>();
-    let open = 0;
-    for (const { language, code, line } of codeBlocks(page)) {
-      if (language !== "ts") continue;
-      const text = code
-        .replace(
-          /^(?:import|export) (type )?\{([^}]*)\} from ("[^"]+");(.*)$/gm,
-          (_, type: string | undefined, names: string, from: string) => {
-            for (const name of names.split(","))
-              imports.set(from, (imports.get(from) ?? new Set()).add(name.trim() && (type ?? "") + name.trim()));
-            return "";
-          },
-        )
-        .replace(/^export default/m, "const program =")
-        .replace(/^export /gm, "");
-      lines[line - 2] = "{";
-      for (const [n, one] of text.trimEnd().split("\n").entries()) lines[line - 1 + n] = one;
-      open++;
-    }
-    lines[0] = [...imports].map(([from, names]) => `import { ${[...names].filter(Boolean).join(", ")} } from ${from};`).join(" ");
-    return `${lines.join("\n")}${"}".repeat(open)}\nexport {};\n`;
-  }
-
-  test("compile, in every page", () => {
-    const dir = tempDir("programs");
-    const pages = PAGES.filter((page) => codeBlocks(page).some(({ language }) => language === "ts"));
-    expect(pages.length).toBeGreaterThan(15);
-    for (const page of pages) {
-      const file = join(dir, `${page.path}.ts`);
-      mkdirSync(dirname(file), { recursive: true });
-      writeFileSync(file, programOf(page));
-    }
-    writeFileSync(join(dir, "package.json"), '{ "type": "module" }\n');
-    symlinkSync(join(PROJECT_ROOT, "node_modules"), join(dir, "node_modules"));
-    const compilerOptions = {
-      ...{
-        noEmit: true,
-        composite: false,
-        emitDeclarationOnly: false,
-        declaration: false,
-        noUnusedLocals: false,
-        noUnusedParameters: false,
-      },
-      lib: ["ES2023", "ESNext.Disposable", "DOM", "DOM.AsyncIterable"],
-      types: [],
-      customConditions: ["quorate-source"],
-      paths: entries(),
-    };
-    const include = ["**/*.md.ts", join(import.meta.dirname, "given.d.ts")];
-    const config = { extends: join(PROJECT_ROOT, "tsconfig.base.json"), compilerOptions, include };
-    writeFileSync(join(dir, "tsconfig.json"), JSON.stringify(config));
-    const { stdout, stderr } = spawnSync(join(PROJECT_ROOT, "node_modules", ".bin", "tsc"), ["-p", dir], { encoding: "utf8" });
-    // Sources that a page imports may need the types of a platform. `npm run types` checks them.
-    const errors = (stdout + stderr).split("\n").filter((line) => line.includes("error") && !/^(adapters|runtime-worker)\//.test(line));
-    expect(errors).toEqual([]);
-  });
-
-  /** Where the compiler finds what `quorate/…` is. */
-  function entries(): Record<string, string[]> {
-    type Entry = { readonly "quorate-source"?: string };
-    const { exports } = JSON.parse(readFileSync(join(PROJECT_ROOT, "package.json"), "utf8")) as { exports: Record<string, Entry> };
-    return Object.fromEntries(
-      Object.entries(exports).flatMap(([name, { "quorate-source": source }]) =>
-        source === undefined ? [] : [[join("quorate", name), [join(PROJECT_ROOT, source)]]],
-      ),
-    );
-  }
+/** For writers, who get the result without a build. test/pack/doc-samples.ts compiles the same programs against the packages. */
+test("programs compile against the sources", () => {
+  expect(PAGES_WITH_PROGRAMS.length).toBeGreaterThan(15);
+  expect(compileAgainstSources(PAGES_WITH_PROGRAMS)).toEqual([]);
 });
 
 describe("commands in the text", () => {
