@@ -55,7 +55,7 @@ const tokenFor = async (user: string, ...allow: string[]): Promise<string> =>
   (await done(user, "POST /v1/tokens", { allow, ttl: "1h" }))["token"] as string;
 
 beforeAll(async () => {
-  const settings = { "listen-client-urls": ["http://127.0.0.1:0"], "data-dir": tempDir("recipe-roles") };
+  const settings = { "listen-client-urls": ["http://127.0.0.1:0"], "data-dir": tempDir("recipe-roles"), namespaces: ["guarded"] };
   server = await startServer(settings, createLogger("error", false));
   url = server.urls[0]!;
   await server.serving;
@@ -170,6 +170,12 @@ describe("listings", () => {
 describe("new tokens", () => {
   let maker: string;
   beforeAll(async () => void (maker = await userWith("maker", "queues:m-*:put", "topics:m:manage", "/quorate/locks/m/", "/app/")));
+
+  test("a namespace without users issues none, because it would refuse them", async () => {
+    await done(root, "PUT /ns/guarded/v1/kv/a", "1");
+    const { status, json } = await ask(root, "POST /ns/guarded/v1/tokens", { allow: ["kv:a:read"], ttl: "1h" });
+    expect([status, json["detail"]]).toEqual([400, expect.stringContaining("admits only administrators")]);
+  });
 
   test("entries within the roles are issued", async () => {
     await tokenFor(maker, "queues:m-1*:put,read", "topics:m:publish", "locks:m:acquire", "kv:/app/a*:read,write");

@@ -1,5 +1,5 @@
 /**
- * Enforces what roles allow beyond their ranges: grants in recipe terms, and the dedup records of recipes (core/store/auth/role-entries.ts).
+ * Enforces what roles allow beyond their ranges: grants in recipe terms, and the dedup records of recipes (core/tokens/role-entries.ts).
  *
  * The state machine only knows ranges, and would refuse such a command. So it is checked here, and proposed in the name of `root`. It carries
  * the auth revision that it was checked against, so it is still refused if roles have changed since (before-proposing.ts). The recorded

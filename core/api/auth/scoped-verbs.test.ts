@@ -32,7 +32,7 @@ import { deleteTask, directTask, forgetWorker, reportProgress } from "../../reci
 import { deleteCursor, moveCursor, publish, setRetention } from "../../recipes/queues/topic.ts";
 import type { AuthChange } from "../../store/auth/auth-change.ts";
 import type { AuthStore } from "../../store/auth/auth-store.ts";
-import { permissionOfEntry } from "../../store/auth/role-entries.ts";
+import { permissionOfEntry } from "../../tokens/role-entries.ts";
 import { overlay } from "../../overlay.ts";
 import type { Member } from "../../replica/member.ts";
 import { Scope } from "../../tokens/scope.ts";

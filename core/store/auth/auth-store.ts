@@ -34,7 +34,7 @@ import { type AuthState, type Role, type User, hashAuth } from "./auth-state.ts"
 import { ByName } from "./by-name.ts";
 import { PermissionCache } from "./permission-cache.ts";
 import type { Permission } from "./permissions.ts";
-import { isImplied } from "./role-entries.ts";
+import { isImplied } from "./implied-access.ts";
 import { type KeysOf, touchCommand, touchTxn } from "./touched-keys.ts";
 
 export type { Role, User };
@@ -65,7 +65,7 @@ export interface AuthView {
   permits(user: string, need: Need, range: KeyRange): boolean;
   /** Like `permits`, by etcd's rules alone. The state machine decides by these, so they can never change. */
   permitsByRanges(user: string, need: "read" | "write", range: KeyRange): boolean;
-  /** What the roles of a user grant in recipe terms: see role-entries.ts. */
+  /** What the roles of a user grant in recipe terms: see core/tokens/role-entries.ts. */
   entriesOf(user: string): readonly Entry[];
   /** The ranges that a user may read, in any order and possibly overlapping. Dedup records are left out. */
   readableRanges(user: string): readonly KeyRange[];

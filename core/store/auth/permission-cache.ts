@@ -4,9 +4,9 @@
  */
 import { assert } from "../../invariant.ts";
 import type { Entry } from "../../tokens/entry.ts";
+import { entriesIn } from "../../tokens/role-entries.ts";
 import type { Role, User } from "./auth-state.ts";
 import { type Permission, RangeSet, byKey } from "./permissions.ts";
-import { entriesIn } from "./role-entries.ts";
 
 /** Minimum capacity, in permissions. Each takes two references. */
 const CAPACITY_MIN = 50_000;

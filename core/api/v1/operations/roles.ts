@@ -1,7 +1,7 @@
-/** Operations that grant roles in recipe terms: see core/store/auth/role-entries.ts. Users and roles themselves are managed through v3. */
+/** Operations that grant roles in recipe terms: see core/tokens/role-entries.ts. Users and roles themselves are managed through v3. */
 import * as z from "zod";
 import { errAbsent, errBadField, isReason } from "../../../errors.ts";
-import { entryOfPermission, permissionOfEntry } from "../../../store/auth/role-entries.ts";
+import { entryOfPermission, permissionOfEntry } from "../../../tokens/role-entries.ts";
 import { parseNewEntry, textsOf } from "../../../tokens/entry.ts";
 import { checkAdmin, checkUnscoped } from "../../auth/authorised-member.ts";
 import { nameOf } from "../../auth/caller.ts";

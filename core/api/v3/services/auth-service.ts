@@ -3,7 +3,7 @@ import { decodeBase64 } from "../../../bytes/base64.ts";
 import { errBadField, errRoleNotFound, errUserNotFound } from "../../../errors.ts";
 import type { Member } from "../../../replica/member.ts";
 import type { AuthChange } from "../../../store/auth/auth-change.ts";
-import { entryOfPermission } from "../../../store/auth/role-entries.ts";
+import { entryOfPermission } from "../../../tokens/role-entries.ts";
 import type { KeyRange } from "../../../store/command.ts";
 import { parseNewEntry, textsOf } from "../../../tokens/entry.ts";
 import type { Authenticator } from "../../auth/authenticator.ts";

@@ -1,7 +1,7 @@
 /** `quorate role`: manages roles, which grant permissions on ranges of keys and on recipes. */
 import type { Command } from "commander";
 import { type Bytes, prefixEnd } from "../../../../core/bytes/bytes.ts";
-import { entryOfPermission } from "../../../../core/store/auth/role-entries.ts";
+import { entryOfPermission } from "../../../../core/tokens/role-entries.ts";
 import { newCommand, onCluster } from "../../client-command.ts";
 import type { Header } from "../cluster/cluster.ts";
 import { CommandError, EXIT } from "../../exit-codes.ts";
