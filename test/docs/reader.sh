@@ -2,17 +2,24 @@
 # commands in the background, in a pipe or in $(…) run as they are.
 in_front() { [ "$BASHPID" = "$$" ]; }
 
+# Where the output of other terminals is kept. A page that changes its directory needs an absolute path.
+TERMINALS=${TERMINALS:-.}
+
 # A server in front has a terminal of its own, with its log: the page goes on when it serves. Whoever starts another one on its port has ended
 # it before.
 declare -A servers
+stop_server() { # port
+  if [[ -v servers[$1] ]]; then
+    kill "${servers[$1]}"
+    wait "${servers[$1]}" || true
+    unset "servers[$1]"
+  fi
+}
 server() { # port, what its log has when it serves, the command
   local port=$1 ready=$2 log
-  log=$(mktemp -p .)
-  if [[ -v servers[$port] ]]; then
-    kill "${servers[$port]}"
-    wait "${servers[$port]}" || true
-  fi
-  command "${@:3}" >"$log" 2>&1 &
+  log=$(mktemp -p "$TERMINALS")
+  stop_server "$port"
+  (exec "${@:3}") >"$log" 2>&1 &
   servers[$port]=$!
   until grep -q "$ready" "$log"; do
     if ! kill -0 "${servers[$port]}"; then
@@ -27,7 +34,7 @@ server() { # port, what its log has when it serves, the command
 # the block.
 streams=()
 stream() {
-  local terminal=terminal.${#streams[@]}
+  local terminal=$TERMINALS/terminal.${#streams[@]}
   "$@" >"$terminal" 2>&1 &
   streams+=($!)
   until [ -s "$terminal" ]; do sleep 0.1; done
@@ -35,7 +42,7 @@ stream() {
 end_streams() {
   if [ ${#streams[@]} -gt 0 ]; then kill "${streams[@]}" 2>/dev/null || true; fi
   streams=()
-  rm -f terminal.*
+  rm -f "$TERMINALS"/terminal.*
 }
 
 # What a page shows may be a refusal. Where it shows nothing and curl is called without options of its own about that, a refusal is a mistake.
@@ -68,7 +75,24 @@ quorate() {
   esac
 }
 
-npx() { if [ "$1" = quorate ]; then "$@"; else command npx "$@"; fi; }
+# Development servers are started without npx, which would not pass on the signal that ends them.
+npx() {
+  case "$*" in
+    quorate*) "$@" ;;
+    wrangler\ dev) server "$WORKER_PORT" 'Ready on' node_modules/.bin/wrangler dev --port "$WORKER_PORT" --inspector-port 0 ;;
+    next\ dev)
+      # Its check for updates has no environment variable.
+      echo 'export default { experimental: { agentUpgrade: false } };' >next.config.mjs
+      server "$NEXT_PORT" 'Ready in' node_modules/.bin/next dev --hostname 127.0.0.1 --port "$NEXT_PORT"
+      ;;
+    next\ build) stop_server "$NEXT_PORT" && command npx "$@" ;;
+    *) command npx "$@" ;;
+  esac
+}
+
+deno() {
+  if [[ "$*" =~ ^serve.*--port\ ([0-9]+) ]]; then server "${BASH_REMATCH[1]}" 'Listening on' deno "$@"; else command deno "$@"; fi
+}
 
 npm() {
   case "$*" in

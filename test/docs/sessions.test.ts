@@ -16,6 +16,7 @@ import { WAIT_TIMEOUT_MS } from "../helpers/wait-timeout.ts";
 import { PROJECT_ROOT } from "../helpers/start-quorate.ts";
 import { removeTempDir, tempDir } from "../helpers/temp-dir.ts";
 import { untilReady } from "../helpers/until-ready.ts";
+import { FROM_EMPTY_FOLDER } from "./empty-folder-pages.ts";
 import { PAGES } from "./pages.ts";
 
 /** Beginnings of commands that are run elsewhere, and where. A block that has one is left out whole. */
@@ -49,6 +50,7 @@ const DRILL = "docs/operations/backup-and-restore.md";
 /** Pages with an edge function are played by `npm run example`. */
 const pages = PAGES.filter(({ path }) => !/^docs\/examples\/.+\//.test(path)).map((page) => ({ ...page, blocks: blocksOf(page.text) }));
 const played = pages
+  .filter(({ path }) => !FROM_EMPTY_FOLDER.some((name) => path === `docs/getting-started/${name}`))
   .map((page) => ({ ...page, blocks: page.blocks.filter((block) => elsewhere(block) === undefined) }))
   .filter(({ path, blocks }) => blocks.length > 0 && path !== DRILL);
 

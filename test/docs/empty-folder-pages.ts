@@ -1,0 +1,10 @@
+/** The pages of docs/getting-started that install the packages in an empty folder. test/pack/getting-started.ts runs their commands. */
+export const FROM_EMPTY_FOLDER: readonly string[] = [
+  "installation.md",
+  "quick-start.md",
+  "node.md",
+  "deno.md",
+  "aws-lambda.md",
+  "cloudflare-workers.md",
+  "nextjs-vercel.md",
+];

@@ -1,0 +1,129 @@
+/**
+ * Follows a page of docs/getting-started in an empty folder, with the packed packages. Its shell blocks are typed, and each TypeScript block
+ * is saved in the file that its first line names.
+ */
+import { mkdirSync, readFileSync, readdirSync, symlinkSync, writeFileSync } from "node:fs";
+import { basename, dirname, join } from "node:path";
+import { type Block, blocksOf, playSession } from "../../docs/examples/session.ts";
+import { freePorts } from "../helpers/free-port.ts";
+import { PROJECT_ROOT } from "../helpers/start-quorate.ts";
+import { removeTempDir, tempDir } from "../helpers/temp-dir.ts";
+import { WAIT_TIMEOUT_MS } from "../helpers/wait-timeout.ts";
+
+export interface Setup {
+  /** Paths of the tarballs, which the pages expect in `~/quorate`. */
+  readonly tarballs: readonly string[];
+  /** Path of the installed command. Default: the page installs it. */
+  readonly command?: string;
+  /** Paths of other programs that the page needs. */
+  readonly programs?: readonly string[];
+  readonly show?: (text: string) => void;
+}
+
+/** These need an account, or build the packages, which install.ts and prepare.test.ts do. */
+const NOT_TYPED = /^(npx wrangler (deploy|secret)|npm ci|npm install "git\+)/m;
+
+const PORT = /(?<=127\.0\.0\.1:|localhost:|--port )\d+/g;
+
+/** No telemetry, update checks or other requests to the makers of the tools. */
+const QUIET = {
+  CLOUDFLARE_CF_FETCH_ENABLED: "false",
+  DENO_NO_UPDATE_CHECK: "1",
+  NEXT_TELEMETRY_DISABLED: "1",
+  NO_COLOR: "1",
+  WRANGLER_HIDE_BANNER: "true",
+  WRANGLER_SEND_ERROR_REPORTS: "false",
+  WRANGLER_SEND_METRICS: "false",
+  npm_config_audit: "false",
+  npm_config_fund: "false",
+  npm_config_prefer_offline: "true",
+  npm_config_update_notifier: "false",
+};
+
+/** @throws Error if a command fails, or prints something other than the page says */
+export async function followPage(name: string, { tarballs, command, programs = [], show }: Setup): Promise<void> {
+  const text = readFileSync(join(PROJECT_ROOT, "docs", "getting-started", name), "utf8");
+  const home = tempDir("getting-started");
+  const [clone, bin, terminals] = [join(home, "quorate"), join(home, "bin"), join(home, "terminals")];
+  for (const folder of [clone, bin, terminals]) mkdirSync(folder);
+  for (const tarball of tarballs) symlinkSync(tarball, join(clone, basename(tarball)));
+  for (const program of programs) symlinkSync(program, join(bin, basename(program)));
+  // Once authentication is enabled, the reader is root, and only the page's program has the token.
+  const asReader = `#!/bin/sh\nunset QUORATE_TOKEN\nexec "${command}" "$@"\n`;
+  if (command !== undefined) writeFileSync(join(bin, "quorate"), asReader, { mode: 0o755 });
+
+  const named = [...new Set(["2379", "3000", "8787", ...(text.match(PORT) ?? [])])];
+  const free = (await freePorts(named.length)).map(String);
+  const portOf = (port: string): string => free[named.indexOf(port)]!;
+  const [, grant] = /`quorate token create --user app ([^`]+)`/.exec(text) ?? [];
+  const here = (code: string): string => {
+    const local = code.replace(PORT, portOf).replaceAll("~/quorate", clone);
+    return grant === undefined ? local : withAuthentication(local, grant);
+  };
+  const blocks = [...blocksOf(text), ...filesOf(text)]
+    .filter(({ code }) => !NOT_TYPED.test(code))
+    .toSorted((a, b) => a.line - b.line)
+    .map((block) => ({ ...block, code: here(block.code) }));
+
+  const env = {
+    ...QUIET,
+    PATH: `${bin}:${dirname(process.execPath)}:${process.env["PATH"]}`,
+    npm_config_prefix: home,
+    XDG_CONFIG_HOME: home,
+    QUORATE_ENDPOINTS: `http://127.0.0.1:${portOf("2379")}`,
+    STORE_PORT: portOf("2379"),
+    NEXT_PORT: portOf("3000"),
+    WORKER_PORT: portOf("8787"),
+    TERMINALS: terminals,
+  };
+  let line = 0;
+  const before = (block: Block): string => {
+    const begin = line === 0 ? `. ${join(PROJECT_ROOT, "test", "docs", "reader.sh")}` : "end_streams";
+    line = block.line;
+    return `${begin}; SHOWN=${block.prints === undefined ? "no" : "yes"}`;
+  };
+  const otherTerminals = (): string =>
+    readdirSync(terminals)
+      .filter((file) => file.startsWith("terminal."))
+      .map((file) => readFileSync(join(terminals, file), "utf8"))
+      .join("\0");
+  try {
+    const timeouts = { commandMs: 600_000, lateMs: WAIT_TIMEOUT_MS };
+    await playSession(blocks, { env, cwd: home, before, otherTerminals, mayPrint: true, ...timeouts, ...(show && { show }) });
+  } catch (error) {
+    if (error instanceof Error) error.message = `${name}:${line}: ${error.message}`;
+    throw error;
+  } finally {
+    removeTempDir(home);
+  }
+}
+
+/** The TypeScript blocks of a page, as commands that save them. */
+function filesOf(page: string): Block[] {
+  return [...page.matchAll(/^```ts\n\/\/ (\S+)\n([^]*?)^```$/gm)].map(({ index, 1: path, 2: source }) => ({
+    code: `mkdir -p ${dirname(path!)}\ncat > ${path} <<'END_OF_FILE'\n${source}END_OF_FILE`,
+    prints: undefined,
+    line: page.slice(0, index).split("\n").length,
+  }));
+}
+
+/**
+ * Makes the page's store require authentication, to show that the token which the page recommends for production is sufficient.
+ * @param grant the flags of `quorate token create`
+ */
+function withAuthentication(code: string, grant: string): string {
+  const enable = [
+    "quorate user add root:secret",
+    "quorate user add app:secret",
+    "quorate role add app",
+    "quorate role grant-permission app readwrite --prefix ''",
+    "quorate user grant-role app app",
+    "quorate auth enable",
+    `QUORATE_TOKEN=$(quorate token create --user app:secret ${grant})`,
+    "export QUORATE_TOKEN QUORATE_USER=root:secret",
+  ];
+  return code
+    .replace(/^quorate serve.*/m, (serve) => [serve, ...enable].join("\n"))
+    .replace(/^curl (?=.*\$QUORATE_URL)/m, "curl -u app:secret ")
+    .replace(/> \.dev\.vars$/m, (save) => `${save}\necho QUORATE_TOKEN=$QUORATE_TOKEN >> .dev.vars`);
+}
