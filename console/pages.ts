@@ -1,5 +1,4 @@
 /** All pages in the order of the navigation. Each page is one file in `pages/`. */
-import { Access } from "./pages/access.tsx";
 import { Config } from "./pages/config.tsx";
 import { Keys } from "./pages/keys.tsx";
 import { Leases } from "./pages/leases.tsx";
@@ -50,7 +49,7 @@ export const PAGE_GROUPS: Readonly<Record<string, readonly PageEntry[]>> = {
       view: onDemand(async () => (await import("./pages/namespaces.tsx")).Namespaces),
     },
     { path: "backups", title: "Backups", shortcut: "b", view: onDemand(async () => (await import("./pages/backups.tsx")).Backups) },
-    { path: "access", title: "Access", shortcut: "a", view: Access },
+    { path: "access", title: "Access", shortcut: "a", view: onDemand(async () => (await import("./pages/access.tsx")).Access) },
   ],
   Data: [
     { path: "keys", title: "Keys", shortcut: "k", view: Keys },

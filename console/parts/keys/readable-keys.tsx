@@ -6,13 +6,13 @@ import { Link } from "../../router.tsx";
 import { Nothing } from "../failure.tsx";
 import { Name } from "../name.tsx";
 import { ownPermissions } from "./readable-ranges.ts";
-import { type Permission, permissionText } from "../auth/permission.ts";
+import { type Permission, entryOf, permissionText } from "../auth/permission.ts";
 import { usePoll } from "../poll.ts";
 
 /** @param pathFor path of the page for a key or folder. Default: the page of its current state */
 export function ReadableKeys({ pathFor = currentPath }: { readonly pathFor?: (key: Bytes, isFolder: boolean) => string }) {
   const { value = [] } = usePoll(ownPermissions, Infinity);
-  const readable = value.filter(({ permType }) => permType !== "WRITE");
+  const readable = value.filter((one) => one.permType !== "WRITE" && entryOf(one) === undefined);
   if (readable.length === 0) return null;
   return (
     <>

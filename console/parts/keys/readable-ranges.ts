@@ -3,12 +3,13 @@
  * authorises every request.
  */
 import { type Bytes, EMPTY, ZERO, prefixEnd, successor } from "../../../core/bytes/bytes.ts";
-import { utf8Encode } from "../../../core/bytes/utf8.ts";
+import { entriesIn } from "../../../core/store/auth/role-entries.ts";
+import { type Entry, parseEntry, readableRangesOf } from "../../../core/tokens/entry.ts";
 import { isQuorateError } from "../../../client/client.ts";
 import { v3Read, send } from "../../api.ts";
 import { bytesOf, rangeUnder } from "../../key-value.ts";
 import { token, user } from "../../state.ts";
-import type { Permission } from "../auth/permission.ts";
+import { type Permission, entryOf } from "../auth/permission.ts";
 import { type Range, disjoint } from "./ranges.ts";
 
 const ALL: Range = { key: ZERO, end: ZERO };
@@ -38,9 +39,11 @@ async function findRanges(): Promise<readonly Range[]> {
   }
   if (user.value === "") return scopeOf(token.value);
   const permissions = await ownPermissions();
-  return permissions
-    .filter(({ permType }) => permType !== "WRITE")
+  const ranges = permissions
+    .filter((one) => one.permType !== "WRITE" && entryOf(one) === undefined)
     .map(({ key = "", range_end = "" }) => rangeOf(bytesOf(key), bytesOf(range_end)));
+  const entries = entriesIn(permissions.map(({ key = "", range_end = "" }) => ({ key: bytesOf(key), end: bytesOf(range_end) })));
+  return [...ranges, ...rangesOfEntries(entries)];
 }
 
 const rangeOf = (key: Bytes, end: Bytes): Range => ({ key, end: end === EMPTY ? successor(key) : end });
@@ -55,28 +58,15 @@ export async function ownPermissions(signal?: AbortSignal): Promise<readonly Per
   return all.flatMap(({ perm = [] }) => perm);
 }
 
-/** Key prefixes of the recipes whose prefix differs from their kind in a scoped token. */
-const RECIPE_PREFIXES: Readonly<Record<string, readonly string[]>> = {
-  rwlocks: ["rw"],
-  semaphores: ["sem"],
-  config: ["config", "config-acks"],
-};
-
 /** The key ranges of a scoped token: see docs/guides/access-control.md. If it was narrowed several times, its last restriction is the narrowest. */
 async function scopeOf(text: string): Promise<readonly Range[]> {
   const { isScopedToken, readToken } = await import("../../../client/tokens.ts");
   if (!isScopedToken(text)) return [];
   const allowed = readToken(text).restrictions.findLast(({ allow }) => allow !== undefined)?.allow ?? [];
-  return allowed.flatMap((entry) => {
-    const [kind, name] = [entry.slice(0, entry.indexOf(":")), entry.slice(entry.indexOf(":") + 1, entry.lastIndexOf(":"))];
-    const isWild = name.endsWith("*");
-    const decoded = decodeURIComponent(name.replace(/\*$/, ""));
-    if (kind === "kv") return isWild ? under(utf8Encode(decoded)) : rangeOf(utf8Encode(decoded), EMPTY);
-    return (RECIPE_PREFIXES[kind] ?? [kind]).map((at) =>
-      under(utf8Encode(`/quorate/${at}/${encodeURIComponent(decoded)}${isWild ? "" : "/"}`)),
-    );
-  });
+  return rangesOfEntries(allowed.map(parseEntry));
 }
+
+const rangesOfEntries = (entries: readonly Entry[]): Range[] => entries.flatMap(readableRangesOf).map(({ key, end }) => rangeOf(key, end));
 
 const under = (prefix: Bytes): Range => ({ key: prefix || ZERO, end: prefixEnd(prefix) });
 
