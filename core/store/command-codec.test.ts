@@ -90,8 +90,8 @@ test("unknown versions, kinds and operations are reported as such", () => {
     }
     return "none";
   };
-  expect(reasonOf("07")).toBe("unknownCommand: command version 7: written by a newer release");
-  expect(reasonOf("06c40007")).toBe("unknownCommand: command version 7: written by a newer release");
+  expect(reasonOf("08")).toBe("unknownCommand: command version 8: written by a newer release");
+  expect(reasonOf("06c40008")).toBe("unknownCommand: command version 8: written by a newer release");
   expect(reasonOf("01922800")).toBe("unknownCommand: command kind 40: written by a newer release");
   expect(reasonOf("0195030090919109")).toBe("unknownCommand: operation 9: written by a newer release");
   expect(reasonOf("")).toBe("malformed: malformed data: unexpected end at byte 0");
