@@ -63,3 +63,13 @@ test("other users than administrators are told that namespaces were not checked"
   expect((await quorate(one.url, "doctor --user u:pw")).stdout).toContain(said);
   expect((await quorate(one.url, "endpoint status --user u:pw")).stderr).toContain(said);
 });
+
+test("without namespaces, nobody is warned", async () => {
+  const plain = await startQuorate();
+  try {
+    await addUsers(plain);
+    expect(await quorate(plain.url, "endpoint health --user u:pw")).toMatchObject({ code: 0, stderr: "" });
+  } finally {
+    await plain.stop();
+  }
+});

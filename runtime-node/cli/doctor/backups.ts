@@ -1,6 +1,7 @@
 /** Checks the age of the last scheduled backup, by the metrics of a member. */
 import type { Cluster } from "../commands/cluster/cluster.ts";
 import type { Finding } from "./finding.ts";
+import { metricsAt } from "./metrics.ts";
 
 /** As in the alert `QuorateBackupTooOld`. */
 const INTERVALS_MAX = 2;
@@ -8,11 +9,7 @@ const ADVICE = 'Search the log of the leader for "backup failed"';
 
 /** @returns undefined if the member takes no backups, or does not serve its metrics at this endpoint */
 export async function backups(cluster: Cluster, endpoint: string): Promise<Finding | undefined> {
-  const page = await cluster.getAt(endpoint, "/metrics").then(
-    (reply) => reply.text(),
-    () => "",
-  );
-  return judgeBackups(page, Date.now());
+  return judgeBackups(await metricsAt(cluster, endpoint), Date.now());
 }
 
 /** @param page metrics in Prometheus' text format */

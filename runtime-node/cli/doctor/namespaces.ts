@@ -6,6 +6,7 @@ import type { Cluster, Header } from "../commands/cluster/cluster.ts";
 import { callEach } from "../connection/each-endpoint.ts";
 import { listNamespaces, namespaceEndpoint } from "../connection/namespaces.ts";
 import type { Finding } from "./finding.ts";
+import { metricsAt } from "./metrics.ts";
 
 /** As in the alert `QuorateNamespaceSpaceLow`. */
 const USED_MAX = 0.8;
@@ -22,8 +23,15 @@ export async function surveyNamespaces(cluster: Cluster, endpoint: string): Prom
   } catch (error) {
     if (!isQuorateError(error)) throw error;
     const isRefused = error.code === "permissionDenied" || error.code === "unauthenticated" || error.reason === "userEmpty";
-    return { refusal: isRefused ? "only an administrator may list them" : error.message };
+    if (!isRefused) return { refusal: error.message };
+    return (await hasNone(cluster, endpoint)) ? { namespaces: [] } : { refusal: "only an administrator may list them" };
   }
+}
+
+/** Most clusters have no namespaces, and their users need no warning. The metrics show that without credentials. */
+async function hasNone(cluster: Cluster, endpoint: string): Promise<boolean> {
+  const page = await metricsAt(cluster, endpoint);
+  return page.includes("# TYPE quorate_namespace_keys ") && !/^quorate_namespace_keys\{/m.test(page);
 }
 
 const counted = (count: number): string => `${count} ${count === 1 ? "namespace" : "namespaces"}`;
