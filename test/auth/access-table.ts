@@ -170,6 +170,7 @@ export const V1_DOORS: Readonly<Record<string, Door>> = {
   "GET /v1/tasks": { right: "user", token: "tasks:*:read" },
   "GET /v1/limits": { right: "user", token: "limits:*:read" },
   "GET /v1/roles/{name}": { right: "root" },
+  "PUT /v1/roles/{name}": { right: "root" },
   "POST /v1/roles/{name}/grant": { right: "root" },
   "POST /v1/roles/{name}/revoke": { right: "root" },
   "POST /v1/tokens": { right: "unscoped" },

@@ -7,21 +7,14 @@ const OTHER_LISTINGS = ["services", "schedules", "subscriptions"];
 
 const ROLE = "/v1/roles/{name}";
 const role = "/v1/roles/sample";
-const body = { allow: ["queues:shop-*:put,take"] };
+const body = { allow: ["queues:shop-*:put"] };
 
 export const ACCESS_SAMPLES: readonly Sample[] = [
   ...Object.keys(KINDS)
     .filter((kind) => !OTHER_LISTINGS.includes(kind))
     .map((kind) => ({ method: "GET", path: `/v1/${kind}`, status: 200, request: () => ({ path: `/v1/${kind}?limit=2` }) })),
-  {
-    method: "POST",
-    path: `${ROLE}/grant`,
-    status: 200,
-    request: async ({ call }) => {
-      await call("POST", "/v3/auth/role/add", { name: "sample" });
-      return { path: `${role}/grant`, body };
-    },
-  },
+  { method: "PUT", path: ROLE, status: 200, request: () => ({ path: role }) },
+  { method: "POST", path: `${ROLE}/grant`, status: 200, request: () => ({ path: `${role}/grant`, body }) },
   { method: "GET", path: ROLE, status: 200, request: () => ({ path: role }) },
   { method: "POST", path: `${ROLE}/revoke`, status: 200, request: () => ({ path: `${role}/revoke`, body }) },
 ];

@@ -1,4 +1,4 @@
-/** Operations that grant roles in recipe terms: see core/tokens/role-entries.ts. Users and roles themselves are managed through v3. */
+/** Operations that grant roles in recipe terms: see core/tokens/role-entries.ts. Users, and ranges of keys, are managed through v3. */
 import * as z from "zod";
 import { errAbsent, errBadField, isReason } from "../../../errors.ts";
 import { entryOfPermission, permissionOfEntry } from "../../../tokens/role-entries.ts";
@@ -37,6 +37,21 @@ const read = operation({
     checkUnscoped(caller);
     await call.member.readBarrier();
     if (auth.user(nameOf(caller))?.roles.includes(call.params.name) !== true) checkAdmin(call.services.member, caller);
+    return json(200, { allow: entriesOf(call) });
+  },
+});
+
+const add = operation({
+  method: "PUT",
+  path: "/v1/roles/{name}",
+  tag: "roles",
+  summary: "Adds a role, unless it exists. Requires the role `root`.",
+  params,
+  replies,
+  handle: async (call) => {
+    await call.member.propose({ kind: "auth", change: { op: "roleAdd", name: call.params.name } }).catch((error: unknown) => {
+      if (!isReason(error, "roleExists")) throw error;
+    });
     return json(200, { allow: entriesOf(call) });
   },
 });
@@ -108,4 +123,4 @@ function entriesOf({ params: { name }, services }: RoleCall): string[] {
   return role.permissions.flatMap((permission) => entryOfPermission(permission) ?? []);
 }
 
-export const roleOperations = [read, grant, revoke] as const;
+export const roleOperations = [read, add, grant, revoke] as const;
