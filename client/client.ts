@@ -1,6 +1,7 @@
 /**
  * The entry `quorate/client`. Each recipe is a function that takes the client as its first argument, so that bundlers can leave out those
  * that are not used. `quorate/client/all` has the recipes as methods.
+ * @module
  */
 export { Client, connect, type ConnectOptions } from "./connect.ts";
 export { fromEnv } from "./env.ts";

@@ -12,15 +12,19 @@ import {
 import { publishConfig, rollBackConfig } from "./operations/config.ts";
 import type { Codec } from "./values.ts";
 
+/** Options of a `Config`. */
 export interface ConfigOptions {
   /** Validates values against the schema in the client. Required with etcd, which does not validate. */
   check?: SchemaCheck;
 }
 
+/** Options for the change of one key. @interface */
 export type ChangeOptions = Pick<ConfigChange, "ifRevision">;
 
+/** Options for publishing changes. @interface */
 export type ConfigPublishOptions = Omit<PublishOptions, "check">;
 
+/** A configuration value with its revision. */
 export interface ConfigValue<T> {
   value: T;
   /** Revision of the last change. */
@@ -33,6 +37,7 @@ export interface ConfigView<T> {
   revision: number;
 }
 
+/** The state of a namespace after a change, and the keys that changed. */
 export interface ConfigUpdate<T> extends ConfigView<T> {
   /** Keys that changed. `reset`: the namespace was reloaded, so any key may have changed. */
   changed: readonly string[] | "reset";
@@ -40,7 +45,9 @@ export interface ConfigUpdate<T> extends ConfigView<T> {
 
 /** Collects changes that are published together. */
 export interface ConfigChanges<In> {
+  /** Sets the value of a key. */
   set(key: string, value: In, options?: ChangeOptions): void;
+  /** Deletes a key. */
   delete(key: string, options?: ChangeOptions): void;
 }
 
@@ -57,6 +64,7 @@ export class Config<T, In = T> {
   readonly #codec: Codec<T, In>;
   readonly #check: SchemaCheck | undefined;
 
+  /** Creates an object for a configuration namespace, without sending a request. */
   constructor(context: RecipeContext, namespace: string, codec: Codec<T, In>, { check }: ConfigOptions = {}) {
     this.#context = context;
     this.#namespace = namespace;

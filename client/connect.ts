@@ -27,7 +27,7 @@ export interface ConnectOptions {
   binding?: ObjectBinding | undefined;
   /** Namespace to use with `binding`. Default: `default`. With a URL, it is part of the path: `https://…/ns/orders`. */
   namespace?: string | undefined;
-  /** With `binding`: the store's `JURISDICTION`. Each jurisdiction has its own namespaces. `fromEnv` sets this and the next option. */
+  /** With `binding`: the store's `JURISDICTION`. Each jurisdiction has its own namespaces. `fromEnv` sets this and `locationHint`. */
   jurisdiction?: string | undefined;
   /** With `binding`: the store's `LOCATION_HINT`, for a namespace that does not exist yet. */
   locationHint?: string | undefined;
@@ -39,7 +39,7 @@ export interface ConnectOptions {
   retry?: RetryOptions | undefined;
   /** `waitUntil` of an edge function's context. It keeps the function alive for renewals and releases after the response. */
   waitUntil?: ((work: Promise<unknown>) => void) | undefined;
-  /** Protocol to use. Default: the v1 API. For etcd, pass `etcdWire()` of `quorate/client/etcd`. */
+  /** Protocol to use. Default: the v1 API. For etcd, pass `etcdWire()` from `quorate-client/etcd`. */
   wire?: Wire | undefined;
   /** Clock, timers and random numbers, for tests. */
   platform?: Platform | undefined;
@@ -47,7 +47,9 @@ export interface ConnectOptions {
 
 /** A client of the store. Pass it to the recipes. */
 export class Client implements RecipeContext {
+  /** The low-level interface through which the recipes reach the store. */
   readonly store: ClientStore;
+  /** The clock, timers and background work of the platform. */
   readonly host: Host;
   /** All keys, with text values. */
   readonly kv: Keys<string>;

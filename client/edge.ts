@@ -15,6 +15,7 @@
 import { type Duration, milliseconds } from "../core/recipes/durations.ts";
 import { storeUrl } from "./store-url.ts";
 
+/** Options of `edgeReplica`. */
 export interface EdgeOptions {
   /** URL of the store. */
   url: string;
@@ -81,7 +82,10 @@ const PICK_PATH = /^\/v1\/(pools|services)\/[^/]+\/pick$/;
 /** Headers that make a transaction depend on more than its body. */
 const CONDITION = /^(idempotency-key|quorate-(?!min-revision|namespace)|if-)/;
 
-/** Creates a read replica. @throws QuorateError `badField` */
+/**
+ * Creates a request handler that serves reads from its cache when possible, and forwards other requests to the store.
+ * @throws QuorateError `badField`
+ */
 export function edgeReplica(options: EdgeOptions): EdgeHandler {
   const replica = new EdgeReplica(options);
   return (request, context) => replica.result(request, context);

@@ -20,7 +20,7 @@ interface EnvHost {
 /**
  * Connects to `QUORATE_URL`, with `QUORATE_TOKEN` if it is set. Several addresses are separated by commas. Without `QUORATE_URL`, a
  * Worker that has its own store uses the binding `NAMESPACES`, with `JURISDICTION` and `LOCATION_HINT`.
- * @param env default: the environment of the process; in a Worker, pass its bindings
+ * @param env the environment of the process by default; in a Worker, pass its bindings
  * @param options can also be the context of an edge function, which has `waitUntil`
  * @throws QuorateError `badField` if there is no address
  */

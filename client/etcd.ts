@@ -92,7 +92,7 @@ interface WatchMessage extends EtcdResponse {
   readonly events?: readonly EventMessage[];
 }
 
-/** Creates a wire for etcd, to be passed to `connect`. */
+/** Lets the client connect to an etcd server: pass the result as the `wire` option of `connect`. */
 export function etcdWire(): Wire {
   return {
     recipes,

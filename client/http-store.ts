@@ -20,6 +20,7 @@ import type { StoreClock } from "./store-clock.ts";
 import { type Watched, isOverloaded, watchIterator } from "./watch-iterator.ts";
 import type { Call, HttpRequest, HttpWire, OperationStore, ClientStore } from "./wire.ts";
 
+/** How the client retries a request that fails. */
 export interface RetryOptions {
   /**
    * Maximum number of requests for a call. Default: two per endpoint, and at least six. Retries also stop once a call has lasted one

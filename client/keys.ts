@@ -33,11 +33,13 @@ export interface Entry<T> {
   lease: LeaseId | null;
 }
 
+/** Options for reading keys. */
 export interface GetOptions extends ReadOptions {
   /** Read the state as of this revision. Fails with `compacted` if that history is gone. */
   atRevision?: number;
 }
 
+/** Options for writing or deleting a key. */
 export interface WriteOptions extends TxnOptions {
   /** Write only if the key was last changed at this revision; 0: only if it does not exist. */
   ifRevision?: number | undefined;
@@ -45,6 +47,7 @@ export interface WriteOptions extends TxnOptions {
   ack?: (Guard & { readonly receipt: string }) | undefined;
 }
 
+/** Options of `Keys.put`. */
 export interface PutOptions extends WriteOptions {
   /** Lease or session to attach the key to. The key is deleted when it expires or is revoked. Cannot be combined with `ttl`. */
   lease?: LeaseId | { id: LeaseId } | undefined;
@@ -52,12 +55,14 @@ export interface PutOptions extends WriteOptions {
   ttl?: Duration | undefined;
 }
 
+/** The entries under a prefix, as of one revision. */
 export interface Listing<T> {
   entries: readonly Entry<T>[];
   /** Revision as of which the list is complete. */
   revision: number;
 }
 
+/** Options of `Keys.list` and `Keys.all`. */
 export interface ListOptions extends GetOptions {
   /** Number of entries per request. Default 500. */
   pageSize?: number;
@@ -67,6 +72,7 @@ export interface ListOptions extends GetOptions {
   reverse?: boolean | undefined;
 }
 
+/** Options of `Keys.watch`. */
 export interface WatchOptions extends CallOptions, Pick<WatchRequest, "onFollowing"> {
   /** Start after this revision. Default: start with the current state. */
   after?: number;

@@ -19,12 +19,15 @@ export interface SavedCache {
   entries: readonly Entry<unknown>[];
 }
 
-/** Persists a cache across restarts. `quorate/client/idb` implements it for browsers. */
+/** Persists a cache across restarts. `quorate-client/idb` implements it for browsers. */
 export interface CacheStorage {
+  /** Returns the state that was saved under this name, or undefined if there is none. */
   load(name: string): Promise<SavedCache | undefined>;
+  /** Replaces the state that is saved under this name. */
   save(name: string, saved: SavedCache): Promise<void>;
 }
 
+/** Options of a `NearCache`. */
 export interface NearCacheOptions {
   /** Where to save the cache. Default: it is not saved. */
   storage?: CacheStorage | undefined;
@@ -74,6 +77,7 @@ export class NearCache<T> implements AsyncDisposable {
   #ended: { readonly error: unknown } | undefined;
   #saving: Promise<void> | undefined;
 
+  /** Creates a cache of these keys and starts to watch them. Await `ready` before the first read. */
   constructor({ host }: RecipeContext, keys: Keys<T, never>, options: NearCacheOptions = {}) {
     this.#keys = keys;
     this.#host = host;
@@ -107,6 +111,7 @@ export class NearCache<T> implements AsyncDisposable {
     return [...this.#entries.values()].sort((a, b) => (a.key < b.key ? -1 : 1));
   }
 
+  /** Number of cached keys. */
   get size(): number {
     this.#watch.revive();
     return this.#entries.size;

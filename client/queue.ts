@@ -36,16 +36,19 @@ import type { Operation, TxnRequest } from "../core/store/command.ts";
 import type { Guard, TxnMessageOptions, TxnQueue } from "./txn.ts";
 import type { Codec } from "./values.ts";
 
+/** Options of a `Queue`. */
 export interface QueueOptions {
   /** Visibility timeout: the time until an unacknowledged message is redelivered. Default 30 s. */
   visibility?: Duration | undefined;
 }
 
+/** Options of `Queue.put` and `Queue.putAll`. */
 export interface PutMessageOptions extends Omit<EnqueueOptions, "delayMs"> {
   /** Time before the message is delivered. Default: none. */
   delay?: Duration | undefined;
 }
 
+/** Options of `Queue.take`. */
 export interface TakeOptionsOf extends Pick<TakeMessagesOptions, "max" | "consumer" | "signal"> {
   /** How long to wait for a message. Default: do not wait. */
   wait?: Duration | undefined;
@@ -56,11 +59,13 @@ export interface TakeOptionsOf extends Pick<TakeMessagesOptions, "max" | "consum
   ack?: readonly Pick<QueueMessage<unknown>, "receipt">[] | undefined;
 }
 
+/** Options of `Queue.consume`. */
 export interface ConsumeOptionsOf extends Pick<ConsumeOptions, "concurrency" | "consumer" | "signal"> {
   /** Called with errors, also if an acknowledgement is too late. If it throws, the consumer stops. */
   onError?: ((error: unknown, id: string) => void) | undefined;
 }
 
+/** Options of `Queue.drain`. */
 export interface DrainOptions extends ConsumeOptionsOf {
   /**
    * When to stop taking messages: a duration from now, or a `Date`. The `signal` of the messages in progress fires then, and `drain` waits
@@ -127,6 +132,7 @@ export class QueueMessage<T> implements Guard {
   }
 }
 
+/** Options of `QueueMessage.nack`. */
 export interface NackOptions extends Omit<RejectOptions, "delayMs"> {
   /** Time before the next delivery. Default: 1 s, doubled with each delivery, up to 5 min. */
   delay?: Duration | undefined;
@@ -139,6 +145,7 @@ export class Queue<T, In = T> implements TxnQueue<In> {
   readonly #codec: Codec<T, In>;
   readonly #visibilityMs: number;
 
+  /** Creates an object for a queue, without sending a request. */
   constructor(context: RecipeContext, name: string, codec: Codec<T, In>, { visibility }: QueueOptions = {}) {
     this.#context = context;
     this.#name = name;
@@ -166,7 +173,11 @@ export class Queue<T, In = T> implements TxnQueue<In> {
     return operation as unknown as Operation; // the v1 wire passes it on
   }
 
-  /** Removes a delayed message. @param id from `put` @returns false if it is not delayed, for example because it has become due */
+  /**
+   * Removes a delayed message.
+   * @param id the ID that `put` returned
+   * @returns false if it is not delayed, for example because it has become due
+   */
   cancel(id: string, options?: CallOptions): Promise<boolean> {
     return cancelMessage(this.#context, this.#name, id, options);
   }

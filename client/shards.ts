@@ -22,9 +22,9 @@ const COUNT_MAX = 10_000;
 /** A namespace has at most 63 characters, of which the shard's number takes up to five. */
 const NAME = /^[a-z0-9][a-z0-9-]{0,57}$/;
 
-/** `url` and `endpoints` are those of the store, without a namespace. */
+/** Options of `connectShards`. `url` and `endpoints` are the addresses of the store, without a namespace. */
 export interface ShardsOptions extends Omit<ConnectOptions, "namespace" | "token"> {
-  /** Beginning of the names of the namespaces: up to 58 lower-case letters, digits and hyphens. */
+  /** Prefix of the namespaces' names: up to 58 lower-case letters, digits and hyphens. */
   name: string;
   /** Number of shards, from 1 to 10,000. It is stored at the first use, and cannot be changed. */
   count: number;
@@ -32,7 +32,7 @@ export interface ShardsOptions extends Omit<ConnectOptions, "namespace" | "token
   token?: string | ((namespace: string) => string | Promise<string>) | undefined;
 }
 
-/** Can be the context of an edge function. */
+/** Options of `Shards.for`. The context of an edge function can be passed as it is. */
 export interface ShardCallOptions extends CallOptions, Pick<ConnectOptions, "waitUntil"> {}
 
 /** The clients of a fixed number of namespaces. No transaction, watch or session spans two of them. */

@@ -10,6 +10,7 @@ import { parseProblem } from "./v1.ts";
 export { TOKEN_VERBS } from "../core/tokens/scope.ts";
 export { type AllowedRequest, type Restriction, attenuate, isScopedToken, readToken } from "../core/tokens/scoped-token.ts";
 
+/** Options of `presign`. */
 export interface PresignOptions {
   /** A scoped token that permits the request. */
   token: string;
@@ -25,8 +26,8 @@ function basePathOf(path: string): string {
 }
 
 /**
- * Creates a link for exactly this request, until it expires.
- * @param url of the request, including the query, on the server that issued the token
+ * Creates a URL with which anyone can make exactly this request until it expires.
+ * @param url the URL of the request, including the query, on the server that issued the token
  * @throws QuorateError `badField`
  */
 export async function presign(url: string, { token, method = "GET", ttl = "5m" }: PresignOptions): Promise<string> {
@@ -42,7 +43,7 @@ export async function presign(url: string, { token, method = "GET", ttl = "5m" }
 
 /**
  * Revokes a token and all tokens derived from it. No other credential is needed.
- * @param url of a server of the cluster that issued it
+ * @param url the URL of any member of the cluster that issued the token
  * @throws QuorateError `connectionLost` if the response is not from the store; the server's error; the error of `fetch`
  */
 export async function revokeToken(url: string, token: string, send: Fetch = (input, init) => fetch(input, init)): Promise<void> {

@@ -9,6 +9,7 @@ import { deleteTopic } from "./operations/deletion.ts";
 import { publish } from "./operations/topic.ts";
 import type { Codec } from "./values.ts";
 
+/** Options of `Topic.subscribe`. */
 export interface SubscribeOptions extends CallOptions {
   /** Start after this event; 0: at the oldest retained one. Default: the position of `consumer`, or without one, only new events. */
   after?: number;
@@ -16,7 +17,7 @@ export interface SubscribeOptions extends CallOptions {
   consumer?: string;
 }
 
-/** `reset`: events may have been deleted before their delivery. The remaining ones follow. */
+/** What `Topic.subscribe` yields: an event, or a `reset`, which means that events may have been deleted before they were delivered. */
 export type TopicMessage<T> =
   | {
       kind: "event";
@@ -37,6 +38,7 @@ export class Topic<T, In = T> {
   readonly #name: string;
   readonly #codec: Codec<T, In>;
 
+  /** Creates an object for a topic, without sending a request. */
   constructor(context: RecipeContext, name: string, codec: Codec<T, In>) {
     this.#context = context;
     this.#name = name;

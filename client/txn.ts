@@ -14,7 +14,7 @@ import { bytes } from "./values.ts";
 import type { Compare, KeyValue, LeaseId, Operation, OperationResult, TxnRequest } from "../core/store/command.ts";
 import type { TxnOptions, ClientStore } from "./wire.ts";
 
-/** Text is encoded as UTF-8. */
+/** A value as text or bytes. Text is encoded as UTF-8. */
 export type Data = string | Uint8Array;
 
 /** A key with the type of its value, from `keys.at(key)`. Transactions take it wherever they take a key. */
@@ -26,6 +26,7 @@ export interface TypedKey<In> {
 
 type AnyKey = string | TypedKey<never>;
 
+/** Options for a key that a transaction writes. */
 export interface TxnPutOptions {
   /** Lease to attach the key to. Cannot be combined with `ttl`. */
   readonly lease?: LeaseId | undefined;

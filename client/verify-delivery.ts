@@ -16,6 +16,7 @@ const SECRET_PREFIX = "whsec_";
 /** The store sends two during a rotation. Each costs a pass over the body. */
 const SIGNATURES_MAX = 8;
 
+/** Options of `verifyDelivery`. */
 export interface VerifyOptions {
   /** The target's secret, `whsec_…`. With several, any one may have signed the request. */
   secret: string | readonly string[];

@@ -103,6 +103,7 @@ export interface OperationStore {
   call<T>(call: Call<T>, signal?: AbortSignal): Promise<T>;
 }
 
+/** Options of `Txn.commit`. */
 export interface TxnOptions extends CallOptions {
   /**
    * Retries with the same key within an hour apply the transaction once and return the first result. This lets the client retry after an

@@ -6,6 +6,7 @@
 
 import type { ErrorReason } from "./error-reasons.ts";
 
+/** The category of an error. The names are those of gRPC's status codes. */
 export type ErrorCode =
   | "canceled"
   | "unknown"
@@ -44,6 +45,7 @@ export const CODES: Readonly<Record<ErrorCode, number>> = {
   unauthenticated: 16,
 };
 
+/** Further data of an error, by name. */
 export interface ErrorDetails {
   readonly [field: string]: string | number | boolean | null;
 }

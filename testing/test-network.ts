@@ -33,6 +33,7 @@ export type Fault =
 /** The server side. */
 export type Handler = (request: Request) => Response | Promise<Response>;
 
+/** A request that a test client has sent. */
 export interface TestRequest {
   /** Number of the request, counted from 1 for each client. */
   readonly number: number;

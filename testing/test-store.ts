@@ -34,6 +34,7 @@ export interface TestClient {
   readonly network: TestNetwork;
 }
 
+/** Options of `TestStore.start`. */
 export interface TestStoreOptions {
   /** Seed for all random bytes. A different one gives a different run. Default 1. */
   readonly seed?: number;
@@ -43,6 +44,7 @@ export interface TestStoreOptions {
 
 /** A store for one test, on virtual time. */
 export class TestStore implements AsyncDisposable {
+  /** The virtual clock of the store and its clients. */
   readonly time: VirtualTime;
   readonly #member: MemoryMember;
   readonly #seed: number;
@@ -104,8 +106,8 @@ export class TestStore implements AsyncDisposable {
   }
 
   /**
-   * Creates a client that shares nothing with the others and has its own network.
-   * @param options.clockOffMs how far the clock of the client's machine is ahead of the store's
+   * Creates a client that shares nothing with the others and has its own network. `clockOffMs` sets how far the clock of the client's
+   * machine is ahead of the store's.
    */
   client({ clockOffMs = 0, ...options }: Omit<ConnectOptions, "platform" | "fetch"> & { readonly clockOffMs?: number } = {}): TestClient {
     const { time } = this;
@@ -149,6 +151,7 @@ export class TestStore implements AsyncDisposable {
     return this.#member.leases();
   }
 
+  /** The current revision of the store. */
   get revision(): number {
     return this.#member.revision;
   }

@@ -11,6 +11,7 @@ import { requestId } from "./request-id.ts";
 /** An instance, known by its `http` or `https` URL, or by its address. With a URL, a path is enough as the URL of its check. */
 export type AnnouncedService = ServiceInfo | (Omit<ServiceInfo, "address" | "port" | "scheme"> & { url: string });
 
+/** Options of `announceService`. */
 export interface AnnounceOptions extends CallOptions {
   /** Time after which the instance is removed, unless it is announced again: 2 s to 7 d. Default 1 d. */
   ttl?: Duration | undefined;

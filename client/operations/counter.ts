@@ -63,6 +63,7 @@ export class Sequence {
   #last = 0n;
   #reserving: Promise<void> | null = null;
 
+  /** Creates a sequence. `block` is how many numbers it reserves with each request, 100 by default. */
   constructor(context: RecipeContext, name: string, { block = 100 }: { readonly block?: number } = {}) {
     this.#context = context;
     this.#name = name;

@@ -13,6 +13,7 @@ import { limitState, resetSubject } from "./limit-subject.ts";
 const SUBJECTS_MAX = 10_000;
 const RETRY_MS = 1_000;
 
+/** Options of a `Limiter`. Without `limit` and `per`, it uses the rule that is stored for its name. */
 export interface LimiterOptions extends Partial<Rule> {
   /** Reserve up to this many tokens per request, and spend them locally. Unused ones are lost after `for`. */
   reserve?: number | undefined;
@@ -20,16 +21,19 @@ export interface LimiterOptions extends Partial<Rule> {
   for?: Duration | undefined;
   /** Fallback while the store is unavailable. A `local` rule applies to this process alone. Default `"deny"`. */
   onError?: "allow" | "deny" | { local: Rule } | undefined;
-  /** How long to try to reach the store before `onError` applies. At least 1 ms; default 1 s. */
+  /** How long to try to reach the store before `onError` applies. At least 1 ms. Default 1 s. */
   timeout?: Duration | undefined;
   /** @deprecated Use `timeout`. */
   patience?: Duration | undefined;
 }
 
+/** The result of `Limiter.take`. */
 export interface LimiterAnswer {
+  /** Whether the request is allowed. */
   ok: boolean;
   /** Tokens left, as far as this client knows. */
   remaining: number;
+  /** If the request is not allowed: the time to wait before a retry, in milliseconds. */
   retryAfterMs: number;
   /** Who decided. `store`: the store, now or by a reservation. `error`: `onError`, because the store was unavailable. */
   by: "store" | "error";
@@ -54,7 +58,7 @@ export class Limiter {
   readonly #inFlight = new Map<string, Promise<LimiterAnswer | undefined>>();
   readonly #local = new Map<string, Arrival>();
 
-  /** @throws QuorateError `badField` */
+  /** Creates a limiter, without sending a request. @throws QuorateError `badField` */
   constructor(context: RecipeContext, name: string, options: LimiterOptions = {}) {
     const { limit, per, burst, onError } = options;
     this.#context = context;

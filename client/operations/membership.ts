@@ -19,6 +19,7 @@ import { unsliced } from "../../core/flow/steps.ts";
 import { randomLease } from "../../core/recipes/session/session.ts";
 import { Registration, type RegistrationOptions } from "./registration.ts";
 
+/** Options for joining a group. */
 export interface JoinOptions extends RegistrationOptions {
   /** ID of the member. Default: a random one. */
   id?: string | undefined;
@@ -90,6 +91,7 @@ export class Membership {
     return this.view.members;
   }
 
+  /** Yields the members of the group, now and after each change. */
   watch(options?: WatchGroupOptions): AsyncGenerator<ViewStep, void, void> {
     return watchGroup(this.#context, this.#name, options);
   }

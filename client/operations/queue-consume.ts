@@ -14,6 +14,7 @@ import { whenAborted } from "../../core/recipes/when-aborted.ts";
 
 const CONCURRENCY_MAX = 100;
 
+/** Options of `consumeMessages`. */
 export interface ConsumeOptions extends CallOptions {
   /** Number of messages to process concurrently, 1 to 100. Default 1. */
   concurrency?: number | undefined;

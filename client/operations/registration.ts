@@ -26,6 +26,7 @@ const RETRY_MS = 1_000;
 /** Fraction of the TTL after which the entry is watched: about the first renewal. Short-lived programs need no watch. */
 const WATCH_AFTER_FRACTION = 0.3;
 
+/** Options for registering a service instance, a group member or a pool node. */
 export interface RegistrationOptions extends CallOptions {
   /** Time without a renewal until it expires, 2 s to 1 h. */
   ttl?: Duration | undefined;

@@ -64,6 +64,7 @@ export interface TargetState extends TargetSettings {
   revision: number;
 }
 
+/** Options of `rotateSecret`. */
 export interface RotateOptions extends CallOptions {
   /** The new secret. Default: a random one. */
   secret?: string | undefined;
@@ -116,7 +117,11 @@ export async function rotateSecret(context: RecipeContext, queue: string, { sign
   return (await pushServer(context).call(call, signal)).secret;
 }
 
-/** Removes a delayed message. @param id from `put` @returns false if it is not delayed, for example because it has become due */
+/**
+ * Removes a delayed message.
+ * @param id the ID that was returned when the message was added
+ * @returns false if it is not delayed, for example because it has become due
+ */
 export function cancelMessage(context: RecipeContext, queue: string, id: string, options: CallOptions = {}): Promise<boolean> {
   const cancel = async (): Promise<boolean> => {
     await sendCommand(context, "DELETE", `${queuePath(queue)}/delayed/${segmentOf(id, "id")}`, options);

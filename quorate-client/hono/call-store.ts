@@ -11,8 +11,12 @@ import { openScope, unlessAborted, within } from "../../core/recipes/scope.ts";
 /** A client, or a function that returns the one for a request, such as `fromContext`. */
 export type ClientOf = Client | ((c: Context) => Client);
 
+/** What middleware does while the store is unavailable. */
 export interface ReachOptions {
-  /** Fallback while the store is unavailable: `"deny"` responds with 503, `"allow"` runs the handler without this middleware. */
+  /**
+   * Fallback while the store is unavailable: `"deny"` responds with 503, `"allow"` runs the handler without this middleware. Default
+   * `"deny"`.
+   */
   onError?: "allow" | "deny" | undefined;
   /** How long to try to reach the store before `onError` applies. Default 2 s. */
   timeout?: Duration | undefined;

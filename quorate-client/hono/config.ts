@@ -5,6 +5,7 @@ import { milliseconds } from "../../core/recipes/durations.ts";
 import { configValue } from "./config-value.ts";
 import { type ClientOf, type ReachOptions, clientFor, callStore } from "./call-store.ts";
 
+/** Options of the `config` middleware. */
 export interface ConfigOptions extends ReachOptions {
   /** How old the configuration may be. An older one is used only if the store does not respond, with `c.var.configStale`. Default 5 s. */
   maxAge?: Duration | undefined;

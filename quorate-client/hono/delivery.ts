@@ -5,6 +5,7 @@ import { type PushedMessage, type VerifyOptions, verifyParts } from "../../clien
 import { isReason } from "../../core/errors.ts";
 import { httpError } from "./call-store.ts";
 
+/** Options of the `delivery` middleware. */
 export interface DeliveryOptions<T = string> extends Omit<VerifyOptions, "secret"> {
   /** The target's secret, several of them, or a function that returns them for a request, such as from the bindings of a Worker. */
   secret: VerifyOptions["secret"] | ((c: Context) => VerifyOptions["secret"] | Promise<VerifyOptions["secret"]>);

@@ -7,6 +7,7 @@ import { nameFrom } from "../digest.ts";
 import { releaseAfterBody } from "./held-stream.ts";
 import { type ClientOf, type ReachOptions, clientFor, storeTimeoutMs, callStore, httpError } from "./call-store.ts";
 
+/** Options of the `exclusive` middleware. */
 export interface ExclusiveOptions extends ReachOptions {
   /** How long a request waits for the lock before it fails with 423. Default 10 s. */
   wait?: Duration | undefined;
@@ -18,7 +19,7 @@ export interface ExclusiveOptions extends ReachOptions {
  * Creates middleware that runs the handler under a lock. The lock is renewed until the handler finishes, including a streamed body. If it
  * is lost anyway, the request fails with 500 at once, and `c.var.hold.signal` fires so that the handler can stop. The signal also fires if
  * the client of a stream disconnects, before the next request gets the lock.
- * @param name of the lock, or a function that returns it for a request. An empty or overlong name is hashed
+ * @param name the name of the lock, or a function that returns it for a request. An empty or overlong name is hashed
  */
 export function exclusive(
   client: ClientOf,

@@ -1,4 +1,7 @@
-/** The entry `quorate-client/hono`: middleware for Hono that receives pushed messages, or needs a store which all instances share. */
+/**
+ * The entry `quorate-client/hono`: middleware for Hono that receives pushed messages, or needs a store which all instances share.
+ * @module
+ */
 export { type ConfigOptions, config } from "./config.ts";
 export { type DeliveryOptions, delivery } from "./delivery.ts";
 export { type ExclusiveOptions, exclusive } from "./exclusive.ts";

@@ -19,6 +19,7 @@ import { type Fingerprint, IdempotencyRecord, type Stored, type StoredResponse }
 import { type ClientOf, type ReachOptions, atMost, clientFor, storeTimeoutMs, callStore, httpError } from "./call-store.ts";
 import { recordResponse } from "./recorded-response.ts";
 
+/** Options of the `idempotent` middleware. */
 export interface IdempotentOptions extends ReachOptions {
   /** Minimum retention of stored responses. Default 1 day. */
   retention?: Duration | undefined;
@@ -50,7 +51,11 @@ export interface IdempotentOptions extends ReachOptions {
  */
 const SAVE_MS = 10_000;
 
-/** Creates middleware that runs each request with an `Idempotency-Key` once. */
+/**
+ * Creates middleware that runs each request with an `Idempotency-Key` header once, and replays the stored response to retries. It responds
+ * with 409 while the first request is in progress, with 422 if the key was used for a different request, and with 410 if the response
+ * cannot be replayed.
+ */
 export function idempotent(client: ClientOf, options: IdempotentOptions = {}): MiddlewareHandler {
   const { retention, ttl = "30s", required = false, owner, shouldStore = options.keeps ?? isFinal, prefix = "idempotent/" } = options;
   const retentionMs = retention === undefined ? milliseconds(options.keep ?? "1d", "keep") : milliseconds(retention, "retention");

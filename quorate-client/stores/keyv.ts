@@ -19,7 +19,7 @@ export interface KeyvStore {
 /**
  * Creates a store for Keyv: `new Keyv({ store: keyvStore(q, "cache/") })`. Each Keyv needs a store of its own; several can have the
  * same prefix.
- * @param prefix of its keys, not empty @throws QuorateError `badField`
+ * @param prefix the prefix of its keys, which must not be empty @throws QuorateError `badField`
  */
 export function keyvStore(client: Client, prefix: string): KeyvStore {
   const keys = client.keys(checkPrefix(prefix));

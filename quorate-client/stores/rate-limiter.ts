@@ -3,6 +3,7 @@ import { type Client, Limiter, type LimiterOptions, resetLimit } from "../../cli
 import { errBadField, errUnsupported } from "../../core/errors.ts";
 import { nameFrom } from "../digest.ts";
 
+/** Options of `rateLimitStore`. @interface */
 export type RateLimitStoreOptions = Pick<LimiterOptions, "onError" | "timeout" | "patience" | "reserve" | "for">;
 
 /** The options of hono-rate-limiter that its store has to know. */
@@ -27,7 +28,7 @@ export interface RateLimitStore {
 /**
  * Creates a store for hono-rate-limiter: `rateLimiter({ limit: 100, windowMs: 60_000, keyGenerator, store: rateLimitStore(q, "api") })`.
  * Each decision takes one request. The whole limit can be used at once, and refills evenly during a window instead of at its end.
- * @param name of the limit in the store
+ * @param name the name of the limit in the store
  */
 export function rateLimitStore(client: Client, name: string, options: RateLimitStoreOptions = {}): RateLimitStore {
   let rule: { readonly limit: number; readonly limiter: Limiter } | undefined;

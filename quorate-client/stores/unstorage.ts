@@ -2,6 +2,7 @@
 import type { Client, Duration } from "../../client/client.ts";
 import { checkPrefix, namesUnder } from "./names-under.ts";
 
+/** Options of `unstorageDriver`. */
 export interface UnstorageOptions {
   /** Time after which items are deleted, unless `setItem` is called with a `ttl`. Default: never. */
   ttl?: Duration | undefined;
@@ -27,7 +28,7 @@ export interface UnstorageDriver {
 
 /**
  * Creates a driver for unstorage: `createStorage({ driver: unstorageDriver(q, "sessions/") })`.
- * @param prefix of its keys, not empty @throws QuorateError `badField`
+ * @param prefix the prefix of its keys, which must not be empty @throws QuorateError `badField`
  */
 export function unstorageDriver(client: Client, prefix: string, options: UnstorageOptions = {}): UnstorageDriver {
   const keys = client.keys(checkPrefix(prefix));

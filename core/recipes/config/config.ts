@@ -300,6 +300,7 @@ export class NearConfig {
   #current: ConfigSnapshot | undefined;
   #isClosed = false;
 
+  /** Creates a local copy of a namespace and starts to watch it. */
   constructor(context: RecipeContext, namespace: string, { signal, after, onFollowing: listener }: FollowOptions = {}) {
     this.#following = new WatchSupervisor(context.host, (attempt) => {
       const onFollowing = (isFollowing: boolean): void => {
@@ -345,6 +346,7 @@ export class NearConfig {
     }
   }
 
+  /** Stops watching the namespace. */
   close(): void {
     this.#following.end();
     this.#isClosed = true;

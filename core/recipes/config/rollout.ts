@@ -75,8 +75,7 @@ export async function configRollout(context: RecipeContext, namespace: string, o
 }
 
 /**
- * Waits until all current consumers use a revision or a newer one.
- * @param options.atLeast wait only until this many consumers do
+ * Waits until all current consumers use a revision or a newer one. With `atLeast`, it waits only until that many consumers do.
  * @returns the rollout; null on timeout
  * @throws the signal's reason
  */

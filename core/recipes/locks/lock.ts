@@ -45,6 +45,7 @@ export interface LockEntry extends OwnedEntry {
   since: number | null;
 }
 
+/** The holder of a lock, and its wait queue. */
 export interface LockState {
   holder: LockEntry | null;
   /** Waiting clients, in order. */

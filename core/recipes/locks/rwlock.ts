@@ -47,6 +47,7 @@ export interface RwEntry extends OwnedEntry {
   mode: RwMode;
 }
 
+/** The holders of a read-write lock, and its wait queue. */
 export interface RwState {
   /** One writer, or any number of readers. */
   holders: readonly RwEntry[];

@@ -49,6 +49,7 @@ const OPS_MAX = 128;
 /** Comparisons that leaving the queue needs besides those of the holders: the limit, its own two keys and a guard. */
 const OTHER_COMPARES = 4;
 
+/** Options for acquiring permits of a semaphore. */
 export interface SemaphoreOptions extends OwnedAcquireOptions {
   /** Number of permits. Default 1. */
   permits?: number | undefined;

@@ -41,6 +41,7 @@ const MISNAMED = [
 /** Permanent errors, which stop a schedule. */
 const STOPPING: ReadonlySet<string> = new Set<ErrorCode>(["permissionDenied", "unauthenticated", "invalidArgument"]);
 
+/** When a schedule runs, and the message that it then adds to a queue. */
 export interface Schedule {
   /** Cron expression of 5 fields, of 6 that begin with seconds, or of AWS EventBridge. Give either this or `everyMs`. */
   cron?: string | undefined;

@@ -17,6 +17,7 @@ import type { WaitOptions } from "../locks/acquisition.ts";
 
 const KIND = "groups";
 
+/** A live member of a group. */
 export interface Member {
   id: string;
   /** The member's own data. */
@@ -44,6 +45,7 @@ export interface View {
   etag: string;
 }
 
+/** The view of a group that a watch yields. */
 export interface ViewStep extends View {
   /** null: the whole group was read again. */
   changes: readonly GroupChange[] | null;

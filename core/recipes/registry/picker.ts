@@ -10,6 +10,7 @@ import { highest } from "./rendezvous-hash.ts";
  * enough of them are healthy. `hash`: by a key.
  */
 export const STRATEGIES = ["p2c", "weighted", "zone", "hash"] as const;
+/** How a node is chosen. `STRATEGIES` describes the choices. */
 export type Strategy = (typeof STRATEGIES)[number];
 
 /** A node that can be chosen. */
@@ -55,6 +56,7 @@ export class Picker {
   #usual = 0;
   #usualAtMs = 0;
 
+  /** Creates a picker. `host` is that of a client. */
   constructor(host: Host, { strategy = "p2c", zone }: PickOptions = {}) {
     this.#host = host;
     this.#strategy = strategy;

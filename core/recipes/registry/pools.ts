@@ -30,6 +30,7 @@ export interface NodeStatus {
   weight?: number | undefined;
 }
 
+/** A node of a pool, with the status that it last reported. */
 export interface PoolNode extends NodeStatus {
   id: string;
   capacity: number;

@@ -53,6 +53,7 @@ export interface ServiceInfo {
   check?: ServiceCheck | undefined;
 }
 
+/** A registered instance of a service. */
 export interface Instance extends ServiceInfo {
   id: string;
   /** Only if it was registered by its URL. */
@@ -77,6 +78,7 @@ export interface ServiceFilter {
   zone?: string | undefined;
 }
 
+/** Options of `pickInstance`: which instances to consider, and how to choose one. */
 export interface PickInstanceOptions extends ServiceFilter {
   /** Choose the same instance for the same key, as long as it exists. Default: at random, in proportion to the weights. */
   key?: string | undefined;

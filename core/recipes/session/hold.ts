@@ -54,7 +54,9 @@ export interface HoldJson {
 export class Hold {
   /** @internal */
   protected readonly context: RecipeContext;
+  /** The session that keeps the hold alive. */
   readonly session: Session;
+  /** The key that represents the hold in the store. */
   readonly key: Bytes;
   /** Fencing token, which increases from holder to holder. */
   readonly fence: bigint;
@@ -76,6 +78,7 @@ export class Hold {
     this.#used = entry.ownSession ? expireIfLeaked(context, entry.session) : () => {};
   }
 
+  /** ID of the session's lease. */
   get lease(): LeaseId {
     return this.session.id;
   }

@@ -28,6 +28,7 @@ const JITTER = 0.2;
 const RETRY_FRACTION = 0.05;
 const RETRY_MS_MAX = 1_000;
 
+/** Options for opening a session. */
 export interface SessionOptions extends CallOptions {
   /** Time without a renewal until it expires, 2 s to 1 h. Default 15 s. */
   ttl?: Duration | undefined;
@@ -45,6 +46,7 @@ export interface SessionJson {
 
 /** A lease that the client keeps alive. Locks and other holds can share a session, and are lost together with it. */
 export class Session {
+  /** ID of the lease, a decimal number. */
   readonly id: LeaseId;
   readonly ttlSeconds: number;
   /** @internal Called before each renewal, so that the owner can mark the session as lost instead. */
