@@ -1,0 +1,95 @@
+/** Reads the SDK's declarations and their JSDoc with TypeDoc. */
+import { join } from "node:path";
+import {
+  Application,
+  DeclarationReflection,
+  type ProjectReflection,
+  ReferenceReflection,
+  type Reflection,
+  ReflectionKind,
+  type SomeType,
+  UnknownType,
+  makeRecursiveVisitor,
+} from "typedoc";
+import { ENTRIES } from "./contents.ts";
+
+const ROOT = join(import.meta.dirname, "..", "..");
+
+export async function readProject(): Promise<ProjectReflection> {
+  const app = await Application.bootstrapWithPlugins({
+    entryPoints: ENTRIES.map(({ source }) => join(ROOT, source).replaceAll("\\", "/")),
+    tsconfig: join(import.meta.dirname, "tsconfig.json"),
+    plugin: [import.meta.resolve("typedoc-plugin-missing-exports")],
+    basePath: ROOT,
+    readme: "none",
+    sort: ["source-order"],
+    excludeExternals: true,
+    excludeInternal: true,
+    excludeProtected: true,
+    disableGit: true,
+    sourceLinkTemplate: "{path}",
+    skipErrorChecking: true, // `npm run types` does that, with the project's own compiler
+    logLevel: "Error",
+  });
+  const project = await app.convert();
+  if (project === undefined || app.logger.hasErrors()) throw new Error("TypeDoc could not read the SDK");
+  // TypeDoc prints a method of an inline object type as `any`.
+  for (const method of project.getReflectionsByKind(ReflectionKind.Method) as DeclarationReflection[]) {
+    if (!method.parent!.kindOf(ReflectionKind.TypeLiteral)) continue;
+    const [{ parameters = [], type }] = method.signatures!;
+    const list = parameters.map(({ name, flags, type: of }) => `${name}${flags.isOptional ? "?" : ""}: ${of}`);
+    method.type = new UnknownType(`(${list.join(", ")}) => ${type}`);
+  }
+  return project;
+}
+
+/** The path of a declaration's module, without `.ts`. */
+export const moduleOf = ({ sources }: DeclarationReflection): string => sources![0]!.fileName.replace(/\.ts$/, "");
+
+/** The declarations that a type mentions. */
+export function mentionedBy(part: Reflection | SomeType | undefined, found = new Set<DeclarationReflection>()): Set<DeclarationReflection> {
+  if (part === undefined) return found;
+  if ("traverse" in part) {
+    mentionedBy((part as DeclarationReflection).type, found);
+    part.traverse((child) => void mentionedBy(child, found));
+    return found;
+  }
+  part.visit(
+    makeRecursiveVisitor({
+      reference: ({ reflection }) => void (reflection instanceof DeclarationReflection && found.add(reflection)),
+      reflection: ({ declaration }) => void mentionedBy(declaration, found),
+    }),
+  );
+  return found;
+}
+
+/** Types of the store's internals and of the transport, which only appear in low-level interfaces. */
+const LOW_LEVEL = /^(core\/(store|raft)\/|client\/wire$)/;
+
+/**
+ * The exports, and the types that they mention but that no entry point exports.
+ * @returns for each declaration, the first entry point that exports it, or undefined
+ */
+export function declarationsOf(project: ProjectReflection): Map<DeclarationReflection, string | undefined> {
+  const all = new Map<DeclarationReflection, string | undefined>();
+  for (const { name, source } of ENTRIES) {
+    const module = project.children!.find((one) => `${one.name}.ts` === source)!;
+    for (const child of module.children!) {
+      const declaration = child instanceof ReferenceReflection ? (child.getTargetReflectionDeep() as DeclarationReflection) : child;
+      if (child.name !== "<internal>" && !all.has(declaration)) all.set(declaration, name);
+    }
+  }
+  // TypeDoc has a copy of an unexported type for each entry point that mentions it.
+  const seen = new Set([...all.keys()].map(keyOf));
+  for (const declaration of all.keys()) {
+    for (const type of mentionedBy(declaration)) {
+      if (type.parent?.name !== "<internal>" || seen.has(keyOf(type)) || LOW_LEVEL.test(moduleOf(type))) continue;
+      seen.add(keyOf(type));
+      all.set(type, undefined);
+    }
+  }
+  return all;
+}
+
+/** Identifies a declaration and its copies. */
+export const keyOf = (declaration: DeclarationReflection): string => `${declaration.sources?.[0]?.fileName} ${declaration.name}`;
