@@ -20,8 +20,8 @@ export interface Setup {
   readonly show?: (text: string) => void;
 }
 
-/** These need an account, or build the packages, which install.ts and prepare.test.ts do. */
-const NOT_TYPED = /^(npx wrangler (deploy|secret)|npm ci|npm install "git\+)/m;
+/** These need an account, or a whole clone: install.ts, prepare.test.ts and test/cluster/dev.test.ts cover the latter. */
+const NOT_TYPED = /^(npx wrangler (deploy|secret)|npm ci|npm run dev|npm install "git\+)/m;
 
 const PORT = /(?<=127\.0\.0\.1:|localhost:|--port )\d+/g;
 

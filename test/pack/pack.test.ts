@@ -16,6 +16,8 @@ import { untilReady } from "../helpers/until-ready.ts";
 import { INSTALL_MS, type Packed, SHELL, entriesOf, expectCompiles, expectTypes, newProject, packedServer } from "./install.ts";
 import "./both-packages.ts";
 import "./client-package.ts";
+import "./doc-samples.ts";
+import "./getting-started.ts";
 
 let packed: Packed;
 let folder: string;
