@@ -126,7 +126,7 @@ export class BackupSchedule implements BackupStats {
     try {
       await this.#backUp(signal);
     } catch (error) {
-      if (signal.aborted) return log("info", "a backup was cancelled, because this member is no longer the leader", {});
+      if (signal.aborted) return log("info", "a backup was cancelled, because this member stops or is no longer the leader", {});
       this.#failures++;
       await this.#change({ triedMs: clock.wallMs() });
       log("error", "backup failed", { to: storage.locate(), error: textOf(error) });

@@ -2,6 +2,8 @@ import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { generateIdentity } from "age-encryption";
 import { beforeEach, expect, test } from "vitest";
+import { runCommand } from "../../test/helpers/run-command.ts";
+import { QUORATE_SCRIPT } from "../../test/helpers/start-quorate.ts";
 import { removeTempDir, tempDir } from "../../test/helpers/temp-dir.ts";
 import { readSettings } from "../config/config.ts";
 import { ConfigError } from "../config/config-error.ts";
@@ -62,6 +64,12 @@ test("missing credentials, a private key and an unusable directory are refused b
   const starting = startServer({ "data-dir": join(dir, "data"), "listen-client-urls": [], "backup-to": join(dir, "file") });
   await expect(starting).rejects.toThrow("is not a writable directory");
   expect(existsSync(join(dir, "data"))).toBe(false);
+});
+
+test("--backup-recipient can be repeated", async () => {
+  const flags = ["--backup-to", dir, "--backup-recipient", "age1first", "--backup-recipient", "age1second", "--print-config"];
+  const { stdout } = await runCommand(process.execPath, [QUORATE_SCRIPT, "serve", ...flags]);
+  expect(stdout).toMatch(/^backup-recipient:\W+age1first\W+age1second/m);
 });
 
 test("the URL of a bucket follows from the settings and the variables of AWS", () => {

@@ -57,6 +57,8 @@ describe("readSettings()", () => {
       "http-fast-path": true,
       "auth-token": "simple",
       "auth-token-ttl": 300,
+      "backup-every": "1h",
+      "backups-kept": 24,
       "client-cert-auth": false,
       "auto-tls": false,
       "self-signed-cert-validity": 1,

@@ -167,12 +167,14 @@ const SETTINGS = {
     )
       .optional()
       .describe(
-        "Namespaces under /ns/NAME, each a store of its own. With *, the first request creates one. Use the same value on each member. Once all run with it, the cluster cannot return to a release without this setting.",
+        "Namespaces under /ns/NAME, each a store of its own. With *, the first write creates one. Use the same value on each member. Once all run with it, the cluster cannot return to a release without this setting.",
       ),
     "namespace-host-suffix": text("DOMAIN", "a domain").optional().describe("The host name NAME.DOMAIN selects the namespace NAME."),
     "namespace-quota-bytes": whole(0, BYTES_MAX, "BYTES")
       .default(0)
-      .describe("Bytes for keys, values and history of each namespace. 0 means as many as --quota-backend-bytes."),
+      .describe(
+        "Bytes for keys, values and history of each namespace that has no quota of its own (see quorate namespace limit). 0 means as many as --quota-backend-bytes.",
+      ),
     "trusted-issuers": nested(trustedIssuers, "a list of issuers, each with issuer, audience and rules")
       .optional()
       .describe(

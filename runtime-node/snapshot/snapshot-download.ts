@@ -8,6 +8,7 @@
 import { type IncomingMessage, request as requestHttp } from "node:http";
 import { request as requestHttps } from "node:https";
 import type { SecureContextOptions } from "node:tls";
+import type { Token } from "../../client/http-store.ts";
 import { SNAPSHOT_FORMAT, type SnapshotFormat } from "../../core/api/v3/services/snapshot-format.ts";
 import { QuorateError, isQuorateError } from "../../core/errors.ts";
 import type { Login } from "../cli/connection/client-settings.ts";
@@ -32,7 +33,7 @@ export interface Access {
   readonly tls?: SecureContextOptions | undefined;
   /** User and password, if no token is used. */
   readonly login?: Login | undefined;
-  readonly token?: string | undefined;
+  readonly token?: Token | undefined;
   readonly signal?: AbortSignal | undefined;
   /** Default: Quorate's own. Members of releases that know only Quorate's own format always send that. */
   readonly format?: SnapshotFormat | undefined;
@@ -68,7 +69,7 @@ export async function* downloadSnapshot(access: Access): AsyncGenerator<Buffer, 
 
 /** Gets a token for the requests. @returns undefined if none is needed @throws Error with the member's message if the login fails */
 async function tokenFor(access: Access): Promise<string | undefined> {
-  if (access.login === undefined) return access.token;
+  if (access.login === undefined) return typeof access.token === "function" ? access.token() : access.token;
   const reply = await post(access, AUTHENTICATE, JSON.stringify(access.login));
   const text = await textUpTo(reply, ERROR_CHARACTERS_MAX);
   if (reply.statusCode === 200) return (JSON.parse(text) as { token: string }).token;

@@ -70,6 +70,8 @@ function optionOf(name: SettingName): Option {
   const option = new Option(isBoolean(name) ? `--${name} [${placeholder}]` : `--${name} <${placeholder}>`, helpOf(name, description));
   option.helpGroup(`${group}:`);
   if (isBoolean(name)) option.preset("true");
+  // The program age takes its recipients this way, and nobody would notice a dropped key before it is needed.
+  if (name === "backup-recipient") option.argParser((key: string, earlier?: string) => (earlier === undefined ? key : `${earlier},${key}`));
   return option;
 }
 
