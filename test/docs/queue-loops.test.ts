@@ -9,7 +9,7 @@ import { TestStore } from "../../testing/test-store.ts";
 const read = (path: string): string => readFileSync(new URL(`../../docs/${path}`, import.meta.url), "utf8");
 
 const LOOPS = {
-  "the recipe's page": /```ts\n(.*?)```/s.exec(read("recipes/queues.md"))![1]!,
+  "the recipe's page": stripTypeScriptTypes(/### Process messages in batches.*?```ts\n(.*?)```/s.exec(read("recipes/queues.md"))![1]!),
   "the edge example": `${stripTypeScriptTypes(read("examples/queue/edge.ts")).replace("export default", "const edge =")} await edge.fetch();`,
 };
 
