@@ -12,7 +12,6 @@ const SETTLE_MS = 20;
 
 /** Operations that are several steps by nature, or too rare to be worth a `replay`. */
 const SEVERAL_ENTRIES = [
-  "POST /v1/tokens/revoke", // its record needs a lease
   // A graceful leave writes a marker, which the revocation of the lease then deletes.
   ...["services", "groups", "pools"].map((kind) => `DELETE /v1/${kind}/{name}/{id}`),
   "DELETE /v1/registrations/{lease}",
