@@ -22,7 +22,8 @@ import { utf8Decode, utf8Encode } from "../core/bytes/utf8.ts";
 import { QuorateError, errUnsupported, isQuorateError } from "../core/errors.ts";
 import type { Keyspace } from "../core/replica/keyspace.ts";
 import type { Replica } from "../core/replica/replica.ts";
-import { type NamespaceChange, errNoSuchNamespace } from "../core/store/namespace-registry.ts";
+import type { NamespaceChange } from "../core/store/namespace-change.ts";
+import { errNoSuchNamespace } from "../core/store/namespace-registry.ts";
 
 const JSON_HEADERS = { "content-type": "application/json", "cache-control": "no-store" };
 const ANY_NAME: NamespaceRules = { names: null, hostSuffix: null, namesSetting: "" };

@@ -2,7 +2,8 @@
 import { createHash } from "node:crypto";
 import { readChunks } from "../core/api/http/exchange-fetch.ts";
 import { type DeletedNamespace, auditedChange, namespaceStatus } from "../core/api/admin/namespace-admin.ts";
-import { type NamespaceChange, checkChange } from "../core/store/namespace-registry.ts";
+import type { NamespaceChange } from "../core/store/namespace-change.ts";
+import { checkChange } from "../core/store/namespace-registry.ts";
 import { errUnsupported, isQuorateError } from "../core/errors.ts";
 import { sealed } from "../core/store/snapshot/snapshot-seal.ts";
 import { isBeingReplaced, replaceState } from "./replace-state.ts";

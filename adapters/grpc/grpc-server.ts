@@ -215,7 +215,7 @@ export class GrpcServer {
     if (head.get("origin") !== undefined && this.#refusesPage(stream, connection)) return;
     const method = this.#methods.get(head.path);
     const beganMs = performance.now();
-    let over: (() => void) | undefined;
+    let over: (() => void) | null = null;
     const ended = (code: number): void => {
       over?.();
       method?.ended(code, beganMs);
@@ -232,7 +232,7 @@ export class GrpcServer {
     if (isQuorateError(store)) return call.fail(store);
     const refusal = store?.rate?.admit();
     if (refusal !== undefined) return call.fail(refusal);
-    over = store?.open?.add((why) => call.fail(why));
+    over = store?.open?.add((why) => call.fail(why)) ?? null;
     const starter = store === undefined ? method.start : this.#starterIn(store, head.path);
     const start = (): void => {
       if (!call.isOver) connection.start(method, starter, call);

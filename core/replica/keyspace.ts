@@ -141,7 +141,8 @@ export class Keyspace extends ForwardingCluster implements Member {
     if (this.isDefault) return waiting;
     if (waiting !== undefined) return waiting.then(() => this.#checkCurrent());
     try {
-      return void this.#checkCurrent();
+      this.#checkCurrent();
+      return undefined;
     } catch (error) {
       return Promise.reject(error as Error);
     }

@@ -16,7 +16,7 @@ import {
   NAMESPACE_STATE_VERSION,
   TENANT_STATE_VERSION,
 } from "../store/state-machine-version.ts";
-import type { NamespaceChange } from "../store/namespace-registry.ts";
+import type { NamespaceChange } from "../store/namespace-change.ts";
 import { checkSession } from "../store/sessions.ts";
 import type { StateWriter } from "../store/snapshot/snapshot.ts";
 import { StateMachine } from "../store/state-machine.ts";

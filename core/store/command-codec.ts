@@ -30,7 +30,7 @@ import {
   commandWithin,
 } from "./command.ts";
 import { AUTHOR_BYTES_MAX } from "./author.ts";
-import type { NamespaceChange } from "./namespace-registry.ts";
+import type { NamespaceChange } from "./namespace-change.ts";
 import { numberOf } from "./numbered-names.ts";
 import { LATEST_STATE_VERSION } from "./state-machine-version.ts";
 import { EXTRAS_FIELDS, readExtras, writeExtras } from "./extras-codec.ts";

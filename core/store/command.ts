@@ -2,7 +2,7 @@
  * Commands, which are the content of the replicated log, and their results. A command is complete: the time, ids and random numbers that it
  * needs are chosen by the proposer and are part of it, so that the same log gives the same state on every member.
  */
-import type { NamespaceChange } from "./namespace-registry.ts";
+import type { NamespaceChange } from "./namespace-change.ts";
 import type { Bytes } from "../bytes/bytes.ts";
 import type { AuthChange, CommandAuth } from "./auth/auth-change.ts";
 import type { V2Command, V2Result } from "./v2-tree/v2-command.ts";

@@ -4,20 +4,8 @@
  */
 import { QuorateError } from "../errors.ts";
 import { finishHash, hashBytes } from "./mvcc/version.ts";
+import type { NamespaceChange } from "./namespace-change.ts";
 import { LIMIT_NAMES, NO_LIMITS, type NamespaceLimits } from "./namespace-limits.ts";
-
-/** A change by an administrator. */
-export type NamespaceChange =
-  | {
-      /** `put` creates the namespace if necessary. `create` requires that it does not exist, and `update` that it does. */
-      readonly op: "put" | "create" | "update";
-      readonly name: string;
-      /** Those that are left out stay as they are. */
-      readonly limits: Partial<NamespaceLimits>;
-      /** The lowest revision at which a new namespace may begin. */
-      readonly minRevision?: number;
-    }
-  | { readonly op: "delete"; readonly name: string };
 
 export interface NamespaceRecord {
   readonly name: string;

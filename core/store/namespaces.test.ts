@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { ascii } from "../bytes/bytes.ts";
 import { oneKey, readOf } from "../recipes/requests.ts";
 import type { StoreCommand } from "./command.ts";
-import type { NamespaceChange } from "./namespace-registry.ts";
+import type { NamespaceChange } from "./namespace-change.ts";
 import { StateMachine } from "./state-machine.ts";
 
 class Log {

@@ -49,14 +49,8 @@ import { readSnapshot } from "./snapshot/snapshot-reader.ts";
 import type { SnapshotHeader, SnapshotPosition } from "./snapshot/snapshot.ts";
 import type { HashMismatch } from "./hash-mark.ts";
 import { NO_LIMITS, type NamespaceLimits } from "./namespace-limits.ts";
-import {
-  type NamespaceChange,
-  checkChange,
-  errNamespaceClosed,
-  errNamespaceGone,
-  raisedRecords,
-  revisionAfterDeletion,
-} from "./namespace-registry.ts";
+import type { NamespaceChange } from "./namespace-change.ts";
+import { checkChange, errNamespaceClosed, errNamespaceGone, raisedRecords, revisionAfterDeletion } from "./namespace-registry.ts";
 import { Namespaces } from "./namespaces.ts";
 import { applyV2, expireV2 } from "./v2-tree/v2-tree.ts";
 import type { CommittedRecord } from "./version-store-port.ts";

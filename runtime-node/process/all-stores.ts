@@ -6,7 +6,7 @@ import type { MemoryGuardOptions } from "./memory-guard.ts";
  * @param quotaBytes quota of the default store
  * @returns guard options limited only by memory. Under pressure, each store may grow by the remaining amount
  */
-export function allStores(replica: Replica, quotaBytes: number, _unused?: number): Pick<MemoryGuardOptions, "replica" | "quotaBytes"> {
+export function allStores(replica: Replica, quotaBytes: number): Pick<MemoryGuardOptions, "replica" | "quotaBytes"> {
   const stores = () => [
     { store: replica.store, own: quotaBytes, limit: (bytes: number) => void (replica.quotaBytes = bytes) },
     ...replica

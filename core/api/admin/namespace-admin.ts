@@ -5,7 +5,7 @@
 import { QuorateError, errBadField, errMethodNotAllowed } from "../../errors.ts";
 import type { Alarm } from "../../store/command.ts";
 import { LIMIT_NAMES, type LimitName, type NamespaceLimits } from "../../store/namespace-limits.ts";
-import type { NamespaceChange } from "../../store/namespace-registry.ts";
+import type { NamespaceChange } from "../../store/namespace-change.ts";
 import type { StateMachine } from "../../store/state-machine.ts";
 import type { AuditRecord } from "../auth/audited-member.ts";
 
