@@ -1,5 +1,5 @@
 /** A page made of configuration: GET shows the banner, PUT publishes a new one, and GET /events streams each change. */
-import { Config, fromEnv, json } from "quorate/client";
+import { Config, fromEnv, json } from "quorate-client";
 
 export default {
   async fetch(request: Request, env: { readonly QUORATE_URL: string }): Promise<Response> {

@@ -1,5 +1,5 @@
 /** Forwards a request to a healthy instance of the service `api`. */
-import { fromEnv, instanceUrl, pickInstance } from "quorate/client";
+import { fromEnv, instanceUrl, pickInstance } from "quorate-client";
 
 export default {
   async fetch(request: Request, env: { readonly QUORATE_URL: string }): Promise<Response> {

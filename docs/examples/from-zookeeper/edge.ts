@@ -1,5 +1,5 @@
 /** Three things that a program did with znodes: `/members` lists children, `/enter` waits at a barrier, and `/next` returns a new number. */
-import { addToCounter, fromEnv, readGroup, waitAtBarrier } from "quorate/client";
+import { addToCounter, fromEnv, readGroup, waitAtBarrier } from "quorate-client";
 
 export default {
   async fetch(request: Request, env: { readonly QUORATE_URL: string }): Promise<Response> {

@@ -1,5 +1,5 @@
 /** GET returns the leader and the live members. POST tries to become leader, and then does what only the leader may do. */
-import { type ConnectOptions, campaign, electionState, fromEnv, isQuorateError, readGroup, text } from "quorate/client";
+import { type ConnectOptions, campaign, electionState, fromEnv, isQuorateError, readGroup, text } from "quorate-client";
 
 export default {
   async fetch(request: Request, env: { readonly QUORATE_URL: string }, context: ConnectOptions): Promise<Response> {

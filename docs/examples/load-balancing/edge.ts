@@ -1,5 +1,5 @@
 /** Forwards a request to the less busy of two random nodes. */
-import { fromEnv, pickNode } from "quorate/client";
+import { fromEnv, pickNode } from "quorate-client";
 
 export default {
   async fetch(request: Request, env: { readonly QUORATE_URL: string }): Promise<Response> {

@@ -1,5 +1,5 @@
 /** POST increases a counter while it holds a lock; GET returns the count. */
-import { type ConnectOptions, checkFence, fromEnv, isQuorateError, withLock } from "quorate/client";
+import { type ConnectOptions, checkFence, fromEnv, isQuorateError, withLock } from "quorate-client";
 
 export default {
   async fetch(request: Request, env: { readonly QUORATE_URL: string }, context: ConnectOptions): Promise<Response> {

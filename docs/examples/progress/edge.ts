@@ -1,5 +1,5 @@
 /** POST processes the events published since the last call; GET returns the progress of a task. */
-import { fromEnv, isQuorateError, moveCursor, readCursor, readEvents, taskState, text } from "quorate/client";
+import { fromEnv, isQuorateError, moveCursor, readCursor, readEvents, taskState, text } from "quorate-client";
 
 export default {
   async fetch(request: Request, env: { readonly QUORATE_URL: string }): Promise<Response> {

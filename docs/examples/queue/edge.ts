@@ -1,5 +1,5 @@
 /** Processes the messages that are available, ten at a time. One that fails is retried later, without affecting the others. */
-import { Queue, fromEnv, text } from "quorate/client";
+import { Queue, fromEnv, text } from "quorate-client";
 
 async function send(recipient: string): Promise<void> {
   if (recipient === "") throw new Error("the message has no recipient");

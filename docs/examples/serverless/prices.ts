@@ -1,7 +1,7 @@
 /** A service that runs all the time, on Node. It registers itself, and sends heartbeats. */
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
-import { connect, registerService } from "quorate/client";
+import { connect, registerService } from "quorate-client";
 
 const server = createServer((_, reply) => reply.end("3 €"));
 server.listen(0, "127.0.0.1", async () => {
