@@ -228,8 +228,13 @@ describe("commands in the text", () => {
 
   test("node, deno task, bun run: the program exists", () => {
     const { tasks } = JSON.parse(readFileSync(join(PROJECT_ROOT, "deno.json"), "utf8")) as { tasks: Record<string, string> };
+    /** A sample that the reader saves to a file has the file's name in its first line. */
+    const isOnPage = ({ place, words }: Named): boolean =>
+      PAGES.filter(({ path }) => place.startsWith(`${path}:`))
+        .flatMap(codeBlocks)
+        .some(({ code }) => code.startsWith(`// ${words[1]}\n`));
     const wrong = [
-      ...of("node").filter(({ words }) => words[1]!.endsWith(".ts") && !existsSync(join(PROJECT_ROOT, words[1]!))),
+      ...of("node").filter((one) => one.words[1]!.endsWith(".ts") && !existsSync(join(PROJECT_ROOT, one.words[1]!)) && !isOnPage(one)),
       ...of("deno", "task").filter(({ words }) => tasks[words[2]!] === undefined),
       ...of("bun", "run").filter(({ words }) => scripts[words[2]!] === undefined),
     ];

@@ -25,7 +25,8 @@ test("it has every entry point of quorate-client, and a section for every value 
   const pages = pagesIn(REFERENCE);
   for (const entry of entriesOf(join(PROJECT_ROOT, "quorate-client")))
     expect(pages["sdk.md"]).toContain(`| \`quorate-client${entry.slice(1)}\` |`);
-  const names = Object.keys(await import("../../client/all.ts"));
+  const internal = ["stopSchedules"]; // marked `@internal`
+  const names = Object.keys(await import("../../client/all.ts")).filter((name) => !internal.includes(name));
   expect(names.length).toBeGreaterThan(100);
   const text = Object.values(pages).join("\n");
   expect(names.filter((name) => !new RegExp(`^### ${name}( |$)`, "m").test(text))).toEqual([]);
