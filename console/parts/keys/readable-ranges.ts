@@ -3,8 +3,7 @@
  * authorises every request.
  */
 import { type Bytes, EMPTY, ZERO, prefixEnd, successor } from "../../../core/bytes/bytes.ts";
-import { entriesIn } from "../../../core/store/auth/role-entries.ts";
-import { type Entry, parseEntry, readableRangesOf } from "../../../core/tokens/entry.ts";
+import { type Entry, entriesIn, parseEntry, readableRangesOf } from "../../../client/entries.ts";
 import { isQuorateError } from "../../../client/client.ts";
 import { v3Read, send } from "../../api.ts";
 import { bytesOf, rangeUnder } from "../../key-value.ts";

@@ -1,1 +1,0 @@
-export { entriesIn } from "../../tokens/role-entries.ts";
