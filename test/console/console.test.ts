@@ -121,7 +121,7 @@ describe.skipIf(chromiumProgram === undefined)(title, () => {
           observer.observe(document.body, { subtree: true, childList: true, attributes: true });
           look();
         }),
-      [`tr[data-role=leader]:not([data-member="${former}"])`, `${url}/v3/maintenance/status`] as const,
+      [`tr[data-role=leader]:not([data-member="${former}"])`, `${url}/v3/maintenance/status?serializable`] as const,
     );
 
   test("leadership is transferred, and the page shows the new leader after the old one, which served the page, was killed", async () => {
@@ -133,7 +133,8 @@ describe.skipIf(chromiumProgram === undefined)(title, () => {
     await lab.confirm(lab.button("Make leader …", page.locator(`tr[data-member="${leader.name}"]`)), "Make leader");
     await page.locator(`tr[data-role=leader][data-member="${leader.name}"]`).waitFor();
     // At that moment, the others may not know their new leader yet, so that the page asks no one else.
-    const ofOthers = (url: string): boolean => cluster.members.some((one) => one !== leader && url === `${one.url}/v3/maintenance/status`);
+    const ofOthers = (url: string): boolean =>
+      cluster.members.some((one) => one !== leader && url === `${one.url}/v3/maintenance/status?serializable`);
     const hide = async (route: Route): Promise<void> => {
       const response = await route.fetch();
       const { leader: _, ...json } = (await response.json()) as Record<string, unknown>;
