@@ -1,4 +1,5 @@
 /** Reads the SDK's declarations and their JSDoc with TypeDoc. */
+// oxlint-disable typescript/no-redundant-type-constituents -- the types of TypeDoc are unknown until it is installed here
 import { join } from "node:path";
 import {
   Application,
@@ -37,8 +38,8 @@ export async function readProject(): Promise<ProjectReflection> {
   for (const method of project.getReflectionsByKind(ReflectionKind.Method) as DeclarationReflection[]) {
     if (!method.parent!.kindOf(ReflectionKind.TypeLiteral)) continue;
     const [{ parameters = [], type }] = method.signatures!;
-    const list = parameters.map(({ name, flags, type: of }) => `${name}${flags.isOptional ? "?" : ""}: ${of}`);
-    method.type = new UnknownType(`(${list.join(", ")}) => ${type}`);
+    const list = parameters.map(({ name, flags, type: of }) => `${name}${flags.isOptional ? "?" : ""}: ${String(of)}`);
+    method.type = new UnknownType(`(${list.join(", ")}) => ${String(type)}`);
   }
   return project;
 }

@@ -1,4 +1,5 @@
 /** Renders one declaration as Markdown that GitHub and VitePress display alike. */
+// oxlint-disable typescript/no-redundant-type-constituents -- the types of TypeDoc are unknown until it is installed here
 import { format } from "oxfmt";
 import {
   type Comment,
@@ -32,7 +33,9 @@ function paragraphs(comment: Comment | undefined): string[] {
 }
 
 function typeParameters(list: readonly TypeParameterReflection[] = []): string {
-  const texts = list.map(({ name, type, default: preset }) => `${name}${type ? ` extends ${type}` : ""}${preset ? ` = ${preset}` : ""}`);
+  const texts = list.map(
+    ({ name, type, default: preset }) => `${name}${type ? ` extends ${String(type)}` : ""}${preset ? ` = ${String(preset)}` : ""}`,
+  );
   return texts.length === 0 ? "" : `<${texts.join(", ")}>`;
 }
 
@@ -41,10 +44,10 @@ const readable = (text: string): string => text.replaceAll("__namedParameters", 
 
 function callOf({ parameters = [], typeParameters: generics, type }: SignatureReflection): string {
   const texts = parameters.map(({ name, flags, type: of, defaultValue }) => {
-    if (defaultValue !== undefined && /^(\d|"|true|false)/.test(defaultValue)) return `${name}: ${of} = ${defaultValue}`;
-    return `${flags.isRest ? "..." : ""}${name}${flags.isOptional || defaultValue !== undefined ? "?" : ""}: ${of}`;
+    if (defaultValue !== undefined && /^(\d|"|true|false)/.test(defaultValue)) return `${name}: ${String(of)} = ${defaultValue}`;
+    return `${flags.isRest ? "..." : ""}${name}${flags.isOptional || defaultValue !== undefined ? "?" : ""}: ${String(of)}`;
   });
-  return `${typeParameters(generics)}(${texts.join(", ")}): ${type}`;
+  return `${typeParameters(generics)}(${texts.join(", ")}): ${String(type)}`;
 }
 
 /** A block of code, wrapped to the width of the site. */
@@ -97,7 +100,7 @@ function table(fields: readonly DeclarationReflection[], addresses: Addresses): 
   if (fields.length === 0) return "";
   const rows = fields.map((field) => {
     const { name, flags, type, getSignature } = field;
-    const code = readable(`${type ?? getSignature?.type}`);
+    const code = readable(String(type ?? getSignature?.type));
     const shown = flags.isOptional ? code.replace(/^undefined \| | \| undefined$/, "") : code;
     const linked = links(field, addresses);
     const html = escaped(shown)
@@ -145,7 +148,7 @@ export async function renderDeclaration(declaration: DeclarationReflection, note
   if (declaration.kindOf(ReflectionKind.Function)) {
     for (const one of signatures) parts.push(...(await signature(one, `function ${name}`, addresses)));
   } else if (type !== undefined) {
-    const code = declaration.kindOf(ReflectionKind.Variable) ? `const ${name}: ${type};` : `type ${generic} = ${type};`;
+    const code = declaration.kindOf(ReflectionKind.Variable) ? `const ${name}: ${String(type)};` : `type ${generic} = ${String(type)};`;
     parts.push(await block(code), ...paragraphs(comment), nestedComments(type), ...seeAlso(declaration, addresses));
   } else {
     const isClass = declaration.kindOf(ReflectionKind.Class);
@@ -157,7 +160,7 @@ export async function renderDeclaration(declaration: DeclarationReflection, note
       parts.push(`It also has the members of [${parent.name}](${addresses(parent)}).`);
     for (const one of signatures) parts.push(...(await signature(one, name, addresses)));
     for (const { parameters, type: value } of declaration.indexSignatures ?? [])
-      parts.push(await block(`type ${generic} = Record<${parameters![0]!.type}, ${value}>;`));
+      parts.push(await block(`type ${generic} = Record<${String(parameters![0]!.type)}, ${String(value)}>;`));
     parts.push(...(await members(declaration, addresses)));
   }
   return parts.filter((part) => part !== "").join("\n\n");
