@@ -147,7 +147,9 @@ describe.each(RUNTIMES)("on %s", (_, serve) => {
     const socket = new WebSocket(`${server.url.replace("http", "ws")}/ns/gone/v1/watch?key=k`);
     await once(socket, "open");
     const waiting = send("POST", "/ns/gone/v1/locks/l?ttl=600s&wait=55s");
-    const ended = Promise.allSettled([once(socket, "close"), stream.text(), waiting]);
+    const v2 = await fetch(`${server.url}/ns/gone/v2/keys/node?wait=true`);
+    const v3 = await fetch(`${server.url}/ns/gone/v3/watch`, { method: "POST", body: `{"create_request":{"key":"${btoa("k")}"}}` });
+    const ended = Promise.allSettled([once(socket, "close"), stream.text(), v2.text(), v3.text(), waiting]);
     await expect.poll(async () => (await admin("GET", "/gone")).json, POLL).toMatchObject({ keys: 3 });
     const deleted = await admin("DELETE", "/gone");
     expect(deleted).toMatchObject({ status: 200, json: { name: "gone", revision: before + 1 } });
