@@ -24,13 +24,38 @@ function pagesIn(folder: string, first: readonly string[] = []): Link[] {
   });
 }
 
+const GETTING_STARTED = [
+  "quick-start",
+  "installation",
+  "cloudflare-workers",
+  "deno",
+  "node",
+  "nextjs-vercel",
+  "aws-lambda",
+  "three-members",
+];
+const OPERATIONS = ["deployment", "helm", "durable-objects", "cluster", "tls", "backup-and-restore", "monitoring", "troubleshooting"];
+
+const reference = pagesIn("reference", ["guarantees", "sdk", "v1", "cli", "configuration"]);
+const isOfSdk = ({ link }: Link): boolean => link.startsWith("/reference/sdk-");
+
 const sidebar = [
-  { text: "Getting started", items: [...pagesIn("getting-started", ["quick-start"]), { text: "Examples", link: "/examples/" }] },
+  { text: "Getting started", items: [...pagesIn("getting-started", GETTING_STARTED), { text: "Examples", link: "/examples/" }] },
   { text: "Guides", collapsed: true, items: pagesIn("guides", ["choosing-an-api", "javascript-client", "hono-middleware"]) },
-  { text: "Recipes", collapsed: true, items: pagesIn("recipes", ["README"]) },
-  { text: "Operations", collapsed: true, items: pagesIn("operations", ["deployment", "cluster"]) },
-  { text: "Reference", collapsed: true, items: pagesIn("reference") },
-  { text: "Internals", collapsed: true, items: [...pagesIn("internals", ["architecture", "contributing"]), ...pagesIn("formats")] },
+  { text: "Recipes", collapsed: true, items: pagesIn("recipes", ["README", "locks", "queues"]) },
+  { text: "Operations", collapsed: true, items: pagesIn("operations", OPERATIONS) },
+  {
+    text: "Reference",
+    collapsed: true,
+    items: reference
+      .filter((page) => !isOfSdk(page))
+      .map((page) => (page.link === "/reference/sdk" ? { ...page, collapsed: true, items: reference.filter(isOfSdk) } : page)),
+  },
+  {
+    text: "Internals",
+    collapsed: true,
+    items: [...pagesIn("internals", ["architecture", "contributing"]), { text: "Formats", collapsed: true, items: pagesIn("formats") }],
+  },
 ];
 
 export default defineConfig({
