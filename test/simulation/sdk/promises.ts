@@ -16,11 +16,118 @@ type Checkers = readonly [Checker, ...Checker[]] | "advice";
 
 const tested = (file: string, title: string): NamedTest => ({ file, title });
 
+const LOCK = "core/recipes/locks/lock.test.ts";
+const RWLOCK = "core/recipes/locks/rwlock.test.ts";
+const SEMAPHORE = "core/recipes/locks/semaphore.test.ts";
+const BARRIER = "core/recipes/locks/barrier.test.ts";
+const RENDEZVOUS = "core/recipes/locks/rendezvous.test.ts";
+const ELECTION = "core/recipes/locks/election.test.ts";
+const GROUPS = "core/recipes/registry/groups.test.ts";
+const POOLS = "core/recipes/registry/pools.test.ts";
+const COUNTER = "core/recipes/counters/counter.test.ts";
+const CONFIG = "core/recipes/config/config.test.ts";
 const SCHEDULE = "core/recipes/queues/schedule.test.ts";
 const TASK = "core/recipes/queues/task.test.ts";
 const TOPIC = "core/recipes/queues/topic.test.ts";
 
 export const PROMISES: Readonly<Record<string, Readonly<Record<string, Checkers>>>> = {
+  "locks.md": {
+    "A lock has at most one holder at a time.": ["one-holder"],
+    "Waiting clients get the lock in the order in which they arrived, and a release wakes only one of them.": [
+      tested(LOCK, "waits in order of arrival"),
+    ],
+    "Each holder has a higher fencing token than the previous one.": [tested(LOCK, "fencing tokens increase")],
+    "A guarded write fails if its sender no longer holds the lock.": ["guarded-writes", tested(LOCK, "those of a former holder fail")],
+    "A client whose lease expires while it waits gets an error, never the lock.": [
+      tested(LOCK, "never grants the lock to a client whose lease expired"),
+    ],
+  },
+  "rwlocks.md": {
+    "A writer never holds the lock at the same time as a reader or another writer.": [tested(RWLOCK, "is for many readers or one writer")],
+    "A client waits only for clients that arrived before it, so neither readers nor writers starve.": [
+      tested(RWLOCK, "in the order of arrival"),
+    ],
+    "A downgrade keeps the fencing token, and admits no other writer.": [tested(RWLOCK, "a downgrade lets in readers but no writer")],
+    "A guarded write fails if its sender no longer holds the lock.": ["guarded-writes"],
+  },
+  "semaphores.md": {
+    "Permits are granted only if they fit within the limit, together with those already held.": [
+      tested(SEMAPHORE, "grants permits up to its limit"),
+      tested(SEMAPHORE, "never exceeds the limit"),
+    ],
+    "Permits are granted in the order of arrival, so a small request never overtakes a large one.": [
+      tested(SEMAPHORE, "in the order of arrival"),
+      tested(SEMAPHORE, "does not overtake waiting clients"),
+    ],
+    "When you lower the limit, the current holders keep their permits and can renew them.": ["lowered-limit-keeps-holders"],
+    "A guarded write fails if its sender no longer holds its permits.": [
+      tested(SEMAPHORE, "guards writes as long as the permits are held"),
+    ],
+  },
+  "barriers.md": {
+    "A client that waits at a barrier passes once it has been opened, even if it is closed again immediately.": [
+      tested(BARRIER, "waits for one closing does not wait for the next"),
+    ],
+    "No party of a rendezvous starts before all have entered, and none finishes leaving before all have left or expired.": [
+      tested(RENDEZVOUS, "only when all have entered, and leave only together"),
+      tested(RENDEZVOUS, "dies in a complete round as having left"),
+    ],
+    "A round has exactly the given number of parties, and further ones join the next round.": [
+      tested(RENDEZVOUS, "has exactly the given number in a round"),
+    ],
+  },
+  "elections.md": {
+    "An election has at most one leader at a time.": ["one-holder"],
+    "Candidates are elected in the order in which they campaigned, unless you transfer leadership.": [
+      tested(ELECTION, "the next candidate leads when the leader resigns"),
+      tested(ELECTION, "transfers leadership to a candidate"),
+    ],
+    "Each leader has a higher term than the previous one, and an observer never sees an earlier leader after a later one.": [
+      tested(ELECTION, "terms increase"),
+      tested(ELECTION, "yields no leader twice"),
+    ],
+    "A guarded write fails if its sender is no longer the leader.": [tested(ELECTION, "guards writes with its term")],
+  },
+  "groups.md": {
+    "A member that leaves on purpose is reported with `leave`, and one whose lease expires with `fail`.": [
+      tested(GROUPS, "whether one left or failed"),
+    ],
+    "A member that fails and joins again has a new `incarnation` number.": [tested(GROUPS, "came back has another incarnation")],
+    "For a given list of members, each key belongs to exactly one of them.": [tested(GROUPS, "each key belongs to one member")],
+    "When a member leaves, only its keys move to other members.": [tested(GROUPS, "moves only the keys of a member that left")],
+  },
+  "pools.md": {
+    "Equal nodes receive about the same number of calls.": [tested(POOLS, "distributes calls evenly over equal nodes")],
+    "With `hash`, only the keys of a node that leaves move to other nodes.": [tested(POOLS, "by hash moves only the keys")],
+    "A `Pool` never avoids more than half of the nodes because of failed calls.": [tested(POOLS, "never more than half of the nodes")],
+    "A `Pool` keeps its last known nodes while the store is unreachable.": [tested(POOLS, "keeps its nodes during an outage")],
+  },
+  "counters.md": {
+    "Without `shards`, each addition returns the total directly after it, so clients that each add 1 get different values.": [
+      tested(COUNTER, "gives each its own total"),
+    ],
+    "An addition never crosses its `min` or `max`.": [tested(COUNTER, "never crosses a bound")],
+    "An addition that is repeated with the same idempotency key is applied only once.": [
+      tested(COUNTER, "with an idempotency key happens once"),
+    ],
+    "A sequence never returns the same number twice, unless you lower or delete its counter.": [
+      tested(COUNTER, "blocks of a sequence never overlap"),
+    ],
+  },
+  "config.md": {
+    "Values that are published together become visible together.": [tested(CONFIG, "which subscribers see as a whole")],
+    "A subscriber sees every state in order, or a `reset` to the newest state if the history it needs has been compacted.": [
+      tested(CONFIG, "or resets if the history is compacted"),
+      tested(CONFIG, "misses nothing when it is disconnected"),
+    ],
+    "A change that is retried with the same idempotency key takes effect once, and never overwrites a later change.": [
+      tested(CONFIG, "values are published once"),
+      tested(CONFIG, "a late retry does not restore old values"),
+    ],
+    "If several clients publish a key with the same expected revision, only one succeeds.": [
+      tested(CONFIG, "succeeds for only one of several clients"),
+    ],
+  },
   "limits.md": {
     "In any period of length `per`, by the store's clock, the store grants a subject at most `limit + burst` tokens.": ["limit-per-period"],
     "Tokens refill evenly, one every `per / limit`.": ["limit-refill"],
