@@ -17,8 +17,7 @@ export function limitState(context: RecipeContext, name: string, subject: string
 }
 
 /**
- * Makes the whole burst of a subject available again. A scoped token needs the verb `manage`. The public `resetLimit` remains a
- * transaction, because released programs call it with tokens for `take`.
+ * Makes the whole burst of a subject available again. A scoped token needs the verb `manage`.
  */
 export function resetSubject(context: RecipeContext, name: string, subject: string, options: CallOptions = {}): Promise<void> {
   return runOperation("resetLimit", local.resetLimit, [context, name, subject, options], (store) =>

@@ -11,7 +11,7 @@ import type { CallOptions, ReadOptions, RecipeContext } from "../client-port.ts"
 import { prefixOf, segmentOf } from "../names.ts";
 import { queueKey } from "./queue-keys.ts";
 import { commit, readKeys } from "../retry.ts";
-import { deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, recordOps, txnOf } from "../requests.ts";
+import { deleteOp, foundAt, isAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, recordOps, txnOf } from "../requests.ts";
 
 /** Condition for delivering the messages of a queue. `manual`: it is opened by setting `open`. */
 export type Gate = {
@@ -109,10 +109,12 @@ export function gateIn(value: Bytes): Gate {
 /** Whether messages may be taken. Opens or closes the condition if necessary. @param kv of the condition, as it was read */
 export async function isOpenNow(context: RecipeContext, name: string, kv: KeyValue, options: CallOptions = {}): Promise<boolean> {
   const gate = gateIn(kv.value);
-  const isDue = await holds(context, name, gate, options);
+  const isDue = await holds(context, name, gate, kv.modRevision, options);
   if (isDue === gate.open) return gate.open;
   const value = utf8Encode(JSON.stringify({ ...gate, open: isDue }));
-  const request = txnOf([modifiedAt(kv.key, kv.modRevision)], [putOp(kv.key, value)], [rangeOp(oneKey(kv.key))]);
+  // Closing discards the record of a named message, so it must fail if one has just arrived.
+  const stillEmpty = gate.kind === "has" && !isDue ? [isAt("create", keysUnder(queueKey(name, "i/")), 0)] : [];
+  const request = txnOf([modifiedAt(kv.key, kv.modRevision), ...stillEmpty], [putOp(kv.key, value)], [rangeOp(oneKey(kv.key))]);
   let result: TxnResult;
   try {
     result = await commit(context, request, options);
@@ -126,8 +128,8 @@ export async function isOpenNow(context: RecipeContext, name: string, kv: KeyVal
   return now === undefined || gateIn(now.value).open;
 }
 
-/** Whether the condition should be open. */
-async function holds(context: RecipeContext, name: string, gate: Gate, options: CallOptions): Promise<boolean> {
+/** Whether the condition should be open. @param changedAt revision at which it was last set, opened or closed */
+async function holds(context: RecipeContext, name: string, gate: Gate, changedAt: number, options: CallOptions): Promise<boolean> {
   const count = async (prefix: Bytes): Promise<number> => {
     const request = readOf(keysUnder(prefix), { countOnly: true });
     return (await readKeys(context, request, options)).count;
@@ -143,8 +145,9 @@ async function holds(context: RecipeContext, name: string, gate: Gate, options: 
     case "size":
       return (await count(queueKey(name, "i/"))) >= gate.size;
     case "has": {
-      const named = readOf(oneKey(queueKey(name, `n/${segmentOf(gate.item, "item")}`)), { countOnly: true });
-      return (await readKeys(context, named, options)).count > 0;
+      const named = readOf(oneKey(queueKey(name, `n/${segmentOf(gate.item, "item")}`)), { keysOnly: true });
+      // A message from before the condition closed belongs to an earlier cycle.
+      return (await readKeys(context, named, options)).kvs.some(({ modRevision }) => modRevision > changedAt);
     }
     case "members":
       return (await membersOf(context, gate.group, options)) >= gate.size;

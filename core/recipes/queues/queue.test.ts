@@ -318,6 +318,17 @@ describe("a condition", () => {
     expect(await bodies({ max: 5 })).toEqual(["c", "d"]);
   });
 
+  test("of a named message that cycles waits for such a message each time", async () => {
+    await lab.run(setGate(context, "q", { kind: "has", item: "go", open: false, mode: "cycle" }));
+    for (const round of ["1", "2", "3"]) {
+      await put(`a${round}`);
+      expect(await bodies()).toEqual([]);
+      await put(`b${round}`, { itemName: "go" });
+      expect(await bodies({ max: 5, pop: true })).toEqual([`a${round}`, `b${round}`]);
+      expect(await bodies()).toEqual([]);
+    }
+  });
+
   test("of a named message opens when that is added, and a manual one when it is set", async () => {
     await lab.run(setGate(context, "q", { kind: "has", item: "go", open: false, mode: "latch" }));
     await put("a");
