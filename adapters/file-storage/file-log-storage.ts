@@ -13,7 +13,7 @@
  *
  * Invariants: after the first device failure, nothing is written any more, and every call rejects with the same error; each segment begins
  * with the hard state and the marks of the kept snapshots, so that older segments can be deleted.
- * Format: docs/formats/log.md. Design and measurements: docs/internals/decisions.md.
+ * Format: docs/formats/log.md. Design: docs/internals/decisions.md.
  */
 import { InvariantError, assert } from "../../core/invariant.ts";
 import {

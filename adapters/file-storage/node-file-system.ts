@@ -4,7 +4,7 @@
  * A durable write is one asynchronous call on a file opened with O_DSYNC, where the platform honours it, and otherwise a write and a sync.
  * (On Apple systems, O_DSYNC does not flush the cache of the drive. F_FULLFSYNC does, and `fdatasync` of the runtimes uses it.) The lock is
  * a record lock of the kernel, which SQLite takes on an empty file. It is the only lock that all three runtimes support and that is
- * released when the process is killed. Design and measurements: docs/internals/decisions.md.
+ * released when the process is killed. Design: docs/internals/decisions.md.
  */
 import * as fs from "node:fs";
 import { dirname } from "node:path";

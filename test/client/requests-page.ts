@@ -23,7 +23,7 @@ const HEAD = `# Requests per operation
 
 <!-- Made by counting: \`npm run docs:requests\`; a test compares them. -->
 
-How many requests each operation of the [JavaScript client](../guides/javascript-client.md) takes, and how many \`@upstash/redis\`, \`@upstash/lock\` and \`@upstash/ratelimit\` take for the same, by their documents.
+In a serverless function, every request to the store adds latency and may count towards a platform limit. This table shows how many HTTP requests each operation of the [JavaScript client](../guides/javascript-client.md) sends. The last column shows the equivalent in \`@upstash/redis\`, \`@upstash/lock\` or \`@upstash/ratelimit\`, according to their documentation.
 `;
 
 /** The whole page. */

@@ -67,7 +67,7 @@ export const CLIENTS: readonly TriedClient[] = [
     etcd: ETCD_OF_GO,
   },
   {
-    name: "CoreDNS with names in etcd",
+    name: "CoreDNS with its etcd plugin",
     package: "github.com/coredns/coredns",
     version: "1.15.0",
     speaks: "gRPC",
@@ -102,7 +102,7 @@ export const CLIENTS: readonly TriedClient[] = [
   { name: "python-etcd", package: "python3-etcd", version: "0.4.5", speaks: "v2", files: ["python_etcd.py"] },
   { name: "aetcd for Python's asyncio", package: "PyPI aetcd", version: "1.0.0", speaks: "gRPC", files: ["python_aetcd.py"] },
   {
-    name: "tooz, with which OpenStack coordinates its services",
+    name: "tooz, OpenStack's coordination library",
     package: "PyPI tooz[etcd3gw]",
     version: "9.2.0",
     speaks: "JSON gateway",
@@ -116,7 +116,7 @@ export const CLIENTS: readonly TriedClient[] = [
     files: ["patroni_dcs.py"],
   },
   {
-    name: "RabbitMQ's discovery of its nodes",
+    name: "RabbitMQ's peer discovery",
     package: "rabbitmq-server",
     version: "3.10.8",
     speaks: "gRPC (Erlang's eetcd)",
@@ -131,7 +131,9 @@ const HEAD = `# Tested etcd clients
 
 <!-- Made from the tests in test/clients by \`node test/clients/clients-page.ts\`; a test compares them. -->
 
-These programs run unchanged. Each check is also made with a real etcd, ${DEBIAN_ETCD} if no other is named, and both have to give the same result. \`npx vitest run test/clients test/kubernetes\` repeats them, and names the clients that cannot be had. [Some things](differences-from-etcd.md) are different on purpose.
+These etcd clients and programs work with Quorate unchanged, apart from the [deliberate differences](differences-from-etcd.md). Each entry gives the tested version and the protocol. Every check also runs against etcd ${DEBIAN_ETCD}, or the version named in the entry, and must give the same result there.
+
+To repeat the checks, run \`npx vitest run test/clients test/kubernetes\`. It reports the clients that it skips because they are not available on your machine.
 `;
 
 /** What a file tests: the names of its tests or what is written above them, or the list in the docstring of a script. */
@@ -146,8 +148,8 @@ export function tried(file: string): string[] {
 /** Generates the whole page. */
 export function clientsPage(): string {
   const items = CLIENTS.map(({ name, package: from, version, speaks, but, etcd }) => {
-    const beside = etcd === undefined ? "" : `, beside ${etcd}`;
-    return `- **${name}**: ${from} ${version}, ${speaks}${beside}${but === undefined ? "" : `; ${but}`}`;
+    const compared = etcd === undefined ? "" : `, compared with etcd ${etcd}`;
+    return `- **${name}**: ${from} ${version}, ${speaks}${compared}${but === undefined ? "" : `; ${but}`}`;
   });
   return `${[HEAD, ...items].join("\n")}\n`;
 }

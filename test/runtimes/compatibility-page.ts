@@ -45,29 +45,31 @@ const HEAD = `# Runtimes
 
 <!-- Made from runs of the recorded cases on each runtime by \`npm run docs:compatibility\`. -->
 
-Node has everything. The table says how many conversations recorded from etcd 3.4.23 get the same answers elsewhere; \`npx vitest run test/runtimes\` repeats them.
+The server supports all features on Node.js. It also runs on Deno, Bun and Cloudflare Workers (workerd), with the limits described below.
+
+Each test case in the table is a sequence of requests and responses recorded from etcd 3.4.23. A case passes if Quorate gives the same responses. To repeat the tests, run \`npx vitest run test/runtimes\`.
 `;
 
 const STATEMENT = `
 ## Deno
 
-After \`npm ci\`, \`deno task start\` runs the server from its sources; flags follow without \`--\`. \`deno task dev\` also restarts it when a source file changes. Members on Deno and Node form one cluster.
+In a clone of the repository, run \`npm ci\` and then \`deno task start\`. Add server flags directly, without \`--\`. \`deno task dev\` also restarts the server when a source file changes. Members on Deno and on Node can be in the same cluster.
 
-Deno's TLS lacks what some flags need, and the server refuses to start with them: \`--client-crl-file\`, \`--peer-crl-file\`, \`--cipher-suites\`, \`--client-cert-allowed-hostname\` and \`--peer-cert-allowed-hostname\`. Client certificates need an alternative name.
+Deno's TLS implementation cannot support the following flags, so the server refuses to start with them: \`--client-crl-file\`, \`--peer-crl-file\`, \`--cipher-suites\`, \`--client-cert-allowed-hostname\` and \`--peer-cert-allowed-hostname\`. Client certificates must have a subject alternative name.
 
-Hosts such as Deno Deploy allow neither files nor connections between members. [The relay](../operations/deployment.md#relay) serves the same APIs there, from a cluster elsewhere.
+Hosts such as Deno Deploy provide neither persistent files nor connections between members. On such a host, run the [relay](../operations/deployment.md#relay), which serves the same APIs by forwarding requests to a cluster elsewhere.
 
 ## Bun
 
-After \`npm ci\`, \`bun run start:bun\` serves v1, v2 and v3 JSON. It can be a member of a cluster with Node and Deno, over plain TCP.
+In a clone of the repository, run \`npm ci\` and then \`bun run start:bun\`. The server provides the v1, v2 and v3 JSON APIs. It can join a cluster with members on Node and Deno, over plain TCP.
 
 - **No gRPC**: Bun's HTTP server cannot share a port with HTTP/2.
-- **No TLS**: Bun's checks of certificates do not pass our tests. An \`https\` address is refused.
-- **Disconnected clients are not always noticed**, and keep a lock or their position in its wait queue. Use locks with a TTL.
+- **No TLS**: Bun's certificate verification does not pass our tests, so the server refuses \`https\` addresses.
+- **Disconnects are not always detected**: a client that has disconnected may keep its lock or its position in the wait queue. Use locks with a TTL.
 
 ## Workers
 
-[Cloudflare Workers](../operations/durable-objects.md) serve v1, v2 and v3 JSON. Replies cannot end with trailers there, so gRPC clients get status 12 (unimplemented).
+[Cloudflare Workers](../operations/durable-objects.md) serve the v1, v2 and v3 JSON APIs. A Worker cannot send HTTP trailers, so gRPC clients get status 12 (\`UNIMPLEMENTED\`).
 
 ${casesThatDiffer(CANNOT_BE.workerd!)}
 `;

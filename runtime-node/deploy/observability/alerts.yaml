@@ -1,5 +1,5 @@
 # Alert rules for Prometheus. The members are scraped as job="quorate", each at /metrics (of --listen-metrics-urls where that is set).
-# What to do about each is in docs/operations/cluster.md, under the heading that `runbook` names.
+# What to do about each is in a page of docs/operations, under the heading that `runbook` names. Most are in troubleshooting.md.
 groups:
   - name: quorate
     rules:

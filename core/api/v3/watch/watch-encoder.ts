@@ -108,7 +108,7 @@ export class WatchEncoder {
   endRound(isLast: boolean): void {
     this.#term = null;
     if (this.#cachedBytes === 0 || (!isLast && this.#cachedBytes <= CARRY_OVER_BYTES_MAX)) return;
-    // Not `clear`: see "What a request needs, ends with it" in docs/internals/decisions.md.
+    // Not `clear`: see "Requests leave no long-lived garbage" in docs/internals/decisions.md.
     this.#events = new Map();
     this.#lists = new Map();
     this.#cachedBytes = 0;
