@@ -11,9 +11,9 @@ const HEAD = `# The \`quorate\` command
 
 <!-- Made from runtime-node/cli by \`npm run docs:cli\`; a test compares them. -->
 
-All commands and flags, with their defaults in brackets. \`quorate COMMAND --help\` adds details and examples. \`quorate serve\` has [its own page](configuration.md).
+This page lists all commands and flags, with their defaults in parentheses. \`quorate COMMAND --help\` adds details and examples. \`quorate serve\` has [its own page](configuration.md).
 
-Commands that \`etcdctl\` 3.4 has too take its flags, which are only named here, print its output and return its exit codes, except:
+Commands that also exist in \`etcdctl\` 3.4 have the same flags, output and exit codes, so those flags are listed without a description. These are the differences:
 
 - \`endpoint health\` writes to standard output.
 - \`lock\` and \`elect\` return the exit code of the program that they run, and take the lock of \`/v1/locks\`, not that of \`etcdctl\` (\`--etcd\`).

@@ -5,13 +5,13 @@ import { SETTING_NAMES, type SettingName, defaultOf, metaOf } from "../runtime-n
 
 export const CONFIGURATION_PAGE = fileURLToPath(new URL("../docs/reference/configuration.md", import.meta.url));
 
-const HEAD = `# Configuration
+const HEAD = `# Server settings
 
 <!-- Made from runtime-node/config/settings.ts by \`npm run docs:configuration\`; a test compares them. -->
 
-All settings of \`quorate serve\`, with defaults in brackets. Each can be a flag (\`--data-dir DIR\`), a variable (\`QUORATE_DATA_DIR\`) or a line of a file (\`data-dir: DIR\`); the first of these counts. Names and meanings are those of [etcd](https://etcd.io/docs/v3.4/op-guide/configuration/). An asterisk marks settings that etcd does not have, a dagger those that need the same value on each member.
+This page lists all settings of \`quorate serve\`, with their defaults in parentheses. Each can be given as a flag (\`--data-dir DIR\`), a variable (\`QUORATE_DATA_DIR\`) or a line of a file (\`data-dir: DIR\`). A flag takes precedence over a variable, and a variable over the file. Names and meanings are those of [etcd](https://etcd.io/docs/v3.4/op-guide/configuration/). An asterisk marks settings that etcd does not have, and a dagger those that need the same value on each member.
 
-Variables of etcd, such as \`ETCD_NAME\`, are read where ours are not set. Flags of etcd that ask for what the server does anyway are accepted. Anything else that is invalid or unknown ends the server with a message and exit code 2.
+etcd's variables, such as \`ETCD_NAME\`, are read if the corresponding \`QUORATE_\` variable is not set. Flags of etcd that only request what Quorate does anyway are accepted. Any other unknown or invalid setting stops the server with a message and exit code 2.
 
 - URLs are \`http://HOST:PORT\` or \`https://HOST:PORT\`. Several values are separated by commas.
 - Sizes and times can have units: \`8GiB\`, \`300ms\`, \`1h30m\`. Letter case does not matter; \`yes\`, \`no\`, \`on\` and \`off\` are booleans.

@@ -123,7 +123,7 @@ export const CATALOGUE: Readonly<Record<string, CatalogueEntry>> = {
   },
   doctor: {
     onCluster: true,
-    summary: "check disk, certificates, addresses, clocks and members",
+    summary: "check quorum, members, namespaces, backups, disk, certificates, addresses and clocks",
     load: () => import("./commands/cluster/doctor.ts"),
   },
   bench: {

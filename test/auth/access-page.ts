@@ -14,15 +14,15 @@ const TEXTS: Readonly<Record<Right, string>> = {
   root: "`root`",
 };
 
-const HEAD = `# Who may do what
+const HEAD = `# Required permissions
 
 <!-- Made from test/auth/access-table.ts by \`npm run docs:access\`; a test tries every call with and without the permission. -->
 
-What each call needs while authentication is on; while it is off, everybody may do everything. [v1](v1.md) has its own list. The actions of the [console](../operations/console.md) are these calls.
+This page lists the access level that each call needs while authentication is on. While it is off, everybody may do everything. The operations of v1 are listed in the [HTTP API reference](v1.md), and the [console](../operations/console.md) makes the same calls as any other client.
 
 - **anyone**: no credentials.
 - **any user**: a name and password, a token, a certificate, or a [platform's identity](../guides/workload-identity.md).
-- **any user or scoped token**: a [scoped token](../guides/access-control.md) will do, whatever it allows.
+- **any user or scoped token**: a [scoped token](../guides/access-control.md) is also accepted, whatever it allows.
 - **permissions for the keys**: a role or a scoped token for all keys that the call reads and writes. Recipes store theirs under \`/quorate/KIND/NAME\`, and can also be [granted by name](../guides/access-control.md#grant-access-to-recipes).
 - **\`root\`**: the role \`root\`, and no scoped token.
 

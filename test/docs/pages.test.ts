@@ -126,7 +126,7 @@ test("docs/reference/v1.md has each kind of scoped tokens with its verbs, but wh
     verbs.filter((verb) => verb !== "read").map((verb) => [kind, verb] as const),
   );
   expect(entries.length).toBeGreaterThan(25);
-  expect(entries.filter(([kind, verb]) => sections.get(kind)?.includes(`\` (${verb}): `) !== true)).toEqual([]);
+  expect(entries.filter(([kind, verb]) => sections.get(kind)?.includes(`\`${kind}:NAME:${verb}\``) !== true)).toEqual([]);
 });
 
 /** For writers, who get the result without a build. test/pack/doc-samples.ts compiles the same programs against the packages. */

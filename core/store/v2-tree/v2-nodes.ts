@@ -1,5 +1,5 @@
 /**
- * Reads v2 nodes from the keyspace (docs/internals/architecture.md, "One keyspace, three views").
+ * Reads v2 nodes from the keyspace (docs/internals/architecture.md, "Keyspaces").
  *
  * A directory exists if its marker key exists or if there is any key of the tree below it, so keys written through other APIs imply their
  * directories. An implied directory has the indexes of the first key below it. As in etcd, the modified index of a directory never changes,
