@@ -24,7 +24,7 @@ export const LATER_FORMATS: Readonly<Record<string, string>> = {
   b3c0a1be: "leases and records in transactions, and implicit leases",
   d1aac052: "the journal and pages of Durable Objects",
   "244bba8f": "the registry of namespaces, and their generations in commands",
-  "7d751fb9": "limits of namespaces in Durable Objects, and deleted ones in their directory",
+  af35d037: "limits of namespaces in Durable Objects, deleted ones in their directory, and tokens of schedules",
 };
 
 /** For the names of tests that need an earlier release. */
