@@ -21,7 +21,9 @@ export interface AnnounceOptions extends CallOptions {
 
 /** An instance that has been announced. */
 export interface Announcement {
+  /** ID of the instance, unique within its service. */
   id: string;
+  /** Time after which the instance is removed unless it is renewed, in seconds. */
   ttlSeconds: number;
   /** Pass it to `withdrawService`. */
   secret: string;

@@ -44,7 +44,9 @@ export function setCounter(context: RecipeContext, name: string, value: bigint, 
 
 /** Numbers that no other client gets. They increase for the client that reserves them; after a crash, some are skipped. */
 export interface Block {
+  /** First number of the block. */
   first: bigint;
+  /** Last number of the block, inclusive. */
   last: bigint;
 }
 

@@ -19,7 +19,7 @@ const LAST_ATTEMPT_MS = 1_000;
  * If a response is lost, the request is retried, and counted once. With etcd or an earlier server release, that needs an `idempotencyKey`;
  * without one the tokens may be counted twice, but are never undercounted.
  *
- * `shouldRetry` applies only if the recipe runs in the client, as with etcd. Otherwise the `retry` option of `connect` does.
+ * To control retries with a Quorate server, use the `retry` option of `connect`. `shouldRetry` is for etcd and earlier server releases.
  * @throws QuorateError `conflict` if there is no rule; `badField`
  */
 export function takeFromLimit(context: RecipeContext, name: string, subject: string, options: TakeOptions = {}): Promise<Taken> {

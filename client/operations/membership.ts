@@ -62,10 +62,12 @@ export class Membership {
     }
   }
 
+  /** ID of this member, unique within its group. */
   get id(): string {
     return this.#registration.id;
   }
 
+  /** Revision at which this member joined. It is higher after each time that it has had to join again. */
   get incarnation(): number {
     return this.#registration.incarnation;
   }

@@ -36,6 +36,7 @@ export class PoolMember {
     return new PoolMember(context, await Registration.open(context, target, value, options), status);
   }
 
+  /** ID of this node, unique within its pool. */
   get id(): string {
     return this.#registration.id;
   }

@@ -14,6 +14,7 @@ const RETRY_MS = 500;
 
 /** A message that one consumer is processing. */
 export class Delivery {
+  /** The message that was taken. */
   readonly message: Message;
   readonly #context: RecipeContext;
   readonly #name: string;

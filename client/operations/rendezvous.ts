@@ -16,7 +16,9 @@ import type { OperationStore } from "../wire.ts";
 
 /** One party of a complete round. */
 export class Rendezvous implements RendezvousTicket {
+  /** Number of the round. */
   readonly generation: number;
+  /** The session that keeps this party in the round. */
   readonly session: Session;
   readonly #context: RecipeContext;
   readonly #name: string;
@@ -31,6 +33,7 @@ export class Rendezvous implements RendezvousTicket {
     this.#ownSession = ownSession;
   }
 
+  /** ID of the lease that keeps it alive. */
   get lease(): LeaseId {
     return this.session.id;
   }

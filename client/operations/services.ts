@@ -17,6 +17,7 @@ export class ServiceRegistration {
     this.#registration = registration;
   }
 
+  /** ID of the instance, unique within its service. */
   get id(): string {
     return this.#registration.id;
   }

@@ -10,6 +10,7 @@ export type { SubscriptionSource };
 
 /** The declaration of a subscription. */
 export interface SubscriptionSpec {
+  /** What to watch for changes. */
   source: SubscriptionSource;
   /** Queue for its messages, which are `SubscriptionEvent`s in JSON. Default: the name of the subscription. */
   queue?: string | undefined;
@@ -19,8 +20,11 @@ export interface SubscriptionSpec {
 
 /** A subscription and its progress. */
 export interface Subscription {
+  /** Name of the subscription. */
   name: string;
+  /** What it watches for changes. */
   source: SubscriptionSource;
+  /** Name of the queue that receives the events. */
   queue: string;
   /** Revision up to which changes have been added to the queue. */
   cursor: number;

@@ -33,14 +33,23 @@ export interface Target {
 
 /** The settings of a target, with their defaults filled in. */
 export interface TargetSettings {
+  /** URL to which the messages are sent. */
   url?: string;
+  /** Name of the registered service to which the messages are sent. */
   service?: string;
+  /** Name of the service binding to which the messages are sent. */
   binding?: string;
+  /** Path at the `service` or `binding`. */
   path?: string;
+  /** Time after which an attempt has failed, in milliseconds. */
   timeoutMs: number;
+  /** Maximum number of requests at the same time. */
   concurrency: number;
+  /** At most `limit` requests in each period of `perMs` milliseconds. */
   rate?: { limit: number; perMs: number };
+  /** Delay before a retry, which grows from `minMs` to `maxMs`. */
   backoff: { minMs: number; maxMs: number };
+  /** `Content-Type` of the requests. */
   contentType?: string;
 }
 
@@ -52,7 +61,9 @@ export interface DeclaredTarget extends TargetState {
 
 /** A target and its health. */
 export interface TargetState extends TargetSettings {
+  /** Name of the queue. */
   queue: string;
+  /** Whether delivery is paused. */
   paused: boolean;
   /** The latest failed attempt: its time in ms since 1970, the HTTP status if there was a response, and the ID of its message. */
   lastError: { at: number; status: number | null; error: string; id: string } | null;

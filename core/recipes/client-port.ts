@@ -15,6 +15,7 @@ import type { DedupLayout } from "./dedup-parts.ts";
 
 /** Revision of the store as of which a response is correct. */
 export interface AsOf {
+  /** Revision of the store as of which this result is correct. */
   revision: number;
 }
 
@@ -35,11 +36,15 @@ export interface ReadOptions extends CallOptions {
   minRevision?: number;
 }
 
+/** The keys to watch, and which events to receive. */
 export interface WatchRequest extends KeyRange, CallOptions {
   /** The first revision to deliver, at least 1. */
   startRevision: number;
+  /** Omit the events of puts. */
   noPut?: boolean;
+  /** Omit the events of deletions. */
   noDelete?: boolean;
+  /** Include the previous state of the key in each event. */
   prevKv?: boolean;
   /** Called with false when the watch is interrupted, so that changes arrive late, and with true when it has reconnected. */
   onFollowing?: ((isFollowing: boolean) => void) | undefined;

@@ -26,8 +26,9 @@ export interface RecipeRetryOptions extends CallOptions {
   /** Deadline for retries, on the host's monotonic clock. Default: 5 s from now. Infinity: until the store responds. */
   until?: number | undefined;
   /**
-   * Whether to retry a step that runs in the client after this error. Default: after transient errors. Not called for server-side
-   * operations, such as `takeFromLimit` over the v1 API: the `retry` option of `connect` governs these.
+   * Whether to retry after this error. Default: after transient errors. It is called only if the client performs the individual reads and
+   * writes of an operation itself, as it does with etcd. If a Quorate server performs the whole operation, as for `takeFromLimit`, the
+   * `retry` option of `connect` applies instead.
    */
   shouldRetry?: (error: unknown) => boolean;
   /** @deprecated Use `shouldRetry`. */

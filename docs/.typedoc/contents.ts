@@ -25,8 +25,8 @@ export interface PageContents {
   /** The page is docs/reference/sdk-NAME.md. */
   readonly name: string;
   readonly title: string;
-  /** The page with examples, relative to docs/. */
-  readonly guide: string;
+  /** The pages with examples, relative to docs/ and without `.md`. */
+  readonly guides: readonly string[];
   /** For each heading, a pattern for the paths of its sources without `.ts`. The first match counts. */
   readonly sections: Readonly<Record<string, RegExp>>;
 }
@@ -38,7 +38,7 @@ export const CONTENTS: readonly PageContents[] = [
   {
     name: "client",
     title: "Connections and errors",
-    guide: "guides/javascript-client.md",
+    guides: ["guides/javascript-client", "guides/access-control", "guides/scaling"],
     sections: {
       Connecting: /^client\/(connect|env|host|http-store|binding)$/,
       "Recipes as methods": /^client\/all$/,
@@ -52,7 +52,7 @@ export const CONTENTS: readonly PageContents[] = [
   {
     name: "keys",
     title: "Keys and transactions",
-    guide: "guides/javascript-client.md",
+    guides: ["guides/javascript-client"],
     sections: {
       "Reading and writing keys": /^client\/keys$/,
       Transactions: /^client\/txn$/,
@@ -63,7 +63,7 @@ export const CONTENTS: readonly PageContents[] = [
   {
     name: "locks",
     title: "Locks and elections",
-    guide: "recipes/locks.md",
+    guides: ["recipes/locks", "recipes/holding", "recipes/rwlocks", "recipes/semaphores", "recipes/barriers", "recipes/elections"],
     sections: {
       Locks: recipe("locks?|acquisition"),
       "Sessions, holds and fencing": recipe("session|hold|fence"),
@@ -76,7 +76,7 @@ export const CONTENTS: readonly PageContents[] = [
   {
     name: "queues",
     title: "Queues and topics",
-    guide: "recipes/queues.md",
+    guides: ["recipes/queues", "recipes/topics", "recipes/tasks"],
     sections: {
       "Typed queues": /^client\/queue$/,
       "Queue functions": recipe("queue(-.*)?"),
@@ -88,7 +88,7 @@ export const CONTENTS: readonly PageContents[] = [
   {
     name: "push",
     title: "Push delivery and schedules",
-    guide: "recipes/push.md",
+    guides: ["recipes/push", "recipes/schedules", "recipes/subscriptions"],
     sections: {
       Targets: recipe("target(-.*)?"),
       "Verifying deliveries": /^client\/verify-delivery$/,
@@ -99,7 +99,7 @@ export const CONTENTS: readonly PageContents[] = [
   {
     name: "services",
     title: "Services, groups and pools",
-    guide: "recipes/services.md",
+    guides: ["recipes/services", "recipes/groups", "recipes/pools"],
     sections: {
       Services: recipe("services|service-check|announcement|registration|registry"),
       Groups: recipe("groups|membership"),
@@ -109,20 +109,20 @@ export const CONTENTS: readonly PageContents[] = [
   {
     name: "config",
     title: "Configuration",
-    guide: "recipes/config.md",
+    guides: ["recipes/config"],
     sections: { "Typed configuration": /^client\/config$/, "Configuration functions": recipe("config|rollout") },
   },
   {
     name: "counters",
     title: "Counters and rate limits",
-    guide: "recipes/limits.md",
+    guides: ["recipes/counters", "recipes/limits"],
     sections: { Counters: recipe("counter"), "Rate limits": recipe("limit|limiter|limit-subject|gcra") },
   },
-  { name: "hono", title: "Hono middleware", guide: "guides/hono-middleware.md", sections: { Middleware: /^quorate-client\/hono\// } },
+  { name: "hono", title: "Hono middleware", guides: ["guides/hono-middleware"], sections: { Middleware: /^quorate-client\/hono\// } },
   {
     name: "adapters",
     title: "Adapters",
-    guide: "guides/javascript-client.md",
+    guides: ["guides/javascript-client", "guides/hono-middleware"],
     sections: {
       "Edge replicas": /^client\/edge$/,
       "Connecting to etcd": /^client\/etcd$/,
@@ -133,7 +133,7 @@ export const CONTENTS: readonly PageContents[] = [
   {
     name: "testing",
     title: "Testing",
-    guide: "guides/testing.md",
+    guides: ["guides/testing"],
     sections: {
       "The test store": /^testing\/test-store$/,
       "Network faults": /^testing\/test-network$/,

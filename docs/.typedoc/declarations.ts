@@ -41,7 +41,20 @@ export async function readProject(): Promise<ProjectReflection> {
     const list = parameters.map(({ name, flags, type: of }) => `${name}${flags.isOptional ? "?" : ""}: ${String(of)}`);
     method.type = new UnknownType(`(${list.join(", ")}) => ${String(type)}`);
   }
+  removeInheritedComments(project);
   return project;
+}
+
+/** TypeDoc gives a type without a comment that of its base type, which describes something else. */
+function removeInheritedComments(project: ProjectReflection): void {
+  const summaryOf = (one: Reflection | undefined): string | undefined => one?.comment?.summary.map(({ text }) => text).join("");
+  const types = project.getReflectionsByKind(ReflectionKind.ClassOrInterface) as DeclarationReflection[];
+  const inheriting = types.filter((one) =>
+    [...(one.extendedTypes ?? []), ...(one.implementedTypes ?? [])].some(
+      (base) => base.type === "reference" && summaryOf(base.reflection) === summaryOf(one),
+    ),
+  );
+  for (const one of inheriting) delete one.comment;
 }
 
 /** The path of a declaration's module, without `.ts`. */

@@ -2,6 +2,8 @@
  * Arranges the declarations on pages by topic. TypeDoc's Markdown plugin offers a page for each declaration or for each entry point, which
  * here means hundreds of pages or a single huge one.
  */
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { type DeclarationReflection, type ProjectReflection, ReflectionKind } from "typedoc";
 import { CONTENTS, ENTRIES, MOVED, type PageContents } from "./contents.ts";
 import { declarationsOf, keyOf, moduleOf } from "./declarations.ts";
@@ -45,6 +47,12 @@ function place(project: ProjectReflection): Placed[] {
   return placed;
 }
 
+/** Links to a page of the manual by its title. */
+function linkToGuide(path: string): string {
+  const [, title] = /^# (.+)$/m.exec(readFileSync(join(import.meta.dirname, "..", `${path}.md`), "utf8"))!;
+  return `[${title}](../${path}.md)`;
+}
+
 /** The formatter would pad every cell of a table to the width of the longest description. */
 function pageOf(title: string, parts: readonly string[]): string {
   const notice = "<!-- Generated from the JSDoc by npm run docs:sdk. Do not edit. -->";
@@ -60,6 +68,7 @@ function index(placed: readonly Placed[]): string {
   return pageOf("SDK reference", [
     "This reference lists every function, class and type of the TypeScript SDK. For an introduction, read [the client guide](../guides/javascript-client.md) and [the recipes](../recipes/README.md).",
     'A parameter of type `RecipeContext` takes the client that `connect()` returns. A `Duration` is a number of milliseconds or a string such as `"30s"`.',
+    "The names under **Throws** are values of `error.reason`. `badField` means that an argument or option is invalid, and `badValue` that a value does not match its codec. [ErrorReason](sdk-client.md#errorreason) lists all of them.",
     "## Entry points",
     ["| Import from | Contents |", "| --- | --- |", ...ENTRIES.map(({ name, summary }) => `| \`${name}\` | ${summary} |`)].join("\n"),
     "The package `quorate` also contains the client, as `quorate/client`, `quorate/client/all`, `quorate/client/etcd`, `quorate/client/idb` and `quorate/edge`.",
@@ -89,7 +98,8 @@ export async function renderPages(project: ProjectReflection): Promise<Map<strin
     const entries = new Set(here.flatMap(({ entry }) => entry ?? []));
     const common = entries.size === 1 || entries.has(ENTRIES[0]!.name) ? [...entries][0] : undefined;
     const imports = common === undefined ? "" : ` Unless noted, import these names from \`${common}\`.`;
-    const parts = [`This page is part of the [SDK reference](sdk.md).${imports} For examples, see [the manual](../${page.guide}).`];
+    const examples = new Intl.ListFormat("en").format(page.guides.map(linkToGuide));
+    const parts = [`This page is part of the [SDK reference](sdk.md).${imports} For examples, see ${examples}.`];
     for (const section of Object.keys(page.sections)) {
       parts.push(`## ${section}`);
       for (const { declaration, entry, heading } of here.filter((one) => one.section === section)) {

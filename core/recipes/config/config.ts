@@ -32,6 +32,7 @@ const ROLLBACK_TRIES = 5;
 const NOTE_BYTES_MAX = 24_000;
 
 export interface ConfigEntry {
+  /** The stored value, not yet decoded. */
   value: Bytes;
   /** Revision of the last change. */
   revision: number;
@@ -39,18 +40,22 @@ export interface ConfigEntry {
 
 /** A namespace as of one revision. */
 export interface ConfigSnapshot {
+  /** All values, by key. */
   entries: ReadonlyMap<string, ConfigEntry>;
+  /** Revision of the store as of which this result is correct. */
   revision: number;
   /** Changes whenever a value changes. */
   etag: string;
 }
 
+/** The values of a configuration namespace after a change. */
 export interface ConfigStep extends ConfigSnapshot {
   /** Changed values by key, null if deleted; `reset`: the namespace was reloaded. */
   changes: ReadonlyMap<string, Bytes | null> | "reset";
 }
 
 export interface ConfigChange {
+  /** Name of the value to set or delete. */
   key: string;
   /** null: delete the key. */
   value: Bytes | null;

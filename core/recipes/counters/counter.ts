@@ -33,7 +33,9 @@ export interface AddOptions extends OnceOptions {
   shards?: number | undefined;
 }
 
+/** The value of a counter at one revision. */
 export interface Count extends AsOf {
+  /** Total of the counter. */
   value: bigint;
 }
 
@@ -124,7 +126,7 @@ function refusalOf(value: bigint, min = INT64_MIN, max = INT64_MAX): Error | nul
   return null;
 }
 
-/** Reads a counter; 0 if it does not exist. @throws QuorateError `conflict` */
+/** Reads a counter; 0 if it does not exist. @throws QuorateError `conflict` if its key holds something other than a number */
 export async function readCounter(
   context: RecipeContext,
   name: string,

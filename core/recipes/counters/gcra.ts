@@ -7,7 +7,7 @@
  * nothing is ever rounded.
  */
 import { errBadField } from "../../errors.ts";
-import { type Duration, milliseconds } from "../durations.ts";
+import { type Duration, milliseconds, shownDuration } from "../durations.ts";
 
 /** A rate limit: `limit` in each `per`, and up to `burst` at once. */
 export interface Rule {
@@ -21,8 +21,11 @@ export interface Rule {
 
 /** A rule whose fields have been checked. */
 export interface Rate {
+  /** Number allowed in each period. */
   limit: number;
+  /** Length of the period, in milliseconds. */
   perMs: number;
+  /** Number allowed at once. */
   burst: number;
 }
 
@@ -32,8 +35,9 @@ export interface Arrival {
   readonly part: number;
 }
 
-/** The part of a decision that is returned to the client. */
+/** Whether a request is allowed, and what is left of the rate limit. */
 export interface RateResult {
+  /** Whether the request is allowed. If not, no token was taken. */
   ok: boolean;
   /** Tokens taken. */
   taken: number;
@@ -61,7 +65,7 @@ export function rateOf({ limit, per, burst = limit }: Rule): Rate {
       throw errBadField(field, `${field} must be a whole number from 1 to ${COUNT_MAX}; it is ${value}`);
     }
   }
-  if (perMs < 1 || perMs > PER_MS_MAX) throw errBadField("per", `per must be from 1ms to 30d; it is ${JSON.stringify(per)}`);
+  if (perMs < 1 || perMs > PER_MS_MAX) throw errBadField("per", `per must be from 1ms to 30d; it is ${shownDuration(per)}`);
   // Calculations in units of 1/limit of a millisecond must stay exact.
   if (!Number.isSafeInteger(2 * burst * perMs)) throw errBadField("burst", "burst multiplied by per is too large");
   return { limit, perMs, burst };

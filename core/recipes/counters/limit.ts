@@ -37,10 +37,13 @@ export interface TakeOptions extends RecipeRetryOptions, OnceOptions {
   rule?: Rule | undefined;
 }
 
+/** The result of `takeFromLimit`: whether the request is allowed, and what is left of the limit. */
 export interface Taken extends RateResult {
+  /** `limit` of the rule that was applied. */
   limit: number;
   /** True if contention between clients prevented a decision. */
   contended: boolean;
+  /** Revision of the store as of which this result is correct. */
   revision: number;
 }
 

@@ -33,7 +33,9 @@ export interface OwnedAcquireOptions extends AcquireOptions {
 
 /** A holder or a waiter. */
 export interface OwnedEntry {
+  /** ID of the lease that keeps it alive. */
   lease: LeaseId;
+  /** Key that represents it in the store. */
   key: string;
   /** Fencing token, which increases from holder to holder. */
   fence: bigint;
@@ -158,7 +160,9 @@ export interface WaitQueue<More = object> {
 
 /** A position in a wait queue, valid as long as its session is renewed. */
 export interface Ticket {
+  /** ID of the lease that keeps it alive. */
   lease: LeaseId;
+  /** Key that represents it in the store. */
   key: string;
   /** Number of holders and waiters ahead. */
   position: number;

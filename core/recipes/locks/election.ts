@@ -31,10 +31,13 @@ import { withJson } from "../with-json.ts";
 const KIND = "elections";
 
 export interface Candidate {
+  /** ID of the lease that keeps it alive. */
   lease: LeaseId;
+  /** Key that represents it in the store. */
   key: string;
   /** Revision at which the candidate joined. For the leader, this is its term. */
   term: bigint;
+  /** The value that the candidate has published, such as its address. */
   value: Bytes;
   /** Revision at which the value was set. */
   changed: number;
@@ -44,15 +47,19 @@ export interface Candidate {
 export type Candidature = Ticket;
 
 export interface ElectionState {
+  /** The current leader; null if there is none. */
   leader: Candidate | null;
   /** Waiting candidates, in order. */
   line: readonly Candidate[];
+  /** Revision of the store as of which this result is correct. */
   revision: number;
 }
 
 /** The leader as of a revision. `leader` is null if there is none. */
 export interface Observation {
+  /** The current leader; null if there is none. */
   leader: Candidate | null;
+  /** Revision of the store as of which this result is correct. */
   revision: number;
 }
 
@@ -61,6 +68,7 @@ export class Leadership extends Hold {
   /** Revision of the value, as far as this leader knows. */
   #changed = Number(this.fence);
 
+  /** Number of this leadership, which increases from leader to leader. */
   get term(): bigint {
     return this.fence;
   }

@@ -47,9 +47,11 @@ export interface LockEntry extends OwnedEntry {
 
 /** The holder of a lock, and its wait queue. */
 export interface LockState {
+  /** The current holder; null if the lock is free. */
   holder: LockEntry | null;
   /** Waiting clients, in order. */
   line: readonly LockEntry[];
+  /** Revision of the store as of which this result is correct. */
   revision: number;
 }
 

@@ -22,6 +22,7 @@ const OPS_MAX = 128;
 
 /** Several locks that are held together. */
 export class Holds {
+  /** The session that keeps all the locks alive. */
   readonly session: Session;
   /** In the order of the requested names. */
   readonly holds: readonly Hold[];

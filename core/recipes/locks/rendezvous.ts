@@ -27,7 +27,9 @@ const PARTIES_MAX = 100;
 
 /** A party's entry in a round, valid as long as its session is renewed. */
 export interface RendezvousTicket {
+  /** Number of the round. */
   generation: number;
+  /** ID of the lease that keeps it alive. */
   lease: LeaseId;
 }
 

@@ -43,7 +43,9 @@ export type RwMode = "read" | "write";
 
 export type RwOptions = OwnedAcquireOptions;
 
+/** A holder or a waiter of a read-write lock. */
 export interface RwEntry extends OwnedEntry {
+  /** Whether it is for reading or for writing. */
   mode: RwMode;
 }
 
@@ -56,7 +58,9 @@ export interface RwState {
   revision: number;
 }
 
+/** A position in the wait queue of a read-write lock, valid as long as its session is renewed. */
 export interface RwTicket extends Ticket {
+  /** Whether it is for reading or for writing. */
   mode: RwMode;
 }
 

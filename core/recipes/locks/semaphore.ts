@@ -60,7 +60,9 @@ export interface SemaphoreOptions extends OwnedAcquireOptions {
   limit?: number | undefined;
 }
 
+/** A holder or a waiter of a semaphore. */
 export interface SemaphoreEntry extends OwnedEntry {
+  /** Number of permits that it holds or waits for. */
   permits: number;
 }
 
@@ -69,13 +71,17 @@ export interface SemaphoreState {
   limit: number | null;
   /** Number of permits that a new client would get at once. */
   available: number;
+  /** Those who hold permits now. */
   holders: readonly SemaphoreEntry[];
   /** Waiting clients, in order. */
   line: readonly SemaphoreEntry[];
+  /** Revision of the store as of which this result is correct. */
   revision: number;
 }
 
+/** A position in the wait queue of a semaphore, valid as long as its session is renewed. */
 export interface SemaphoreTicket extends Ticket {
+  /** Number of permits that it waits for. */
   permits: number;
 }
 

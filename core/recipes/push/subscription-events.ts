@@ -24,6 +24,7 @@ interface EventOf<Type extends string> {
 
 /** A key was created or changed. */
 export interface KeyPutEvent extends EventOf<"key.put"> {
+  /** The key that was written. */
   key: EventBytes;
   /** Missing only if `truncated`. */
   value?: EventBytes;
@@ -33,11 +34,13 @@ export interface KeyPutEvent extends EventOf<"key.put"> {
 
 /** A key was deleted, or has expired. */
 export interface KeyDeleteEvent extends EventOf<"key.delete"> {
+  /** The key that was deleted. */
   key: EventBytes;
 }
 
 /** An event was published to a topic. */
 export interface TopicPublishedEvent extends EventOf<"topic.event"> {
+  /** Name of the topic. */
   topic: string;
   /** Number of the event in its topic. */
   id: number;
@@ -47,6 +50,7 @@ export interface TopicPublishedEvent extends EventOf<"topic.event"> {
 
 /** An instance became usable (`passing` or `warning`), or stopped being so: it is `critical` or `draining`, has left or has expired. */
 export interface ServiceEvent extends EventOf<"service.up" | "service.down"> {
+  /** Name of the service. */
   service: string;
   /** If it is gone: its last state. If `truncated`: without `meta` and `tags`. */
   instance: Instance;
@@ -54,6 +58,7 @@ export interface ServiceEvent extends EventOf<"service.up" | "service.down"> {
 
 /** Values of a configuration were published or deleted together. */
 export interface ConfigChangedEvent extends EventOf<"config.changed"> {
+  /** Name of the configuration namespace. */
   config: string;
   /** `value` is null if the key was deleted, and missing if `truncated`. */
   changes: { key: string; value?: EventBytes | null }[];
@@ -61,6 +66,7 @@ export interface ConfigChangedEvent extends EventOf<"config.changed"> {
 
 /** An election has another leader or none, or its leader has proclaimed another value. */
 export interface ElectionChangedEvent extends EventOf<"election.changed"> {
+  /** Name of the election. */
   election: string;
   /** `term` is the leader's fencing token. `value` is missing only if `truncated`. */
   leader: { lease: string; term: number; value?: EventBytes } | null;

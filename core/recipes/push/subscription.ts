@@ -38,8 +38,11 @@ export interface Source {
 }
 
 export interface Subscription {
+  /** Name of the subscription. */
   readonly name: string;
+  /** What it watches for changes. */
   readonly source: Source;
+  /** Name of the queue that receives the events. */
   readonly queue: string;
   /** The revision after which it reports changes. Also tells its cursor from that of an earlier subscription with the same name. */
   readonly since: number;

@@ -11,14 +11,21 @@ const URL_CHARS_MAX = 2_048;
 
 /** Has exactly one of `url`, `service` and `binding`. */
 export interface TargetSettings {
+  /** URL to which the messages are sent. */
   readonly url?: string | undefined;
+  /** Name of the registered service to which the messages are sent. */
   readonly service?: string | undefined;
+  /** Name of the service binding to which the messages are sent. */
   readonly binding?: string | undefined;
   /** With `service` or `binding`. It may have a query. */
   readonly path?: string | undefined;
+  /** Time after which an attempt has failed, in milliseconds. */
   readonly timeoutMs: number;
+  /** Maximum number of requests at the same time. */
   readonly concurrency: number;
+  /** At most `limit` requests in each period of `perMs` milliseconds. */
   readonly rate?: { readonly limit: number; readonly perMs: number } | undefined;
+  /** Delay before a retry, which grows from `minMs` to `maxMs`. */
   readonly backoff: { readonly minMs: number; readonly maxMs: number };
   /** Default: chosen by the content of each message. */
   readonly contentType?: string | undefined;

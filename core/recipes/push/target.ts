@@ -27,6 +27,7 @@ export interface PushError {
 }
 
 export interface TargetState {
+  /** Name of the queue. */
   readonly queue: string;
   readonly settings: TargetSettings;
   readonly author: Author;
@@ -34,6 +35,7 @@ export interface TargetState {
   readonly nonce: string;
   /** Why it has stopped until it is declared again; null if it has not. */
   readonly problem: string | null;
+  /** Whether delivery is paused. */
   readonly paused: boolean;
   readonly lastError: PushError | null;
   /** Of the last change of its settings. */

@@ -15,11 +15,15 @@ const CLAIM_OPS_BESIDE = 11;
 const OPS_MAX = 128;
 
 export interface Message {
+  /** ID of the message. */
   id: string;
+  /** Content of the message. */
   body: Bytes;
   /** Number of deliveries, including this one. */
   deliveries: number;
+  /** Priority with which the message was added. */
   priority: number;
+  /** Group with which the message was added; null if it has none. */
   group: string | null;
   /** To acknowledge the message; null after `pop`, which has removed it. */
   receipt: string | null;

@@ -13,13 +13,19 @@ const REDRIVE_PAGE = 16;
 /** Delayed messages are ordered by their due time. Of those that are due, this many are searched for the oldest. */
 const DUE_KEYS_MAX = 16;
 
+/** The number of messages in each state, and the settings of a queue. */
 export interface QueueState extends AsOf {
+  /** Messages that can be taken now. */
   visible: number;
+  /** Messages whose delay has not ended. */
   delayed: number;
+  /** Messages that were taken and are not yet acknowledged. */
   inFlight: number;
+  /** Dead letters, which are no longer delivered. */
   dead: number;
   /** When the oldest visible message was added, in ms since 1970; null if unknown. */
   oldestAtMs: number | null;
+  /** Settings of the queue. */
   settings: QueueSettings;
 }
 
@@ -60,10 +66,15 @@ function numberedIn(name: string, priority: number): KeyRange {
 }
 
 export interface Peeked {
+  /** ID of the message. */
   id: string;
+  /** Content of the message. */
   body: Bytes;
+  /** Number of deliveries so far. */
   deliveries: number;
+  /** Priority with which the message was added. */
   priority: number;
+  /** For a dead letter: why it is no longer delivered. */
   reason?: string | undefined;
 }
 

@@ -12,6 +12,7 @@ const NOTE_CHARS_MAX = 60_000;
 
 /** The messages that were taken, and when to poll again. */
 export interface TakenMessages extends AsOf {
+  /** The messages that were taken. */
   messages: readonly Message[];
   /** When the next message is visible, by the store's clock; null: none is due. */
   nextAtMs: number | null;

@@ -57,7 +57,9 @@ export interface Schedule {
   catchUp: "none" | "one" | "all";
 }
 
+/** A stored schedule and its current state. */
 export interface ScheduleState extends Schedule {
+  /** Name of the schedule. */
   name: string;
   /** When the next message is due; null if not yet known. It is a time of the store's clock. */
   nextAtMs: number | null;
@@ -67,6 +69,7 @@ export interface ScheduleState extends Schedule {
   by?: string | undefined;
   /** @internal Set by the server if it was written with a scoped token. */
   token?: ScheduleToken | undefined;
+  /** Revision of its last change. */
   modRevision: number;
 }
 

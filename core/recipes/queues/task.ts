@@ -34,16 +34,19 @@ export interface Progress {
 }
 
 export interface WorkerState extends Omit<Progress, "state"> {
+  /** Name of the worker. */
   worker: string;
   /** `lost`: its lease ended before it reported `done` or `failed`. */
   state: Progress["state"] | "lost";
 }
 
+/** The specification of a task and the progress of its workers. */
 export interface TaskState extends AsOf {
   /** The specification for the workers; null if it is not set. */
   spec: Bytes | null;
   /** Revision of the last change of `spec`; 0: it is not set. */
   modRevision: number;
+  /** The last report of each worker. */
   workers: readonly WorkerState[];
 }
 

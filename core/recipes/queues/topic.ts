@@ -44,6 +44,7 @@ export interface Retention {
 export interface TopicEvent {
   /** Number of the event. */
   revision: number;
+  /** The published value, not yet decoded. */
   value: Bytes;
 }
 
@@ -152,7 +153,9 @@ export async function setRetention(context: RecipeContext, name: string, { maxAg
   return commit(context, txnOf([{ ...oneKey(key), target: "value", operator: "equal", value }], [], [putOp(key, value)]));
 }
 
+/** Events that were read from a topic with one request. */
 export interface Page extends AsOf {
+  /** The events, oldest first. */
   events: readonly TopicEvent[];
   /** Whether there are more events after these. */
   more: boolean;
@@ -164,6 +167,7 @@ export interface Page extends AsOf {
 export interface EventsOptions extends ReadOptions {
   /** The cursor. Default 0: all retained events. */
   after?: number;
+  /** Maximum number of events to return. */
   limit?: number;
 }
 

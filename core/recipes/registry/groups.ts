@@ -19,6 +19,7 @@ const KIND = "groups";
 
 /** A live member of a group. */
 export interface Member {
+  /** ID of the member, unique within its group. */
   id: string;
   /** The member's own data. */
   data: unknown;
@@ -33,6 +34,7 @@ export interface Member {
 export interface GroupChange {
   /** `leave`: the member left gracefully. `fail`: its lease expired, or another client deleted its key. */
   type: RegistryChangeType;
+  /** The member that the change concerns. */
   member: Member;
 }
 

@@ -18,6 +18,7 @@ const KIND = "lb";
 
 /** What a node reports about itself. */
 export interface NodeStatus {
+  /** Address at which callers reach the node. */
   address?: string | undefined;
   /** Number of calls that it can handle at once. Default 1. */
   capacity?: number | undefined;
@@ -25,6 +26,7 @@ export interface NodeStatus {
   inflight?: number | undefined;
   /** CPU load, from 0 to 1. */
   cpu?: number | undefined;
+  /** Zone or region of the node. */
   zone?: string | undefined;
   /** Share of the calls, relative to other nodes. Default 1; 0: none. */
   weight?: number | undefined;
@@ -32,6 +34,7 @@ export interface NodeStatus {
 
 /** A node of a pool, with the status that it last reported. */
 export interface PoolNode extends NodeStatus {
+  /** ID of the node, unique within its pool. */
   id: string;
   capacity: number;
   inflight: number;
@@ -41,7 +44,9 @@ export interface PoolNode extends NodeStatus {
 }
 
 export interface PoolState {
+  /** The nodes of the pool. */
   nodes: readonly PoolNode[];
+  /** Revision of the store as of which this result is correct. */
   revision: number;
   /** Changes whenever a node or its report changes. */
   etag: string;
@@ -89,6 +94,7 @@ export async function pickNode(context: RecipeContext, pool: string, options: Pi
 
 /** A node that was chosen for one call. */
 export interface Picked {
+  /** The node that was chosen. */
   node: PoolNode;
   /** Call it at the end of the call, even if that failed. A failed call counts against the node. */
   done(result: { ok: boolean }): void;

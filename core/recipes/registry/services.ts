@@ -38,16 +38,21 @@ export const WEIGHT_MAX = 1_000_000;
 export interface ServiceInfo {
   /** Host name or IP address. */
   address: string;
+  /** Port of the instance. */
   port?: number | undefined;
   /** Scheme of the URL, such as `https`. */
   scheme?: string | undefined;
+  /** Zone or region, which callers can filter by. */
   zone?: string | undefined;
   /** Share of the requests, relative to other instances. Default 1. */
   weight?: number | undefined;
+  /** Labels that callers can filter by. */
   tags?: readonly string[] | undefined;
+  /** A version for your own use. */
   version?: string | undefined;
   /** Default `passing`. */
   status?: ServiceStatus | undefined;
+  /** JSON data for your own use. */
   meta?: Readonly<Record<string, unknown>> | undefined;
   /** How the server checks the instance. Default: it does not. Only the reported status and the lease count then. */
   check?: ServiceCheck | undefined;
@@ -55,13 +60,16 @@ export interface ServiceInfo {
 
 /** A registered instance of a service. */
 export interface Instance extends ServiceInfo {
+  /** ID of the instance, unique within its service. */
   id: string;
   /** Only if it was registered by its URL. */
   url?: string | undefined;
   weight: number;
+  /** Labels that callers can filter by. */
   tags: readonly string[];
   /** Also `critical` if the server's check fails. */
   status: ServiceStatus;
+  /** JSON data for your own use. */
   meta: Readonly<Record<string, unknown>>;
   /** Latest result of the server's check, if there is one. */
   checked?: Verdict | undefined;
@@ -73,8 +81,11 @@ export interface Instance extends ServiceInfo {
 
 /** Selects instances that have all the given properties. */
 export interface ServiceFilter {
+  /** Only instances with this status. */
   status?: ServiceStatus | undefined;
+  /** Only instances that have this tag. */
   tag?: string | undefined;
+  /** Only instances in this zone. */
   zone?: string | undefined;
 }
 
@@ -85,7 +96,9 @@ export interface PickInstanceOptions extends ServiceFilter {
 }
 
 export interface ServiceList {
+  /** The instances that match the filter. */
   instances: readonly Instance[];
+  /** Revision of the store as of which this result is correct. */
   revision: number;
   /** Changes whenever the list does. */
   etag: string;

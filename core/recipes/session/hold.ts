@@ -41,11 +41,14 @@ export function guardOf(key: Bytes, created: number): string {
 
 /** Everything that another process needs to take over a hold. */
 export interface HoldJson {
+  /** Key that represents it in the store. */
   key: string;
   created: number;
   /** In decimal. */
   fence: string;
+  /** ID of the lease that keeps it alive. */
   lease: LeaseId;
+  /** TTL of the lease, in seconds. */
   ttlSeconds: number;
   beside: readonly string[];
 }

@@ -40,7 +40,9 @@ export interface SessionOptions extends CallOptions {
 
 /** Everything that another process needs to continue a session. */
 export interface SessionJson {
+  /** ID of the lease. */
   lease: LeaseId;
+  /** TTL of the lease, in seconds. */
   ttlSeconds: number;
 }
 
@@ -48,6 +50,7 @@ export interface SessionJson {
 export class Session {
   /** ID of the lease, a decimal number. */
   readonly id: LeaseId;
+  /** TTL of the lease, in seconds. */
   readonly ttlSeconds: number;
   /** @internal Called before each renewal, so that the owner can mark the session as lost instead. */
   beforeRenewal: (() => void) | undefined;
