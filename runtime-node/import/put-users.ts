@@ -4,6 +4,7 @@ import { utf8Encode } from "../../core/bytes/utf8.ts";
 import { isQuorateError } from "../../core/errors.ts";
 import type { AuthView } from "../../core/store/auth/auth-store.ts";
 import type { Cluster } from "../cli/commands/cluster/cluster.ts";
+import { patiently } from "./patiently.ts";
 
 export type Users = Pick<AuthView, "userNames" | "user" | "roleNames" | "role">;
 
@@ -14,17 +15,17 @@ export type Users = Pick<AuthView, "userNames" | "user" | "roleNames" | "role">;
 export async function putUsers(cluster: Cluster, users: Users): Promise<boolean> {
   if (!(await takesHashes(cluster))) return false;
   for (const name of users.roleNames()) {
-    await unlessThere(cluster.call("auth/role/add", { name }));
+    await unlessThere(call(cluster, "auth/role/add", { name }));
     for (const { type, key, end } of users.role(name)!.permissions) {
       const perm = { permType: type.toUpperCase(), key: encodeBase64(key), range_end: encodeBase64(end) };
-      await cluster.call("auth/role/grant", { name, perm });
+      await call(cluster, "auth/role/grant", { name, perm });
     }
   }
   for (const name of users.userNames()) {
     const { hash, roles } = users.user(name)!;
     const hashedPassword = hash === null ? "" : encodeBase64(utf8Encode(hash));
-    await unlessThere(cluster.call("auth/user/add", { name, hashedPassword, options: { no_password: true } }));
-    for (const role of roles) await cluster.call("auth/user/grant", { user: name, role });
+    await unlessThere(call(cluster, "auth/user/add", { name, hashedPassword, options: { no_password: true } }));
+    for (const role of roles) await call(cluster, "auth/user/grant", { user: name, role });
   }
   return true;
 }
@@ -35,7 +36,7 @@ export async function putUsers(cluster: Cluster, users: Users): Promise<boolean>
  */
 export async function takesHashes(cluster: Cluster): Promise<boolean> {
   const impossible = { name: "", hashedPassword: "?", options: { no_password: true } };
-  return cluster.call("auth/user/add", impossible).then(
+  return call(cluster, "auth/user/add", impossible).then(
     () => false,
     (error: unknown) => isQuorateError(error) && error.message.startsWith("quorate: hashedPassword"),
   );
@@ -46,3 +47,5 @@ async function unlessThere(adding: Promise<unknown>): Promise<void> {
     if (!isQuorateError(error) || !/already exists/.test(error.message)) throw error;
   });
 }
+
+const call = (cluster: Cluster, path: string, message: object): Promise<unknown> => patiently(() => cluster.call(path, message));

@@ -154,7 +154,8 @@ describe.each(PLACES)("in %s", (place) => {
       expect(await store.status("POST", `/v1/queues/ticks-${name}/take?wait=20s`)).toBe(200);
 
       expect(await revoke(store, given)).toBe(204);
-      const revoked = "the token with which it was declared has been revoked: declare it again";
+      const revoked =
+        "the token with which it was declared has been revoked, or is from before a restore of the namespace: declare it again";
       expect([await problem("daily"), await problem("often"), await problem("other")]).toEqual([revoked, revoked, null]);
       expect(await declare("daily", "24h", (await store.give()).token)).toBe(200);
       expect(await problem("daily")).toBeNull();

@@ -10,7 +10,8 @@ import { MemberStore } from "../../member-store.ts";
 import type { V1Services } from "../framework/services.ts";
 
 /** The `problem` of a target, a subscription or a schedule. */
-export const TOKEN_REVOKED = "the token with which it was declared has been revoked: declare it again";
+export const TOKEN_REVOKED =
+  "the token with which it was declared has been revoked, or is from before a restore of the namespace: declare it again";
 
 /** The store with the permissions of a user. @param more the rest of the caller */
 export function contextAs(

@@ -11,9 +11,11 @@ import { namespaceOf } from "../../../import/backup-namespaces.ts";
 import { isEtcdDirectory, openEtcdDatabase, readEtcdDirectory } from "../../../import/etcd-state.ts";
 import { InputFile } from "../../../import/input-file.ts";
 import { adviceOnNumbers, numberIn } from "../../../import/numbered-keys.ts";
-import { putEntries } from "../../../import/put-entries.ts";
+import { numberedKeyOf } from "../../../import/ordered-keys.ts";
+import { type OrderedPair, needsOrder, putEntries } from "../../../import/put-entries.ts";
 import { type Users, putUsers } from "../../../import/put-users.ts";
 import { FORMAT_NAMES, type Format, SEPARATOR, readSource } from "../../../import/read-source.ts";
+import { RecipeNotices } from "../../../import/recipe-notices.ts";
 import { LEASE_STAYS, type LeftOut, type Pair, type Source } from "../../../import/source.ts";
 import { sourceOf } from "../../../import/state-source.ts";
 import { printError } from "../../../visible-text.ts";
@@ -154,18 +156,27 @@ async function readEtcdMember(directory: string, database: InputFile): Promise<S
  */
 function scanSource(source: Source, flags: ImportFlags): { readonly count: number; readonly highestNumber: number } {
   let [keys, onLeases, highestNumber] = [0, 0, 0];
+  let unordered = 0;
   const leftOut = new Map<string, number>();
+  const notices = new RecipeNotices();
   for (const entry of wanted(source, flags)) {
     if ("leftOut" in entry) leftOut.set(entry.leftOut, (leftOut.get(entry.leftOut) ?? 0) + 1);
     else {
       keys++;
-      highestNumber = Math.max(highestNumber, numberIn(entry.key));
+      const key = bytesOf(entry.key);
+      const isRenumbered = entry.lease !== undefined && numberedKeyOf(key, entry.lease.id) !== undefined;
+      if (!isRenumbered) highestNumber = Math.max(highestNumber, numberIn(entry.key));
+      if (flags.prefix === "" && key.startsWith("/quorate/")) notices.see(key, bytesOf(entry.value), true);
+      if (entry.created === undefined && needsOrder(entry) && !/^\/quorate\/(?:sem|rw)\//.test(key)) unordered++;
       if (entry.lease !== undefined) onLeases++;
     }
   }
   if (source.about !== undefined) console.error(source.about);
   if (onLeases > 0)
     console.error(`keys with a lease, which will be deleted unless a client renews it (--no-leases keeps them): ${onLeases}`);
+  if (unordered > 0)
+    console.error(`keys of locks, elections and groups whose order is not known, so that a waiter may become the holder: ${unordered}`);
+  for (const line of notices.lines(false)) printError(line);
   const { users } = source;
   if (users !== undefined && !isWhole(flags)) {
     for (const [what, names] of Object.entries({ users: users.userNames(), roles: users.roleNames() }))
@@ -184,7 +195,7 @@ const namesOf = (users: Users): string => `users (${users.userNames().length}), 
 /** Quoted, so that spaces and line ends in a value can be seen. */
 const lineOf = ({ key, value }: Pair): string => `${goQuote(bytesOf(key))} = ${goQuote(bytesOf(value))}\n`;
 
-function* pairsOf(source: Source, flags: ImportFlags): Generator<Pair, void, void> {
+function* pairsOf(source: Source, flags: ImportFlags): Generator<OrderedPair, void, void> {
   const prefix = Buffer.from(flags.prefix);
   for (const entry of wanted(source, flags)) {
     if ("leftOut" in entry) continue;
@@ -194,16 +205,16 @@ function* pairsOf(source: Source, flags: ImportFlags): Generator<Pair, void, voi
 }
 
 /** The entries of a source that the flags select. */
-function* wanted({ entries }: Source, { only, leases }: ImportFlags): Generator<Pair | LeftOut, void, void> {
+function* wanted({ entries }: Source, { only, leases }: ImportFlags): Generator<OrderedPair | LeftOut, void, void> {
   const begin = Buffer.from(only);
   for (const entry of entries()) {
     const about = "leftOut" in entry ? entry.of : entry.key;
     if (only !== "" && about !== undefined && !Buffer.from(about, "base64").subarray(0, begin.length).equals(begin)) continue;
     if ("leftOut" in entry || entry.lease === undefined || leases) yield entry;
     else {
-      const { key, value } = entry;
-      yield { key, value };
-      yield { leftOut: LEASE_STAYS, of: key };
+      const { lease: _, ...permanent } = entry;
+      yield permanent;
+      yield { leftOut: LEASE_STAYS, of: entry.key };
     }
   }
 }

@@ -7,12 +7,16 @@ import { NAMESPACES_PATH, type NamespaceStatus } from "../../../../core/api/admi
 import { DEFAULT_NAMESPACE, isNamespaceName } from "../../../../core/api/http/choose-namespace.ts";
 import { isQuorateError } from "../../../../core/errors.ts";
 import { isTransient } from "../../../../core/recipes/retry.ts";
+import { versionBytes } from "../../../../core/store/mvcc/version.ts";
 import { Seal } from "../../../../core/store/snapshot/snapshot-seal.ts";
 import type { SourceOptions } from "../../../backup/backup-source.ts";
 import { addSourceFlags } from "../../../backup/source-flags.ts";
 import { namespaceOf } from "../../../import/backup-namespaces.ts";
+import { patiently } from "../../../import/patiently.ts";
 import { putUsers, takesHashes } from "../../../import/put-users.ts";
-import { type RestorePlan, applyRestore, planRestore } from "../../../import/restore-store.ts";
+import { RecipeNotices } from "../../../import/recipe-notices.ts";
+import { lackOfLeases, lackOfSpace } from "../../../import/restore-room.ts";
+import { type RestorePlan, applyRestore, grantLeases, hasHistory, planRestore, writtenBy } from "../../../import/restore-store.ts";
 import type { SavedState } from "../../../snapshot/saved-state.ts";
 import { printError } from "../../../visible-text.ts";
 import { newCommand, onCluster } from "../../client-command.ts";
@@ -30,6 +34,12 @@ interface RestoreFlags extends SourceOptions {
   readonly allowLowerRevision?: boolean;
   readonly toFile?: string;
 }
+
+/**
+ * The request rate of a namespace that this command has created, until it gets the limits of the backup. It limits nothing, and is set
+ * atomically with the creation, so that a later run recognises the namespace wherever the first was interrupted.
+ */
+const RATE_WHILE_RESTORING = Number.MAX_SAFE_INTEGER;
 
 const FROM_ADVICE = "Select a store with --from; for the backup of a single namespace, that is --from default";
 
@@ -85,11 +95,11 @@ interface Restore {
 async function restore(restoring: Restore): Promise<void> {
   const { target, name, saved, flags, print } = restoring;
   const backup = `revision ${saved.header.revision} of the backup`;
-  const status = await statusOf(restoring);
-  if (status === "absent") {
-    if (flags.dryRun === true) return print.write(`${name} would be created from ${backup}, with ${saved.keyCount} keys\n`);
-    await create(restoring);
+  const before = await statusOf(restoring);
+  if (before === "absent" && flags.dryRun === true) {
+    return print.write(`${name} would be created from ${backup}, with ${saved.keyCount} keys\n`);
   }
+  const status = before === "absent" ? await create(restoring) : before;
   const plan = await planRestore(target, saved).catch((error: unknown) => {
     const isRefused = isQuorateError(error) && (error.code === "unauthenticated" || error.reason === "authFailed");
     if (!isRefused || typeof status === "string" || !status.authEnabled) throw error;
@@ -99,18 +109,40 @@ async function restore(restoring: Restore): Promise<void> {
   });
   const { missing, changed, added } = plan;
   const counts = `${missing.length} keys created, ${changed.length} changed, ${added.length} deleted`;
+  const known = status === "unknown" ? undefined : status;
+  const lack = (known && lackOfLeases(known, plan)) ?? (await lackOfSpace(target, name, plan, known?.quotaBytes));
+  if (lack !== undefined) throw new CommandError(`${lack}. No key was written`);
   if (flags.dryRun === true) return print.write(`${name} would be restored to ${backup}: ${counts}\n`);
   await checkAllowed(restoring, plan);
-  const progress = new Progress(`of ${missing.length + changed.length + added.length} keys restored`);
+  const leases = await grantLeases(target, plan);
+  const isCreated = before === "absent" || known?.limits.requestsPerSecond === RATE_WHILE_RESTORING;
+  const progress = new Progress(`of ${missing.length + changed.length + plan.deletions.length + plan.lastDeletions.length} keys restored`);
   try {
-    await applyRestore(target, saved, plan, (count) => progress.add(count)).finally(() => progress.end());
+    await applyRestore(target, saved, plan, leases, (count) => progress.add(count)).finally(() => progress.end());
+    printNotices(saved, plan, isCreated);
+    if (changed.length + added.length > 0) await printHistory(target, plan);
     await restoreUsers(restoring);
+    if (isCreated) await applyLimits(restoring);
+    await restoreAuthentication(restoring);
   } catch (error) {
     printError(`The restore of ${name} is incomplete. Run the same command again to finish it.`);
     throw error;
   }
   print.write(`${name} is restored to ${backup}: ${counts}\n`);
-  if (changed.length + added.length > 0) printError(`The replaced keys remain in the history, at revision ${plan.revision}.`);
+}
+
+function printNotices(saved: SavedState, plan: RestorePlan, isCreated: boolean): void {
+  const [notices, written] = [new RecipeNotices(), writtenBy(plan)];
+  for (const { key, value } of saved.newest()) notices.see(key, value, written.has(key));
+  for (const line of notices.lines(isCreated)) printError(line);
+}
+
+async function printHistory(target: Cluster, { revision }: RestorePlan): Promise<void> {
+  printError(
+    (await hasHistory(target, revision))
+      ? `The replaced keys remain in the history, at revision ${revision}.`
+      : "The history was compacted during the restore, so the replaced keys cannot be brought back.",
+  );
 }
 
 /** What the admin API says about the namespace. Administrators of only the namespace cannot ask, but theirs exists. */
@@ -124,9 +156,19 @@ async function statusOf({ cluster, name }: Restore): Promise<NamespaceStatus | "
   }
 }
 
-/** Creates the namespace with its former limits, at no lower revision than the backup's. */
-async function create({ cluster, name, saved }: Restore): Promise<void> {
-  await cluster.v1("PUT", `${NAMESPACES_PATH}/${name}?only=create`, { ...saved.limits, minRevision: saved.header.revision });
+/** Creates the namespace at no lower revision than the backup's. Its limits follow later, because it may have exceeded them. */
+async function create({ cluster, name, saved }: Restore): Promise<NamespaceStatus> {
+  let bytes = 0;
+  for (const version of saved.newest()) bytes += versionBytes(version);
+  const quota = saved.limits?.quotaBytes ?? null;
+  // The quota is needed from the start, because it may be above the default. A request counts a little more than its keys.
+  const quotaBytes = quota === null ? null : Math.max(quota, Math.ceil(bytes * 1.1));
+  const limits = saved.limits === undefined ? {} : { quotaBytes, requestsPerSecond: RATE_WHILE_RESTORING };
+  return cluster.v1("PUT", `${NAMESPACES_PATH}/${name}?only=create`, { ...limits, minRevision: saved.header.revision });
+}
+
+async function applyLimits({ cluster, name, saved }: Restore): Promise<void> {
+  await cluster.v1("PUT", `${NAMESPACES_PATH}/${name}?only=update`, { requestsPerSecond: null, ...saved.limits });
 }
 
 /** Everything that can refuse a restore is checked before the first key is written. @throws CommandError */
@@ -149,15 +191,18 @@ async function checkAllowed({ target, name, saved, flags }: Restore, { revision,
   }
 }
 
-/** Authentication is turned on last, because the caller's own credentials may not be valid in the namespace after that. */
 async function restoreUsers({ target, name, saved: { auth } }: Restore): Promise<void> {
   const [users, roles] = [auth.userNames().length, auth.roleNames().length];
   if (users + roles === 0) return;
   if (!(await putUsers(target, auth))) throw new CommandError(`the users of ${name} could not be added`);
   printError(`users (${users}) and roles (${roles}) of the backup are present`);
-  if (!auth.enabled || (await target.call<{ readonly enabled?: boolean }>("auth/status", {}, { repeatable: true })).enabled === true)
-    return;
-  await target.call("auth/enable", {});
+}
+
+/** Authentication is turned on last, because the caller's own credentials may not be valid in the namespace after that. */
+async function restoreAuthentication({ target, name, saved: { auth } }: Restore): Promise<void> {
+  const status = () => target.call<{ readonly enabled?: boolean }>("auth/status", {}, { repeatable: true });
+  if (!auth.enabled || (await patiently(status)).enabled === true) return;
+  await patiently(() => target.call("auth/enable", {}));
   printError(`authentication is on in ${name}, as it was in the backup`);
 }
 
