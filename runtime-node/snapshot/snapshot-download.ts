@@ -11,7 +11,7 @@ import type { SecureContextOptions } from "node:tls";
 import type { Token } from "../../client/http-store.ts";
 import { SNAPSHOT_FORMAT, type SnapshotFormat } from "../../core/api/v3/services/snapshot-format.ts";
 import { QuorateError, isQuorateError } from "../../core/errors.ts";
-import type { Login } from "../cli/connection/client-settings.ts";
+import type { Login } from "../cli/connection/credentials.ts";
 import { connectionProblem } from "../cli/connection/connection-problem.ts";
 
 const SNAPSHOT = "/v3/maintenance/snapshot";
@@ -74,7 +74,7 @@ async function tokenFor(access: Access): Promise<string | undefined> {
   const text = await textUpTo(reply, ERROR_CHARACTERS_MAX);
   if (reply.statusCode === 200) return (JSON.parse(text) as { token: string }).token;
   if (text.includes(AUTH_DISABLED)) return undefined;
-  throw new Error(`the login with --user failed: ${describeReply(reply, text)}`);
+  throw new Error(`the login as ${access.login.name} failed: ${describeReply(reply, text)}`);
 }
 
 function post({ endpoint, tls, signal, format = "quorate" }: Access, path: string, body: string, token?: string): Promise<IncomingMessage> {

@@ -2,7 +2,7 @@ import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { tempDir } from "../../../test/helpers/temp-dir.ts";
-import { readClientSettings } from "./client-settings.ts";
+import { readClientSettings, withPassword } from "./client-settings.ts";
 
 function fileWith(text: string): string {
   const path = join(tempDir("token"), "token");
@@ -31,4 +31,38 @@ test("between a token and a token file, a flag wins over a variable, and a varia
   expect(readClientSettings({ tokenFile }, { QUORATE_TOKEN: "variable" }).token).toBeTypeOf("function");
   expect(readClientSettings({}, { QUORATE_TOKEN: "variable" }, { tokenFile }).token).toBe("variable");
   expect(() => readClientSettings({ token: "flag", tokenFile }, {})).toThrow("--token and --token-file cannot be used together");
+});
+
+const ROOT = { QUORATE_USER: "root", QUORATE_PASSWORD: "secret" };
+const as = (name: string, password: string) => ({ login: { name, password } });
+
+test.each([
+  [{ token: "t" }, ROOT, {}, { token: "t" }],
+  [{ token: "t" }, { QUORATE_PASSWORD: "secret" }, {}, { token: "t" }],
+  [{}, { QUORATE_TOKEN: "t" }, { user: "root:secret" }, { token: "t" }],
+  [{ token: "" }, ROOT, {}, {}],
+  [{ user: "" }, { ...ROOT, QUORATE_TOKEN: "t" }, {}, { token: "t" }],
+  [{ user: "app:pw" }, { QUORATE_TOKEN: "t", QUORATE_TOKEN_FILE: "missing" }, {}, as("app", "pw")],
+  [{ user: "app:pw" }, ROOT, {}, as("app", "pw")],
+  [{ user: "app:pw" }, { QUORATE_PASSWORD: "secret" }, {}, as("app", "pw")],
+  [{ user: "app" }, { QUORATE_PASSWORD: "pw" }, {}, as("app", "pw")],
+  [{ user: "root" }, ROOT, {}, as("root", "secret")],
+  [{ user: "a:b", password: "pw" }, {}, {}, as("a:b", "pw")],
+  [{ password: "pw" }, { QUORATE_USER: "app", QUORATE_TOKEN: "t" }, {}, as("app", "pw")],
+  [{ password: true }, ROOT, {}, as("root", "secret")], // the default of `user add --no-password`
+])("the flags %j, the variables %j and the context %j give the credentials %j", (flags, variables, context, expected) => {
+  const { login, token } = readClientSettings(flags, variables, context);
+  expect({ login, token }).toEqual(expected);
+});
+
+test.each([
+  [{ user: "root:secret", token: "t" }, {}, {}, "--user and --token cannot be used together"],
+  [{}, { ...ROOT, QUORATE_TOKEN_FILE: "f" }, {}, "QUORATE_USER and QUORATE_TOKEN_FILE cannot be used together"],
+  [{}, {}, { user: "root:secret", token: "t" }, "--user of the context and --token of the context cannot be used together"],
+  [{}, { QUORATE_PASSWORD: "secret" }, {}, "QUORATE_PASSWORD requires --user or QUORATE_USER"],
+  [{}, { QUORATE_USER: "app" }, {}, "QUORATE_USER requires a password"],
+  [{ user: "app" }, ROOT, {}, /^--user requires a password.*QUORATE_PASSWORD is not used, because it belongs to QUORATE_USER$/],
+  [{}, { QUORATE_USER: "app" }, { user: "root", password: "secret" }, "--password of the context is not used"],
+])("the flags %j, the variables %j and the context %j are refused", async (flags, variables, context, message) => {
+  await expect(async () => withPassword(readClientSettings(flags, variables, context))).rejects.toThrow(message);
 });

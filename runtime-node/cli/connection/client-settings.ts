@@ -9,6 +9,7 @@ import { parseDuration } from "../../../core/recipes/durations.ts";
 import type { ClientVariable } from "./client-variables.ts";
 import { withoutQuotes } from "../../config/quotes.ts";
 import type { ContextValues } from "./contexts.ts";
+import { type Login, type SettingValue, chooseCredentials } from "./credentials.ts";
 import { CommandError, EXIT } from "../exit-codes.ts";
 import { isSocketEndpoint, urlOfSocket } from "./socket-endpoint.ts";
 
@@ -72,12 +73,6 @@ type Name = keyof typeof ROWS;
 /** Values as given: strings, and booleans for flags without a value. */
 export type GivenSettings = { readonly [name in Name]?: string | boolean | undefined };
 
-export interface Login {
-  readonly name: string;
-  /** Undefined: prompt for it on the terminal. */
-  readonly password: string | undefined;
-}
-
 export interface ClientSettings {
   /** As given by the user. */
   readonly endpoints: readonly string[];
@@ -115,19 +110,23 @@ export function readClientSettings(
   environment: Readonly<Record<string, string | undefined>>,
   context: ContextValues = {},
 ): ClientSettings {
-  const from = new Map<Name, string>();
-  const text = (name: Name): string | undefined => {
-    const { variable, flags: flag } = ROWS[name] as SettingRow;
-    const given = flags[name];
+  /** The values of a setting, by precedence. */
+  const valuesOf = (name: Name): SettingValue[] => {
+    const { variable, flags: syntax } = ROWS[name] as SettingRow;
+    const flag = syntax.replace(/ .*/, "");
     // An env file saved on Windows leaves a carriage return at the end of each value.
     const written = variable === undefined ? undefined : environment[variable]?.replace(/[\r\n]+$/, "");
     const set = written === undefined || name === "password" ? written : withoutQuotes(written); // a password may have quotes
-    const value = given ?? (set === "" ? undefined : set) ?? context[name];
-    from.set(name, given === undefined && variable !== undefined ? variable : flag.replace(/ .*/, ""));
-    return typeof value === "string" && value !== "" ? value : undefined;
+    const places = [
+      [flags[name], flag], // not a string if the command has a flag of its own such as --no-password
+      [set || undefined, variable ?? flag],
+      [context[name] || undefined, `${flag} of the context`],
+    ] as const;
+    return places.flatMap(([value, source], rank) => (typeof value === "string" ? [{ text: value, rank, source }] : []));
   };
+  const text = (name: Name): string | undefined => valuesOf(name)[0]?.text || undefined;
   const refuse = (name: Name, wants: string): never => {
-    throw new CommandError(`${from.get(name)} is ${JSON.stringify(text(name))}; expected ${wants}`, EXIT.usage);
+    throw new CommandError(`${valuesOf(name)[0]!.source} is ${JSON.stringify(text(name))}; expected ${wants}`, EXIT.usage);
   };
   const optional = <N extends Name>(name: N): { readonly [key in N]?: string } => {
     const value = text(name);
@@ -153,16 +152,13 @@ export function readClientSettings(
     .filter((one) => one !== "");
   if (endpoints.length === 0 || endpoints.some((one) => !isAddress(one, secure)))
     refuse("endpoints", "http://HOST:PORT, HOST:PORT or unix://PATH, separated by commas");
-  /** Flags, variables and the context rank 0, 1 and 2. */
-  const rankOf = (name: "token" | "tokenFile"): number => {
-    if (text(name) === undefined) return Infinity;
-    return flags[name] === undefined ? ((environment[ROWS[name].variable] ?? "").trim() === "" ? 2 : 1) : 0;
-  };
-  const [tokenRank, fileRank] = [rankOf("token"), rankOf("tokenFile")];
-  if (tokenRank === fileRank && fileRank < Infinity)
-    throw new CommandError(`${from.get("token")} and ${from.get("tokenFile")} cannot be used together`, EXIT.usage);
-  const token = fileRank < tokenRank ? tokenInFile(text("tokenFile")!, from.get("tokenFile")!) : text("token")?.trim();
-  const login = loginOf(text("user"), text("password"));
+  const { login, ...chosen } = chooseCredentials({
+    user: valuesOf("user"),
+    password: valuesOf("password"),
+    token: valuesOf("token"),
+    tokenFile: valuesOf("tokenFile"),
+  });
+  const token = chosen.tokenFile === undefined ? chosen.token?.text.trim() : tokenInFile(chosen.tokenFile.text, chosen.tokenFile.source);
   if ((text("cert") === undefined) !== (text("key") === undefined))
     throw new CommandError("--cert and --key must be used together", EXIT.usage);
   return {
@@ -234,22 +230,12 @@ export function urlOf(endpoint: string, secure: boolean): string {
   return `${scheme.toLowerCase()}${host}${port}${path}`;
 }
 
-function loginOf(user: string | undefined, password: string | undefined): Login | undefined {
-  if (user === undefined) {
-    if (password !== undefined) throw new CommandError("--password requires --user", EXIT.usage);
-    return undefined;
-  }
-  const colon = user.indexOf(":");
-  if (password !== undefined || colon < 0) return { name: user, password };
-  return { name: user.slice(0, colon), password: user.slice(colon + 1) };
-}
-
 /** Prompts for the password if only the user is given. @throws CommandError without a terminal */
 export async function withPassword(settings: ClientSettings): Promise<ClientSettings> {
   const { login } = settings;
   if (login === undefined || login.password !== undefined) return settings;
   const { promptPasswords } = await import("../commands/auth/password.ts");
-  const otherwise = "--user requires a password: use --user NAME:PASSWORD or --password";
+  const otherwise = login.withoutTerminal ?? `the user ${login.name} requires a password`;
   const [password] = await promptPasswords([`Password of ${login.name}`], otherwise);
-  return { ...settings, login: { ...login, password: password! } };
+  return { ...settings, login: { name: login.name, password: password! } };
 }
