@@ -16,7 +16,7 @@ import { checkAdmin } from "../core/api/auth/authorised-member.ts";
 import type { Caller } from "../core/api/auth/caller.ts";
 import { DEFAULT_NAMESPACE, type NamespaceRules, chooseNamespace } from "../core/api/http/choose-namespace.ts";
 import type { ApiReply, ApiRequest, Route } from "../core/api/http/exchange.ts";
-import { problemReply } from "../core/api/http/problem.ts";
+import { problemReply, withCredentialsDetail } from "../core/api/http/problem.ts";
 import { RequestCredentials } from "../core/api/v1/framework/request-credentials.ts";
 import { utf8Decode, utf8Encode } from "../core/bytes/utf8.ts";
 import { QuorateError, errUnsupported, isQuorateError } from "../core/errors.ts";
@@ -44,7 +44,7 @@ export function namespaceAdminRoutes(deps: NamespaceAdminDeps): Route[] {
         return { status: 200, headers: JSON_HEADERS, body: utf8Encode(`${JSON.stringify(await answer(request, deps))}\n`) };
       } catch (error) {
         if (!isQuorateError(error)) throw error;
-        return problemReply(error, headersFor(error));
+        return problemReply(withCredentialsDetail(error, request), headersFor(error));
       }
     };
     return { method: "*", path, kind: "unary", handle };

@@ -15,6 +15,8 @@ export interface Door {
   readonly right: Right;
   /** The narrowest entry of a scoped token that is enough, such as `queues:samples:put`. It is tried if it is given. */
   readonly token?: string;
+  /** A second entry that the token needs. */
+  readonly withToken?: string;
 }
 
 /** Operations of v1, as `METHOD path` of the OpenAPI document. */
@@ -129,7 +131,7 @@ export const V1_DOORS: Readonly<Record<string, Door>> = {
   "POST /v1/queues/{name}/target/rotate": { right: "keys", token: "queues:*:manage" },
   "GET /v1/targets": { right: "user" },
   ...SUBSCRIPTION_DOORS,
-  "PUT /v1/schedules/{name}": { right: "keys", token: "schedules:*:manage" },
+  "PUT /v1/schedules/{name}": { right: "keys", token: "schedules:*:manage", withToken: "queues:*:put" },
   "GET /v1/schedules/{name}": { right: "keys", token: "schedules:*:read" },
   "GET /v1/schedules": { right: "user", token: "schedules:*:read" },
   "POST /v1/schedules/{name}/run": { right: "keys" },

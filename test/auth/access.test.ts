@@ -34,7 +34,8 @@ const REFUSED: Readonly<Record<Right, readonly CallerName[]>> = {
   root: ["nobody", "user", "token"],
 };
 const NARROW = ["nobody", "user", "token"] as const;
-const REFUSAL = /user name is empty|permission denied|invalid auth token|Insufficient credentials|insufficient|must not be a scoped token/i;
+const REFUSAL =
+  /user name is empty|credentials were sent|permission denied|invalid auth token|Insufficient credentials|insufficient|must not be a scoped token/i;
 
 const PROGRESS = ascii('{"progress_request":{}}');
 
@@ -103,8 +104,8 @@ async function signIn(): Promise<void> {
   tokens.token = await scoped("kv:own:read,write");
 }
 
-async function scoped(entry: string): Promise<string> {
-  const body = JSON.stringify({ allow: [entry], ttl: "1h" });
+async function scoped(entry: string, second?: string): Promise<string> {
+  const body = JSON.stringify({ allow: second === undefined ? [entry] : [entry, second], ttl: "1h" });
   const reply = await fetch(`${url}/v1/tokens`, { method: "POST", headers: { authorization: basic.root! }, body });
   return ((await reply.json()) as { token: string }).token;
 }
@@ -201,12 +202,12 @@ test("v1", async () => {
     seen.add(name);
     // Before any call succeeds, so that the operation still has an effect.
     for (const other of otherVerbs(door)) {
-      const authorization = await scoped(other);
+      const authorization = await scoped(other, door.withToken);
       if (!(await isRefused(sample.method, path, { body, headers: { ...headers, authorization } }))) tooMuch.push(`${other}: ${name}`);
     }
     await walk.try(name, door, ask);
     if (door.token === undefined) continue;
-    const authorization = await scoped(door.token);
+    const authorization = await scoped(door.token, door.withToken);
     expect({ name, refused: await isRefused(sample.method, path, { body, headers: { ...headers, authorization } }) }).toEqual({
       name,
       refused: false,

@@ -100,8 +100,8 @@ function accessOf(name: string): string {
   const door = V1_DOORS[name] ?? V1_DOORS[name.replace("{key}", "{key*}")];
   if (door === undefined) throw new Error(`access-table.ts does not say what ${name} needs`);
   if (door.token === undefined) return LEVELS[door.right];
-  const [kind, , verb] = door.token.split(":");
-  return `\`${kind}:NAME:${verb}\``;
+  const entries = door.withToken === undefined ? [door.token] : [door.token, door.withToken];
+  return entries.map((entry) => `\`${entry.replace(/:.*:/, ":NAME:")}\``).join(" and ");
 }
 
 function section(name: string, operation: Operation, known: Document["components"]["schemas"]): string {

@@ -62,6 +62,8 @@ const ANONYMOUS: Caller = { user: "" };
 const REFUSED: Caller = { user: null };
 const TOKEN_IDLE_MS = 300_000;
 const TOKENS_MAX = 100_000;
+/** Anybody can attempt a login, so the name must not make its audit record large. */
+const AUDITED_NAME_CHARS_MAX = 256;
 /** Random text and an index, as created by `authenticate`. */
 const SIMPLE_TOKEN = /^[0-9A-Za-z]+\.[0-9]+$/;
 /** Cache budget for clients that send a password with every request. */
@@ -80,6 +82,8 @@ export class Authenticator {
   readonly #basic = new TextCache<{ readonly user: string; readonly hash: string }>(BASIC_BUDGET);
   /** See `acceptPassword`. */
   readonly #byPassword = new WeakMap<Credentials, Caller>();
+  /** Requests with a wrong password. One that is authenticated several times is checked and audited once. */
+  readonly #refused = new WeakSet<Credentials>();
   readonly #checks: Semaphore;
   /** Hash that matches no user. It is checked for unknown users if the administrator has no password. */
   #dummyHash: Promise<string> | null = null;
@@ -301,11 +305,15 @@ export class Authenticator {
     const [, encoded] = /^basic (.*)$/i.exec(header) ?? [];
     const text = utf8Decode(decodeBase64(encoded ?? "") ?? EMPTY);
     const colon = text.indexOf(":");
-    if (colon < 0) return ANONYMOUS;
+    const original = request.original ?? request;
+    if (colon < 0 || this.#refused.has(original)) return ANONYMOUS;
     const [user, password] = [text.slice(0, colon), text.slice(colon + 1)];
     const check = async (): Promise<Caller> => {
-      const hash = await this.#check(user, password).catch(() => null);
-      if (hash === null) return ANONYMOUS;
+      const hash = await this.#check(user, password, request).catch(() => null);
+      if (hash === null) {
+        this.#refused.add(original);
+        return ANONYMOUS;
+      }
       this.#basic.set(header, { user, hash }, text.length);
       return known() ?? { user, isLoggedIn: () => false }; // the password changed during the check
     };
@@ -322,7 +330,7 @@ export class Authenticator {
     const { member, randomToken, signedTokens } = this.#options;
     if (!member.store.auth.enabled) throw errAuthNotEnabled();
     await member.readBarrier();
-    const hash = await limitPasswordCheck(this.#checks, requester, () => this.#check(name, password));
+    const hash = await limitPasswordCheck(this.#checks, requester, () => this.#check(name, password, requester));
     if (signedTokens !== undefined) {
       const { auth } = member.store;
       if (auth.user(name)?.hash !== hash) throw errAuthFailed(); // the password changed after the check
@@ -338,16 +346,19 @@ export class Authenticator {
   }
 
   /** @returns the hash that the password matches. @throws QuorateError authFailed */
-  async #check(name: string, password: string): Promise<string> {
-    const { member, passwords } = this.#options;
+  async #check(name: string, password: string, requester: Requester | undefined): Promise<string> {
+    const { member, passwords, audit } = this.#options;
     const { auth } = member.store;
     const hash = auth.user(name)?.hash ?? null;
     this.#dummyHash ??= passwords.hash("nobody has this password");
     // Use root's hash for unknown users so that timing matches: hashes imported from etcd have a different cost than ours.
     const against = hash ?? auth.user(ROOT)?.hash ?? (await this.#dummyHash);
     const matches = await passwords.matches(password, against);
-    if (!matches || hash === null) throw errAuthFailed();
-    return hash;
+    if (matches && hash !== null) return hash;
+    // Each record follows a password check, so the limit on those also limits the rate of records.
+    const subject = name.slice(0, AUDITED_NAME_CHARS_MAX);
+    if (auth.enabled) audit?.({ ...requester?.source, user: "", operation: "authenticate", subject, error: "authFailed" });
+    throw errAuthFailed();
   }
 
   #addToken(token: string, user: string): void {

@@ -53,6 +53,8 @@ export interface Credentials {
   readonly act?: { readonly method: string; readonly path: string } | undefined;
   /** Left out if the host does not know it. */
   readonly source?: RequestSource | undefined;
+  /** The request that these credentials were taken from, if they are a separate object. */
+  readonly original?: Credentials;
   /** See `ApiRequest`. For a password that waits for its check. */
   isGone?(): boolean;
   hasLeft?(): boolean;

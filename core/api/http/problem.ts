@@ -6,9 +6,9 @@
 import * as z from "zod";
 import { utf8Encode } from "../../bytes/utf8.ts";
 import type { ErrorReason } from "../../error-reasons.ts";
-import type { ErrorCode, QuorateError } from "../../errors.ts";
+import { type ErrorCode, QuorateError, errUserEmpty } from "../../errors.ts";
 import { mayHaveHappened, statusOf, statusText } from "./error-table.ts";
-import type { ApiReply } from "./exchange.ts";
+import type { ApiReply, Credentials } from "./exchange.ts";
 
 export const PROBLEM_TYPE = "application/problem+json";
 
@@ -64,7 +64,7 @@ export function problemOf(error: QuorateError): Problem {
     type: TYPE + snakeCase(reason),
     title: statusText(status),
     status,
-    detail: error.message,
+    detail: reason === "userEmpty" && error.message === errUserEmpty().message ? "no valid credentials were sent" : error.message,
     code: snakeCase(reason),
     ...(typeof field === "string" ? { field } : {}),
     // A client that half-closes its connection reads this, and its write may be in flight. A result that was not retained may have been a
@@ -74,6 +74,18 @@ export function problemOf(error: QuorateError): Problem {
   } as const;
   // The standard fields come first for readers, and again last, so that no detail can overwrite them.
   return { ...standard, ...Object.fromEntries(extra), ...standard };
+}
+
+/**
+ * etcd has one error for missing credentials and for a wrong password. This says which it is, with the same code.
+ * @returns other errors unchanged
+ */
+export function withCredentialsDetail(error: QuorateError, request: Credentials): QuorateError {
+  if (error.reason !== "userEmpty") return error;
+  const header = request.header("authorization");
+  if (header !== undefined && !/^basic /i.test(header)) return error;
+  const detail = header === undefined ? "authentication is on, and no credentials were sent" : "the user name or password is wrong";
+  return new QuorateError(error.code, error.reason, detail, error.details);
 }
 
 export function problemReply(error: QuorateError, headers: Readonly<Record<string, string>> = {}): ApiReply {

@@ -9,7 +9,7 @@ import { Dispatcher, callerOf, checkedQuery, entryOf, memberFor, routerOf } from
 import { MemberStore } from "../member-store.ts";
 import { description } from "./framework/description.ts";
 import { OPERATIONS } from "./operations.ts";
-import { problemReply } from "../http/problem.ts";
+import { problemReply, withCredentialsDetail } from "../http/problem.ts";
 import { type WatchParams, type Watching, checkWatch, watchOperation } from "./operations/watch.ts";
 import { type PersistedWatch, WatchSocket } from "./operations/watch-socket.ts";
 import type { TextSocket } from "../http/text-socket.ts";
@@ -48,13 +48,13 @@ export function v1Sockets(deps: V1Deps): V1Sockets {
     checkUser(services.member.store.auth, nameOf(caller));
     return { member, store: new MemberStore(member, services), isLink: caller.scope?.isForOneRequest === true };
   };
-  const orRefusal = async <T>({ source }: ApiRequest, made: () => Promise<T>): Promise<T | ApiReply> => {
+  const orRefusal = async <T>(request: ApiRequest, made: () => Promise<T>): Promise<T | ApiReply> => {
     try {
       return await made();
     } catch (error) {
       const known = isQuorateError(error) ? error : undefined;
-      if (known === undefined) services.onInternalError(error, source);
-      return problemReply(known ?? errInternal());
+      if (known === undefined) services.onInternalError(error, request.source);
+      return problemReply(withCredentialsDetail(known ?? errInternal(), request));
     }
   };
   return {

@@ -34,7 +34,7 @@ import { MemberStore, type MemberStoreOptions } from "../../member-store.ts";
 import { hasSerializable } from "./openapi.ts";
 import { BYTES, type Operation } from "./operation.ts";
 import { parsedStore, sharedStore } from "../../../recipes/registry/parsed-store.ts";
-import { problemReply } from "../../http/problem.ts";
+import { problemReply, withCredentialsDetail } from "../../http/problem.ts";
 import {
   IDEMPOTENCY_KEY,
   commandSession,
@@ -95,7 +95,7 @@ export class Dispatcher {
     } catch (error) {
       const known = isQuorateError(error) ? error : undefined;
       if (known === undefined) this.#services.onInternalError(error, request.source);
-      reply = problemReply(known ?? errInternal());
+      reply = problemReply(withCredentialsDetail(known ?? errInternal(), request));
     }
     const { member, host } = this.#services;
     const time = String(Math.floor(host.clockMs()));

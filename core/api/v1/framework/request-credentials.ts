@@ -30,6 +30,10 @@ export class RequestCredentials implements Credentials {
     return name === "authorization" ? this.#authorization : this.#request.header(name);
   }
 
+  get original(): Credentials {
+    return this.#request;
+  }
+
   get isBearer(): boolean {
     return true;
   }

@@ -75,6 +75,7 @@ those that refuse it. With the endpoint of a namespace, it covers only that one.
 }
 
 const REVOKE = "/v1/tokens/revoke";
+const REPEAT = "Repeat the command with --endpoints URL/ns/NAME, as an administrator of that namespace";
 
 /** Sends a request to one store: the default store, or a namespace. */
 type Send = (store: Cluster) => Promise<unknown>;
@@ -82,17 +83,16 @@ type Send = (store: Cluster) => Promise<unknown>;
 /** Revokes as much as possible, because stopping at the first refusal would leave more tokens valid. */
 async function revokeEverywhere(cluster: Cluster, send: Send): Promise<void> {
   await send(cluster);
-  const advice = "Repeat the command with --endpoints URL/ns/NAME, as an administrator of that namespace";
   const namespaces = await listNamespaces(cluster).catch((error: unknown) => {
     if (!isQuorateError(error)) throw error;
-    throw new CommandError(`revoked only in the default store, because the namespaces cannot be listed: ${error.message}. ${advice}`);
+    throw new CommandError(`revoked only in the default store, because the namespaces cannot be listed: ${error.message}. ${REPEAT}`);
   });
   const failures: string[] = [];
   for (const { name } of namespaces) {
     const error = await failureIn(cluster, name, send);
     if (error !== undefined) failures.push(`${name} (${error.message})`);
   }
-  if (failures.length > 0) throw new CommandError(`revoked everywhere except in these namespaces: ${failures.join(", ")}. ${advice}`);
+  if (failures.length > 0) throw new CommandError(`revoked everywhere except in these namespaces: ${failures.join(", ")}. ${REPEAT}`);
 }
 
 /** Only the store that has issued a token accepts it. */
@@ -103,8 +103,14 @@ async function revokeAtIssuer(cluster: Cluster, token: string): Promise<void> {
   } catch (error) {
     if (!isQuorateError(error) || error.details["field"] !== "token") throw error;
     // If the caller may not list namespaces, the first error says what to do.
-    for (const { name } of await listNamespaces(cluster).catch(() => [])) if ((await failureIn(cluster, name, send)) === undefined) return;
-    throw error;
+    const refusals: string[] = [];
+    for (const { name } of await listNamespaces(cluster).catch(() => [])) {
+      const failure = await failureIn(cluster, name, send);
+      if (failure === undefined) return;
+      if (failure.details["field"] !== "token") refusals.push(`${name} (${failure.message})`);
+    }
+    if (refusals.length === 0) throw error;
+    throw new CommandError(`the token is not revoked. It may belong to one of these namespaces: ${refusals.join(", ")}. ${REPEAT}`);
   }
 }
 

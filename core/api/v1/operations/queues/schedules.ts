@@ -1,6 +1,6 @@
 /** Operations for schedules: see core/recipes/queues/schedule.ts. */
 import * as z from "zod";
-import { errBadField, errAbsent } from "../../../../errors.ts";
+import { QuorateError, errBadField, errAbsent } from "../../../../errors.ts";
 import {
   type Schedule,
   type ScheduleState,
@@ -20,7 +20,8 @@ import type { StoreView } from "../../../../store/store-view.ts";
 import { idempotencyKey } from "../../framework/conditions.ts";
 import { callerOf } from "../../framework/dispatch.ts";
 import { durationField, nameParam } from "../../framework/fields.ts";
-import { SCHEDULES } from "../../../auth/schedule-author.ts";
+import type { Caller } from "../../../auth/caller.ts";
+import { SCHEDULES, messagesOf } from "../../../auth/schedule-author.ts";
 import { keysIn, readableParts } from "../../framework/readable-keys.ts";
 import { lazyKeys } from "../../framework/lazy-lists.ts";
 import { LazyList, lazyJson } from "../../framework/long-json.ts";
@@ -96,6 +97,17 @@ function check(schedule: Schedule, { nextTick }: V1Services): void {
   throw errBadField("cron", "cron: no date matches this expression");
 }
 
+/** Refuses a schedule that could never run, before it replaces one that does. @throws QuorateError permissionDenied */
+async function checkQueueAccess(author: string, { scope }: Caller, queue: string, { member }: V1Services): Promise<void> {
+  const messages = messagesOf(queue);
+  const mayPut = (): boolean => member.store.auth.permits(author, "append", messages) && scope?.permits("append", messages) !== false;
+  if (mayPut()) return;
+  await member.readBarrier(); // the role may just have been granted
+  if (mayPut()) return;
+  const detail = `permission denied: the author of a schedule must be allowed to put messages to its queue ${JSON.stringify(queue)}`;
+  throw new QuorateError("permissionDenied", "permissionDenied", detail);
+}
+
 /** null leaves it to the leader, which stops a schedule that cannot run, and says why. */
 function firstRunOf(schedule: Schedule, author: string | undefined, { member, host, nextTick }: V1Services): number | null {
   const mayRun = author === undefined || member.store.auth.permits(author, "write", keysUnder(prefixOf("queues", schedule.queue)));
@@ -107,7 +119,8 @@ const put = operation({
   path: PATH,
   tag: "schedules",
   summary: "Sets a schedule, which adds messages to a queue at set times.",
-  description: "Setting the same schedule again changes nothing. Its next time stays as long as `cron`, `every` and `tz` do.",
+  description:
+    "Setting the same schedule again changes nothing. Its next time stays as long as `cron`, `every` and `tz` do. The caller must be allowed to put messages to the queue.",
   params,
   body: scheduleIn,
   needsTxnExtras: ({ target }) => target !== undefined,
@@ -118,8 +131,10 @@ const put = operation({
     const schedule = { ...rest, everyMs: every };
     checkSchedule(schedule);
     check(schedule, services);
-    const { user, tokenId } = await callerOf(request, services);
+    const caller = await callerOf(request, services);
+    const { user, tokenId } = caller;
     const author = (services.member.store.auth.enabled && user) || undefined;
+    if (author !== undefined) await checkQueueAccess(author, caller, schedule.queue, services);
     const beside = target && (() => planTargetOf(call, schedule.queue, target));
     const firstAtMs = firstRunOf(schedule, author, services);
     const { revision } = await putSchedule(context, call.params.name, schedule, { author, tokenId, firstAtMs, beside, signal });
