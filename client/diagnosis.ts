@@ -4,7 +4,7 @@
  * One member cannot tell a peer that is down from one that it is cut off from. Several reports can: if a member is known to run, because it
  * answers the caller or another member, and a third one cannot reach it, there is a network partition.
  */
-import type { Incident, IncidentLine, IncidentMember, IncidentState } from "./incident.ts";
+import { type Incident, type IncidentLine, type IncidentMember, type IncidentState, reachesMajority } from "./incident.ts";
 
 /** The report that describes the cluster best, with a verdict that takes the other reports into account. */
 export interface Diagnosis extends Incident {
@@ -48,11 +48,6 @@ export function withVerdict<T extends Incident>(report: T, { state, summary, sin
 }
 
 const reached = ({ members }: Incident): number => members.filter(({ reachable }) => reachable).length;
-
-function reachesMajority({ members }: Incident): boolean {
-  const voters = members.filter(({ role }) => role !== "learner");
-  return voters.filter(({ reachable }) => reachable).length > voters.length / 2;
-}
 
 /** A member that was just cut off still names its leader, and a leader itself. So the connections count too. */
 const serves = (view: Incident): boolean =>

@@ -75,6 +75,9 @@ export interface HttpStore extends ClientStore, OperationStore {
   call<T>(call: Call<T>, signal?: AbortSignal): Promise<T>;
 }
 
+/** The `url` in the error for a token function that has failed. */
+export const TOKEN_SOURCE = "the source of the token";
+
 /** Creates a store that sends its calls over HTTP. */
 export function httpStore({ wire, endpoints, fetch, host, clock, socketBody, hibernates, token, retry }: HttpStoreOptions): HttpStore {
   /** Shared by all calls; undefined: it is fetched when the next call needs it. */
@@ -88,7 +91,7 @@ export function httpStore({ wire, endpoints, fetch, host, clock, socketBody, hib
         return (typeof token === "function" ? await token() : token) ?? "";
       } catch (error) {
         if (isQuorateError(error) && !isTransient(error)) throw error; // such as a wrong password
-        throw errUnreachable("the source of the token", error); // so nothing was sent
+        throw errUnreachable(TOKEN_SOURCE, error); // so nothing was sent
       }
     })();
     latest.catch(() => (latest = undefined)); // the next call tries again

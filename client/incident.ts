@@ -94,7 +94,11 @@ export function incidentLines(incident: Incident): readonly IncidentLine[] {
       state: "warning" as const,
       found: `${alarm.toUpperCase()}${began(since)}`,
     })),
-    ...members.map((one) => ({ what: `member ${one.name}`, state: stateOf(one), found: memberText(one) })),
+    ...members.map((one) => {
+      const what = `member ${one.name}`;
+      if (!one.reachable || reachesMajority(incident)) return { what, state: stateOf(one), found: memberText(one) };
+      return { what, state: "warning" as const, found: `running, but without a majority; ${memberText(one)}` };
+    }),
     ...(failing?.first ?? []).map(({ service, id, status, output, since }) => ({
       what: `service ${service}/${id}`,
       state: "warning" as const,
@@ -115,6 +119,12 @@ export function incidentLines(incident: Incident): readonly IncidentLine[] {
     ...more(still, "consumers stand still"),
   ];
   return lines.map(({ what, state, found }) => ({ what: singleLine(what), state, found: singleLine(found) }));
+}
+
+/** Whether the reporting member reaches a majority of the voters. */
+export function reachesMajority({ members }: Incident): boolean {
+  const voters = members.filter(({ role }) => role !== "learner");
+  return voters.filter(({ reachable }) => reachable).length > voters.length / 2;
 }
 
 function verdictOf({ state, summary, since, works, next }: Incident): string {

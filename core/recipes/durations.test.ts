@@ -38,3 +38,8 @@ describe("holdTtlSeconds()", () => {
     expect(() => holdTtlSeconds(ttl)).toThrow(/ttl must be/);
   });
 });
+
+test("the error for a TTL without a unit says how it was read", () => {
+  for (const ttl of ["30", 30]) expect(() => holdTtlSeconds(ttl)).toThrow(/30"?, and a number without a unit means milliseconds$/);
+  expect(() => holdTtlSeconds("1s")).toThrow(/it is "1s"$/);
+});

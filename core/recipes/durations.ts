@@ -52,6 +52,12 @@ export function milliseconds(duration: Duration, field: string): number {
   );
 }
 
+/** A duration that is out of range, for an error message. */
+export function shownDuration(duration: Duration): string {
+  const shown = JSON.stringify(duration);
+  return Number(duration) > 0 ? `${shown}, and a number without a unit means milliseconds` : shown;
+}
+
 /** The maximum TTL of a hold, and of a registry entry. */
 export type LongestTtl = "1h" | "7d";
 
@@ -63,7 +69,7 @@ export type LongestTtl = "1h" | "7d";
 export function holdTtlSeconds(ttl: Duration = "15s", longest: LongestTtl = "1h"): number {
   const ms = milliseconds(ttl, "ttl");
   if (ms <= 1_000 || ms > milliseconds(longest, "ttl"))
-    throw errBadField("ttl", `ttl must be from 2s to ${longest}; it is ${JSON.stringify(ttl)}`);
+    throw errBadField("ttl", `ttl must be from 2s to ${longest}; it is ${shownDuration(ttl)}`);
   return Math.ceil(ms / 1_000);
 }
 

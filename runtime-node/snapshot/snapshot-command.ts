@@ -2,6 +2,7 @@
  * The commands `quorate snapshot save`, `status` and `restore`, with the names and flags of etcdctl
  * (https://etcd.io/docs/v3.6/op-guide/recovery/).
  */
+import { resolve } from "node:path";
 import { InvalidArgumentError, type Command, Option } from "commander";
 import type { FileSystem } from "../../adapters/file-storage/file-system.ts";
 import { usersWithoutBcrypt } from "../../core/api/auth/bcrypt-hashes.ts";
@@ -145,6 +146,8 @@ function statusCommand(): Command {
   );
 }
 
+const DEFAULT_PEER_URL = "http://localhost:2380";
+
 function restoreCommand(): Command {
   const command = newCommand("restore", "create the data directory of a member from a backup, as the start of a new cluster");
   command.argument("<file>", SAVED);
@@ -159,7 +162,7 @@ function restoreCommand(): Command {
   command.option(
     "--initial-advertise-peer-urls <URLS>",
     "URLs at which other members reach this one, separated by commas",
-    "http://localhost:2380",
+    DEFAULT_PEER_URL,
   );
   command.addOption(
     new Option(
@@ -237,7 +240,23 @@ function membersOf(flag: string, text: string, prefix: string): NamedMember[] {
   throw new ConfigError(`${flag} is ${JSON.stringify(text)}; expected ${wanted}`);
 }
 
-function report(restored: Restored, { name, configFile }: RestoreFlags): string {
+/** The command that starts a restored member, without the flags that have their default. */
+function startAdvice(directory: string, { name, configFile, initialAdvertisePeerUrls: peerUrls }: RestoreFlags): string[] {
+  if (configFile !== undefined) return [`Start it with: quorate serve --config-file ${configFile}`];
+  const isLocal = peerUrls === DEFAULT_PEER_URL;
+  const flags = [
+    name === "default" ? "" : ` --name ${name}`,
+    resolve(directory) === resolve("quorate.data") ? "" : ` --data-dir ${directory}`,
+    isLocal ? "" : ` --initial-advertise-peer-urls ${peerUrls}`,
+  ];
+  return [
+    `Start it with: quorate serve${flags.join("")}`,
+    ...(isLocal ? [] : ["Add --listen-peer-urls, so that it listens at that address"]),
+    "Clients then reach it at localhost:2379. For another address, add --listen-client-urls and --advertise-client-urls",
+  ];
+}
+
+function report(restored: Restored, flags: RestoreFlags): string {
   const { revisionBefore, revisionAfter } = restored;
   const history = revisionAfter === revisionBefore ? "with its history" : `raised from ${revisionBefore}; older revisions are compacted`;
   const before = restored.clusterIdBefore === "0" ? "" : ` (cluster of the backup: ${hexId(restored.clusterIdBefore)})`;
@@ -248,8 +267,6 @@ function report(restored: Restored, { name, configFile }: RestoreFlags): string 
     ...(restored.namespaces.length === 0
       ? []
       : [`Namespaces: ${restored.namespaces.join(", ")}. Members serve them if --namespaces is set`]),
-    configFile === undefined
-      ? `Start it with: quorate serve --name ${name} --data-dir ${restored.directory}, and add its addresses`
-      : `Start it with: quorate serve --config-file ${configFile}`,
+    ...startAdvice(restored.directory, flags),
   ].join("\n");
 }

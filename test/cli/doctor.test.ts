@@ -90,7 +90,12 @@ test("explains a lost quorum in one sentence, and what still works", async () =>
     // A member that is suspended keeps its connections for a while.
     process.kill(others[0]!.process.pid, "SIGSTOP");
     expect((await doctor("--endpoints", one!.url, "--user", "root:pw")).stdout).toContain(`${others[0]!.name} cannot be reached from`);
-    process.kill(others[0]!.process.pid, "SIGCONT");
+    process.kill(others[1]!.process.pid, "SIGSTOP");
+    const { stdout: suspended } = await doctor("--endpoints", one!.url, "--user", "root:pw");
+    for (const { process: member } of others) process.kill(member.pid, "SIGCONT");
+    expect(suspended).toContain("Quorum lost");
+    expect(suspended).toMatch(new RegExp(`^warning member ${one!.name}: .*without a majority`, "m"));
+    expect(suspended).toMatch(/^warning addresses of the members: all accept connections .*, but \S+ and \S+ do not answer/m);
     await Promise.all(others.map(({ process: member }) => member.kill("SIGKILL")));
     const found = async (): Promise<string> => (await doctor("--endpoints", one!.url, "--user", "root:pw")).stdout;
     await untilTrue(async () => / and \S+ cannot be reached/.test(await found()), { what: () => "the last member misses the others" });

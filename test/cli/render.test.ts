@@ -72,6 +72,20 @@ const untilContent = (name: string, wanted: string): Promise<void> =>
   untilTrue(() => content(name).includes(wanted), { what: () => `${name} has ${wanted}; it is ${content(name)}` });
 
 describe("quorate render", () => {
+  test.each(["a.liquid a.liquid", "a.liquid link", "b.liquid ./a.liquid a.liquid out"])(
+    "does not overwrite a template: %s",
+    async (paths) => {
+      for (const name of ["a.liquid", "b.liquid"]) writeFileSync(file(name), "{{ 1 }}");
+      symlinkSync("a.liquid", file("link"));
+      const { code, stderr } = await render("--once", "--as", "text", ...paths.split(" ")).ended;
+      expect([code, stderr, content("a.liquid")]).toEqual([
+        128,
+        expect.stringContaining("would overwrite the template a.liquid"),
+        "{{ 1 }}",
+      ]);
+    },
+  );
+
   test("follows services and configuration, and runs the command after each change", async () => {
     writeFileSync(file("web.liquid"), "{% for one in services.web %}{{ one.authority }} {% endfor %}{{ config.app.colour }}\n");
     writeFileSync(

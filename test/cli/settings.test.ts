@@ -93,3 +93,9 @@ test("usage errors show the correct usage", () => {
   expect(stderrOf("lock", "a", "--wait", "soon")).toContain('--wait is "soon"; expected a duration');
   expect(quorate(["help", "member", "add"]).stdout).toMatch(/Usage: quorate member add[^]*--learner[^]*Examples:\n {2}quorate member add/);
 });
+
+test("user add takes the password from its variable, and a failed login names only the member", () => {
+  const variables = { QUORATE_USER: "root", QUORATE_PASSWORD: "secret", QUORATE_ENDPOINTS: "127.0.0.1:1" };
+  for (const command of ["user add root:secret", "token create --allow kv:a:read"])
+    expect(quorate(command.split(" "), variables).stderr).toMatch(/^Error: http:\/\/127.0.0.1:1 cannot be reached/);
+});

@@ -90,7 +90,7 @@ test("with authentication, only the user root can save a backup", async () => {
   const refused = [
     [[], 1, "user name is empty"],
     [["--user", "u:pw"], 1, "permission denied"],
-    [["--user", "root:no"], 1, "the login with --user failed: 400 .*invalid user ID or password"],
+    [["--user", "root:no"], 1, "the login as root failed: 400 .*invalid user ID or password"],
     [["--user", "root"], 128, "--user requires a password"],
     [["--password", "pw"], 128, "--password requires --user"],
   ] as const;
@@ -273,6 +273,10 @@ describe("errors with exit code 1", () => {
     writeBackup(file);
     const restored = await runCommand("env", ["-C", dir, process.execPath, QUORATE_SCRIPT, "snapshot", "restore", file]);
     expect(restored).toMatchObject({ code: 0, stdout: expect.stringContaining(`Restored into ${join(dir, "quorate.data")}\n`) });
+    expect(restored.stdout).toContain("Start it with: quorate serve\n");
+    const other = await done("restore", file, "--data-dir", join(dir, "b"), "--name", "b", "--initial-advertise-peer-urls", "http://b:1");
+    expect(other).toContain(`quorate serve --name b --data-dir ${join(dir, "b")} --initial-advertise-peer-urls http://b:1\n`);
+    expect(other).toContain("--listen-peer-urls");
   });
 
   test("invalid arguments, with the exit code for each", async () => {

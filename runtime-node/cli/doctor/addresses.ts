@@ -84,16 +84,25 @@ function readOr<T>(read: () => T): T | undefined {
   }
 }
 
-/** Checks whether the peer URLs of all members are reachable from this machine. Not needed for a single member. */
+/**
+ * Checks whether the peer URLs of all members accept connections from this machine. Not needed for a single member.
+ * @param silent names of the members that answer nobody. The operating system still accepts connections for a suspended process
+ */
 export async function peerAddresses(
   members: readonly { readonly name?: string; readonly peerURLs?: readonly string[] }[],
   timeoutMs: number,
+  silent: readonly string[],
 ): Promise<Finding[]> {
   if (members.length <= 1) return [];
   const urls = members.flatMap(({ name = "", peerURLs = [] }) => peerURLs.map((url) => ({ name, url })));
   const tried = await Promise.all(urls.map(async ({ name, url }) => ({ name, url, why: await whyNotReached(url, timeoutMs) })));
   const missed = tried.filter(({ why }) => why !== undefined);
-  if (missed.length === 0) return [{ what: "addresses of the members", state: "ok", found: "all are reachable from this machine" }];
+  if (missed.length === 0) {
+    const [what, found] = ["addresses of the members", "all accept connections from this machine"];
+    if (silent.length === 0) return [{ what, state: "ok", found }];
+    const who = `${new Intl.ListFormat("en").format(silent)} ${silent.length === 1 ? "does" : "do"} not answer`;
+    return [{ what, state: "warning", found: `${found}, but ${who}: look for a suspended or overloaded process, or a blocked network` }];
+  }
   return missed.map(({ name, url, why }) => ({
     what: `address ${url} of member ${name}`,
     state: "warning",

@@ -7,7 +7,7 @@
 import type { AgentOptions } from "node:https";
 import { Client, type OpenOptions, openStore } from "../../../../client/connect.ts";
 import { etcdWire } from "../../../../client/etcd.ts";
-import type { Fetch, HttpStore, Token } from "../../../../client/http-store.ts";
+import { type Fetch, type HttpStore, TOKEN_SOURCE, type Token } from "../../../../client/http-store.ts";
 import { isUnknown } from "../../../../client/outcome.ts";
 import { idempotencyHeader } from "../../../../client/operations/operation.ts";
 import { v1Wire } from "../../../../client/v1.ts";
@@ -241,6 +241,12 @@ export class Cluster {
 const basicOf = ({ name, password }: NonNullable<ClientSettings["login"]>): string =>
   `Basic ${Buffer.from(`${name}:${password}`).toString("base64")}`;
 
+/** Gives a failed login the message of its cause, because the user has given a password and knows of no token. */
+function withLoginMessage(error: unknown): unknown {
+  if (!isQuorateError(error) || error.details["url"] !== TOKEN_SOURCE || !(error.cause instanceof Error)) return error;
+  return new QuorateError(error.code, error.reason, error.cause.message, error.details, { cause: error.cause });
+}
+
 /** Opens a store in which the attempt timeout bounds each whole call, including retries. */
 function openBoundedStore(options: OpenOptions & { readonly retry: { readonly attemptMs: number } }): ReturnType<typeof openStore> {
   const { store, host } = openStore(options);
@@ -251,6 +257,8 @@ function openBoundedStore(options: OpenOptions & { readonly retry: { readonly at
     const timer = setTimeout(() => late.abort(errTimeout()), options.retry.attemptMs);
     try {
       return await call(one, signal === undefined ? late.signal : AbortSignal.any([signal, late.signal]));
+    } catch (error) {
+      throw withLoginMessage(error);
     } finally {
       clearTimeout(timer);
     }

@@ -80,11 +80,12 @@ async function checkCluster({ cluster, settings }: Run, early: boolean): Promise
   const found = [...incident, ...endpointFindings(views, { early, isPartitioned: diagnosis?.isPartitioned === true })];
   const answering = views.statuses.flatMap((one) => ("reply" in one ? [one.endpoint] : []));
   if (answering.length === 0) return found;
+  const silent = diagnosis?.isPartitioned === false ? diagnosis.members.flatMap(({ name, reachable }) => (reachable ? [] : [name])) : [];
   const clock = await clocks(cluster, answering);
   const [survey, backup, addresses] = await Promise.all([
     surveyNamespaces(cluster, answering[0]!),
     backups(cluster, answering[0]!),
-    peerAddresses(views.members, settings.commandTimeoutMs),
+    peerAddresses(views.members, settings.commandTimeoutMs, silent),
   ]);
   const reported = diagnosis?.namespaceAlarms?.flatMap(({ namespace }) => namespace ?? []);
   return [

@@ -1,4 +1,5 @@
 /** `quorate render`: writes files from templates, and runs a command when they have changed. */
+import { statSync } from "node:fs";
 import type { Command } from "commander";
 import { createTwoFilesPatch } from "diff";
 import { KIND_NAMES, insertFor } from "../../render/file-kinds.ts";
@@ -87,7 +88,22 @@ export function command(): Command {
 function pagesOf(paths: readonly string[], as: string | undefined): readonly Page[] {
   if (paths.length === 0 || paths.length % 2 !== 0)
     throw new CommandError("each template needs a file: quorate render TEMPLATE FILE [TEMPLATE FILE …] -- COMMAND", EXIT.usage);
+  const templates = paths.filter((_, at) => at % 2 === 0);
+  for (const file of paths.filter((_, at) => at % 2 === 1)) {
+    const template = templates.find((one) => isSameFile(one, file));
+    if (template !== undefined) throw new CommandError(`writing ${file} would overwrite the template ${template}`, EXIT.usage);
+  }
   return paths.flatMap((file, at) => (at % 2 === 0 ? [] : [{ file, template: new Template(paths[at - 1]!, insertFor(file, as)) }]));
+}
+
+/** Whether two paths lead to the same regular file, also through links. */
+function isSameFile(a: string, b: string): boolean {
+  try {
+    const [one, other] = [statSync(a, { bigint: true }), statSync(b, { bigint: true })];
+    return one.isFile() && one.dev === other.dev && one.ino === other.ino;
+  } catch {
+    return false; // the file does not exist yet, or reading or writing it will report the problem
+  }
 }
 
 /** A check without the path would judge the former file, and accept anything. @throws CommandError */
