@@ -10,6 +10,7 @@ import { AuthStore } from "../../core/store/auth/auth-store.ts";
 import { EtcdFile } from "./etcd-file.ts";
 import { authOf } from "./etcd-state.ts";
 import type { InputFile } from "./input-file.ts";
+import { createdOf } from "./ordered-keys.ts";
 import { LEASE_STAYS, type LeftOut, type Pair, type Source } from "./source.ts";
 
 /** Opens an etcd database. @throws CommandError if the file is damaged or belongs to another program */
@@ -37,7 +38,12 @@ export function readEtcdDatabase(file: InputFile): Source {
         if (last.get(kv.key) !== ++version) continue;
         const key = base64(kv.key);
         const lease = leases.get(kv.lease);
-        yield { key, value: base64(kv.value), ...(lease === undefined ? {} : { lease }) };
+        yield {
+          key,
+          value: base64(kv.value),
+          ...(lease === undefined ? {} : { lease }),
+          ...createdOf(kv.key, kv.lease, kv.createRevision),
+        };
         if (lease === undefined && kv.lease !== "0") yield { leftOut: LEASE_STAYS, of: key };
       }
     },

@@ -3,6 +3,7 @@ import { encodeBase64 } from "../../core/bytes/base64.ts";
 import { fromUint8Array } from "../../core/bytes/bytes.ts";
 import { NO_LEASE } from "../../core/store/command.ts";
 import type { SavedState } from "../snapshot/saved-state.ts";
+import { createdOf } from "./ordered-keys.ts";
 import type { LeftOut, Pair, Source } from "./source.ts";
 
 /** @param what describes the source, such as "Quorate backup" */
@@ -12,8 +13,12 @@ export function sourceOf(saved: SavedState, what: string): Source {
     users: saved.auth,
     namespaces: saved.namespaces,
     *entries(): Generator<Pair | LeftOut, void, void> {
-      for (const { key, value, lease, contentType } of saved.newest()) {
-        const pair = { key: encodeBase64(key), value: encodeBase64(typeof value === "string" ? value : fromUint8Array(value)) };
+      for (const { key, value, lease, contentType, createRevision } of saved.newest()) {
+        const pair = {
+          key: encodeBase64(key),
+          value: encodeBase64(typeof value === "string" ? value : fromUint8Array(value)),
+          ...createdOf(key, lease, createRevision),
+        };
         yield lease === NO_LEASE ? pair : { ...pair, lease: { id: lease, ttlSeconds: saved.leases.get(lease)!.ttlSeconds } };
         if (contentType !== undefined) yield { leftOut: "content types", of: pair.key };
       }

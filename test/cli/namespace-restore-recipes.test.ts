@@ -130,7 +130,7 @@ test("names the jobs whose tokens no longer work, and the counters that went bac
   await expect.poll(problem, { timeout: 20_000 }).toEqual(expect.stringContaining("before a restore"));
 }, 60_000);
 
-test("quorate import gives each waiter its own fencing token, and waits for the request rate", async () => {
+test("quorate import keeps the order of a lock, and waits for the request rate", async () => {
   const leases = Array.from({ length: 30 }, (_, n) => 100 - n);
   for (const id of leases) await main.in("source").json("POST", `/v1/locks/L?id=${id}&ttl=1h&queue=true&wait=0s`);
   const file = await backup();
@@ -138,5 +138,5 @@ test("quorate import gives each waiter its own fencing token, and waits for the 
   const store = main.in("imported");
   expect(await quorate("import", file, "--from-namespace", "source", "--endpoints", store.url)).toMatchObject({ code: 0 });
   await admin("PUT", "imported", { requestsPerSecond: null });
-  expect(await lineAt(store, "/quorate/locks/L")).toHaveLength(leases.length);
+  expect(await lineAt(store, "/quorate/locks/L")).toEqual(leases);
 }, 60_000);
