@@ -22,7 +22,7 @@ Commands that also exist in \`etcdctl\` 3.4 have the same flags, output and exit
 
 ## Settings of all client commands
 
-A flag takes precedence over its variable, and a variable over the [context](#quorate-context). This also decides between a user and a token: \`--token\` wins over \`QUORATE_USER\`, and giving both as flags, or both as variables, is an error. A password that is set together with one user is not used for another. With several endpoints, a command goes to a member that answers and knows a leader.
+A flag takes precedence over its variable, and a variable over the [context](#quorate-context). This also decides between a user and a token: \`--token\` wins over \`QUORATE_USER\`. If both are flags or both are variables, the user wins and the command prints a warning. With several endpoints, a command goes to a member that answers and knows a leader.
 `;
 
 const EXITS = `

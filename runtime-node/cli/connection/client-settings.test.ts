@@ -1,6 +1,6 @@
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { tempDir } from "../../../test/helpers/temp-dir.ts";
 import { readClientSettings, withPassword } from "./client-settings.ts";
 
@@ -46,6 +46,7 @@ test.each([
   [{ user: "app:pw" }, ROOT, {}, as("app", "pw")],
   [{ user: "app:pw" }, { QUORATE_PASSWORD: "secret" }, {}, as("app", "pw")],
   [{ user: "app" }, { QUORATE_PASSWORD: "pw" }, {}, as("app", "pw")],
+  [{ user: "app" }, { ...ROOT, QUORATE_PASSWORD: "pw" }, {}, as("app", "pw")],
   [{ user: "root" }, ROOT, {}, as("root", "secret")],
   [{ user: "a:b", password: "pw" }, {}, {}, as("a:b", "pw")],
   [{ password: "pw" }, { QUORATE_USER: "app", QUORATE_TOKEN: "t" }, {}, as("app", "pw")],
@@ -56,13 +57,17 @@ test.each([
 });
 
 test.each([
-  [{ user: "root:secret", token: "t" }, {}, {}, "--user and --token cannot be used together"],
   [{}, { ...ROOT, QUORATE_TOKEN_FILE: "f" }, {}, "QUORATE_USER and QUORATE_TOKEN_FILE cannot be used together"],
-  [{}, {}, { user: "root:secret", token: "t" }, "--user of the context and --token of the context cannot be used together"],
   [{}, { QUORATE_PASSWORD: "secret" }, {}, "QUORATE_PASSWORD requires --user or QUORATE_USER"],
   [{}, { QUORATE_USER: "app" }, {}, "QUORATE_USER requires a password"],
-  [{ user: "app" }, ROOT, {}, /^--user requires a password.*QUORATE_PASSWORD is not used, because it belongs to QUORATE_USER$/],
-  [{}, { QUORATE_USER: "app" }, { user: "root", password: "secret" }, "--password of the context is not used"],
 ])("the flags %j, the variables %j and the context %j are refused", async (flags, variables, context, message) => {
   await expect(async () => withPassword(readClientSettings(flags, variables, context))).rejects.toThrow(message);
+});
+
+test("a user still wins over a token of the same precedence, with a warning", () => {
+  const printed = vi.spyOn(console, "error").mockImplementation(() => {});
+  onTestFinished(() => printed.mockRestore());
+  const { login, token } = readClientSettings({}, { ...ROOT, QUORATE_TOKEN: "t" });
+  expect({ login, token }).toEqual(as("root", "secret"));
+  expect(printed.mock.calls).toEqual([["Warning: QUORATE_TOKEN is ignored, because QUORATE_USER is set too"]]);
 });

@@ -2,6 +2,7 @@
  * Chooses the credentials of a client command. A user and a token exclude each other, so precedence applies to them as a whole: otherwise a
  * command that was given a restricted token could run as an administrator.
  */
+import { printError } from "../../visible-text.ts";
 import { CommandError, EXIT } from "../exit-codes.ts";
 
 /** The value of a setting in one place. */
@@ -32,7 +33,7 @@ interface Chosen {
   readonly tokenFile?: SettingValue;
 }
 
-/** @throws CommandError if several credentials have the same precedence, or a password has no user */
+/** @throws CommandError if a token file has the same precedence as other credentials, or a password has no user */
 export function chooseCredentials(candidates: Candidates): Chosen {
   const [user, password, token, tokenFile] = [candidates.user, candidates.password, candidates.token, candidates.tokenFile].map(([first]) =>
     first?.text === "" ? undefined : first,
@@ -44,7 +45,12 @@ export function chooseCredentials(candidates: Candidates): Chosen {
   if (first === undefined) return {};
   if (first === ofLogin && isHidden(first, candidates)) return {};
   if (first === ofLogin && user === undefined) throw new CommandError(`${first.source} requires --user or QUORATE_USER`, EXIT.usage);
-  if (second?.rank === first.rank) throw new CommandError(`${first.source} and ${second.source} cannot be used together`, EXIT.usage);
+  if (second?.rank === first.rank) {
+    // Released scripts may set both, and run as the user. Token files are newer than that.
+    if (first !== ofLogin || second !== token)
+      throw new CommandError(`${first.source} and ${second.source} cannot be used together`, EXIT.usage);
+    printError(`Warning: ${second.source} is ignored, because ${first.source} is set too`);
+  }
   if (first === token) return { token };
   return first === tokenFile ? { tokenFile } : { login: loginOf(user!, password, candidates.user) };
 }
@@ -62,8 +68,7 @@ function loginOf(user: SettingValue, password: SettingValue | undefined, users: 
     return { name: user.text, password: password.text };
   const colon = user.text.indexOf(":");
   if (colon >= 0) return { name: user.text.slice(0, colon), password: user.text.slice(colon + 1) };
-  if (password !== undefined && owner === undefined) return { name: user.text, password: password.text };
-  const unused = password === undefined ? "" : `. ${password.source} is not used, because it belongs to ${owner!.source}`;
-  const ways = password === undefined ? "NAME:PASSWORD, --password or QUORATE_PASSWORD" : "NAME:PASSWORD or --password";
-  return { name: user.text, password: undefined, withoutTerminal: `${user.source} requires a password: use ${ways}${unused}` };
+  if (password !== undefined) return { name: user.text, password: password.text };
+  const withoutTerminal = `${user.source} requires a password: use NAME:PASSWORD, --password or QUORATE_PASSWORD`;
+  return { name: user.text, password: undefined, withoutTerminal };
 }
