@@ -42,6 +42,7 @@ import { type OpenNamespace, ServedNamespaces } from "./namespaces.ts";
 import { NotesFile } from "./observability/cluster-event-file.ts";
 import { debugVarsRoute } from "./observability/debug-vars-route.ts";
 import { logLevelRoute } from "./observability/log-level-route.ts";
+import { withoutNamespaces } from "./observability/without-namespaces.ts";
 import type { LocalMember } from "./open-member.ts";
 import { validateOffThread } from "./process/schema-thread.ts";
 import { onTick } from "./process/ticker.ts";
@@ -71,7 +72,7 @@ export function buildApis(local: LocalMember, metrics: Metrics, cleanup: Cleanup
   const files = consoleFiles();
   const rules = namespaceRules(settings);
   const main = store.serve({
-    metrics,
+    metrics: settings["hide-namespace-metrics"] ? withoutNamespaces(metrics) : metrics,
     routes: [
       ...consoleRoutes(member, files),
       logLevelRoute({ member, authenticator, logger }),

@@ -55,6 +55,7 @@ describe("readSettings()", () => {
       "host-whitelist": ["*"],
       "enable-v2": true,
       "http-fast-path": true,
+      "hide-namespace-metrics": false,
       "auth-token": "simple",
       "auth-token-ttl": 300,
       "backup-every": "1h",

@@ -175,6 +175,11 @@ const SETTINGS = {
       .describe(
         "Bytes for keys, values and history of each namespace that has no quota of its own (see quorate namespace limit). 0 means as many as --quota-backend-bytes.",
       ),
+    "hide-namespace-metrics": flag()
+      .default(false)
+      .describe(
+        "Leave the metrics of single namespaces out of /metrics on client addresses, so that tenants do not see each other. --listen-metrics-urls still serves them.",
+      ),
     "trusted-issuers": nested(trustedIssuers, "a list of issuers, each with issuer, audience and rules")
       .optional()
       .describe(
@@ -309,6 +314,7 @@ const OURS: ReadonlySet<string> = new Set([
   "namespaces",
   "namespace-host-suffix",
   "namespace-quota-bytes",
+  "hide-namespace-metrics",
   "trusted-issuers",
   "max-leases",
   "max-watches",

@@ -48,6 +48,8 @@ envFrom:
   value: /var/lib/quorate/data
 - name: QUORATE_LISTEN_CLIENT_URLS
   value: {{ include "quorate.clientScheme" . }}://0.0.0.0:2379
+- name: QUORATE_HIDE_NAMESPACE_METRICS
+  value: "true"
 - name: QUORATE_LISTEN_METRICS_URLS
   value: http://0.0.0.0:2381
 - name: QUORATE_ADVERTISE_CLIENT_URLS
