@@ -4,7 +4,7 @@
  * selects cases of `bystander` and `extremes` by name. docs/reference/performance.md explains the results.
  */
 import { writeFileSync } from "node:fs";
-import { cpus } from "node:os";
+import { cpus, totalmem } from "node:os";
 import { scriptArguments } from "../scripts/script-arguments.ts";
 import { chromiumProgram } from "../test/helpers/chromium.ts";
 import { etcdVersion } from "../test/helpers/start-etcd.ts";
@@ -12,7 +12,7 @@ import { contenders } from "./contender.ts";
 import { UNARY_WORKLOADS } from "./load/requests.ts";
 import { hasH2load } from "./load/h2load.ts";
 import { hasWrk } from "./load/run-load.ts";
-import { table, type NamedRow, type Progress, type Row } from "./row.ts";
+import { table, type NamedRow, type Progress, type Row, type Run } from "./row.ts";
 import { bystander, bystanderAtExtremes } from "./workloads/bystander.ts";
 import { memoryAndRestart } from "./workloads/memory-and-restart.ts";
 import { clusterThroughput, failover } from "./workloads/cluster.ts";
@@ -135,13 +135,14 @@ for (const [name, run] of Object.entries(WORKLOADS)) {
   }
 }
 
-const machine = `${cpus().length} × ${cpus()[0]?.model ?? "unknown"}`;
+const machine = `${cpus().length} × ${cpus()[0]?.model ?? "unknown"}, ${Math.round(totalmem() / 2 ** 30)} GiB`;
 console.log(
   `Node ${process.version}, etcd ${etcdVersion() ?? "not installed"}, load by ${hasWrk() ? "wrk" : "our own generator"}, ${machine}`,
 );
 console.log(`medians of ${rounds} rounds of ${seconds} s; ${Math.round((performance.now() - startedAt) / 1_000)} s in total\n`);
 console.log(table(rows, contenders()[1]?.name));
-if (values.json !== undefined) writeFileSync(values.json, `${JSON.stringify(rows, null, 2)}\n`);
+const run: Run = { command: positionals.join(" "), machine, node: process.version, etcd: etcdVersion(), rounds, seconds, rows };
+if (values.json !== undefined) writeFileSync(values.json, `${JSON.stringify(run, null, 2)}\n`);
 
 function positive(name: string, text: string): number {
   const value = Number(text);

@@ -1,27 +1,49 @@
 import { expect, test } from "vitest";
-import { figures, withFigures } from "./performance-page.ts";
+import { withFigures } from "./performance-page.ts";
+import { ratioChart } from "./ratio-chart.ts";
+import type { NamedRow, Run } from "./row.ts";
 
-const PAGE = "Text.\n\n`npm run bench -- put one`\n\n| old |\n| --- |\n| 1   |\n\nMore.\n";
+const pageOf = (contents: string): string => `Text.\n\n<!-- figures: ${contents} -->\n\n| old |\n| --- |\n| 1   |\n\nMore.\n`;
 const row = (name: string, ours: number, measure = "requests/s") => ({ name, workload: `v3 ${name}`, measure, ours, etcd: 100 });
+const runOf = (...rows: readonly NamedRow[]): Run => ({
+  command: "put",
+  machine: "2 cores",
+  node: "v24.0.0",
+  etcd: "3.7.4",
+  rounds: 3,
+  seconds: 2,
+  rows,
+});
 
-test("a table is replaced by the rows of the command before it", () => {
-  const page = withFigures(PAGE, [row("put", 250), row("watch", 7), row("put", 3, "p99 ms"), row("one", 50)]);
-  expect(page).toContain("| v3 put | 250 (100)  | 3.00 (100) |\n| v3 one | 50.0 (100) |            |");
+test("a table gets the rows that its comment names, with the ratio, and the better figure in bold", () => {
+  const page = withFigures(pageOf("put one"), runOf(row("put", 250), row("watch", 7), row("put", 300, "p99 ms"), row("one", 50)));
+  expect(page).toContain(
+    [
+      "| v3 put | requests/s | **250** | 100 | 2.50 |",
+      "|  | p99 ms | 300 | **100** | 3.00 |",
+      "| v3 one | requests/s | 50.0 | **100** | 0.50 |\n\nMore.\n",
+    ].join("\n"),
+  );
   expect(page).not.toMatch(/old|watch/);
-  expect(page).toMatch(/^Text\.\n\n`npm run bench -- put one`\n\n\| +\| requests[^]*\n\nMore\.\n$/);
 });
 
-test("workloads with different measures have a list, which is replaced too", () => {
-  const rows = [row("put", 1, "a"), row("one", 2, "b"), row("two", 3, "c")];
-  expect(figures(rows)).toBe("- v3 put: a 1.00 (100)\n- v3 one: b 2.00 (100)\n- v3 two: c 3.00 (100)");
-  expect(withFigures(withFigures(PAGE, rows), [row("put", 250), row("one", 50)])).not.toContain("- v3");
+test("neither figure of a tie is bold", () => {
+  expect(withFigures(pageOf("put"), runOf(row("put", 110)))).toContain("| 110 | 100 | 1.10 |");
 });
 
-test("a table stays if one of its workloads was not measured", () => {
-  expect(withFigures(PAGE, [row("put", 250)])).toBe(PAGE);
+test("the rows of Redis become the peer's column", () => {
+  const page = withFigures(pageOf("cpu beside Redis"), runOf(row("cpu", 120, "CPU µs"), row("cpu", 30, "Redis CPU µs")));
+  expect(page).toMatch(/\| Quorate \| Redis \| Ratio \|\n.*\n\| v3 cpu \| CPU µs \| 120 \| \*\*30.0\*\* \| 4.00 \|\n\n/);
 });
 
-test("a suffix common to all workloads of a table moves to its header", () => {
-  const rows = [row("put, 64 connections", 250), row("get, 64 connections", 50)];
-  expect(figures(rows)).toMatch(/^\| 64 connections \| requests\/s \|\n.*\n\| v3 put +\| 250/);
+test("a run that lacks a workload is refused, so that a page never mixes runs", () => {
+  expect(() => withFigures(pageOf("put one"), runOf(row("put", 250)))).toThrow("lacks the workload one");
+  expect(() => withFigures(pageOf("headlines"), runOf(row("put", 250)))).toThrow("Writes over HTTP");
+});
+
+test("the chart draws a lower rate and a higher cost on the peer's side", () => {
+  const bar = (measure: string, ours: number) => ({ workload: "w", measure, ours, theirs: 100 });
+  const chart = ratioChart([bar("requests/s", 400), bar("requests/s", 50), bar("memory MB", 300)], "etcd");
+  const numbers = [...chart.matchAll(/text-anchor="(\w+)">([\d.]+×)/g)].map(([, anchor, number]) => `${anchor} ${number}`);
+  expect(numbers).toEqual(["start 4.0×", "end 2.0×", "end 3.0×"]);
 });

@@ -1,62 +1,77 @@
 /**
- * Puts figures into docs/reference/performance.md: `npm run docs:performance -- FILE...`, with files that `npm run bench -- --json FILE` has written.
- * The figures of a command stand behind it on the page, and are replaced if the files have rows of all its workloads.
+ * Writes the figures of one run into the performance page, its chart and the README: `npm run docs:performance -- FILE`, with a file that
+ * `npm run bench -- --json FILE` has written. Each generated part follows a comment that says what it contains.
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { scriptArguments } from "../scripts/script-arguments.ts";
-import { type NamedRow, type Row, figure } from "./row.ts";
+import { type Comparison, comparisonTable, comparisonsOf } from "./comparison.ts";
+import { ratioChart } from "./ratio-chart.ts";
+import type { Run } from "./row.ts";
 
-const PAGE = join(import.meta.dirname, "..", "docs", "reference", "performance.md");
-/** A command, and the table or list behind it. */
-const MEASURED = /^(`npm run bench -- (?<names>[^`]+)`\n\n)(?:[|-].*\n)+/gm;
-/** Rows left off the page: comparisons between releases, and redundant measures. */
-const ELSEWHERE = /first release$|^lines of|^gRPC.* 512 |over v3 JSON|^snapshots of/;
-/** With as many requests at a time as there are connections, it follows from their rate. */
-const MEDIAN = "p50 ms";
+const ROOT = join(import.meta.dirname, "..");
+const PAGES = [join(ROOT, "docs", "reference", "performance.md"), join(ROOT, "README.md")];
+const CHART = join(ROOT, "docs", "reference", "performance.svg");
+/** A comment such as `<!-- figures: put range -->`, and the table after it. */
+const GENERATED = /^(<!-- figures: (.+) -->\n\n)(?:\|.*\n)+/gm;
 
-/** The page with the figures of the workloads that `rows` has. */
-export function withFigures(page: string, rows: readonly NamedRow[]): string {
-  return page.replaceAll(MEASURED, (found: string, command: string, ...rest: readonly unknown[]) => {
-    const { names } = rest.at(-1) as { names: string };
-    const wanted = names.split(" ");
-    if (!wanted.every((name) => rows.some((row) => row.name === name))) return found;
-    return `${command}${figures(rows.filter((row) => wanted.includes(row.name)))}\n`;
+/** The figures of the README and the chart: the title there, and the workload and measure of the row. */
+const HEADLINES: readonly (readonly [title: string, workload: RegExp, measure: string])[] = [
+  ["Writes over HTTP", /^v3 put, 64/, "requests/s"],
+  ["Reads over HTTP", /^v3 range, 64/, "requests/s"],
+  ["Writes over gRPC", /^gRPC put, 64/, "requests/s"],
+  ["Locks", /^lock over v1/, "taken and released/s"],
+  ["Failover after a process crash", /leader killed$/, "ms without writes"],
+  ["gRPC write on a cold server", /^gRPC put, first/, "server µs/request"],
+  ["Memory for 100,000 keys", /^100,000 keys of 256 B$/, "memory MB"],
+  ["Restoring 300,000 keys", /^300,000 keys/, "restore ms"],
+];
+
+/** @throws Error if the run lacks one of them */
+export function headlinesOf(run: Run): Comparison[] {
+  const all = comparisonsOf(run.rows, "etcd");
+  return HEADLINES.map(([title, workload, measure]) => {
+    const found = all.find((one) => workload.test(one.workload) && one.measure === measure && one.theirs !== undefined);
+    if (found === undefined) throw new Error(`the run has no figures of Quorate and etcd for "${title}"`);
+    return { ...found, workload: title };
   });
 }
 
-/** A line for each workload, with the figures of etcd in brackets: a table, or a list if more than a quarter of its cells were empty. */
-export function figures(all: readonly Row[]): string {
-  const hasRate = (workload: string): boolean => all.some((one) => one.workload === workload && one.measure.endsWith("/s"));
-  const rows = all.filter(({ workload, measure }) => !ELSEWHERE.test(workload) && !(measure.endsWith(MEDIAN) && hasRate(workload)));
-  const workloads = [...new Set(rows.map(({ workload }) => workload))];
-  const measures = [...new Set(rows.map(({ measure }) => measure))];
-  const cell = (workload: string, measure: string): string => {
-    const row = rows.find((one) => one.workload === workload && one.measure === measure);
-    if (row === undefined) return "";
-    return `${figure(row.ours)}${row.etcd === undefined ? "" : ` (${figure(row.etcd)})`}`;
-  };
-  if (rows.length * 4 < workloads.length * measures.length * 3) {
-    const items = (workload: string): string[] =>
-      measures.flatMap((measure) => (cell(workload, measure) === "" ? [] : [`${measure} ${cell(workload, measure)}`]));
-    return workloads.map((workload) => `- ${workload}: ${items(workload).join(", ")}`).join("\n");
-  }
-  const end = /, [^,]+$/.exec(workloads[0] ?? "")?.[0] ?? "";
-  const common = workloads.every((workload) => workload.endsWith(end)) ? end : ""; // stands above them
-  const lines = [
-    [common.slice(2), ...measures],
-    ...workloads.map((workload) => [
-      workload.slice(0, workload.length - common.length),
-      ...measures.map((measure) => cell(workload, measure)),
-    ]),
-  ];
-  const widths = lines[0]!.map((_, column) => Math.max(3, ...lines.map((line) => line[column]!.length)));
-  const print = (line: readonly string[]): string => `| ${line.map((text, column) => text.padEnd(widths[column]!)).join(" | ")} |`;
-  return [print(lines[0]!), print(widths.map((width) => "-".repeat(width))), ...lines.slice(1).map(print)].join("\n");
+/**
+ * Replaces the generated tables of a page. A comment names `headlines`, `setup`, or workloads with an optional `beside PEER`.
+ * @throws Error if the run lacks a workload, because a page must not mix figures of several runs
+ */
+export function withFigures(page: string, run: Run): string {
+  return page.replaceAll(GENERATED, (_, comment: string, contents: string) => `${comment}${tableOf(contents, run)}\n`);
+}
+
+function tableOf(contents: string, run: Run): string {
+  if (contents === "headlines") return comparisonTable(headlinesOf(run), `etcd ${run.etcd}`);
+  if (contents === "setup") return setupTable(run);
+  const [list = "", peer = "etcd"] = contents.split(" beside ");
+  const rows = list.split(" ").flatMap((name) => {
+    const found = run.rows.filter((row) => row.name === name);
+    if (found.length === 0) throw new Error(`the run lacks the workload ${name}`);
+    return found;
+  });
+  return comparisonTable(comparisonsOf(rows, peer), peer);
+}
+
+function setupTable({ command, machine, node, etcd, rounds, seconds }: Run): string {
+  return [
+    "| Setup | |",
+    "| --- | --- |",
+    `| Hardware | ${machine} |`,
+    `| Versions | Node ${node.slice(1)}, etcd ${etcd} |`,
+    `| Command | \`npm run bench -- ${command} --rounds ${rounds} --seconds ${seconds}\` |`,
+  ].join("\n");
 }
 
 if (import.meta.main) {
-  const { positionals: files } = scriptArguments(import.meta.filename, { allowPositionals: true });
-  const rows = files.flatMap((file) => JSON.parse(readFileSync(file, "utf8")) as NamedRow[]);
-  writeFileSync(PAGE, withFigures(readFileSync(PAGE, "utf8"), rows));
+  const { positionals } = scriptArguments(import.meta.filename, { allowPositionals: true });
+  if (positionals.length !== 1) throw new Error("expected one file, written by: npm run bench -- --json FILE");
+  const run = JSON.parse(readFileSync(positionals[0]!, "utf8")) as Run;
+  const pages = PAGES.map((path) => [path, withFigures(readFileSync(path, "utf8"), run)] as const);
+  writeFileSync(CHART, ratioChart(headlinesOf(run), `etcd ${run.etcd}`));
+  for (const [path, text] of pages) writeFileSync(path, text);
 }

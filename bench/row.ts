@@ -20,6 +20,19 @@ export interface Row {
 /** A row with the name of its workload on the command line. */
 export type NamedRow = Row & { readonly name: string };
 
+/** What `--json` writes: the rows of one run, and how it was made. */
+export interface Run {
+  /** The arguments of `npm run bench`. */
+  readonly command: string;
+  readonly machine: string;
+  readonly node: string;
+  /** Version of the etcd on the PATH. */
+  readonly etcd: string | undefined;
+  readonly rounds: number;
+  readonly seconds: number;
+  readonly rows: readonly NamedRow[];
+}
+
 /** Prints progress messages while a workload runs. */
 export type Progress = (text: string) => void;
 

@@ -23,7 +23,7 @@ export const JSON_FAN_OUTS: readonly FanOut[] = [
   { title: "100 watch streams", protocol: "json", streams: 100, target: { of: "ratio", atLeast: 3 } },
 ];
 export const GRPC_FAN_OUTS: readonly FanOut[] = [1, 64, 512].map((streams) => ({
-  title: `gRPC watch, ${streams} streams`,
+  title: `gRPC watch, ${streams} ${streams === 1 ? "stream" : "streams"}`,
   protocol: "grpc",
   streams,
 }));
