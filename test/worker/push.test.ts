@@ -73,7 +73,7 @@ describe.skipIf(workerd === undefined)("requests of the hosted store (skipped wh
   test("a delayed message and the failures of a check survive a restart", async () => {
     let checks = 0;
     handlers.set("/health", (reply) => (checks++, reply.writeHead(500).end()));
-    await ok("PUT", "/v1/services/api/a?ttl=60s", { address: "a", check: { url: `${app}/health`, interval: "4s", failAfter: 2 } });
+    await ok("PUT", "/v1/services/api/a?ttl=1h", { address: "a", check: { url: `${app}/health`, interval: "4s", failAfter: 2 } });
     await until("the first check", () => checks === 1);
     await ok("PUT", "/v1/queues/later/target", { url: `${app}/later` });
     await ok("POST", "/v1/queues/later?delay=3s", 1);

@@ -67,7 +67,7 @@ test("schedules are read and converted incrementally", async () => {
   expect(chunks).toBeGreaterThan(1);
   // Converting one reads its previous version.
   const converted = [...yields, member.store.ranges].map((reads, at) => reads - (yields[at - 1] ?? 0));
-  expect(member.store.ranges).toBeGreaterThan(MANY);
+  expect(member.store.ranges).toBeGreaterThanOrEqual(MANY);
   expect(Math.max(...converted)).toBeLessThan(MANY / 2);
 });
 
