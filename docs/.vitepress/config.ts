@@ -2,6 +2,7 @@
 import { readFileSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { defineConfig } from "vitepress";
+import { forSite } from "./repository-links.ts";
 
 const DOCS = join(import.meta.dirname, "..");
 
@@ -70,12 +71,15 @@ export default defineConfig({
     "examples/:name/README.md": "examples/:name/index.md",
     "recipes/README.md": "recipes/index.md",
   },
-  // Files of the repository that pages speak of are not on the site; addresses of one's own machine lead nowhere.
-  ignoreDeadLinks: [
-    /^https?:\/\/(localhost|127\.)/,
-    /\/edge$/,
-    (link) => link.includes("../adapters/") || link.includes("../runtime-node/") || link.includes("../../adapters/"),
-  ],
+  ignoreDeadLinks: [/^https?:\/\/(localhost|127\.)/], // the reader's own server
+  markdown: {
+    config(markdown) {
+      markdown.core.ruler.before("normalize", "repository-links", (state) => {
+        const { path, realPath = path } = state.env as { path?: string; realPath?: string };
+        if (!state.inlineMode && realPath !== undefined) state.src = forSite(state.src, realPath);
+      });
+    },
+  },
   srcExclude: ["examples/**/*.ts"],
   themeConfig: {
     sidebar,

@@ -26,4 +26,18 @@ test("the site builds, without a dead link, and its menu has every page", async 
   });
   expect(missing).toEqual([]);
   expect(existsSync(join(out, "examples", "lock", "index.html"))).toBe(true);
+  expect(deadLinksIn(out)).toEqual([]);
 });
+
+/** The build's own check misses headings, links to files other than pages, and pages that have another name on the site. */
+function deadLinksIn(site: string): string[] {
+  const names = readdirSync(site, { recursive: true, encoding: "utf8" }).filter((name) => name.endsWith(".html"));
+  const pages = new Map(names.map((name) => [`/${name.replace(/(index)?\.html$/, "")}`, readFileSync(join(site, name), "utf8")]));
+  return [...pages].flatMap(([path, html]) =>
+    [...html.matchAll(/<a [^>]*href="(?!https?:)([^"]+)"/g)].flatMap(([, href]) => {
+      const { pathname, hash } = new URL(href!, `http://site${path}`);
+      const isAlive = pages.get(pathname)?.includes(hash === "" ? "" : `id="${decodeURI(hash.slice(1))}"`) === true;
+      return isAlive ? [] : [`${path}: ${href}`];
+    }),
+  );
+}

@@ -3,7 +3,7 @@ import { type ConnectOptions, checkFence, fromEnv, isQuorateError, withLock } fr
 
 export default {
   async fetch(request: Request, env: { readonly QUORATE_URL: string }, context: ConnectOptions): Promise<Response> {
-    const q = fromEnv(env, context); // with its `waitUntil`, the lock is released after the response was sent
+    const q = fromEnv(env, context);
     if (request.method !== "POST") return Response.json({ count: (await q.kv.get("count"))?.value ?? "0" });
     try {
       return await withLock(
