@@ -356,7 +356,7 @@ describe.each(HOLDERS)("in a %s, a verb allows only the steps of its recipe", (h
     expect(taken.filter(({ ok }) => ok)).toHaveLength(3);
   });
 
-  test("publishers that take turns keep the newest events", async () => {
+  test("alternating publishers keep the newest events", async () => {
     await publishThree(2)(clientOf());
     const [ann, bob] = [clientOf("topics:x:publish"), clientOf("topics:x:publish")];
     for (const client of [ann, bob, ann, ann, bob, bob]) await publish(client, "x", body);
