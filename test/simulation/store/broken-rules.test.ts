@@ -11,7 +11,7 @@ import { STORE_MODULES, type StoreBuild, useWholeStore } from "./whole-store.ts"
 
 const SEEDS = 12;
 /** What the store imports. */
-const SOURCES = ["bytes", "store", "errors.ts", "first-index.ts", "flow", "invariant.ts"];
+const SOURCES = ["bytes", "store", "errors.ts", "first-index.ts", "flow", "invariant.ts", "tokens"];
 
 /** Loads the store from a copy of its sources. */
 async function load(directory: string): Promise<StoreBuild> {
