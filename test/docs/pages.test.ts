@@ -214,7 +214,9 @@ describe("commands in the text", () => {
     expect(wrong.map(({ place, words }) => `${place}: ${words.join(" ")}`)).toEqual([]);
   });
 
-  test("npm run bench: the workloads exist", async () => {
+  const isFlag = (word: string): boolean => /^--\w/.test(word);
+
+  test("npm run bench: the workloads exist, and all other words are flags or their values", async () => {
     const [, ...args] = scripts["bench"]!.split(" ");
     const { stderr } = await runCommand(process.execPath, [...args.map((arg) => join(PROJECT_ROOT, arg)), "none"]);
     const known = stderr
@@ -222,7 +224,8 @@ describe("commands in the text", () => {
       .trim()
       .split(" ");
     expect(known).toContain("put");
-    const wrong = of("npm", "run", "bench").filter(({ words }) => words.slice(4).some((word) => !known.includes(word)));
+    const workloadsIn = (words: readonly string[]): string[] => words.slice(4).filter((_, at) => !words.slice(3 + at, 5 + at).some(isFlag));
+    const wrong = of("npm", "run", "bench").filter(({ words }) => workloadsIn(words).some((word) => !known.includes(word)));
     expect(wrong.map(({ place, words }) => `${place}: ${words.join(" ")}`)).toEqual([]);
   });
 
