@@ -78,7 +78,8 @@ export async function followPage(name: string, { tarballs, command, programs = [
   };
   let line = 0;
   const before = (block: Block): string => {
-    const begin = line === 0 ? `. ${join(PROJECT_ROOT, "test", "docs", "reader.sh")}` : "end_streams";
+    // Vitest sets NODE_ENV=test, with which Next.js ignores .env.local.
+    const begin = line === 0 ? `unset NODE_ENV; . ${join(PROJECT_ROOT, "test", "docs", "reader.sh")}` : "end_streams";
     line = block.line;
     return `${begin}; SHOWN=${block.prints === undefined ? "no" : "yes"}`;
   };
