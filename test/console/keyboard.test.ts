@@ -65,6 +65,7 @@ describe.skipIf(chromiumProgram === undefined)("with a keyboard", () => {
     lab.page.evaluate((usable) => {
       let before: EventTarget | null = null;
       document.addEventListener("focusin", ({ target }) => {
+        if (target === before) return; // its row has moved, and the table has restored the focus
         const all: (EventTarget | null)[] = [...document.querySelectorAll(`main :is(${usable})`)].filter((one) => one.checkVisibility());
         document.body.dataset["step"] = JSON.stringify({
           isNext: all.indexOf(target) === all.indexOf(before) + 1,
