@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { gate } from "../../../test/helpers/gate.ts";
 import { localAuthenticator } from "../../../test/helpers/local-authenticator.ts";
 import { LocalMember } from "../../../test/helpers/local-member.ts";
@@ -88,4 +88,22 @@ test("the password of a half-closed connection is checked last", async () => {
   const all = [signIn("a"), signIn("b"), signIn("pw", { hasLeft: () => true }), signIn("c"), signIn("d"), signIn("e")];
   finish();
   expect([(await Promise.all(all))[2], checked]).toEqual(["root", ["a", "b", "c", "d", "e", "pw"]]);
+});
+
+test("a member that has not yet applied the enabling of authentication catches up before it answers a login", async () => {
+  const member = new LocalMember();
+  await member.propose({ kind: "auth", change: { op: "userAdd", name: "root", hash: "plain:pw" } });
+  await member.propose({ kind: "auth", change: { op: "userGrant", name: "root", role: "root" } });
+  member.barrier = async () => {
+    member.barrier = () => undefined;
+    await member.propose({ kind: "auth", change: { op: "enable" } });
+  };
+  expect(await localAuthenticator(member).authenticate("root", "pw")).toMatch(/^token1\./);
+});
+
+test("a member without a leader answers a login immediately while authentication is off", async () => {
+  const member = new LocalMember();
+  vi.spyOn(member, "status").mockReturnValue({ ...member.status(), leaderId: "0" });
+  member.barrier = () => gate().promise;
+  await expect(localAuthenticator(member).authenticate("root", "pw")).rejects.toMatchObject({ reason: "authNotEnabled" });
 });

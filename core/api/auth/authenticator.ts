@@ -167,7 +167,7 @@ export class Authenticator {
     return this.#caughtUp();
   }
 
-  /** If this fails, the token stays unknown and is refused. */
+  /** If this fails, the caller continues with the local state: an unknown token, for example, is refused. */
   #caughtUp(): Promise<void> | undefined {
     return this.#options.member.readBarrier()?.catch(() => {});
   }
@@ -328,8 +328,10 @@ export class Authenticator {
    */
   async authenticate(name: string, password: string, requester?: Requester): Promise<string> {
     const { member, randomToken, signedTokens } = this.#options;
+    if (member.store.auth.enabled) await member.readBarrier();
+    // It may just have been enabled through another member. Without a leader, waiting would block the client's serializable reads.
+    else if (member.status().leaderId !== "0") await this.#caughtUp();
     if (!member.store.auth.enabled) throw errAuthNotEnabled();
-    await member.readBarrier();
     const hash = await limitPasswordCheck(this.#checks, requester, () => this.#check(name, password, requester));
     if (signedTokens !== undefined) {
       const { auth } = member.store;
