@@ -14,8 +14,11 @@ import { callEach } from "./connection/each-endpoint.ts";
 import { CommandError, EXIT, runnerExit } from "./exit-codes.ts";
 import { Printer } from "./output/printer.ts";
 
-/** Timeout of the status requests that diagnose a failed request. It can be short, because the status is read locally. */
-const PROBE_MS = 500;
+/**
+ * Timeout of the status requests that diagnose a failed request. It includes a TLS handshake and a password check, so a shorter one would
+ * report busy or distant members as unresponsive.
+ */
+const PROBE_MS = 2_000;
 
 /** The context of a running command. */
 export interface Run {
