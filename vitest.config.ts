@@ -60,6 +60,8 @@ export function configOf(suite: Suite | "all", { native = true } = {}): ViteUser
       env: {
         // For the programs that tests start by the dozen.
         NODE_COMPILE_CACHE: join(tmpdir(), "node-compile-cache"),
+        // The default of five seconds is too short on a busy machine. Tests that expect a timeout pass `--command-timeout`.
+        QUORATE_COMMAND_TIMEOUT: `${WAIT_TIMEOUT_MS / 2}ms`,
         ...(suite === "all" && { QUORATE_TEST_DEPTH: "full" }),
       },
       setupFiles: [fileURLToPath(new URL("test/helpers/verify.ts", import.meta.url))],
