@@ -2,6 +2,7 @@
 import type { Keyspace } from "../../core/replica/keyspace.ts";
 import type { Replica } from "../../core/replica/replica.ts";
 import type { Labels, Page } from "./page.ts";
+import { runningTotal } from "./running-total.ts";
 
 type Metric = readonly [name: string, help: string, read: (keyspace: Keyspace) => number];
 
@@ -63,19 +64,8 @@ export function addKeyspaces(page: Page, replica: Replica): void {
   const { defaultKeyspace } = replica;
   const sum = (keyspaces: readonly Keyspace[], read: Metric[2]): number => keyspaces.reduce((total, one) => total + read(one), 0);
   // A namespace that was never written is left out: it can be unloaded, and a counter must not decrease.
-  // For the same reason only increases are added, so what a deleted namespace has counted remains.
-  const counter = (...[name, help, read]: Metric): void => {
-    const counted = new WeakMap<Keyspace, number>();
-    let total = 0;
-    page.counter(name, help, () => {
-      for (const one of [defaultKeyspace, ...replica.namespaces()]) {
-        const value = read(one);
-        total += value - (counted.get(one) ?? 0);
-        counted.set(one, value);
-      }
-      return total;
-    });
-  };
+  const written = (): Keyspace[] => [defaultKeyspace, ...replica.namespaces()];
+  const counter = (...[name, help, read]: Metric): void => page.counter(name, help, runningTotal(written, read));
   const perNamespace = (kind: "counter" | "gauge", ...[name, help, read]: Metric): void =>
     page.labelled(kind, `quorate_namespace_${name}`, help, ["namespace"], () =>
       replica.namespaces().map((one) => [{ namespace: one.name }, read(one)] as const),

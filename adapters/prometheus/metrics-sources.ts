@@ -44,8 +44,8 @@ export interface MetricsSources extends LimitSources {
   readonly certificates: () => readonly CertificateExpiry[];
   /** Undefined without `--backup-to`. */
   readonly backups?: BackupStats | undefined;
-  /** Requests of the v2 API. */
-  readonly v2: Pick<StoreCounters, "actions">;
+  /** Requests of the v2 API, for each store. */
+  readonly v2: () => readonly Pick<StoreCounters, "actions">[];
   readonly grpc: () => readonly MethodCounts[];
   readonly grpcTraffic: () => Traffic;
   /** Sums over all listeners. */

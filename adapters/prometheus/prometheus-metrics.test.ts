@@ -82,6 +82,7 @@ test("the page shows the current values of a member", async () => {
   } as const;
   const roundTrips = new Histogram([0.001]);
   roundTrips.observe(0.0005);
+  const v2 = { actions: () => [["get", 11, 12] as const, ["set", 13, 0] as const] };
   const metrics = prometheusMetrics({
     replica: member,
     measures,
@@ -93,12 +94,7 @@ test("the page shows the current values of a member", async () => {
     version: "9.9.9",
     etcdVersion: { server: "3.4.23", cluster: "3.4.0" },
     grpc: () => [{ ...users, handled: new Map([[0, 3]]) }],
-    v2: {
-      actions: () => [
-        ["get", 11, 12],
-        ["set", 13, 0],
-      ],
-    },
+    v2: () => [v2],
     grpcTraffic: () => ({ received: 6, sent: 7 }),
     longestPauseMs: () => 250,
     watchStreams: () => 5,

@@ -74,6 +74,8 @@ export class Replica implements Member {
   #startedAt = 0;
   #failure: Error | null = null;
   #stopping = false;
+  /** Keeps the count of refused leases from decreasing when a namespace is dropped. */
+  #leasesRefusedInDropped = 0;
   #tickRemainderMs = 0;
   /** Notifies watchers, and frees the memory of compacted history. */
   readonly #notifying: BackgroundTask;
@@ -199,7 +201,9 @@ export class Replica implements Member {
       this.#keyspaces.set(name, new Keyspace(host, { name, store }));
     });
     store.onNamespaceDropped((name) => {
-      this.#keyspaces.get(name)!.dropped();
+      const keyspace = this.#keyspaces.get(name)!;
+      keyspace.dropped();
+      this.#leasesRefusedInDropped += keyspace.stats.leasesRefused;
       this.#keyspaces.delete(name);
       this.#onDropped?.(name);
     });
@@ -312,7 +316,8 @@ export class Replica implements Member {
 
   /** Leases, watches, users and roles of all namespaces and APIs, as their limits count them. */
   get usage(): Record<"leases" | "watches" | "auth_bytes", { readonly used: number; readonly refused: number }> {
-    const leases = { used: this.#leaseCount, refused: this.keyspaces().reduce((sum, { stats }) => sum + stats.leasesRefused, 0) };
+    const refused = this.keyspaces().reduce((sum, { stats }) => sum + stats.leasesRefused, this.#leasesRefusedInDropped);
+    const leases = { used: this.#leaseCount, refused };
     return { leases, watches: this.#store.watchCount.usage, auth_bytes: this.#authLimit.usage };
   }
 

@@ -67,7 +67,7 @@ export function metricsSources(local: LocalMember, { main, namespaces, pushStats
     grpc: () => grpc.counts(),
     grpcTraffic: () => grpc.traffic,
     clientCalls: () => grpc.clientCalls(),
-    v2: { actions: () => sumByAction(stores().flatMap(({ v2Counters }) => [...v2Counters.actions()])) },
+    v2: () => stores().map(({ v2Counters }) => v2Counters),
   };
 }
 
@@ -90,17 +90,6 @@ async function usageOf(
     connection_bytes: { used: buffers.bytes, refused: buffers.closed },
     kept_reply_bytes: { used: memoryLimits.budget.used },
   };
-}
-
-type ActionCount = readonly [action: string, done: number, refused: number];
-
-function sumByAction(counts: readonly ActionCount[]): Iterable<ActionCount> {
-  const sums = new Map<string, ActionCount>();
-  for (const [action, done, refused] of counts) {
-    const [, doneSoFar = 0, refusedSoFar = 0] = sums.get(action) ?? [];
-    sums.set(action, [action, doneSoFar + done, refusedSoFar + refused]);
-  }
-  return sums.values();
 }
 
 function sumOf(listeners: readonly HttpListener[]): ReturnType<MetricsSources["listeners"]> {

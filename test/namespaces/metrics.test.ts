@@ -1,4 +1,4 @@
-/** Who can see the metrics of namespaces. */
+/** The metrics of namespaces: who can see them, and what remains of a deleted one. */
 import { expect, onTestFinished, test } from "vitest";
 import { freePort } from "../helpers/free-port.ts";
 import { startQuorate } from "../helpers/start-quorate.ts";
@@ -15,4 +15,29 @@ test("with --hide-namespace-metrics, only the metrics address names the namespac
   const page = await pageAt(server.url);
   expect(page).toContain("etcd_server_has_leader 1");
   expect(page).not.toContain("tenant-one");
+});
+
+test("no counter decreases when a namespace is deleted", async () => {
+  const server = await startQuorate({ flags: ["--namespaces", "*", "--max-leases", "1"] });
+  onTestFinished(() => server.stop());
+  const send = (method: string, path: string, body = ""): Promise<Response> => fetch(server.url + path, { method, body });
+  await untilTrue(async () => (await send("PUT", "/ns/shop/v2/keys/a?value=1")).ok, { what: () => "the namespace exists" });
+  for (let n = 0; n < 2; n++) await send("POST", "/ns/shop/v3/lease/grant", '{"TTL":600}');
+  await send("PUT", "/ns/shop/v1/subscriptions/orders", '{"source":{"prefix":"orders/"}}');
+  await send("PUT", "/ns/shop/v1/kv/orders/1", "paid");
+  const counters = async (): Promise<Record<string, number>> => {
+    const page = await (await fetch(`${server.url}/metrics`)).text();
+    const names = new Set([...page.matchAll(/^# TYPE (?!quorate_namespace_)(\S+) counter$/gm)].map(([, name]) => name));
+    const samples = [...page.matchAll(/^((\w+)(?:\{.*\})?) (\S+)$/gm)].filter(([, , name]) => names.has(name));
+    return Object.fromEntries(samples.map(([, series, , value]) => [series!, Number(value)]));
+  };
+  await expect.poll(counters).toMatchObject({
+    quorate_subscription_messages_total: 1,
+    'quorate_limit_refused_total{of="leases"}': 1,
+    'etcd_debugging_store_writes_total{action="set"}': 1,
+  });
+  const before = await counters();
+  expect((await send("DELETE", "/admin/namespaces/shop")).ok).toBe(true);
+  const after = await counters();
+  expect(Object.keys(before).filter((series) => !(after[series]! >= before[series]!))).toEqual([]);
 });
