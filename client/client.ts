@@ -63,7 +63,7 @@ export type { Wire } from "./wire.ts";
 
 export { type ErrorCode, QuorateError, isQuorateError } from "../core/errors.ts";
 export type { ErrorReason } from "../core/error-reasons.ts";
-export type { Host, RecipeContext, Store } from "../core/recipes/client-port.ts";
+export type { CallOptions, Host, OnceOptions, ReadOptions, RecipeContext, Store } from "../core/recipes/client-port.ts";
 export type { Duration } from "../core/recipes/durations.ts";
 
 export { Session, type SessionJson, type SessionOptions } from "../core/recipes/session/session.ts";
@@ -245,7 +245,20 @@ export {
 } from "../core/recipes/registry/pools.ts";
 export { PoolMember } from "./operations/pool-member.ts";
 export { instanceUrl, pickInstance, pickNode } from "./operations/pick.ts";
-export * from "../core/recipes/queues/schedule.ts";
+export {
+  type FireOptions,
+  type NextTick,
+  type RunScheduleOptions,
+  type Schedule,
+  type ScheduleState,
+  type ScheduleToken,
+  checkSchedule,
+  deleteSchedule,
+  fireSchedules,
+  readSchedule,
+  scheduleKey,
+  stateIn,
+} from "../core/recipes/queues/schedule.ts";
 export { listSchedules } from "./operations/listings.ts";
 export { putSchedule, runSchedule } from "./operations/schedule.ts";
 export {

@@ -26,6 +26,7 @@ export type ConfigPublishOptions = Omit<PublishOptions, "check">;
 
 /** A configuration value with its revision. */
 export interface ConfigValue<T> {
+  /** The decoded value. */
   value: T;
   /** Revision of the last change. */
   revision: number;
@@ -33,7 +34,9 @@ export interface ConfigValue<T> {
 
 /** A namespace as of one revision. */
 export interface ConfigView<T> {
+  /** The values by key. */
   entries: ReadonlyMap<string, ConfigValue<T>>;
+  /** Revision of the store as of which this is correct. */
   revision: number;
 }
 

@@ -5,10 +5,15 @@ import { type Client, type ConnectOptions, connect } from "./connect.ts";
 
 /** The variables that are read. */
 interface Variables {
+  /** Addresses of the store, separated by commas. */
   QUORATE_URL?: unknown;
+  /** Sent with every request to `QUORATE_URL`. */
   QUORATE_TOKEN?: unknown;
+  /** Durable Object binding of a Worker that has its own store. Used without `QUORATE_URL`. */
   NAMESPACES?: unknown;
+  /** Jurisdiction of that store's Durable Objects. */
   JURISDICTION?: unknown;
+  /** Location hint for that store's Durable Objects. */
   LOCATION_HINT?: unknown;
 }
 

@@ -22,6 +22,7 @@ import type { OperationStore, TxnOptions, ClientStore } from "./wire.ts";
 export interface Entry<T> {
   /** Key without the prefix. */
   key: string;
+  /** The decoded value. */
   value: T;
   /** Revision of the last change. */
   revision: number;
@@ -57,6 +58,7 @@ export interface PutOptions extends WriteOptions {
 
 /** The entries under a prefix, as of one revision. */
 export interface Listing<T> {
+  /** Sorted by key; descending with `reverse`. */
   entries: readonly Entry<T>[];
   /** Revision as of which the list is complete. */
   revision: number;
@@ -100,6 +102,7 @@ const NOT_IN_URL = /^\.{0,2}$|.{999}/;
 
 /** The keys under a prefix, with values of type `T`. */
 export class Keys<T, In = T> {
+  /** Put in front of every key. */
   readonly prefix: string;
   readonly #context: RecipeContext & { readonly store: ClientStore };
   readonly #codec: Codec<T, In>;

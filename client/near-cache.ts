@@ -15,7 +15,9 @@ import type { Codec } from "./values.ts";
 
 /** The persisted state of a cache. Values are saved in decoded form. */
 export interface SavedCache {
+  /** Revision as of which the entries are complete. */
   revision: number;
+  /** All cached entries. */
   entries: readonly Entry<unknown>[];
 }
 

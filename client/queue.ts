@@ -76,11 +76,15 @@ export interface DrainOptions extends ConsumeOptionsOf {
 
 /** A message that was taken from a queue. `txn.acknowledge(message)` acknowledges it in the same transaction as its effects. */
 export class QueueMessage<T> implements Guard {
+  /** ID of the message in its queue. */
   readonly id: string;
+  /** The decoded body. */
   readonly value: T;
   /** Number of deliveries, including this one. */
   readonly deliveries: number;
+  /** Priority with which the message was added. */
   readonly priority: number;
+  /** Group with which the message was added, or null. */
   readonly group: string | null;
   readonly #delivery: Delivery;
   readonly #signal: AbortSignal;

@@ -67,8 +67,11 @@ export type TxnStep =
 
 /** A key that a transaction has read. */
 export interface TxnFound {
+  /** The whole key, including any prefix. */
   key: string;
+  /** The value, decoded as UTF-8. */
   text: string;
+  /** The value as it is stored. */
   bytes: Uint8Array<ArrayBuffer>;
   /** Revision of the key's last change. */
   revision: number;
@@ -80,6 +83,7 @@ export interface TxnFound {
 export interface TxnDone {
   /** Whether all conditions were met. */
   succeeded: boolean;
+  /** Revision of the store after the transaction. */
   revision: number;
   /** Results of the operations that were carried out, in order. */
   steps: readonly TxnStep[];
@@ -94,6 +98,7 @@ const NOTHING: TxnRequest = { compare: [], success: [], failure: [] };
 
 /** The operations of one branch of a transaction. */
 export class TxnBranch {
+  /** The operations added so far, in order. */
   readonly operations: Operation[] = [];
 
   /** Writes a key. */

@@ -25,6 +25,7 @@ export interface SyncCodec<T> extends Codec<T> {
 
 /** The part of Standard Schema that the client uses. */
 export interface StandardSchema<In = unknown, Out = In> {
+  /** The property that schemas of Zod, Valibot and other libraries share. */
   readonly "~standard": {
     version: 1;
     vendor: string;

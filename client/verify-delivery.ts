@@ -31,12 +31,15 @@ export interface VerifyOptions {
  * effects, which then happen once however often it is delivered.
  */
 export interface PushedMessage<T> extends Guard {
+  /** The decoded body. */
   readonly value: T;
   /** The same for all deliveries of the message, and unique across queues and stores. Use it to deduplicate effects in other systems. */
   readonly webhookId: string;
   /** ID of the message in its queue. */
   readonly id: string;
+  /** Name of the queue. */
   readonly queue: string;
+  /** Group with which the message was added, or null. */
   readonly group: string | null;
   /** Number of deliveries, including this one. */
   readonly deliveries: number;

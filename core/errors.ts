@@ -65,6 +65,7 @@ export function disableErrorStacks(): void {
 
 /** An error of the store or the client. `reason` identifies it, and `details` has further data. */
 export class QuorateError extends Error {
+  /** The same for all errors. Use `reason` to tell them apart. */
   override readonly name = "QuorateError";
   /** Category of the error, as in gRPC. */
   readonly code: ErrorCode;

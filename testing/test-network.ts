@@ -37,9 +37,11 @@ export type Handler = (request: Request) => Response | Promise<Response>;
 export interface TestRequest {
   /** Number of the request, counted from 1 for each client. */
   readonly number: number;
+  /** HTTP method. */
   readonly method: string;
   /** Including the query. */
   readonly path: string;
+  /** Empty unless the request has a text body. */
   readonly body: string;
   /** When it was sent, in virtual milliseconds. */
   readonly at: number;

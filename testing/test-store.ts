@@ -30,7 +30,9 @@ const BODY_BYTES_MAX = 2 * 1024 * 1024;
 
 /** A client of the store, with its own network. */
 export interface TestClient {
+  /** The client, with the recipes as methods. */
   readonly q: FullClient;
+  /** Records this client's requests, and can make them fail. */
   readonly network: TestNetwork;
 }
 

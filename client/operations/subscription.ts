@@ -36,7 +36,9 @@ export interface Subscription {
 
 /** The result of declaring a subscription. It has `target` and `secret` if the declaration has a target. */
 export interface DeclaredSubscription extends Subscription {
+  /** Settings of the push target. */
   target?: TargetSettings;
+  /** Signs the pushed requests. Pass it to `verifyDelivery`. */
   secret?: string;
 }
 

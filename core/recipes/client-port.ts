@@ -19,16 +19,19 @@ export interface AsOf {
   revision: number;
 }
 
+/** Options that every call accepts. */
 export interface CallOptions {
   /** Cancels the call. It rejects with the signal's reason. A request that was already sent may still take effect. */
   signal?: AbortSignal | undefined;
 }
 
+/** Options of a write that can be made safe to repeat. */
 export interface OnceOptions extends CallOptions {
   /** Retries with the same key within a day take effect only once. */
   idempotencyKey?: string | undefined;
 }
 
+/** Options of a read. */
 export interface ReadOptions extends CallOptions {
   /** Let any member respond from its local data, which may be stale. Otherwise the read is linearizable. */
   serializable?: boolean;
@@ -52,6 +55,7 @@ export interface WatchRequest extends KeyRange, CallOptions {
 
 /** Changes of whole revisions, in order. */
 export interface WatchBatch {
+  /** The changes, oldest first. */
   events: readonly WatchEvent[];
   /** Everything up to this revision has been delivered. */
   revision: number;
@@ -137,7 +141,9 @@ export interface RequestRecorder {
 
 /** The store and the host that a recipe uses. A `Client` is one. */
 export interface RecipeContext {
+  /** Keys, transactions, leases and watches. */
   store: Store;
+  /** Clocks, timers and random numbers. */
   host: Host;
   /** @internal Set while an operation that declares `replay` handles a request with an idempotency key. */
   recorder?: RequestRecorder | undefined;

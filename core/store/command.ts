@@ -34,7 +34,9 @@ export interface KeyValue {
  * `key`. Otherwise it is [key, end). The whole keyspace has one zero byte as both `key` and `end`.
  */
 export interface KeyRange {
+  /** The key, or the first key of the range. */
   key: Bytes;
+  /** End of the range, which is not included. Empty for a single key. */
   end: Bytes;
 }
 

@@ -16,15 +16,18 @@ import type { TokenKey } from "../store/auth/auth-change.ts";
 export interface Restriction {
   /** Entries `kind:name:verbs`, see scope.ts. Without it, the block does not restrict keys; an empty list allows nothing. */
   allow?: readonly string[];
-  /** Expiry and start of validity, in seconds since 1970. */
+  /** Expiry, in seconds since 1970. */
   exp?: number;
+  /** Start of validity, in seconds since 1970. */
   nbf?: number;
   /** Restricts the token to one request: this method, and this path with its query. */
   act?: AllowedRequest;
 }
 
 export interface AllowedRequest {
+  /** HTTP method. */
   method: string;
+  /** Path, including the query. */
   path: string;
 }
 
@@ -42,6 +45,7 @@ export interface Root extends Restriction {
 
 /** A token with a valid signature. */
 export interface VerifiedToken {
+  /** The first block, which the server created. */
   root: Root;
   /** All blocks, including the root. */
   restrictions: readonly Restriction[];

@@ -8,10 +8,13 @@ export type RateLimitStoreOptions = Pick<LimiterOptions, "onError" | "timeout" |
 
 /** The options of hono-rate-limiter that its store has to know. */
 export interface RateLimitSettings {
+  /** Time in which the whole limit refills, in milliseconds. */
   windowMs: number;
   /** Must be a number; a function is not supported. */
   limit: unknown;
+  /** Must be false, because hits cannot be refunded. */
   skipFailedRequests: boolean;
+  /** Must be false, because hits cannot be refunded. */
   skipSuccessfulRequests: boolean;
 }
 

@@ -12,6 +12,7 @@ export interface UnstorageOptions {
 
 /** The part of unstorage's interface that this driver has. */
 export interface UnstorageDriver {
+  /** Always `quorate`. */
   name: string;
   hasItem(key: string): Promise<boolean>;
   getItem(key: string): Promise<string | null>;

@@ -25,9 +25,13 @@ test("it has every entry point of quorate-client, and a section for every value 
   const pages = pagesIn(REFERENCE);
   for (const entry of entriesOf(join(PROJECT_ROOT, "quorate-client")))
     expect(pages["sdk.md"]).toContain(`| \`quorate-client${entry.slice(1)}\` |`);
-  const internal = ["stopSchedules"]; // marked `@internal`
-  const names = Object.keys(await import("../../client/all.ts")).filter((name) => !internal.includes(name));
+  const names = Object.keys(await import("../../client/all.ts"));
   expect(names.length).toBeGreaterThan(100);
   const text = Object.values(pages).join("\n");
   expect(names.filter((name) => !new RegExp(`^### ${name}( |$)`, "m").test(text))).toEqual([]);
+});
+
+test("every property in it has a description", () => {
+  const rows = Object.values(pagesIn(REFERENCE)).flatMap((text) => text.split("\n"));
+  expect(rows.filter((row) => /^\| `.*\| +\|$/.test(row))).toEqual([]);
 });

@@ -27,6 +27,7 @@ const TTL_SECONDS_MAX = 86_400;
 export interface Rollout {
   /** Revision that each consumer uses. */
   consumers: ReadonlyMap<string, number>;
+  /** Revision of the store as of which this is correct. */
   revision: number;
 }
 

@@ -74,6 +74,7 @@ export async function openBarrier(context: RecipeContext, name: string, options:
 export interface BarrierState {
   /** Revision at which the barrier was closed; null: it is open. */
   closed: number | null;
+  /** Revision of the store as of which this is correct. */
   revision: number;
 }
 

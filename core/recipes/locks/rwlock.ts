@@ -55,6 +55,7 @@ export interface RwState {
   holders: readonly RwEntry[];
   /** Waiting clients, in order. */
   line: readonly RwEntry[];
+  /** Revision of the store as of which this is correct. */
   revision: number;
 }
 
@@ -66,11 +67,13 @@ export interface RwTicket extends Ticket {
 
 /** A lock that is held for reading. */
 export class ReadHold extends Hold {
+  /** Always `read`. */
   readonly mode: RwMode = "read";
 }
 
 /** A lock that is held for writing. */
 export class WriteHold extends Hold {
+  /** Always `write`. */
   readonly mode: RwMode = "write";
   readonly #entry: WaitQueueEntry;
   readonly #toReader: typeof toReader;

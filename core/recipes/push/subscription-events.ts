@@ -13,6 +13,7 @@ export type SubscriptionSource =
   | { election: string };
 
 interface EventOf<Type extends string> {
+  /** Identifies the kind of event. */
   type: Type;
   /** Name of the subscription. */
   subscription: string;

@@ -284,7 +284,7 @@ interface StopOptions {
   readonly onStopped: (schedule: ScheduleState) => void;
 }
 
-/** @internal Stops all running schedules that have a problem, until they are written again. */
+/** Stops all running schedules that have a problem, until they are written again. */
 export async function stopSchedules(context: RecipeContext, { problemOf, onStopped }: StopOptions): Promise<void> {
   for await (const found of eachSchedule(context, {})) {
     for (let schedule: ScheduleState | undefined = found; schedule?.problem === null; schedule = await readSchedule(context, found.name)) {

@@ -26,6 +26,7 @@ const NOTE_CHARS_MAX = 1_000;
 const lastReport: LastSeen<number> = new WeakMap();
 
 export interface Progress {
+  /** `done` and `failed` mean that the task has ended. */
   state: "running" | "done" | "failed";
   /** From 0 to 100. */
   percent?: number | undefined;

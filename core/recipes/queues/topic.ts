@@ -210,6 +210,7 @@ export function mayHaveGap(result: TxnResult & AsOf, after: number): boolean {
 }
 
 interface FromOptions extends CallOptions {
+  /** Cursor after which to begin. Without it, only new events are delivered. */
   after?: number;
   /** @internal Reads a page in another way. */
   read?: (

@@ -40,6 +40,7 @@ export interface GroupChange {
 
 /** A group as of one revision. */
 export interface View {
+  /** Revision of the store as of which this is correct. */
   revision: number;
   /** Sorted by ID. */
   members: readonly Member[];

@@ -15,17 +15,23 @@ export type Strategy = (typeof STRATEGIES)[number];
 
 /** A node that can be chosen. */
 export interface Candidate {
+  /** Unique among the candidates. */
   id: string;
   /** Number of calls that it can handle at once. */
   capacity: number;
   /** Number of calls in progress, as last reported. */
   inflight: number;
+  /** A higher weight gives the node more calls. A node with weight 0 is never chosen. */
   weight: number;
+  /** Where the node runs, for the strategy `zone`. */
   zone?: string | undefined;
 }
 
 export interface PickOptions {
-  /** Default `p2c`. */
+  /**
+   * `p2c`: the less busy of two random nodes. `weighted`: at random by weight. `zone`: prefers the caller's zone. `hash`: by a key.
+   * Default `p2c`.
+   */
   strategy?: Strategy | undefined;
   /** Zone of the caller, for the strategy `zone`. */
   zone?: string | undefined;

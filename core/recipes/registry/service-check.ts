@@ -36,6 +36,7 @@ export interface ServiceCheck {
 
 /** Result of a check. `refused`: the server is not allowed to check this address. */
 export interface Verdict {
+  /** Whether the check has passed. */
   status: "passing" | "critical" | "refused";
   /** Reason for the status. */
   output: string;

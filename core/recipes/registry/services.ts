@@ -50,7 +50,7 @@ export interface ServiceInfo {
   tags?: readonly string[] | undefined;
   /** A version for your own use. */
   version?: string | undefined;
-  /** Default `passing`. */
+  /** Instances that are `passing` are picked, and those with a `warning` if there are none. Default `passing`. */
   status?: ServiceStatus | undefined;
   /** JSON data for your own use. */
   meta?: Readonly<Record<string, unknown>> | undefined;

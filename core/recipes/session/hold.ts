@@ -43,6 +43,7 @@ export function guardOf(key: Bytes, created: number): string {
 export interface HoldJson {
   /** Key that represents it in the store. */
   key: string;
+  /** Revision at which the key was created. */
   created: number;
   /** In decimal. */
   fence: string;
@@ -50,6 +51,7 @@ export interface HoldJson {
   lease: LeaseId;
   /** TTL of the lease, in seconds. */
   ttlSeconds: number;
+  /** Further keys that are deleted together with it. */
   beside: readonly string[];
 }
 
