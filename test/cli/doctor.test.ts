@@ -89,9 +89,11 @@ test("explains a lost quorum in one sentence, and what still works", async () =>
     await addUsers(one!.process);
     // A member that is suspended keeps its connections for a while.
     process.kill(others[0]!.process.pid, "SIGSTOP");
-    expect((await doctor("--endpoints", one!.url, "--user", "root:pw")).stdout).toContain(`${others[0]!.name} cannot be reached from`);
+    expect((await doctor("--endpoints", one!.url, "--user", "root:pw", "--command-timeout", "5s")).stdout).toContain(
+      `${others[0]!.name} cannot be reached from`,
+    );
     process.kill(others[1]!.process.pid, "SIGSTOP");
-    const { stdout: suspended } = await doctor("--endpoints", one!.url, "--user", "root:pw");
+    const { stdout: suspended } = await doctor("--endpoints", one!.url, "--user", "root:pw", "--command-timeout", "5s");
     for (const { process: member } of others) process.kill(member.pid, "SIGCONT");
     expect(suspended).toContain("Quorum lost");
     expect(suspended).toMatch(new RegExp(`^warning member ${one!.name}: .*without a majority`, "m"));

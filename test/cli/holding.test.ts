@@ -173,7 +173,7 @@ describe("quorate lock", () => {
     const dir = tempDir("lock");
     const pids = join(dir, "pids");
     const script = `trap '' TERM; sleep 1000 & echo $$ $! > ${pids}.part; mv ${pids}.part ${pids}; wait; sleep 1000`;
-    const held = quorate("lock", "deploy", "--ttl", "10", "--", "sh", "-c", script);
+    const held = quorate("lock", "deploy", "--ttl", "10", "--command-timeout", "10s", "--", "sh", "-c", script);
     await expect.poll(() => existsSync(pids)).toBe(true);
     const all = readFileSync(pids, "utf8").trim().split(" ").map(Number);
     expect(all.map(isAlive)).toEqual([true, true]);
