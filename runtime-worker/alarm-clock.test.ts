@@ -34,10 +34,11 @@ test("after it has fired, the alarm is set for the earliest due time, but not im
   alarm.fired();
   alarm.rearm(1_000, undefined, null);
   expect([set, alarm.at]).toEqual([[100], null]);
+  alarm.fired();
   alarm.rearm(1_000, 5_000, 3_000);
   alarm.fired();
   alarm.rearm(4_000, 900);
-  expect(set).toEqual([100, 5_000, 3_000, 4_100]);
+  expect(set).toEqual([100, 3_000, 4_100]);
 });
 
 test("a failure to set the alarm is reported", async () => {
@@ -47,4 +48,20 @@ test("a failure to set the alarm is reported", async () => {
   await Promise.resolve();
   await Promise.resolve();
   expect(errors.map(String)).toEqual(["Error: no"]);
+});
+
+test("the alarm is not set while its handler runs, because that would cancel the platform's retry after a crash", () => {
+  const { alarm, set } = setup();
+  alarm.fired();
+  alarm.notLaterThan(7_000);
+  expect(set).toEqual([]);
+  alarm.rearm(1_000, 9_000);
+  expect(set).toEqual([7_000]);
+});
+
+test("an alarm that the platform has not fired for two minutes is set again", async () => {
+  const { alarm, set } = setup(1_000);
+  await alarm.load();
+  for (const nowMs of [61_000, 122_000, 123_000]) alarm.renewIfOverdue(nowMs);
+  expect(set).toEqual([122_000]);
 });

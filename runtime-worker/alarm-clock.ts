@@ -2,6 +2,9 @@
  * The single alarm of a Durable Object, which covers all scheduled work. It is only ever moved to an earlier time, because setting it
  * writes a row and renewing a lease must not. If it fires early, nothing is due and it is set again. Firing late or twice is harmless,
  * because the tables determine what is due.
+ *
+ * If the object is reset while the handler runs, the platform repeats the alarm, but only if no new one has been set. A new alarm is
+ * therefore stored only when the handler ends. Otherwise interrupted work would wait for it, perhaps for hours.
  */
 export interface AlarmStorage {
   getAlarm(): Promise<number | null>;
@@ -10,6 +13,8 @@ export interface AlarmStorage {
 
 /** Minimum delay after the alarm has fired, so that failed work is retried but not in a tight loop. */
 const RETRY_MS = 100;
+/** The platform can fire an alarm a minute late. After twice that time, it is considered lost. */
+const OVERDUE_MS = 120_000;
 
 export class AlarmClock {
   readonly #storage: AlarmStorage;
@@ -17,6 +22,7 @@ export class AlarmClock {
   /** Time of the alarm. null: none is set. */
   #at: number | null = null;
   #isRemoved = false;
+  #isHandlerRunning = false;
 
   /** @param onError called if the platform could not set the alarm */
   constructor(storage: AlarmStorage, onError: (error: unknown) => void) {
@@ -34,13 +40,24 @@ export class AlarmClock {
   }
 
   /**
-   * Moves the alarm to `atMs` if that is earlier. It commits with the other writes of this event-loop iteration.
+   * Moves the alarm to `atMs` if that is earlier. Outside the handler, it commits with the other writes of this event-loop iteration.
    * @param atMs null or undefined: nothing is due
    */
   notLaterThan(atMs: number | null | undefined): void {
     if (this.#isRemoved || atMs === null || atMs === undefined || (this.#at !== null && this.#at <= atMs)) return;
     this.#at = atMs;
-    this.#storage.setAlarm(atMs).catch(this.#onError);
+    this.#store();
+  }
+
+  /** Sets the alarm again if it seems lost. As the earliest one, it would keep all later alarms from being set. */
+  renewIfOverdue(nowMs: number): void {
+    if (this.#at === null || this.#at + OVERDUE_MS > nowMs) return;
+    this.#at = nowMs;
+    this.#store();
+  }
+
+  #store(): void {
+    if (this.#at !== null && !this.#isHandlerRunning && !this.#isRemoved) this.#storage.setAlarm(this.#at).catch(this.#onError);
   }
 
   /** Call this when the alarm is deleted together with the storage. Work that is still ending then sets no new one. */
@@ -48,13 +65,16 @@ export class AlarmClock {
     this.#isRemoved = true;
   }
 
-  /** Call this when the alarm has fired. The platform has removed it. */
+  /** Call this when the handler begins, and `rearm` when it ends. */
   fired(): void {
     this.#at = null;
+    this.#isHandlerRunning = true;
   }
 
   /** Sets the alarm again after due work has been done. @param dueMs times of the remaining work */
   rearm(nowMs: number, ...dueMs: readonly (number | null | undefined)[]): void {
     for (const due of dueMs) if (due !== null && due !== undefined) this.notLaterThan(Math.max(due, nowMs + RETRY_MS));
+    this.#isHandlerRunning = false;
+    this.#store();
   }
 }

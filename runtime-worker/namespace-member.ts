@@ -330,6 +330,7 @@ export class NamespaceMember {
     const now = clock.monotonicMs();
     if (now - this.#maintainedAtMs < MAINTENANCE_MS) return;
     this.#maintainedAtMs = now;
+    this.#alarm.renewIfOverdue(clock.wallMs());
     this.replica.tick();
   }
 
@@ -355,6 +356,7 @@ export class NamespaceMember {
         this.#jobs.dueMs,
         this.backups?.dueMs,
         this.#migrationDueMs,
+        this.#isHalted ? 0 : undefined, // only the next instance knows what is due
       );
     }
   }

@@ -70,22 +70,53 @@ describe.skipIf(workerd === undefined)("requests of the hosted store (skipped wh
     await untilKey("bound", 200);
   });
 
-  test("a delayed message and the failures of a check survive a restart", async () => {
-    let checks = 0;
-    handlers.set("/health", (reply) => (checks++, reply.writeHead(500).end()));
-    await ok("PUT", "/v1/services/api/a?ttl=1h", { address: "a", check: { url: `${app}/health`, interval: "4s", failAfter: 2 } });
-    await until("the first check", () => checks === 1);
+  /** Restarts the Worker, and waits for a delivery to a path without sending a request that would wake the object. */
+  async function untilDeliveredAfterRestart(path: string): Promise<void> {
+    await worker.dispose();
+    let isDelivered = false;
+    handlers.set(path, (reply) => ((isDelivered = true), reply.end()));
+    await start();
+    await until(`a delivery to ${path}`, () => isDelivered);
+  }
+
+  test("a delivery that a restart has interrupted is repeated, although the next lease expires much later", async () => {
+    let isSent = false;
+    handlers.set("/interrupted", () => (isSent = true));
+    await ok("PUT", "/v1/kv/long?ttl=1h", 1);
+    await ok("PUT", "/v1/queues/interrupted/target", { url: `${app}/interrupted`, timeout: "5s" });
+    await ok("POST", "/v1/queues/interrupted", 1);
+    await until("the first delivery", () => isSent);
+    await untilDeliveredAfterRestart("/interrupted");
+  });
+
+  test("a delayed message survives a restart", async () => {
+    handlers.set("/later", (reply) => reply.writeHead(503).end()); // on a busy machine, it can become due before the restart
     await ok("PUT", "/v1/queues/later/target", { url: `${app}/later` });
     await ok("POST", "/v1/queues/later?delay=3s", 1);
-    await ok("PUT", "/v1/kv/first-round?ttl=2s", 1);
-    await untilKey("first-round", 404);
-    await worker.dispose();
-    handlers.set("/later", async (reply, { headers }) => {
+    await untilDeliveredAfterRestart("/later");
+  });
+
+  test("a handler acknowledges a message with its write", async () => {
+    handlers.set("/ack", async (reply, { headers }) => {
       await fetch(`${origin}/v1/kv/acked`, { method: "PUT", body: "1", headers: { "quorate-ack": String(headers["quorate-receipt"]) } });
       reply.end();
     });
-    await start();
+    await ok("PUT", "/v1/queues/ack/target", { url: `${app}/ack` });
+    await ok("POST", "/v1/queues/ack", 1);
     await untilKey("acked", 200);
+  });
+
+  test("the failures of a check survive a restart", async () => {
+    let checks = 0;
+    handlers.set("/health", (reply) => (checks++, reply.writeHead(500).end()));
+    // The interval leaves time for the restart, even on a busy machine.
+    const check = { url: `${app}/health`, interval: "30s", timeout: "30s", failAfter: 2 };
+    await ok("PUT", "/v1/services/api/a?ttl=1h", { address: "a", check });
+    await until("the first check", () => checks === 1);
+    await ok("PUT", "/v1/kv/first-round?ttl=2s", 1);
+    await untilKey("first-round", 404);
+    await worker.dispose();
+    await start();
     await until("the verdict", async () => (await call("GET", "/v1/services/api?status=critical")).includes("HTTP 500"));
     expect(checks).toBe(2);
   });
