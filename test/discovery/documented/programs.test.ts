@@ -237,6 +237,13 @@ describe.skipIf(skipped("coredns", "dig"))(`CoreDNS${skipped("coredns", "dig")}`
     // Restarted members have forgotten the token of CoreDNS.
     await store.cluster.stop();
     await Promise.all(store.cluster.members.map(({ name }) => store.cluster.restart(name, [], false)));
+    // A query during the election can make its login fail, and this version of CoreDNS then never tries again. The page says so.
+    const isHealthy = (url: string): Promise<boolean> =>
+      fetch(`${url}/health`).then(
+        ({ ok }) => ok,
+        () => false,
+      );
+    for (const url of store.cluster.urls) await untilTrue(() => isHealthy(url), { what: () => `${url} has a leader` });
     await untilResolved();
   });
 });
