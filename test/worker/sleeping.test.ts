@@ -22,35 +22,44 @@ describe.skipIf(workerd === undefined).concurrent("an object sleeps (skipped whe
 
   const clientOf = (namespace: string) => connect(`${origin}/ns/${namespace}`);
 
+  /**
+   * Identifies the current instance of an object. Do not call it while a client connects: workerd never puts an object to sleep after another
+   * request has overlapped with the opening of a WebSocket.
+   */
+  async function instanceOf(namespace: string): Promise<string> {
+    return ((await (await fetch(`${origin}/ns/${namespace}/v2/stats/self`)).json()) as { startTime: string }).startTime;
+  }
+
   /** Waits until the object has slept and woken up as a new instance. */
-  async function nap(namespace: string): Promise<void> {
-    const since = async () => ((await (await fetch(`${origin}/ns/${namespace}/v2/stats/self`)).json()) as { startTime: string }).startTime;
-    const before = await since();
+  async function nap(namespace: string, before: string): Promise<void> {
     await new Promise((resolve) => setTimeout(resolve, NAP_MS));
-    expect(await since(), "the start of the instance").not.toBe(before);
+    expect(await instanceOf(namespace), "the start of the instance").not.toBe(before);
   }
 
   test("behind a watch through a binding", async () => {
+    const before = await instanceOf("bound");
     const change = fetch(`${origin}/first-change/bound`);
-    await nap("bound");
+    await nap("bound", before);
     await clientOf("bound").kv.put("flag", "on");
     expect(await (await change).text()).toContain('"value":"on"');
   });
 
   test("behind a watch that is the first request of its client", async () => {
+    const before = await instanceOf("first");
     const steps = clientOf("first").keys("flag").watch({ after: 1 })[Symbol.asyncIterator]();
     const change = steps.next();
-    await nap("first");
+    await nap("first", before);
     await clientOf("first").kv.put("flag", "on");
     expect(JSON.stringify(await change)).toContain('"value":"on"');
     await steps.return?.();
   });
 
   test("behind an idle consumer of a queue", async () => {
+    const before = await instanceOf("idle");
     const stop = new AbortController();
     const received: string[] = [];
     const consuming = new Queue(clientOf("idle"), "jobs", text).consume(async ({ value }) => received.push(value), { signal: stop.signal });
-    await nap("idle");
+    await nap("idle", before);
     await new Queue(clientOf("idle"), "jobs", text).put("job");
     await untilTrue(async () => received.length > 0, { what: () => "the consumer has the message" });
     stop.abort();
@@ -68,7 +77,7 @@ describe.skipIf(workerd === undefined).concurrent("an object sleeps (skipped whe
     for (let n = 0; n < 5; n++) await q.kv.put("other", `${n}`);
     const compaction = await fetch(`${origin}/ns/quiet/v3/kv/compaction`, { method: "POST", body: '{"revision":6}' });
     expect(compaction.status).toBe(200);
-    await nap("quiet");
+    await nap("quiet", await instanceOf("quiet"));
     await q.kv.put("flag", "on");
     await received(2);
     expect(events).toEqual(["open", "change"]);
