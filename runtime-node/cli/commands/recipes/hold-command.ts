@@ -8,6 +8,7 @@ import { isQuorateError } from "../../../../core/errors.ts";
 import { type Duration, milliseconds } from "../../../../core/recipes/durations.ts";
 import type { Hold } from "../../../../core/recipes/session/hold.ts";
 import { isTransient } from "../../../../core/recipes/retry.ts";
+import { whenAborted } from "../../../../core/recipes/when-aborted.ts";
 import { CommandError, RUNNER_EXIT } from "../../exit-codes.ts";
 import { startJob } from "./job.ts";
 
@@ -82,7 +83,8 @@ export async function runWhileHeld(hold: Hold, command: readonly string[], env: 
     send("SIGTERM");
     timer = setTimeout(() => send("SIGKILL"), KILL_AFTER_MS);
   };
-  hold.signal.addEventListener("abort", lost);
+  // The hold may be lost already, if this process was suspended while the command started.
+  const unlink = whenAborted(hold.signal, lost);
   try {
     const code = await job.ended;
     if (hold.signal.aborted) {
@@ -92,7 +94,7 @@ export async function runWhileHeld(hold: Hold, command: readonly string[], env: 
     return code;
   } finally {
     clearTimeout(timer);
-    hold.signal.removeEventListener("abort", lost);
+    unlink();
     stopPassing();
     process.off("SIGTSTP", ignoreSuspend);
   }
@@ -116,10 +118,8 @@ export async function whileHeld(hold: Hold, shutdown: AbortSignal): Promise<void
   try {
     await new Promise<void>((resolve, reject) => {
       const lost = (): void => reject(hold.signal.reason as Error);
-      if (hold.signal.aborted) return lost();
-      if (shutdown.aborted) return resolve();
-      hold.signal.addEventListener("abort", lost);
-      shutdown.addEventListener("abort", () => resolve());
+      whenAborted(hold.signal, lost);
+      whenAborted(shutdown, resolve);
     });
   } finally {
     clearInterval(alive);
