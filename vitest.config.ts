@@ -52,7 +52,8 @@ export function configOf(suite: Suite | "all", { native = true } = {}): ViteUser
         project("shared process", { isolate: false, restoreMocks: true }),
         project("own process"),
         project("vite"),
-        project("exclusive", { maxWorkers: 1, sequence: { groupOrder: 1 } }),
+        project("cpu-bound", { maxWorkers: availableParallelism(), sequence: { groupOrder: 1 } }),
+        project("exclusive", { maxWorkers: 1, sequence: { groupOrder: 2 } }),
       ],
       // Most of these wait for servers, leases and disks: two cores are busy with four.
       maxWorkers: Math.max(4, availableParallelism()),
@@ -64,7 +65,7 @@ export function configOf(suite: Suite | "all", { native = true } = {}): ViteUser
         QUORATE_COMMAND_TIMEOUT: `${WAIT_TIMEOUT_MS / 2}ms`,
         ...(suite === "all" && { QUORATE_TEST_DEPTH: "full" }),
       },
-      setupFiles: [fileURLToPath(new URL("test/helpers/verify.ts", import.meta.url))],
+      setupFiles: ["verify", "seed-properties"].map((name) => fileURLToPath(new URL(`test/helpers/${name}.ts`, import.meta.url))),
       globalSetup: suite !== "quick" ? [fileURLToPath(new URL("test/helpers/packed-command.ts", import.meta.url))] : [],
       // A test may wait for several things; what never comes is named by whoever waits for it.
       testTimeout: 3 * WAIT_TIMEOUT_MS,

@@ -24,7 +24,7 @@ const quorate: Contender = {
   name: "quorate",
   api: "quorate",
   start: (at, options) => startQuorate({ ...placeOf(at), ...options, script: builtCommand() }),
-  startCluster: () => Cluster.start({ size: 3, script: builtCommand }),
+  startCluster: () => Cluster.start({ size: 3, defaultTiming: true, script: builtCommand }),
 };
 
 let built: string | undefined;
@@ -41,7 +41,7 @@ const etcd = (program?: string): Contender => ({
   name: "etcd",
   api: "etcd",
   start: (at, options) => startEtcd({ ...placeOf(at), ...options, ...(program !== undefined && { program }) }),
-  startCluster: () => Cluster.start({ size: 3, kind: "etcd" }),
+  startCluster: () => Cluster.start({ size: 3, defaultTiming: true, kind: "etcd" }),
 });
 
 function placeOf(at: ServerPlace | undefined): { port?: number; dataDir?: string } {
@@ -53,7 +53,7 @@ const earlier = (clone: string): Contender => ({
   name: "earlier",
   api: "quorate",
   start: (at, options) => startQuorate({ ...placeOf(at), ...options, script: commandIn(clone) }),
-  startCluster: () => Cluster.start({ size: 3, script: () => commandIn(clone) }),
+  startCluster: () => Cluster.start({ size: 3, defaultTiming: true, script: () => commandIn(clone) }),
 });
 
 const commandIn = (clone: string): string => join(clone, "runtime-node", "quorate.js");

@@ -31,10 +31,17 @@ test("failed tests, and files that could not be run, are named with their messag
   );
 });
 
-test("tests that did not run are counted as skipped", () => {
+test("an expected skip is counted, and any other fails the run", () => {
   const assertionResults = [one("passed", "works"), one("skipped", "needs etcd"), one("pending", "never started")];
-  const report = { numPassedTests: 1, testResults: [{ name: "a.test.ts", status: "passed", assertionResults }] };
-  expect(closingReport([{ name: "npm test", code: 0, log: "", report }]).text).toBe("1 passed, 0 failed, 2 skipped");
+  const close = (name: string) =>
+    closingReport([
+      { name: "npm test", code: 0, log: "", report: { numPassedTests: 1, testResults: [{ name, status: "passed", assertionResults }] } },
+    ]);
+  expect(close("test/simulation/sdk/on-release.test.ts")).toEqual({ text: "1 passed, 0 failed, 2 skipped", failed: 0 });
+  expect(close("a.test.ts")).toEqual({
+    text: "FAILED a.test.ts skipped tests that test/expected-skips.ts does not list\n  needs etcd\n  never started\n\n1 passed, 1 failed, 2 skipped",
+    failed: 1,
+  });
 });
 
 test("a command that fails without a failed test counts as one failure, with the end of its output", () => {

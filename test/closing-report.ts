@@ -8,6 +8,7 @@
 import { existsSync, readFileSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { stripVTControlCharacters } from "node:util";
+import { isExpectedSkip } from "./expected-skips.ts";
 
 /** The parts of the runner's report that count here. */
 export interface TestReport {
@@ -45,9 +46,9 @@ export function closingReport(outcomes: readonly CommandOutcome[]): { readonly t
   for (const { name, code, log, report } of outcomes) {
     passed += report?.numPassedTests ?? 0;
     const tests = report?.testResults.flatMap(({ assertionResults }) => assertionResults) ?? [];
-    skipped += tests.filter(({ status }) => status !== "passed" && status !== "failed").length;
+    skipped += tests.filter(isSkipped).length;
     const ofTests = report === undefined ? [] : failuresIn(report);
-    failures.push(...ofTests.map((text) => `FAILED ${text}`));
+    failures.push(...[...ofTests, ...findUnexpectedSkips(report)].map((text) => `FAILED ${text}`));
     if (code !== 0 && ofTests.length === 0) {
       const end = stripVTControlCharacters(log).trimEnd().split("\n").slice(-LOG_LINES);
       failures.push(`FAILED ${name}, with exit code ${code}\n${indented(end)}`);
@@ -62,6 +63,17 @@ function failuresIn(report: TestReport): string[] {
     const tests = assertionResults.filter((one) => one.status === "failed");
     if (tests.length === 0 && status === "failed") return [described(file, message ?? "")];
     return tests.map(({ fullName, failureMessages }) => described(`${file} > ${fullName}`, failureMessages?.join("\n") ?? ""));
+  });
+}
+
+const isSkipped = ({ status }: { readonly status: string }): boolean => status !== "passed" && status !== "failed";
+
+function findUnexpectedSkips(report: TestReport | undefined): string[] {
+  return (report?.testResults ?? []).flatMap(({ name: file, status, assertionResults }) => {
+    const names = assertionResults.filter((one) => isSkipped(one) && !isExpectedSkip(file, one.fullName)).map((one) => one.fullName);
+    // A failed hook skips the tests of its file, and is reported already.
+    if (names.length === 0 || status === "failed") return [];
+    return [described(`${file} skipped tests that test/expected-skips.ts does not list`, names.join("\n"))];
   });
 }
 

@@ -24,9 +24,9 @@ test.each([...SUITES.filter((suite) => suite !== "quick"), "all"])("npm run test
   expect(read("docs/internals/contributing.md")).toContain(`\`npm run test:${suite}\``);
 });
 
-test(".ci/run runs the second command of README.md and the integration tests, once each", () => {
+test(".ci/run runs the second command of README.md, the format check and the integration tests, once each", () => {
   const second = [...read("README.md").matchAll(/^```sh\n(.*?)\n```$/gms)][1]![1]!;
   expect(second).toBe("npm ci && npm test");
   const runs = [...read(".ci/run").matchAll(/\brun ".*?" "(.*)"/g)].map(([, command]) => command);
-  expect(runs).toEqual([second, expect.stringMatching(/ npm run test:integration$/)]);
+  expect(runs).toEqual([second, "npm run format:check", expect.stringMatching(/ npm run test:integration$/)]);
 });

@@ -63,11 +63,20 @@ const NEEDS_VITE = ["core/api/v3/services/long-reply.test.ts", "test/helpers/fre
 /** Kubernetes' own tests allow a write only 100 ms in places, so nothing may run beside them. */
 const EXCLUSIVE = "test/kubernetes/kubernetes.test.ts";
 
-export type Project = "shared process" | "own process" | "vite" | "exclusive";
+/** These never wait, so they run after the tests with real timers, which would otherwise miss their deadlines. */
+const CPU_BOUND = [
+  "test/{simulation,history}/**/*.test.ts",
+  "adapters/durable-object-storage/sql-state-storage.test.ts",
+  "adapters/file-storage/{crash,recovery}.test.ts",
+  "core/store/mvcc/{large-versions,many-keys}.test.ts",
+];
+
+export type Project = "shared process" | "own process" | "vite" | "cpu-bound" | "exclusive";
 
 /** The Vitest project that runs a file. */
 export function projectOf(file: string): Project {
   if (matchesGlob(file, EXCLUSIVE)) return "exclusive";
+  if (CPU_BOUND.some((pattern) => matchesGlob(file, pattern))) return "cpu-bound";
   if (NEEDS_VITE.some((pattern) => matchesGlob(file, pattern))) return "vite";
   return matchesGlob(file, UNIT_TESTS) ? "shared process" : "own process";
 }

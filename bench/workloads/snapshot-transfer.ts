@@ -19,7 +19,7 @@ const FLAGS = ["--snapshot-count", "5000"];
 const CATCH_UP_MS = 120_000;
 
 export async function snapshotTransfer({ progress }: { readonly progress: Progress }): Promise<Row[]> {
-  const cluster = await Cluster.start({ size: 3, flags: FLAGS });
+  const cluster = await Cluster.start({ size: 3, defaultTiming: true, flags: FLAGS });
   try {
     const leader = cluster.member(await cluster.untilLeader());
     const fill = Array.from({ length: KEYS }, (_, n) => putRequest(`/large/${n}`, `${n}-`.repeat(VALUE_BYTES).slice(0, VALUE_BYTES)));

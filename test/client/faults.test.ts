@@ -109,7 +109,7 @@ describe("through a proxy that cuts connections", () => {
 describe("with three members", () => {
   let cluster: Cluster;
   beforeAll(async () => {
-    cluster = await Cluster.start({ size: 3 });
+    cluster = await Cluster.start({ size: 3, defaultTiming: true });
     await cluster.untilLeader();
   });
   afterAll(() => cluster.stop());

@@ -99,7 +99,7 @@ export async function faultRun(options: FaultRunOptions): Promise<FaultRunResult
   const scripts = new Map<string, string>();
   if (from !== undefined) for (let n = 1; n <= size; n++) scripts.set(`m${n}`, from);
   const script = (name: string) => scripts.get(name) ?? QUORATE_SCRIPT;
-  const cluster = await Cluster.start({ size, env, flags, advertise, script });
+  const cluster = await Cluster.start({ size, defaultTiming: true, env, flags, advertise, script });
   const recorder = new HistoryRecorder(() => performance.now());
   const members = () => cluster.members;
   const clients = Array.from({ length: CLIENTS + SINGLE_KEY_CLIENTS }, (_, id) => {

@@ -7,7 +7,7 @@ import { PeerProxy } from "./peer-proxy.ts";
 export async function startPartitionable(flags: readonly string[] = []) {
   const proxy = new PeerProxy();
   const advertise = ({ name, peerUrl }: { name: string; peerUrl: string }) => proxy.address(name, Number(new URL(peerUrl).port));
-  const cluster = await Cluster.start({ size: 3, flags, advertise });
+  const cluster = await Cluster.start({ size: 3, defaultTiming: true, flags, advertise });
   const statuses = await cluster.statuses();
   return {
     cluster,

@@ -11,7 +11,7 @@ const [ENDS, STAYS] = ["5s", "60s"];
 
 describe("locks on a cluster", () => {
   let cluster: Cluster;
-  beforeAll(async () => void (cluster = await Cluster.start({ size: 3 })), 60_000);
+  beforeAll(async () => void (cluster = await Cluster.start({ size: 3, defaultTiming: true })), 60_000);
   afterAll(() => cluster.stop());
 
   const holder = (name: string, ttl: string) =>

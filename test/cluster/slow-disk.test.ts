@@ -21,7 +21,7 @@ const put = (url: string, key: string) => ask(agent, url, "POST", "/v3/kv/put", 
 describe.skipIf(library === undefined)(`a cluster with a bad disk${library === undefined ? " (skipped: needs Linux and gcc)" : ""}`, () => {
   async function start(): Promise<{ disks: Map<string, BadDisk>; leader: string; others: string[]; members: Cluster }> {
     const disks = new Map(["m1", "m2", "m3"].map((name) => [name, new BadDisk(library!)]));
-    const members = await Cluster.start({ size: 3, env: (name) => disks.get(name)!.env });
+    const members = await Cluster.start({ size: 3, defaultTiming: true, env: (name) => disks.get(name)!.env });
     cluster = members;
     const leader = await members.untilLeader();
     return { disks, leader, others: members.members.map(({ name }) => name).filter((name) => name !== leader), members };

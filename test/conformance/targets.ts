@@ -47,7 +47,7 @@ async function startTarget(target: Target): Promise<Started> {
     };
     return { server, url: bridge.url, stop, term: alone };
   }
-  const cluster = await Cluster.start({ size: 3, kind: etcd ? "etcd" : "quorate" });
+  const cluster = await Cluster.start({ size: 3, defaultTiming: true, kind: etcd ? "etcd" : "quorate" });
   const leader = await cluster.untilLeader();
   const asked = target === "the leader of three" ? leader : cluster.members.find(({ name }) => name !== leader)!.name;
   const server = cluster.member(asked).process;

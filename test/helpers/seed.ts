@@ -1,5 +1,5 @@
 /**
- * Seed of randomized tests with real processes.
+ * Seed of property tests, and of randomized tests with real processes.
  *
  * It is fixed by default, so that a change does not fail because of a bug that existed before. `npm run soak` searches for such bugs, and
  * sets `QUORATE_TEST_SEED` to `random`. To repeat a run, set it to the seed that the run reported.

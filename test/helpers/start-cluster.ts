@@ -10,6 +10,9 @@ import { startServer, type ServerProcess } from "./start-server.ts";
 import { tempDir } from "./temp-dir.ts";
 import { untilTrue } from "./until-ready.ts";
 
+/** On a busy machine a leader can stall for longer than the default of one second, which causes an election that the test does not expect. */
+const ELECTION_TIMEOUT_MS = 3_000;
+
 export interface ClusterMember {
   readonly name: string;
   readonly url: string;
@@ -28,6 +31,8 @@ export interface ClusterOptions {
   readonly flags?: readonly string[];
   /** Returns the peer URL to give to the other members instead of the member's own one, for instance that of a proxy. */
   readonly advertise?: (member: { readonly name: string; readonly peerUrl: string }) => Promise<string>;
+  /** Keeps the default election timeout, for tests of timing and of short leases, whose minimum TTL depends on it. */
+  readonly defaultTiming?: boolean;
   readonly scheme?: "http" | "https";
   /** Script to run instead of the one in this checkout, such as that of another release. */
   readonly script?: (name: string) => string;
@@ -89,6 +94,7 @@ export class Cluster {
       ...["--listen-client-urls", one.url, "--advertise-client-urls", one.url],
       ...["--listen-peer-urls", `${scheme}://127.0.0.1:${new URL(one.peerUrl).port}`],
       ...["--initial-advertise-peer-urls", one.advertised],
+      ...(this.#options.defaultTiming === true ? [] : ["--election-timeout", `${ELECTION_TIMEOUT_MS}`]),
       ...(this.#options.flags ?? []),
       ...flags,
     ];

@@ -56,7 +56,7 @@ async function run(client: MixClient, target: Target): Promise<boolean> {
   return code === 0;
 }
 
-const cluster = await Cluster.start({ size: 3, flags: QUIET });
+const cluster = await Cluster.start({ size: 3, defaultTiming: true, flags: QUIET });
 const guarded = await startWithUsers();
 const servers = [...cluster.members.map(({ process: member }) => member), guarded];
 /** Members that start at the same moment say that they cannot reach each other yet. */

@@ -44,11 +44,26 @@ export const packedServer = once(() => pack(PROJECT_ROOT));
 /** The package `quorate-client`. */
 export const packedClient = once(() => pack(join(PROJECT_ROOT, "quorate-client")));
 
-/** A folder that was empty, with both packages. It has no lock file, so npm resolves the newest versions that the ranges allow. */
+/** Writes an empty project. Below full depth, it pins the versions in our lock file, so that a new release elsewhere cannot fail CI. */
+function writeProject(folder: string): void {
+  const { packages } = JSON.parse(readFileSync(join(PROJECT_ROOT, "package-lock.json"), "utf8")) as { packages: object };
+  // npm prefers locked versions, and drops the entries that the project does not need.
+  const locked = Object.entries(packages as Record<string, { readonly link?: boolean }>).filter(
+    ([path, { link }]) => path.startsWith("node_modules/") && link !== true,
+  );
+  writeFileSync(join(folder, "package.json"), '{ "private": true }\n');
+  if (DEPTH < 1)
+    writeFileSync(
+      join(folder, "package-lock.json"),
+      JSON.stringify({ lockfileVersion: 3, packages: { "": {}, ...Object.fromEntries(locked) } }),
+    );
+}
+
+/** A folder that was empty, with both packages. At full depth, npm resolves the newest versions that the ranges allow. */
 export const newProject = once(() => {
   const folder = tempDir("pack");
-  writeFileSync(join(folder, "package.json"), '{ "private": true }\n');
-  const libraries = ["hono@^4", "oldest-hono@npm:hono@4.2.0", "keyv@^5"];
+  writeProject(folder);
+  const libraries = ["oldest-hono@npm:hono@4.2.0", ...(DEPTH < 1 ? ["hono@4.13.19", "keyv@5.6.0"] : ["hono@^4", "keyv@^5"])];
   npm(folder, "install", "--no-audit", "--no-fund", packedServer().tarball, packedClient().tarball, ...libraries);
   return folder;
 });
@@ -69,7 +84,7 @@ export function expectCompiles(folder: string, args: readonly string[], at: stri
 
 /** Installs packages in an empty folder. */
 export function install(folder: string, ...packages: string[]): void {
-  writeFileSync(join(folder, "package.json"), '{ "private": true }\n');
+  writeProject(folder);
   npm(folder, "install", "--no-audit", "--no-fund", "--prefer-offline", ...packages);
 }
 

@@ -6,9 +6,8 @@ import { runtime } from "../helpers/runtimes.ts";
 
 const MODULE = join(import.meta.dirname, "..", "..", "runtime-node", "process", "schema-thread.ts");
 
-test.each(["deno", "bun"] as const)("a value is checked against a schema in a thread on %s", async (name) => {
-  const host = runtime(name);
-  if (host === undefined) return;
+test.for(["deno", "bun"] as const)("a value is checked against a schema in a thread on %s", async (name, { skip }) => {
+  const host = runtime(name) ?? skip(`${name} is not installed`);
   const script = `import(${JSON.stringify(MODULE)}).then(async ({ validateOffThread }) => {
     const verdictOf = (schema, msMax) => validateOffThread({ schema, draft: "2020-12", instance: { a: 1 } }, msMax);
     for (const type of ["object", "string"]) console.log(String((await verdictOf({ type }, 60_000)).verdict === null));

@@ -1,0 +1,17 @@
+/** The tests that CI may skip. Any other skip fails the run, because it means that a program or the Git history is missing. */
+
+interface ExpectedSkip {
+  /** Matches `FILE > TEST NAME`. */
+  readonly test: RegExp;
+  readonly reason: string;
+}
+
+const EXPECTED_SKIPS: readonly ExpectedSkip[] = [
+  { test: /test\/conformance\/.* > conformance v[23], .*\)$/, reason: "the recorded case needs a single member, a leader or JSON" },
+  { test: /test\/simulation\/sdk\/on-release\.test\.ts/, reason: "runs only at full depth" },
+];
+
+/** Whether CI may skip the test with this file and full name. */
+export function isExpectedSkip(file: string, name: string): boolean {
+  return EXPECTED_SKIPS.some(({ test }) => test.test(`${file} > ${name}`));
+}
