@@ -52,7 +52,7 @@ export function putOp(key: Bytes, value: Bytes, lease: LeaseId = NO_LEASE): Oper
 }
 
 /** A put at a new key: `prefix`, the revision in 20 digits, and `suffix`. */
-export function appendOp(prefix: Bytes, suffix: Bytes, value: Bytes, lease: LeaseId = NO_LEASE): Operation {
+export function appendOp(prefix: Bytes, suffix: Bytes, value: Bytes, lease: LeaseId = NO_LEASE): Extract<Operation, { op: "append" }> {
   return { op: "append", prefix, suffix, value, lease };
 }
 

@@ -7,18 +7,19 @@
  *
  * This file adds messages. queue-take.ts delivers them, queue-flight.ts acknowledges or returns them, and queue-state.ts inspects them.
  */
-import { type Bytes, ascii } from "../../bytes/bytes.ts";
+import type { Bytes } from "../../bytes/bytes.ts";
 import { errBadField, errQueueFull } from "../../errors.ts";
 import type { Operation, TxnResult } from "../../store/command.ts";
 import type { CallOptions, OnceOptions, RecipeContext } from "../client-port.ts";
 import { type DedupParts, once } from "../dedup.ts";
 import { segmentOf } from "../names.ts";
+import { afterEnqueue, prepareEnqueue } from "./queue-add.ts";
 import { forgetBound, queueCapacity, whenAdding } from "./queue-bound.ts";
-import { isOpenNow, naming } from "./queue-gate.ts";
-import { PRIORITY_DEFAULT, queueKey, suffixOf, timeDigits } from "./queue-keys.ts";
+import { naming } from "./queue-gate.ts";
+import { PRIORITY_DEFAULT, queueKey } from "./queue-keys.ts";
 import { DELAY_MS_MAX, checkSpan } from "./queue-settings.ts";
-import { commit, isTransient, readKeys, withRetries } from "../retry.ts";
-import { appendOp, createdAt, foundAt, oneKey, readOf, txnOf } from "../requests.ts";
+import { commit, withRetries } from "../retry.ts";
+import { createdAt, foundAt, txnOf } from "../requests.ts";
 
 const BATCH_MAX = 50;
 
@@ -49,9 +50,7 @@ export async function enqueue(
   const priority = checkPriority(options.priority);
   const delay = checkSpan(options.delayMs ?? 0, DELAY_MS_MAX, "delay");
   const now = context.host.clockMs();
-  const suffix = ascii(suffixOf({ putAt: Math.floor(now), deliveries: 0, group: options.group ?? null }));
-  const statePrefix = delay === 0 ? `i/${priority}/` : `d/${timeDigits(now + delay)}/${priority}/`;
-  const puts = bodies.map((body) => appendOp(queueKey(name, statePrefix), suffix, body));
+  const puts = bodies.map((body) => prepareEnqueue({ queue: name, body, delay, priority, group: options.group }, now));
   if (itemName !== undefined) segmentOf(itemName, "name");
   const request = [bodies, delay, priority, options.group, itemName];
   return once(context, { kind: "queues", name, key: idempotencyKey, request, signal }, async (parts) =>
@@ -98,7 +97,7 @@ async function putSerialized(context: RecipeContext, name: string, putting: Putt
     const attempt = () => context.store.txn(request, { signal });
     const result = await (isOnce ? withRetries(context, attempt, { signal }) : attempt());
     if (result.succeeded) {
-      if (!(result.responses[0] as TxnResult).succeeded) await openGate(context, name);
+      if (!(result.responses[0] as TxnResult).succeeded) await afterEnqueue(context, name);
       return result.revision;
     }
     const recorded = parts.recorded(foundAt(result, 0));
@@ -111,19 +110,6 @@ async function putSerialized(context: RecipeContext, name: string, putting: Putt
 export function idsAt(revision: number, count: number): string[] {
   const first = revision.toString().padStart(20, "0");
   return Array.from({ length: count }, (_, n) => (n === 0 ? first : `${first}.${n.toString().padStart(4, "0")}`));
-}
-
-/**
- * Each client whose change may meet the condition also checks it, so that no single crash leaves it closed. If the store does not respond,
- * the message has still been added, and the next client opens the condition.
- */
-async function openGate(context: RecipeContext, name: string): Promise<void> {
-  try {
-    const { kvs } = await readKeys(context, readOf(oneKey(queueKey(name, "condition"))));
-    if (kvs[0] !== undefined) await isOpenNow(context, name, kvs[0]);
-  } catch (error) {
-    if (!isTransient(error)) throw error;
-  }
 }
 
 function checkPriority(priority = PRIORITY_DEFAULT): number {

@@ -14,10 +14,10 @@ import { unchangedOps } from "../declare.ts";
 import { once } from "../dedup.ts";
 import { nameOfKey, prefixOf, segmentOf } from "../names.ts";
 import { forgetBound, queueCapacity, whenAdding } from "./queue-bound.ts";
-import { PRIORITY_DEFAULT, queueKey, suffixOf } from "./queue-keys.ts";
+import { prepareEnqueue } from "./queue-add.ts";
 import { putWithin } from "./queue.ts";
 import { commit, readKeys } from "../retry.ts";
-import { appendOp, deleteOp, keysUnder, modifiedAt, oneKey, putOp, readOf, recordOps, txnOf } from "../requests.ts";
+import { deleteOp, keysUnder, modifiedAt, oneKey, putOp, readOf, recordOps, txnOf } from "../requests.ts";
 import { converted, inSlices } from "../../flow/steps.ts";
 import { objectIn } from "../stored.ts";
 
@@ -350,9 +350,8 @@ function due(
   return { count: atMs !== null && atMs <= now && most > 0 ? 1 : 0, nextAtMs: firstAfter(now) };
 }
 
-function messageOf(context: RecipeContext, { queue, body }: Schedule) {
-  const suffix = suffixOf({ putAt: Math.floor(context.host.clockMs()), deliveries: 0, group: null }) as Bytes;
-  return appendOp(queueKey(queue, `i/${PRIORITY_DEFAULT}/`), suffix, utf8Encode(body));
+function messageOf(context: RecipeContext, { queue, body }: Schedule): Operation {
+  return prepareEnqueue({ queue, body: utf8Encode(body) }, context.host.clockMs());
 }
 
 /** The schedule in a key. */

@@ -6,14 +6,12 @@
  *
  * Levels that a request does not need are left out.
  */
-import { ascii } from "../../../bytes/bytes.ts";
 import { errQueueFull } from "../../../errors.ts";
 import type { AsOf } from "../../../recipes/client-port.ts";
 import { type QueueCapacity, forgetBound, queueCapacity, whenAdding } from "../../../recipes/queues/queue-bound.ts";
-import { readGate } from "../../../recipes/queues/queue-gate.ts";
-import { queueKey, suffixOf, timeDigits } from "../../../recipes/queues/queue-keys.ts";
-import { appendOp, oneKey, readOf, txnOf } from "../../../recipes/requests.ts";
-import { isTransient } from "../../../recipes/retry.ts";
+import { afterEnqueue, prepareEnqueue } from "../../../recipes/queues/queue-add.ts";
+import { queueKey } from "../../../recipes/queues/queue-keys.ts";
+import { oneKey, readOf, txnOf } from "../../../recipes/requests.ts";
 import type { Compare, Operation, TxnRequest, TxnResult } from "../../../store/command.ts";
 import type { Conditions } from "./conditions.ts";
 import type { Call } from "./operation.ts";
@@ -66,7 +64,7 @@ async function runWithMessages(call: TxnCall, request: TxnRequest, options: RunO
   const holding = (at: number): Promise<TxnResult & AsOf> =>
     at === queues.length ? runWithin(call, request, counts, options) : whenAdding(context, queues[at]!, () => holding(at + 1), { signal });
   const result = await holding(0);
-  if (result.succeeded) for (const queue of queues) await openGate(call, queue);
+  if (result.succeeded) for (const queue of queues) if (hasCondition(call, queue)) await afterEnqueue(context, queue);
   return result;
 }
 
@@ -116,18 +114,10 @@ function never({ compare }: QueueCapacity): Compare {
 /** Turns an `enqueue` into the write that adds its message. */
 function asWrite(operation: Operation, nowMs: number): Operation {
   const message = messageOf(operation);
-  if (message === undefined) return operation;
-  const { queue, body, delay, priority, group = null } = message;
-  const statePrefix = delay === 0 ? `i/${priority}/` : `d/${timeDigits(nowMs + delay)}/${priority}/`;
-  return appendOp(queueKey(queue, statePrefix), ascii(suffixOf({ putAt: Math.floor(nowMs), deliveries: 0, group })), body);
+  return message === undefined ? operation : prepareEnqueue(message, nowMs);
 }
 
-/** Opens the condition of a queue if it is met now. If the store does not respond, the next client of the queue does so. */
-async function openGate({ context, services }: TxnCall, queue: string): Promise<void> {
-  if (services.member.store.range(readOf(oneKey(queueKey(queue, "condition")), { countOnly: true })).count === 0) return;
-  try {
-    await readGate(context, queue);
-  } catch (error) {
-    if (!isTransient(error)) throw error;
-  }
+/** Reads locally, which saves a read barrier for queues without a condition. */
+function hasCondition({ services }: TxnCall, queue: string): boolean {
+  return services.member.store.range(readOf(oneKey(queueKey(queue, "condition")), { countOnly: true })).count > 0;
 }

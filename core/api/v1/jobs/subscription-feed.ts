@@ -3,7 +3,6 @@
  * cursor nor the declaration has changed. Of two leaders, only one can therefore add a message.
  */
 import { utf8Encode } from "../../../bytes/utf8.ts";
-import { ascii } from "../../../bytes/bytes.ts";
 import { errCompacted, errConflict, isReason } from "../../../errors.ts";
 import { inSlices } from "../../../flow/steps.ts";
 import type { RecipeContext } from "../../../recipes/client-port.ts";
@@ -17,9 +16,9 @@ import {
   subscriptionKey,
 } from "../../../recipes/push/subscription.ts";
 import { queueCapacity } from "../../../recipes/queues/queue-bound.ts";
-import { PRIORITY_DEFAULT, queueKey, suffixOf } from "../../../recipes/queues/queue-keys.ts";
+import { prepareEnqueue } from "../../../recipes/queues/queue-add.ts";
 import { putWithin } from "../../../recipes/queues/queue.ts";
-import { appendOp, modifiedAt, putOp, txnOf } from "../../../recipes/requests.ts";
+import { modifiedAt, putOp, txnOf } from "../../../recipes/requests.ts";
 import { isCompacted } from "../../../recipes/retry.ts";
 import { ROOT } from "../../../store/auth/auth-store.ts";
 import type { Compare, Operation } from "../../../store/command.ts";
@@ -204,15 +203,14 @@ export class SubscriptionFeed {
     const { name, queue } = this.subscription;
     const countMax = Math.min(free, BATCH_MESSAGES_MAX, Math.max(1, maxTxnOps - OTHER_OPS));
     const bytesMax = maxRequestBytes - OVERHEAD_BYTES;
-    const prefix = queueKey(queue, `i/${PRIORITY_DEFAULT}/`);
     const puts: Operation[] = [];
     let bytes = 0;
     for (const message of this.#pending.slice(this.#at, this.#at + countMax)) {
       const body = bodyOf(name, message, bytesMax);
-      const suffix = ascii(suffixOf({ putAt: Math.floor(host.clockMs()), deliveries: 0, group: groupOf(name, message) }));
-      bytes += prefix.length + suffix.length + body.length;
+      const put = prepareEnqueue({ queue, body, group: groupOf(name, message) }, host.clockMs());
+      bytes += put.prefix.length + put.suffix.length + body.length;
       if (puts.length > 0 && bytes > Math.min(BATCH_BYTES, bytesMax)) break;
-      puts.push(appendOp(prefix, suffix, body));
+      puts.push(put);
     }
     return puts;
   }

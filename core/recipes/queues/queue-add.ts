@@ -1,0 +1,43 @@
+/** The steps that all producers share: puts, transactions, schedules and subscriptions. queue-bound.ts provides their comparisons. */
+import { type Bytes, ascii } from "../../bytes/bytes.ts";
+import { isQuorateError } from "../../errors.ts";
+import type { Operation } from "../../store/command.ts";
+import type { RecipeContext } from "../client-port.ts";
+import { appendOp, oneKey, readOf } from "../requests.ts";
+import { readKeys } from "../retry.ts";
+import { isOpenNow } from "./queue-gate.ts";
+import { PRIORITY_DEFAULT, queueKey, suffixOf, timeDigits } from "./queue-keys.ts";
+
+/** A message to add. Its delay and priority have been validated. */
+interface NewMessage {
+  readonly queue: string;
+  readonly body: Bytes;
+  /** Time before the delivery, in ms. */
+  readonly delay?: number | undefined;
+  readonly priority?: number | undefined;
+  readonly group?: string | null | undefined;
+}
+
+/**
+ * Returns the operation that adds a message.
+ * @param nowMs by the store's clock
+ * @throws QuorateError `badField`
+ */
+export function prepareEnqueue(message: NewMessage, nowMs: number): Extract<Operation, { op: "append" }> {
+  const { queue, body, delay = 0, priority = PRIORITY_DEFAULT, group = null } = message;
+  const statePrefix = delay === 0 ? `i/${priority}/` : `d/${timeDigits(nowMs + delay)}/${priority}/`;
+  return appendOp(queueKey(queue, statePrefix), ascii(suffixOf({ putAt: Math.floor(nowMs), deliveries: 0, group })), body);
+}
+
+/**
+ * Opens the condition of a queue if the new messages meet it. They are committed, so no error of the store may fail the request: the
+ * producer may lack permission to evaluate the condition, for example. Every take checks it again.
+ */
+export async function afterEnqueue(context: RecipeContext, queue: string): Promise<void> {
+  try {
+    const { kvs } = await readKeys(context, readOf(oneKey(queueKey(queue, "condition"))));
+    if (kvs[0] !== undefined) await isOpenNow(context, queue, kvs[0]);
+  } catch (error) {
+    if (!isQuorateError(error)) throw error;
+  }
+}
