@@ -4,7 +4,7 @@
  */
 import { errCompacted, errFutureRevision, errLeaseExists, errLeaseTtlTooLarge, isQuorateError } from "../errors.ts";
 import type { AsOf, CallOptions, ReadOptions, Store, WatchBatch, WatchRequest } from "../recipes/client-port.ts";
-import type { Member } from "../replica/member.ts";
+import type { Member, ProposalAttributes } from "../replica/member.ts";
 import type {
   KeyValue,
   LeaseId,
@@ -39,6 +39,8 @@ export interface MemberStoreOptions {
   readonly scheduler: Scheduler;
   /** Default: no limit on the memory of responses and long lists. */
   readonly memoryLimits?: MemoryLimits | undefined;
+  /** Attributes of every transaction. */
+  readonly txnAttributes?: ProposalAttributes;
 }
 
 export interface MemberReadOptions extends ReadOptions {
@@ -85,6 +87,11 @@ export class MemberStore implements Store {
   /** The same store through another member. */
   through(member: Member): MemberStore {
     return new MemberStore(member, this.#options);
+  }
+
+  /** The same store and permissions, for transactions that serve several requests. */
+  shared(): MemberStore {
+    return new MemberStore(this.#member, { ...this.#options, txnAttributes: { ...this.#options.txnAttributes, isShared: true } });
   }
 
   /** Whether a write was proposed through this store, whatever its outcome. */
@@ -233,8 +240,9 @@ export class MemberStore implements Store {
       }
     }
     if (!hidesPrevious) checkPrevious(this.#member.store, request);
+    const attributes = session === undefined ? this.#options.txnAttributes : { ...this.#options.txnAttributes, session };
     this.#hasProposed = true;
-    const { result, revision } = await unlessAborted(this.#member.propose({ kind: "txn", ...request }, session && { session }), signal);
+    const { result, revision } = await unlessAborted(this.#member.propose({ kind: "txn", ...request }, attributes), signal);
     // The caller will process these keys, so schedule and charge that as a read.
     if (hasLazyList(listsOf(result))) {
       await scheduleRead(this.#options, { read: () => {}, bytesOf: () => BUDGET_BYTES, isOfWrite: true });

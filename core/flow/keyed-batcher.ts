@@ -8,11 +8,14 @@ export interface Batched<Item, Result> {
   readonly reject: (error: unknown) => void;
 }
 
+/** Whether a request joins the batch of `first`. `false` ends the batch; `skip` leaves the request queued and tests the next one. */
+export type Fits<Item> = (item: Item, first: Item) => boolean | "skip";
+
 /**
  * Sends one batch and settles its requests. If it throws, the unsettled ones are rejected.
  * @param take call it once, as late as possible. It dequeues requests while they fit, and at least one, unless all were cancelled
  */
-export type SendBatch<Item, Result> = (take: (fits: (item: Item, first: Item) => boolean) => Batched<Item, Result>[]) => Promise<void>;
+export type SendBatch<Item, Result> = (take: (fits: Fits<Item>) => Batched<Item, Result>[]) => Promise<void>;
 
 /** The client of a request. Its signal also fires if it has only half-closed the connection and still reads. */
 export interface Client {
@@ -44,9 +47,9 @@ export class KeyedBatcher<Item, Result> {
       const batch: Batched<Item, Result>[] = [];
       const take: Parameters<typeof send>[0] = (fits) => {
         for (const request of queue) {
-          const isFitting = fits(request.item, (batch[0] ?? request).item);
-          if ((isFitting || batch.length === 0) && queue.delete(request)) batch.push(request);
-          if (!isFitting) break;
+          const fit = fits(request.item, (batch[0] ?? request).item);
+          if ((fit === true || batch.length === 0) && queue.delete(request)) batch.push(request);
+          if (fit === false) break;
         }
         return batch;
       };

@@ -43,6 +43,10 @@ export interface ProposalAttributes {
   readonly auth?: CommandAuth;
   /** The sender, see core/store/author.ts. Dropped until all members support it. */
   readonly author?: Bytes;
+  /** A recipe of the server has built the command, so permission checks need not recognise it by its values. Not stored. */
+  readonly isFromRecipe?: boolean;
+  /** The command serves several requests of one caller, so its author has no address and no request ID. Not stored. */
+  readonly isShared?: boolean;
 }
 
 /** A change of the membership. Each can also fail with unsupported, noLeader or timeout. */

@@ -348,11 +348,10 @@ export class Replica implements Member {
     return this.#proposals.propose(body) as Promise<Applied<ResultOf<B["kind"]>>>;
   }
 
-  async #proposeWith(body: CommandBody, attributes: ProposalAttributes): Promise<Applied> {
-    if (attributes.session !== undefined) checkSession(attributes.session);
-    if (this.#store.rules >= AUTHOR_STATE_VERSION) return this.#proposals.propose({ ...body, ...attributes });
-    const { author: _, ...known } = attributes;
-    return this.#proposals.propose({ ...body, ...known });
+  async #proposeWith(body: CommandBody, { session, auth, author }: ProposalAttributes): Promise<Applied> {
+    if (session !== undefined) checkSession(session);
+    const hasAuthor = author !== undefined && this.#store.rules >= AUTHOR_STATE_VERSION;
+    return this.#proposals.propose({ ...body, ...(session && { session }), ...(auth && { auth }), ...(hasAuthor && { author }) });
   }
 
   /** Handles an unvalidated peer request. All but `facts` require this member to be the leader. */

@@ -20,7 +20,7 @@ import { Semaphore } from "../../flow/semaphore.ts";
 import { type Audit, AuditedMember } from "./audited-member.ts";
 import { AuthoredMember } from "./authored-member.ts";
 import { AuthorisedMember, checkRead } from "./authorised-member.ts";
-import type { Caller } from "./caller.ts";
+import { type Caller, type ResolvedCaller, formatPermissionsKey } from "./caller.ts";
 import { CONCURRENT_PASSWORD_CHECKS, limitPasswordCheck } from "./password-checks.ts";
 import type { PlatformIdentities, PlatformIdentity } from "./platform-identities.ts";
 import { RevocationMonitor } from "./revocation-monitor.ts";
@@ -68,6 +68,11 @@ const AUDITED_NAME_CHARS_MAX = 256;
 const SIMPLE_TOKEN = /^[0-9A-Za-z]+\.[0-9]+$/;
 /** Cache budget for clients that send a password with every request. */
 const BASIC_BUDGET = new CacheBudget(2 * 1024 * 1024);
+
+/** Whether a request uses basic authentication. */
+export function hasPassword(request: Pick<Credentials, "header">): boolean {
+  return /^basic /i.test(request.header("authorization") ?? "");
+}
 
 export class Authenticator {
   readonly #options: AuthenticatorOptions;
@@ -188,15 +193,16 @@ export class Authenticator {
 
   /**
    * Like `memberFor`, but also accepts basic authentication. For requests that may still be waiting, streaming or opening watches when
-   * authentication gets enabled: their permissions are checked from then on.
+   * authentication gets enabled: their permissions are checked from then on. A password is ignored while authentication is off.
    */
-  longLivedMemberFor(request: Credentials): Member | Promise<Member> {
+  async resolveCaller(request: Credentials): Promise<ResolvedCaller> {
     const { member } = this.#options;
-    const isBasic = /^basic /i.test(request.header("authorization") ?? "");
-    if (isBasic && member.store.auth.enabled) return this.basicMemberFor(request);
-    const caller = isBasic && !this.#isLocked ? ANONYMOUS : this.callerOf(request);
-    const isAnonymous = caller.user === "" && caller.scope === undefined;
-    return this.signedBy(caller, request, isAnonymous ? this.#anonymous : new AuthorisedMember(member, caller));
+    let caller = ANONYMOUS;
+    if (!hasPassword(request) || this.#isLocked) caller = this.callerOf(request);
+    else if (member.store.auth.enabled) caller = await this.basicCaller(request);
+    const permissionsKey = formatPermissionsKey(caller);
+    const restricted = permissionsKey === "" ? this.#anonymous : new AuthorisedMember(member, caller);
+    return { caller, member: this.signedBy(caller, request, restricted), permissionsKey };
   }
 
   /**

@@ -8,7 +8,7 @@ import type { Credentials } from "../http/exchange.ts";
 import type { Caller } from "./caller.ts";
 import { ForwardingMember } from "../../replica/forwarding.ts";
 
-/** The same member and permissions without an author, for work batched across clients. */
+/** The same member and permissions without an author. */
 export const withoutAuthor = (member: Member): Member => (member instanceof AuthoredMember ? member.of : member);
 
 export class AuthoredMember extends ForwardingMember {
@@ -27,7 +27,7 @@ export class AuthoredMember extends ForwardingMember {
 
   override propose<B extends CommandBody>(body: B, attributes?: ProposalAttributes): Promise<Applied<ResultOf<B["kind"]>>> {
     if (this.store.rules < AUTHOR_STATE_VERSION) return super.propose(body, attributes); // it would be dropped
-    const author = (this.#author ??= authorOf(this.#request, this.#caller));
+    const author = attributes?.isShared === true ? authorOf({}, this.#caller) : (this.#author ??= authorOf(this.#request, this.#caller));
     return super.propose(body, author === EMPTY ? attributes : { ...attributes, author });
   }
 }
@@ -36,7 +36,7 @@ export class AuthoredMember extends ForwardingMember {
 const anonymousAuthors = new Map<string, Bytes>();
 const ANONYMOUS_AUTHORS_MAX = 1_000;
 
-function authorOf({ source }: Credentials, { user, tokenId, identity }: Caller): Bytes {
+function authorOf({ source }: Pick<Credentials, "source">, { user, tokenId, identity }: Caller): Bytes {
   const { from = "", requestId: request = "" } = source ?? {};
   const token = identity?.subject ?? tokenId ?? "";
   const isAnonymous = !user && token === "" && request === "";

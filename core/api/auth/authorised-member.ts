@@ -65,7 +65,8 @@ export class AuthorisedMember extends ForwardingMember {
   override async propose<B extends CommandBody>(body: B, attributes: ProposalAttributes = {}): Promise<Applied<ResultOf<B["kind"]>>> {
     const user = nameOf(this.#caller);
     const { store } = this.inner;
-    const isStale = this.#caller.scope === undefined ? undefined : this.#checkOrCatchUp(user, () => this.#checkScope(body));
+    const { isFromRecipe = false } = attributes;
+    const isStale = this.#caller.scope === undefined ? undefined : this.#checkOrCatchUp(user, () => this.#checkScope(body, isFromRecipe));
     if (isStale !== undefined) await isStale;
     if (user !== "" || !store.auth.enabled) checkRevocationList(store, this.#caller, body);
     const authored = withAuthor(body, this.#caller, store.auth);
@@ -77,7 +78,7 @@ export class AuthorisedMember extends ForwardingMember {
       let auth: CommandAuth | undefined;
       const behind = this.#checkOrCatchUp(user, () => {
         checkProposal(store, user, authored);
-        const proposer = proposerOf(this.inner, user, body);
+        const proposer = proposerOf(this.inner, user, body, isFromRecipe);
         const revision = known ?? store.auth.revision;
         auth = { user: proposer, revision: proposer === user ? revision : Math.min(revision, store.auth.revision) };
       });
@@ -105,11 +106,11 @@ export class AuthorisedMember extends ForwardingMember {
   }
 
   /** Scopes only cover keys and the leases attached to them. Everything else is refused. */
-  #checkScope(body: CommandBody): void {
+  #checkScope(body: CommandBody, isFromRecipe: boolean): void {
     const { scope } = this.#caller;
     if (scope === undefined) return;
     if (!SCOPED_COMMANDS.has(body.kind)) throw errPermissionDenied();
-    checkVerbs(this.inner, scopeAccess(scope), body);
+    checkVerbs(this.inner, scopeAccess(scope), body, isFromRecipe);
     for (const lease of leasesUsed(body)) this.#checkScopeOfLease(scope, lease);
   }
 

@@ -1,6 +1,6 @@
 /** The identity behind a request, according to its credentials. */
 import { errInvalidAuthToken } from "../../errors.ts";
-import type { OnRevoked } from "../../replica/member.ts";
+import type { Member, OnRevoked } from "../../replica/member.ts";
 import type { Scope } from "../../tokens/scope.ts";
 import type { PlatformIdentity } from "./platform-identities.ts";
 
@@ -27,6 +27,22 @@ export interface Caller {
    * a login may expire during a long-lived one.
    */
   readonly isLoggedIn?: () => boolean;
+}
+
+/** The result of authenticating a request. */
+export interface ResolvedCaller {
+  /** A token can be revoked during a request, so read the name with `nameOf` at the time of each check. */
+  readonly caller: Caller;
+  /** The member, restricted to the caller's permissions. */
+  readonly member: Member;
+  /** Requests to a store with the same value have the same user, token and permissions, so one command can serve them all. */
+  readonly permissionsKey: string;
+}
+
+/** See `ResolvedCaller.permissionsKey`. A derived token has the ID of its parent, but may allow less or expire earlier. */
+export function formatPermissionsKey({ user, revision, tokenId, scope, identity }: Caller): string {
+  if (user === "" && scope === undefined) return "";
+  return JSON.stringify([user, revision, tokenId, scope?.entries, scope?.expires, identity?.subject]);
 }
 
 /** @throws QuorateError invalidAuthToken */

@@ -6,10 +6,10 @@ import type { Member } from "../../replica/member.ts";
 import type { KeyRange } from "../../store/command.ts";
 import type { Credentials } from "../http/exchange.ts";
 import type { Requester } from "../requester.ts";
-import { Authenticator, type AuthenticatorOptions } from "./authenticator.ts";
+import { Authenticator, type AuthenticatorOptions, hasPassword } from "./authenticator.ts";
 import { AuthorisedMember, checkAdmin, checkRead } from "./authorised-member.ts";
 import { isAdministrator } from "./before-proposing.ts";
-import type { Caller } from "./caller.ts";
+import { type Caller, type ResolvedCaller, formatPermissionsKey } from "./caller.ts";
 
 export interface NamespaceAuthenticatorOptions extends AuthenticatorOptions {
   /** The default store and its authenticator. */
@@ -92,10 +92,14 @@ export class NamespaceAuthenticator extends Authenticator {
     return this.#main.authenticator.basicCaller(request).then((caller) => this.#memberAs(caller, request));
   }
 
-  override longLivedMemberFor(request: Credentials): Member | Promise<Member> {
-    if (!this.#isGuarded) return super.longLivedMemberFor(request);
-    const isBasic = /^basic /i.test(request.header("authorization") ?? "");
-    return isBasic ? this.basicMemberFor(request) : this.#memberAs(this.#main.authenticator.callerOf(request), request);
+  override async resolveCaller(request: Credentials): Promise<ResolvedCaller> {
+    if (!this.#isGuarded) return super.resolveCaller(request);
+    const { authenticator } = this.#main;
+    const mainCaller = hasPassword(request) ? await authenticator.basicCaller(request) : authenticator.callerOf(request);
+    const caller = this.#admit(mainCaller);
+    // All administrators are anonymous here, but each can lose the role. The namespace may also have a user of the same name.
+    const permissionsKey = formatPermissionsKey(caller) || `main ${formatPermissionsKey(mainCaller)}`;
+    return { caller, member: this.#memberAs(mainCaller, request), permissionsKey };
   }
 
   override checkRead(request: Credentials, range: KeyRange): void {

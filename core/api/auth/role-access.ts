@@ -29,15 +29,16 @@ const KEY_COMMANDS: ReadonlySet<CommandBody["kind"]> = new Set<CommandBody["kind
 /**
  * The user in whose name a command is proposed. Propose it with the current auth revision.
  * @param member not restricted to the caller
+ * @param isFromRecipe see `ProposalAttributes`
  * @throws QuorateError permissionDenied
  */
-export function proposerOf(member: Member, user: string, body: CommandBody): string {
+export function proposerOf(member: Member, user: string, body: CommandBody, isFromRecipe = false): string {
   const { auth } = member.store;
   if (!KEY_COMMANDS.has(body.kind) || isAdministrator(auth, user)) return user;
   const hasEntries = auth.entriesOf(user).length > 0;
   if (!(hasEntries && usesLeasedKeys(body)) && isWithinRanges(auth, user, body)) return user;
   try {
-    checkVerbs(member, userAccess(auth, user), body);
+    checkVerbs(member, userAccess(auth, user), body, isFromRecipe);
     // The state machine would not protect the list from `root`, and it may gain entries before the command is applied.
     checkKeepsRevocations(
       body,

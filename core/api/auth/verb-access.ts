@@ -1,10 +1,9 @@
 /** Checks a command against permissions in recipe terms, which come from a scoped token or from the roles of a user. */
 import { EMPTY } from "../../bytes/bytes.ts";
 import { errPermissionDenied } from "../../errors.ts";
-import { ForwardingMember } from "../../replica/forwarding.ts";
-import type { Member, ProposalAttributes } from "../../replica/member.ts";
+import type { Member } from "../../replica/member.ts";
 import { type KeysOf, touchCommand } from "../../store/auth/touched-keys.ts";
-import type { Applied, CommandBody, LeaseId, ResultOf } from "../../store/command.ts";
+import type { CommandBody, LeaseId } from "../../store/command.ts";
 import { keysToCheck } from "../../store/lease/lease-keys.ts";
 import { isSharedLease } from "../../store/lease/shared-lease-ids.ts";
 import { revokedBy } from "../../store/txn-extras.ts";
@@ -13,19 +12,13 @@ import { type Access, checkOf } from "./lease-access.ts";
 import { isRecipeStep } from "./recipe-steps.ts";
 import { changesOf } from "./scoped-changes.ts";
 
-/** Commands of the server's own recipes. They need not be recognised by their values. */
-const ofRecipes = new WeakSet<CommandBody>();
-
-/** A member for operations that only write what their recipe does, never keys or values of the caller's choice. */
-export class RecipeMember extends ForwardingMember {
-  override propose<B extends CommandBody>(body: B, attributes?: ProposalAttributes): Promise<Applied<ResultOf<B["kind"]>>> {
-    ofRecipes.add(body);
-    return super.propose(body, attributes);
-  }
-}
-
-/** Checks all reads and writes of a command. @param member not restricted to the caller @throws QuorateError permissionDenied */
-export function checkVerbs(member: Member, access: Access, body: CommandBody): void {
+/**
+ * Checks all reads and writes of a command.
+ * @param member not restricted to the caller
+ * @param isFromRecipe see `ProposalAttributes`
+ * @throws QuorateError permissionDenied
+ */
+export function checkVerbs(member: Member, access: Access, body: CommandBody, isFromRecipe = false): void {
   const { store } = member;
   const keysNeeding = (need: Need, lease: LeaseId) => keysToCheck(store.lease(lease), checkOf(access, need));
   const keysOf: KeysOf = (lease) => keysNeeding("write", lease);
@@ -33,7 +26,7 @@ export function checkVerbs(member: Member, access: Access, body: CommandBody): v
     if (need === "read" ? access.permits(need, range) : changesOf(by, compare).every((one) => access.permits(one, range))) return;
     const checked = by?.op === "put" ? "checkedPut" : by?.op === "delete" ? "checkedDelete" : undefined;
     if (checked === undefined || !access.permits(checked, range)) throw errPermissionDenied();
-    if (!ofRecipes.has(body) && !isRecipeStep({ store, nowMs: member.time().dueMs, by: by!, compare, branch })) throw errPermissionDenied();
+    if (!isFromRecipe && !isRecipeStep({ store, nowMs: member.time().dueMs, by: by!, compare, branch })) throw errPermissionDenied();
   });
   // A shared lease is no client's session. Revoking it would delete the events of a topic, or reset a rate limit.
   for (const lease of leasesRevoked(body).filter(isSharedLease)) {

@@ -5,7 +5,7 @@ import { notFoundPage } from "../http/pages.ts";
 import type { SocketRoutes } from "../http/pipeline.ts";
 import { nameOf } from "../auth/caller.ts";
 import { checkUser } from "../auth/before-proposing.ts";
-import { Dispatcher, callerOf, checkedQuery, entryOf, memberFor, routerOf } from "./framework/dispatch.ts";
+import { Dispatcher, checkedQuery, entryOf, resolveCaller, routerOf } from "./framework/dispatch.ts";
 import { MemberStore } from "../member-store.ts";
 import { description } from "./framework/description.ts";
 import { OPERATIONS } from "./operations.ts";
@@ -42,8 +42,7 @@ export function v1Sockets(deps: V1Deps): V1Sockets {
   const services = v1Services(deps);
   const entry = entryOf(watchOperation);
   const watchingOf = async (request: ApiRequest): Promise<Watching & { readonly isLink: boolean }> => {
-    const member = await memberFor(services, request);
-    const caller = await callerOf(request, services);
+    const { member, caller } = await resolveCaller(services, request);
     // Each watch is checked by itself. Without a user, none would be allowed.
     checkUser(services.member.store.auth, nameOf(caller));
     return { member, store: new MemberStore(member, services), isLink: caller.scope?.isForOneRequest === true };

@@ -10,6 +10,8 @@ export class CheckedCall implements Call {
   readonly headers: unknown;
   readonly body: unknown;
   readonly request: Call["request"];
+  readonly caller: Call["caller"];
+  readonly permissionsKey: string;
   readonly member: Call["member"];
   readonly store: Call["store"];
   readonly once: Call["once"];
@@ -24,6 +26,8 @@ export class CheckedCall implements Call {
     this.headers = given.headers;
     this.body = given.body;
     this.request = given.request;
+    this.caller = given.caller;
+    this.permissionsKey = given.permissionsKey;
     this.member = given.member;
     this.store = given.store;
     this.once = given.once;

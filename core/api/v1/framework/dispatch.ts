@@ -16,8 +16,7 @@ import { commonOf, entryPermits } from "../../../tokens/entry.ts";
 import { DEDUP_PREFIX } from "../../../recipes/dedup.ts";
 import { keysUnder } from "../../../recipes/requests.ts";
 import type { Member } from "../../../replica/member.ts";
-import { type Caller, nameOf } from "../../auth/caller.ts";
-import { RecipeMember } from "../../auth/verb-access.ts";
+import { type Caller, type ResolvedCaller, nameOf } from "../../auth/caller.ts";
 import type { ApiReply, ApiRequest } from "../../http/exchange.ts";
 import { NAMESPACE_HEADER } from "../../http/choose-namespace.ts";
 import { Router } from "../../http/router.ts";
@@ -66,18 +65,18 @@ export interface Entry {
 }
 
 /** The parts of a request that are validated before its body. */
-interface Head {
+interface Head extends ResolvedCaller {
   readonly params: object;
   readonly query: object;
   readonly headers: object;
   readonly request: ApiRequest;
-  readonly member: Member;
 }
 
 export class Dispatcher {
   readonly #services: V1Services;
   readonly #repeatedRequests: RepeatedRequests;
   readonly #recipeOptions: MemberStoreOptions;
+  readonly #checkedRecipeOptions: MemberStoreOptions;
   readonly #router: Router<Entry>;
 
   constructor(services: V1Services, router: Router<Entry>) {
@@ -85,6 +84,7 @@ export class Dispatcher {
     this.#services = services;
     this.#repeatedRequests = new RepeatedRequests(services);
     this.#recipeOptions = { ...services, maxTxnOps: Math.max(services.maxTxnOps, RECIPE_OPS_MAX) };
+    this.#checkedRecipeOptions = { ...this.#recipeOptions, txnAttributes: { isFromRecipe: true } };
   }
 
   /** Handles a request. Never throws: errors become replies. */
@@ -135,12 +135,12 @@ export class Dispatcher {
     if (request.body.length > this.#services.maxRequestBytes && operation.inSteps === undefined) throw errRequestTooLarge();
     const isLong = request.body.length > shortBytesOf(operation, this.#services.maxRequestBytes);
     if (isLong) request.keepOrder?.();
-    const allowed = await memberFor(this.#services, request);
+    const { caller, permissionsKey, member: allowed } = await resolveCaller(this.#services, request);
     const member = entry.readsLocally ? withReadConsistency(allowed, request) : allowed;
     const params = check(operation.params, paramsOf(entry, request.path), "path");
     const query = checkedQuery(entry, request);
     const headers = check(operation.headers, headersOf(operation, request), "header");
-    const head = { params, query, headers, request, member };
+    const head = { params, query, headers, request, member, caller, permissionsKey };
     if (!isLong) return await this.#call(entry, head, bodyOf(operation, request));
     const read = (): Promise<unknown> => scheduleSteps(this.#services.scheduler, Infinity, this.#longBodyOf(operation, request), true);
     const use = (body: unknown): Promise<ApiReply> => this.#call(entry, head, body);
@@ -210,19 +210,17 @@ export class Dispatcher {
       if (waitMs > 0) query.wait = leftMs;
       return operation.handle(call);
     };
-    return this.#repeatedRequests.handle({ session, policy, waitMs, call, run, replay });
+    return this.#repeatedRequests.handle({ session, policy, waitMs, call, run, replay, codec: operation.replyCodec });
   }
 
   #callOf({ operation }: Entry, head: Head, body: unknown, once?: CommandSession): CheckedCall {
-    const { params, query, headers, request } = head;
+    const { params, query, headers, request, caller, permissionsKey, member: allowed } = head;
     const services = this.#services;
-    const allowed = CHECKED_RECIPES.has(operation.tag) ? new RecipeMember(head.member) : head.member;
     const writer = operation.method === "GET" ? allowed : new RepeatAwareMember(allowed, services.member, operation.repeat !== "command");
     const store = this.#storeFor(operation, request, writer);
-    // Requests for recipes share work if they have the same member.
-    const member = operation.repeat === "command" ? writer : head.member;
+    const member = operation.repeat === "command" ? writer : allowed;
     const context = { store: WRAPPERS[operation.tag]?.(store, services.host) ?? store, host: services.host };
-    return new CheckedCall({ params, query, headers, body, request, member, store, once, context, services });
+    return new CheckedCall({ params, query, headers, body, request, caller, permissionsKey, member, store, once, context, services });
   }
 
   *#longBodyOf({ body: schema, inSteps }: Operation, { body }: ApiRequest): Steps<unknown> {
@@ -241,7 +239,7 @@ export class Dispatcher {
   #storeFor({ method, path, tag, headers: declared }: Operation, request: ApiRequest, member: Member): MemberStore {
     const guard = method === "GET" ? undefined : request.header(GUARD);
     const isReader = method === "GET" || path === "/v3/discovery:endpoints"; // Envoy reads with POST
-    const options = tag === "txn" ? this.#services : this.#recipeOptions;
+    const options = tag === "txn" ? this.#services : CHECKED_RECIPES.has(tag) ? this.#checkedRecipeOptions : this.#recipeOptions;
     if (guard === undefined || (declared !== undefined && GUARD in declared.shape)) return new MemberStore(member, options, isReader);
     if (UNGUARDED.has(tag)) throw errBadField(GUARD, `${GUARD}: is not supported for leases and tokens`);
     return new GuardedStore(member, options, guard);
@@ -322,13 +320,13 @@ export async function manages({ request, services }: { request: ApiRequest; serv
 }
 
 /**
- * The member, restricted to what the user of the request may do, also if authentication is enabled while the request lasts.
+ * Authenticates a request. Its member checks permissions also if authentication is enabled while the request lasts.
  * @throws QuorateError invalidAuthToken, userEmpty
  */
-export async function memberFor({ authenticator }: Pick<V1Services, "authenticator">, request: ApiRequest): Promise<Member> {
+export async function resolveCaller({ authenticator }: Pick<V1Services, "authenticator">, request: ApiRequest): Promise<ResolvedCaller> {
   const credentials = new RequestCredentials(request);
   await authenticator.prepare(credentials);
-  return authenticator.longLivedMemberFor(credentials);
+  return authenticator.resolveCaller(credentials);
 }
 
 /** Returns the checked query of a request. @throws QuorateError badField */

@@ -21,6 +21,11 @@ export class GuardedStore extends MemberStore {
     this.#conditions = conditionsOf({ "quorate-guard": guard }, EMPTY, () => member.time().dueMs);
   }
 
+  /** Keeps the guard. Only requests with the same guard may share it. */
+  override shared(): MemberStore {
+    return this;
+  }
+
   /** @throws QuorateError staleHolder */
   override async txn(request: TxnRequest, options?: MemberTxnOptions): Promise<TxnResult & AsOf> {
     if (isReadOnly(request)) return super.txn(request, options);

@@ -24,7 +24,7 @@
 import type * as z from "zod";
 import type { Bytes } from "../../../bytes/bytes.ts";
 import type { RecipeContext } from "../../../recipes/client-port.ts";
-import type { Member } from "../../../replica/member.ts";
+import type { ResolvedCaller } from "../../auth/caller.ts";
 import type { ApiReply, ApiRequest } from "../../http/exchange.ts";
 import type { MemberStore } from "../../member-store.ts";
 import type { Steps } from "../../../flow/steps.ts";
@@ -85,6 +85,8 @@ export interface OperationSpec<P extends z.ZodObject, Q extends z.ZodObject, H e
    * A reply without such a write, such as a refusal, is recorded as a whole.
    */
   readonly replay?: (call: Call<z.output<P>, z.output<Q>, z.output<H>, BodyOf<B>>, recorded: RecordedWrite) => Promise<ApiReply> | ApiReply;
+  /** For replies that can be too large for a record. Default: a reply is recorded as it is. */
+  readonly replyCodec?: ReplyCodec;
   /** Whether a request needs `Store.hasTxnExtras`. It then waits briefly for that, which a new cluster has a moment after its election. */
   readonly needsTxnExtras?: (body: BodyOf<B>) => boolean;
   /** One sentence. */
@@ -107,6 +109,14 @@ export interface OperationSpec<P extends z.ZodObject, Q extends z.ZodObject, H e
   readonly handle: (call: Call<z.output<P>, z.output<Q>, z.output<H>, BodyOf<B>>) => Promise<ApiReply> | ApiReply;
 }
 
+/** Converts between a reply and the smaller one that is recorded for repeated requests. */
+export interface ReplyCodec {
+  /** Returns what to record. */
+  readonly encode: (reply: ApiReply) => ApiReply;
+  /** Reverses `encode`, and returns any other reply unchanged. */
+  readonly decode: (call: Call, recorded: ApiReply) => Promise<ApiReply>;
+}
+
 /** What is known about the transaction that has carried out a request. */
 export interface RecordedWrite {
   readonly note: Bytes;
@@ -116,15 +126,13 @@ export interface RecordedWrite {
 type BodyOf<B> = B extends z.ZodType ? z.output<B> : Bytes;
 
 /** A request whose fields have been checked. */
-export interface Call<P = unknown, Q = unknown, H = unknown, B = unknown> {
+export interface Call<P = unknown, Q = unknown, H = unknown, B = unknown> extends ResolvedCaller {
   readonly params: P;
   readonly query: Q;
   readonly headers: H;
   readonly body: B;
   readonly request: ApiRequest;
-  /** The member, restricted to the caller's permissions. */
-  readonly member: Member;
-  /** The same member, as a store for recipes. */
+  /** `member`, as a store for recipes. */
   readonly store: MemberStore;
   /** From `Idempotency-Key`: a repeated write in the same session has no second effect. */
   readonly once: CommandSession | undefined;

@@ -21,7 +21,6 @@ import type { RequestResult, CommandSession } from "../../../store/command.ts";
 import { formatOutcome, isRequestSession } from "../../../store/sessions.ts";
 import type { ApiReply } from "../../http/exchange.ts";
 import type { Call, Operation, RepeatPolicy } from "../framework/operation.ts";
-import { withBodies, withoutBodies } from "./queue-replies.ts";
 import { problemOf, problemReply } from "../../http/problem.ts";
 import { json } from "../framework/reply.ts";
 import type { V1Services } from "../framework/services.ts";
@@ -36,6 +35,7 @@ export interface Delivery {
   /** Runs the handler. @param waitMs what is left of that time */
   readonly run: (waitMs: number) => Promise<ApiReply>;
   readonly replay?: Operation["replay"];
+  readonly codec?: Operation["replyCodec"];
 }
 
 /** The record of a request, and the revision at which it was stored. */
@@ -130,7 +130,7 @@ export class RepeatedRequests {
       return ending;
     }
     if (isRepeated || record !== undefined) return undefined;
-    const text = ending.final && textOf(withoutBodies(ending.final));
+    const text = ending.final && textOf(ending.final, delivery.codec);
     if (text !== undefined) return (await this.#recordIfFirst(session, text)) ? ending : undefined;
     // A full store refuses a write without applying it, so it may have missed the record.
     if (isStoreFull(error)) await this.#services.member.readBarrier();
@@ -211,11 +211,11 @@ export class RepeatedRequests {
     return ((await factsOf?.(memberId))?.startedAt ?? Infinity) <= Number(claimedMs);
   }
 
-  async #replay({ policy, call, waitMs, run, replay }: Delivery, { text, revision }: Found): Promise<ApiReply> {
+  async #replay({ policy, call, waitMs, run, replay, codec }: Delivery, { text, revision }: Found): Promise<ApiReply> {
     const note = text.startsWith("{") ? undefined : (text.slice(text.indexOf("\n") + 1) as Bytes);
     const reply = note === undefined ? (JSON.parse(text) as RecordedReply) : await replay!(call, { note, revision });
     if (policy !== "acquire" || reply.status >= 300) {
-      const whole = await withBodies(call, reply);
+      const whole = (await codec?.decode(call, reply)) ?? reply;
       return { ...whole, headers: { ...whole.headers, "idempotent-replayed": "true" } };
     }
     // The recorded reply would promise a full TTL, and acquiring again would create a hold that is never released.
@@ -258,8 +258,8 @@ export class RepeatedRequests {
   }
 
   /** Replaces a claim with the reply, or releases it, in the background. */
-  #conclude({ session }: Delivery, claim: Bytes, { final, mayRunAgain }: Ending): void {
-    const text = final && textOf(withoutBodies(final));
+  #conclude({ session, codec }: Delivery, claim: Bytes, { final, mayRunAgain }: Ending): void {
+    const text = final && textOf(final, codec);
     if (text !== undefined || mayRunAgain) void this.#finish(session, claim, text);
     else this.#running.delete(claim);
   }
@@ -309,7 +309,8 @@ function isNoteOf(record: Found | undefined, claim: Bytes): boolean {
 }
 
 /** @returns undefined if the reply is too large for the session table */
-function textOf({ status, headers, body }: ApiReply): Bytes | undefined {
+function textOf(reply: ApiReply, codec: Delivery["codec"]): Bytes | undefined {
+  const { status, headers, body } = codec?.encode(reply) ?? reply;
   if (typeof body !== "string") return undefined;
   const text = JSON.stringify({ status, headers, body } satisfies RecordedReply) as Bytes;
   return formatOutcome({ ok: true, revision: 0, result: { op: "request", state: "finished", text } }) === null ? undefined : text;

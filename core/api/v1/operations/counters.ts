@@ -46,7 +46,7 @@ const add = operation({
   replies: { 200: { description: "The amount was added.", schema: countOut } },
   handle: async (call) => {
     const { add: n, min, max, shards } = call.body;
-    const terms = { min, max, shards, idempotencyKey: call.headers["idempotency-key"], ...(await sharingOf(call)) };
+    const terms = { min, max, shards, idempotencyKey: call.headers["idempotency-key"], ...sharingOf(call) };
     const { value, revision } = await addsOf(call.services).add(call.context, call.params.name, n, terms, call);
     return addedReply(value, revision);
   },

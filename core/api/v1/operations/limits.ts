@@ -91,7 +91,7 @@ const take = operation({
       const stored = await limitRule(context, name, { signal: call.signal });
       if (stored !== null && !isSameRate(rate, stored.rate)) throw errPermissionDenied();
     }
-    const terms = { n, reserve, rate, idempotencyKey: headers["idempotency-key"], ...(await sharingOf(call)) };
+    const terms = { n, reserve, rate, idempotencyKey: headers["idempotency-key"], ...sharingOf(call) };
     return takenReply(await takesOf(services).take(context, name, subject, terms, call), query);
   },
   replay: ({ query }, { note, revision }) => takenReply(takenIn(note, revision), query),

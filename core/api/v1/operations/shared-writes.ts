@@ -5,11 +5,10 @@
  */
 import { type Bytes, EMPTY } from "../../../bytes/bytes.ts";
 import { isReason } from "../../../errors.ts";
-import { type Batched, type Client, KeyedBatcher, type SendBatch } from "../../../flow/keyed-batcher.ts";
+import { type Batched, type Client, type Fits, KeyedBatcher, type SendBatch } from "../../../flow/keyed-batcher.ts";
 import type { RecipeContext } from "../../../recipes/client-port.ts";
 import { extrasOp } from "../../../recipes/requests.ts";
 import type { Operation } from "../../../store/command.ts";
-import { callerOf } from "../framework/dispatch.ts";
 import { GuardedStore } from "../framework/guarded-store.ts";
 import type { Call } from "../framework/operation.ts";
 
@@ -72,12 +71,15 @@ export class SharedWrites<Item extends SharedWrite, Result> {
 }
 
 /** Selects the requests of one batch. */
-function fitting<Item extends SharedWrite>(canJoin: (item: Item, first: Item) => boolean): (item: Item, first: Item) => boolean {
+function fitting<Item extends SharedWrite>(canJoin: (item: Item, first: Item) => boolean): Fits<Item> {
   const sessions = new Set<Bytes>();
   let count = 0;
   return (item, first) => {
     const { isAlone, permissions } = item.terms;
-    if (++count > BATCH_REQUESTS_MAX || isAlone === true || permissions !== first.terms.permissions || !canJoin(item, first)) return false;
+    if (++count > BATCH_REQUESTS_MAX) return false;
+    // Requests of several callers arrive interleaved. Ending the batch here would send each of them alone.
+    if (permissions !== first.terms.permissions) return "skip";
+    if (isAlone === true || !canJoin(item, first)) return false;
     // The store refuses a transaction with two deliveries of one request.
     const session = item.context.recorder?.record(EMPTY).session.client as Bytes | undefined;
     if (session === undefined) return true;
@@ -115,12 +117,6 @@ export function recordsOf(batch: readonly { readonly item: SharedWrite }[], note
 }
 
 /** Requests share a write if they have the same user and token, and no guard. */
-export async function sharingOf({ request, services, store }: Call): Promise<Sharing> {
-  const isAlone = store instanceof GuardedStore;
-  // A password is ignored while authentication is off, and checking it is slow.
-  if (!services.member.store.auth.enabled && /^basic /i.test(request.header("authorization") ?? "")) return { permissions: "", isAlone };
-  const { user, revision, tokenId, scope, identity } = await callerOf(request, services);
-  const isAnonymous = user === "" && scope === undefined;
-  const permissions = isAnonymous ? "" : JSON.stringify([user, revision, tokenId, scope?.entries, identity?.subject]);
-  return { permissions, isAlone };
+export function sharingOf({ permissionsKey, store }: Call): Sharing {
+  return { permissions: permissionsKey, isAlone: store instanceof GuardedStore };
 }

@@ -26,8 +26,12 @@ export interface QueuedTake extends TakeMessagesOptions, Pick<TakeRequest, "reco
   readonly own?: RecipeContext;
 }
 
+interface BatchedTake extends QueuedTake {
+  readonly context: RecipeContext;
+}
+
 export class QueueTakes {
-  readonly #batcher = new KeyedBatcher<QueuedTake, TakenMessages>();
+  readonly #batcher = new KeyedBatcher<BatchedTake, TakenMessages>();
 
   /**
    * Takes messages as `takeMessages` does. None are taken for a client that disconnects while it is queued.
@@ -35,15 +39,17 @@ export class QueueTakes {
    */
   take(permissions: string, context: RecipeContext, name: string, options: QueuedTake): Promise<TakenMessages> {
     const { visibilityMs, pop, client } = options;
-    const send: SendBatch<QueuedTake, TakenMessages> = (take) =>
+    const send: SendBatch<BatchedTake, TakenMessages> = (take) =>
       withTakePermit(context, name, async () => {
         const batch = take(fitsBatch());
         const requests = batch.map(({ item: { max = 1, consumer, acknowledge = [], recorder, waits = false }, resolve, reject }) => {
           return { max, consumer, acknowledge, recorder, waits, resolve, reject };
         });
-        await takeFor((batch.length === 1 && batch[0]!.item.own) || context, name, requests, { visibilityMs, pop });
+        // Not the context that started the first batch: that request has ended, and its login may have too.
+        const first = batch[0]?.item;
+        if (first !== undefined) await takeFor((batch.length === 1 && first.own) || first.context, name, requests, { visibilityMs, pop });
       });
-    return this.#batcher.submit(JSON.stringify([permissions, name, visibilityMs, pop]), options, send, client);
+    return this.#batcher.submit(JSON.stringify([permissions, name, visibilityMs, pop]), { ...options, context }, send, client);
   }
 }
 

@@ -10,14 +10,12 @@ import { type Gate, gateAsSet, readGate, removeGate, setGate } from "../../../..
 import { errBadField, errAbsent } from "../../../../errors.ts";
 import type { ApiReply } from "../../../http/exchange.ts";
 import type { MemberTxnOptions } from "../../../member-store.ts";
-import { withoutAuthor } from "../../../auth/authored-member.ts";
 import { recordStart } from "../../idempotency/start-revision.ts";
 import { idempotencyKey } from "../../framework/conditions.ts";
 import { PAGE_BYTES_MAX, durationField, nameParam, waitParam } from "../../framework/fields.ts";
-import { GuardedStore } from "../../framework/guarded-store.ts";
 import { countedJson } from "../../framework/lazy-lists.ts";
 import { BYTES, type Call, operation } from "../../framework/operation.ts";
-import { bodyBytes, messageOut, takeReply, takenOf } from "../../idempotency/queue-replies.ts";
+import { TAKE_REPLY_CODEC, bodyBytes, messageOut, takeReply, takenOf } from "./queue-replies.ts";
 import { QueueTakes } from "./queue-takes.ts";
 import { QueueWaiters } from "./queue-waiters.ts";
 import { empty, json } from "../../framework/reply.ts";
@@ -84,15 +82,6 @@ interface Consumers {
 type Taken = TakenMessages & { readonly sinceMs?: number };
 
 const consumersByStore = new WeakMap<V1Services, Consumers>();
-/** IDs for the stores and members that requests use. */
-const numbers = new WeakMap<object, number>();
-let last = 0;
-
-function numberOf(one: object): number {
-  let number = numbers.get(one);
-  if (number === undefined) numbers.set(one, (number = ++last));
-  return number;
-}
 
 function consumersOf(services: V1Services): Consumers {
   let consumers = consumersByStore.get(services);
@@ -130,6 +119,7 @@ const takeSome = operation({
     200: { description: "The messages.", schema: z.array(messageOut), headers: TAKE_HEADERS },
     204: { description: "There are no messages." },
   },
+  replyCodec: TAKE_REPLY_CODEC,
   replay: async (call, recorded) => replyToTake(call, await takenOf(call.context, call.params.name, recorded), 0),
   handle: async (call) => {
     const {
@@ -139,7 +129,7 @@ const takeSome = operation({
       request,
       context,
       store,
-      member,
+      permissionsKey,
       services,
       signal,
     } = call;
@@ -147,11 +137,8 @@ const takeSome = operation({
     const arrivedMs = host.monotonicMs();
     const { max, visibility: visibilityMs, consumer, wait: waitMs } = query;
     const pop = query.ack === "auto";
-    // Without authentication, all requests use the same member, and share takes and watches. Otherwise each has its own permissions.
-    const isGuarded = store instanceof GuardedStore;
-    const anonymous = withoutAuthor(member);
-    const permissions = String(numberOf(isGuarded ? store : anonymous));
-    const shared = { store: isGuarded ? store : store.through(anonymous), host };
+    const permissions = `${permissionsKey}\n${request.header("quorate-guard") ?? ""}`;
+    const shared = { store: store.shared(), host };
     const { takes, waiters } = consumersOf(services);
     const waits = waitMs !== undefined;
     const [acknowledge, client, own] = [body?.acknowledge, { signal, request }, { store, host }];

@@ -3,22 +3,22 @@
  * one is therefore recorded without the bodies, and a repeat reads those from the store.
  */
 import * as z from "zod";
-import { type Bytes, EMPTY } from "../../../bytes/bytes.ts";
-import { utf8Decode } from "../../../bytes/utf8.ts";
-import { errResultNotKept } from "../../../errors.ts";
-import type { RecipeContext } from "../../../recipes/client-port.ts";
-import { messageOf } from "../../../recipes/queues/queue-claim.ts";
-import { receiptIn } from "../../../recipes/queues/queue-flight.ts";
-import { heldIn, itemIn, queueKey } from "../../../recipes/queues/queue-keys.ts";
-import type { Message, TakenMessages } from "../../../recipes/queues/queue-take.ts";
-import { RECORDED_BYTES_MAX, type TakeNote } from "../../../recipes/queues/queue-taker.ts";
-import { isCompacted, readKeys } from "../../../recipes/retry.ts";
-import { keysUnder, oneKey, readOf } from "../../../recipes/requests.ts";
-import type { ApiReply } from "../../http/exchange.ts";
-import { LazyList, lazyJson } from "../framework/long-json.ts";
-import type { Call, RecordedWrite } from "../framework/operation.ts";
-import { json } from "../framework/reply.ts";
-import { bytesOut, bytesToJson } from "../framework/wire.ts";
+import { type Bytes, EMPTY } from "../../../../bytes/bytes.ts";
+import { utf8Decode } from "../../../../bytes/utf8.ts";
+import { errResultNotKept } from "../../../../errors.ts";
+import type { RecipeContext } from "../../../../recipes/client-port.ts";
+import { messageOf } from "../../../../recipes/queues/queue-claim.ts";
+import { receiptIn } from "../../../../recipes/queues/queue-flight.ts";
+import { heldIn, itemIn, queueKey } from "../../../../recipes/queues/queue-keys.ts";
+import type { Message, TakenMessages } from "../../../../recipes/queues/queue-take.ts";
+import { RECORDED_BYTES_MAX, type TakeNote } from "../../../../recipes/queues/queue-taker.ts";
+import { isCompacted, readKeys } from "../../../../recipes/retry.ts";
+import { keysUnder, oneKey, readOf } from "../../../../recipes/requests.ts";
+import type { ApiReply } from "../../../http/exchange.ts";
+import { LazyList, lazyJson } from "../../framework/long-json.ts";
+import type { Call, RecordedWrite, ReplyCodec } from "../../framework/operation.ts";
+import { json } from "../../framework/reply.ts";
+import { bytesOut, bytesToJson } from "../../framework/wire.ts";
 
 /** Content type of a recorded `Summary`. No client gets it. */
 const SUMMARY_TYPE = "application/x-quorate-take";
@@ -70,14 +70,17 @@ export async function takeReply(
   return reply;
 }
 
+/** Records a large reply without the bodies of its messages. */
+export const TAKE_REPLY_CODEC: ReplyCodec = { encode: withoutBodies, decode: withBodies };
+
 /** Returns what to record of a reply. Only that of a large take is changed. */
-export function withoutBodies(reply: ApiReply): ApiReply {
+function withoutBodies(reply: ApiReply): ApiReply {
   const summary = summaries.get(reply);
   return summary === undefined ? reply : { ...json(200, summary), headers: { "content-type": SUMMARY_TYPE } };
 }
 
 /** Reverses `withoutBodies`. @throws QuorateError resultNotKept if a message is neither in flight nor in the history */
-export async function withBodies(call: Pick<Call, "request" | "services" | "context">, recorded: ApiReply): Promise<ApiReply> {
+async function withBodies(call: Pick<Call, "request" | "services" | "context">, recorded: ApiReply): Promise<ApiReply> {
   if (recorded.headers["content-type"] !== SUMMARY_TYPE) return recorded;
   const summary = JSON.parse(utf8Decode(recorded.body as Bytes)) as Summary;
   const { name, revision, headers } = summary;

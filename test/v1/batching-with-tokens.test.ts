@@ -1,0 +1,62 @@
+/** Requests with equal permissions share log entries, and no request gains or loses a permission by that. */
+import { describe, expect, test } from "vitest";
+import { V1Cluster } from "../helpers/v1-cluster.ts";
+
+type Headers = Record<string, string>;
+
+const ALLOW = ["queues:q:take", "counters:c:add", "limits:l:take"];
+const TAKE = "/v1/queues/q/take";
+const REQUESTS = 60;
+
+/** Fills the queue and stores the rule. Returns a function that issues tokens. */
+async function prepare(cluster: V1Cluster): Promise<(allow: readonly string[]) => Promise<Headers>> {
+  const changes = [
+    { op: "userAdd", name: "root", hash: "plain:pw" },
+    { op: "userGrant", name: "root", role: "root" },
+    { op: "enable" },
+  ] as const;
+  for (const change of changes) await cluster.members[0]!.propose({ kind: "auth", change });
+  const root = { authorization: `Basic ${btoa("root:pw")}` };
+  for (let n = 0; n < REQUESTS; n++) await cluster.request("POST", "/v1/queues/q", "job", root)(0);
+  await cluster.request("PUT", "/v1/limits/l/.rule", { limit: 1_000, per: "1h" }, root)(0);
+  return async (allow) => {
+    const reply = await cluster.request("POST", "/v1/tokens", { allow, ttl: "1h" }, root)(0);
+    expect(reply.status, await reply.clone().text()).toBe(201);
+    const headers = { authorization: `Bearer ${((await reply.json()) as { token: string }).token}` };
+    await cluster.request("GET", "/v1/queues/q", undefined, headers)(0); // verifies the signature, which takes real time
+    return headers;
+  };
+}
+
+/** Sends concurrent requests that use the tokens in turn. */
+async function sendAll(cluster: V1Cluster, path: string, tokens: readonly Headers[]): Promise<number[]> {
+  const replies = Array.from({ length: REQUESTS }, (_, n) => cluster.request("POST", path, undefined, tokens[n % tokens.length])(0));
+  return (await Promise.all(replies)).map(({ status }) => status);
+}
+
+describe.each([TAKE, "/v1/counters/c", "/v1/limits/l/ann"])("concurrent requests to %s", (path) => {
+  test.each([1, 2])("with %i token(s) share log entries", (count) =>
+    V1Cluster.run(async (cluster) => {
+      const issue = await prepare(cluster);
+      const tokens = [await issue(ALLOW), await issue(ALLOW)].slice(0, count);
+      const before = cluster.members[0]!.status().appliedIndex;
+      expect(new Set(await sendAll(cluster, path, tokens))).toEqual(new Set([200]));
+      expect(cluster.members[0]!.status().appliedIndex - before).toBeLessThan(15);
+    }),
+  );
+
+  test("are each checked against their own token", () =>
+    V1Cluster.run(async (cluster) => {
+      const issue = await prepare(cluster);
+      const statuses = await sendAll(cluster, path, [await issue(ALLOW), await issue(["queues:other:take"]), {}]);
+      expect(statuses).toEqual(statuses.map((_, n) => [200, 403, 401][n % 3]));
+    }));
+});
+
+test("the history names the user and the token of combined takes", () =>
+  V1Cluster.run(async (cluster) => {
+    const issue = await prepare(cluster);
+    await sendAll(cluster, TAKE, [await issue(ALLOW)]);
+    const { store } = cluster.members[0]!;
+    expect(store.origin(store.revision).author).toMatchObject({ user: "root", token: expect.stringMatching(/./) as string });
+  }));
