@@ -4,7 +4,7 @@
  *
  * After every input, `#pump` takes the Readys of the core. It sends the messages that may leave at once and passes entries and hard state
  * to the log. When these are durable, it informs the core and sends the remaining messages. Several writes may be in progress, and the log
- * keeps their order. Entries are applied synchronously, in order, and once per run.
+ * keeps their order. Entries are applied synchronously, in order, and once per run; changes of access first wait in the `AccessGate`.
  */
 import { hexId } from "../bytes/hex-id.ts";
 import { QuorateError, errLeaderChanged, errNoLeader, errStopped, errTimeout, isQuorateError } from "../errors.ts";
@@ -19,6 +19,7 @@ import type { Contradiction } from "../raft/state.ts";
 import type { Status } from "../raft/status.ts";
 import type { Config, Index, NodeId, SnapshotMeta, Term } from "../raft/types.ts";
 import { FIRST_STATE_VERSION } from "../store/state-machine-version.ts";
+import { AccessGate } from "./access-gate.ts";
 import { Admission } from "./admission.ts";
 import {
   type Consensus,
@@ -77,6 +78,7 @@ export class RaftConsensus implements Consensus {
   #host: ConsensusHost | null = null;
   #identity: Identity | null = null;
   #node: RaftNode | null = null;
+  #gate: AccessGate | null = null;
   #boot = 0;
   #starts = new StartHistory({ boot: 0 }, 0);
   #stopped = false;
@@ -200,6 +202,7 @@ export class RaftConsensus implements Consensus {
       if (id !== restored) await host.restore(recovered.snapshot, this.#storage.readSnapshot(id, { isForRestore: true }), true);
       this.#applied = index;
     }
+    this.#gate = new AccessGate(hard);
     this.#node = new RaftNode({
       id: this.identity.memberId,
       limits: this.#limits,
@@ -377,7 +380,8 @@ export class RaftConsensus implements Consensus {
     try {
       const { contradiction } = this.#node.inspect();
       if (contradiction !== null) throw errContradicted(contradiction);
-      while (this.#node.hasReady()) this.#handle(this.#node.ready());
+      this.#apply(this.#gate!.release(this.#applied));
+      while (this.#node.hasReady()) this.#handle(this.#gate!.admit(this.#node.ready()));
     } catch (error) {
       this.#fail(error);
     } finally {
@@ -389,7 +393,7 @@ export class RaftConsensus implements Consensus {
     if (ready.config) this.#setConfig(ready.config);
     for (const message of ready.send) this.#transport.send(message.to, message);
     this.#writer.write(ready, this.#ticks);
-    if (ready.apply.length > 0) this.#apply(ready.apply);
+    this.#apply(ready.apply);
     if (ready.soft) this.#leadershipChanged(ready.soft);
     for (const { ctx, index } of ready.reads) this.#reads.confirmed(ctx, index);
     for (const { ctx } of ready.readsFailed) this.#reads.refused(ctx);
@@ -400,11 +404,13 @@ export class RaftConsensus implements Consensus {
   #durable(seq: number, after: readonly Message[]): void {
     if (this.#host === null || this.#node === null) return;
     this.#node.persisted(seq);
+    this.#gate!.persisted(seq);
     for (const message of after) this.#transport.send(message.to, message);
     this.#pump();
   }
 
   #apply(entries: Ready["apply"]): void {
+    if (entries.length === 0) return;
     if (this.#snapshots.isRestoring) return; // the snapshot being restored already contains these entries
     this.#host!.apply(entries);
     this.#applied = entries.at(-1)!.index;

@@ -398,6 +398,24 @@ export function decodeCommand(data: Uint8Array): Command {
   return command;
 }
 
+/**
+ * Reads only the kind of a command. For a command in a namespace, that is the kind of the inner command.
+ * @returns undefined for a version or kind of a newer release
+ * @throws QuorateError malformed
+ */
+export function peekCommandKind(data: Uint8Array): StoreCommand["kind"] | undefined {
+  const reader = new MsgpackReader(data);
+  let version = reader.byte();
+  while (version === AUTHOR_VERSION || version === NAMESPACE_VERSION || version === GENERATION_VERSION) {
+    reader.bytes();
+    if (version === GENERATION_VERSION) reader.number();
+    version = reader.byte();
+  }
+  if (EXTRA_FIELDS[version] === undefined) return undefined;
+  reader.array();
+  return KINDS[reader.number()];
+}
+
 /** Reads a command for the default store or for a namespace. */
 function readWhole(reader: MsgpackReader, version: number): Command {
   if (version !== NAMESPACE_VERSION && version !== GENERATION_VERSION) return readCommand(reader, version);
