@@ -67,7 +67,7 @@ export async function openMember(settings: Settings, limits: MemberLimits, logge
   const failed = new Promise<Error>((settle) => (onFailed = settle));
   let onRemoved: () => void = () => {};
   const removed = new Promise<void>((settle) => (onRemoved = settle));
-  const { consensus, transport } = consensusOf(settings, tracing.storage(storage), logger, {
+  const { consensus, transport, checkFounders } = consensusOf(settings, tracing.storage(storage), logger, {
     tls: security.peerTls,
     connectionsMax: limits.descriptors.peers,
     logBytes: limits.shares.logBytes,
@@ -110,6 +110,7 @@ export async function openMember(settings: Settings, limits: MemberLimits, logge
     name: settings.name,
     peerUrls: settings["initial-advertise-peer-urls"],
   });
+  await checkFounders(); // before the first tick, which could start an election
 
   const pauses = new PauseMeter(() => clock.monotonicMs());
   cleanup.defer(measurePauses(pauses));

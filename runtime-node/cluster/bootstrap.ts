@@ -32,7 +32,7 @@ const JOIN_RETRY_MS = 1_000;
 /**
  * Determines identity and first configuration of a member without a log.
  * @param known the identity in the data directory, if it has one
- * @throws QuorateError notAdded, alreadyStarted, noPeer
+ * @throws QuorateError notAdded, alreadyStarted, noPeer, otherCluster
  */
 export function bootstrapMember(options: BootstrapOptions, known: Identity | null): Promise<Beginning> {
   return options.state === "new" ? found(options, known) : join(options, known);
@@ -53,20 +53,65 @@ async function found(options: BootstrapOptions, known: Identity | null): Promise
       "the data directory was created with another --initial-cluster or --initial-cluster-token; it holds no data yet, so delete it",
     );
   }
-  if (known === null) await refuseSecondBootstrap(options, clusterId, memberId);
+  const others = initialCluster.filter((one) => one.name !== name).flatMap(({ peerUrls }) => peerUrls);
+  const responses = await askFounders(others, clusterId, options.fetchMembers);
+  if (known === null) refuseSecondBootstrap(responses, memberId);
   return { identity: known ?? { clusterId, memberId, diskId: options.newDiskId() }, founding, joinIndex: 0, bootstrapPeers: [] };
+}
+
+/**
+ * Repeats the check of the other founders for a member that has a log, but whose cluster has never had a quorum: it was restored from a
+ * backup, or stopped soon after its first start.
+ * @param members the configuration in its log
+ * @throws QuorateError otherCluster
+ */
+export async function refuseSecondCluster(
+  { clusterId, memberId }: Identity,
+  members: readonly ConsensusMember[],
+  fetchMembers: BootstrapOptions["fetchMembers"],
+): Promise<void> {
+  const isFounding = members.some(({ id }) => id === memberId) && members.every(({ meta }) => meta.boot === undefined);
+  if (!isFounding) return;
+  const others = members.filter(({ id }) => id !== memberId).flatMap(({ meta }) => meta.peerUrls);
+  await askFounders(others, clusterId, fetchMembers);
+}
+
+/**
+ * Fetches the member lists of the other founders. Those that do not respond are left out, because they may not have started yet.
+ * @throws QuorateError otherCluster if one belongs to another cluster. The rest could still form a quorum, and clients would reach both
+ */
+async function askFounders(
+  urls: readonly string[],
+  clusterId: string,
+  fetchMembers: BootstrapOptions["fetchMembers"],
+): Promise<JoinResponse[]> {
+  const results = await Promise.allSettled(urls.map((url) => fetchMembers(url)));
+  return results.flatMap((result, at) => {
+    if (result.status === "rejected") return [];
+    if (result.value.clusterId !== clusterId) throw errSecondCluster(urls[at]!, result.value.clusterId);
+    return [result.value];
+  });
+}
+
+function errSecondCluster(url: string, clusterId: string): QuorateError {
+  return new QuorateError(
+    "failedPrecondition",
+    "otherCluster",
+    `the peer at ${url} belongs to cluster ${hexId(clusterId)}, and this member would found a second cluster beside it. ` +
+      "To join that cluster, add this member to it (quorate member add), then start it with an empty data directory and " +
+      "--initial-cluster-state existing (Helm: clusterState=existing). To replace that cluster, stop its members first. " +
+      "All founders of a cluster need the same --initial-cluster and --initial-cluster-token, and the same backup if they restore one",
+    { url, clusterId },
+  );
 }
 
 /**
  * Refuses a founding member that has run before and now has an empty disk: it has lost its votes and acknowledged entries. Reachable
  * members report this now; the others detect the new disk later (`MemberMeta.diskId`).
  */
-async function refuseSecondBootstrap(options: BootstrapOptions, clusterId: string, memberId: string): Promise<void> {
-  const others = options.initialCluster.filter(({ name }) => name !== options.name).flatMap(({ peerUrls }) => peerUrls);
-  const responses = await Promise.allSettled(others.map((url) => options.fetchMembers(url)));
-  for (const answer of responses) {
-    if (answer.status === "rejected" || answer.value.clusterId !== clusterId) continue;
-    const self = membersIn(answer.value).find(({ id }) => id === memberId);
+function refuseSecondBootstrap(responses: readonly JoinResponse[], memberId: string): void {
+  for (const response of responses) {
+    const self = membersIn(response).find(({ id }) => id === memberId);
     if (self !== undefined && self.meta.boot === undefined) continue;
     throw new QuorateError(
       "failedPrecondition",

@@ -2,7 +2,7 @@
 import { DEFAULT_LIMITS, type Limits } from "../../core/raft/limits.ts";
 import type { LogStorage } from "../../core/replica/log-storage-port.ts";
 import { RaftConsensus } from "../../core/replica/raft-consensus.ts";
-import { bootstrapMember } from "./bootstrap.ts";
+import { bootstrapMember, refuseSecondCluster } from "./bootstrap.ts";
 import { peerLog } from "./peer-log.ts";
 import { peerTransport } from "./peer-transport.ts";
 import { initialCluster } from "../config/config.ts";
@@ -27,7 +27,7 @@ export function consensusOf(
   storage: LogStorage,
   logger: Logger,
   peers: { readonly tls: MemberTls | undefined; readonly connectionsMax: number; readonly logBytes: number },
-): { consensus: RaftConsensus; transport: ReturnType<typeof peerTransport> } {
+): { consensus: RaftConsensus; transport: ReturnType<typeof peerTransport>; checkFounders: () => Promise<void> } {
   const identity = {
     clusterId: () => consensus.identity.clusterId,
     id: () => consensus.identity.memberId,
@@ -44,14 +44,16 @@ export function consensusOf(
     peers,
   );
   const electionTicks = Math.round(settings["election-timeout"] / settings["heartbeat-interval"]);
+  let wasEmpty = false;
   const consensus: RaftConsensus = new RaftConsensus({
     storage,
     transport,
     defer: setImmediate,
     seed: randomSeed(),
     limits: { electionTicks, diskStallTicks: 2 * electionTicks, ...logLimitsOf(peers.logBytes) },
-    begin: (known) =>
-      bootstrapMember(
+    begin: (known) => {
+      wasEmpty = true;
+      return bootstrapMember(
         {
           state: settings["initial-cluster-state"],
           initialCluster: initialCluster(settings),
@@ -64,9 +66,14 @@ export function consensusOf(
           onNotice: (message, details) => logger.info(details, message),
         },
         known,
-      ),
+      );
+    },
     onRepairs: (repairs) => repairs.forEach((repair) => logger.warn(repair)),
     onNotice,
   });
-  return { consensus, transport };
+  const checkFounders = async (): Promise<void> => {
+    if (wasEmpty) return; // `bootstrapMember` has just asked them
+    await refuseSecondCluster(consensus.identity, consensus.members(), (url) => transport.fetchMembers(url));
+  };
+  return { consensus, transport, checkFounders };
 }
