@@ -9,6 +9,7 @@ import type { Member } from "../core/replica/member.ts";
 import type { AuthChange } from "../core/store/auth/auth-change.ts";
 import { ROOT } from "../core/store/auth/auth-store.ts";
 import { ConfigError } from "./config/config-error.ts";
+import { decodeText } from "./config/saved-text.ts";
 import type { Logger } from "./observability/logger.ts";
 import { sleepMs } from "./timing.ts";
 
@@ -18,12 +19,20 @@ const RETRY_MS = 100;
 
 /**
  * Reads the password of `root` from the environment. `ETCD_ROOT_PASSWORD_FILE` takes precedence.
+ * @param warn called if the password is probably not the intended one
  * @returns undefined if the store may start without authentication
  * @throws ConfigError if it may not, but there is no password
  */
-export function rootPasswordIn(environment: Readonly<Record<string, string | undefined>>): string | undefined {
+export function rootPasswordIn(
+  environment: Readonly<Record<string, string | undefined>>,
+  warn?: (warning: string) => void,
+): string | undefined {
   const path = environment[`${PASSWORD}_FILE`] ?? "";
-  const password = path === "" ? (environment[PASSWORD] ?? "") : passwordInFile(path);
+  const password = path === "" ? (environment[PASSWORD] ?? "") : passwordInFile(path, warn);
+  if (/^\s|\s$|\n/.test(password)) {
+    const source = path === "" ? PASSWORD : `the file in ${PASSWORD}_FILE`;
+    warn?.(`${source} has leading or trailing whitespace or several lines; all of that is part of the password`);
+  }
   if (password !== "") return password;
   const allowed = (environment[ALLOW_NONE] ?? "").trim();
   if (/^(?:yes|true|1)$/i.test(allowed)) return undefined;
@@ -34,12 +43,20 @@ export function rootPasswordIn(environment: Readonly<Record<string, string | und
   return undefined;
 }
 
-function passwordInFile(path: string): string {
-  let text: string;
+function passwordInFile(path: string, warn?: (warning: string) => void): string {
+  let bytes: Buffer;
   try {
-    text = readFileSync(path, "utf8");
+    bytes = readFileSync(path);
   } catch (error) {
     throw new ConfigError(`${PASSWORD}_FILE is ${JSON.stringify(path)}, which cannot be read: ${(error as Error).message}`);
+  }
+  let text: string;
+  try {
+    text = decodeText(bytes, (why) => new ConfigError(why));
+  } catch {
+    // A store may already use this password, so the member starts. The reason is not logged, because it quotes a byte of the password.
+    warn?.(`the file in ${PASSWORD}_FILE is neither UTF-8 nor UTF-16, so invalid bytes in the password become U+FFFD: save it as UTF-8`);
+    text = bytes.toString("utf8");
   }
   const password = text.replace(/[\r\n]+$/, "");
   if (password === "") throw new ConfigError(`${PASSWORD}_FILE is ${JSON.stringify(path)}, which is empty`);

@@ -54,7 +54,7 @@ export async function serve(settings: Settings, reread: () => Settings, warnings
   for (const one of ignored) logger.warn(`${one}; the variable is ignored`);
   let server: RunningServer;
   try {
-    server = await startServer(settings, { logger, rootPassword: rootPasswordIn(process.env) });
+    server = await startServer(settings, { logger, rootPassword: rootPasswordIn(process.env, (warning) => logger.warn(warning)) });
   } catch (error) {
     if (error instanceof ConfigError) throw error;
     logger.fatal({ failure: plain(error) }, explain(error, settings));

@@ -4,7 +4,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { tempDir } from "../../../test/helpers/temp-dir.ts";
 import { readClientSettings, withPassword } from "./client-settings.ts";
 
-function fileWith(text: string): string {
+function fileWith(text: string | Buffer): string {
   const path = join(tempDir("token"), "token");
   writeFileSync(path, text);
   return path;
@@ -18,6 +18,11 @@ test("a token file is read on each use, and its last token is kept while it is b
   expect(token()).toBe("two");
   rmSync(path);
   expect(token()).toBe("two");
+});
+
+test("a token file may be in UTF-16, as PowerShell writes it", () => {
+  const token = readClientSettings({ tokenFile: fileWith(Buffer.from("\ufeffone\r\n", "utf16le")) }, {}).token as () => string;
+  expect(token()).toBe("one");
 });
 
 test("a token file that is missing or empty at the start is refused", () => {

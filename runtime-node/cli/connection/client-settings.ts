@@ -8,6 +8,7 @@ import type { Token } from "../../../client/http-store.ts";
 import { parseDuration } from "../../../core/recipes/durations.ts";
 import type { ClientVariable } from "./client-variables.ts";
 import { withoutQuotes } from "../../config/quotes.ts";
+import { decodeText } from "../../config/saved-text.ts";
 import type { ContextValues } from "./contexts.ts";
 import { type Login, type SettingValue, chooseCredentials } from "./credentials.ts";
 import { CommandError, EXIT } from "../exit-codes.ts";
@@ -188,7 +189,7 @@ function tokenInFile(path: string, source: string): () => string {
   const read = (): string => {
     let text = "";
     try {
-      text = readFileSync(path, "utf8").trim();
+      text = decodeText(readFileSync(path), (why) => new Error(`it ${why}`)).trim();
     } catch (error) {
       refuse(`cannot be read: ${(error as Error).message}`);
     }
