@@ -214,6 +214,10 @@ test.skipIf(!has("systemd-analyze"))("systemd accepts the unit file", async () =
   expect(refusedBy(Object.fromEntries(set) as Environment)).toEqual([]);
 });
 
+test("the systemd unit allows netlink sockets, without which Node cannot list the network interfaces", () => {
+  expect(file("quorate.service")).toMatch(/^RestrictAddressFamilies=.*\bAF_NETLINK\b/m);
+});
+
 interface Dashboard {
   readonly panels: readonly { readonly title: string; readonly targets?: readonly { readonly expr: string }[] }[];
 }
