@@ -2,11 +2,13 @@
  * Batches concurrent calls into one request. Reads, which are safe to retry, are batched separately from writes. Each call gets its own
  * result or error.
  */
-import { type QuorateError, isQuorateError } from "../core/errors.ts";
+import { type QuorateError, isQuorateError, isReason } from "../core/errors.ts";
 import { isTransient, isUnknown } from "../core/recipes/retry.ts";
 
 /** Limit of the server. It rejects larger batches. */
 const BATCH_MAX = 128;
+/** A character takes up to three bytes, so a batch stays below 1 MiB, the default limit of nginx. */
+const BATCH_CHARS_MAX = 340_000;
 
 /** A call that can be sent together with others. */
 export interface Part<T> {
@@ -39,15 +41,24 @@ export function batched<T>(send: (messages: readonly string[], repeatable: boole
   /** Never rejects: the callers get the error. */
   const sendBatch = async (batch: readonly Waiting<T>[], repeatable: boolean): Promise<void> => {
     let results: readonly (T | QuorateError)[] = [];
+    const split = (): void => {
+      const half = batch.length >> 1;
+      void sendBatch(batch.slice(0, half), repeatable);
+      void sendBatch(batch.slice(half), repeatable);
+    };
     try {
       const messages = batch.map(({ message }) => message);
-      if (batch.length > 1) results = await send(messages, repeatable);
+      if (batch.length > 1) {
+        if (messages.reduce((chars, { length }) => chars + length, 0) > BATCH_CHARS_MAX) return split();
+        results = await send(messages, repeatable);
+      }
     } catch (error) {
-      // An invalid call or an oversized batch fails the whole batch without effect. Each call is then sent individually.
       if (!isQuorateError(error) || isTransient(error) || isUnknown(error)) {
         for (const { answer } of batch) answer(Promise.reject(error));
         return;
       }
+      // The batch had no effect. Unless it was too large, one of its calls may be invalid, so each is sent individually.
+      if (isReason(error, "requestTooLarge")) return split();
     }
     for (const [at, { alone, answer }] of batch.entries()) {
       const result = results[at];

@@ -82,10 +82,14 @@ export const TOKEN_SOURCE = "the source of the token";
 export function httpStore({ wire, endpoints, fetch, host, clock, socketBody, hibernates, token, retry }: HttpStoreOptions): HttpStore {
   /** Shared by all calls; undefined: it is fetched when the next call needs it. */
   let latest: Promise<string> | undefined;
+  /** When to call the token function again if it has not returned. A Worker drops the call if the request that made it ends. */
+  let tokenOverdueAtMs = Infinity;
 
   /** @returns an empty string if there is no token */
   const currentToken = (): Promise<string> => {
-    latest ??= (async () => {
+    if (latest && host.monotonicMs() < tokenOverdueAtMs) return latest;
+    tokenOverdueAtMs = host.monotonicMs() + (retry?.attemptMs ?? ATTEMPT_MS);
+    const fetched = (async () => {
       try {
         // JavaScript callers may pass null for no token.
         return (typeof token === "function" ? await token() : token) ?? "";
@@ -94,7 +98,13 @@ export function httpStore({ wire, endpoints, fetch, host, clock, socketBody, hib
         throw errUnreachable(TOKEN_SOURCE, error); // so nothing was sent
       }
     })();
-    latest.catch(() => (latest = undefined)); // the next call tries again
+    // The earlier call may only be slow.
+    latest = Promise.race([fetched, latest ?? fetched]);
+    const current = latest;
+    current.then(
+      () => latest === current && (tokenOverdueAtMs = Infinity),
+      () => latest === current && (latest = undefined), // the next call tries again
+    );
     return latest;
   };
 
@@ -194,6 +204,8 @@ export function httpStore({ wire, endpoints, fetch, host, clock, socketBody, hib
           signal?.throwIfAborted();
           const known = isQuorateError(thrown) ? thrown : errConnectionLost(endpoint.url, thrown);
           const error = scope.timedOut() || isAbandoned ? errNoResponse({ url: endpoint.url }) : known;
+          // Otherwise a batch that an earlier attempt has applied would be split and applied again.
+          if (unknown && isReason(error, "requestTooLarge")) throw unknown;
           if (!isTransient(error)) throw error;
           endpoints.failed(endpoint);
           // The next call must not risk another slow failure.
@@ -248,6 +260,7 @@ export function httpStore({ wire, endpoints, fetch, host, clock, socketBody, hib
 function foreignError(url: string, { status, headers }: Response, body: string): QuorateError {
   const text = `response ${status} ${body.slice(0, 200)}`;
   if (status === 403) return new QuorateError("permissionDenied", "permissionDenied", `${url} denied access: ${text}`);
+  if (status === 413) return new QuorateError("invalidArgument", "requestTooLarge", `the request is too large for ${url}: ${text}`);
   // A malformed bearer token gets 400 with a challenge (RFC 6750).
   if (status === 401 || (status === 400 && headers.get("www-authenticate")))
     return new QuorateError("unauthenticated", "invalidAuthToken", `${url} requires a valid token: ${text}`);
