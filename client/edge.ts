@@ -65,6 +65,11 @@ type SharedResponse =
   | { readonly cached: CacheEntry }
   | { readonly status: number; readonly headers: Headers; readonly body: Uint8Array<ArrayBuffer> };
 
+interface SharedPoll {
+  readonly sentMs: number;
+  readonly poll: Promise<SharedResponse>;
+}
+
 /**
  * Length of one long poll to the store. It is short because a function that ends interrupts the other clients that wait for the same poll.
  */
@@ -72,6 +77,8 @@ const POLL_MS = 20_000;
 const WAIT_MS_MAX = 55_000;
 /** How long clients wait for a shared request that is overdue. It may never complete. */
 const OVERDUE_MS_MAX = 1_000;
+/** How long clients rely on the read of another client. A Worker drops it, with its timers, if that client's request ends. */
+const SHARED_READ_MS = 3 * OVERDUE_MS_MAX;
 /** Headers that apply to a single connection and are not forwarded. */
 const HOP_BY_HOP = ["connection", "keep-alive", "transfer-encoding", "content-encoding", "content-length", "host", "upgrade"];
 const CACHE_STATUS = "cache-status";
@@ -101,8 +108,11 @@ class EdgeReplica {
   readonly #cache = new Map<string, CacheEntry>();
   #bytes = 0;
   /** Reads in flight, each with its queued successor: a linearizable read must not start before it was requested. */
-  readonly #reads = new Map<string, { readonly now: Promise<SharedResponse>; next: Promise<SharedResponse> | null }>();
-  readonly #polls = new Map<string, Promise<SharedResponse>>();
+  readonly #reads = new Map<
+    string,
+    { readonly sentMs: number; readonly now: Promise<SharedResponse>; next: Promise<SharedResponse> | null }
+  >();
+  readonly #polls = new Map<string, SharedPoll>();
 
   constructor({
     url,
@@ -169,16 +179,17 @@ class EdgeReplica {
   /** Coalesces reads: requests that arrive while one is in flight share the next one. */
   #readOnce(key: string, read: () => Promise<SharedResponse>, context: EdgeContext | undefined): Promise<SharedResponse> {
     const running = this.#reads.get(key);
-    if (running !== undefined && running.next !== null) return running.next;
     const begin = (): Promise<SharedResponse> => {
       const now = read().finally(() => {
         if (this.#reads.get(key)?.now === now && this.#reads.get(key)?.next === null) this.#reads.delete(key);
       });
-      this.#reads.set(key, { now, next: null });
+      this.#reads.set(key, { sentMs: this.#now(), now, next: null });
       keepAlive(context, now);
       return now;
     };
-    if (running === undefined) return begin();
+    if (running === undefined || this.#now() - running.sentMs > SHARED_READ_MS) return begin();
+    const { next } = running;
+    if (next !== null) return within(SHARED_READ_MS, undefined, next).then((result) => result ?? Promise.race([next, begin()]));
     running.next = within(OVERDUE_MS_MAX, undefined, running.now).then(begin, begin);
     keepAlive(context, running.next);
     return running.next;
@@ -247,7 +258,10 @@ class EdgeReplica {
     const endMs = this.#now() + waitMs;
     for (;;) {
       const leftMs = Math.min(waitMs, endMs - this.#now());
-      const result = await within(leftMs, request.signal, this.#poll(key, at, headers, known, context));
+      const { sentMs, poll } = this.#poll(key, at, headers, known, context);
+      const pollLeftMs = sentMs + POLL_MS + OVERDUE_MS_MAX - this.#now();
+      const result = await within(Math.min(leftMs, pollLeftMs), request.signal, poll);
+      if (result === null && pollLeftMs < leftMs) continue;
       if (result === null) return this.#confirm(request, key, { method: "GET", at, headers, body: undefined }, known, context);
       if (!("cached" in result)) {
         if (result.status === 304) continue;
@@ -270,24 +284,26 @@ class EdgeReplica {
     return result.cached.etag === known ? unchanged("waited") : respond(request, result.cached, known, "fwd=stale");
   }
 
-  /** All clients that know the same version share one poll. */
-  #poll(key: string, at: string, headers: Headers, known: string, context: EdgeContext | undefined): Promise<SharedResponse> {
+  /** All clients that know the same version share one poll, until it is overdue. */
+  #poll(key: string, at: string, headers: Headers, known: string, context: EdgeContext | undefined): SharedPoll {
     const name = `${key}\n${known}`;
     const running = this.#polls.get(name);
-    if (running !== undefined) return running;
+    const sentMs = this.#now();
+    if (running !== undefined && sentMs - running.sentMs < POLL_MS + OVERDUE_MS_MAX) return running;
     const poll = (async (): Promise<SharedResponse> => {
       headers.set("if-none-match", known);
       headers.delete("quorate-min-revision");
       const path = `${at}${at.includes("?") ? "&" : "?"}wait=${POLL_MS}`;
-      const sentMs = this.#now();
       const polling = this.#fetch(this.#url + path, { headers, redirect: "manual" }).then((reply) =>
         this.#receive(key, reply, undefined, sentMs),
       );
       return (await within(POLL_MS + OVERDUE_MS_MAX, undefined, polling)) ?? { status: 304, headers, body: new Uint8Array() };
-    })().finally(() => this.#polls.delete(name));
-    this.#polls.set(name, poll);
+    })().finally(() => {
+      if (this.#polls.get(name)?.poll === poll) this.#polls.delete(name);
+    });
+    this.#polls.set(name, { sentMs, poll });
     keepAlive(context, poll);
-    return poll;
+    return { sentMs, poll };
   }
 }
 

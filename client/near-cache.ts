@@ -77,7 +77,8 @@ export class NearCache<T> implements AsyncDisposable {
   #hasFollowed = false;
   /** Why the cache has closed. Not a signal, because in a Worker one request cannot access the signal of another. */
   #ended: { readonly error: unknown } | undefined;
-  #saving: Promise<void> | undefined;
+  /** The signal of the watch that has scheduled a save. A host that stops the watch drops its timer too. */
+  #saveScheduledBy: AbortSignal | undefined;
 
   /** Creates a cache of these keys and starts to watch them. Await `ready` before the first read. */
   constructor({ host }: RecipeContext, keys: Keys<T, never>, options: NearCacheOptions = {}) {
@@ -138,7 +139,6 @@ export class NearCache<T> implements AsyncDisposable {
     this.#watch.end();
     this.#ended ??= { error: new DOMException("the cache has ended", "AbortError") };
     this.#watch.changed();
-    await this.#saving;
     if (this.#hasFollowed) await this.#save();
   }
 
@@ -208,16 +208,17 @@ export class NearCache<T> implements AsyncDisposable {
   }
 
   #saveLater(signal: AbortSignal): void {
-    if (this.#options.storage === undefined) return;
-    this.#saving ??= this.#host.sleep(SAVE_MS, signal).then(
+    if (this.#options.storage === undefined || this.#saveScheduledBy === signal) return;
+    this.#saveScheduledBy = signal;
+    void this.#host.sleep(SAVE_MS, signal).then(
       () => this.#save(),
-      () => void (this.#saving = undefined), // the cache saves when it closes
+      () => {}, // the watch has ended: the next one saves, or the cache does when it closes
     );
   }
 
   /** A storage error is only reported. The next change tries again. */
   async #save(): Promise<void> {
-    this.#saving = undefined;
+    this.#saveScheduledBy = undefined;
     try {
       await this.#options.storage?.save(this.#name, { revision: this.#revision, entries: this.entries() });
     } catch (error) {

@@ -6,6 +6,7 @@ import { segmentOf } from "../../core/recipes/names.ts";
 import { withRetries } from "../../core/recipes/retry.ts";
 import { withJson } from "../../core/recipes/with-json.ts";
 import * as local from "../recipes-here.ts";
+import { SharedRequests } from "../shared-requests.ts";
 import { runOperation, callOf } from "./operation.ts";
 import { putOnce } from "./put-once.ts";
 import { keyOrRequestId } from "./request-id.ts";
@@ -56,6 +57,9 @@ export async function reserve(context: RecipeContext, name: string, count: numbe
   return withJson({ first: value - BigInt(count) + 1n, last: value });
 }
 
+/** How long calls wait for the reservation of another call before one of them sends its own. */
+const RESERVATION_OVERDUE_MS = 5_000;
+
 /** Increasing numbers, reserved in blocks to save requests. */
 export class Sequence {
   readonly #context: RecipeContext;
@@ -63,27 +67,36 @@ export class Sequence {
   readonly #block: number;
   #next = 1n;
   #last = 0n;
-  #reserving: Promise<void> | null = null;
+  readonly #reservations: SharedRequests<bigint | undefined>;
 
   /** Creates a sequence. `block` is how many numbers it reserves with each request, 100 by default. */
   constructor(context: RecipeContext, name: string, { block = 100 }: { readonly block?: number } = {}) {
     this.#context = context;
     this.#name = name;
     this.#block = checkCount(block, "block");
+    this.#reservations = new SharedRequests(context.host, RESERVATION_OVERDUE_MS);
   }
 
   /** Returns the next number. Numbers that a failed call may have reserved are skipped. @throws QuorateError as `addToCounter` does */
   async next(): Promise<bigint> {
-    while (this.#next > this.#last) {
-      this.#reserving ??= this.#reserve().finally(() => (this.#reserving = null));
-      await this.#reserving;
-    }
-    return this.#next++;
+    const number = await this.#reservations.run(this.#name, {
+      tryLocally: (awaited) => {
+        if (this.#next <= this.#last) return this.#next++;
+        if (awaited?.status === "rejected") throw awaited.reason;
+        return undefined;
+      },
+      send: () => this.#reserve(),
+    });
+    return number ?? this.next();
   }
 
-  async #reserve(): Promise<void> {
+  /** Reserves a block and takes its first number. Returns undefined if a higher block has arrived first, because numbers must increase. */
+  async #reserve(): Promise<bigint | undefined> {
+    const lastBefore = this.#last;
     const { first, last } = await withRetries(this.#context, () => reserve(this.#context, this.#name, this.#block));
-    this.#next = first;
+    if (this.#last !== lastBefore && first <= this.#last) return undefined;
+    this.#next = first + 1n;
     this.#last = last;
+    return first;
   }
 }

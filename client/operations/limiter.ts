@@ -5,6 +5,7 @@ import { type Arrival, type Rule, rateOf, take } from "../../core/recipes/counte
 import { checkCount } from "../../core/recipes/counters/limit.ts";
 import type { LimitState } from "../../core/recipes/counters/limit-subject.ts";
 import { isTransient } from "../../core/recipes/retry.ts";
+import { SharedRequests } from "../shared-requests.ts";
 import { deleteLimit } from "./deletion.ts";
 import { takeFromLimit } from "./limit.ts";
 import { limitState, resetSubject } from "./limit-subject.ts";
@@ -12,6 +13,8 @@ import { limitState, resetSubject } from "./limit-subject.ts";
 /** Maximum number of subjects that are remembered in memory. */
 const SUBJECTS_MAX = 10_000;
 const RETRY_MS = 1_000;
+/** A request that has not even failed this long after its timeout was dropped by the host. */
+const OVERDUE_MARGIN_MS = 100;
 
 /** Options of a `Limiter`. Without `limit` and `per`, it uses the rule that is stored for its name. */
 export interface LimiterOptions extends Partial<Rule> {
@@ -55,7 +58,7 @@ export class Limiter {
   readonly #timeoutMs: number;
   readonly #blocks = new Map<string, Block>();
   /** The request in flight for each subject. Other calls wait for the block that it reserves. */
-  readonly #inFlight = new Map<string, Promise<LimiterAnswer | undefined>>();
+  readonly #inFlight: SharedRequests<LimiterAnswer>;
   readonly #local = new Map<string, Arrival>();
 
   /** Creates a limiter, without sending a request. @throws QuorateError `badField` */
@@ -68,6 +71,7 @@ export class Limiter {
     this.#rule = limit === undefined || per === undefined ? undefined : { limit, per, burst };
     this.#forMs = milliseconds(options.for ?? "1s", "for");
     this.#timeoutMs = timeoutOption(options, 1_000);
+    this.#inFlight = new SharedRequests(context.host, this.#timeoutMs + OVERDUE_MARGIN_MS);
     if (this.#rule !== undefined) rateOf(this.#rule);
     if (typeof onError === "object") rateOf(onError.local);
   }
@@ -80,18 +84,15 @@ export class Limiter {
     const { reserve } = this.#options;
     checkCount(n, "n"); // before any are taken from a block
     if (reserve === undefined) return this.#request(subject, n, n, signal);
-    for (;;) {
-      const spent = this.#spend(subject, n);
-      if (spent !== undefined) return spent;
-      const before = this.#inFlight.get(subject);
-      if (before === undefined) break;
-      // The shared request has timed out, so this call does not wait again.
-      if ((await before)?.by === "error") return this.#withoutStore(subject, n);
-    }
-    const request = this.#request(subject, n, Math.max(n, reserve), signal);
-    const shared = request.catch(() => undefined).finally(() => this.#inFlight.delete(subject));
-    this.#inFlight.set(subject, shared);
-    return request;
+    return this.#inFlight.run(subject, {
+      tryLocally: (awaited) => {
+        // If the shared request has timed out, this call does not wait again.
+        const hasTimedOut = awaited?.status === "fulfilled" && awaited.value.by === "error";
+        return this.#spend(subject, n) ?? (hasTimedOut ? this.#withoutStore(subject, n) : undefined);
+      },
+      send: () => this.#request(subject, n, Math.max(n, reserve), signal),
+      signal,
+    });
   }
 
   /**
