@@ -113,6 +113,13 @@ describe("publishing", () => {
     expect(await kept()).toEqual([]);
   });
 
+  test.each([3, 12])("keeps maxCount events if %d publishers alternate", async (count) => {
+    const publishers = Array.from({ length: count }, () => lab.client().context);
+    await lab.run(setRetention(lab.client().context, "news", { maxAgeMs: 60_000, maxCount: 3 }));
+    for (let n = 0; n < 12; n++) await lab.run(send(publishers[n % count]!, String(n)));
+    expect(lab.keys("/quorate/topics/news/e/").map(({ value }) => value)).toEqual(["9", "10", "11"]);
+  });
+
   test("applies a retention that another client has just set", async () => {
     const [a, b] = [lab.client().context, lab.client().context];
     await lab.run(send(a, "1"));

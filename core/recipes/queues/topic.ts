@@ -56,20 +56,8 @@ export type TopicStep =
 
 export type PublishOptions = OnceOptions;
 
-/**
- * What this client saw of a topic when it last published. It may be outdated, but the events that it deletes are always older than those
- * that are kept.
- */
-interface Seen {
-  readonly retention: Retention;
-  /** Revision of the retention key, which the transaction compares. */
-  readonly modRevision: number;
-  /** Oldest first. Without a maximum number, events are neither listed nor counted. */
-  readonly oldest: readonly Bytes[];
-  readonly count: number;
-}
-
-const lastSeen: LastSeen<Seen> = new WeakMap();
+/** The retention when this client last published. It may be outdated, so the transaction compares its revision. */
+const lastSeen: LastSeen<{ readonly retention: Retention; readonly modRevision: number }> = new WeakMap();
 
 /**
  * Publishes an event. Without `idempotencyKey`, the outcome can be unknown, and the client does not retry.
@@ -79,24 +67,18 @@ export async function publish(context: RecipeContext, name: string, value: Bytes
   const { idempotencyKey, signal } = options;
   return once(context, { kind: KIND, name, key: idempotencyKey, request: [value], signal }, async (parts) => {
     for (;;) {
-      const seen: Seen = lastSeen.get(context.host)?.get(eventsOf(name)) ?? {
-        ...(await readRetention(context, name, options)),
-        oldest: [],
-        count: 0,
-      };
-      const { modRevision, retention } = seen;
+      const { modRevision, retention } = lastSeen.get(context.host)?.get(eventsOf(name)) ?? (await readRetention(context, name, options));
       const compare = [modifiedAt(keyOf(name, "retention"), modRevision), ...parts.compare];
-      const after = retention.maxCount === null ? [] : [rangeOp(keysUnder(eventsOf(name)), { keysOnly: true, limit: TRIM_MAX })];
+      const trim = retention.maxCount === null ? [] : await planTrim(context, name, retention.maxCount, { signal });
       const write = async (lease: string) => {
-        const writes = [...trimming(seen), appendOp(eventsOf(name), ascii(""), value, lease), ...parts.record(), ...after];
+        const writes = [...trim, appendOp(eventsOf(name), ascii(""), value, lease), ...parts.record()];
         const attempt = () => context.store.txn(txnOf(compare, writes, parts.reads), { signal });
         // Without a dedup record, retrying after an unknown outcome is unsafe.
         return idempotencyKey === undefined ? attempt() : withRetries(context, attempt, { signal });
       };
       const result = await withSharedLease(context, leasesFor(retention), write, { signal });
       if (result.succeeded) {
-        const { kvs, count } = after.length === 0 ? { kvs: [], count: 0 } : (result.responses.at(-1) as RangeResult);
-        remember(lastSeen, context.host, eventsOf(name), { retention, modRevision, oldest: kvs.map(({ key }) => key), count });
+        remember(lastSeen, context.host, eventsOf(name), { retention, modRevision });
         return result.revision;
       }
       const recorded = parts.recorded(foundAt(result, 0));
@@ -106,10 +88,12 @@ export async function publish(context: RecipeContext, name: string, value: Bytes
   });
 }
 
-function trimming({ retention, oldest, count }: Seen): Operation[] {
-  const surplus = retention.maxCount === null ? 0 : Math.min(count + 1 - retention.maxCount, oldest.length);
+/** Returns the deletion that makes space for one more event. It needs no comparison: concurrent publishers only add newer events. */
+async function planTrim(context: RecipeContext, name: string, maxCount: number, options: CallOptions): Promise<Operation[]> {
+  const { kvs, count } = await readKeys(context, readOf(keysUnder(eventsOf(name)), { keysOnly: true, limit: TRIM_MAX }), options);
+  const surplus = Math.min(count + 1 - maxCount, kvs.length);
   if (surplus <= 0) return [];
-  return [deleteOp({ key: oldest[0]!, end: `${oldest[surplus - 1]!}\0` as Bytes })];
+  return [deleteOp({ key: kvs[0]!.key, end: `${kvs[surplus - 1]!.key}\0` as Bytes })];
 }
 
 /** Rounded up to a power of two of minutes, so that topics share leases. */
