@@ -1,7 +1,7 @@
 /** Recognises the write of a rate limit that runs in a client: see recipe-steps.ts and core/recipes/counters/limit.ts. */
 import { type Arrival, type Rate, refillMs, rescale } from "../../recipes/counters/gcra.ts";
 import { arrivalIn, rateIn } from "../../recipes/counters/limit.ts";
-import { sharedLeaseFor } from "../../recipes/session/shared-lease.ts";
+import { parseLeaseFamily, sharedLeaseFor } from "../../recipes/session/shared-lease.ts";
 import { type KeyValue, type LeaseId, NO_LEASE } from "../../store/command.ts";
 import { isSharedLease } from "../../store/lease/shared-lease-ids.ts";
 import type { StoreView } from "../../store/store-view.ts";
@@ -52,7 +52,7 @@ function lastsUntilRefilled(store: StoreView, lease: LeaseId, rate: Rate, now: n
   if (lease === NO_LEASE) return true;
   const { family, sliceMs, keepMs } = sharedLeaseFor(refillMs(rate));
   const id = BigInt(lease);
-  const isOfFamily = isSharedLease(lease) && Number((id >> 32n) & 0x7fffn) === family;
+  const isOfFamily = parseLeaseFamily(lease) === family;
   const isCurrent = Math.abs(Number(BigInt.asUintN(32, id)) - Math.floor(now / sliceMs)) <= 1;
   return isOfFamily && isCurrent && (store.lease(lease)?.ttlSeconds ?? Infinity) * 1_000 >= keepMs;
 }

@@ -2,7 +2,7 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { withEachFault } from "../../../test/helpers/each-fault.ts";
 import { RecipeLab } from "../../../test/helpers/recipe-lab.ts";
 import { ascii } from "../../bytes/bytes.ts";
-import { take } from "./gcra.ts";
+import { type Rule, take } from "./gcra.ts";
 import { limitRule, setLimit, takeFromLimit } from "./limit.ts";
 import { Limiter } from "../../../client/operations/limiter.ts";
 import { putOp, txnOf } from "../requests.ts";
@@ -133,6 +133,43 @@ describe("taking", () => {
       (result, expected) => expect(result).toEqual(expected),
     );
     expect(runs).toBeGreaterThan(3 * 6);
+  });
+});
+
+describe("a longer period", () => {
+  const [SHORT, LONG] = ["1s", "1h"].map((per) => ({ limit: 1, per })) as [Rule, Rule];
+
+  test("that is stored keeps idle subjects beyond their old expiry", async () => {
+    const client = context();
+    const takeEach = () => lab.run(Promise.all(Array.from({ length: 520 }, (_, n) => takeFromLimit(client, "api", `user-${n}`))));
+    await lab.run(setLimit(client, "api", SHORT));
+    await takeEach();
+    await lab.run(setLimit(client, "api", LONG));
+    await lab.advance(120_000);
+    expect((await takeEach()).filter(({ ok }) => ok)).toHaveLength(0);
+    expect(lab.keys().filter(({ lease }) => lease === "0")).toHaveLength(1);
+  });
+
+  test("keeps subjects that take while it is being stored", async () => {
+    const slow = lab.client();
+    slow.latencyMs = () => 10;
+    await lab.run(setLimit(context(), "api", SHORT));
+    const storing = setLimit(slow.context, "api", LONG);
+    for (let n = 0; n < 30; n++) {
+      await lab.run(takeFromLimit(context(), "api", `user-${n}`));
+      await lab.advance(7);
+    }
+    await lab.run(storing);
+    await lab.advance(120_000);
+    expect(lab.keys("/quorate/limits/api/user-")).toHaveLength(30);
+  });
+
+  test("in a refused request keeps the subject, with one write", async () => {
+    await taking(1, { rule: SHORT });
+    const { retryAfterMs } = await taking(1, { rule: LONG });
+    const { revision } = lab;
+    await lab.advance(120_000);
+    expect(await taking(1, { rule: LONG })).toMatchObject({ ok: false, retryAfterMs: retryAfterMs - 120_000, revision });
   });
 });
 

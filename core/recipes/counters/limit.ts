@@ -9,16 +9,17 @@
  */
 import { type Bytes, ascii } from "../../bytes/bytes.ts";
 import { utf8Encode } from "../../bytes/utf8.ts";
-import { QuorateError, errBadField, errConflict } from "../../errors.ts";
+import { QuorateError, errBadField, errConflict, isQuorateError, isReason } from "../../errors.ts";
 import type { KeyValue, Operation } from "../../store/command.ts";
 import type { AsOf, CallOptions, OnceOptions, ReadOptions, RecipeContext } from "../client-port.ts";
 import { type DedupParts, once } from "../dedup.ts";
 import { type RateResult, type Arrival, type Rate, type Rule, rateOf, refillMs, rescale, take } from "./gcra.ts";
+import { extendSubjects } from "./limit-expiry.ts";
 import { prefixOf, segmentOf } from "../names.ts";
 import { declareSetting } from "../declare.ts";
 import { type RecipeRetryOptions, commit, readKeys } from "../retry.ts";
 import { deleteOp, foundAt, modifiedAt, oneKey, putOp, rangeOp, readOf, recordOps, txnOf } from "../requests.ts";
-import { sharedLeaseFor, withSharedLease } from "../session/shared-lease.ts";
+import { type SharedLease, isShorterLease, sharedLeaseFor, withSharedLease } from "../session/shared-lease.ts";
 import { storedIn } from "../stored.ts";
 
 const KIND = "limits";
@@ -120,7 +121,9 @@ export async function takeAll(
     // The response of an earlier attempt was lost, and this is its result.
     if (mine !== undefined && last?.by === by) return { verdicts: mine, revision: kv!.modRevision };
     const rate = given ?? rateIn(ruleKv);
-    const { next, verdicts } = decideEach(rate, last, Math.floor(host.clockMs()), demands);
+    const needed = sharedLeaseFor(refillMs(rate));
+    const expiresEarly = kv !== undefined && isShorterLease(kv.lease, needed);
+    const { next, verdicts } = decideEach(rate, last, Math.floor(host.clockMs()), demands, expiresEarly);
     const { revision } = result;
     if (next === null) return { verdicts, revision };
     if (tries >= TRIES) return { verdicts: verdicts.map(asContended), revision };
@@ -130,7 +133,7 @@ export async function takeAll(
     if (given === undefined) compare.push(modifiedAt(keys.rule, ruleKv!.modRevision));
     const write = (lease: string) =>
       commit(context, txnOf(compare, [putOp(keys.subject, value, lease), ...records(verdicts)], reads), options);
-    result = await withSharedLease(context, sharedLeaseFor(refillMs(rate)), write, options);
+    result = await withSharedLease(context, needed, write, options);
     if (result.succeeded) return { verdicts, revision: result.revision };
   }
 }
@@ -149,11 +152,12 @@ function decideEach(
   last: Usage | undefined,
   now: number,
   demands: readonly Demand[],
+  expiresEarly: boolean,
 ): { readonly verdicts: readonly Verdict[]; readonly next: Usage | null } {
   let next: Usage | null = null;
   const verdicts = demands.map(({ n, reserve = n }): Verdict => {
     try {
-      const { next: after, ok, taken, remaining, retryAfterMs, resetMs } = decide(rate, next ?? last, now, { n, reserve });
+      const { next: after, ok, taken, remaining, retryAfterMs, resetMs } = decide(rate, next ?? last, now, { n, reserve }, expiresEarly);
       next = after ?? next;
       return { ok, taken, remaining, retryAfterMs, resetMs, limit: rate.limit, contended: false };
     } catch (error) {
@@ -164,12 +168,16 @@ function decideEach(
   return { verdicts, next };
 }
 
-/** Decides by the current rule, whichever rule and clock the subject was last written with. `next` is what to store, if anything. */
+/**
+ * Decides by the current rule, whichever rule and clock the subject was last written with. `next` is what to store, if anything.
+ * @param expiresEarly whether the subject's lease is too short for this rule, so that even a refusal must store it again
+ */
 export function decide(
   rate: Rate,
   last: Usage | undefined,
   now: number,
   { n, reserve }: { readonly n: number; readonly reserve: number },
+  expiresEarly = false,
 ): RateResult & { readonly next: Usage | null } {
   const known = last?.under !== undefined && last.under[0] <= now + SKEW_MS_MAX ? last.under : undefined;
   const [writtenMs, limit, perMs] = known ?? [now, rate.limit, rate.perMs];
@@ -180,14 +188,45 @@ export function decide(
   if (next !== null) return { ...answer, next: { ...next, under } };
   // A capped arrival time must be stored. Otherwise the retry would be capped again, and refused with the same `retryAfterMs`.
   const isCapped = known === undefined && last !== undefined && arrival !== undefined && arrival.tat < last.tat;
-  return { ...answer, retryAfterMs: answer.retryAfterMs + atMs - now, next: isCapped ? { ...arrival, under } : null };
+  const mustStore = arrival !== undefined && (isCapped || expiresEarly);
+  return { ...answer, retryAfterMs: answer.retryAfterMs + atMs - now, next: mustStore ? { ...arrival, under } : null };
 }
 
-/** Sets the rule of a name, at once for all subjects. @returns the revision of its last change @throws QuorateError `badField` */
+/**
+ * Sets the rule of a name, at once for all subjects. If it refills more slowly than the previous rule, the state of every subject is kept
+ * for longer, which takes one write for each 50 subjects.
+ * @returns the revision of its last change
+ * @throws QuorateError `badField`
+ */
 export async function setLimit(context: RecipeContext, name: string, rule: Rule, options: CallOptions = {}): Promise<AsOf> {
-  const { limit, perMs, burst } = rateOf(rule);
-  const value = utf8Encode(JSON.stringify({ limit, per: perMs, burst }));
-  return { revision: await declareSetting(context, ruleKey(name), value, options) };
+  const rate = rateOf(rule);
+  const value = utf8Encode(JSON.stringify({ limit: rate.limit, per: rate.perMs, burst: rate.burst }));
+  const needed = sharedLeaseFor(refillMs(rate));
+  // Before the rule is stored, so that the retry of an interrupted call continues the work.
+  const hasExtended = await extendIfSlower(context, name, needed, options);
+  const revision = await declareSetting(context, ruleKey(name), value, options);
+  try {
+    // Subjects that have taken in the meantime got the lease of the old rule.
+    if (hasExtended) await extendSubjects(context, prefixOf(KIND, name), needed, options);
+  } catch (error) {
+    // The rule is stored, so the call has not failed. The next request of such a subject extends it too.
+    if (!isQuorateError(error)) throw error;
+  }
+  return { revision };
+}
+
+/** Extends the subjects, unless the stored rule already keeps them for long enough. Returns whether it did. */
+async function extendIfSlower(context: RecipeContext, name: string, needed: SharedLease, options: CallOptions): Promise<boolean> {
+  try {
+    const stored = await limitRule(context, name, options);
+    if (stored !== null && sharedLeaseFor(refillMs(stored.rate)).keepMs >= needed.keepMs) return false;
+    await extendSubjects(context, prefixOf(KIND, name), needed, options);
+    return true;
+  } catch (error) {
+    // A role that may only write the rule can still set it, and a malformed rule can be replaced.
+    if (isReason(error, "permissionDenied") || isReason(error, "conflict") || isReason(error, "badField")) return false;
+    throw error;
+  }
 }
 
 /** Reads the rule of a name; null if there is none. `changed` is the revision at which it was set. */

@@ -5,7 +5,7 @@
  */
 import { isReason } from "../../errors.ts";
 import type { LeaseId } from "../../store/command.ts";
-import { SHARED_LEASES_FROM } from "../../store/lease/shared-lease-ids.ts";
+import { SHARED_LEASES_FROM, isSharedLease } from "../../store/lease/shared-lease-ids.ts";
 import type { CallOptions, Host, RecipeContext } from "../client-port.ts";
 import { withRetries } from "../retry.ts";
 
@@ -27,6 +27,16 @@ export function sharedLeaseFor(neededMs: number): SharedLease {
   const power = Math.ceil(Math.log2(Math.max(neededMs / 1_000, SLICE_SECONDS_MIN)));
   const ms = 2 ** power * 1_000;
   return { family: FAMILIES + power, sliceMs: ms, keepMs: ms };
+}
+
+/** Returns the family of a lease; undefined if it is not a shared one. */
+export function parseLeaseFamily(lease: LeaseId): number | undefined {
+  return isSharedLease(lease) ? Number((BigInt(lease) >> 32n) & 0x7fffn) : undefined;
+}
+
+/** Whether a lease keeps its keys for less time than `needed` would. Both are from `sharedLeaseFor`. */
+export function isShorterLease(lease: LeaseId, needed: SharedLease): boolean {
+  return (parseLeaseFamily(lease) ?? Infinity) < needed.family;
 }
 
 /** Margin for a slice that lasts longer, because the store's time runs 10 % slower while it is ahead of the clocks. */
