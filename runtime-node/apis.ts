@@ -171,6 +171,7 @@ function openStore(local: LocalMember, shared: SharedV1Deps, { member, authentic
     namespaceAlarms: namespace === undefined ? shared.namespaceAlarms : undefined,
     clusterLog: () => (shared.clusterLog?.() ?? []).filter((event) => (event.namespace ?? namespace) === namespace),
     onInternalError: (error, source) => onNotice("error", "a request of the v1 API failed", { ...source, error }),
+    onWarning: (message, details) => onNotice("warn", message, details),
     onJobRefused: ({ job, subject, user, error }) => {
       measures.jobsRefused[job]++;
       const what = { schedule: "schedule", check: "health check", target: "push target" }[job];

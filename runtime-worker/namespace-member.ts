@@ -248,7 +248,7 @@ export class NamespaceMember {
     return initial;
   }
 
-  #v1Deps({ settings, version, onError }: MemberOptions, authenticator: Authenticator): V1Deps {
+  #v1Deps({ settings, version, onError, onNotice }: MemberOptions, authenticator: Authenticator): V1Deps {
     return {
       member: this.replica,
       authenticator,
@@ -261,6 +261,7 @@ export class NamespaceMember {
       wallMs: () => clock.wallMs(),
       monotonicMs: () => clock.monotonicMs(),
       onInternalError: (error) => onError(error, { what: "a request of the v1 API" }),
+      onWarning: (message, details) => onNotice("warn", message, details),
       onJobRefused: ({ job, subject, error }) => onError(error, { what: `${job} ${subject}` }),
       version,
       nextTick,

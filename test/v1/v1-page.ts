@@ -47,7 +47,7 @@ This page lists every operation of v1, Quorate's own HTTP API. For an introducti
 ## Conventions
 
 - **Names** have 1 to 256 bytes, and are percent-encoded in a path. A slash is \`%2F\`, except in the keys of \`/v1/kv\`. Because URLs drop the segments \`.\` and \`..\`, write those as \`%FF.\` and \`%FF..\`.
-- **Durations** are written as \`250ms\`, \`15s\` or \`1h\`. A number without a unit means milliseconds.
+- **Durations** are written as \`250ms\`, \`15s\` or \`1h\`. A number without a unit means milliseconds, and gets a \`Quorate-Warning\` header if it looks like seconds.
 - **An earlier state** is given as a revision, as a duration before now, or as a time such as \`2026-01-31T08:00:00Z\`.
 - **Flags** such as \`?prefix\` need no value.
 - **Credentials** go into the header \`Authorization\`, as \`Bearer TOKEN\` or with Basic authentication. A link can have \`?token=\` instead.

@@ -51,6 +51,8 @@ import { REVISION, TIME } from "./reply.ts";
 import type { V1Services } from "./services.ts";
 import type { CommandSession } from "../../../store/command.ts";
 import { scheduleSteps } from "../../scheduled-reads.ts";
+import { WARNING_HEADER } from "../../../recipes/unit-warning.ts";
+import { UnitWarnings } from "./unit-warnings.ts";
 
 /** An operation, with everything that can be prepared before a request arrives. */
 export interface Entry {
@@ -77,10 +79,12 @@ export class Dispatcher {
   readonly #repeatedRequests: RepeatedRequests;
   readonly #recipeOptions: MemberStoreOptions;
   readonly #checkedRecipeOptions: MemberStoreOptions;
+  readonly #unitWarnings: UnitWarnings;
   readonly #router: Router<Entry>;
 
   constructor(services: V1Services, router: Router<Entry>) {
     this.#router = router;
+    this.#unitWarnings = new UnitWarnings(services.onWarning);
     this.#services = services;
     this.#repeatedRequests = new RepeatedRequests(services);
     this.#recipeOptions = { ...services, maxTxnOps: Math.max(services.maxTxnOps, RECIPE_OPS_MAX) };
@@ -158,7 +162,12 @@ export class Dispatcher {
       const reply = await (key === undefined
         ? entry.operation.handle(this.#callOf(entry, head, body))
         : this.#callOnce(entry, head, body, key));
-      return entry.hasEvents ? { ...reply, headers: { ...reply.headers, vary: "accept" } } : reply;
+      const warning = this.#unitWarnings.check(entry.operation, head.request);
+      if (!entry.hasEvents && warning === undefined) return reply;
+      return {
+        ...reply,
+        headers: { ...reply.headers, ...(entry.hasEvents && { vary: "accept" }), ...(warning && { [WARNING_HEADER]: warning }) },
+      };
     } catch (error) {
       head.member.audit?.refused(error);
       throw error;
