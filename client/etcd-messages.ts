@@ -68,7 +68,8 @@ export function revisionOf(header: HeaderMessage | undefined): number {
   return Number(header?.revision ?? 0);
 }
 
-function fromBase64(text: string | undefined): Bytes {
+/** Decodes a byte string, which the gateway omits if it is empty. */
+export function fromBase64(text: string | undefined): Bytes {
   return text === undefined ? EMPTY : (atob(text) as Bytes);
 }
 

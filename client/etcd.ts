@@ -21,6 +21,7 @@ import {
   type TxnMessage,
   errNoAppend,
   eventOf,
+  fromBase64,
   rangeMessage,
   rangeOf,
   rangeResultOf,
@@ -83,6 +84,7 @@ interface EtcdResponse {
 
 interface LeaseMessage extends EtcdResponse {
   readonly TTL?: string;
+  readonly keys?: readonly string[];
 }
 
 interface WatchMessage extends EtcdResponse {
@@ -116,6 +118,7 @@ export function etcdWire(): Wire {
         return seconds;
       }),
     revoke: (ID) => post("lease/revoke", { ID }, () => {}),
+    leaseKeys: (ID) => post("lease/timetolive", { ID, keys: true }, ({ keys = [] }: LeaseMessage) => keys.map(fromBase64)),
     remaining: (ID) =>
       post("lease/timetolive", { ID }, ({ TTL }: LeaseMessage) => {
         const seconds = Number(TTL ?? 0);

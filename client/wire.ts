@@ -66,6 +66,8 @@ export interface Wire {
   keepAlive(id: LeaseId): Call<number>;
   revoke(id: LeaseId): Call<void>;
   remaining(id: LeaseId): Call<number>;
+  /** Lists the keys of a lease, for recipes that run in the client. See `Store.leaseKeys`. */
+  leaseKeys?(id: LeaseId): Call<readonly Bytes[]>;
   /** @param form one of `watchForms` */
   watch(request: WatchRequest, form: WatchForm): StreamCall;
   /** Supported watch transports, best first. Default: only `stream`. */

@@ -89,7 +89,11 @@ async function waitFor<Held extends Hold>(
   const { session, id, signal, wait } = options;
   session?.check();
   const { lease, ttlSeconds } = leaseFor(context, options);
-  const leave = (): Promise<void> => releaseByLease(context, store, resource, lease, { keepsLease: session !== undefined });
+  const leave = (): Promise<void> => {
+    // The request may outlast this call, and must not remove the entry of the session's next one.
+    const unclaim = session?.claim(resource.prefix);
+    return releaseByLease(context, store, resource, lease, { keepsLease: session !== undefined }).finally(unclaim);
+  };
   const { host } = context;
   const deadline = host.monotonicMs() + (milliseconds(wait ?? 0, "wait") || Infinity);
   const checkMs = ttlSeconds * CHECK_MS;
@@ -103,7 +107,7 @@ async function waitFor<Held extends Hold>(
   };
   return within(context.host, [signal, session?.signal], undefined, async (over) => {
     try {
-      const found = await untilGranted(context, store, resource, { wait, signal: over }, next, session);
+      const found = await untilGranted(context, store, resource, { wait, signal: over }, next, session, id !== undefined);
       if (staysQueued || !("position" in found)) return found;
       await leave();
       throw errHeld(resource.what);
@@ -111,7 +115,8 @@ async function waitFor<Held extends Hold>(
       // If the caller chose the ID, a retry finds the entry.
       const isFound = isReason(error, "held") || (session === undefined && id !== undefined);
       // A refused or aborted call must not release what an earlier call of the same session has acquired.
-      const isEarlier = session && (isReason(error, "conflict") || [...session.heldKeys].some((key) => key.startsWith(resource.prefix)));
+      const isEarlier =
+        session && (isReason(error, "conflict") || session.listClaims(resource.prefix).some((key) => key !== resource.prefix));
       // At the timeout, a duplicate of the request may have removed the entry first.
       const isLate = !staysQueued && !over.aborted && isReason(error, "sessionLost") && host.monotonicMs() >= deadline;
       if (!isFound && !isEarlier) await cleanUp(context, leave());
@@ -148,7 +153,9 @@ export async function changeHold<Held extends Hold>(
 
 /**
  * Long-polls until the resource is granted or the wait times out.
- * @param next returns the next request @param shared the session, if the hold does not get one of its own
+ * @param next returns the next request
+ * @param shared the session, if the hold does not get one of its own
+ * @param mayBeShared see `Session.mayBeShared`
  * @throws QuorateError `sessionLost` if the grant has expired when its response arrives
  */
 async function untilGranted<Held extends Hold>(
@@ -158,6 +165,7 @@ async function untilGranted<Held extends Hold>(
   { wait, signal }: WaitOptions,
   next: (waitMs: number, isLast: boolean) => Call<AcquireResponse>,
   shared?: Session,
+  mayBeShared = true,
 ): Promise<Held | Ticket> {
   let ticket: Ticket | undefined;
   const granted = await poll(context, wait, async (waitMs, isLast, firstMs) => {
@@ -175,6 +183,7 @@ async function untilGranted<Held extends Hold>(
     }
     const { lease, key, fence, guard, ttl, waitedMs } = response;
     const session = shared ?? Session.renewedAt(context, { lease, ttlSeconds: ttl }, sentMs + waitedMs);
+    if (!shared) session.mayBeShared = mayBeShared;
     session.check();
     return held(
       context,
@@ -184,7 +193,7 @@ async function untilGranted<Held extends Hold>(
         key: key as Bytes,
         created: createdIn(guard),
         beside: beside?.(lease) ?? [],
-        ...revokeWithMethod(context, store),
+        ...revokeWithMethod(context, store, session),
       },
       fence,
     );

@@ -11,6 +11,7 @@ import * as local from "../recipes-here.ts";
 import { runOperation, callOf, withWaitTimeout, pathWith } from "./operation.ts";
 import { requestId } from "./request-id.ts";
 import { type Resource, acquireOrQueue, releaseByLease, resumeAcquisition, acquireOrLeave } from "./acquisition.ts";
+import { acquireSeparately } from "./shared-session.ts";
 
 function resourceOf(name: string, body?: Bytes): Resource<Leadership> {
   return {
@@ -23,19 +24,24 @@ function resourceOf(name: string, body?: Bytes): Resource<Leadership> {
 }
 
 /**
- * Waits until this client is the leader. Another call with the same `id` or session continues the same candidature, with the value it
+ * Waits until this client is the leader. Another call with the same `id` continues the same candidature, with the value it
  * already has.
  * @throws QuorateError `held` on timeout, `sessionLost`, `badField`; the signal's reason
  */
 export function campaign(context: RecipeContext, name: string, value: Bytes, options: AcquireOptions = {}): Promise<Leadership> {
-  return withWaitTimeout(context, options, (given) =>
-    runOperation("campaign", local.campaign, [context, name, value, given], (store) =>
-      acquireOrLeave(context, store, resourceOf(name, value), given),
+  return acquireSeparately(context, "elections", name, options, (own) =>
+    withWaitTimeout(context, own, (given) =>
+      runOperation("campaign", local.campaign, [context, name, value, given], (store) =>
+        acquireOrLeave(context, store, resourceOf(name, value), given),
+      ),
     ),
   );
 }
 
-/** Like `campaign`, but returns a ticket on timeout. The candidate stays queued as long as its session is renewed. */
+/**
+ * Like `campaign`, but returns a ticket on timeout. The candidate stays queued as long as its session is renewed. Another call with the
+ * same session continues that candidature, so it can be used to check whether the session leads.
+ */
 export function queueForElection(
   context: RecipeContext,
   name: string,

@@ -24,7 +24,16 @@ export async function takeOver(context: RecipeContext, hold: HoldJson, signal?: 
   const sentMs = context.host.monotonicMs();
   try {
     const session = Session.renewedAt(context, { lease, ttlSeconds: (await store.call(call, signal)).ttl }, sentMs);
-    return { session, ownSession: true, key, created, beside: beside as readonly Bytes[], ...revokeWithMethod(context, store) };
+    session.mayBeShared = true;
+    return {
+      session,
+      ownSession: true,
+      keepsLease: hold.shared,
+      key,
+      created,
+      beside: beside as readonly Bytes[],
+      ...revokeWithMethod(context, store, session),
+    };
   } catch (error) {
     if (isReason(error, "badField")) return resumeEntry(context, hold, signal); // a server of an earlier release
     if (isReason(error, "staleHolder") || isReason(error, "leaseNotFound")) throw errSessionLost("it has ended", { lease });

@@ -11,6 +11,7 @@ import * as local from "../recipes-here.ts";
 import { runOperation, operationStore, parseResponse, callOf, withWaitTimeout, pathWith, unless } from "./operation.ts";
 import { requestId } from "./request-id.ts";
 import { type Resource, acquireOrQueue, releaseByLease, resumeAcquisition, acquireOrLeave } from "./acquisition.ts";
+import { acquireSeparately } from "./shared-session.ts";
 
 function resourceOf(name: string, { owner }: LockOptions = {}): Resource<Hold> {
   return {
@@ -23,28 +24,34 @@ function resourceOf(name: string, { owner }: LockOptions = {}): Resource<Hold> {
 }
 
 /**
- * Waits for a lock and acquires it. Another call with the same `id` or session returns the same hold.
+ * Waits for a lock and acquires it. Another call with the same `id` returns the same hold.
  * @throws QuorateError `held` on timeout, `sessionLost`, `badField`; the signal's reason
  */
 export function acquireLock(context: RecipeContext, name: string, options: LockOptions = {}): Promise<Hold> {
-  return withWaitTimeout(context, options, (given) =>
-    runOperation("acquireLock", local.acquireLock, [context, name, given], (store) =>
-      acquireOrLeave(context, store, resourceOf(name, options), given),
+  return acquireSeparately(context, "locks", name, options, (own) =>
+    withWaitTimeout(context, own, (given) =>
+      runOperation("acquireLock", local.acquireLock, [context, name, given], (store) =>
+        acquireOrLeave(context, store, resourceOf(name, own), given),
+      ),
     ),
   );
 }
 
 /** Acquires a lock without waiting. Returns null if it is held or has waiters. @throws QuorateError `sessionLost`, `badField` */
 export function tryLock(context: RecipeContext, name: string, options: LockOptions = {}): Promise<Hold | null> {
-  return runOperation("tryLock", local.tryLock, [context, name, options], () =>
-    unless("held", acquireLock(context, name, { ...options, wait: 0 }), null),
+  return acquireSeparately(context, "locks", name, options, (own) =>
+    runOperation("tryLock", local.tryLock, [context, name, own], (store) =>
+      unless("held", acquireOrLeave(context, store, resourceOf(name, own), { ...own, wait: 0 }), null),
+    ),
   );
 }
 
 /** Like `acquireLock`, but returns a ticket on timeout. The client stays queued as long as its session is renewed. */
 export function queueForLock(context: RecipeContext, name: string, options: LockOptions = {}): Promise<Hold | LockTicket> {
-  return runOperation("queueForLock", local.queueForLock, [context, name, options], (store) =>
-    acquireOrQueue(context, store, resourceOf(name, options), options),
+  return acquireSeparately(context, "locks", name, options, (own) =>
+    runOperation("queueForLock", local.queueForLock, [context, name, own], (store) =>
+      acquireOrQueue(context, store, resourceOf(name, own), own),
+    ),
   );
 }
 

@@ -18,6 +18,7 @@ import { registryIn } from "../../core/recipes/registry/registry.ts";
 import { unsliced } from "../../core/flow/steps.ts";
 import { randomLease } from "../../core/recipes/session/session.ts";
 import { Registration, type RegistrationOptions } from "./registration.ts";
+import { whenAborted } from "../../core/recipes/when-aborted.ts";
 
 /** Options for joining a group. */
 export interface JoinOptions extends RegistrationOptions {
@@ -45,7 +46,7 @@ export class Membership {
       return this.#follow(views, attempt.signal);
     });
     this.#following.arrived();
-    registration.lost.addEventListener("abort", () => this.#following.end());
+    whenAborted(registration.lost, () => this.#following.end());
   }
 
   /** Joins a group. @throws QuorateError `conflict` if the ID belongs to another client; `badField` */

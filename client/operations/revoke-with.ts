@@ -5,11 +5,15 @@ import { type WaitQueueEntry, guardOf } from "../../core/recipes/session/hold.ts
 import { callOf } from "./operation.ts";
 import { requestId } from "./request-id.ts";
 import type { OperationStore } from "../wire.ts";
+import type { Session } from "../../core/recipes/session/session.ts";
 
 type GuardedMethods = Required<Pick<WaitQueueEntry, "revokeWith" | "renewWith">>;
 
+/** The routes whose names differ from the segment after `/quorate/` in their keys. */
+const ROUTES: Readonly<Record<string, string>> = { rw: "rwlocks", sem: "semaphores" };
+
 /** Returns the methods of a wait-queue entry that change its lease only while its key exists. */
-export function revokeWithMethod({ host }: RecipeContext, store: OperationStore): GuardedMethods {
+export function revokeWithMethod({ host }: RecipeContext, store: OperationStore, { mayBeShared }: Session): GuardedMethods {
   return {
     renewWith: (id, guard, signal) => {
       const renew = (headers: Record<string, string>) =>
@@ -24,9 +28,12 @@ export function revokeWithMethod({ host }: RecipeContext, store: OperationStore)
       let isRetry = false;
       const onUnknown = (): void => void (isRetry = true);
       const once = { headers: { ...requestId(host).headers, "quorate-guard": guardOf(key, created) }, repeatable: false, onUnknown };
+      // A release by name keeps a lease that has other holds.
+      const [, , kind = "", name] = key.split("/");
+      const path = mayBeShared ? `/v1/${ROUTES[kind] ?? kind}/${name}/${id}` : `/v1/leases/${id}`;
       const sentMs = host.monotonicMs();
       try {
-        await store.call(callOf("DELETE", `/v1/leases/${id}`, undefined, undefined, once));
+        await store.call(callOf("DELETE", path, undefined, undefined, once));
         return true;
       } catch (error) {
         // `badField`: an earlier release of the server.

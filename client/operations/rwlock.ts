@@ -1,6 +1,6 @@
 /** Read-write locks, acquired and released with one request each. See core/recipes/locks/rwlock.ts. */
 import { type Bytes, ascii } from "../../core/bytes/bytes.ts";
-import { isReason } from "../../core/errors.ts";
+import { errConflict, isReason } from "../../core/errors.ts";
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import { type HoldJson, type WaitQueueEntry, guardOf } from "../../core/recipes/session/hold.ts";
 import { prefixOf, segmentOf } from "../../core/recipes/names.ts";
@@ -11,6 +11,7 @@ import * as local from "../recipes-here.ts";
 import { runOperation, callOf, withWaitTimeout } from "./operation.ts";
 import { takeOver } from "./hold.ts";
 import { type Resource, changeHold, createdIn, acquireOrQueue, releaseByLease, resumeAcquisition, acquireOrLeave } from "./acquisition.ts";
+import { acquireSeparately } from "./shared-session.ts";
 
 function resourceOf(name: string, mode?: RwMode, { owner }: RwOptions = {}): Resource<ReadHold | WriteHold> {
   return {
@@ -25,6 +26,24 @@ function resourceOf(name: string, mode?: RwMode, { owner }: RwOptions = {}): Res
     held: (context, entry, fence) =>
       entry.key.endsWith("r") ? new ReadHold(context, entry, fence) : new WriteHold(context, entry, fence, toReader),
   };
+}
+
+/**
+ * Like `acquireSeparately`, but refuses an upgrade or a nested read, which would wait for itself.
+ * @throws QuorateError `conflict` if the session holds the lock in the other mode
+ */
+async function acquireInMode<T extends ReadHold | WriteHold | RwTicket>(
+  context: RecipeContext,
+  name: string,
+  mode: RwMode,
+  options: RwOptions,
+  acquire: (options: RwOptions) => Promise<T>,
+): Promise<T> {
+  const { session } = options;
+  session?.check();
+  if (session?.listClaims(prefixOf("rw", name)).some((key) => key.endsWith(mode === "read" ? "w" : "r")))
+    throw errConflict(`this session already holds the lock ${JSON.stringify(name)} in the other mode`, { lease: session.id });
+  return acquireSeparately(context, "rw", name, options, acquire);
 }
 
 /** Downgrades a writer's entry to a reader's. @throws QuorateError `sessionLost` */
@@ -51,25 +70,29 @@ export async function resumeWrite(context: RecipeContext, hold: HoldJson, signal
 }
 
 /**
- * Waits for a lock and acquires it for reading. Another call with the same `id` or session returns the same hold.
+ * Waits for a lock and acquires it for reading. Another call with the same `id` returns the same hold.
  * @throws QuorateError `held` on timeout; `conflict` if the session holds the lock for writing; `sessionLost`, `badField`
  */
 export function acquireRead(context: RecipeContext, name: string, options: RwOptions = {}): Promise<ReadHold> {
-  return withWaitTimeout(context, options, (given) =>
-    runOperation("acquireRead", local.acquireRead, [context, name, given], (store) =>
-      acquireOrLeave(context, store, resourceOf(name, "read", options), given),
+  return acquireInMode(context, name, "read", options, (own) =>
+    withWaitTimeout(context, own, (given) =>
+      runOperation("acquireRead", local.acquireRead, [context, name, given], (store) =>
+        acquireOrLeave(context, store, resourceOf(name, "read", own), given),
+      ),
     ),
   );
 }
 
 /** Waits for a lock and acquires it for writing. Otherwise the same as `acquireRead`. */
 export function acquireWrite(context: RecipeContext, name: string, options: RwOptions = {}): Promise<WriteHold> {
-  return withWaitTimeout(context, options, (given) =>
-    runOperation(
-      "acquireWrite",
-      local.acquireWrite,
-      [context, name, given],
-      (store) => acquireOrLeave(context, store, resourceOf(name, "write", options), given) as Promise<WriteHold>,
+  return acquireInMode(context, name, "write", options, (own) =>
+    withWaitTimeout(context, own, (given) =>
+      runOperation(
+        "acquireWrite",
+        local.acquireWrite,
+        [context, name, given],
+        (store) => acquireOrLeave(context, store, resourceOf(name, "write", own), given) as Promise<WriteHold>,
+      ),
     ),
   );
 }
@@ -81,8 +104,10 @@ export function queueForRw(
   mode: RwMode,
   options: RwOptions = {},
 ): Promise<ReadHold | WriteHold | RwTicket> {
-  return runOperation("queueForRw", local.queueForRw, [context, name, mode, options], (store) =>
-    acquireOrQueue<ReadHold | WriteHold, RwTicket>(context, store, resourceOf(name, mode, options), options),
+  return acquireInMode(context, name, mode, options, (own) =>
+    runOperation("queueForRw", local.queueForRw, [context, name, mode, own], (store) =>
+      acquireOrQueue<ReadHold | WriteHold, RwTicket>(context, store, resourceOf(name, mode, own), own),
+    ),
   );
 }
 

@@ -9,6 +9,7 @@ import type { LeaseId } from "../../core/store/command.ts";
 import * as local from "../recipes-here.ts";
 import { runOperation, withWaitTimeout, unless } from "./operation.ts";
 import { type Resource, acquireOrQueue, releaseByLease, resumeAcquisition, acquireOrLeave } from "./acquisition.ts";
+import { acquireSeparately } from "./shared-session.ts";
 
 function resourceOf(name: string, { permits, limit, owner }: SemaphoreOptions = {}): Resource<Hold> {
   return {
@@ -22,28 +23,34 @@ function resourceOf(name: string, { permits, limit, owner }: SemaphoreOptions = 
 }
 
 /**
- * Waits for permits and acquires them. Another call with the same `id` or session returns the same hold.
+ * Waits for permits and acquires them. Another call with the same `id` returns the same hold.
  * @throws QuorateError `held` on timeout; `conflict` if the limit is different, too low, or not set; `sessionLost`, `badField`
  */
 export function acquirePermits(context: RecipeContext, name: string, options: SemaphoreOptions = {}): Promise<Hold> {
-  return withWaitTimeout(context, options, (given) =>
-    runOperation("acquirePermits", local.acquirePermits, [context, name, given], (store) =>
-      acquireOrLeave(context, store, resourceOf(name, options), given),
+  return acquireSeparately(context, "sem", name, options, (own) =>
+    withWaitTimeout(context, own, (given) =>
+      runOperation("acquirePermits", local.acquirePermits, [context, name, given], (store) =>
+        acquireOrLeave(context, store, resourceOf(name, own), given),
+      ),
     ),
   );
 }
 
 /** Acquires permits without waiting. Returns null if too few are free or other clients are waiting. */
 export function tryPermits(context: RecipeContext, name: string, options: SemaphoreOptions = {}): Promise<Hold | null> {
-  return runOperation("tryPermits", local.tryPermits, [context, name, options], () =>
-    unless("held", acquirePermits(context, name, { ...options, wait: 0 }), null),
+  return acquireSeparately(context, "sem", name, options, (own) =>
+    runOperation("tryPermits", local.tryPermits, [context, name, own], (store) =>
+      unless("held", acquireOrLeave(context, store, resourceOf(name, own), { ...own, wait: 0 }), null),
+    ),
   );
 }
 
 /** Like `acquirePermits`, but returns a ticket on timeout. The client stays queued as long as its session is renewed. */
 export function queueForPermits(context: RecipeContext, name: string, options: SemaphoreOptions = {}): Promise<Hold | SemaphoreTicket> {
-  return runOperation("queueForPermits", local.queueForPermits, [context, name, options], (store) =>
-    acquireOrQueue<Hold, SemaphoreTicket>(context, store, resourceOf(name, options), options),
+  return acquireSeparately(context, "sem", name, options, (own) =>
+    runOperation("queueForPermits", local.queueForPermits, [context, name, own], (store) =>
+      acquireOrQueue<Hold, SemaphoreTicket>(context, store, resourceOf(name, own), own),
+    ),
   );
 }
 

@@ -30,6 +30,8 @@ import { WatchReader } from "./watch-reader.ts";
 import type { Scheduler } from "../flow/scheduler.ts";
 import type { Requester } from "./requester.ts";
 import type { Steps } from "../flow/steps.ts";
+import type { Bytes } from "../bytes/bytes.ts";
+import { LazyLease } from "../store/lease/lease-keys.ts";
 
 export interface MemberStoreOptions {
   /** Maximum number of operations, and of comparisons, in a transaction. */
@@ -307,6 +309,12 @@ export class MemberStore implements Store {
     } catch (error) {
       if (!isQuorateError(error) || error.reason !== "leaseNotFound") throw error;
     }
+  }
+
+  async leaseKeys(id: LeaseId): Promise<readonly Bytes[] | undefined> {
+    await this.#member.readBarrier();
+    const lease = this.#member.store.lease(id);
+    return lease instanceof LazyLease || lease?.isPartial === true ? undefined : (lease?.keys ?? []);
   }
 
   async remaining(id: LeaseId, { signal }: CallOptions = {}): Promise<number> {

@@ -99,6 +99,11 @@ export interface Store {
    * @returns false if the key is gone or was created again, and nothing was changed
    */
   revokeWith?(id: LeaseId, key: Bytes, created: number, options?: CallOptions): Promise<boolean>;
+  /**
+   * Lists the keys of a lease. Without this method, a release leaves a lease that other holds may share to expire.
+   * @returns no keys if the lease does not exist; undefined if they cannot all be listed
+   */
+  leaseKeys?(id: LeaseId): Promise<readonly Bytes[] | undefined>;
   /** Returns the remaining time in whole seconds, by the leader's clock. @throws QuorateError `leaseNotFound` */
   remaining(id: LeaseId, options?: CallOptions): Promise<number>;
 }

@@ -24,6 +24,8 @@ export interface LeaseView {
   readonly ttlSeconds: number;
   /** The attached keys, in byte order, when this is first read. */
   readonly keys: readonly KeyValue["key"][];
+  /** Whether `keys` omits some that the caller may not read. */
+  readonly isPartial?: boolean;
 }
 
 /** Where a revision comes from. */

@@ -6,6 +6,7 @@ import { milliseconds } from "../../core/recipes/durations.ts";
 import { nameFrom } from "../digest.ts";
 import { releaseAfterBody } from "./held-stream.ts";
 import { type ClientOf, type ReachOptions, clientFor, storeTimeoutMs, callStore, httpError } from "./call-store.ts";
+import { unlessAborted } from "../../core/recipes/scope.ts";
 
 /** Options of the `exclusive` middleware. */
 export interface ExclusiveOptions extends ReachOptions {
@@ -35,7 +36,7 @@ export function exclusive(
     let releasing: Promise<void> | undefined;
     const release = (): Promise<void> => (releasing ??= cleanUp(q, hold.release(), storeTimeoutMs(options)));
     try {
-      await unlessLost(hold, next());
+      await unlessLost(hold, next);
       await releaseAfterBody(c, q, hold, release);
     } catch (error) {
       await release();
@@ -63,21 +64,15 @@ async function acquire(q: Client, lock: string, waitMs: number, options: Exclusi
   }
 }
 
-/** Waits for the work of a holder. @throws HTTPException as soon as the hold is lost, since another request may have begun */
-async function unlessLost(hold: Hold, work: Promise<void>): Promise<void> {
+/** Runs the work of a holder. @throws HTTPException as soon as the hold is lost, since another request may have begun */
+async function unlessLost(hold: Hold, work: () => Promise<void>): Promise<void> {
   const { session, signal } = hold;
-  let stop = (): void => {};
-  const lost = new Promise<never>((_, reject) => {
-    stop = () => reject(signal.reason as Error);
-    signal.addEventListener("abort", stop);
-  });
   try {
-    await Promise.race([work, lost]);
+    signal.throwIfAborted();
+    await unlessAborted(work(), signal);
     session.check(); // the session may have expired while the process was suspended
   } catch (error) {
     if (!signal.aborted && !session.signal.aborted) throw error;
     throw httpError(500, "this request lost its lock, and may have been carried out in part", { cause: error });
-  } finally {
-    signal.removeEventListener("abort", stop);
   }
 }

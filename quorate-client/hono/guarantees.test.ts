@@ -160,6 +160,17 @@ describe("idempotent", () => {
 });
 
 describe("exclusive", () => {
+  test("fails at once if the lock is lost before the handler first waits", async () => {
+    let isFinished = false;
+    const app = new Hono().get("/", exclusive(client.q, "one"), async (c) => {
+      c.var.hold!.session.lose("the process was suspended");
+      await store.time.sleep(60_000);
+      isFinished = true;
+      return c.text("done");
+    });
+    expect([(await store.run(send(app))).status, isFinished]).toEqual([500, false]);
+  });
+
   test.each(["leaves", "reads nothing", "sent HEAD"])("fires the signal before it releases a stream whose client %s", async (how) => {
     let locksAtSignal: number | undefined;
     const app = new Hono().get("/", exclusive(client.q, "one", { ttl: "5s" }), (c) =>

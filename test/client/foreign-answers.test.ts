@@ -150,7 +150,9 @@ const OTHER_REQUESTS: Readonly<Record<string, Call>> = {
   "two keys at once": (q) => Promise.all([q.kv.get("a"), q.kv.get("b")]),
 };
 
-const STORE: Readonly<Record<Exclude<keyof Store, "opsMax" | "hasTxnExtras" | "minLeaseTtlSeconds" | "watch" | "revokeWith">, Call>> = {
+const STORE: Readonly<
+  Record<Exclude<keyof Store, "opsMax" | "hasTxnExtras" | "minLeaseTtlSeconds" | "watch" | "revokeWith" | "leaseKeys">, Call>
+> = {
   range: ({ store }) => store.range(readOf(oneKey(ascii("a")))),
   txn: ({ store }) => store.txn(txnOf([], [])),
   grant: ({ store }) => store.grant("7", 5),

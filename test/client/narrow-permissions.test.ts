@@ -1,6 +1,7 @@
 /** Each operation takes one request, even through a follower, for a user restricted to the keys of one name, and if it is refused. */
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { type Fetch, type FullClient, breakLock, connectAll, resumeWrite } from "../../client/all.ts";
+import { type Fetch, type FullClient, breakLock, connectAll, releaseLock, resumeWrite } from "../../client/all.ts";
+import { etcdWire } from "../../client/etcd.ts";
 import { addUsers, call, tokenOf } from "../auth/users.ts";
 import { Cluster } from "../helpers/start-cluster.ts";
 
@@ -54,4 +55,22 @@ test("counters and tasks are set", async () => {
   expect(await once(() => q.counter("mine").set(6n, 1))).toBe("conflict");
   expect(await once(() => q.task("mine").direct("v1"))).toHaveProperty("revision");
   expect(await once(() => q.task("theirs").direct("v1"))).toBe("permissionDenied");
+});
+
+test.each([
+  ["v1", undefined],
+  ["v3", etcdWire()],
+])("a release over %s revokes its lease, unless that has a lock that the user cannot see", async (api, wire) => {
+  const { process: server, url } = cluster.members[0]!;
+  const root = connectAll({ url, token: await tokenOf(server, "root") });
+  const user = connectAll({ url, wire, token: await tokenOf(server, "u") });
+  const name = `mine-${api}`;
+  await using session = await root.session({ ttl: "5m" });
+  await root.lock(name, { session });
+  const hidden = await root.lock("theirs", { session });
+  await releaseLock(user, name, session.id);
+  await hidden.renew();
+  const { lease } = await user.lock(name, { wait: 0 });
+  await releaseLock(user, name, lease);
+  await expect(root.store.remaining(lease)).rejects.toMatchObject({ reason: "leaseNotFound" });
 });

@@ -266,6 +266,7 @@ export class LabCluster {
       grant: (id, ttl, options) => ask((store) => store.grant(id, ttl, options)),
       keepAlive: (id, options) => ask((store) => store.keepAlive(id, options)),
       revoke: (id, options) => ask((store) => store.revoke(id, options)),
+      leaseKeys: (id) => ask(async (store) => store.leaseKeys?.(id)),
       remaining: (id, options) => ask((store) => store.remaining(id, options)),
       watch: (request) => this.#watch(request),
     };

@@ -127,7 +127,7 @@ export type Fault = "none" | "lose-reply" | "lose-request" | "late" | "refuse";
 export interface Call {
   /** Number of the call among those of its client, starting at 1. */
   readonly number: number;
-  readonly kind: "range" | "txn" | "watch" | "grant" | "keepAlive" | "revoke" | "remaining";
+  readonly kind: "range" | "txn" | "watch" | "grant" | "keepAlive" | "revoke" | "remaining" | "leaseKeys";
   /** Time of the call, in virtual milliseconds. */
   readonly at: number;
 }
@@ -219,6 +219,7 @@ export class LabClient {
       grant: (id, ttl, options) => this.#call("grant", options?.signal, () => store.grant(id, ttl, options)),
       keepAlive: (id, options) => this.#call("keepAlive", options?.signal, () => store.keepAlive(id, options)),
       revoke: (id, options) => this.#call("revoke", options?.signal, () => store.revoke(id, options)),
+      leaseKeys: (id) => this.#call("leaseKeys", undefined, async () => store.leaseKeys?.(id)),
       remaining: (id, options) => this.#call("remaining", options?.signal, () => store.remaining(id, options)),
     };
   }

@@ -259,7 +259,9 @@ function authorisedStore(store: StoreView, caller: Caller): StoreView {
       checkUser(store.auth, nameOf(caller));
       const lease = store.lease(id);
       if (lease instanceof LazyLease) return lease.withKeys(isReadable);
-      return lease && { ...lease, keys: lease.keys.filter(isReadable) };
+      return lease === undefined || lease.keys.every(isReadable)
+        ? lease
+        : { ...lease, keys: lease.keys.filter(isReadable), isPartial: true };
     },
     /** Without leases that have such keys. */
     listLeases,

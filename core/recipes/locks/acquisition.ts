@@ -5,12 +5,13 @@ import type { Compare, KeyValue, LeaseId, Operation, TxnExtras, TxnRequest, TxnR
 import { cleanUp } from "../clean-up.ts";
 import type { AsOf, CallOptions, RecipeContext, Store } from "../client-port.ts";
 import type { Duration } from "../durations.ts";
-import { type WaitQueueEntry, ownKey, removeEntry } from "../session/hold.ts";
+import { type WaitQueueEntry, ownKey, removeEntry, removeEventually } from "../session/hold.ts";
 import { commit, withRetries } from "../retry.ts";
-import { createdAt, deleteOp, extrasOp, foundAt, oneKey, rangeOp, recordOps, txnOf } from "../requests.ts";
+import { createdAt, deleteOp, foundAt, oneKey, rangeOp, recordOps, txnOf } from "../requests.ts";
 import { within } from "../scope.ts";
-import { Session, type SessionOptions, checkLease } from "../session/session.ts";
+import { Session, type SessionOptions, checkLease, openSession } from "../session/session.ts";
 import { untilOneGone } from "../until-event.ts";
+import { commitAndRevoke, mayRevoke, prepareTimeoutRevocation } from "../session/revocation.ts";
 
 export interface WaitOptions extends CallOptions {
   /** How long to wait. Default: until the signal fires. */
@@ -20,7 +21,7 @@ export interface WaitOptions extends CallOptions {
 export interface AcquireOptions extends SessionOptions, WaitOptions {
   /**
    * An open session to share, instead of `ttl` and `id`. Without one, a session is opened for this hold alone and ends with it, and its
-   * `id` can be used for one hold only.
+   * `id` can be used for one hold only. Calls that share a session wait for each other like separate clients.
    */
   session?: Session | undefined;
 }
@@ -44,7 +45,7 @@ export interface OwnedEntry {
 }
 
 export interface LeaveOptions {
-  /** Keep the lease, which other holds share. Default: it is revoked. */
+  /** Keep the lease. Default: it is revoked, unless other holds share it. */
   keepsLease?: boolean;
 }
 
@@ -60,7 +61,8 @@ export async function withSession<T>(
 ): Promise<T> {
   if (options.session !== undefined) return use(options.session, false);
   options.signal?.throwIfAborted();
-  const session = context.store.hasTxnExtras === true ? Session.deferred(context, options) : await Session.open(context, options);
+  const session = await openSession(context, options);
+  session.mayBeShared = options.id !== undefined;
   try {
     const result = await use(session, true);
     // `use` has found the keys of an earlier attempt without writing, so their lease still has to be renewed.
@@ -99,6 +101,7 @@ export async function putForSession(
     try {
       const result = await store.txn({ ...request, extras }, { signal });
       session.isDeferred = result.succeeded ? false : wasDeferred;
+      session.isNew ||= result.succeeded && wasDeferred !== false;
       return result;
     } catch (error) {
       if (!isReason(error, "leaseExists")) throw error;
@@ -119,18 +122,25 @@ export async function putForSession(
  * Calls `until` with a signal that fires when the session is lost, the caller aborts, or the wait times out.
  * @returns false on timeout; the entry stays queued
  */
-function waitForGrant(
-  { host }: RecipeContext,
-  session: Session,
+async function waitForGrant(
+  context: RecipeContext,
+  entry: WaitQueueEntry,
   { wait, signal }: WaitOptions,
   until: (signal: AbortSignal) => Promise<void>,
 ): Promise<boolean> {
+  const { session, ownSession } = entry;
   const awaitGrant = async (over: AbortSignal): Promise<boolean> => {
     await until(over);
     session.check();
     return true;
   };
-  return within(host, [session.signal, signal], wait, awaitGrant, () => false);
+  try {
+    return await within(context.host, [session.signal, signal], wait, awaitGrant, () => false);
+  } catch (error) {
+    // A shared session would keep the entry alive, and nobody would release it once it is granted.
+    if (!ownSession) await cleanUp(context, removeEventually(context, entry));
+    throw error;
+  }
 }
 
 /** The result of joining a wait queue. */
@@ -146,6 +156,8 @@ export interface Entered<More = object> {
 
 /** A queue of sessions that hold a resource or wait for it. The recipe decides how entries are stored, and which are granted. */
 export interface WaitQueue<More = object> {
+  /** Prefix of all keys of the resource. */
+  readonly prefix: Bytes;
   /** Appends the session, unless it is already queued. @throws QuorateError `sessionLost`, `conflict` */
   join(session: Session, ownSession: boolean): Promise<Entered<More>>;
   /** Finds the entry of a session that joined earlier. @throws QuorateError `sessionLost` if there is none */
@@ -175,7 +187,7 @@ export type Queued<More = object> = { readonly entry: WaitQueueEntry } | (Ticket
 export function acquireOrLeave(context: RecipeContext, queue: WaitQueue, options: AcquireOptions): Promise<WaitQueueEntry | null> {
   return withSession(context, options, async (session, ownSession) => {
     const { entry, granted, untilGranted } = await queue.join(session, ownSession);
-    if (granted || (await waitForGrant(context, session, options, untilGranted))) return entry;
+    if (granted || (await waitForGrant(context, entry, options, untilGranted))) return entry;
     if (options.id === undefined) await removeEntry(context, entry);
     else if (!(await leaveIfBlocked(context, queue, entry))) {
       session.check();
@@ -217,22 +229,22 @@ async function waitIn<More>(
 ): Promise<Queued<More>> {
   const { entry, granted, untilGranted, more } = entered;
   const { session, ownSession, key } = entry;
-  if (granted || (await waitForGrant(context, session, options, untilGranted))) return { entry };
+  if (granted || (await waitForGrant(context, entry, options, untilGranted))) return { entry };
   const position = await queue.countAhead(entry);
   if (ownSession) session.detach();
   return { lease: session.id, key, position, ...more! };
 }
 
-/** Releases a hold or leaves the wait queue, given only the lease. Idempotent. */
+/** Releases a hold or leaves the wait queue, given only the lease. Other holds of that lease continue. Idempotent. */
 export async function leaveWaitQueue(
   context: RecipeContext,
   queue: WaitQueue,
   lease: LeaseId,
   { keepsLease = false }: LeaveOptions = {},
 ): Promise<void> {
-  const revokesAtOnce = !keepsLease && context.store.hasTxnExtras === true;
-  await queue.leave(checkLease(lease), [...(revokesAtOnce ? [extrasOp({ revokes: [lease] })] : []), ...recordOps(context)]);
-  if (!keepsLease && !revokesAtOnce) await withRetries(context, () => context.store.revoke(lease));
+  checkLease(lease);
+  const revokes = !keepsLease && (await mayRevoke(context, lease, (key) => key.startsWith(queue.prefix)));
+  await commitAndRevoke(context, revokes ? lease : undefined, (revocation) => queue.leave(lease, [...revocation, ...recordOps(context)]));
 }
 
 /**
@@ -245,14 +257,15 @@ async function leaveIfBlocked(context: RecipeContext, queue: WaitQueue, entry: W
   for (;;) {
     const blocked = await queue.blockedWhile(entry);
     if (blocked.length === 0) return (await ownKey(context, key))?.createRevision !== created;
-    const result = await commit(context, txnOf([createdAt(key, created), ...blocked], deletions, [rangeOp(oneKey(key))]));
+    const writes = [...deletions, ...(await prepareTimeoutRevocation(context, entry.session, queue.prefix))];
+    const result = await commit(context, txnOf([createdAt(key, created), ...blocked], writes, [rangeOp(oneKey(key))]));
     if (result.succeeded || foundAt(result, 0)[0]?.createRevision !== created) return true;
   }
 }
 
 /**
- * Ends the session of a failed acquisition. If the caller chose the ID, the lease is left to expire: a retry reuses it, and a late revoke
- * would end it during that retry.
+ * Ends the session of a failed acquisition. If the caller chose the ID, the lease is not revoked here: a retry reuses it, and a late revoke
+ * would end it during that retry. See `prepareTimeoutRevocation`.
  */
 export async function abandonSession(session: Session, options: AcquireOptions): Promise<void> {
   if (options.session !== undefined) return;

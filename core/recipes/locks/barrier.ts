@@ -14,6 +14,7 @@ import type { Session, SessionOptions } from "../session/session.ts";
 import { ownerValue } from "../stored.ts";
 import { type WaitOptions, putForSession, withSession } from "./acquisition.ts";
 import { untilOneGone } from "../until-event.ts";
+import { mayRevoke } from "../session/revocation.ts";
 
 export interface CloseOptions extends SessionOptions {
   /**
@@ -56,7 +57,10 @@ export async function closeBarrier(context: RecipeContext, name: string, options
     const request = txnOf([createdAt(key, 0)], [putOp(key, value, opened.id), read], [read]);
     const { createRevision: closed, lease } = keyIn(await putForSession(context, opened, request, ascii(opened.id)));
     if (lease === opened.id) return { closed, before: false, session: opened };
-    if (ownSession) await opened.end();
+    if (ownSession) {
+      opened.detach();
+      if (!opened.mayBeShared || (await mayRevoke(context, opened.id, (own) => own === key))) await opened.end();
+    }
     return { closed, before: true, session: null };
   });
 }

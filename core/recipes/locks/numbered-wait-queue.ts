@@ -59,8 +59,9 @@ export function numberedKey({ entryPrefix }: NumberedKeys, number: number, suffi
 }
 
 /** The `WaitQueue` methods that all numbered queues share. */
-export function numberedWaitQueue(context: RecipeContext, layout: NumberedKeys): Pick<WaitQueue, "countAhead" | "leave"> {
+export function numberedWaitQueue(context: RecipeContext, layout: NumberedKeys): Pick<WaitQueue, "prefix" | "countAhead" | "leave"> {
   return {
+    prefix: layout.prefix,
     countAhead: async ({ key }) => {
       const before = readOf({ key: layout.entryPrefix, end: key }, { countOnly: true });
       return (await readKeys(context, before)).count;

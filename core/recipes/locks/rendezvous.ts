@@ -14,12 +14,13 @@ import type { AsOf, RecipeContext } from "../client-port.ts";
 import { withPermit } from "../permits.ts";
 import { prefixOf } from "../names.ts";
 import { type RecipeRetryOptions, commit, readKeys, withRetries } from "../retry.ts";
-import { createdAt, deleteOp, extrasOp, foundAt, isAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, txnOf } from "../requests.ts";
+import { createdAt, deleteOp, foundAt, isAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, txnOf } from "../requests.ts";
 import { within } from "../scope.ts";
 import { type Session, checkLease } from "../session/session.ts";
 import { storedIn } from "../stored.ts";
 import { type AcquireOptions, type WaitOptions, abandonSession, entryGone, putForSession, withSession } from "./acquisition.ts";
 import { untilEvent } from "../until-event.ts";
+import { commitAndRevoke, mayRevoke, prepareTimeoutRevocation } from "../session/revocation.ts";
 
 const KIND = "rendezvous";
 /** The last party compares the key of every other one. */
@@ -55,7 +56,7 @@ export async function enterRendezvous(context: RecipeContext, name: string, part
     const { generation, isReady } = await join(context, round, session);
     const ready = isReady || (await untilReady(context, round, session, ownSession, generation, options));
     // At the timeout, the round may just have become complete. Then this party is in it.
-    if (ready || !(await leaveIncomplete(context, round, generation, session.id))) {
+    if (ready || !(await leaveIncomplete(context, round, generation, session))) {
       return { generation, lease: session.id, session, ownSession };
     }
     await abandonSession(session, options);
@@ -103,16 +104,18 @@ export async function leaveRound(
   const own = memberKey(round, generation, checkLease(lease));
   const ready = readyKey(round, generation);
   const members = keysUnder(memberKey(round, generation, ""));
-  const revokesAtOnce = revokes && context.store.hasTxnExtras === true;
-  const revocation = revokesAtOnce ? [extrasOp({ revokes: [lease] })] : [];
   const isLast = [isAt("create", { ...members, end: own }, 0), isAt("create", { ...members, key: successor(own) }, 0)];
   const leaving = deleteOp(oneKey(own));
-  const leavingComplete: Operation = { op: "txn", ...txnOf(isLast, [deleteOp(oneKey(ready)), ...revocation]) };
-  // Without the mark, the round is not complete, or all parties have left it.
-  const result = await commit(context, txnOf([createdAt(ready, 0)], [leaving, ...revocation], [leaving, leavingComplete]));
-  const isOver = result.succeeded || (result.responses[1] as TxnResult).succeeded;
-  if (!isOver) await untilAllLeft(context, round, generation, options);
-  if (revokes && !(isOver && revokesAtOnce)) await withRetries(context, () => context.store.revoke(lease));
+  const leave = async (revocation: readonly Operation[]): Promise<boolean> => {
+    const leavingComplete: Operation = { op: "txn", ...txnOf(isLast, [deleteOp(oneKey(ready)), ...revocation]) };
+    // Without the mark, the round is not complete, or all parties have left it.
+    const result = await commit(context, txnOf([createdAt(ready, 0)], [leaving, ...revocation], [leaving, leavingComplete]));
+    return result.succeeded || (result.responses[1] as TxnResult).succeeded;
+  };
+  const endsLease = revokes && (await mayRevoke(context, lease, (key) => key === own));
+  if (await commitAndRevoke(context, endsLease ? lease : undefined, leave, (isOver) => isOver)) return;
+  await untilAllLeft(context, round, generation, options);
+  if (endsLease && (await mayRevoke(context, lease))) await withRetries(context, () => context.store.revoke(lease));
 }
 
 async function untilAllLeft(context: RecipeContext, round: Round, generation: number, { wait, signal }: WaitOptions): Promise<void> {
@@ -226,11 +229,12 @@ function untilReady(
 }
 
 /** Leaves a round that is not complete. @returns false if it is complete, and nothing was changed */
-async function leaveIncomplete(context: RecipeContext, round: Round, generation: number, lease: LeaseId): Promise<boolean> {
-  const own = memberKey(round, generation, lease);
+async function leaveIncomplete(context: RecipeContext, round: Round, generation: number, session: Session): Promise<boolean> {
+  const own = memberKey(round, generation, session.id);
+  const revocation = await prepareTimeoutRevocation(context, session, own);
   const gen = genKey(round);
   const seen = rangeOp(oneKey(gen));
-  const request = txnOf([createdAt(readyKey(round, generation), 0)], [deleteOp(oneKey(own)), seen], [seen]);
+  const request = txnOf([createdAt(readyKey(round, generation), 0)], [deleteOp(oneKey(own)), seen, ...revocation], [seen]);
   const result = await commit(context, request);
   const [kv] = foundAt(result, result.succeeded ? 1 : 0);
   // An earlier round was complete, and its mark was deleted after all parties had left.

@@ -92,8 +92,9 @@ export class WriteHold extends Hold {
   async downgrade(): Promise<ReadHold> {
     this.unwatch(); // its key is about to be replaced
     const entry = await this.#toReader(this.context, this.#entry);
-    this.handOver();
-    return new ReadHold(this.context, entry, Number(this.fence));
+    const reader = new ReadHold(this.context, entry, Number(this.fence));
+    this.handOver(); // afterwards, so that the session is never idle
+    return reader;
   }
 }
 
@@ -161,7 +162,7 @@ export async function downgradeRw(context: RecipeContext, name: string, lease: L
   }
 }
 
-/** Releases a lock or leaves its wait queue, given only the lease, and revokes the lease. Idempotent. */
+/** Releases a lock or leaves its wait queue, given only the lease, which is revoked with its last hold. Idempotent. */
 export function releaseRw(context: RecipeContext, name: string, lease: LeaseId, options?: LeaveOptions): Promise<void> {
   return leaveWaitQueue(context, waitQueueOf(context, name), lease, options);
 }

@@ -101,6 +101,7 @@ export function leaseWaitQueue(context: RecipeContext, prefix: Bytes, value = ()
     return { entry, granted: first?.key === entry.key, untilGranted };
   };
   return {
+    prefix,
     join: async (session, ownSession) => {
       const { own, first } = afterJoining(await putForSession(context, session, joining(prefix, session.id, value())));
       return enteredAt(session, ownSession, own, first);

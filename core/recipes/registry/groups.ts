@@ -14,6 +14,7 @@ import { type Entry, type RegistryChangeType, type RegistryState, readRegistry, 
 import { type Steps, converted, inSlices, unsliced } from "../../flow/steps.ts";
 import { openScope, within } from "../scope.ts";
 import type { WaitOptions } from "../locks/acquisition.ts";
+import { whenAborted } from "../when-aborted.ts";
 
 const KIND = "groups";
 
@@ -122,7 +123,7 @@ async function* damped(
     for (;;) {
       const dueMs = [...missing.values()].reduce((first, { untilMs }) => Math.min(first, untilMs), Infinity);
       const scope = openScope(host, [signal], dueMs === Infinity ? undefined : Math.max(0, dueMs - host.monotonicMs()));
-      const timeOver = new Promise<null>((resolve) => scope.signal.addEventListener("abort", () => resolve(null)));
+      const timeOver = new Promise<null>((resolve) => whenAborted(scope.signal, () => resolve(null)));
       const came = await Promise.race([step, timeOver]);
       scope.close();
       if (signal.aborted || (came !== null && came.done === true)) return;

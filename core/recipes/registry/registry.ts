@@ -27,6 +27,7 @@ import type { Session } from "../session/session.ts";
 import { type Steps, inSlices } from "../../flow/steps.ts";
 import { objectIn } from "../stored.ts";
 import { putForSession } from "../locks/acquisition.ts";
+import { commitAndRevoke, mayRevoke } from "../session/revocation.ts";
 
 export type Value = Readonly<Record<string, unknown>>;
 
@@ -223,22 +224,25 @@ interface EntryWrite {
 }
 
 /** @returns a result with the key in its second response, or after a failed comparison in its first @throws QuorateError `sessionLost` */
-async function putEntry(
+function putEntry(
   context: RecipeContext,
   session: Session | LeaseId,
   { key, put, current, left, note }: EntryWrite,
 ): Promise<TxnResult & AsOf> {
   const read = rangeOp(oneKey(key));
-  const revokesAtOnce = left !== undefined && context.store.hasTxnExtras === true;
-  const writes = [put, read, ...(revokesAtOnce ? [extrasOp({ revokes: [left] })] : [])];
   const compare = [current === undefined ? createdAt(key, 0) : modifiedAt(key, current.modRevision)];
-  const result = await (typeof session === "string"
-    ? commit(context, txnOf(compare, [...writes, ...recordOps(context, note)], [read])).catch((error: unknown) => {
-        throw isReason(error, "leaseNotFound") ? errSessionLost("its lease expired or was revoked", { lease: session }) : error;
-      })
-    : putForSession(context, session, txnOf(compare, writes, [read]), note));
-  if (left !== undefined && !revokesAtOnce && result.succeeded) await withRetries(context, () => context.store.revoke(left));
-  return result;
+  const write = (writes: readonly Operation[]): Promise<TxnResult & AsOf> =>
+    typeof session === "string"
+      ? commit(context, txnOf(compare, [...writes, ...recordOps(context, note)], [read])).catch((error: unknown) => {
+          throw isReason(error, "leaseNotFound") ? errSessionLost("its lease expired or was revoked", { lease: session }) : error;
+        })
+      : putForSession(context, session, txnOf(compare, writes, [read]), note);
+  return commitAndRevoke(
+    context,
+    left,
+    (revocation) => write([put, read, ...revocation]),
+    ({ succeeded }) => succeeded,
+  );
 }
 
 /** Removes an entry if it is still on this lease, records a graceful leave, and revokes the lease. Safe to repeat. */
@@ -253,7 +257,13 @@ export async function deregister(
   const marker = putOp(ascii(prefix + LEFT), key.slice(prefix.length) as Bytes, lease);
   try {
     // A revision cannot both write and delete the marker, so the revocation is a second log entry.
-    await commit(context, txnOf([isAt("lease", oneKey(key), lease as Bytes)], [marker, deleteOp(oneKey(key))]), options);
+    const { succeeded } = await commit(
+      context,
+      txnOf([isAt("lease", oneKey(key), lease as Bytes)], [marker, deleteOp(oneKey(key))]),
+      options,
+    );
+    // Either an earlier attempt has removed the entry, or the lease belongs to something else.
+    if (!succeeded && !(await mayRevoke(context, lease, (own) => own === prefix + LEFT))) return;
   } catch (error) {
     if (!isReason(error, "leaseNotFound")) throw error;
   }

@@ -14,6 +14,7 @@ import { createdAt, deleteOp, foundAt, oneKey, rangeOp, readOf, txnOf } from "..
 import { openScope } from "../scope.ts";
 import { Session, finished } from "./session.ts";
 import { whenAborted } from "../when-aborted.ts";
+import { mayRevoke } from "./revocation.ts";
 
 /** A hold that is unused for this long counts as leaked: it was forgotten, or an error prevented its release. */
 const LEAKED_MS = 86_400_000;
@@ -23,6 +24,8 @@ export interface WaitQueueEntry {
   session: Session;
   /** Whether the session was opened only for this, and ends with it. */
   ownSession: boolean;
+  /** @internal Whether the lease belongs to a shared session of another process, and must outlast this entry. */
+  keepsLease?: boolean | undefined;
   key: Bytes;
   /** The key's create revision, which determines its position in the wait queue. */
   created: number;
@@ -53,6 +56,8 @@ export interface HoldJson {
   ttlSeconds: number;
   /** Further keys that are deleted together with it. */
   beside: readonly string[];
+  /** Whether the lease is that of a shared session, which continues after the hold is released. */
+  shared?: boolean | undefined;
 }
 
 /** An acquired lock, semaphore permit or leadership. */
@@ -71,6 +76,7 @@ export class Hold {
   #watching: AbortController | undefined;
   #entered = 1;
   readonly #used: () => void;
+  readonly #unclaim: () => void;
 
   /** @internal @param fence default: the revision at which the key was created */
   constructor(context: RecipeContext, entry: WaitQueueEntry, fence = entry.created) {
@@ -79,7 +85,7 @@ export class Hold {
     this.session = entry.session;
     this.key = entry.key;
     this.fence = BigInt(fence);
-    this.session.heldKeys.add(this.key);
+    this.#unclaim = this.session.claim(this.key);
     this.#used = entry.ownSession ? expireIfLeaked(context, entry.session) : () => {};
   }
 
@@ -138,13 +144,13 @@ export class Hold {
   /**
    * Releases the hold. Has no effect if it was already released or lost. If the store does not respond, the hold expires after its TTL; one
    * that shares a session is released as soon as the store recovers.
+   * @throws QuorateError if the store does not respond and the hold was resumed from a shared session: resume and release it again
    */
   async release(): Promise<void> {
     if (this.#entered === 0 || --this.#entered > 0) return;
-    this.session.heldKeys.delete(this.key);
     this.unwatch();
     const wasOver = this.session.over.aborted;
-    const wasThere = await leave(this.context, this.#entry);
+    const wasThere = await leave(this.context, this.#entry).finally(this.#unclaim);
     if (!wasThere && !wasOver) this.#lose();
   }
 
@@ -156,14 +162,15 @@ export class Hold {
 
   /** What another process needs for `resumeHold`. */
   toJSON(): HoldJson {
-    const { created, beside } = this.#entry;
-    return { key: this.key, created, fence: this.fence.toString(), beside, ...this.session.toJSON() };
+    const { created, beside, ownSession, keepsLease } = this.#entry;
+    const shared = !ownSession || keepsLease === true;
+    return { key: this.key, created, fence: this.fence.toString(), beside, ...this.session.toJSON(), ...(shared && { shared }) };
   }
 
   /** @internal Marks this hold as replaced by another one. */
   protected handOver(): void {
     this.#entered = 0;
-    this.session.heldKeys.delete(this.key);
+    this.#unclaim();
   }
 
   /** @internal Stops watching the key before it is deleted on purpose. The next use of `signal` restarts the watch. */
@@ -204,7 +211,7 @@ export class Hold {
 
   /** The key was deleted. Other holds of a shared session continue. */
   #lose(): void {
-    this.session.heldKeys.delete(this.key);
+    this.#unclaim();
     this.unwatch();
     const why = "its key was deleted";
     if (this.#entry.ownSession) this.session.lose(why);
@@ -251,11 +258,11 @@ export async function whileHeld<T>(hold: Hold, work: (hold: Hold) => Promise<T>)
 /** Takes over the entry of a hold from another process, and renews it. @throws QuorateError `sessionLost` */
 export async function resumeEntry(
   context: RecipeContext,
-  { key, created, lease, beside }: HoldJson,
+  { key, created, lease, beside, shared }: HoldJson,
   signal?: AbortSignal,
 ): Promise<WaitQueueEntry> {
   const session = await Session.resume(context, lease, signal);
-  const entry = { session, ownSession: true, key: key as Bytes, created, beside: beside as readonly Bytes[] };
+  const entry = { session, ownSession: true, keepsLease: shared, key: key as Bytes, created, beside: beside as readonly Bytes[] };
   try {
     const own = await ownKey(context, entry.key, signal);
     if (own?.createRevision !== created) throw errSessionLost("its key has been deleted", { lease });
@@ -277,26 +284,37 @@ export async function ownKey(context: RecipeContext, key: Bytes, signal?: AbortS
  * @returns false if the entry had already been removed by force
  */
 async function leave(context: RecipeContext, entry: WaitQueueEntry): Promise<boolean> {
-  const { session, ownSession } = entry;
-  if (ownSession) session.detach();
+  const { session, key } = entry;
+  // The session of a resumed hold may have acquired more since.
+  const isInUse = entry.ownSession && session.mayBeShared && session.listClaims().some((other) => other !== key);
+  if (isInUse) session.detachWhenIdle();
+  else if (entry.ownSession) session.detach();
+  const endsLease = entry.ownSession && !isInUse && entry.keepsLease !== true;
   try {
-    if (ownSession && (await revokeWith(context, entry))) return true;
+    if (endsLease && (await revokeWith(context, entry))) return true;
     // After a forced release, the same lease may have a newer entry, and must not be revoked.
     const { wasThere, isNewer } = await removeEntry(context, entry);
-    if (!isNewer && ownSession) await session.end();
+    if (!isNewer && endsLease && (!session.mayBeShared || (await mayRevoke(context, session.id)))) await session.end();
     return wasThere;
   } catch (error) {
     if (!isTransient(error)) throw error;
-    const untilGone = { signal: session.over, until: Infinity };
-    if (!ownSession) context.host.background(withRetries(context, () => removeEntry(context, entry), untilGone).catch(() => {}));
+    if (!entry.ownSession || isInUse) context.host.background(removeEventually(context, entry));
+    else if (entry.keepsLease === true) throw error; // it would not expire, because another process renews the lease
     return true;
   }
+}
+
+/** Removes the entry of a shared session as soon as the store responds. Never rejects: the entry otherwise ends with the session. */
+export async function removeEventually(context: RecipeContext, entry: WaitQueueEntry): Promise<void> {
+  const { session, key } = entry;
+  const unclaim = session.claim(key);
+  await withRetries(context, () => removeEntry(context, entry), { signal: session.over, until: Infinity }).then(unclaim, unclaim);
 }
 
 /** Ends a hold and its session at once, if the store can do that. */
 async function revokeWith(context: RecipeContext, entry: WaitQueueEntry): Promise<boolean> {
   const { session, key, created } = entry;
-  const revoke = entry.revokeWith ?? context.store.revokeWith?.bind(context.store);
+  const revoke = entry.revokeWith ?? (session.mayBeShared ? undefined : context.store.revokeWith?.bind(context.store));
   if (revoke === undefined) return false;
   return withRetries(context, async (isAgain) => (await revoke(session.id, key, created)) || isAgain);
 }

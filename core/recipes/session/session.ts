@@ -15,6 +15,7 @@ import type { CallOptions, RecipeContext } from "../client-port.ts";
 import { type Duration, type LongestTtl, holdTtlSeconds } from "../durations.ts";
 import { isTransient, jittered, withRetries } from "../retry.ts";
 import { randomLease } from "./random-lease.ts";
+import { whenAborted } from "../when-aborted.ts";
 
 export { randomLease };
 
@@ -54,14 +55,21 @@ export class Session {
   readonly ttlSeconds: number;
   /** @internal Called before each renewal, so that the owner can mark the session as lost instead. */
   beforeRenewal: (() => void) | undefined;
-  /** @internal Keys of the holds of this session that have not been released or lost. */
-  readonly heldKeys = new Set<string>();
+  /** @internal Whether the caller has named the lease, so that it may have holds that this object does not know. */
+  mayBeShared = false;
+  /** @internal Whether a transaction of this session has created the lease, see `deferred`. */
+  isNew = false;
   /** @internal Whether the lease is still to be granted, see `deferred`. "unknown" after an attempt with an unknown outcome. */
   isDeferred: boolean | "unknown" = false;
   readonly #context: RecipeContext;
   readonly #lost = new AbortController();
   /** Fires when the session is no longer kept alive. */
   readonly #over = new AbortController();
+  /** For each claimed key, the function that ends its latest claim. */
+  readonly #claims = new Map<string, () => void>();
+  /** See `adopt`. */
+  #children: Set<Session> | undefined;
+  #detachesWhenIdle = false;
   #validUntil = 0;
   /** The same as `#over.signal.aborted`, without creating the signal, which costs about as much as a write. */
   #isOver = false;
@@ -126,7 +134,9 @@ export class Session {
   static async resume(context: RecipeContext, lease: LeaseId, signal?: AbortSignal): Promise<Session> {
     let sentMs = 0;
     const ttlSeconds = await renewOnce(context, lease, signal, () => (sentMs = context.host.monotonicMs()));
-    return new Session(context, lease, ttlSeconds, sentMs);
+    const session = new Session(context, lease, ttlSeconds, sentMs);
+    session.mayBeShared = true;
+    return session;
   }
 
   /** Fires when the session is lost. Its reason is that error. */
@@ -178,19 +188,53 @@ export class Session {
   /** Marks the session as lost, because what it holds no longer exists. */
   lose(why: string): void {
     if (this.#isOver) return;
+    for (const child of this.#children ?? []) child.lose(why);
     this.#lost.abort(errSessionLost(why, { lease: this.id }));
     this.detach();
+  }
+
+  /**
+   * @internal Marks a key as in use until its hold has been removed, or a prefix while a call joins or leaves its wait queue.
+   * @returns a function that ends the claim, unless a later one has replaced it
+   */
+  claim(key: string): () => void {
+    const unclaim = (): void => {
+      if (this.#claims.get(key) === unclaim) this.#claims.delete(key);
+      if (this.#detachesWhenIdle && this.#claims.size === 0) this.detach();
+    };
+    this.#claims.set(key, unclaim);
+    return unclaim;
+  }
+
+  /** @internal Returns the claimed keys with a prefix. */
+  listClaims(prefix = ""): string[] {
+    return [...this.#claims.keys()].filter((key) => key.startsWith(prefix));
+  }
+
+  /** @internal Calls `detach` when the last claim ends. */
+  detachWhenIdle(): void {
+    this.#detachesWhenIdle = true;
+  }
+
+  /** @internal Makes another session end, detach and get lost together with this one. */
+  adopt(child: Session): void {
+    const children = (this.#children ??= new Set()).add(child);
+    child.beforeRenewal = undefined; // the holds of a shared session never count as leaked
+    // After `detach`, `end` must still find the child.
+    whenAborted(child.over, () => this.#isOver || children.delete(child));
   }
 
   /** Stops renewing the session. It expires after its TTL unless another process takes it over. */
   detach(): void {
     this.#isOver = true;
+    for (const child of this.#children ?? []) child.detach();
     if (this.#isObserved) this.#over.abort();
   }
 
   /** Revokes the session's lease and deletes its keys. If the store does not respond, they expire after the TTL. */
   async end(): Promise<void> {
     this.detach();
+    if (this.#children !== undefined) await Promise.all([...this.#children].map((child) => child.end()));
     if (this.isDeferred === true) return;
     try {
       await withRetries(this.#context, () => this.#context.store.revoke(this.id), { until: this.#validUntil });
@@ -266,6 +310,11 @@ export class Session {
     const slept = this.#context.host.sleep(ms, signal).catch(() => {}); // aborted
     return slept.then(() => !signal.aborted);
   }
+}
+
+/** Opens a session whose first key is written with `putForSession`. If the store can do that, the same log entry grants the lease. */
+export function openSession(context: RecipeContext, options: SessionOptions, longest?: LongestTtl): Session | Promise<Session> {
+  return context.store.hasTxnExtras === true ? Session.deferred(context, options, longest) : Session.open(context, options, longest);
 }
 
 /** Time between renewals: a third of the TTL, or up to half of a long one. Each costs the store as much as any other request. */

@@ -173,7 +173,7 @@ const leave = operation({
   }),
   query: z.object({
     wait: waitParam,
-    keep: flagParam.describe("Keep the lease, which other holds may share. Default: it is revoked when all have left."),
+    keep: flagParam.describe("Keep the lease. Default: it is revoked when all have left, unless other holds share it."),
   }),
   replies: {
     202: {

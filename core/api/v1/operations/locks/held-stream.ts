@@ -7,7 +7,7 @@
  *
  * Revoking the holder's token ends the stream too. The member then releases the hold after that timeout, however long its TTL is.
  */
-import { ascii } from "../../../../bytes/bytes.ts";
+import { type Bytes, ascii } from "../../../../bytes/bytes.ts";
 import { isQuorateError, isReason } from "../../../../errors.ts";
 import type { RecipeContext } from "../../../../recipes/client-port.ts";
 import type { Hold } from "../../../../recipes/session/hold.ts";
@@ -23,6 +23,7 @@ import { recordStart, revisionOfStep } from "../../idempotency/start-revision.ts
 import { contextAs } from "../../jobs/job-context.ts";
 import type { Call } from "../../framework/operation.ts";
 import { type ServerEvent, eventStream } from "../../framework/waiting.ts";
+import { mayRevoke } from "../../../../recipes/session/revocation.ts";
 
 /** A holder that receives nothing for a third of the TTL, or for this long, must stop. */
 const SILENCE_MS_MAX = 5_000;
@@ -135,9 +136,11 @@ async function claim({ context, store }: Call, hold: Hold, revision: number): Pr
   return false;
 }
 
-/** Deletes the key of a hold, unless another stream has it too. @returns false if one has */
+/** Deletes the keys of a hold, unless another stream has it too. @returns false if one has */
 async function deleteUnlessShared(store: MemberStore, context: RecipeContext, hold: Hold): Promise<boolean> {
-  const request = txnOf([createdAt(hold.key, hold.toJSON().created)], [deleteOp(oneKey(hold.key))]);
+  const { created, beside } = hold.toJSON();
+  const deletions = [hold.key, ...beside].map((key) => deleteOp(oneKey(key as Bytes)));
+  const request = txnOf([createdAt(hold.key, created)], deletions);
   const { succeeded, responses } = await withRetries(context, () => store.txn(request, { session: onceFor(hold, "release") }));
   return !succeeded || responses.length > 0; // otherwise this is the recorded result of `revisionOfStep`
 }
@@ -149,7 +152,7 @@ async function deleteUnlessShared(store: MemberStore, context: RecipeContext, ho
 async function releaseRevoked({ services }: Call, hold: Hold, hasId: boolean): Promise<void> {
   const context = contextAs(services, ROOT);
   try {
-    if (hasId && !(await deleteUnlessShared(context.store, context, hold))) return;
+    if (hasId && !((await deleteUnlessShared(context.store, context, hold)) && (await mayRevoke(context, hold.lease)))) return;
     await withRetries(context, () => context.store.revoke(hold.lease));
   } catch (error) {
     if (!isQuorateError(error)) services.onInternalError(error); // otherwise the lease expires

@@ -234,7 +234,7 @@ export function releaseOperation<Kind extends string>(
     tag: kind,
     summary,
     params: leasedParams,
-    query: z.object({ keep: flagParam.describe("Keep the lease, which other holds may share. Default: it is revoked.") }),
+    query: z.object({ keep: flagParam.describe("Keep the lease. Default: it is revoked, unless other holds share it.") }),
     replies: { 204: { description: "You no longer hold it or wait for it." } },
     replay: () => empty(204),
     handle: async ({ context, params: { name, lease }, query }) => {

@@ -20,7 +20,7 @@ import {
   randomSecret,
   deregister,
 } from "../../../../recipes/registry/registry.ts";
-import { Session, renewOnce } from "../../../../recipes/session/session.ts";
+import { openSession, renewOnce } from "../../../../recipes/session/session.ts";
 import type { KeyValue } from "../../../../store/command.ts";
 import type { WatchEvent } from "../../../../store/watch/watcher.ts";
 import type { ApiReply } from "../../../http/exchange.ts";
@@ -92,7 +92,7 @@ export async function enterReply(
   const before = found?.value["owner"] === target.owner ? found : undefined;
   // The existing lease is kept if it has this TTL.
   const isKept = before !== undefined && (await unlessGone(renewOnce(context, before.lease))) === ttlSeconds;
-  const session = isKept ? before.lease : await newSession(context, ttl, longest);
+  const session = isKept ? before.lease : await openSession(context, { ttl }, longest);
   const entered: Entered = { status: before === undefined ? 201 : 200, ttl: ttlSeconds, secret: given === undefined ? secret : undefined };
   try {
     const { incarnation, revision, asOf } = await enroll(context, target, value(before?.value), session, {
@@ -109,10 +109,6 @@ export async function enterReply(
     else if (isReason(error, "sessionLost")) return enterReply(call, at, options, value); // a concurrent request has revoked the lease
     throw error;
   }
-}
-
-function newSession(context: RecipeContext, ttl: string | undefined, longest: LongestTtl | undefined): Session | Promise<Session> {
-  return context.store.hasTxnExtras === true ? Session.deferred(context, { ttl }, longest) : Session.open(context, { ttl }, longest);
 }
 
 /** The `replay` of an operation that uses `enterReply`. */
