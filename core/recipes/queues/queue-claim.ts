@@ -76,7 +76,7 @@ export interface Claim {
 /**
  * Claims messages as the first of those that are visible, all or none. Another message may have come before one of them since they were
  * read, because it was returned, became due, or has a higher priority. That one goes first, however long this client was suspended in
- * between. If the transaction fails, it reads the key of the first message.
+ * between (but see `Ready.guardEnd`). If the transaction fails, it reads the key of the first message.
  */
 export function claimTxn(name: string, { handovers, receipts, seen, conditionRevision, beside }: Claim): TxnRequest {
   const compare: Compare[] = receipts.map(({ key, revision }) => modifiedAt(key, revision));
@@ -88,7 +88,7 @@ export function claimTxn(name: string, { handovers, receipts, seen, conditionRev
     const { key, modRevision } = ready.kv;
     compare.push(modifiedAt(key, modRevision));
     if (group !== null && !freed.has(group)) compare.push(createdAt(groupKey(name, group), 0));
-    lastIn.set(seen.settings.fair === "weighted" ? `i/${priority}/` : "i/", key);
+    lastIn.set(seen.settings.fair === "weighted" ? `i/${priority}/` : "i/", ready.guardEnd);
     writes.push(deleteOp(oneKey(key)));
     if (flight === null) continue;
     compare.push(createdAt(flight, 0));

@@ -1,28 +1,34 @@
 /** Finds the messages that a take can claim. It reads no bodies, and more keys than it needs only to get past those that it cannot claim. */
-import { type Bytes, EMPTY } from "../../bytes/bytes.ts";
-import type { KeyValue, Operation, TxnResult } from "../../store/command.ts";
+import { type Bytes, successor } from "../../bytes/bytes.ts";
+import type { KeyValue, Operation } from "../../store/command.ts";
 import type { AsOf, CallOptions, Host, RecipeContext } from "../client-port.ts";
 import { nameOfSegment } from "../names.ts";
 import { PROMOTE_MAX } from "./queue-due.ts";
-import { type Item, TIME_DIGITS, backoffEnd, isItem, itemIn, queueKey } from "./queue-keys.ts";
+import { type Item, TIME_DIGITS, isItem, itemIn, queueKey } from "./queue-keys.ts";
 import type { Receipt } from "./queue-outcome.ts";
 import { type QueueSettings, settingsIn } from "./queue-settings.ts";
-import { commit } from "../retry.ts";
-import { foundAt, keysUnder, oneKey, rangeOp, txnOf } from "../requests.ts";
+import { commit, isCompacted, readKeys } from "../retry.ts";
+import { foundAt, keysUnder, oneKey, rangeOp, readOf, txnOf } from "../requests.ts";
 
-/** Maximum number of visible keys that a take reads; with `weighted`, for each priority. */
-const SCAN_KEYS_MAX = 256;
-const SCAN_WEIGHTED_KEYS_MAX = 32;
-/** If a read has found too few messages, the next one covers this many times more keys. */
+/** Number of visible keys that a wide scan reads; with `weighted`, for each priority. */
+const WIDE_KEYS = 256;
+const WIDE_WEIGHTED_KEYS = 32;
+/** If a client has found too few messages, its next read covers this many times more keys, up to the maximum. */
 const WIDENING_FACTOR = 8;
-/** A group that waits for a retry can collect a backlog for minutes. A take reads this many times more keys to get past it. */
-const BACKOFF_SCAN_FACTOR = 16;
+const PAGE_KEYS_MAX = 4_096;
+/** Maximum number of blocked messages that a claim compares, see `Ready.guardEnd`. */
+const GUARDED_BLOCKED_MAX = 256;
 
 /** A visible message that can be claimed. */
 export interface Ready {
   /** Without its value. */
   readonly kv: KeyValue;
   readonly item: Item;
+  /**
+   * The claim fails if a message has appeared before this key since the scan. That is its own key, or the first key of its range if many
+   * messages are blocked, because every member would have to compare them all.
+   */
+  readonly guardEnd: Bytes;
   /** undefined: it has not been read yet. */
   body?: Bytes;
 }
@@ -33,7 +39,7 @@ export interface Seen extends AsOf {
   readonly condition: KeyValue | null;
   /** In delivery order. */
   readonly ready: readonly Ready[];
-  /** Whether a wide scan could find further messages. */
+  /** Whether another scan could find further messages. */
   readonly isPartial: boolean;
   /** The earliest end of a delay or a visibility timeout. It may have passed. */
   readonly nextAtMs: number | null;
@@ -44,71 +50,140 @@ export interface ScanOptions extends CallOptions {
   readonly count: number;
   /** Messages that the claim will acknowledge. They and their groups count as free. */
   readonly leaving: readonly Receipt[];
-  /** Read as many keys as allowed, because other consumers take the first ones. */
+  /** Find more than are wanted, because other consumers take the first ones. */
   readonly isWide: boolean;
 }
 
-/** Which keys to read. */
-interface Window {
-  readonly isWeighted: boolean;
-  /** For visible messages; with `isWeighted`, for each priority. */
-  readonly limit: number;
-  /** For messages that are delayed, and for those in flight. */
-  readonly timedLimit: number;
+/** The first messages in a range of visible keys that can be claimed: at most one of each group, and none of a busy one. */
+export interface Candidates {
+  /** In key order, without values. */
+  readonly kvs: readonly KeyValue[];
+  /** Whether the range may have further ones. */
+  readonly more: boolean;
+  /** Number of messages that were found to wait for their group. */
+  readonly blocked: number;
 }
 
-/** Reads the first messages of a queue. */
+/** What to search for. The result must be at least as recent as `revision`. */
+export interface CandidateQuery extends AsOf {
+  /** Prefix of all keys of the queue. */
+  readonly queuePrefix: Bytes;
+  /** Prefixes of the ranges to search. */
+  readonly prefixes: readonly Bytes[];
+  /** Number of candidates that are wanted in each range. */
+  readonly count: number;
+  /** Groups that count as free. */
+  readonly freed: ReadonlySet<string>;
+}
+
+/** The result of a search, at one revision. */
+export interface FoundCandidates extends AsOf {
+  /** One for each prefix. */
+  readonly ranges: readonly Candidates[];
+}
+
+/** Finds candidates without reading all blocked messages each time. */
+export interface CandidateFinder {
+  find(query: CandidateQuery): Promise<FoundCandidates>;
+}
+
+/** The host of a member, which can index its copy of the store. */
+export interface HostWithFinder extends Host {
+  readonly candidateFinder?: CandidateFinder;
+}
+
+/** The first keys of a range. */
+type Page = Omit<Candidates, "blocked">;
+
+/** Positions of the reads of a scan. */
+const [CONDITION, DELAYED, IN_FLIGHT, SETTINGS, VISIBLE] = [0, 1, 2, 3, 4];
+
+/** Reads the first messages of a queue that can be claimed, however many others are before them. */
 export async function scan(context: RecipeContext, name: string, options: ScanOptions): Promise<Seen> {
-  const { count, leaving, isWide, signal } = options;
-  const prefix = queueKey(name, "");
-  let [isWeighted, limit, timedLimit] = [false, isWide ? SCAN_KEYS_MAX : count, 1];
-  for (let isPastBackoff = false; ;) {
-    const keysMax = (isWeighted ? SCAN_WEIGHTED_KEYS_MAX : SCAN_KEYS_MAX) * (isPastBackoff ? BACKOFF_SCAN_FACTOR : 1);
-    limit = isPastBackoff ? keysMax : Math.min(limit, keysMax);
-    const reads = readsOf(prefix, { isWeighted, limit, timedLimit: timedLimit + leaving.length });
-    const result = await commit(context, txnOf([], reads), { signal });
+  for (;;) {
+    try {
+      return await scanOnce(context, queueKey(name, ""), options);
+    } catch (error) {
+      if (!isCompacted(error)) throw error; // its reads share a revision, so it has to start again
+    }
+  }
+}
+
+async function scanOnce(context: RecipeContext, queuePrefix: Bytes, options: ScanOptions): Promise<Seen> {
+  const { leaving, isWide, signal } = options;
+  const { candidateFinder: finder } = context.host as HostWithFinder;
+  const key = (rest: string): Bytes => (queuePrefix + rest) as Bytes;
+  const first = (prefix: Bytes, limit: number, revision = 0): Operation =>
+    rangeOp(keysUnder(prefix), { limit, revision, keysOnly: true, skipCount: true });
+  let [isWeighted, timedLimit] = [false, 1];
+  const readState = (revision: number): Operation[] => [
+    rangeOp(oneKey(key("condition")), { revision }),
+    ...["d/", "f/"].map((rest) => first(key(rest), timedLimit + leaving.length, revision)),
+  ];
+  for (;;) {
+    const count = Math.max(options.count, isWide ? (isWeighted ? WIDE_WEIGHTED_KEYS : WIDE_KEYS) : 0);
+    const prefixes = isWeighted ? Array.from({ length: 10 }, (_, priority) => key(`i/${priority}/`)) : [key("i/")];
+    const reads = [...readState(0), rangeOp(oneKey(key("cfg"))), ...prefixes.map((prefix) => first(prefix, count))];
+    const result = await commit(context, txnOf([], finder === undefined ? [...reads, first(key("g/"), 0)] : reads), { signal });
     const settings = settingsIn(foundAt(result, SETTINGS)[0]);
-    const timed = [DELAYED, IN_FLIGHT].flatMap((at) => foundAt(result, at));
-    const hasForeignKeys = timedLimit < PROMOTE_MAX && !timed.every(isItem);
+    const hasForeignKeys = timedLimit < PROMOTE_MAX && ![DELAYED, IN_FLIGHT].every((at) => foundAt(result, at).every(isItem));
     if (hasForeignKeys) timedLimit = PROMOTE_MAX;
     if (hasForeignKeys || isWeighted !== (settings.fair === "weighted")) {
       isWeighted = settings.fair === "weighted";
       continue;
     }
-    const groups = foundAt(result, GROUPS);
-    const places = placesIn(result, busyGroups(prefix, groups, leaving), context.host);
-    const ready = places.flatMap((place) => place.ready);
-    const isCut = places.some(({ more }) => more);
-    if (limit < keysMax && places.some((place) => place.more && place.ready.length < count)) limit *= WIDENING_FACTOR;
-    else if (!isPastBackoff && ready.length === 0 && isCut && groups.some(backoffEnd)) isPastBackoff = true;
-    else {
-      const condition = foundAt(result, CONDITION)[0] ?? null;
-      const nextAtMs = earliestOf(prefix, timed, leaving);
-      return { settings, condition, ready, isPartial: isCut && limit < keysMax, nextAtMs, revision: result.revision };
-    }
+    const pages = result.responses.slice(VISIBLE, reads.length).filter((one) => one.op === "range");
+    const freed = new Set(leaving.flatMap((receipt) => itemIn(receipt.key)!.group ?? []));
+    const query = { queuePrefix, prefixes, count, freed, revision: result.revision };
+    const { ranges, revision } =
+      finder !== undefined && pages.some(({ kvs }) => kvs.some((kv) => itemIn(kv.key)?.group !== null))
+        ? await finder.find(query)
+        : await findByReading(context, { ...query, count: options.count }, { pages, groups: foundAt(result, reads.length), signal });
+    // A consumer waits for changes after this revision, so it must know every due time up to it.
+    const state =
+      revision === result.revision ? result : await commit(context, txnOf([], readState(revision)), { signal, serializable: true });
+    const timed = [DELAYED, IN_FLIGHT].flatMap((at) => foundAt(state, at));
+    return {
+      settings,
+      condition: foundAt(state, CONDITION)[0] ?? null,
+      ready: orderCandidates(ranges, pages, context.host),
+      isPartial: ranges.some(({ more }) => more),
+      nextAtMs: earliestOf(queuePrefix, timed, leaving),
+      revision,
+    };
   }
 }
 
-/** Positions in `readsOf`. */
-const [SETTINGS, CONDITION, GROUPS, DELAYED, IN_FLIGHT, VISIBLE] = [0, 1, 2, 3, 4, 5];
-
-function readsOf(prefix: Bytes, { isWeighted, limit, timedLimit }: Window): Operation[] {
-  const key = (rest: string): Bytes => (prefix + rest) as Bytes;
-  const first = (rest: string, keys: number): Operation => rangeOp(keysUnder(key(rest)), { limit: keys, keysOnly: true, skipCount: true });
-  return [
-    rangeOp(oneKey(key("cfg"))),
-    rangeOp(oneKey(key("condition"))),
-    rangeOp(keysUnder(key("g/"))),
-    first("d/", timedLimit),
-    first("f/", timedLimit),
-    ...(isWeighted ? Array.from({ length: 10 }, (_, priority) => first(`i/${priority}/`, limit)) : [first("i/", limit)]),
-  ];
+/** Finds candidates without an index: in the first pages, and in as many further ones as it needs. */
+async function findByReading(
+  context: RecipeContext,
+  { queuePrefix, prefixes, count, freed, revision }: CandidateQuery,
+  { pages, groups, signal }: CallOptions & { readonly pages: readonly Page[]; readonly groups: readonly KeyValue[] },
+): Promise<FoundCandidates> {
+  const busy = groups.map(({ key }) => nameOfSegment(key.slice(`${queuePrefix}g/`.length))).filter((group) => !freed.has(group));
+  const ranges: Candidates[] = [];
+  for (const [at, prefix] of prefixes.entries()) {
+    const excluded = new Set(busy);
+    const kvs: KeyValue[] = [];
+    let [page, read] = [pages[at]!, 0];
+    for (;;) {
+      read += page.kvs.length;
+      kvs.push(...page.kvs.filter(({ key }) => admit(itemIn(key), excluded)));
+      if (kvs.length >= count || !page.more) break;
+      const rest = { ...keysUnder(prefix), key: successor(page.kvs.at(-1)!.key) };
+      const limit = Math.min(read * WIDENING_FACTOR, PAGE_KEYS_MAX);
+      page = await readKeys(context, readOf(rest, { revision, limit, keysOnly: true, skipCount: true }), { signal });
+    }
+    ranges.push({ kvs, more: page.more, blocked: read - kvs.length });
+  }
+  return { ranges, revision };
 }
 
-function busyGroups(prefix: Bytes, groups: readonly KeyValue[], leaving: readonly Receipt[]): Set<string> {
-  const busy = new Set(groups.map(({ key }) => nameOfSegment(key.slice(`${prefix}g/`.length))));
-  if (busy.size > 0) for (const { key } of leaving) busy.delete(itemIn(key)!.group ?? EMPTY);
-  return busy;
+/** Returns whether a message can be claimed. If so, it excludes its group, whose next message has to wait for this one. */
+function admit(item: Item | undefined, excluded: Set<string>): item is Item {
+  if (item === undefined || (item.group !== null && excluded.has(item.group))) return false;
+  if (item.group !== null) excluded.add(item.group);
+  return true;
 }
 
 function earliestOf(prefix: Bytes, timed: readonly KeyValue[], leaving: readonly Receipt[]): number | null {
@@ -117,35 +192,24 @@ function earliestOf(prefix: Bytes, timed: readonly KeyValue[], leaving: readonly
   return staying.length === 0 ? null : Math.min(...staying.map(({ key }) => Number(key.slice(start, start + TIME_DIGITS))));
 }
 
-/** The claimable messages of one range of visible keys. */
-interface Place {
-  readonly ready: readonly Ready[];
-  /** Whether the range has more keys than were read. */
-  readonly more: boolean;
-}
-
-/**
- * Returns the ranges in delivery order. Several are the priorities of a weighted queue, of which the first is drawn by weight.
- * @param busy gets the groups of the messages, because a group's next message waits while any consumer has the previous one
- */
-function placesIn({ responses }: TxnResult, busy: Set<string>, host: Host): Place[] {
-  const ranges = responses.slice(VISIBLE).flatMap((one) => (one.op === "range" && one.kvs.length > 0 ? [one] : []));
+/** Returns candidates in delivery order. Several ranges are the priorities of a weighted queue, of which the first is drawn by weight. */
+function orderCandidates(all: readonly Candidates[], pages: readonly Page[], host: Host): Ready[] {
+  const ranges = all.map((range, at) => ({ ...range, firstKey: pages[at]!.kvs[0]?.key })).filter(({ kvs }) => kvs.length > 0);
   if (ranges.length > 1) {
     const byte = host.randomBytes(1)[0]!;
     let rank = 0;
     while (rank < ranges.length - 1 && (byte >> rank) % 2 === 1) rank++;
     ranges.unshift(...ranges.splice(rank, 1));
   }
-  return ranges.map(({ kvs, more }) => {
-    const ready: Ready[] = [];
+  const excluded = new Set<string>();
+  const ready: Ready[] = [];
+  for (const { kvs, blocked, firstKey } of ranges) {
     for (const kv of kvs) {
       const item = itemIn(kv.key);
-      if (item === undefined || (item.group !== null && busy.has(item.group))) continue;
-      if (item.group !== null) busy.add(item.group);
-      ready.push({ kv, item });
+      if (admit(item, excluded)) ready.push({ kv, item, guardEnd: blocked > GUARDED_BLOCKED_MAX ? (firstKey ?? kv.key) : kv.key });
     }
-    return { ready, more };
-  });
+  }
+  return ready;
 }
 
 /** Reads the bodies that are missing. @param revision of the scan @returns false if one of the messages is no longer there */

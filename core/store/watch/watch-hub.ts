@@ -327,6 +327,7 @@ export class WatchHub {
     const next = options.startRevision > 0 ? options.startRevision : revision + 1;
     const flags = (options.noPut ? NO_PUT : 0) | (options.noDelete ? NO_DELETE : 0) | (options.prevKv ? PREV_KV : 0);
     const watcher = new HubWatcher(this, next, next <= revision ? next : null, options.onReady);
+    watcher.isDense = options.isDense === true;
     const first = this.#ranges.get(options);
     let group: WatchGroup<HubWatcher> | null = first ?? null;
     while (group !== null && group.flags !== flags) group = group.sibling;

@@ -14,6 +14,8 @@ export interface WatchOptions extends KeyRange {
   readonly prevKv: boolean;
   /** Set by a reader that only reads the history, and does not wait for events. It is not refused at the limit of watches. */
   readonly isBrief?: true;
+  /** Set if the range has more keys than there are revisions to read. The first `take` then scans the revisions, and not the keys. */
+  readonly isDense?: true;
   /**
    * Called when `take` has events again after it had returned undefined, or for the first time. Never called during `watch` or `take`. Not
    * called for events that already exist when the watch is opened: call `take` once at the beginning.

@@ -1,6 +1,7 @@
 /** What the operations of v1 depend on. The runtime provides it once. */
 import type { Host } from "../../../recipes/client-port.ts";
 import type { Outbound } from "../../../recipes/push/outbound-port.ts";
+import type { HostWithFinder } from "../../../recipes/queues/queue-scan.ts";
 import type { NextTick } from "../../../recipes/queues/schedule.ts";
 import type { Prober } from "../../../recipes/registry/service-check.ts";
 import type { Member } from "../../../replica/member.ts";
@@ -12,6 +13,7 @@ import type { HostWithSemaphore } from "../../../recipes/permits.ts";
 import { KeyedSemaphore } from "../../../flow/semaphore.ts";
 import type { ClusterEvent, NamespaceAlarm } from "../history/cluster-event-log.ts";
 import type { SchemaHost } from "../operations/config/schema-checks.ts";
+import { QueueIndexes } from "../operations/queues/queue-indexes.ts";
 import type { MemberStoreOptions } from "../../member-store.ts";
 import { scheduleSteps } from "../../scheduled-reads.ts";
 
@@ -74,7 +76,7 @@ export function v1Services(deps: V1Deps): V1Services {
   const { member, monotonicMs, randomBytes, after, scheduler } = deps;
   const semaphore = semaphores.get(member) ?? new KeyedSemaphore(scheduler.meters.recipes);
   semaphores.set(member, semaphore);
-  const host: HostWithSemaphore = {
+  const host: HostWithSemaphore & HostWithFinder = {
     monotonicMs,
     clockMs: () => member.time().dueMs,
     randomBytes,
@@ -94,6 +96,7 @@ export function v1Services(deps: V1Deps): V1Services {
       }),
     background: () => {}, // a server keeps running anyway
     semaphore,
+    candidateFinder: new QueueIndexes(member, () => scheduler.pause()),
     inTurns: (entries, steps) => scheduleSteps(scheduler, entries, steps),
   };
   return { ...deps, host };
