@@ -194,6 +194,24 @@ export async function rejectMessage(context: RecipeContext, name: string, receip
   if (flight.kind !== "rejected") throw errReceiptExpired();
 }
 
+/**
+ * Undoes the claim of messages that have reached no consumer, so that it does not count as a delivery. This also works after their
+ * visibility timeout, until another take has moved them.
+ */
+export async function returnUndelivered(
+  context: RecipeContext,
+  name: string,
+  messages: readonly { readonly receipt: string | null; readonly priority: number; readonly body: Bytes }[],
+): Promise<void> {
+  for (const { receipt, priority, body } of messages) {
+    if (receipt === null) continue;
+    const { key, revision } = receiptIn(name, receipt);
+    const item = itemIn(key)!;
+    const visible = queueKey(name, `i/${priority}/${itemText({ ...item, deliveries: item.deliveries - 1 })}`);
+    await commit(context, txnOf([modifiedAt(key, revision)], [...freed(name, key), putOp(visible, body)]));
+  }
+}
+
 function rejecting(name: string, { kv, settings }: Flight, nowMs: number, options: RejectOptions): Operation[] {
   const item = itemIn(kv.key)!;
   const { held, body } = heldIn(kv.value);

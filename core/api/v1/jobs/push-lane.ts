@@ -21,7 +21,7 @@ import {
   targetIn,
   targetValue,
 } from "../../../recipes/push/target.ts";
-import { acknowledgeAll, isOver, receiptIn, rejectMessage } from "../../../recipes/queues/queue-flight.ts";
+import { acknowledgeAll, isOver, receiptIn, rejectMessage, returnUndelivered } from "../../../recipes/queues/queue-flight.ts";
 import { segmentBefore } from "../../../recipes/queues/queue-keys.ts";
 import { type Message, type TakenMessages, takeFor } from "../../../recipes/queues/queue-take.ts";
 import { randomFraction } from "../../../recipes/registry/picker.ts";
@@ -304,7 +304,8 @@ export class PushLane {
     const { target, message } = delivery;
     const deadlineMs = Number(segmentBefore(receiptIn(this.#queue, message.receipt!).key));
     const timeoutMs = Math.min(target.settings.timeoutMs, Math.floor(deadlineMs - SETTLE_MS - services.host.clockMs()));
-    if (timeoutMs <= 0) return; // the store was so slow that the message is about to return
+    // The store was so slow that no time is left for an attempt.
+    if (timeoutMs <= 0) return returnUndelivered(context, this.#queue, [message]);
     this.#count(1, message);
     try {
       const startedMs = services.monotonicMs();

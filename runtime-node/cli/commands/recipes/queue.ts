@@ -5,7 +5,7 @@ import { type Bytes, fromUint8Array, toUint8Array } from "../../../../core/bytes
 import { utf8Encode } from "../../../../core/bytes/utf8.ts";
 import { deleteQueue } from "../../../../core/recipes/deletion.ts";
 import { enqueue } from "../../../../core/recipes/queues/queue.ts";
-import { acknowledge, rejectMessage } from "../../../../core/recipes/queues/queue-flight.ts";
+import { acknowledge, rejectMessage, returnUndelivered } from "../../../../core/recipes/queues/queue-flight.ts";
 import { queueState } from "../../../../core/recipes/queues/queue-state.ts";
 import { type Message, takeMessages, waitForMessages } from "../../../../core/recipes/queues/queue-take.ts";
 import { durationOf, newCommand, onCluster, type Run, wholeOf } from "../../client-command.ts";
@@ -78,7 +78,7 @@ function take(): Command {
       const [message] = taken.messages;
       if (message !== undefined && shutdown.aborted) {
         // Already shutting down: release the message to the next consumer instead of starting the program.
-        await rejectMessage(context, queue!, message.receipt!, { delayMs: 0 });
+        await returnUndelivered(context, queue!, [message]);
         break;
       }
       if (message !== undefined) await handle(run, context, queue!, message, words);

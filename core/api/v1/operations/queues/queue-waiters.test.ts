@@ -4,6 +4,18 @@ import { ascii } from "../../../../bytes/bytes.ts";
 import { enqueue } from "../../../../recipes/queues/queue.ts";
 import { QueueWaiters } from "./queue-waiters.ts";
 import type { V1Services } from "../../framework/services.ts";
+import type { RecipeContext } from "../../../../recipes/client-port.ts";
+import { setQueue } from "../../../../recipes/queues/queue-settings.ts";
+import { takeMessages } from "../../../../recipes/queues/queue-take.ts";
+
+function createServices(context: RecipeContext): V1Services {
+  const after = (ms: number, call: () => void): (() => void) => {
+    let isEnded = false;
+    void context.host.sleep(ms).then(() => isEnded || call());
+    return () => void (isEnded = true);
+  };
+  return { after } as unknown as V1Services;
+}
 
 test("a finished request leaves the wait queue, so that the message goes to the next one", async () => {
   const lab = await RecipeLab.start();
@@ -30,12 +42,27 @@ test("a message that is removed as it is taken is not lost if the wait ends mean
   const { context } = client;
   await lab.run(enqueue(context, "q", [ascii("a")]));
   client.latencyMs = () => 10;
-  const after = (ms: number, call: () => void): (() => void) => {
-    let isEnded = false;
-    void context.host.sleep(ms).then(() => isEnded || call());
-    return () => void (isEnded = true);
-  };
   const wait = { key: "q", context, name: "q", options: { pop: true }, waitMs: 5 };
-  const take = () => lab.run(new QueueWaiters().take({ after } as unknown as V1Services, wait, new AbortController().signal));
+  const take = () => lab.run(new QueueWaiters().take(createServices(context), wait, new AbortController().signal));
   expect([(await take())?.messages.length, await take()]).toEqual([1, undefined]);
+});
+
+test.each(["times out", "disconnects"])("a request that %s at any point of its take uses up no delivery", async (how) => {
+  const lab = await RecipeLab.start();
+  onTestFinished(() => lab.close());
+  const client = lab.client();
+  const { context } = client;
+  await lab.run(setQueue(context, "q", { maxDeliveries: 1 }));
+  client.latencyMs = () => 10;
+  const services = createServices(context);
+  for (let endMs = 5; endMs < 80; endMs += 10) {
+    await lab.run(enqueue(context, "q", [ascii("a")], { group: `g${endMs}` }));
+    const connection = new AbortController();
+    if (how === "disconnects") services.after(endMs, () => connection.abort("gone"));
+    const wait = { key: "q", context, name: "q", options: {}, waitMs: how === "times out" ? endMs : 1_000 };
+    const waiting = new QueueWaiters().take(services, wait, connection.signal);
+    const taken = await lab.run(waiting.catch((error: unknown) => void expect(error).toBe("gone")));
+    await lab.advance(500);
+    expect((taken ?? (await lab.run(takeMessages(context, "q")))).messages).toMatchObject([{ body: "a", deliveries: 1 }]);
+  }
 });

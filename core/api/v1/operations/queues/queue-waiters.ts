@@ -3,7 +3,7 @@
  * message to the request that has waited longest. A new message therefore wakes one request, not all.
  */
 import type { RecipeContext } from "../../../../recipes/client-port.ts";
-import { rejectMessage } from "../../../../recipes/queues/queue-flight.ts";
+import { returnUndelivered } from "../../../../recipes/queues/queue-flight.ts";
 import { type TakeMessagesOptions, type TakenMessages, takeMessages, waitForMessages } from "../../../../recipes/queues/queue-take.ts";
 import { withTakePermit } from "./queue-takes.ts";
 import { leave, within } from "../../framework/waiting.ts";
@@ -17,12 +17,14 @@ export interface TakenSince extends TakenMessages {
 interface Waiter {
   readonly context: RecipeContext;
   readonly options: TakeMessagesOptions;
-  readonly resolve: (taken: TakenSince) => void;
+  readonly resolve: (taken: TakenSince | undefined) => void;
   readonly reject: (error: unknown) => void;
   /** Fires when the request no longer waits. */
   readonly over: AbortSignal;
   /** Whether messages are being taken for it. */
   isServed: boolean;
+  /** Whether its time ran out during a take, which is then its last one. */
+  isOverdue: boolean;
 }
 
 export interface QueueWait {
@@ -44,17 +46,18 @@ export class QueueWaiters {
    */
   take(services: V1Services, { key, context, name, options, waitMs }: QueueWait, signal: AbortSignal): Promise<TakenSince | undefined> {
     let current: Waiter | undefined;
-    const wait = (over: AbortSignal): Promise<TakenSince> =>
+    const wait = (over: AbortSignal): Promise<TakenSince | undefined> =>
       new Promise((resolve, reject) => {
-        const waiter = (current = { context, options, resolve, reject, over, isServed: false });
+        const waiter = (current = { context, options, resolve, reject, over, isServed: false, isOverdue: false });
         over.addEventListener("abort", () => {
           leave(this.#waiters.get(key) ?? [], waiter);
           reject(over.reason as Error);
         });
         this.#join(key, name, waiter);
       });
-    // Popped messages cannot be returned to the queue, so the timeout is postponed while a pop is in flight.
-    return within(services, waitMs, signal, wait, () => options.pop === true && current?.isServed === true);
+    // The timeout waits for a take in progress: returning its messages could fail, and is impossible after a pop.
+    const postpone = (): boolean => (current!.isOverdue = current!.isServed);
+    return within(services, waitMs, signal, wait, postpone);
   }
 
   #join(key: string, name: string, waiter: Waiter): void {
@@ -78,7 +81,10 @@ export class QueueWaiters {
           return { ...(await takeMessages(first.context, name, first.options)), sinceMs };
         });
         if (taken.messages.length > 0) await handOver(waiting, first, name, taken);
-        else {
+        else if (first.isOverdue) {
+          leave(waiting, first);
+          first.resolve(undefined);
+        } else {
           first.isServed = false;
           await waitForMessages(first.context, name, taken, first.over);
         }
@@ -98,7 +104,5 @@ export class QueueWaiters {
 async function handOver(waiting: Waiter[], first: Waiter, name: string, taken: TakenSince): Promise<void> {
   const at = waiting.findIndex(({ options }) => options.pop === true || options.consumer === first.options.consumer);
   if (at >= 0) return waiting.splice(at, 1)[0]!.resolve(taken);
-  for (const { receipt } of taken.messages) {
-    if (receipt !== null) await rejectMessage(first.context, name, receipt, { delayMs: 0 });
-  }
+  await returnUndelivered(first.context, name, taken.messages);
 }
