@@ -9,9 +9,10 @@ import { retryAfterMs } from "../../core/api/v1/jobs/push-attempt.ts";
 import { PushJob } from "../../core/api/v1/jobs/push-job.ts";
 import { v1Routes } from "../../core/api/v1/routes.ts";
 import { type Bytes, ascii, prefixEnd } from "../../core/bytes/bytes.ts";
+import { errTimeout } from "../../core/errors.ts";
 import type { OutboundRequest, OutboundResult } from "../../core/recipes/push/outbound-port.ts";
 import { retryDelayMs } from "../../core/recipes/push/retry-delay.ts";
-import { keysUnder, putOp, readOf, txnOf } from "../../core/recipes/requests.ts";
+import { deleteOp, keysUnder, putOp, readOf, txnOf } from "../../core/recipes/requests.ts";
 import type { AuthChange } from "../../core/store/auth/auth-change.ts";
 import { LATEST_STATE_VERSION } from "../../core/store/state-machine-version.ts";
 import { LocalMember } from "../helpers/local-member.ts";
@@ -70,6 +71,14 @@ const verify = (secret: string, { body, headers }: OutboundRequest) => new Webho
 const hangUntil = (count: number): Promise<void> =>
   new Promise((resolve) => (respond = () => new Promise(() => received.length === count && resolve())));
 const EMPTY_QUEUE = { visible: 0, delayed: 0, inFlight: 0, dead: 0 };
+const asRoot = () => (member.store.auth.enabled ? { auth: { user: "root", revision: member.store.auth.revision } } : {});
+const change = async (...changes: AuthChange[]) => {
+  for (const one of changes) await member.propose({ kind: "auth", change: one }, asRoot());
+};
+const storeOf = (user: string) => new MemberStore(new AuthorisedMember(member, { user }), services);
+const KEY = ascii("/quorate/queues/q/target");
+const stored = () => JSON.parse(member.store.range(readOf(keysUnder(KEY))).kvs[0]!.value) as Record<string, unknown>;
+const tokenWith = async (entry: string) => (await call("POST", "/v1/tokens", { allow: [entry], ttl: "1h" })).json;
 
 describe("a target", () => {
   test("gets signed messages, and 2xx acknowledges them", async () => {
@@ -222,15 +231,6 @@ describe("a target", () => {
 });
 
 describe("the author of a target", () => {
-  const asRoot = () => (member.store.auth.enabled ? { auth: { user: "root", revision: member.store.auth.revision } } : {});
-  const change = async (...changes: AuthChange[]) => {
-    for (const one of changes) await member.propose({ kind: "auth", change: one }, asRoot());
-  };
-  const storeOf = (user: string) => new MemberStore(new AuthorisedMember(member, { user }), services);
-  const KEY = ascii("/quorate/queues/q/target");
-  const stored = () => JSON.parse(member.store.range(readOf(keysUnder(KEY))).kvs[0]!.value) as Record<string, unknown>;
-  const tokenWith = async (entry: string) => (await call("POST", "/v1/tokens", { allow: [entry], ttl: "1h" })).json;
-
   test.each([
     ["/quorate/", null],
     ["/quorate/queues/q/", expect.stringContaining("u no longer has the rights")],
@@ -292,3 +292,217 @@ test("a declaration waits for the state-machine version of a new cluster, and is
     await cluster.members[0]!.propose({ kind: "rules", rules: LATEST_STATE_VERSION });
     expect(await declared).toBe(201);
   }, 1));
+
+/** The store uses no I/O, so its writes are done after one iteration of the event loop. Signing a request may take longer. */
+const flush = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
+const tick = (): Promise<void> => (job.tick(), flush());
+
+/** Runs `action` before the next write reaches the store. */
+function beforeNextWrite(action: () => unknown): void {
+  vi.spyOn(member, "propose").mockImplementationOnce(async (body, attributes) => {
+    await action();
+    return member.propose(body, attributes);
+  });
+}
+
+describe("delivery", () => {
+  beforeEach(async () => {
+    await declare({ timeout: "20s" });
+    await enqueue("m");
+  });
+
+  test.each([200, 299])("succeeds with status %i", async (code) => {
+    respond = () => status(code);
+    await runDue();
+    expect(await counts()).toMatchObject(EMPTY_QUEUE);
+  });
+
+  test.each([null, 101, 300, 302, 307, 400, 404, 410, 429, 500])("is retried after a delay with status %s", async (code) => {
+    respond = () => (code === null ? { status: null, error: "ECONNREFUSED" } : status(code));
+    await runDue();
+    expect(await counts()).toMatchObject({ ...EMPTY_QUEUE, delayed: 1 });
+    member.advance(1_600);
+    await runDue();
+    expect(bodies()).toEqual(["m", "m"]);
+  });
+
+  test("has a different webhook-id for each message, without a full stop", async () => {
+    await call("POST", "/v1/queues/q/batch", { messages: ["a", "b"] });
+    await runDue();
+    expect([...new Set(received.map(({ headers }) => headers["webhook-id"]))]).toEqual(Array(3).fill(expect.stringMatching(/^[^.]+$/)));
+  });
+
+  test("goes to no instance with another scheme than http or https", async () => {
+    expect((await call("PUT", "/v1/services/s/a", { scheme: "ftp", address: "a.test", port: 21 })).status).toBe(201);
+    await call("PUT", TARGET, { service: "s" });
+    await runDue();
+    expect([bodies(), (await call("GET", TARGET)).json.lastError.error]).toEqual([[], expect.stringContaining("no http or https")]);
+  });
+
+  test("takes no message while the operator does not allow the host", async () => {
+    vi.spyOn(services.outbound!, "refusal").mockReturnValue("not allowed");
+    await runDue();
+    expect([bodies(), await counts()]).toMatchObject([[], { visible: 1 }]);
+  });
+
+  test("takes no message without a secret", async () => {
+    await runDue();
+    await storeOf("root").txn(txnOf([], [deleteOp(keysUnder(ascii("/quorate/targets/"))), putOp(KEY, ascii(JSON.stringify(stored())))]));
+    await enqueue("unsigned");
+    await runDue();
+    expect([bodies(), stored()["problem"]]).toEqual([["m"], expect.stringContaining("secret is missing")]);
+  });
+
+  test("takes no message once its run is aborted, and asks for another run", async () => {
+    expect([await job.runDue(AbortSignal.abort()), bodies()]).toEqual([expect.any(Number), []]);
+    await runDue();
+    expect(bodies()).toEqual(["m"]);
+  });
+
+  test.each([
+    [0, [20_000]],
+    [25_000, [4_000]],
+    [29_500, [20_000]], // it is returned, and taken again
+  ])("ends before the message is visible again, if taking it lasts %i ms", async (ms, timeouts) => {
+    beforeNextWrite(() => member.advance(ms));
+    await runDue();
+    expect(received.map(({ timeoutMs }) => timeoutMs)).toEqual(timeouts);
+  });
+
+  test("is not repeated if the store fails to acknowledge it at first", async () => {
+    respond = () => (beforeNextWrite(() => Promise.reject(errTimeout())), status(200));
+    member.advance((await runDue())! - member.nowMs);
+    await runDue();
+    expect([bodies(), await counts()]).toMatchObject([["m"], EMPTY_QUEUE]);
+  });
+
+  test.each([
+    ["POST", `${TARGET}/pause`],
+    ["DELETE", TARGET],
+  ])("in progress is acknowledged after %s %s, and no other begins", async (method, path) => {
+    respond = async () => {
+      respond = () => status(200);
+      await call(method, path);
+      await enqueue("later");
+      await flush();
+      return status(200);
+    };
+    await runDue();
+    expect([bodies(), await counts()]).toMatchObject([["m"], { ...EMPTY_QUEUE, visible: 1 }]);
+  });
+
+  test("is aborted by a shutdown, which does not count as a failure of the receiver", async () => {
+    respond = () => (job.stop(), { status: null, error: "aborted" });
+    await runDue();
+    expect(received[0]!.signal!.aborted).toBe(true);
+    expect([(await call("GET", TARGET)).json.lastError, await counts()]).toMatchObject([null, { inFlight: 1 }]);
+  });
+
+  test("stays within the concurrency of the platform", async () => {
+    Object.assign(services.outbound!, { concurrencyMax: 1 });
+    await enqueue("second");
+    await Promise.all([hangUntil(1), tick()]);
+    expect(await counts()).toMatchObject({ visible: 1, inFlight: 1 });
+  });
+
+  test("ends with leadership, and resumes with it", async () => {
+    await Promise.all([hangUntil(1), tick()]);
+    const asFollower = { ...member.status(), leaderId: "1" };
+    const spy = vi.spyOn(member, "status").mockReturnValue(asFollower);
+    await tick();
+    await enqueue("later");
+    await tick();
+    expect(await counts()).toMatchObject({ visible: 1, inFlight: 1 });
+    spy.mockRestore();
+    await Promise.all([hangUntil(2), tick()]);
+    expect(bodies()).toEqual(["m", "later"]);
+  });
+
+  test("by a new leader respects a pause that it had not applied yet", async () => {
+    let catchUp!: () => void;
+    const barrier = new Promise<void>((resolve) => (catchUp = resolve));
+    vi.spyOn(member, "readBarrier").mockReturnValueOnce(barrier);
+    await tick();
+    await call("POST", `${TARGET}/pause`);
+    catchUp();
+    await tick();
+    expect(await counts()).toMatchObject({ visible: 1, inFlight: 0 });
+  });
+
+  test("begins later if the targets could not be read", async () => {
+    vi.spyOn(member, "readBarrier").mockRejectedValueOnce(errTimeout());
+    const dueAtMs = await runDue();
+    expect([dueAtMs, bodies()]).toEqual([expect.any(Number), []]);
+    member.advance(dueAtMs! - member.nowMs);
+    await runDue();
+    expect(bodies()).toEqual(["m"]);
+  });
+
+  test("finds a message whose revision was compacted between two runs", async () => {
+    await runDue();
+    await enqueue("later");
+    await call("PUT", "/v1/kv/other", "x");
+    await member.propose({ kind: "compact", revision: member.store.revision });
+    await runDue();
+    expect(bodies()).toEqual(["m", "later"]);
+  });
+});
+
+describe("delivery with the rights of the author", () => {
+  const grant = (type: "read" | "write" | "readwrite", prefix: string): Promise<void> =>
+    change({ op: "roleGrant", name: "r", permission: { type, ...keysUnder(ascii(prefix)) } });
+
+  /** Enables authentication, and makes `u` the author, with access to the queue and its secret. */
+  async function makeUserAuthor(): Promise<void> {
+    await change({ op: "userAdd", name: "root", hash: null }, { op: "userGrant", name: "root", role: "root" }, { op: "enable" });
+    await change({ op: "userAdd", name: "u", hash: null }, { op: "roleAdd", name: "r" }, { op: "userGrant", name: "u", role: "r" });
+    await grant("readwrite", "/quorate/queues/q/");
+    await grant("read", "/quorate/targets/");
+    await storeOf("u").txn(txnOf([], [putOp(KEY, ascii(JSON.stringify(stored())))]));
+  }
+
+  test("does not resume for a new user with the same name", async () => {
+    await declare();
+    await enqueue("m", "?delay=1s");
+    await makeUserAuthor();
+    await tick();
+    await change({ op: "userDelete", name: "u" });
+    await tick();
+    await change({ op: "userAdd", name: "u", hash: null }, { op: "userGrant", name: "u", role: "r" });
+    member.advance(2_000);
+    await tick();
+    expect([bodies(), stored()["problem"]]).toEqual([[], expect.stringContaining("no longer exists")]);
+  });
+
+  test("stops if they are revoked while a message is being taken", async () => {
+    await declare();
+    await enqueue("m");
+    await makeUserAuthor();
+    beforeNextWrite(() => change({ op: "roleDelete", name: "r" }));
+    await runDue();
+    expect([bodies(), stored()["problem"]]).toEqual([[], expect.stringContaining("no longer has the rights")]);
+  });
+
+  test("does not stop a target that another user has just declared again", async () => {
+    await declare();
+    await enqueue("m");
+    await makeUserAuthor();
+    await change({ op: "userDelete", name: "u" });
+    beforeNextWrite(() => storeOf("root").txn(txnOf([], [putOp(KEY, ascii(JSON.stringify({ ...stored(), by: "root" })))])));
+    await runDue();
+    expect([bodies(), stored()["problem"]]).toEqual([["m"], null]);
+  });
+
+  test.each([
+    ["read", { url: URL_OK }],
+    ["write", { url: URL_OK }],
+    ["readwrite", { service: "s" }],
+  ] as const)("needs more than %s access to the queue for %j, even while paused", async (type, target) => {
+    await call("PUT", TARGET, target);
+    await call("POST", `${TARGET}/pause`);
+    await makeUserAuthor();
+    await grant(type, "/quorate/queues/q/");
+    await runDue();
+    expect(stored()["problem"]).toContain("no longer has the rights");
+  });
+});

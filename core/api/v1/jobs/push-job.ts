@@ -89,11 +89,12 @@ export class PushJob implements LeaderJob {
     const { host, member } = this.#services;
     this.#signal = signal;
     const isHealthy = this.#activate();
+    const isLoading = this.#work.size > 0; // if the first load fails, there are targets but no lanes
     for (this.#read(); this.#work.size > 0; this.#read()) {
       await Promise.all(this.#work);
       await member.store.untilEventsQueued?.();
     }
-    const wasInterrupted = this.#watcher === undefined && this.#lanes.size > 0;
+    const wasInterrupted = this.#watcher === undefined && (isLoading || this.#lanes.size > 0);
     if (this.#watcher?.isSynced() === true) this.#seen = member.store.queuedRevision ?? member.store.revision;
     this.#suspend();
     this.#signal = undefined;
