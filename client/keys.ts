@@ -14,6 +14,7 @@ import type { KeyRange, KeyValue, LeaseId, Operation } from "../core/store/comma
 import type { WatchEvent } from "../core/store/watch/watcher.ts";
 import { operationStore, callOf } from "./operations/operation.ts";
 import { keyOrRequestId } from "./operations/request-id.ts";
+import { acknowledgeWith } from "./acknowledge-with.ts";
 import { type Guard, type TypedKey, ttlSecondsOf } from "./txn.ts";
 import type { Codec } from "./values.ts";
 import type { OperationStore, TxnOptions, ClientStore } from "./wire.ts";
@@ -270,14 +271,16 @@ export class Keys<T, In = T> {
     const { ifRevision, ack, signal } = options;
     // A conditional write is also retried after an unknown outcome.
     const once = { ...keyOrRequestId(this.#context.host, options.idempotencyKey), ...(ifRevision !== undefined && { repeatable: true }) };
-    const headers = {
-      ...once.headers,
-      ...(ifRevision !== undefined && { "if-match": `"${ifRevision}"` }),
-      ...(ack && { "quorate-ack": ack.receipt }),
+    const send = (): Promise<AsOf> => {
+      const headers = {
+        ...once.headers,
+        ...(ifRevision !== undefined && { "if-match": `"${ifRevision}"` }),
+        ...(ack && { "quorate-ack": ack.receipt }),
+      };
+      return store.call(callOf<AsOf>("PUT", path, "revision", undefined, { ...once, headers, body: toUint8Array(value) }), signal);
     };
     try {
-      return (await store.call(callOf<AsOf>("PUT", path, "revision", undefined, { ...once, headers, body: toUint8Array(value) }), signal))
-        .revision;
+      return (await acknowledgeWith([ack], signal, send)).revision;
     } catch (error) {
       if (!isReason(error, "preconditionFailed")) throw error;
       throw this.#conflict(key, ifRevision, Number(/\d+/.exec(`${error.details["etag"]}`)));
@@ -291,7 +294,7 @@ export class Keys<T, In = T> {
     // that of earlier releases.
     const readBack = rangeOp(at, { keysOnly: options.idempotencyKey === undefined });
     const request = txnOf(compare, [operation], [readBack]);
-    const result = await this.#context.store.txn(ack?.guard(request) ?? request, options);
+    const result = await acknowledgeWith([ack], options.signal, () => this.#context.store.txn(ack?.guard(request) ?? request, options));
     if (result.succeeded) return { revision: result.revision, response: result.responses[0] };
     const revision = foundAt(result, 0)[0]?.modRevision ?? 0;
     throw ack && (ifRevision ?? revision) === revision ? errReceiptExpired() : this.#conflict(key, ifRevision, revision);

@@ -110,9 +110,14 @@ export class QueueMessage<T> implements Guard {
     return this.#delivery.receipt;
   }
 
-  /** Makes a transaction acknowledge the message, and depend on it. */
+  /** Makes a transaction acknowledge the message, and depend on its current receipt. In `consume` and `drain`, use `txn.acknowledge`. */
   guard(txn: TxnRequest): TxnRequest {
     return this.#delivery.guard(txn);
+  }
+
+  /** @internal See `Delivery.pauseExtensions`. */
+  pauseExtensions(isAcknowledged: Promise<boolean>): Promise<unknown> {
+    return this.#delivery.pauseExtensions(isAcknowledged);
   }
 
   /** Acknowledges the message. @throws QuorateError `receiptExpired` if it is too late */

@@ -8,6 +8,7 @@ import { type QuorateError, errBadField, errReceiptExpired, errStaleHolder, errU
 import type { CallOptions, Host, RecipeContext } from "../core/recipes/client-port.ts";
 import { type Duration, milliseconds } from "../core/recipes/durations.ts";
 import { randomLease } from "../core/recipes/session/random-lease.ts";
+import { type Extendable, acknowledgeWith } from "./acknowledge-with.ts";
 import { operationStore } from "./operations/operation.ts";
 import { appendOp, createdAt, deleteOp, isAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp } from "../core/recipes/requests.ts";
 import { bytes } from "./values.ts";
@@ -94,6 +95,15 @@ export interface Guard {
   guard(txn: TxnRequest): TxnRequest;
 }
 
+/** A guard, and what it has added to a transaction. */
+interface AppliedGuard {
+  readonly guard: Guard & Extendable;
+  readonly lost: () => QuorateError;
+  parts: TxnRequest;
+  /** Receipt from which the parts were made, if the guard is a message. */
+  receipt: string | undefined;
+}
+
 const NOTHING: TxnRequest = { compare: [], success: [], failure: [] };
 
 /** The operations of one branch of a transaction. */
@@ -157,7 +167,7 @@ export class Txn extends TxnBranch {
   readonly #store: ClientStore;
   readonly #host: Host | undefined;
   readonly #compare: Compare[] = [];
-  readonly #guards: { readonly compare: readonly Compare[]; readonly lost: () => QuorateError }[] = [];
+  readonly #guards: AppliedGuard[] = [];
   readonly #otherwise = new TxnBranch();
 
   /** @param host needed for typed keys, `ttl` and `enqueue` */
@@ -228,6 +238,12 @@ export class Txn extends TxnBranch {
    * been applied
    */
   async commit(options: TxnOptions = {}): Promise<TxnDone> {
+    const guards = this.#guards.map(({ guard }) => guard);
+    return acknowledgeWith(guards, options.signal, () => this.#send(options));
+  }
+
+  async #send(options: TxnOptions): Promise<TxnDone> {
+    this.#updateReceipts();
     const { succeeded, revision, responses } = await this.#store.txn(
       this.#host && this.#isDeferred() ? await this.#resolved(this.#host, options) : this.request(),
       options,
@@ -252,17 +268,30 @@ export class Txn extends TxnBranch {
     return this;
   }
 
-  #guardedBy(guard: Guard, lost: () => QuorateError): this {
-    const { compare, success } = guard.guard(NOTHING);
-    this.#compare.push(...compare);
-    this.operations.push(...success);
-    this.#guards.push({ compare, lost });
+  #guardedBy(guard: Guard & Extendable, lost: () => QuorateError): this {
+    const parts = guard.guard(NOTHING);
+    this.#compare.push(...parts.compare);
+    this.operations.push(...parts.success);
+    this.#guards.push({ guard, lost, parts, receipt: guard.receipt });
     return this;
+  }
+
+  /** Replaces the parts of extended messages. The others stay, because a retry with an idempotency key must be the same request. */
+  #updateReceipts(): void {
+    for (const applied of this.#guards) {
+      const { guard, parts, receipt } = applied;
+      if (guard.receipt === receipt) continue;
+      applied.receipt = guard.receipt;
+      applied.parts = guard.guard(NOTHING);
+      this.#compare.splice(this.#compare.indexOf(parts.compare[0]!), parts.compare.length, ...applied.parts.compare);
+      this.operations.splice(this.operations.indexOf(parts.success[0]!), parts.success.length, ...applied.parts.success);
+    }
   }
 
   /** Checks whether a guard caused the failure. A lost guard never becomes valid again, so a later read is reliable. */
   async #checkGuards({ signal }: TxnOptions): Promise<void> {
-    for (const { compare, lost } of this.#guards) {
+    for (const { parts, lost } of this.#guards) {
+      const { compare } = parts;
       const isOnly = compare.length === this.#compare.length;
       if (isOnly || !(await this.#store.txn({ ...NOTHING, compare }, { signal })).succeeded) throw lost();
     }

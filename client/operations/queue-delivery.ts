@@ -1,9 +1,10 @@
 /** A message in flight. Its visibility timeout can be extended until it is acknowledged or rejected, which happens only once. */
-import { errReceiptExpired, isReason } from "../../core/errors.ts";
+import { type QuorateError, errReceiptExpired, isReason } from "../../core/errors.ts";
 import type { TxnRequest } from "../../core/store/command.ts";
 import type { CallOptions, RecipeContext } from "../../core/recipes/client-port.ts";
 import { type RejectOptions, acknowledgedBy } from "../../core/recipes/queues/queue-flight.ts";
 import type { Message } from "../../core/recipes/queues/queue-take.ts";
+import { withUnknownOutcome } from "../../core/recipes/retry.ts";
 import { acknowledge, extendMessage, rejectMessage } from "./queue.ts";
 
 /** Extensions per visibility timeout. This leaves time for two more attempts if the first one fails. */
@@ -56,6 +57,19 @@ export class Delivery {
   /** Makes a transaction acknowledge the message, and depend on it. */
   guard(txn: TxnRequest): TxnRequest {
     return acknowledgedBy(txn, this.#name, this.#receipt, this.#context.host.clockMs());
+  }
+
+  /**
+   * @internal Keeps the receipt unchanged during a write that acknowledges the message, and ends the extensions if it succeeds.
+   * @param isAcknowledged resolves when that write has ended
+   * @returns resolves when earlier changes of the receipt have ended
+   */
+  pauseExtensions(isAcknowledged: Promise<boolean>): Promise<unknown> {
+    const earlier = this.#moving;
+    void this.#move(async () => {
+      if (await isAcknowledged) this.stop();
+    });
+    return earlier;
   }
 
   /** Acknowledges the message. @throws QuorateError `receiptExpired` if it is too late */
@@ -128,8 +142,9 @@ export class Delivery {
     this.#over.abort();
   }
 
-  #lose(reason: unknown): void {
-    this.#lost.abort(reason);
+  #lose(reason: QuorateError): void {
+    // A write that this signal aborts fails with the reason, and may have been applied.
+    this.#lost.abort(withUnknownOutcome(reason));
     this.#over.abort();
   }
 

@@ -2,7 +2,7 @@
  * Retries. All calls of recipes are safe to repeat, so an unknown outcome is resolved by calling again, and a call that failed for lack of
  * a leader may succeed a moment later.
  */
-import { type QuorateError, isQuorateError, isReason } from "../errors.ts";
+import { QuorateError, isQuorateError, isReason } from "../errors.ts";
 import type { RangeRequest, RangeResult, TxnRequest, TxnResult } from "../store/command.ts";
 import type { AsOf, CallOptions, Host, ReadOptions, RecipeContext } from "./client-port.ts";
 
@@ -57,9 +57,24 @@ export function isTransient(error: unknown): boolean {
   return isQuorateError(error) && TRANSIENT.has(error.reason);
 }
 
-/** Whether a write failed with an unknown outcome. A server that does not know the outcome either says so in `details.outcome`. */
+/** Whether a write failed with an unknown outcome. An error with any reason can have one, after an earlier attempt or step. */
 export function isUnknown(error: unknown): error is QuorateError {
   return isQuorateError(error) && (UNKNOWN.has(error.reason) || error.details["outcome"] === "unknown");
+}
+
+/** Marks an error that follows an attempt or step that may have changed something. It returns a copy, because calls can share an error. */
+export function withUnknownOutcome<E>(error: E): E | QuorateError {
+  if (!isQuorateError(error) || isUnknown(error)) return error;
+  return new QuorateError(error.code, error.reason, error.message, { ...error.details, outcome: "unknown" }, { cause: error });
+}
+
+/** Runs a step that follows a write, so that its errors do not claim that nothing was changed. */
+export async function afterWrite<T>(step: () => Promise<T> | T): Promise<T> {
+  try {
+    return await step();
+  } catch (error) {
+    throw withUnknownOutcome(error);
+  }
 }
 
 /** Whether a watch failed because its history has been compacted. Read the current state, and watch from there. */
@@ -87,7 +102,11 @@ export async function withRetries<T>(
       return await attempt(unknown !== undefined);
     } catch (error) {
       const next = jittered(host, backoffMs);
-      if (!shouldRetry(error)) throw error;
+      if (!shouldRetry(error)) {
+        // `aborted`, as in `held` and `conflict`, comes from an attempt that has read the state and knows of the earlier ones.
+        const isUnchanged = unknown === undefined || error === signal?.reason || (isQuorateError(error) && error.code === "aborted");
+        throw isUnchanged ? error : withUnknownOutcome(error);
+      }
       if (isUnknown(error)) unknown = error;
       if (host.monotonicMs() + next > until) throw unknown ?? error;
       const { sent, max } = requestsFor.get(error as object) ?? { sent: 0, max: Infinity };

@@ -1,0 +1,31 @@
+/** Coordinates a write that acknowledges messages with the extensions of their visibility timeouts, which replace their receipts. */
+import { unlessAborted } from "../core/recipes/scope.ts";
+
+/** A guard that may be a taken message. Holds and pushed messages are never extended by the client. */
+export interface Extendable {
+  readonly receipt?: string;
+  /** See `Delivery.pauseExtensions`. */
+  pauseExtensions?(isAcknowledged: Promise<boolean>): Promise<unknown>;
+}
+
+/**
+ * Runs a write while the receipts of the messages cannot change.
+ * @param write must read the receipts when it is called. The messages count as acknowledged unless it throws or has `succeeded: false`
+ */
+export function acknowledgeWith<T extends { readonly revision: number; readonly succeeded?: boolean }>(
+  guards: readonly (object | undefined)[],
+  signal: AbortSignal | undefined,
+  write: () => Promise<T>,
+): Promise<T> {
+  let settle: (isAcknowledged: boolean) => void;
+  const isAcknowledged = new Promise<boolean>((resolve) => (settle = resolve));
+  // All in one step, and each only once, so that writes cannot wait for each other in a cycle.
+  const paused = [...new Set(guards)].flatMap((guard: Extendable | undefined) => guard?.pauseExtensions?.(isAcknowledged) ?? []);
+  if (paused.length === 0) return write();
+  const written = unlessAborted(Promise.all(paused), signal).then(write);
+  written.then(
+    ({ succeeded = true }) => settle(succeeded),
+    () => settle(false), // the caller gets the error
+  );
+  return written;
+}
