@@ -27,6 +27,8 @@ const TAKE_MAX = 100;
 const SCANS_MAX = 8;
 /** After losing this many messages to other consumers, a take reads the queue again instead of trying the next ones. */
 const LOST_MAX = 32;
+/** Maximum number of times that a take moves due messages. It repeats that while none of them can be claimed. */
+const PROMOTIONS_MAX = 64;
 
 export interface TakeMessagesOptions extends CallOptions {
   /** Maximum number of messages, up to 100. Default 1. */
@@ -119,14 +121,15 @@ class Take {
   async #serve(): Promise<void> {
     const [context, name, { signal }] = [this.#context, this.#name, this.#options];
     const { host } = context;
-    let [isPromoted, isWide] = [false, false];
+    let [promotions, isMoreDue, isWide] = [0, false, false];
     for (let scans = 1; this.#wanted > 0; scans++) {
       const seen = await scan(context, name, { count: this.#wanted, leaving: this.#receipts, isWide, signal });
       const { condition, revision } = seen;
-      if (!isPromoted && (seen.nextAtMs ?? Infinity) < host.clockMs() + 1) {
+      const mayPromote = promotions === 0 || (isMoreDue && seen.ready.length === 0 && promotions < PROMOTIONS_MAX);
+      if (mayPromote && (seen.nextAtMs ?? Infinity) < host.clockMs() + 1) {
         await this.#acknowledgeApart();
-        if (this.#wanted > 0) await promote(context, name, { signal });
-        isPromoted = true;
+        if (this.#wanted > 0) isMoreDue = (await promote(context, name, { signal })).isMore;
+        promotions++;
         continue;
       }
       // Changes of a group's members do not show in the queue, so it is checked again after a second.
@@ -141,7 +144,7 @@ class Take {
       if (!isOpen || (!(await this.#claimInOrder(seen)) && !seen.isPartial) || this.#wanted === 0) return;
       isWide = true;
       // If many others keep adding messages in front, it is better to return than to continue forever.
-      if (scans >= SCANS_MAX) return void (this.#position = { revision, nextAtMs: host.clockMs() });
+      if (scans - promotions >= SCANS_MAX) return void (this.#position = { revision, nextAtMs: host.clockMs() });
     }
   }
 

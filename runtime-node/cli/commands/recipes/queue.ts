@@ -1,5 +1,6 @@
 /** `quorate queue`: sends, receives, cancels and counts messages of a queue, or deletes it. */
 import type { Command } from "commander";
+import { takeMessages } from "../../../../client/operations/queue.ts";
 import { cancelMessage } from "../../../../client/operations/target.ts";
 import { type Bytes, fromUint8Array, toUint8Array } from "../../../../core/bytes/bytes.ts";
 import { utf8Encode } from "../../../../core/bytes/utf8.ts";
@@ -7,7 +8,7 @@ import { deleteQueue } from "../../../../core/recipes/deletion.ts";
 import { enqueue } from "../../../../core/recipes/queues/queue.ts";
 import { acknowledge, rejectMessage, returnUndelivered } from "../../../../core/recipes/queues/queue-flight.ts";
 import { queueState } from "../../../../core/recipes/queues/queue-state.ts";
-import { type Message, takeMessages, waitForMessages } from "../../../../core/recipes/queues/queue-take.ts";
+import { type Message, waitForMessages } from "../../../../core/recipes/queues/queue-take.ts";
 import { durationOf, newCommand, onCluster, type Run, wholeOf } from "../../client-command.ts";
 import { CommandError } from "../../exit-codes.ts";
 import { forwardSignals, shutdownSignal } from "./hold-command.ts";

@@ -57,3 +57,12 @@ test.each([
   const compared = Object.keys(store.keys("/quorate/queues/")).filter((one) => compares.some(({ key, end }) => key <= one && one < end));
   expect(read.length + compared.length).toBeLessThan(20);
 });
+
+test("a due message is taken from behind the due messages of a busy group", async () => {
+  await using store = await TestStore.start();
+  const queue = new Queue(store.client().q, "q", text);
+  await store.run(queue.putAll(Array<string>(50).fill("big"), { group: "big", delay: "1s" }));
+  await store.run(queue.put("small", { group: "small", delay: "1s" }));
+  await store.advance(2_000);
+  for (const value of ["big", "small"]) expect(await store.run(queue.take())).toMatchObject([{ value }]);
+});

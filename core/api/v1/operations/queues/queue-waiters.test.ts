@@ -1,6 +1,8 @@
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { RecipeLab } from "../../../../../test/helpers/recipe-lab.ts";
+import { V1Cluster } from "../../../../../test/helpers/v1-cluster.ts";
 import { ascii } from "../../../../bytes/bytes.ts";
+import { MemberStore } from "../../../member-store.ts";
 import { enqueue } from "../../../../recipes/queues/queue.ts";
 import { QueueWaiters } from "./queue-waiters.ts";
 import type { V1Services } from "../../framework/services.ts";
@@ -66,3 +68,22 @@ test.each(["times out", "disconnects"])("a request that %s at any point of its t
     expect((taken ?? (await lab.run(takeMessages(context, "q")))).messages).toMatchObject([{ body: "a", deliveries: 1 }]);
   }
 });
+
+test.each(["before", "after"])("a client that disconnects during its first take uses up no delivery of a message added %s", (when) =>
+  V1Cluster.run(async (cluster) => {
+    const put = cluster.request("POST", "/v1/queues/q", "a");
+    const take = cluster.request("POST", "/v1/queues/q/take?wait=5s");
+    if (when === "before") await put(0);
+    const connection = new AbortController();
+    using txn = vi.spyOn(MemberStore.prototype, "txn");
+    txn.mockImplementationOnce(function (this: MemberStore, ...args) {
+      connection.abort();
+      return this.txn(...args);
+    });
+    const abandoned = take(0, connection.signal);
+    await cluster.time.sleep(1_000);
+    if (when === "after") await put(0);
+    await abandoned;
+    expect(await (await take(0)).text()).toContain('"deliveries":1');
+  }),
+);

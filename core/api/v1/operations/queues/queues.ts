@@ -1,15 +1,23 @@
 /** Operations for queues: see core/recipes/queues/queue.ts. */
 import * as z from "zod";
 import { enqueue, idsAt } from "../../../../recipes/queues/queue.ts";
-import { acknowledge, acknowledgeAll, extendMessage, receiptOf, rejectMessage } from "../../../../recipes/queues/queue-flight.ts";
+import {
+  acknowledge,
+  acknowledgeAll,
+  extendMessage,
+  receiptOf,
+  rejectMessage,
+  returnUndelivered,
+} from "../../../../recipes/queues/queue-flight.ts";
 import { queueKey } from "../../../../recipes/queues/queue-keys.ts";
 import { setQueue } from "../../../../recipes/queues/queue-settings.ts";
 import { type Peeked, messagesInFlight, peekMessages, purgeDead, queueState, redriveDead } from "../../../../recipes/queues/queue-state.ts";
 import type { TakenMessages } from "../../../../recipes/queues/queue-take.ts";
 import { type Gate, gateAsSet, readGate, removeGate, setGate } from "../../../../recipes/queues/queue-gate.ts";
-import { errBadField, errAbsent } from "../../../../errors.ts";
+import { errBadField, errAbsent, errWaitCanceled } from "../../../../errors.ts";
 import type { ApiReply } from "../../../http/exchange.ts";
 import type { MemberTxnOptions } from "../../../member-store.ts";
+import { IDEMPOTENCY_KEY } from "../../idempotency/idempotency-key.ts";
 import { recordStart } from "../../idempotency/start-revision.ts";
 import { idempotencyKey } from "../../framework/conditions.ts";
 import { PAGE_BYTES_MAX, durationField, nameParam, waitParam } from "../../framework/fields.ts";
@@ -153,8 +161,14 @@ const takeSome = operation({
       client,
       own,
     });
+    // With an idempotency key, the messages stay claimed for a repeat of the request.
+    if (request.isGone?.() === true && request.header(IDEMPOTENCY_KEY) === undefined) {
+      await returnUndelivered(own, name, taken.messages);
+      throw errWaitCanceled();
+    }
     if (taken.messages.length === 0 && waits) {
       await recorder?.claim();
+      if (request.isGone?.() === true) throw errWaitCanceled();
       const key = JSON.stringify([permissions, name, max, visibilityMs, pop]);
       taken =
         (await waiters.take(services, { key, context: shared, name, options: { max, visibilityMs, consumer, pop }, waitMs }, signal)) ??
