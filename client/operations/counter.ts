@@ -82,7 +82,7 @@ export class Sequence {
     const number = await this.#reservations.run(this.#name, {
       tryLocally: (awaited) => {
         if (this.#next <= this.#last) return this.#next++;
-        if (awaited?.status === "rejected") throw awaited.reason;
+        if (awaited?.status === "rejected") throw awaited.reason as Error;
         return undefined;
       },
       send: () => this.#reserve(),
