@@ -4,7 +4,7 @@
  */
 import { errBadField } from "../core/errors.ts";
 import type { CallOptions } from "../core/recipes/client-port.ts";
-import { type Duration, milliseconds } from "../core/recipes/durations.ts";
+import type { Duration } from "../core/recipes/durations.ts";
 import { closeBarrier, waitAtBarrier } from "./operations/barrier.ts";
 import { type BarrierWait, type CloseOptions, barrierState, openBarrier } from "../core/recipes/locks/barrier.ts";
 import { campaign, runAsLeader } from "./operations/election.ts";
@@ -63,6 +63,7 @@ import { type Shards, type ShardsOptions, openShards } from "./shards.ts";
 import { Topic } from "./topic.ts";
 import { type Data, dataOf } from "./txn.ts";
 import { type Codec, json, text } from "./values.ts";
+import { parseDurationOption } from "./warnings.ts";
 
 export * from "./client.ts";
 
@@ -79,7 +80,7 @@ export interface ScheduleSpec extends Pick<Schedule, "cron" | "tz" | "queue"> {
 }
 
 function scheduleOf({ every, body = "", catchUp = "one", ...rest }: ScheduleSpec): Schedule & Pick<ScheduleSpec, "target"> {
-  return { ...rest, body, catchUp, everyMs: every === undefined ? undefined : milliseconds(every, "every") };
+  return { ...rest, body, catchUp, everyMs: every === undefined ? undefined : parseDurationOption(every, "every") };
 }
 
 /** A client that has every recipe as a method. */

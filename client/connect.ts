@@ -17,6 +17,7 @@ import { Txn } from "./txn.ts";
 import { type Codec, text } from "./values.ts";
 import { v1Wire } from "./v1.ts";
 import type { HttpWire, Wire, ClientStore } from "./wire.ts";
+import { warnOnce } from "./warnings.ts";
 
 export interface ConnectOptions {
   /** URL of the store. For a cluster, list the URLs of its members in `endpoints` instead. */
@@ -110,6 +111,7 @@ export function openStore(
     sleep: (ms, signal) => place.sleep(ms, signal),
     randomBytes: (count) => place.randomBytes(count),
     background: (work) => waitUntil?.(work),
+    warn: warnOnce,
     carriesOn: waitUntil !== undefined,
     endsWork: true,
   };

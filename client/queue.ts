@@ -35,6 +35,7 @@ import { type TakeMessagesOptions, VISIBILITY_MS } from "../core/recipes/queues/
 import type { Operation, TxnRequest } from "../core/store/command.ts";
 import type { Guard, TxnMessageOptions, TxnQueue } from "./txn.ts";
 import type { Codec } from "./values.ts";
+import { formatDuration, parseDurationOption } from "./warnings.ts";
 
 /** Options of a `Queue`. */
 export interface QueueOptions {
@@ -127,7 +128,7 @@ export class QueueMessage<T> implements Guard {
 
   /** Extends the visibility timeout, counted from now. @throws QuorateError `receiptExpired` */
   extend(visibility: Duration, options?: CallOptions): Promise<void> {
-    return this.#delivery.extend(milliseconds(visibility, "visibility"), options);
+    return this.#delivery.extend(parseDurationOption(visibility, "visibility"), options);
   }
 
   /**
@@ -136,7 +137,7 @@ export class QueueMessage<T> implements Guard {
    * @throws QuorateError `receiptExpired`
    */
   nack({ delay, dead, reason, signal }: NackOptions = {}): Promise<void> {
-    const delayMs = delay === undefined ? undefined : milliseconds(delay, "delay");
+    const delayMs = delay === undefined ? undefined : parseDurationOption(delay, "delay");
     return this.#delivery.reject({ delayMs, dead, reason, signal });
   }
 }
@@ -159,7 +160,7 @@ export class Queue<T, In = T> implements TxnQueue<In> {
     this.#context = context;
     this.#name = name;
     this.#codec = codec;
-    this.#visibilityMs = visibility === undefined ? VISIBILITY_MS : milliseconds(visibility, "visibility");
+    this.#visibilityMs = visibility === undefined ? VISIBILITY_MS : parseDurationOption(visibility, "visibility");
   }
 
   /** Adds a message. @returns its ID @throws QuorateError `queueFull`, `badField` */
@@ -169,7 +170,7 @@ export class Queue<T, In = T> implements TxnQueue<In> {
 
   /** Adds up to 50 messages, all or none. @returns their IDs, in order @throws QuorateError `queueFull`, `badField` */
   async putAll(values: readonly In[], { delay, ...options }: PutMessageOptions = {}): Promise<string[]> {
-    const delayMs = delay === undefined ? undefined : milliseconds(delay, "delay");
+    const delayMs = delay === undefined ? undefined : parseDurationOption(delay, "delay");
     const bodies = await Promise.all(values.map(async (value) => this.#codec.encode(value)));
     return enqueue(this.#context, this.#name, bodies, { ...options, delayMs });
   }
@@ -178,7 +179,13 @@ export class Queue<T, In = T> implements TxnQueue<In> {
   async enqueueOperation(value: In, { delay = 0, priority, group }: TxnMessageOptions = {}): Promise<Operation> {
     if (operationStore(this.#context) === undefined) throw errUnsupported("enqueue in a transaction needs the v1 API of Quorate");
     const names = { queue: utf8Encode(this.#name), group: group === undefined ? undefined : utf8Encode(group) };
-    const operation = { op: "enqueue", ...names, value: await this.#codec.encode(value), delay: milliseconds(delay, "delay"), priority };
+    const operation = {
+      op: "enqueue",
+      ...names,
+      value: await this.#codec.encode(value),
+      delay: formatDuration(parseDurationOption(delay, "delay"), "delay"),
+      priority,
+    };
     return operation as unknown as Operation; // the v1 wire passes it on
   }
 

@@ -1,11 +1,12 @@
 /** Scoped tokens. A token's holder can derive a narrower one without contacting the server. */
 import { errConnectionLost } from "../core/errors.ts";
-import { milliseconds, type Duration } from "../core/recipes/durations.ts";
+import type { Duration } from "../core/recipes/durations.ts";
 import { attenuate } from "../core/tokens/scoped-token.ts";
 
 import type { Fetch } from "./http-store.ts";
 import { timeAt } from "./store-clock.ts";
 import { parseProblem } from "./v1.ts";
+import { parseDurationOption } from "./warnings.ts";
 
 export { TOKEN_VERBS } from "../core/tokens/scope.ts";
 export { type AllowedRequest, type Restriction, attenuate, isScopedToken, readToken } from "../core/tokens/scoped-token.ts";
@@ -33,7 +34,7 @@ function basePathOf(path: string): string {
 export async function presign(url: string, { token, method = "GET", ttl = "5m" }: PresignOptions): Promise<string> {
   const link = new URL(url);
   const basePath = basePathOf(link.pathname);
-  const exp = Math.floor((timeAt(link.origin + basePath) + milliseconds(ttl, "ttl")) / 1_000);
+  const exp = Math.floor((timeAt(link.origin + basePath) + parseDurationOption(ttl, "ttl")) / 1_000);
   const narrow = await attenuate(token, {
     act: { method: method.toUpperCase(), path: link.pathname.slice(basePath.length) + link.search },
     exp,

@@ -7,6 +7,8 @@ import type { ServiceInfo } from "../../core/recipes/registry/services.ts";
 import type { Call } from "../wire.ts";
 import { callOf, serverOf } from "./operation.ts";
 import { requestId } from "./request-id.ts";
+import { warnOnce } from "../warnings.ts";
+import { unitWarning } from "../../core/recipes/unit-warning.ts";
 
 /** An instance, known by its `http` or `https` URL, or by its address. With a URL, a path is enough as the URL of its check. */
 export type AnnouncedService = ServiceInfo | (Omit<ServiceInfo, "address" | "port" | "scheme"> & { url: string });
@@ -43,6 +45,7 @@ export async function announceService(
   { ttl = "1d", secret, signal }: AnnounceOptions = {},
 ): Promise<Announcement> {
   const ttlSeconds = holdTtlSeconds(ttl, "7d");
+  warnOnce(unitWarning("ttl", ttl));
   const path = `${instancePath(name, id)}?ttl=${ttlSeconds}s`;
   const call = callOf<{ revision: number; secret?: string }>("PUT", path, "revision", info, headersOf(context, secret));
   const entered = await serverOf(context, "announceService").call(call, signal);

@@ -6,12 +6,13 @@ import { segmentOf } from "../../core/recipes/names.ts";
 import * as local from "../recipes-here.ts";
 import { sendDelete } from "./deletion.ts";
 import { runOperation, sendRead } from "./operation.ts";
+import { formatDuration } from "../warnings.ts";
 
 /** Reads what is left of a subject's rate limit, without taking from it. @throws QuorateError `conflict` if there is no rule; `badField` */
 export function limitState(context: RecipeContext, name: string, subject: string, options: LimitStateOptions = {}): Promise<LimitState> {
   return runOperation("limitState", local.limitState, [context, name, subject, options], (store) => {
     const rate = options.rule && rateOf(options.rule);
-    const query = rate && { limit: rate.limit, per: rate.perMs, burst: rate.burst };
+    const query = rate && { limit: rate.limit, per: formatDuration(rate.perMs, "per"), burst: rate.burst };
     return sendRead<LimitState>(store, subjectPath(name, subject), "remaining", options, query);
   });
 }

@@ -1,7 +1,6 @@
 /** Rate limits, decided with one request. See core/recipes/counters/limit.ts. */
 import { errNoResponse, isQuorateError } from "../../core/errors.ts";
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
-import { milliseconds } from "../../core/recipes/durations.ts";
 import { type TakeOptions, type Taken, checkCount } from "../../core/recipes/counters/limit.ts";
 import { rateOf } from "../../core/recipes/counters/gcra.ts";
 import { segmentOf } from "../../core/recipes/names.ts";
@@ -9,6 +8,7 @@ import { within } from "../../core/recipes/scope.ts";
 import * as local from "../recipes-here.ts";
 import { runOperation, parseResponse, callOf, pathWith } from "./operation.ts";
 import { keyOrRequestId } from "./request-id.ts";
+import { formatDuration, parseDurationOption } from "../warnings.ts";
 
 /** `until` limits retries, so a call whose deadline has already passed still gets this long. */
 const LAST_ATTEMPT_MS = 1_000;
@@ -28,7 +28,7 @@ export function takeFromLimit(context: RecipeContext, name: string, subject: str
     checkCount(n, "n");
     checkCount(reserve, "reserve");
     if (rule !== undefined) rateOf(rule);
-    const given = rule && { limit: rule.limit, per: milliseconds(rule.per, "per"), burst: rule.burst };
+    const given = rule && { limit: rule.limit, per: formatDuration(parseDurationOption(rule.per, "per"), "per"), burst: rule.burst };
     const path = `/v1/limits/${segmentOf(name)}/${segmentOf(subject, "subject").replace(/^\./, "%2E")}`;
     const call = callOf<Taken>("POST", pathWith(path, { n, reserve, ...given }), undefined, undefined, {
       ...keyOrRequestId(context.host, idempotencyKey),

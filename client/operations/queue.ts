@@ -15,6 +15,7 @@ import { asBytes } from "./as-bytes.ts";
 import { POLL_MS } from "./polls.ts";
 import { sendAcknowledgement } from "./queue-acks.ts";
 import { keyOrRequestId, requestId } from "./request-id.ts";
+import { formatDuration } from "../warnings.ts";
 
 /** Longest poll of a store that may hibernate, since a poll keeps it awake. A busy queue still needs one request for each take. */
 const AWAKE_POLL_MS = 1_000;
@@ -44,7 +45,7 @@ export async function enqueue(
   const { delayMs: delay, priority, group, itemName: item, idempotencyKey, signal } = options;
   const encoded = bodies.map(asBytes);
   return runOperation("enqueue", local.enqueue, [context, name, encoded, options], async (store) => {
-    const path = pathWith(`${queuePath(name)}/batch`, { delay, priority, group, item });
+    const path = pathWith(`${queuePath(name)}/batch`, { delay: formatDuration(delay, "delay"), priority, group, item });
     const call = callOf<{ ids: string[] }>(
       "POST",
       path,
@@ -138,7 +139,13 @@ function takeCall(
   { max, visibilityMs: visibility, consumer, pop = false, acknowledge: done = [] }: TakeMessagesOptions,
   waitMs: number,
 ): Call<Taking> {
-  const path = pathWith(`${queuePath(name)}/take`, { max, visibility, consumer, ack: pop && "auto", wait: waitMs || undefined });
+  const path = pathWith(`${queuePath(name)}/take`, {
+    max,
+    visibility: formatDuration(visibility, "visibility"),
+    consumer,
+    ack: pop && "auto",
+    wait: waitMs || undefined,
+  });
   const message = done.length === 0 ? undefined : { acknowledge: done };
   return callOf("POST", path, undefined, message, {
     ...requestId(host),
@@ -180,7 +187,10 @@ export function extendMessage(
   options: CallOptions = {},
 ): Promise<string> {
   return runOperation("extendMessage", local.extendMessage, [context, name, receipt, visibilityMs, options], async (store) => {
-    const call = callOf<{ receipt: string }>("POST", `${queuePath(name)}/extend`, "receipt", { receipt, visibility: visibilityMs });
+    const call = callOf<{ receipt: string }>("POST", `${queuePath(name)}/extend`, "receipt", {
+      receipt,
+      visibility: formatDuration(visibilityMs, "visibility"),
+    });
     return (await store.call(call, options.signal)).receipt;
   });
 }
@@ -189,6 +199,9 @@ export function extendMessage(
 export function rejectMessage(context: RecipeContext, name: string, receipt: string, options: RejectOptions = {}): Promise<void> {
   const { delayMs: delay, dead, reason, signal } = options;
   return runOperation("rejectMessage", local.rejectMessage, [context, name, receipt, options], (store) =>
-    store.call(callOf("POST", `${queuePath(name)}/nack`, undefined, { receipt, delay, dead, reason }), signal),
+    store.call(
+      callOf("POST", `${queuePath(name)}/nack`, undefined, { receipt, delay: formatDuration(delay, "delay"), dead, reason }),
+      signal,
+    ),
   );
 }

@@ -6,6 +6,7 @@ import * as local from "../recipes-here.ts";
 import { runOperation, operationStore, callOf } from "./operation.ts";
 import { keyOrRequestId, requestId } from "./request-id.ts";
 import { type Target, pushServer } from "./target.ts";
+import { formatDuration } from "../warnings.ts";
 
 /**
  * Creates or replaces a schedule. The server calculates its next run, which is unchanged if `cron`, `everyMs` and `tz` are.
@@ -23,7 +24,13 @@ export async function putSchedule(
   checkSchedule(schedule);
   const { everyMs: every, cron, tz, queue, body, catchUp } = schedule;
   return store.call(
-    callOf("PUT", schedulePath(name), "revision", { every, cron, tz, queue, body, catchUp, target }, requestId(context.host)),
+    callOf(
+      "PUT",
+      schedulePath(name),
+      "revision",
+      { every: formatDuration(every, "every"), cron, tz, queue, body, catchUp, target },
+      requestId(context.host),
+    ),
     options.signal,
   );
 }

@@ -125,6 +125,8 @@ export interface Host {
    * is `ctx.waitUntil`; elsewhere it may do nothing.
    */
   background(work: Promise<unknown>): void;
+  /** @internal Reports a likely mistake in an option. Only clients have it. */
+  warn?(warning: string | undefined): void;
   /** Runs work on this many entries in time slices, yielding to other requests. Omitted on hosts that serve none. */
   inTurns?<T>(entries: number, work: Generator<void, T, void>): Promise<T>;
   /** Whether work passed to `background` is finished even after the response, so that callers need not wait for a release. */

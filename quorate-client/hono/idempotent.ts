@@ -11,13 +11,14 @@ import type { Context, MiddlewareHandler } from "hono";
 import type { Duration } from "../../client/client.ts";
 import { type Bytes, fromUint8Array, toUint8Array } from "../../core/bytes/bytes.ts";
 import { cleanUp } from "../../core/recipes/clean-up.ts";
-import { milliseconds, timeoutOption } from "../../core/recipes/durations.ts";
+import { timeoutOption } from "../../core/recipes/durations.ts";
 import { sharedLeaseFor } from "../../core/recipes/session/shared-lease.ts";
 import { digest } from "../digest.ts";
 import { credentialsIn } from "./credentials.ts";
 import { type Fingerprint, IdempotencyRecord, type Stored, type StoredResponse } from "./idempotency-record.ts";
 import { type ClientOf, type ReachOptions, atMost, clientFor, storeTimeoutMs, callStore, httpError } from "./call-store.ts";
 import { recordResponse } from "./recorded-response.ts";
+import { parseDurationOption } from "../../client/warnings.ts";
 
 /** Options of the `idempotent` middleware. */
 export interface IdempotentOptions extends ReachOptions {
@@ -58,8 +59,9 @@ const SAVE_MS = 10_000;
  */
 export function idempotent(client: ClientOf, options: IdempotentOptions = {}): MiddlewareHandler {
   const { retention, ttl = "30s", required = false, owner, shouldStore = options.keeps ?? isFinal, prefix = "idempotent/" } = options;
-  const retentionMs = retention === undefined ? milliseconds(options.keep ?? "1d", "keep") : milliseconds(retention, "retention");
-  const leases = { claim: sharedLeaseFor(milliseconds(ttl, "ttl")), response: sharedLeaseFor(retentionMs) };
+  const retentionMs =
+    retention === undefined ? parseDurationOption(options.keep ?? "1d", "keep") : parseDurationOption(retention, "retention");
+  const leases = { claim: sharedLeaseFor(parseDurationOption(ttl, "ttl")), response: sharedLeaseFor(retentionMs) };
   // Anonymous visitors look alike, and must not be given the same session.
   const isReplayed = ([name]: readonly [string, string]): boolean => owner !== undefined || name !== "set-cookie";
   return async (c, next) => {

@@ -37,7 +37,7 @@ export function keyvStore(client: Client, prefix: string): KeyvStore {
     getMany: async (names) => Promise.all(names.map(get)),
     set: async (key, value, ttl) => {
       if (typeof value !== "string") throw errBadValue("the value is not text: leave Keyv its serialization");
-      await keys.put(tracked(key), value, { ttl });
+      await keys.put(tracked(key), value, { ttl: ttl === undefined ? undefined : `${ttl}ms` });
     },
     delete: async (key) => keys.delete(tracked(key)),
     clear: async () => {

@@ -41,7 +41,7 @@ export function rateLimitStore(client: Client, name: string, options: RateLimitS
       if (skipFailedRequests || skipSuccessfulRequests) {
         throw errBadField("skipFailedRequests", "skipFailedRequests and skipSuccessfulRequests: not supported by this store");
       }
-      rule = { limit, limiter: new Limiter(client, name, { ...options, limit, per: windowMs }) };
+      rule = { limit, limiter: new Limiter(client, name, { ...options, limit, per: `${windowMs}ms` }) };
     },
     increment: async (key) => {
       if (rule === undefined) throw errUnsupported("this store has to be given to rateLimiter()");

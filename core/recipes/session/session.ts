@@ -16,6 +16,7 @@ import { type Duration, type LongestTtl, holdTtlSeconds } from "../durations.ts"
 import { isTransient, jittered, withRetries } from "../retry.ts";
 import { randomLease } from "./random-lease.ts";
 import { whenAborted } from "../when-aborted.ts";
+import { unitWarning } from "../unit-warning.ts";
 
 export { randomLease };
 
@@ -356,6 +357,7 @@ export function leaseFor(
   longest?: LongestTtl,
 ): SessionJson {
   if (session !== undefined) return session.toJSON();
+  context.host.warn?.(unitWarning("ttl", ttl));
   return { lease: id === undefined ? randomLease(context) : checkLease(id), ttlSeconds: holdTtlSeconds(ttl, longest) };
 }
 

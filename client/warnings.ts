@@ -1,0 +1,26 @@
+/** Reports likely mistakes on the console. */
+import { type Duration, milliseconds } from "../core/recipes/durations.ts";
+import { type DurationField, unitWarning } from "../core/recipes/unit-warning.ts";
+
+/** Shared by all clients, because edge functions create one for each request. */
+const warnedFields = new Set<string>();
+
+/** Prints the first warning about each field, which is the warning's first word. */
+export function warnOnce(warning: string | null | undefined): void {
+  const field = warning?.split(" ")[0];
+  if (!field || warnedFields.has(field)) return;
+  warnedFields.add(field);
+  // oxlint-disable-next-line no-console -- the call succeeds, so there is no error to carry the message
+  console.warn(`quorate: ${warning}`);
+}
+
+/** Like `milliseconds`, for an option that the user has written. Warns if it was probably meant as seconds. */
+export function parseDurationOption(duration: Duration, field: DurationField): number {
+  warnOnce(unitWarning(field, duration));
+  return milliseconds(duration, field);
+}
+
+/** Formats milliseconds for a request. The unit is added only where the server would warn, because idempotency keys cover the spelling. */
+export function formatDuration(ms: number | undefined, field: DurationField): Duration | undefined {
+  return unitWarning(field, ms) ? `${ms}ms` : ms;
+}
