@@ -14,6 +14,7 @@ import { PROJECT_ROOT } from "../helpers/start-quorate.ts";
 import { tempDir } from "../helpers/temp-dir.ts";
 import { untilReady } from "../helpers/until-ready.ts";
 import { INSTALL_MS, type Packed, SHELL, entriesOf, expectCompiles, expectTypes, newProject, packedServer } from "./install.ts";
+import "./behind-nginx.ts";
 import "./both-packages.ts";
 import "./client-package.ts";
 import "./doc-samples.ts";

@@ -1,0 +1,56 @@
+/** The edge function of the README as it is deployed: from the tarballs, with a token, three members and nginx. Runs as part of pack.test.ts. */
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { freePort } from "../helpers/free-port.ts";
+import { runCommand } from "../helpers/run-command.ts";
+import { Cluster } from "../helpers/start-cluster.ts";
+import { PROJECT_ROOT } from "../helpers/start-quorate.ts";
+import { isInstalled } from "../helpers/start-s3.ts";
+import { type ServerProcess, startServer } from "../helpers/start-server.ts";
+import { tempDir } from "../helpers/temp-dir.ts";
+import { newProject } from "./install.ts";
+
+const CALLER = `
+import handler from "./invoices.mts";
+const [QUORATE_URL, QUORATE_TOKEN] = process.argv.slice(2);
+const call = async () => (await (await handler.fetch(new Request("http://shop.example"), { QUORATE_URL, QUORATE_TOKEN })).json()).invoice;
+console.log((await Promise.all(Array.from({ length: 5 }, call))).sort((a, b) => a - b).join());`;
+
+/** Starts nginx with its default settings, except for where it keeps files. */
+async function startNginx(upstreams: readonly string[]): Promise<ServerProcess> {
+  const [dataDir, port] = [tempDir("nginx"), await freePort()];
+  const config = `daemon off; master_process off; pid nginx.pid; events {}
+    http {
+      access_log off;
+      ${["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map((kind) => `${kind}_temp_path ${kind};`).join(" ")}
+      upstream quorate { ${upstreams.map((url) => `server ${new URL(url).host};`).join(" ")} }
+      server { listen 127.0.0.1:${port}; location / { proxy_pass http://quorate; } }
+    }`;
+  writeFileSync(join(dataDir, "nginx.conf"), config);
+  return startServer({ name: "nginx", command: "nginx", args: ["-p", dataDir, "-c", "nginx.conf", "-e", "stderr"], port, dataDir });
+}
+
+test.skipIf(!isInstalled("nginx"))("the edge function of the README works behind nginx, also after the leader has crashed", async () => {
+  const folder = newProject();
+  const script = (): string => join(folder, "node_modules", "quorate", "runtime-node", "quorate.js");
+  const cluster = await Cluster.start({ size: 3, script, env: () => ({ ETCD_ROOT_PASSWORD: "secret" }) });
+  onTestFinished(() => cluster.stop());
+  const nginx = await startNginx(cluster.urls);
+  onTestFinished(() => nginx.stop());
+  const response = await fetch(`${nginx.url}/v1/tokens`, {
+    method: "POST",
+    headers: { authorization: `Basic ${btoa("root:secret")}` },
+    body: JSON.stringify({ allow: ["locks:invoices:acquire", "kv:last-invoice:read,write"], ttl: "1h" }),
+  });
+  expect(response.ok, await response.clone().text()).toBe(true);
+  const { token } = (await response.json()) as { readonly token: string };
+  writeFileSync(join(folder, "invoices.mts"), /```ts\n(.*?)```/s.exec(readFileSync(join(PROJECT_ROOT, "README.md"), "utf8"))![1]!);
+  writeFileSync(join(folder, "call-invoices.mjs"), CALLER);
+  const call = (secret: string) => runCommand(process.execPath, [join(folder, "call-invoices.mjs"), nginx.url, secret]);
+
+  expect((await call("")).stderr).toContain("unauthenticated");
+  expect(await call(token)).toMatchObject({ stdout: "1,2,3,4,5\n", stderr: "" });
+  await cluster.member(await cluster.untilLeader()).process.kill("SIGKILL");
+  expect(await call(token)).toMatchObject({ stdout: "6,7,8,9,10\n", stderr: "" });
+});
