@@ -31,6 +31,8 @@ export interface MemberFacts {
   readonly problems: readonly string[];
   /** The certificates in use. Earlier releases omit them. */
   readonly certificates?: readonly CertificateExpiry[];
+  /** Whether it recognises idempotency keys whose fingerprint includes headers. Earlier releases omit it. */
+  readonly fingerprintsHeaders?: boolean;
 }
 
 const NUMBERS = ["clockMs", "startedAt", "raftIndex", "appliedIndex", "diskBytes", "slowestWriteMs"] as const;

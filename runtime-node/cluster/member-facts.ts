@@ -32,6 +32,7 @@ export async function ownFacts({ clock, version, directory, slowestWriteMs, stat
     certificates: certificates?.() ?? [],
     slowestWriteMs: Math.round(slowestWriteMs()),
     clockMs: clock.wallMs(),
+    fingerprintsHeaders: true,
   };
 }
 

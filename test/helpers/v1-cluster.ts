@@ -4,6 +4,7 @@ import { type FullClient, connectAll } from "../../client/all.ts";
 import { createApp } from "../../core/api/app/create-app.ts";
 import { v1Routes } from "../../core/api/v1/routes.ts";
 import { Xoshiro128 } from "../../core/raft/prng.ts";
+import type { SeenFacts } from "../../core/replica/member-facts.ts";
 import type { Replica } from "../../core/replica/replica.ts";
 import { LATEST_STATE_VERSION } from "../../core/store/state-machine-version.ts";
 import { STARTED_AT, storeOptions, randomBytes } from "../../testing/memory-member.ts";
@@ -22,6 +23,8 @@ export class V1Cluster implements AsyncDisposable {
   readonly lab: LabCluster;
   /** The first leader, then its followers. */
   readonly members: readonly Replica[];
+  /** What the members report to each other. Default: they do not respond. */
+  facts: SeenFacts | undefined;
   readonly #apps: readonly ReturnType<typeof createApp>["app"][];
   readonly #errors: unknown[] = [];
   #clients = 0;
@@ -43,6 +46,7 @@ export class V1Cluster implements AsyncDisposable {
         maxRequestBytes: BODY_BYTES_MAX,
         version: "test",
         nextTick,
+        factsOf: () => Promise.resolve(this.facts),
         outbound: { refusal: () => undefined, send: () => Promise.resolve({ status: null, error: "ECONNREFUSED" }) },
       });
       return createApp({ member, routes, access: { corsOrigins: [], hosts: ["*"] }, bodyBytesMax: BODY_BYTES_MAX, onError }).app;

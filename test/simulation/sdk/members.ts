@@ -28,6 +28,7 @@ const FACTS: SeenFacts = {
   diskBytes: 0,
   freeBytes: null,
   slowestWriteMs: 0,
+  fingerprintsHeaders: true,
   problems: [],
   aheadMs: 0,
   tookMs: 10,

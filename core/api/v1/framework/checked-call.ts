@@ -15,12 +15,16 @@ export class CheckedCall implements Call {
   readonly member: Call["member"];
   readonly store: Call["store"];
   readonly once: Call["once"];
+  readonly otherFingerprint: Call["otherFingerprint"];
   readonly context: Call["context"];
   readonly services: Call["services"];
   /** Created lazily, because most requests do not wait. */
   #signal: AbortSignal | undefined;
+  readonly #original: Call | undefined;
 
-  constructor(given: Omit<Call, "signal">) {
+  /** @param original the call of which this is a changed copy. Both have the same signal */
+  constructor(given: Omit<Call, "signal">, original?: Call) {
+    this.#original = original;
     this.params = given.params;
     this.query = given.query;
     this.headers = given.headers;
@@ -31,12 +35,13 @@ export class CheckedCall implements Call {
     this.member = given.member;
     this.store = given.store;
     this.once = given.once;
+    this.otherFingerprint = given.otherFingerprint;
     this.context = given.context;
     this.services = given.services;
   }
 
   get signal(): AbortSignal {
-    return (this.#signal ??= hangUp(this.request));
+    return (this.#signal ??= this.#original?.signal ?? hangUp(this.request));
   }
 }
 

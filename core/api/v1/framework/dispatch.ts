@@ -1,6 +1,6 @@
 /** Finds the operation for a request, authenticates the caller, checks each field, and turns errors into replies. */
 import type * as z from "zod";
-import { type Bytes, EMPTY } from "../../../bytes/bytes.ts";
+import { EMPTY } from "../../../bytes/bytes.ts";
 import { utf8Decode } from "../../../bytes/utf8.ts";
 import {
   errBadField,
@@ -9,18 +9,15 @@ import {
   errMethodNotAllowed,
   errNothingThere,
   errRequestTooLarge,
-  errUserEmpty,
   isQuorateError,
 } from "../../../errors.ts";
-import { commonOf, entryPermits } from "../../../tokens/entry.ts";
-import { DEDUP_PREFIX } from "../../../recipes/dedup.ts";
-import { keysUnder } from "../../../recipes/requests.ts";
 import type { Member } from "../../../replica/member.ts";
-import { type Caller, type ResolvedCaller, nameOf } from "../../auth/caller.ts";
+import type { ResolvedCaller } from "../../auth/caller.ts";
 import type { ApiReply, ApiRequest } from "../../http/exchange.ts";
 import { NAMESPACE_HEADER } from "../../http/choose-namespace.ts";
 import { Router } from "../../http/router.ts";
 import { SERIALIZABLE, withReadConsistency } from "../../local-reads.ts";
+import { resolveCaller } from "./callers.ts";
 import { CheckedCall } from "./checked-call.ts";
 import type { Steps } from "../../../flow/steps.ts";
 import { FIELD_MESSAGES, badField } from "./field-messages.ts";
@@ -34,22 +31,12 @@ import { hasSerializable } from "./openapi.ts";
 import { BYTES, type Operation } from "./operation.ts";
 import { parsedStore, sharedStore } from "../../../recipes/registry/parsed-store.ts";
 import { problemReply, withCredentialsDetail } from "../../http/problem.ts";
-import {
-  IDEMPOTENCY_KEY,
-  commandSession,
-  idempotencyKeyOf,
-  isRequestId,
-  leaseOfSession,
-  replySession,
-} from "../idempotency/idempotency-key.ts";
-import { recordsOfCaller } from "../idempotency/caller-records.ts";
+import { Deduplicator } from "../idempotency/deduplicator.ts";
+import { idempotencyKeyOf } from "../idempotency/idempotency-key.ts";
 import { RepeatAwareMember } from "../idempotency/repeat-aware-member.ts";
-import { RepeatedRequests } from "../idempotency/repeated-requests.ts";
 import { wantsEvents } from "./waiting.ts";
-import { RequestCredentials } from "./request-credentials.ts";
 import { REVISION, TIME } from "./reply.ts";
 import type { V1Services } from "./services.ts";
-import type { CommandSession } from "../../../store/command.ts";
 import { scheduleSteps } from "../../scheduled-reads.ts";
 import { WARNING_HEADER } from "../../../recipes/unit-warning.ts";
 import { UnitWarnings } from "./unit-warnings.ts";
@@ -76,7 +63,7 @@ interface Head extends ResolvedCaller {
 
 export class Dispatcher {
   readonly #services: V1Services;
-  readonly #repeatedRequests: RepeatedRequests;
+  readonly #deduplicator: Deduplicator;
   readonly #recipeOptions: MemberStoreOptions;
   readonly #checkedRecipeOptions: MemberStoreOptions;
   readonly #unitWarnings: UnitWarnings;
@@ -86,7 +73,7 @@ export class Dispatcher {
     this.#router = router;
     this.#unitWarnings = new UnitWarnings(services.onWarning);
     this.#services = services;
-    this.#repeatedRequests = new RepeatedRequests(services);
+    this.#deduplicator = new Deduplicator(services);
     this.#recipeOptions = { ...services, maxTxnOps: Math.max(services.maxTxnOps, RECIPE_OPS_MAX) };
     this.#checkedRecipeOptions = { ...this.#recipeOptions, txnAttributes: { isFromRecipe: true } };
   }
@@ -159,9 +146,10 @@ export class Dispatcher {
       await this.#catchUp(head.request);
       if (entry.operation.needsTxnExtras?.(body as never) === true) await this.#awaitTxnExtras();
       const key = idempotencyKeyOf(head.request);
-      const reply = await (key === undefined
-        ? entry.operation.handle(this.#callOf(entry, head, body))
-        : this.#callOnce(entry, head, body, key));
+      const call = this.#callOf(entry, head, body);
+      const reply = await (key === undefined || isStream(entry, head)
+        ? entry.operation.handle(call)
+        : this.#deduplicator.handle(entry.operation, call, key));
       const warning = this.#unitWarnings.check(entry.operation, head.request);
       if (!entry.hasEvents && warning === undefined) return reply;
       return {
@@ -180,56 +168,27 @@ export class Dispatcher {
     for (let left = UPGRADE_POLLS; left > 0 && member.store.hasTxnExtras !== true; left--) await host.sleep(UPGRADE_POLL_MS);
   }
 
-  /** Handles a request with an idempotency key, according to the operation's `RepeatPolicy`. */
-  async #callOnce(entry: Entry, head: Head, body: unknown, key: string): Promise<ApiReply> {
-    const { operation, hasEvents } = entry;
-    const { repeat: policy, recordsReply, replay } = operation;
-    const { request } = head;
-    const { id, wait: waitMs = 0, hold } = head.query as { readonly id?: string; readonly wait?: number; readonly hold?: string };
-    // What a stream acquires belongs to its connection, so each delivery needs its own.
-    const isStream = hold !== undefined || (hasEvents && wantsEvents(request));
-    if (policy === "none" || isStream) return operation.handle(this.#callOf(entry, head, body));
-    const caller = await callerOf(request, this.#services);
-    const { store } = this.#services.member;
-    const { auth, recordsRequests = false, hasTxnExtras = false } = store;
-    if (policy !== "command" && auth.enabled && nameOf(caller) === "") throw errUserEmpty(); // a claim is a write
-    // Until an upgrade is complete, request IDs need deduplication records too.
-    const usesDedupRecord = (): boolean =>
-      !isRequestId(key) || (!recordsRequests && auth.permits(nameOf(caller), "write", keysUnder(DEDUP_PREFIX)));
-    const usesBoth = policy === "note" && isRequestId(key) && recordsReply !== undefined && !(hasTxnExtras && replay !== undefined);
-    if (policy === "command" || usesBoth || (policy === "note" && usesDedupRecord())) {
-      // The session of a request ID holds the reply, so the commands need another one.
-      const call = this.#callOf(entry, head, body, await commandSession(request, caller, usesBoth ? `commands of ${key}` : key, store));
-      // A password is ignored while authentication is off.
-      if (policy === "note" && !isRequestId(key) && (caller.scope !== undefined || (auth.enabled && caller.user !== "")))
-        call.context.dedup = await recordsOfCaller(caller);
-      if (!usesBoth && recordsReply !== "always") return operation.handle(call);
-      return this.#repeatedRequests.handle({
-        session: await replySession(request, caller, key),
-        policy: "reply",
-        waitMs,
-        call,
-        run: async () => operation.handle(call),
-      });
-    }
-    const session = await replySession(request, caller, key);
-    const query: { id?: string; wait?: number } = { ...head.query, ...(policy === "acquire" && { id: id ?? leaseOfSession(session) }) };
-    const call = this.#callOf(entry, { ...head, query, headers: { ...head.headers, [IDEMPOTENCY_KEY]: undefined } }, body);
-    const run = async (leftMs: number): Promise<ApiReply> => {
-      if (waitMs > 0) query.wait = leftMs;
-      return operation.handle(call);
-    };
-    return this.#repeatedRequests.handle({ session, policy, waitMs, call, run, replay, codec: operation.replyCodec });
-  }
-
-  #callOf({ operation }: Entry, head: Head, body: unknown, once?: CommandSession): CheckedCall {
+  #callOf({ operation }: Entry, head: Head, body: unknown): CheckedCall {
     const { params, query, headers, request, caller, permissionsKey, member: allowed } = head;
     const services = this.#services;
     const writer = operation.method === "GET" ? allowed : new RepeatAwareMember(allowed, services.member, operation.repeat !== "command");
     const store = this.#storeFor(operation, request, writer);
     const member = operation.repeat === "command" ? writer : allowed;
     const context = { store: WRAPPERS[operation.tag]?.(store, services.host) ?? store, host: services.host };
-    return new CheckedCall({ params, query, headers, body, request, caller, permissionsKey, member, store, once, context, services });
+    return new CheckedCall({
+      params,
+      query,
+      headers,
+      body,
+      request,
+      caller,
+      permissionsKey,
+      member,
+      store,
+      once: undefined,
+      context,
+      services,
+    });
   }
 
   *#longBodyOf({ body: schema, inSteps }: Operation, { body }: ApiRequest): Steps<unknown> {
@@ -296,46 +255,9 @@ const WRAPPERS: Readonly<Record<string, typeof parsedStore>> = {
  */
 const RECIPE_OPS_MAX = 512;
 
-/** Like `Call.once`, for a random ID that does not come from the header. It holds for all credentials of the user. */
-export async function sessionOf(request: ApiRequest, services: V1Services, key: string): Promise<CommandSession> {
-  const { user } = await callerOf(request, services);
-  return commandSession(request, { user }, key, services.member.store);
-}
-
-/** The user of a request, for operations that check more than access to keys. @throws QuorateError invalidAuthToken, userEmpty */
-export async function callerOf(request: ApiRequest, { authenticator }: V1Services): Promise<Caller> {
-  const credentials = new RequestCredentials(request);
-  if (/^basic /i.test(credentials.header("authorization") ?? "")) return authenticator.basicCaller(credentials);
-  await authenticator.prepare(credentials);
-  return authenticator.callerOf(credentials);
-}
-
-/**
- * Whether the caller may manage a recipe, for operations that key permissions cannot distinguish. Callers whose token or role names the
- * recipe without the verb `manage` may not.
- * @param prefix the key prefix of the named resource
- */
-export async function manages({ request, services }: { request: ApiRequest; services: V1Services }, prefix: Bytes): Promise<boolean> {
-  const caller = await callerOf(request, services);
-  const { auth } = services.member.store;
-  const keys = keysUnder(prefix);
-  if (caller.scope?.permits("manage", keys) === false) return false;
-  const user = caller.user ?? "";
-  if (auth.permits(user, "manage", keys)) return true;
-  await services.member.readBarrier(); // the role may just have been granted
-  const common = commonOf(keys);
-  // Ranges that cover only some of the keys decide by themselves.
-  return auth.permits(user, "manage", keys) || !auth.entriesOf(user).some((entry) => entryPermits(entry, "read", common));
-}
-
-/**
- * Authenticates a request. Its member checks permissions also if authentication is enabled while the request lasts.
- * @throws QuorateError invalidAuthToken, userEmpty
- */
-export async function resolveCaller({ authenticator }: Pick<V1Services, "authenticator">, request: ApiRequest): Promise<ResolvedCaller> {
-  const credentials = new RequestCredentials(request);
-  await authenticator.prepare(credentials);
-  return authenticator.resolveCaller(credentials);
+/** What a stream acquires belongs to its connection, so each delivery needs its own, whatever its idempotency key. */
+function isStream({ hasEvents }: Entry, { query, request }: Head): boolean {
+  return (query as { readonly hold?: string }).hold !== undefined || (hasEvents && wantsEvents(request));
 }
 
 /** Returns the checked query of a request. @throws QuorateError badField */

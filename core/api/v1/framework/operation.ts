@@ -136,6 +136,8 @@ export interface Call<P = unknown, Q = unknown, H = unknown, B = unknown> extend
   readonly store: MemberStore;
   /** From `Idempotency-Key`: a repeated write in the same session has no second effect. */
   readonly once: CommandSession | undefined;
+  /** For a handler that catches the errors of its commands, and so has to call `withEitherFingerprint` itself. */
+  readonly otherFingerprint?: number | undefined;
   readonly context: RecipeContext;
   /** Fires if the client disconnects before the reply begins. In a long poll, also if the member has no leader. */
   readonly signal: AbortSignal;

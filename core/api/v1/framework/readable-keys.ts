@@ -2,14 +2,12 @@
 import type { KeyRange, KeyValue } from "../../../store/command.ts";
 import { readOf } from "../../../recipes/requests.ts";
 import { readableIn } from "../../auth/readable-ranges.ts";
-import { callerOf } from "./dispatch.ts";
 import type { Call } from "./operation.ts";
 
-type Reader = Pick<Call, "request" | "services" | "member" | "store" | "signal">;
+type Reader = Pick<Call, "caller" | "services" | "member" | "store" | "signal">;
 
 /** The parts of a range that the caller may read, once the member is up to date. @throws QuorateError as `readableIn` */
-export async function readableParts({ request, services, member }: Reader, whole: KeyRange): Promise<readonly KeyRange[]> {
-  const caller = await callerOf(request, services);
+export async function readableParts({ caller, services, member }: Reader, whole: KeyRange): Promise<readonly KeyRange[]> {
   await member.readBarrier();
   return readableIn(services.member.store.auth, caller, whole);
 }

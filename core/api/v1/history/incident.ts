@@ -4,7 +4,6 @@ import { KINDS, type Kind } from "../../../recipes/locks/holders.ts";
 import { checkUser, isAdministrator } from "../../auth/before-proposing.ts";
 import { type Caller, nameOf } from "../../auth/caller.ts";
 import { alarmedSince } from "./cluster-event-log.ts";
-import { callerOf } from "../framework/dispatch.ts";
 import { flagParam } from "../framework/fields.ts";
 import { type IncidentInput, incidentReport, memberOut } from "./incident-report.ts";
 import { LISTED_MAX, workOf } from "./incident-work.ts";
@@ -102,8 +101,7 @@ const incident = operation({
       }),
     },
   },
-  handle: async ({ member, services, request, signal, query: { brief } }) => {
-    const caller = await callerOf(request, services);
+  handle: async ({ member, services, caller, signal, query: { brief } }) => {
     checkUser(services.member.store.auth, nameOf(caller)); // like the list of members
     const members = member.members();
     const askedMs = services.wallMs();

@@ -4,7 +4,6 @@ import { isQuorateError } from "../../../errors.ts";
 import type { StoreView } from "../../../store/store-view.ts";
 import { checkUser } from "../../auth/before-proposing.ts";
 import { nameOf } from "../../auth/caller.ts";
-import { callerOf } from "../framework/dispatch.ts";
 import { operation } from "../framework/operation.ts";
 import { json } from "../framework/reply.ts";
 import { STATE, stateAt } from "./since.ts";
@@ -30,9 +29,9 @@ const revision = operation({
       }),
     },
   },
-  handle: async ({ member, services, request, query: { at } }) => {
+  handle: async ({ member, services, caller, query: { at } }) => {
     const { store } = member;
-    checkUser(services.member.store.auth, nameOf(await callerOf(request, services)));
+    checkUser(services.member.store.auth, nameOf(caller));
     await member.readBarrier();
     const found = stateAt(store, at, services.host.clockMs(), "at");
     const latestRevision = store.revision;

@@ -13,7 +13,6 @@ import { checkUser } from "../../auth/before-proposing.ts";
 import { nameOf } from "../../auth/caller.ts";
 import { MemberStore } from "../../member-store.ts";
 import type { ClusterEvent } from "./cluster-event-log.ts";
-import { callerOf } from "../framework/dispatch.ts";
 import { RECIPE_EVENT_KINDS, type RecipeEvent, readersFor } from "./recipe-events.ts";
 import { authorOut, authorToJson } from "./history.ts";
 import { type Call, operation } from "../framework/operation.ts";
@@ -70,8 +69,8 @@ const timeline = operation({
     },
   },
   handle: async (call) => {
-    const { member, services, request, query, context } = call;
-    checkUser(services.member.store.auth, nameOf(await callerOf(request, services)));
+    const { member, services, caller, query, context } = call;
+    checkUser(services.member.store.auth, nameOf(caller));
     await member.readBarrier();
     const { store } = services.member;
     const { revision } = store;
@@ -170,7 +169,7 @@ interface Found {
 async function recipeEvents(call: TimelineCall, span: Span, isWanted: (one: RecipeEvent) => boolean): Promise<Found> {
   const { store } = call.services.member;
   let found: Entry[] = [];
-  const caller = await callerOf(call.request, call.services);
+  const { caller } = call;
   const shown = (one: RecipeEvent): Entry | undefined =>
     isWanted(one) && mayRead(store.auth, caller, one.range) ? entryOf(call, one) : undefined;
   let [end, first] = [span.endRevision, span.afterRevision];

@@ -1,7 +1,7 @@
 /** Derives sessions of the store (core/store/sessions.ts) from the header `Idempotency-Key`. */
 import { type Bytes, fromUint8Array, toUint8Array } from "../../../bytes/bytes.ts";
 import { utf8Encode } from "../../../bytes/utf8.ts";
-import { errBadField, isQuorateError } from "../../../errors.ts";
+import { errBadField, isQuorateError, isReason } from "../../../errors.ts";
 import { REQUEST_ID_PREFIX } from "../../../recipes/request-id.ts";
 import type { LeaseId, CommandSession } from "../../../store/command.ts";
 import { unsharedLeaseId } from "../../../store/lease/shared-lease-ids.ts";
@@ -11,12 +11,14 @@ import { TENANT_STATE_VERSION } from "../../../store/state-machine-version.ts";
 import type { StoreView } from "../../../store/store-view.ts";
 import type { Caller } from "../../auth/caller.ts";
 import type { ApiRequest } from "../../http/exchange.ts";
+import { parseContentType } from "../framework/content-type.ts";
+import type { Call } from "../framework/operation.ts";
 import { queryWithoutToken } from "../framework/request-credentials.ts";
 
 export const IDEMPOTENCY_KEY = "idempotency-key";
 const KEY_CHARS_MAX = 256;
 const REQUEST_ID = new RegExp(`^${REQUEST_ID_PREFIX}[0-9a-f]{24,32}$`);
-/** Headers that change what a request does, or that authorise it. */
+/** Headers that change what a request does, or that authorise it. Stored fingerprints depend on this list and its order. */
 const SIGNIFICANT_HEADERS = ["if-match", "if-none-match", "quorate-guard", "quorate-secret"];
 
 /** The key of a request, if it has one. @throws QuorateError badField */
@@ -39,21 +41,74 @@ export function senderOf({ user, scope, identity }: Caller): string {
   return JSON.stringify([user, identity?.subject, scope?.entries.map((entries) => entries.toSorted())]);
 }
 
+type Fingerprinted = Pick<Call, "request" | "headers" | "services">;
+
+/** The values of the headers that change the effect of a request, including all that its operation declares. */
+function listSignificantHeaders({ request, headers }: Fingerprinted): unknown[] {
+  const others = Object.entries(headers as Record<string, string | undefined>)
+    .filter(([name]) => name !== IDEMPOTENCY_KEY && !SIGNIFICANT_HEADERS.includes(name))
+    .map(([name, value]) => [name, name === "content-type" ? parseContentType(value) : value] as const)
+    .filter(([, value]) => value !== undefined)
+    .toSorted(([a], [b]) => (a < b ? -1 : 1));
+  return [...SIGNIFICANT_HEADERS.map((name) => request.header(name)), ...others];
+}
+
+/** Hashes everything that changes the effect of a request, after the given texts. */
+function fingerprint(call: Fingerprinted, ...before: string[]): Promise<Bytes> {
+  return sha256((utf8Encode(JSON.stringify([...before, ...listSignificantHeaders(call)])) + contentOf(call.request)) as Bytes);
+}
+
+function toSequence(digest: Bytes): number {
+  return 1 + [...digest.slice(0, 6)].reduce((number, byte) => number * 256 + byte.charCodeAt(0), 0);
+}
+
 /**
- * The session of a request that is a single command. The store refuses a different request of the sender with the same key. Hashing keeps
- * the name of the session within its limits, whatever key the client chooses.
+ * The session for the commands of a request. Its sequence number is the fingerprint, so the store refuses a different request of the sender
+ * with the same key. Hashing keeps the name of the session within its limits, whatever key the client chooses.
+ * @param includesHeaders false for the fingerprint of earlier releases, which covers only the method, the URL and the body
+ * @returns also the fingerprint that was not chosen
  */
-export async function commandSession(request: ApiRequest, caller: Caller, key: string, store: StoreView): Promise<CommandSession> {
-  if (isRequestId(key)) return requestSession(request, caller, key);
-  const digest = await sha256(contentOf(request));
-  const sequence = 1 + [...digest.slice(0, 6)].reduce((number, byte) => number * 256 + byte.charCodeAt(0), 0);
-  const sessionOf = async (sender: string): Promise<CommandSession> => {
-    return { client: ONE_COMMAND + btoa(await sha256(utf8Encode(`${sender}\n${key}`))), sequence };
-  };
-  const ofUser = await sessionOf(caller.user ?? "");
-  if (caller.scope === undefined && caller.identity === undefined) return ofUser;
+export async function commandSessions(
+  call: Fingerprinted,
+  caller: Caller,
+  key: string,
+  includesHeaders: boolean,
+): Promise<{ readonly once: CommandSession; readonly otherFingerprint?: number }> {
+  if (isRequestId(key)) return { once: requestSession(call.request, caller, key) };
+  const { store } = call.services.member;
+  const nameSession = async (sender: string): Promise<string> => ONE_COMMAND + btoa(await sha256(utf8Encode(`${sender}\n${key}`)));
+  const [current, earlier, ofUser] = await Promise.all([
+    fingerprint(call).then(toSequence),
+    sha256(contentOf(call.request)).then(toSequence),
+    nameSession(caller.user ?? ""),
+  ]);
   // Members of earlier releases use the user's session for tokens too, so a retry must look there during an upgrade and just after it.
-  return store.rules < TENANT_STATE_VERSION || isRecorded(store, ofUser) ? ofUser : sessionOf(senderOf(caller));
+  const isOfUser =
+    (caller.scope === undefined && caller.identity === undefined) ||
+    store.rules < TENANT_STATE_VERSION ||
+    [current, earlier].some((sequence) => isRecorded(store, { client: ofUser, sequence }));
+  const client = isOfUser ? ofUser : await nameSession(senderOf(caller));
+  return { once: { client, sequence: includesHeaders ? current : earlier }, otherFingerprint: includesHeaders ? earlier : current };
+}
+
+/**
+ * Runs commands in a session, and again if an earlier delivery was recorded with the other fingerprint. Choosing beforehand would not be
+ * enough: this member may not have applied that delivery yet.
+ */
+export async function withEitherFingerprint<T>(
+  store: StoreView,
+  session: CommandSession,
+  otherFingerprint: number | undefined,
+  run: (session: CommandSession) => Promise<T> | T,
+): Promise<T> {
+  try {
+    return await run(session);
+  } catch (error) {
+    if (otherFingerprint === undefined || !isReason(error, "keyReused")) throw error;
+    const other = { ...session, sequence: otherFingerprint };
+    if (!isRecorded(store, other)) throw error;
+    return run(other);
+  }
 }
 
 /** Whether this very request was executed in the session. */
@@ -70,14 +125,12 @@ function isRecorded(store: StoreView, session: CommandSession): boolean {
  * The session under which a reply is recorded. Replays skip permission checks, so only the same request of the same
  * sender finds it. A different request with the key is independent, because earlier releases ignored the key for these operations.
  */
-export async function replySession(request: ApiRequest, caller: Caller, key: string): Promise<CommandSession> {
-  if (isRequestId(key)) return requestSession(request, caller, key);
-  const sender = [senderOf(caller), key, ...SIGNIFICANT_HEADERS.map((name) => request.header(name))];
-  const name = await sha256((utf8Encode(JSON.stringify(sender)) + contentOf(request)) as Bytes);
-  return { client: ONE_COMMAND + btoa(name), sequence: 1 };
+export async function replySession(call: Fingerprinted, caller: Caller, key: string): Promise<CommandSession> {
+  if (isRequestId(key)) return requestSession(call.request, caller, key);
+  return { client: ONE_COMMAND + btoa(await fingerprint(call, senderOf(caller), key)), sequence: 1 };
 }
 
-/** Nearly every write of a client takes this path. A request ID cannot be guessed, so fast checksums are enough here. */
+/** Nearly every write of a client takes this path. A request ID is random and used once, so fast checksums without headers are enough. */
 function requestSession({ method, path, query, body }: ApiRequest, { user }: Caller, key: string): CommandSession {
   const id = key.slice(REQUEST_ID_PREFIX.length);
   // A client that continues a long poll at another member asks only for the remaining time.

@@ -28,7 +28,7 @@ import type { V1Services } from "../framework/services.ts";
 /** One delivery of a request. */
 export interface Delivery {
   readonly session: CommandSession;
-  readonly policy: Extract<RepeatPolicy, "note" | "reply" | "acquire">;
+  readonly policy: RepeatPolicy;
   /** How long the handler may wait for other clients. */
   readonly waitMs: number;
   readonly call: Call;
@@ -72,13 +72,15 @@ export class RepeatedRequests {
     this.#services = services;
   }
 
-  /** Runs the handler, or returns the reply of the delivery that did. @throws QuorateError timeout if that outcome is unknown */
-  async handle(first: Delivery): Promise<ApiReply> {
-    if (this.#services.member.store.recordsRequests !== true) return this.#runUnrecorded(first);
+  /**
+   * Runs the handler, or returns the reply of the delivery that did.
+   * @param isClaimDeferred whether the transaction of the handler stores the record
+   * @throws QuorateError timeout if that outcome is unknown
+   */
+  async handle(first: Delivery, isClaimDeferred: boolean): Promise<ApiReply> {
     const { host, member, wallMs } = this.#services;
     const claim = ascii(`${member.memberId} ${wallMs()} ${++this.#claims}`);
     const untilMs = host.monotonicMs() + first.waitMs;
-    const isClaimDeferred = first.replay !== undefined && member.store.hasTxnExtras === true;
     for (let delivery = first; ;) {
       let record: Found | undefined;
       if (isClaimDeferred) {
@@ -149,20 +151,6 @@ export class RepeatedRequests {
       await member.readBarrier(); // the disk is full
       return this.#recordOf(session) === undefined;
     }
-  }
-
-  /** Until an upgrade is complete, no reply can be recorded. A repeat that would double an effect is only detected. */
-  async #runUnrecorded({ session, policy, waitMs, run }: Delivery): Promise<ApiReply> {
-    if (policy !== "note") return run(waitMs);
-    const { member, randomBytes } = this.#services;
-    // The store accepts only the first sequence number of the session.
-    const sequence = 1 + randomBytes(6).reduce((number, byte) => number * 256 + byte, 0);
-    try {
-      await member.propose({ kind: "txn", ...txnOf([], []) }, { session: { ...session, sequence } });
-    } catch (error) {
-      throw isReason(error, "keyReused") ? errTimeout() : error;
-    }
-    return run(waitMs);
   }
 
   /** @returns undefined if the request is new but a full disk prevents a claim. Requests that free space must still run */

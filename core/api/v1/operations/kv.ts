@@ -19,6 +19,7 @@ import type { ApiReply } from "../../http/exchange.ts";
 import { conditionHeaders, conditionsOf, idempotencyKey, matcherOf } from "../framework/conditions.ts";
 import { contentTypeField, durationField, flagParam, keyParam, leaseParam, revisionParam, waitParam } from "../framework/fields.ts";
 import { BYTES, type Call, operation } from "../framework/operation.ts";
+import { FORM, UNTYPED, parseContentType } from "../framework/content-type.ts";
 import { leaseOfSession } from "../idempotency/idempotency-key.ts";
 import { settleRefusal } from "../idempotency/repeat-aware-member.ts";
 import { bytes, empty, etagOf, json } from "../framework/reply.ts";
@@ -26,11 +27,8 @@ import { within } from "../framework/waiting.ts";
 import { bytesOut, bytesToJson, keyValueOut, keyValueToJson } from "../framework/wire.ts";
 
 const params = z.object({ key: keyParam });
-const UNTYPED = "application/octet-stream";
 /** Stored HTML must not run as a page of this origin. */
 const INERT = { "x-content-type-options": "nosniff", "content-security-policy": "sandbox" };
-/** Default type of curl and HTML forms, which says nothing about the value. */
-const FORM = "application/x-www-form-urlencoded";
 
 const typeHeader = {
   "content-type": contentTypeField
@@ -40,8 +38,8 @@ const typeHeader = {
 
 /** The content type as a field of a put or an append. */
 function typeOf(headers: { "content-type"?: string | undefined }): { contentType?: Bytes } {
-  const type = headers["content-type"];
-  return type === undefined || type === UNTYPED || type.startsWith(FORM) ? {} : { contentType: type as Bytes };
+  const contentType = parseContentType(headers["content-type"]);
+  return contentType === undefined ? {} : { contentType };
 }
 const PAGE_MAX = 10_000;
 const PAGE = 1_000;

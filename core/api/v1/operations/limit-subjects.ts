@@ -5,7 +5,7 @@ import { errBadField, errPermissionDenied } from "../../../errors.ts";
 import { resetLimit } from "../../../recipes/counters/limit.ts";
 import { limitState } from "../../../recipes/counters/limit-subject.ts";
 import { prefixOf } from "../../../recipes/names.ts";
-import { manages } from "../framework/dispatch.ts";
+import { manages } from "../framework/callers.ts";
 import { durationField, nameParam } from "../framework/fields.ts";
 import { operation } from "../framework/operation.ts";
 import { empty, json } from "../framework/reply.ts";

@@ -6,7 +6,7 @@ import { declaredAt } from "../../../recipes/declare.ts";
 import { type Taken, limitRule, setLimit } from "../../../recipes/counters/limit.ts";
 import { prefixOf } from "../../../recipes/names.ts";
 import { idempotencyKey } from "../framework/conditions.ts";
-import { manages } from "../framework/dispatch.ts";
+import { manages } from "../framework/callers.ts";
 import { durationField, nameParam } from "../framework/fields.ts";
 import { type ReplyDoc, operation } from "../framework/operation.ts";
 import { problemReply } from "../../http/problem.ts";

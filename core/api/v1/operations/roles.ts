@@ -5,7 +5,6 @@ import { entryOfPermission, permissionOfEntry } from "../../../tokens/role-entri
 import { parseNewEntry, textsOf } from "../../../tokens/entry.ts";
 import { checkAdmin, checkUnscoped } from "../../auth/authorised-member.ts";
 import { nameOf } from "../../auth/caller.ts";
-import { callerOf } from "../framework/dispatch.ts";
 import { type Call, operation } from "../framework/operation.ts";
 import { json } from "../framework/reply.ts";
 
@@ -33,7 +32,7 @@ const read = operation({
   replies,
   handle: async (call) => {
     const { auth } = call.services.member.store;
-    const caller = await callerOf(call.request, call.services);
+    const { caller } = call;
     checkUnscoped(caller);
     await call.member.readBarrier();
     if (auth.user(nameOf(caller))?.roles.includes(call.params.name) !== true) checkAdmin(call.services.member, caller);
@@ -110,7 +109,7 @@ function wantedIn(allow: readonly string[]): string[] {
 
 /** The current entries, for an administrator. @throws QuorateError permissionDenied, and as `entriesOf` */
 async function entriesToChange(call: RoleCall): Promise<string[]> {
-  const caller = await callerOf(call.request, call.services);
+  const { caller } = call;
   await call.member.readBarrier();
   checkAdmin(call.services.member, caller);
   return entriesOf(call);

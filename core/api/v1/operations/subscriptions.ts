@@ -143,7 +143,7 @@ const put = operation({
     const key = subscriptionKey(name);
     segmentOf(queue, "queue");
     const check = permissionCheck(key, needsOf({ source, queue }));
-    const author = await authorOfCall(call);
+    const author = authorOfCall(call);
     for (;;) {
       const [kv] = (await readKeys(context, readOf(oneKey(key)), { signal })).kvs;
       const plan = target && (await planTargetOf(call, queue, target));

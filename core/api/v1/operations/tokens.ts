@@ -10,7 +10,7 @@ import { checkUser, isAdministrator } from "../../auth/before-proposing.ts";
 import { type Caller, nameOf } from "../../auth/caller.ts";
 import { expiryIn, isRevoked, revokeToken } from "../../auth/revoked-tokens.ts";
 import { TokenIssuer } from "../../auth/token-issuer.ts";
-import { callerOf } from "../framework/dispatch.ts";
+import { identifyCaller } from "../framework/callers.ts";
 import { contextAs } from "../jobs/job-context.ts";
 import { stopRevokedSchedules } from "../jobs/schedule-job.ts";
 import { durationField } from "../framework/fields.ts";
@@ -46,9 +46,11 @@ const create = operation({
       }),
     },
   },
-  handle: async ({ body: { allow, ttl, act }, request, member, services }) => {
+  handle: async (call) => {
+    const { member, services } = call;
+    const { allow, ttl, act } = call.body;
     if (ttl === 0) throw errBadField("ttl", "ttl: must be above 0, or the token has expired before you get it");
-    const caller = await callerOf(request, services);
+    const caller = await identifyCaller(call);
     const given = await new TokenIssuer(services).issue(caller, { allow, ttlMs: ttl, act });
     member.audit?.record({ operation: "tokenCreate", subject: given.id, allow, expiresAt: given.expiresAtMs });
     return json(201, { token: given.token, id: given.id, expiresAt: given.expiresAtMs });
@@ -65,8 +67,10 @@ const revoke = operation({
     "Send the token itself, which anyone who has it may do, or its ID, which requires the role `root`. Its streams and waiting calls end, and its schedules, targets and subscriptions stop. A token belongs to one namespace, and must be revoked there.",
   body: z.strictObject({ token: z.string().optional(), id: z.string().optional() }),
   replies: { 204: { description: "The token is invalid." } },
-  handle: async ({ body: { token, id }, request, member, services }) => {
-    const caller = await callerOf(request, services);
+  handle: async (call) => {
+    const { member, services } = call;
+    const { token, id } = call.body;
+    const caller = await identifyCaller(call);
     const { store } = services.member;
     const user = nameOf(caller);
     checkUser(store.auth, user);

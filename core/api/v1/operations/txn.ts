@@ -16,6 +16,7 @@ import { flagParam } from "../framework/fields.ts";
 import { InParts, longJson } from "../framework/long-json.ts";
 import { BATCH_MAX, batchInSteps, txnInSteps } from "../framework/long-txns.ts";
 import { type Call, operation } from "../framework/operation.ts";
+import { withEitherFingerprint } from "../idempotency/idempotency-key.ts";
 import { problemOf, problemSchema } from "../../http/problem.ts";
 import { json } from "../framework/reply.ts";
 import { type RunOptions, needsPreparation, runTxn } from "../framework/txn-run.ts";
@@ -75,16 +76,21 @@ const batch = operation({
   },
   handle: async (call) => {
     const { once, body } = call;
+    const lists: KeyList[] = [];
     // Each transaction has its own session, so a repeated request only runs those that have not run yet.
-    const session = (at: number): Call["once"] => once && { ...once, client: `${once.client}.${at}` };
+    const runAt = (at: number, one: TxnRequest): Promise<object> =>
+      once === undefined
+        ? run(call, one, {}, lists)
+        : withEitherFingerprint(call.services.member.store, { ...once, client: `${once.client}.${at}` }, call.otherFingerprint, (session) =>
+            run(call, one, { session }, lists),
+          );
     const operations = body.txns.reduce((sum, one) => sum + operationsIn(one), 0);
     const groups = Math.ceil(Math.max(call.request.body.length / GROUP_BYTES, operations / GROUP_OPERATIONS));
     const perGroup = Math.ceil(body.txns.length / groups);
     const results: Promise<object>[] = [];
-    const lists: KeyList[] = [];
     for (const [at, one] of body.txns.entries()) {
       if (groups > 1 && at % perGroup === 0) await call.services.scheduler.pause(flowOf(call.request.source, true));
-      const result = run(call, one, { session: session(at) }, lists).catch(asProblem);
+      const result = runAt(at, one).catch(asProblem);
       result.catch(() => {}); // awaited below
       results.push(result);
       // A transaction that may be queued would be overtaken by the next one.

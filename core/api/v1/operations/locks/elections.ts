@@ -18,7 +18,7 @@ import {
 } from "../../../../recipes/locks/election.ts";
 import { prefixOf } from "../../../../recipes/names.ts";
 import type { ApiReply } from "../../../http/exchange.ts";
-import { manages } from "../../framework/dispatch.ts";
+import { manages } from "../../framework/callers.ts";
 import { flagParam, leaseParam, waitParam } from "../../framework/fields.ts";
 import {
   acquireQuery,

@@ -15,7 +15,8 @@ import {
 } from "../../../../recipes/locks/lock.ts";
 import { prefixOf } from "../../../../recipes/names.ts";
 import { recordStart } from "../../idempotency/start-revision.ts";
-import { sessionOf } from "../../framework/dispatch.ts";
+import { identifyCaller } from "../../framework/callers.ts";
+import { commandSessions } from "../../idempotency/idempotency-key.ts";
 import { flagParam, leaseParam } from "../../framework/fields.ts";
 import {
   acquireQuery,
@@ -106,10 +107,13 @@ const force = operation({
     204: { description: "The lock was free." },
   },
   replay: (_, { note }) => json(200, JSON.parse(utf8Decode(note))),
-  handle: async ({ services, request, context, store, params: { name }, query: { id } }) => {
+  handle: async (call) => {
+    const { context, store } = call;
+    const [{ name }, { id }] = [call.params, call.query];
+    // The ID is random, so it holds for all credentials of the user.
+    const deriveSession = async () => (await commandSessions(call, { user: (await identifyCaller(call)).user }, `force ${id}`, false)).once;
     // A retry targets the holder that the first delivery found, unless the request's record stops it.
-    const start =
-      id && !context.recorder && (await recordStart(store, await sessionOf(request, services, `force ${id}`), prefixOf("locks", name)));
+    const start = id && !context.recorder && (await recordStart(store, await deriveSession(), prefixOf("locks", name)));
     const broken = await breakLock(context, name, start ? start.revision : undefined);
     return broken === null ? empty(204) : json(200, entryToJson(broken));
   },

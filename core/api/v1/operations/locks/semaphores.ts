@@ -24,7 +24,7 @@ import {
   replayAcquisition,
 } from "./holding.ts";
 import { LazyList, lazyJson } from "../../framework/long-json.ts";
-import { manages } from "../../framework/dispatch.ts";
+import { manages } from "../../framework/callers.ts";
 import { operation } from "../../framework/operation.ts";
 import { empty } from "../../framework/reply.ts";
 

@@ -18,7 +18,6 @@ import { keysUnder, oneKey, rangeOp, readOf } from "../../../../recipes/requests
 import { objectIn } from "../../../../recipes/stored.ts";
 import type { StoreView } from "../../../../store/store-view.ts";
 import { idempotencyKey } from "../../framework/conditions.ts";
-import { callerOf } from "../../framework/dispatch.ts";
 import { durationField, nameParam } from "../../framework/fields.ts";
 import type { Caller } from "../../../auth/caller.ts";
 import { SCHEDULES, messagesOf } from "../../../auth/schedule-author.ts";
@@ -126,12 +125,11 @@ const put = operation({
   needsTxnExtras: ({ target }) => target !== undefined,
   replies: { 200: { description: "The schedule is stored.", schema: z.object({ revision: z.int() }) } },
   handle: async (call) => {
-    const { request, context, services, signal } = call;
+    const { caller, context, services, signal } = call;
     const { every, target, ...rest } = call.body;
     const schedule = { ...rest, everyMs: every };
     checkSchedule(schedule);
     check(schedule, services);
-    const caller = await callerOf(request, services);
     const { user, tokenId } = caller;
     const author = (services.member.store.auth.enabled && user) || undefined;
     if (author !== undefined) await checkQueueAccess(author, caller, schedule.queue, services);

@@ -8,7 +8,6 @@ import { servicePrefix } from "../../../../recipes/registry/services.ts";
 import { keysUnder } from "../../../../recipes/requests.ts";
 import { accessProbe } from "../../../auth/previous-values.ts";
 import { authorOf } from "../../../auth/schedule-author.ts";
-import { callerOf } from "../../framework/dispatch.ts";
 import { contentTypeField, durationField, nameParam } from "../../framework/fields.ts";
 import type { Call } from "../../framework/operation.ts";
 import type { V1Services } from "../../framework/services.ts";
@@ -71,8 +70,8 @@ export function targetToJson(services: V1Services, target: TargetState): z.infer
 }
 
 /** The author that the server records for the writes of this call. */
-export async function authorOfCall({ request, services }: Call): Promise<Author> {
-  return authorOf(await callerOf(request, services), services.member.store.auth);
+export function authorOfCall({ caller, services }: Call): Author {
+  return authorOf(caller, services.member.store.auth);
 }
 
 /**
@@ -85,7 +84,7 @@ export async function planTargetOf(call: Call, queue: string, target: TargetIn):
   const settings = settingsOf(target);
   if (context.store.hasTxnExtras !== true)
     throw errUnsupported("queues cannot have targets until all members of a new cluster have started, or an upgrade is complete");
-  const plan = await planTarget(context, queue, { settings, secret: target.secret, author: await authorOfCall(call) }, { signal });
+  const plan = await planTarget(context, queue, { settings, secret: target.secret, author: authorOfCall(call) }, { signal });
   if (settings.service !== undefined) member.store.range(accessProbe(keysUnder(servicePrefix(settings.service))));
   const refusal = refusalOf(services, settings);
   const field = (["url", "service", "binding"] as const).find((one) => settings[one] !== undefined)!;

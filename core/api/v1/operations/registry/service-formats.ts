@@ -12,7 +12,6 @@ import { type ServiceCatalogue, type ServiceList, listServices } from "../../../
 import { inSlices } from "../../../../flow/steps.ts";
 import { checkUser } from "../../../auth/before-proposing.ts";
 import { nameOf } from "../../../auth/caller.ts";
-import { callerOf } from "../../framework/dispatch.ts";
 import { Listing, listJson } from "../../framework/long-json.ts";
 import { type Call, operation } from "../../framework/operation.ts";
 import { json } from "../../framework/reply.ts";
@@ -61,8 +60,8 @@ const members = operation({
     format: z.literal("prometheus").describe("Only `prometheus`. `etcdctl member list` and `quorate member list` have others."),
   }),
   replies: { 200: { description: "The members.", schema: targetsOut } },
-  handle: async ({ member, request, services }) => {
-    checkUser(services.member.store.auth, nameOf(await callerOf(request, services)));
+  handle: async ({ member, caller, services }) => {
+    checkUser(services.member.store.auth, nameOf(caller));
     return json(200, memberTargets(member.members()));
   },
 });

@@ -1,0 +1,47 @@
+/** Determines who has sent a v1 request. */
+import type { Bytes } from "../../../bytes/bytes.ts";
+import { keysUnder } from "../../../recipes/requests.ts";
+import { commonOf, entryPermits } from "../../../tokens/entry.ts";
+import { hasPassword } from "../../auth/authenticator.ts";
+import type { Caller, ResolvedCaller } from "../../auth/caller.ts";
+import type { ApiRequest } from "../../http/exchange.ts";
+import type { Call } from "./operation.ts";
+import { RequestCredentials } from "./request-credentials.ts";
+import type { V1Services } from "./services.ts";
+
+/**
+ * Whether the caller may manage a recipe, for operations that key permissions cannot distinguish. Callers whose token or role names the
+ * recipe without the verb `manage` may not.
+ * @param prefix the key prefix of the named resource
+ */
+export async function manages({ caller, services }: Pick<Call, "caller" | "services">, prefix: Bytes): Promise<boolean> {
+  const { auth } = services.member.store;
+  const keys = keysUnder(prefix);
+  if (caller.scope?.permits("manage", keys) === false) return false;
+  const user = caller.user ?? "";
+  if (auth.permits(user, "manage", keys)) return true;
+  await services.member.readBarrier(); // the role may just have been granted
+  const common = commonOf(keys);
+  // Ranges that cover only some of the keys decide by themselves.
+  return auth.permits(user, "manage", keys) || !auth.entriesOf(user).some((entry) => entryPermits(entry, "read", common));
+}
+
+/**
+ * Authenticates a request. Its member checks permissions also if authentication is enabled while the request lasts.
+ * @throws QuorateError invalidAuthToken, userEmpty
+ */
+export async function resolveCaller({ authenticator }: Pick<V1Services, "authenticator">, request: ApiRequest): Promise<ResolvedCaller> {
+  const credentials = new RequestCredentials(request);
+  await authenticator.prepare(credentials);
+  return authenticator.resolveCaller(credentials);
+}
+
+/**
+ * Like `Call.caller`, but checks a password even while authentication is off. Tokens and idempotency keys need that, because they must
+ * still belong to their user once it is on.
+ */
+export function identifyCaller({ caller, request, services }: Pick<Call, "caller" | "request" | "services">): Caller | Promise<Caller> {
+  if (services.member.store.auth.enabled) return caller;
+  const credentials = new RequestCredentials(request);
+  return hasPassword(credentials) ? services.authenticator.basicCaller(credentials) : caller;
+}
