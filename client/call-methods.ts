@@ -29,7 +29,7 @@ export function callMethods(wire: HttpWire, store: OperationStore): Omit<ClientS
     },
     keepAlive: (id, { signal } = {}) => store.call(wire.keepAlive(id), signal),
     remaining: (id, { signal } = {}) => store.call(wire.remaining(id), signal),
-    leaseKeys: async (id) => wire.leaseKeys && unless("permissionDenied", store.call(wire.leaseKeys(id)), undefined),
+    leaseKeys: async (id) => wire.leaseKeys && store.call(wire.leaseKeys(id)),
     revoke: (id, { signal } = {}) => unless("leaseNotFound", store.call(wire.revoke(id), signal), undefined),
   };
 }

@@ -14,7 +14,7 @@ import { createdAt, deleteOp, foundAt, oneKey, rangeOp, readOf, txnOf } from "..
 import { openScope } from "../scope.ts";
 import { Session, finished } from "./session.ts";
 import { whenAborted } from "../when-aborted.ts";
-import { mayRevoke } from "./revocation.ts";
+import { ignoreForeignKeys, mayRevoke } from "./revocation.ts";
 
 /** A hold that is unused for this long counts as leaked: it was forgotten, or an error prevented its release. */
 const LEAKED_MS = 86_400_000;
@@ -294,7 +294,8 @@ async function leave(context: RecipeContext, entry: WaitQueueEntry): Promise<boo
     if (endsLease && (await revokeWith(context, entry))) return true;
     // After a forced release, the same lease may have a newer entry, and must not be revoked.
     const { wasThere, isNewer } = await removeEntry(context, entry);
-    if (!isNewer && endsLease && (!session.mayBeShared || (await mayRevoke(context, session.id)))) await session.end();
+    if (!isNewer && endsLease && (!session.mayBeShared || (await mayRevoke(context, session.id))))
+      await session.end().catch(ignoreForeignKeys);
     return wasThere;
   } catch (error) {
     if (!isTransient(error)) throw error;

@@ -1,5 +1,6 @@
 /** Decides whether a release may revoke its lease, and revokes it with as few log entries as the store allows. */
 import type { Bytes } from "../../bytes/bytes.ts";
+import { isReason } from "../../errors.ts";
 import type { LeaseId, Operation } from "../../store/command.ts";
 import type { RecipeContext } from "../client-port.ts";
 import { extrasOp } from "../requests.ts";
@@ -12,12 +13,17 @@ import type { Session } from "./session.ts";
  * @param isNamed selects the keys to release. Omitted if they have just been deleted
  */
 export async function mayRevoke(context: RecipeContext, lease: LeaseId, isNamed?: (key: Bytes) => boolean): Promise<boolean> {
-  const keys = await withRetries(context, async () => context.store.leaseKeys?.(lease));
+  const keys = await withRetries(context, async () => context.store.leaseKeys?.(lease)).catch(ignoreForeignKeys);
   if (keys === undefined) return false;
   if (isNamed !== undefined && !keys.some(isNamed)) return keys.length === 0;
   // The locks and elections of etcd's clients can have any prefix.
   const suffix = `/${BigInt(lease).toString(16)}`;
   return keys.every((key) => isNamed?.(key) === true || !(key.startsWith("/quorate/") || key.endsWith(suffix)));
+}
+
+/** Handles the refusal to list or revoke a lease that also has keys beyond the caller's permissions. That lease must continue anyway. */
+export function ignoreForeignKeys(error: unknown): undefined {
+  if (!isReason(error, "permissionDenied")) throw error;
 }
 
 /**
@@ -35,7 +41,7 @@ export async function commitAndRevoke<T>(
   if (lease === undefined) return write([]);
   if (context.store.hasTxnExtras === true) return write([extrasOp({ revokes: [lease] })]);
   const result = await write([]);
-  if (isDue(result)) await withRetries(context, () => context.store.revoke(lease));
+  if (isDue(result)) await withRetries(context, () => context.store.revoke(lease)).catch(ignoreForeignKeys);
   return result;
 }
 
