@@ -4,12 +4,13 @@
  *
  * It retries calls that change nothing or are safe to repeat, and writes that certainly did not happen. If the outcome of a write is
  * unknown, the caller has to decide what to do: the call fails with `connectionLost`, `timeout`, `stopped` or `leaderChanged`.
- * With several endpoints, a write that has a request ID is safe to repeat too, and continues at another member.
+ * A write with a request ID is also retried if there are several endpoints, or at a Durable Object, which every deployment restarts.
  * Nothing is retried at a Durable Object that is overloaded, because that would add to its load.
  */
 import { QuorateError, errBadField, errConnectionLost, errNoResponse, errUnreachable, isQuorateError, isReason } from "../core/errors.ts";
 import type { AsOf, Host, WatchRequest } from "../core/recipes/client-port.ts";
-import { isTransient, isUnknown, jittered, requestsFor } from "../core/recipes/retry.ts";
+import { isTransient, isUnknown, jittered, requestsFor, withUnknownOutcome } from "../core/recipes/retry.ts";
+import { REQUEST_ID_PREFIX } from "../core/recipes/request-id.ts";
 import { openScope, unlessAborted } from "../core/recipes/scope.ts";
 import { callOf } from "./operations/operation.ts";
 import { callMethods } from "./call-methods.ts";
@@ -82,6 +83,8 @@ export const TOKEN_SOURCE = "the source of the token";
 export function httpStore({ wire, endpoints, fetch, host, clock, socketBody, hibernates, token, retry }: HttpStoreOptions): HttpStore {
   /** Shared by all calls; undefined: it is fetched when the next call needs it. */
   let latest: Promise<string> | undefined;
+  /** Whether the store is known to be a Durable Object. */
+  let isHosted = hibernates === true;
   /** When to call the token function again if it has not returned. A Worker drops the call if the request that made it ends. */
   let tokenOverdueAtMs = Infinity;
 
@@ -139,6 +142,7 @@ export function httpStore({ wire, endpoints, fetch, host, clock, socketBody, hib
       throw !signal.aborted && neverSent(error) ? errUnreachable(endpoint.url, error) : error;
     }
     clock.learn(response.headers, sentMs, endpoint.url);
+    isHosted ||= response.headers.get("quorate-watch") === "websocket";
     if (socketBody && response.headers.has("quorate-time")) store.hibernates ||= response.headers.get("quorate-watch") === "websocket";
     if (response.ok) return response;
     const text = await response.text();
@@ -173,7 +177,8 @@ export function httpStore({ wire, endpoints, fetch, host, clock, socketBody, hib
       const until = retry?.attempts ? Infinity : now + waitMs + attemptMs * Math.max(2, endpoints.count);
       // A member that restarts must not end a long wait.
       const waitsUntil = retry?.attempts ? 0 : now + waitMs;
-      const mayFailOver = call.repeatable || (health !== undefined && call.headers?.["idempotency-key"] !== undefined);
+      const key = call.headers?.["idempotency-key"];
+      const mayRepeat = (): boolean => call.repeatable || (key !== undefined && (health !== undefined || isHosted));
       /** A later refusal does not show that this attempt had no effect. */
       let unknown: QuorateError | undefined;
       health?.recheck();
@@ -184,7 +189,7 @@ export function httpStore({ wire, endpoints, fetch, host, clock, socketBody, hib
         const scope = openScope(host, [signal], attemptMs + (attempt.waitMs ?? 0));
         let isAbandoned = false;
         const abandon = (): void => {
-          isAbandoned = mayFailOver && count < attempts;
+          isAbandoned = mayRepeat() && count < attempts;
           if (isAbandoned) scope.close();
         };
         health?.untilUnresponsive(endpoint, attempt, scope.signal).then(abandon, () => {}); // rejects when the attempt is over
@@ -204,9 +209,9 @@ export function httpStore({ wire, endpoints, fetch, host, clock, socketBody, hib
           signal?.throwIfAborted();
           const known = isQuorateError(thrown) ? thrown : errConnectionLost(endpoint.url, thrown);
           const error = scope.timedOut() || isAbandoned ? errNoResponse({ url: endpoint.url }) : known;
-          // Otherwise a batch that an earlier attempt has applied would be split and applied again.
-          if (unknown && isReason(error, "requestTooLarge")) throw unknown;
-          if (!isTransient(error)) throw error;
+          if (!isTransient(error))
+            throw unknown && call.method !== "GET" && !coversEarlierAttempts(error, key) ? withUnknownOutcome(error) : error;
+          isHosted ||= error.reason === "unavailable"; // from a Worker whose object has not responded
           endpoints.failed(endpoint);
           // The next call must not risk another slow failure.
           const isSlow = host.monotonicMs() - sentMs >= OVERDUE_MS;
@@ -218,7 +223,7 @@ export function httpStore({ wire, endpoints, fetch, host, clock, socketBody, hib
           if ((isAbandoned || isReason(error, "unreachable")) && host.monotonicMs() < waitsUntil) count--;
           const sent = host.monotonicMs() < until && !isOverloaded(error) ? count : attempts;
           // Not `>=`: an unset variable can make `attempts` NaN, which would retry forever.
-          if (!(sent < attempts) || (isUnknown(error) && !mayFailOver)) {
+          if (!(sent < attempts) || (isUnknown(error) && !mayRepeat())) {
             requestsFor.set(unknown ?? error, { sent, max: attempts });
             throw unknown ?? error;
           }
@@ -254,6 +259,16 @@ export function httpStore({ wire, endpoints, fetch, host, clock, socketBody, hib
     },
   };
   return Object.assign(store, callMethods(wire, store), wire.methods?.(store, host));
+}
+
+/**
+ * Whether a refusal shows that the earlier attempts of a call had no effect either. Most do not: credentials, for example, are checked
+ * before the store looks for the record of a request.
+ * @param key the idempotency key. The store records the refusals of a request ID; without a key, only an invalid request is certain
+ */
+function coversEarlierAttempts({ reason }: QuorateError, key: string | undefined): boolean {
+  if (key === undefined) return reason === "badField" || reason === "requestTooLarge";
+  return key.startsWith(REQUEST_ID_PREFIX) && /^(conflict|held|limited|noSpace|preconditionFailed|queueFull)$/.test(reason);
 }
 
 /** The error for a response from a proxy or middleware. Rejected credentials are not an outage, so no retry or fallback applies. */

@@ -4,7 +4,7 @@
  */
 import { type ErrorCode, QuorateError, isQuorateError } from "../core/errors.ts";
 import type { AsOf, Host, ReadOptions } from "../core/recipes/client-port.ts";
-import { isTransient, isUnknown } from "../core/recipes/retry.ts";
+import { isTransient, isUnknown, withUnknownOutcome } from "../core/recipes/retry.ts";
 import { unlessAborted } from "../core/recipes/scope.ts";
 import type { RangeResult, TxnRequest, TxnResult } from "../core/store/command.ts";
 import { parseResponse, callOf, minRevisionOf, pathWith } from "./operations/operation.ts";
@@ -59,6 +59,7 @@ export function v1Wire(): HttpWire {
 function methodsOf(store: OperationStore, host: Host): ReturnType<NonNullable<HttpWire["methods"]>> {
   const together = batched<TxnResult & AsOf>(async (txns, repeatable) => {
     const results: ((TxnResult & AsOf) | QuorateError)[] = [];
+    let mayBeApplied = false;
     const decode = (body: string): void => {
       const parts = (JSON.parse(body) as { readonly results: readonly (Done & { readonly problem?: Problem })[] }).results;
       const latest = txns.map((_, at) => (parts[at]!.problem === undefined ? doneOf(store, parts[at]!) : errorIn(parts[at]!.problem)));
@@ -74,13 +75,14 @@ function methodsOf(store: OperationStore, host: Host): ReturnType<NonNullable<Ht
         body: `{"txns":[${txns.join()}]}`,
         repeatable,
         decode,
+        onUnknown: () => void (mayBeApplied = !repeatable),
         ...(!repeatable && requestId(host)),
       });
     } catch (error) {
       if (results.length === 0 || !isQuorateError(error)) throw error;
-      return results.map((result) => (isRefusedForNow(result) ? error : result));
+      for (const [at, result] of results.entries()) if (isRefusedForNow(result)) results[at] = error;
     }
-    return results;
+    return mayBeApplied ? results.map(withUnknownOutcome) : results;
   });
 
   const txn = async (request: TxnRequest, options: TxnOptions & ReadOptions = {}): Promise<TxnResult & AsOf> => {

@@ -6,6 +6,7 @@ import { platform } from "../client/host.ts";
 import { ascii } from "../core/bytes/bytes.ts";
 import { oneKey } from "../core/recipes/requests.ts";
 import { fromContext } from "../quorate-client/hono/hono.ts";
+import { TestStore } from "../testing/test-store.ts";
 import { fetchStore } from "./package.ts";
 
 const RETRYABLE = { retryable: true };
@@ -77,6 +78,25 @@ describe("the Worker", () => {
     expect(await allowed("https://other.example")).toEqual([204, null]);
   });
 
+  test.each(["URL", "binding"])("lets a client by %s retry a write whose object was reset, and applies it once", async (way) => {
+    await using store = await TestStore.start();
+    const { network } = store.client();
+    network.fault = ({ number }) => (number === 1 ? "loseReply" : "none");
+    const fetch = async (input: Request | string, init?: RequestInit): Promise<Response> => {
+      const sent = new Request(input, init);
+      const url = sent.url.replace("/ns/default", "");
+      return store.run(network.fetch(url, { method: sent.method, headers: sent.headers, body: await sent.text() }));
+    };
+    const binding = { idFromName: (name: string) => name, get: () => ({ fetch }) };
+    const env = { ...failing().env, NAMESPACES: binding };
+    const q = connect(
+      way === "URL" ? { url: "https://store.example", fetch: (url, init) => fetchStore(new Request(url, init), env) } : { binding },
+    );
+
+    expect(await addToCounter(q, "c", 1n)).toMatchObject({ value: 1n });
+    expect(network.requests).toHaveLength(2);
+  });
+
   test("makes its clients stop at an overloaded object", async () => {
     const { env, sent } = failing(...always(OVERLOADED));
     const q = connect({ url: "https://store.example", fetch: (url, init) => fetchStore(new Request(url, init), env) });
@@ -86,13 +106,10 @@ describe("the Worker", () => {
 });
 
 describe("a client with a binding", () => {
-  test("retries a read with a new stub, but not a write", async () => {
-    const { env, sent } = failing(RETRYABLE, RETRYABLE);
-    const q = connect({ binding: env.NAMESPACES });
-    await expect(q.kv.put("a", "1")).rejects.toMatchObject({ reason: "connectionLost" });
-    expect(sent).toHaveLength(1);
-    expect(await q.store.remaining("1")).toBe(5);
-    expect(sent).toHaveLength(3);
+  test("retries a read with a new stub", async () => {
+    const { env, sent } = failing(RETRYABLE);
+    expect(await connect({ binding: env.NAMESPACES }).store.remaining("1")).toBe(5);
+    expect(sent).toHaveLength(2);
   });
 
   test("does not retry at an overloaded object, and neither do recipes", async () => {

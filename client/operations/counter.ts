@@ -12,8 +12,8 @@ import { putOnce } from "./put-once.ts";
 import { keyOrRequestId } from "./request-id.ts";
 
 /**
- * Adds to a counter and returns the total. Without an `idempotencyKey`, an unknown outcome is thrown as an error, because a retry could add
- * twice.
+ * Adds to a counter and returns the total. After an error with an unknown outcome, calling it again can add twice, unless both calls have
+ * the same `idempotencyKey`.
  * @throws QuorateError `conflict` if a bound would be crossed, or the stored value is not a number; `badField`
  */
 export function addToCounter(context: RecipeContext, name: string, n: bigint, options: AddOptions = {}): Promise<Count> {

@@ -20,7 +20,8 @@ export function requestId(host: Pick<Host, "randomBytes">): { readonly headers: 
 }
 
 /**
- * Identifies a write by the caller's key, or else by a request ID. Only with a key does the client retry after an unknown outcome.
+ * Identifies a write by the caller's key, or else by a request ID. With a key, the client always retries after an unknown outcome;
+ * with a request ID, only in the cases that http-store.ts describes.
  * @throws QuorateError `badField`
  */
 export function keyOrRequestId(host: Pick<Host, "randomBytes">, idempotencyKey: string | undefined): ReturnType<typeof idempotencyHeader> {
