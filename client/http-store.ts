@@ -141,6 +141,7 @@ export function httpStore({ wire, endpoints, fetch, host, clock, socketBody, hib
     } catch (error) {
       throw !signal.aborted && neverSent(error) ? errUnreachable(endpoint.url, error) : error;
     }
+    host.warn?.(response.headers.get("quorate-warning") ?? undefined);
     clock.learn(response.headers, sentMs, endpoint.url);
     isHosted ||= response.headers.get("quorate-watch") === "websocket";
     if (socketBody && response.headers.has("quorate-time")) store.hibernates ||= response.headers.get("quorate-watch") === "websocket";

@@ -5,8 +5,8 @@ import { type DurationField, unitWarning } from "../core/recipes/unit-warning.ts
 /** Shared by all clients, because edge functions create one for each request. */
 const warnedFields = new Set<string>();
 
-/** Prints the first warning about each field, which is the warning's first word. */
-export function warnOnce(warning: string | null | undefined): void {
+/** Prints the first warning about each option, which is the warning's first word. */
+export function warnOnce(warning: string | undefined): void {
   const field = warning?.split(" ")[0];
   if (!field || warnedFields.has(field)) return;
   warnedFields.add(field);
