@@ -63,7 +63,7 @@ test.each(["times out", "disconnects"])("a request that %s at any point of its t
     if (how === "disconnects") services.after(endMs, () => connection.abort("gone"));
     const wait = { key: "q", context, name: "q", options: {}, waitMs: how === "times out" ? endMs : 1_000 };
     const waiting = new QueueWaiters().take(services, wait, connection.signal);
-    const taken = await lab.run(waiting.catch((error: unknown) => void expect(error).toBe("gone")));
+    const taken = await lab.run(waiting.catch((error: unknown) => (error === "gone" ? undefined : Promise.reject(error as Error))));
     await lab.advance(500);
     expect((taken ?? (await lab.run(takeMessages(context, "q")))).messages).toMatchObject([{ body: "a", deliveries: 1 }]);
   }
