@@ -6,8 +6,8 @@ import { after, every, randomBytes, randomId } from "../adapters/web-platform/ho
 import { Authenticator } from "../core/api/auth/authenticator.ts";
 import { createApp, bodyBytesMaxFor } from "../core/api/app/create-app.ts";
 import { storeApis } from "../core/api/app/store-apis.ts";
-import { JOB_TICK_MS, LATE_TIMER_TOLERANCE_MS, ScheduleJob } from "../core/api/v1/jobs/schedule-job.ts";
-import { SubscriptionJob } from "../core/api/v1/jobs/subscription-job.ts";
+import { LATE_TIMER_TOLERANCE_MS } from "../core/api/v1/jobs/schedule-job.ts";
+import { JOB_TICK_MS, type Jobs, createJobs } from "../core/api/v1/jobs/create-jobs.ts";
 import { type V1Deps, v1Services } from "../core/api/v1/framework/services.ts";
 import { Replica } from "../core/replica/replica.ts";
 import { Solo } from "../core/replica/solo.ts";
@@ -36,8 +36,7 @@ export interface BrowserMemberOptions {
 export class BrowserMember {
   readonly replica: Replica;
   readonly #answer: (request: Request) => Response | Promise<Response>;
-  readonly #schedules: ScheduleJob;
-  readonly #subscriptions: SubscriptionJob;
+  readonly #jobs: Jobs;
   #ends: readonly (() => void)[] = [];
 
   /** @throws QuorateError `locked` if another page has the database open; `damaged` or `storageFailed` if it cannot be read */
@@ -51,11 +50,7 @@ export class BrowserMember {
     const member = new BrowserMember(options, storage);
     await member.replica.start();
     // Start the timers only now, because there is no member to tick before the storage is open.
-    member.#ends = [
-      every(TICK_MS, () => member.replica.tick()),
-      every(JOB_TICK_MS, () => member.#runJobs()),
-      () => member.#subscriptions.stop(),
-    ];
+    member.#ends = [every(TICK_MS, () => member.replica.tick()), every(JOB_TICK_MS, () => member.#jobs.tick()), () => member.#jobs.stop()];
     return member;
   }
 
@@ -100,6 +95,7 @@ export class BrowserMember {
       wallMs,
       monotonicMs,
       onInternalError: onError,
+      onWarning: (message, details) => onNotice("warn", message, details),
       version,
       nextTick,
     };
@@ -111,13 +107,7 @@ export class BrowserMember {
       onError,
     });
     this.#answer = (request) => app.fetch(request);
-    this.#schedules = new ScheduleJob(v1Services(v1), { toleranceMs: LATE_TIMER_TOLERANCE_MS });
-    this.#subscriptions = new SubscriptionJob(v1Services(v1));
-  }
-
-  #runJobs(): void {
-    void this.#schedules.tick();
-    this.#subscriptions.tick();
+    this.#jobs = createJobs(v1Services(v1), { toleranceMs: LATE_TIMER_TOLERANCE_MS, hasChecks: false });
   }
 
   async fetch(request: Request): Promise<Response> {

@@ -21,10 +21,7 @@ import { RequestRate } from "../core/api/http/request-rate.ts";
 import type { Metrics } from "../core/api/metrics-port.ts";
 import { type V1Deps, v1Services } from "../core/api/v1/framework/services.ts";
 import { CLUSTER_POLL_MS, ClusterEventLog } from "../core/api/v1/history/cluster-event-log.ts";
-import { HealthCheckJob } from "../core/api/v1/jobs/health-check-job.ts";
-import { PushJob } from "../core/api/v1/jobs/push-job.ts";
-import { ScheduleJob } from "../core/api/v1/jobs/schedule-job.ts";
-import { SubscriptionJob } from "../core/api/v1/jobs/subscription-job.ts";
+import { createJobs } from "../core/api/v1/jobs/create-jobs.ts";
 import type { V1Sockets } from "../core/api/v1/routes.ts";
 import { StreamSockets } from "../core/api/v3/gateway/stream-sockets.ts";
 import { withDnsRecords } from "../core/discovery/dns.ts";
@@ -178,12 +175,7 @@ function openStore(local: LocalMember, shared: SharedV1Deps, { member, authentic
       onNotice("warn", `a ${what} lacks rights`, { name: subject, user, error: error.message });
     },
   };
-  const [push, subscriptions] = [new PushJob(v1Services(v1)), new SubscriptionJob(v1Services(v1))];
-  const jobs = [new ScheduleJob(v1Services(v1)), new HealthCheckJob(v1Services(v1)), subscriptions, push];
-  const pushing = {
-    stats: () => ({ push: push.stats, subscriptions: subscriptions.stats }),
-    stop: () => [subscriptions, push].forEach((job) => job.stop()),
-  };
+  const jobs = createJobs(v1Services(v1));
   const serve = (extra: Pick<AppDeps, "routes" | "metrics" | "counting" | "healthCounts">) => {
     const { routes, services, sockets, watch, v2Counters } = tracing.views(
       storeApis({
@@ -207,7 +199,7 @@ function openStore(local: LocalMember, shared: SharedV1Deps, { member, authentic
       stop: () => watch.stop(),
     };
   };
-  return { tick: () => jobs.forEach((job) => void job.tick()), serve, pushing };
+  return { tick: jobs.tick, serve, pushing: jobs };
 }
 
 type SharedV1Deps = Omit<V1Deps, "member" | "authenticator" | "onInternalError" | "onJobRefused">;

@@ -1,5 +1,5 @@
 /**
- * Drives push delivery, subscriptions and health checks from alarms. The jobs run independently of each other. If their work outlasts an
+ * Drives the background jobs from alarms. The jobs run independently of each other. If their work outlasts an
  * alarm's time or subrequests, the alarm ends and the next one takes the running work over, so no job waits for a slow request.
  */
 import type { LeaderJob } from "../core/api/v1/jobs/leader-job.ts";
@@ -45,7 +45,10 @@ export class AlarmJobs {
   committed(record: RevisionRecord): boolean {
     const concerned = this.#all.filter(({ job }) => job.isConcernedBy(record));
     if (concerned.length === 0) return false;
-    for (const one of concerned) one.dueMs = 0;
+    for (const one of concerned) {
+      one.dueMs = 0;
+      one.job.wake();
+    }
     this.#wake?.();
     return this.#wake === undefined;
   }
@@ -57,13 +60,19 @@ export class AlarmJobs {
     for (const one of this.#all) one.dueMs = 0;
     try {
       while (!this.#stopping.signal.aborted && clock.wallMs() < endMs && !this.#subrequests.isExhausted) {
-        for (const one of this.#all) if (!one.isRunning && one.dueMs <= clock.wallMs()) void this.#start(one);
+        this.startDue();
         if (!this.#all.some(({ isRunning }) => isRunning)) return;
         await this.#pause(meanwhile);
       }
     } finally {
       this.#wake = undefined;
     }
+  }
+
+  /** Starts the jobs that are due. Call it only during an alarm. */
+  startDue(): void {
+    if (this.#stopping.signal.aborted) return;
+    for (const one of this.#all) if (!one.isRunning && one.dueMs <= clock.wallMs()) void this.#start(one);
   }
 
   async #pause(meanwhile: () => void): Promise<void> {

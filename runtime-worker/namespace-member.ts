@@ -18,10 +18,9 @@ import { withBcrypt } from "../core/api/auth/bcrypt-hashes.ts";
 import { type App, createApp, bodyBytesMaxFor } from "../core/api/app/create-app.ts";
 import { type StoreApis, storeApis } from "../core/api/app/store-apis.ts";
 import type { V1Sockets } from "../core/api/v1/routes.ts";
-import { HealthCheckJob, type ProgressStorage } from "../core/api/v1/jobs/health-check-job.ts";
-import { PushJob } from "../core/api/v1/jobs/push-job.ts";
-import { SubscriptionJob } from "../core/api/v1/jobs/subscription-job.ts";
-import { LATE_TIMER_TOLERANCE_MS, SCHEDULES, ScheduleJob } from "../core/api/v1/jobs/schedule-job.ts";
+import type { ProgressStorage } from "../core/api/v1/jobs/health-check-job.ts";
+import { createJobs } from "../core/api/v1/jobs/create-jobs.ts";
+import { LATE_TIMER_TOLERANCE_MS } from "../core/api/v1/jobs/schedule-job.ts";
 import { RequestRate } from "../core/api/http/request-rate.ts";
 import { type V1Deps, v1Services } from "../core/api/v1/framework/services.ts";
 import { decodeBase64, encodeBase64 } from "../core/bytes/base64.ts";
@@ -30,7 +29,6 @@ import { ALWAYS } from "../core/replica/consensus-port.ts";
 import type { Identity } from "../core/replica/log-storage-port.ts";
 import { Replica } from "../core/replica/replica.ts";
 import { StoredSolo } from "../core/replica/stored-solo.ts";
-import { isInRange } from "../core/store/mvcc/key-range.ts";
 import { NO_LIMITS, type NamespaceLimits } from "../core/store/namespace-limits.ts";
 import { LATEST_STATE_VERSION } from "../core/store/state-machine-version.ts";
 import type { RevisionRecord } from "../core/store/version-store-port.ts";
@@ -102,7 +100,6 @@ export class NamespaceMember {
   readonly sockets: V1Sockets;
   readonly backups: Backups | undefined;
   readonly #consensus: StoredSolo;
-  readonly #schedules: ScheduleJob;
   readonly #jobs: AlarmJobs;
   readonly #subrequests = new Subrequests();
   readonly #scheduler = new Scheduler({ monotonicMs: () => clock.monotonicMs(), defer: (call) => after(0, call), after });
@@ -203,9 +200,12 @@ export class NamespaceMember {
       }),
     });
     const v1 = this.#v1Deps(options, authenticator);
-    this.#schedules = new ScheduleJob(v1Services(v1), { seen: this.replica.store.revision, toleranceMs: LATE_TIMER_TOLERANCE_MS });
-    const checks = settings.serviceCheckHosts.length === 0 ? [] : [new HealthCheckJob(v1Services(v1), checkProgressIn(tables.sql))];
-    this.#jobs = new AlarmJobs([new SubscriptionJob(v1Services(v1)), new PushJob(v1Services(v1)), ...checks], this.#subrequests);
+    const jobs = createJobs(v1Services(v1), {
+      toleranceMs: LATE_TIMER_TOLERANCE_MS,
+      hasChecks: settings.serviceCheckHosts.length > 0,
+      checkProgress: checkProgressIn(tables.sql),
+    });
+    this.#jobs = new AlarmJobs(jobs.all, this.#subrequests);
     const { routes, sockets } = storeApis({
       v1,
       every,
@@ -221,7 +221,7 @@ export class NamespaceMember {
   /** The platform drops an alarm after six failures, so due work may have none. */
   #armAlarm(): void {
     // Must come first: schedule times are not in the tables, so an existing alarm covers them, but one set below would not.
-    if (this.#alarm.at === null && (this.#schedules.hasAny || this.#jobs.hasAny)) this.#alarm.notLaterThan(clock.wallMs());
+    if (this.#alarm.at === null && this.#jobs.hasAny) this.#alarm.notLaterThan(clock.wallMs());
     this.#advanceAlarm();
   }
 
@@ -293,8 +293,7 @@ export class NamespaceMember {
   }
 
   #committed(record: RevisionRecord): void {
-    const hasSchedule = record.kvs.some(({ key, version }) => version > 0 && isInRange(key, SCHEDULES));
-    if (this.#jobs.committed(record) || hasSchedule) this.#alarm.notLaterThan(clock.wallMs());
+    if (this.#jobs.committed(record)) this.#alarm.notLaterThan(clock.wallMs());
   }
 
   /** The alarm may be a minute late, so a request first ends the leases that have expired, and does so again while it waits. */
@@ -340,8 +339,6 @@ export class NamespaceMember {
     this.#alarm.fired();
     try {
       this.replica.tick();
-      this.#schedules.rescan();
-      await this.#schedules.tick();
       await Promise.all([this.#backUp(), this.#jobs.run(() => this.#tickDuringAlarm())]);
       if (this.#isHalted) return;
       for (let step = 0; step < MIGRATION_STEPS && this.#state.isMigrationDue; step++) {
@@ -353,7 +350,6 @@ export class NamespaceMember {
       this.#alarm.rearm(
         clock.wallMs(),
         this.replica.nextTickDueMs,
-        this.#schedules.nextAtMs,
         this.#jobs.dueMs,
         this.backups?.dueMs,
         this.#migrationDueMs,
@@ -362,10 +358,10 @@ export class NamespaceMember {
     }
   }
 
-  /** No other alarm fires while one waits for a backup or a request, so it also expires leases and runs schedules. */
+  /** No other alarm fires while one waits for a backup or a request, so it also expires leases and starts jobs. */
   #tickDuringAlarm(): void {
     this.replica.tick();
-    void this.#schedules.tick();
+    this.#jobs.startDue();
   }
 
   async #backUp(): Promise<void> {

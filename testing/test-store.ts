@@ -7,11 +7,7 @@ import type { ConnectOptions } from "../client/connect.ts";
 import { Authenticator } from "../core/api/auth/authenticator.ts";
 import { createApp } from "../core/api/app/create-app.ts";
 import { nextTick } from "../adapters/cron/next-tick.ts";
-import { HealthCheckJob } from "../core/api/v1/jobs/health-check-job.ts";
-import { PushJob } from "../core/api/v1/jobs/push-job.ts";
-import { JOB_TICK_MS, ScheduleJob } from "../core/api/v1/jobs/schedule-job.ts";
-import { SubscriptionJob } from "../core/api/v1/jobs/subscription-job.ts";
-import type { LeaderJob } from "../core/api/v1/jobs/leader-job.ts";
+import { JOB_TICK_MS, type Jobs, createJobs } from "../core/api/v1/jobs/create-jobs.ts";
 import { type V1Deps, v1Services } from "../core/api/v1/framework/services.ts";
 import { v1Routes } from "../core/api/v1/routes.ts";
 import { utf8Decode } from "../core/bytes/utf8.ts";
@@ -52,7 +48,7 @@ export class TestStore implements AsyncDisposable {
   readonly #seed: number;
   readonly #handler: Handler;
   readonly #outbound: TestOutbound;
-  readonly #leaderJobs: readonly LeaderJob[];
+  readonly #jobs: Jobs;
   readonly #bugs: unknown[] = [];
   #clients = 0;
 
@@ -88,11 +84,9 @@ export class TestStore implements AsyncDisposable {
       prober: probe && { allows: () => true, probe: ({ href }) => Promise.resolve(probe(href)) },
     };
     const routes = v1Routes(deps);
-    const services = v1Services(deps);
-    this.#leaderJobs = [new PushJob(services), new SubscriptionJob(services)];
-    const jobs = [new ScheduleJob(services), new HealthCheckJob(services), ...this.#leaderJobs];
+    this.#jobs = createJobs(v1Services(deps));
     const poll = (): void => {
-      for (const job of jobs) void job.tick();
+      this.#jobs.tick();
       time.after(JOB_TICK_MS, poll);
     };
     poll();
@@ -170,7 +164,7 @@ export class TestStore implements AsyncDisposable {
 
   /** Stops the store. @throws errors inside the store, which are bugs */
   async [Symbol.asyncDispose](): Promise<void> {
-    for (const job of this.#leaderJobs) job.stop();
+    this.#jobs.stop();
     await this.#member.close();
     this.time.close();
     for (const bug of this.#bugs) throw bug;

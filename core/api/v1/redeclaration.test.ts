@@ -3,7 +3,7 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { Queue, listServices, putSchedule, readSchedule, registerService, setLimit, takeFromLimit, text } from "../../../client/client.ts";
 import { STARTED_AT } from "../../../testing/memory-member.ts";
 import { type TestClient, TestStore } from "../../../testing/test-store.ts";
-import { JOB_TICK_MS } from "./jobs/schedule-job.ts";
+import { JOB_TICK_MS } from "./jobs/create-jobs.ts";
 
 let store: TestStore;
 let q: TestClient["q"];

@@ -145,6 +145,10 @@ export interface ServiceChecksOptions {
    * such as their locks.
    */
   readonly isOwnLease: (lease: LeaseId) => boolean;
+  /** Called with each check that begins. It rejects with errors of the store, which the callee has to handle. */
+  readonly onStarted: (key: Bytes, check: Promise<void>) => void;
+  /** Called when an instance is no longer checked. */
+  readonly onRemoved?: (key: Bytes) => void;
 }
 
 /** All health checks, carried out by the leading member. */
@@ -156,6 +160,8 @@ export class ServiceChecks {
   readonly #due = { usual: new Map<Bytes, Watched>(), failing: new Map<Bytes, Watched>() };
   readonly #probing = { usual: 0, failing: 0 };
   #startsLeft = 0;
+  /** No check is due before this time, except those that are queued or running. */
+  #nextAtMs = Infinity;
   /** Progress of an earlier process, for instances that have not been seen yet. */
   #earlier = new Map<Bytes, CheckProgress>();
 
@@ -164,9 +170,9 @@ export class ServiceChecks {
     this.#options = options;
   }
 
-  /** Whether a check is queued or running. */
-  get isBusy(): boolean {
-    return this.#probing.usual + this.#probing.failing + this.#due.usual.size + this.#due.failing.size > 0;
+  /** When `tick` has to be called next, by the monotonic clock. It changes with `see`, and when a check ends. */
+  get nextAtMs(): number {
+    return this.#startsLeft < 0 ? this.#context.host.monotonicMs() : this.#nextAtMs;
   }
 
   /** The state of all checks, for `resume`. */
@@ -189,12 +195,13 @@ export class ServiceChecks {
   /** Forgets everything, because another member is now responsible for the checks. */
   clear(): void {
     for (const all of [this.#watched, this.#due.usual, this.#due.failing]) all.clear();
+    this.#nextAtMs = Infinity;
   }
 
   /** To be called with each instance that is new or has changed. */
   see({ key, value, createRevision, data = objectIn(value) }: Pick<EntryKey, "key" | "value"> & Partial<EntryKey>): void {
     const check = data?.["check"];
-    if (check === undefined) return void this.#watched.delete(key);
+    if (check === undefined) return this.#remove(key);
     const text = stringify(check);
     const before = this.#watched.get(key);
     const verdict = data?.["checked"] as Partial<Verdict> | undefined;
@@ -215,41 +222,52 @@ export class ServiceChecks {
         : { failures: 0, nextAtMs: this.#context.host.monotonicMs() + spread, renewed: undefined };
       const renews = (check as ServiceCheck).renews === true;
       this.#watched.set(key, { terms, renews, text, createRevision, verdict, failures, nextAtMs, isProbing: false, renewed });
+      this.#nextAtMs = Math.min(this.#nextAtMs, nextAtMs);
     } catch {
-      this.#watched.delete(key); // written by another program
+      this.#remove(key); // written by another program
     }
   }
 
-  /** Starts the checks that are due. To be called several times a second. @param onError called with errors of the store */
-  tick(onError: (error: unknown) => void): void {
+  #remove(key: Bytes): void {
+    if (this.#watched.delete(key)) this.#options.onRemoved?.(key);
+  }
+
+  /** Starts the checks that are due. */
+  tick(): void {
     const now = this.#context.host.monotonicMs();
-    for (const [key, one] of this.#watched) {
-      if (one.isProbing || one.nextAtMs > now) continue;
-      one.isProbing = true;
-      this.#due[one.failures === 0 ? "usual" : "failing"].set(key, one);
-    }
+    if (this.#nextAtMs <= now) this.#queueDue(now);
     this.#startsLeft = STARTS_MAX;
-    this.#startDue(onError);
+    this.#startDue();
   }
 
-  #startDue(onError: (error: unknown) => void): void {
+  #queueDue(now: number): void {
+    this.#nextAtMs = Infinity;
+    for (const [key, one] of this.#watched) {
+      if (one.isProbing) continue;
+      one.isProbing = one.nextAtMs <= now;
+      if (one.isProbing) this.#due[one.failures === 0 ? "usual" : "failing"].set(key, one);
+      else this.#nextAtMs = Math.min(this.#nextAtMs, one.nextAtMs);
+    }
+  }
+
+  #startDue(): void {
     const probing = this.#probing;
     for (const kind of ["usual", "failing"] as const) {
       for (const [key, one] of this.#due[kind]) {
         if (probing.usual + probing.failing >= PROBES_MAX || probing[kind] >= PROBES_MAX_OF[kind]) break;
         if (this.#startsLeft-- <= 0) return;
         this.#due[kind].delete(key);
-        if (this.#options.leaseOf(key) === undefined) this.#watched.delete(key);
+        if (this.#options.leaseOf(key) === undefined) this.#remove(key);
         if (this.#watched.get(key) !== one) continue;
         one.nextAtMs = this.#context.host.monotonicMs() + one.terms.intervalMs;
         probing[kind]++;
-        this.#probe(key, one)
-          .catch(onError)
-          .finally(() => {
-            one.isProbing = false;
-            probing[kind]--;
-            this.#startDue(onError);
-          });
+        const check = this.#probe(key, one).finally(() => {
+          one.isProbing = false;
+          probing[kind]--;
+          if (this.#watched.get(key) === one) this.#nextAtMs = Math.min(this.#nextAtMs, one.nextAtMs);
+          this.#startDue();
+        });
+        this.#options.onStarted(key, check);
       }
     }
   }
@@ -287,7 +305,7 @@ export class ServiceChecks {
     const { store } = this.#context;
     const [kv]: readonly EntryKey[] = (await store.range(readOf(oneKey(key)))).kvs;
     const data = kv && (kv.data ?? objectIn(kv.value));
-    if (kv === undefined || data === undefined) return void this.#watched.delete(key); // deleted
+    if (kv === undefined || data === undefined) return this.#remove(key); // deleted
     if (stringify(data["check"]) !== one.text) return this.see(kv);
     const value = utf8Encode(stringify({ ...data, checked: verdict }));
     const same = [modifiedAt(key, kv.modRevision), isAt("lease", oneKey(key), kv.lease as Bytes)];

@@ -2,11 +2,8 @@
 import { nextTick } from "../../../adapters/cron/next-tick.ts";
 import { Authenticator } from "../../../core/api/auth/authenticator.ts";
 import { createApp } from "../../../core/api/app/create-app.ts";
-import { HealthCheckJob } from "../../../core/api/v1/jobs/health-check-job.ts";
-import { PushJob } from "../../../core/api/v1/jobs/push-job.ts";
-import { SubscriptionJob } from "../../../core/api/v1/jobs/subscription-job.ts";
 import { v1Routes } from "../../../core/api/v1/routes.ts";
-import { JOB_TICK_MS, ScheduleJob } from "../../../core/api/v1/jobs/schedule-job.ts";
+import { JOB_TICK_MS, createJobs } from "../../../core/api/v1/jobs/create-jobs.ts";
 import { type V1Deps, v1Services } from "../../../core/api/v1/framework/services.ts";
 import { Xoshiro128 } from "../../../core/raft/prng.ts";
 import type { SeenFacts } from "../../../core/replica/member-facts.ts";
@@ -72,9 +69,9 @@ export function serveV1(lab: Lab, id: Id): Handler {
     },
     prober: { allows: () => true, probe: async ({ href }) => (href === UNHEALTHY_URL ? "status 500" : null) },
   };
-  const jobs = [ScheduleJob, HealthCheckJob, PushJob, SubscriptionJob].map((Job) => new Job(v1Services(deps)));
+  const jobs = createJobs(v1Services(deps));
   const runJobs = (): void => {
-    for (const job of jobs) void job.tick();
+    jobs.tick();
     time.after(JOB_TICK_MS, runJobs);
   };
   runJobs();

@@ -3,6 +3,7 @@
  * one cannot escalate privileges.
  */
 import type { Bytes } from "../../../bytes/bytes.ts";
+import { utf8Decode } from "../../../bytes/utf8.ts";
 import { isQuorateError } from "../../../errors.ts";
 import { keysUnder, oneKey, readOf } from "../../../recipes/requests.ts";
 import { type CheckProgress, ServiceChecks } from "../../../recipes/registry/service-check.ts";
@@ -13,16 +14,15 @@ import { someKeysOf } from "../../../store/lease/lease-keys.ts";
 import { LongRange } from "../../../store/mvcc/long-range.ts";
 import { isInRange } from "../../../store/mvcc/key-range.ts";
 import type { RevisionRecord } from "../../../store/version-store-port.ts";
-import type { LeaderJob } from "./leader-job.ts";
+import { LeaderJob } from "./leader-job.ts";
 import { contextAs } from "./job-context.ts";
 import { isLongEntry, parsedKey, parsedStore } from "../../../recipes/registry/parsed-store.ts";
 import type { V1Services } from "../framework/services.ts";
 
 const SERVICES = keysUnder("/quorate/services/" as Bytes);
 
-/** Interval at which `runDue` starts further checks while some are running. */
-const POLL_MS = 50;
-const RETRY_MS = 1_000;
+/** The service and the ID, as they are in the key. */
+const nameInstance = (key: Bytes): string => utf8Decode(key.slice(SERVICES.key.length) as Bytes);
 
 /** Keeps counts of failures and the times of the next checks while a runtime sleeps. */
 export interface ProgressStorage {
@@ -30,15 +30,16 @@ export interface ProgressStorage {
   save(progress: readonly CheckProgress[]): void;
 }
 
-export class HealthCheckJob implements LeaderJob {
+export class HealthCheckJob extends LeaderJob {
   readonly #storage: ProgressStorage | undefined;
   readonly #services: V1Services;
   readonly #checks: ServiceChecks;
   /** Revision up to which all instances are known. */
   #seen = 0;
-  #reading: Promise<void> | null = null;
+  #isReading = false;
 
   constructor(services: V1Services, storage?: ProgressStorage) {
+    super(services, "check", SERVICES);
     this.#storage = storage;
     this.#services = services;
     const { member, prober } = services;
@@ -47,63 +48,63 @@ export class HealthCheckJob implements LeaderJob {
       prober,
       leaseOf: (key) => member.store.range(readOf(oneKey(key))).kvs[0]?.lease,
       isOwnLease: (lease) => someKeysOf(member.store.lease(lease), 2).length === 1,
+      onStarted: (key, check) => this.track(this.#recordOutcome(key, check)),
+      onRemoved: (key) => this.problems.forget(nameInstance(key)),
     });
-  }
-
-  /** Call this several times a second. Never throws. */
-  tick(): void {
-    const { member, onInternalError, onJobRefused } = this.#services;
-    if (member.status().leaderId !== member.memberId) return this.stop();
-    if (member.store.revision !== this.#seen && this.#reading === null) this.#seeNewer();
-    this.#checks.tick((error) => {
-      // Without a leader or a quorum, results cannot be written. The member reports that itself.
-      if (!isQuorateError(error)) onInternalError(error);
-      else if (error.code === "permissionDenied") onJobRefused?.({ job: "check", user: ROOT, error });
-    });
-  }
-
-  stop(): void {
-    this.#checks.clear();
-    this.#seen = 0;
-  }
-
-  get hasAny(): boolean {
-    return this.#services.member.store.range(readOf(SERVICES, { limit: 1, keysOnly: true, skipCount: true })).kvs.length > 0;
   }
 
   isConcernedBy({ kvs }: RevisionRecord): boolean {
     return kvs.some(({ key, value }) => isInRange(key, SERVICES) && value.includes('"check"'));
   }
 
-  async runDue(signal: AbortSignal): Promise<number | null> {
-    const { host, onInternalError } = this.#services;
+  protected get nextAtMs(): number | null {
+    const { host } = this.#services;
+    const { nextAtMs } = this.#checks;
+    return nextAtMs === Infinity ? null : host.clockMs() + nextAtMs - host.monotonicMs();
+  }
+
+  protected begin(): void {
+    if (this.#services.member.store.revision !== this.#seen && !this.#isReading) this.#seeNewer();
+    this.#checks.tick();
+  }
+
+  protected reset(): void {
+    this.#checks.clear();
+    this.#seen = 0;
+  }
+
+  protected override beforeSleep(): void {
+    if (this.#seen !== 0) this.#storage?.save(this.#checks.progress());
+  }
+
+  /** A result that cannot be written needs no retry, because the next check writes it. */
+  async #recordOutcome(key: Bytes, check: Promise<void>): Promise<void> {
+    const subject = nameInstance(key);
     try {
-      if (this.#seen === 0) this.#checks.resume(this.#storage?.load() ?? []);
-      for (this.tick(); this.#reading !== null || this.#checks.isBusy; this.tick()) await host.sleep(POLL_MS, signal);
-      const progress = this.#checks.progress();
-      this.#storage?.save(progress);
-      const nextAtMs = progress.reduce((first, one) => Math.min(first, one.nextAtMs), Infinity);
-      return nextAtMs === Infinity ? null : host.clockMs() + nextAtMs - host.monotonicMs();
+      await check;
+      this.problems.recordSuccess(subject);
     } catch (error) {
-      if (!signal.aborted) onInternalError(error);
-      return host.clockMs() + RETRY_MS;
+      this.backOff(subject, error);
+      if (isQuorateError(error) && error.code === "permissionDenied") this.#services.onJobRefused?.({ job: "check", user: ROOT, error });
     }
+    this.wake(); // its next check may be due before the others have ended
   }
 
   #seeNewer(): void {
-    const { member, onInternalError } = this.#services;
+    const { member } = this.#services;
+    if (this.#seen === 0) this.#checks.resume(this.#storage?.load() ?? []);
     const found = member.store.openRange(readOf(SERVICES, { minModRevision: this.#seen + 1 }));
     this.#seen = member.store.revision;
     if (!(found instanceof LongRange) && !found.kvs.some(isLongEntry)) return found.kvs.forEach((kv) => this.#checks.see(kv));
-    this.#reading = (found instanceof LongRange ? this.#seeInSlices(found) : this.#see(found.kvs))
-      .catch((error: unknown) => {
-        this.#seen = 0;
-        if (!isQuorateError(error)) onInternalError(error);
-      })
+    this.#isReading = true;
+    const reading = (found instanceof LongRange ? this.#seeInSlices(found) : this.#see(found.kvs))
+      .catch((error: unknown) => this.restartAfter(error))
       .finally(() => {
         if (found instanceof LongRange) found.release();
-        this.#reading = null;
+        this.#isReading = false;
+        this.wake();
       });
+    this.track(reading);
   }
 
   async #seeInSlices(range: LongRange): Promise<void> {

@@ -68,7 +68,7 @@ const putOf = (key: Bytes, value: Bytes): CommandBody => ({
 
 async function run(job: ScheduleJob, seconds: number): Promise<void> {
   for (let n = 0; n <= seconds * 2; n++) {
-    await job.tick();
+    await job.runDue(new AbortController().signal);
     member.advance(500);
   }
 }
@@ -86,7 +86,7 @@ describe("a schedule", () => {
       const job = new ScheduleJob(services, { toleranceMs: LATE_TIMER_TOLERANCE_MS });
       await putSchedule(contextAs(services, "root"), "s", { ...EVERY, everyMs, catchUp });
       member.advance(everyMs + lateMs);
-      for (let n = 0; n < 3; n++) await job.tick();
+      for (let n = 0; n < 3; n++) await job.runDue(new AbortController().signal);
       expect(messages()).toBe(count);
     },
   );
@@ -118,7 +118,7 @@ describe("a schedule", () => {
     await enable("/quorate/schedules/", "/quorate/queues/q/");
     const declare = (author: string) => putSchedule(contextAs(services, author), "s", EVERY, { author });
     await declare("root");
-    await new ScheduleJob(services).tick();
+    await new ScheduleJob(services).runDue(new AbortController().signal);
     const { nextAtMs } = stored();
     const first = await declare("u");
     expect(stored()).toMatchObject({ by: "u", nextAtMs });

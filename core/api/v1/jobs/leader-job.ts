@@ -1,24 +1,189 @@
-/** Background work of one store that follows its writes, in the two forms in which runtimes drive it. */
+/**
+ * The runner of a background job. It owns leadership, pending work, backoff and errors; a subclass only begins what is due. A job's state is
+ * in the store, so it can be dropped and created again at any time.
+ */
+import { isQuorateError } from "../../../errors.ts";
+import { readOf } from "../../../recipes/requests.ts";
+import type { KeyRange } from "../../../store/command.ts";
 import type { RevisionRecord } from "../../../store/version-store-port.ts";
+import type { V1Services } from "../framework/services.ts";
+import { type JobKind, JobProblems } from "./job-problems.ts";
 
-/** A job that runs on the leader only. Its state is in the store, so it can be dropped and created again at any time. */
-export interface LeaderJob {
-  /**
-   * For long-lived processes, which call this several times a second. Starts the job while this member leads, and stops it otherwise. Between
-   * ticks, the job reacts to writes by itself. Never throws, and costs almost nothing if the store has no work of this kind.
-   */
-  tick(): void;
-  /** Abandons all work and timers, when the member shuts down. */
-  stop(): void;
+/** The delay after an error doubles up to a maximum, which is higher where each retry costs an alarm. */
+const RETRY_MS = { first: 250, timer: 2_000, alarm: 60_000 };
+/** Limits of the timer for work that becomes due during `runDue`. */
+const TIMER_MS = { min: 50, max: 60_000 };
+
+export abstract class LeaderJob {
+  readonly problems: JobProblems;
+  readonly #services: V1Services;
+  readonly #declarations: KeyRange;
+  readonly #stopping = new AbortController();
+  /** Everything that is in progress. None rejects. */
+  readonly #work = new Set<Promise<void>>();
+  #driver: "timer" | "alarm" = "timer";
+  /** Work may begin until this fires. undefined on a follower, and between calls of `runDue`. */
+  #running: AbortSignal | undefined;
+  /** Set while the whole job backs off. */
+  #retryAtMs: number | null = null;
+  /** Ends the current wait of `runDue`. */
+  #endWait: (() => void) | undefined;
+
+  /** @param declarations the keys without which the job has nothing to do */
+  constructor(services: V1Services, kind: JobKind, declarations: KeyRange) {
+    this.#services = services;
+    this.#declarations = declarations;
+    this.problems = new JobProblems(services, kind);
+  }
+
+  /** Begins the work that is due, and passes it to `track`. Must be cheap if there is none. An error restarts the job. */
+  protected abstract begin(): void;
+  /** Closes watchers and timers, and forgets what was read. The next `begin` starts again from the store. */
+  protected abstract reset(): void;
+  /** When `begin` has work next, by the store's clock; null if only a write, or the end of pending work, can cause any. */
+  protected abstract get nextAtMs(): number | null;
+  /** Called at the end of `runDue`, after which the process may be suspended or dropped. */
+  protected beforeSleep(): void {}
   /** For runtimes that sleep: whether a revision may give the job work, so that an alarm has to be set. Synchronous and cheap. */
-  isConcernedBy(record: RevisionRecord): boolean;
-  /** For runtimes that sleep: whether the store has anything that this job looks after. Reads at most one key. */
-  readonly hasAny: boolean;
+  abstract isConcernedBy(record: RevisionRecord): boolean;
+
+  /** Whether the store has anything that this job looks after. Reads at most one key. */
+  get hasAny(): boolean {
+    return this.#services.member.store.range(readOf(this.#declarations, { limit: 1, keysOnly: true, skipCount: true })).kvs.length > 0;
+  }
+
+  /** When the job has to run next, by the store's clock; null if it has no deadline. */
+  get dueAtMs(): number | null {
+    return this.#retryAtMs ?? this.nextAtMs;
+  }
+
+  /** Whether work is in progress. */
+  get isBusy(): boolean {
+    return this.#work.size > 0;
+  }
+
+  /** For long-lived processes. Begins due work while this member leads, and resets the job when it no longer does. Never throws. */
+  tick(): void {
+    const { member } = this.#services;
+    if (member.status().leaderId !== member.memberId) return this.#resign();
+    this.#running = this.stopped;
+    this.beginDue();
+  }
+
   /**
    * For runtimes that sleep, instead of `tick`: does the work that is due, including what becomes due while other work is in progress.
    * Resolves when nothing is in progress, and leaves no timer. Never rejects.
    * @param signal stops it from beginning more work; what has begun is finished
-   * @returns when work is due next, by the store's clock; null if only a write can cause any
+   * @returns `dueAtMs`
    */
-  runDue(signal: AbortSignal): Promise<number | null>;
+  async runDue(signal: AbortSignal): Promise<number | null> {
+    const { member, host } = this.#services;
+    [this.#driver, this.#running, this.#retryAtMs] = ["alarm", signal, null];
+    try {
+      for (;;) {
+        await member.store.untilEventsQueued?.();
+        this.beginDue();
+        if (!this.isBusy) break;
+        await this.#waitForWork();
+      }
+      if (!this.stopped.aborted) this.beforeSleep();
+    } catch (error) {
+      this.restartAfter(error);
+    }
+    this.#running = undefined;
+    return signal.aborted ? host.clockMs() : this.dueAtMs;
+  }
+
+  /** Makes a `runDue` that is in progress look for new work. */
+  wake(): void {
+    this.#endWait?.();
+  }
+
+  /** Abandons all work and timers, when the member shuts down. */
+  stop(): void {
+    this.#stopping.abort();
+    this.reset();
+  }
+
+  /** Fires when the member shuts down. */
+  protected get stopped(): AbortSignal {
+    return this.#stopping.signal;
+  }
+
+  /** Whether new work may begin. */
+  protected get mayBegin(): boolean {
+    return this.#running?.aborted === false && !this.stopped.aborted;
+  }
+
+  /** Calls `begin`, if work may begin and the job is not backing off. Never throws. */
+  protected beginDue(): void {
+    if (!this.mayBegin || (this.#retryAtMs !== null && this.#retryAtMs > this.#services.host.clockMs())) return;
+    this.#retryAtMs = null;
+    try {
+      this.begin();
+      if (!this.isBusy) this.problems.recordSuccess(null);
+    } catch (error) {
+      this.restartAfter(error);
+    }
+  }
+
+  /** Registers work in progress. Work that has to be retried passes its errors to `backOff` or `restartAfter`. */
+  protected track(work: Promise<unknown>): void {
+    const tracked: Promise<void> = work
+      .catch((error: unknown) => this.#logUnexpected(error))
+      .then(() => {
+        this.#work.delete(tracked);
+        if (!this.isBusy) this.wake();
+      });
+    this.#work.add(tracked);
+  }
+
+  /**
+   * Records that the work for a subject has failed. `problems.recordSuccess` resets the delay.
+   * @returns when to try again, by the store's clock
+   */
+  protected backOff(subject: string | null, error: unknown): number {
+    this.#logUnexpected(error);
+    const count = this.problems.recordFailure(subject, error);
+    this.wake();
+    return this.#services.host.clockMs() + Math.min(RETRY_MS.first * 2 ** (count - 1), RETRY_MS[this.#driver]);
+  }
+
+  /** Resets the whole job after an error, and begins again after a delay. */
+  protected restartAfter(error: unknown): void {
+    this.reset();
+    this.#retryAtMs = this.backOff(null, error);
+  }
+
+  #resign(): void {
+    // Work that was in progress can still fail after the first call.
+    this.problems.clear();
+    this.#retryAtMs = null;
+    if (this.#running === undefined) return;
+    this.#running = undefined;
+    this.reset();
+  }
+
+  /** Waits until all work has ended, more is due, or `wake` is called. */
+  async #waitForWork(): Promise<void> {
+    const { after, host } = this.#services;
+    const dueAtMs = this.mayBegin ? this.dueAtMs : null;
+    const delayMs = dueAtMs === null ? undefined : Math.min(TIMER_MS.max, Math.max(TIMER_MS.min, dueAtMs - host.clockMs()));
+    const cancel = delayMs === undefined ? undefined : after(delayMs, () => this.wake());
+    await new Promise<void>((resolve) => (this.#endWait = resolve));
+    this.#endWait = undefined;
+    cancel?.();
+  }
+
+  /** Errors of the store, such as a lost quorum, are expected. They are logged only if they persist. */
+  #logUnexpected(error: unknown): void {
+    if (!isQuorateError(error) && !this.stopped.aborted) this.#services.onInternalError(error);
+  }
+}
+
+/** The first of some times; null if there is none. */
+export function earliest(times: Iterable<number | null>): number | null {
+  let first = Infinity;
+  for (const atMs of times) if (atMs !== null && atMs < first) first = atMs;
+  return first === Infinity ? null : first;
 }

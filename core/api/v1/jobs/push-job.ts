@@ -3,7 +3,6 @@
  * other. One watch of all queues wakes the lanes; a store without targets has none. Running on two members at once is harmless.
  */
 import { type Bytes, successor } from "../../../bytes/bytes.ts";
-import { isQuorateError } from "../../../errors.ts";
 import { QUEUES_PREFIX, SECRETS, queueOfSecrets, queueOfSegment, secretsKey } from "../../../recipes/push/target-keys.ts";
 import { wakesConsumer } from "../../../recipes/queues/queue-take.ts";
 import { keysUnder, oneKey, readOf } from "../../../recipes/requests.ts";
@@ -12,7 +11,7 @@ import type { RevisionRecord } from "../../../store/version-store-port.ts";
 import type { WatchEvent, Watcher } from "../../../store/watch/watcher.ts";
 import type { V1Services } from "../framework/services.ts";
 import { contextAs } from "./job-context.ts";
-import type { LeaderJob } from "./leader-job.ts";
+import { LeaderJob, earliest } from "./leader-job.ts";
 import { type LaneHost, PushLane } from "./push-lane.ts";
 import { PushStats } from "./push-stats.ts";
 
@@ -20,14 +19,11 @@ const EVENTS_BYTES_MAX = 256 * 1024;
 const PAGE_KEYS = 500;
 /** After a sleep, the history is read if it has at most this many revisions for each target. Otherwise reading the queues costs less. */
 const REVISIONS_PER_TARGET = 16;
-/** Delay after the targets could not be read or watched. */
-const RETRY_MS = 1_000;
 
-export class PushJob implements LeaderJob {
+export class PushJob extends LeaderJob {
   readonly stats: PushStats = new PushStats();
   readonly #services: V1Services;
   readonly #laneHost: Omit<LaneHost, "onGone">;
-  readonly #stopping = new AbortController();
   /** By the name of the queue. */
   readonly #lanes = new Map<string, PushLane>();
   /** Open while the job is active. */
@@ -38,40 +34,20 @@ export class PushJob implements LeaderJob {
   /** Revision at which the store had no targets. */
   #emptyAt = 0;
   #authRevision = 0;
-  /** Of the current `runDue`. */
-  #signal: AbortSignal | undefined;
-  readonly #work = new Set<Promise<void>>();
 
   constructor(services: V1Services) {
+    super(services, "target", SECRETS);
     this.#services = services;
     this.#laneHost = {
       services,
       root: contextAs(services, ROOT),
       stats: this.stats,
-      stopped: this.#stopping.signal,
-      isActive: () => this.#watcher !== undefined && this.#signal?.aborted !== true,
-      track: (work) => this.#track(work),
+      problems: this.problems,
+      stopped: this.stopped,
+      isActive: () => this.#watcher !== undefined && this.mayBegin,
+      track: (work) => this.track(work),
+      backOff: (queue, error) => this.backOff(queue, error),
     };
-  }
-
-  get hasAny(): boolean {
-    return this.#services.member.store.range(readOf(SECRETS, { limit: 1, keysOnly: true, skipCount: true })).kvs.length > 0;
-  }
-
-  tick(): void {
-    const { member } = this.#services;
-    if (member.status().leaderId !== member.memberId) {
-      this.#seen = 0;
-      return this.#suspend();
-    }
-    if (this.#watcher === undefined) return void this.#activate();
-    if (this.#lanes.size === 0 && this.#work.size === 0) return this.#suspend();
-    this.#followAuth();
-  }
-
-  stop(): void {
-    this.#stopping.abort();
-    this.#suspend();
   }
 
   isConcernedBy(record: RevisionRecord): boolean {
@@ -85,50 +61,47 @@ export class PushJob implements LeaderJob {
     return [...queues].some((queue) => store.range(readOf(oneKey(secretsKey(queue)), { keysOnly: true })).kvs.length > 0);
   }
 
-  async runDue(signal: AbortSignal): Promise<number | null> {
-    const { host, member } = this.#services;
-    this.#signal = signal;
-    const isHealthy = this.#activate();
-    const isLoading = this.#work.size > 0; // if the first load fails, there are targets but no lanes
-    for (this.#read(); this.#work.size > 0; this.#read()) {
-      await Promise.all(this.#work);
-      await member.store.untilEventsQueued?.();
-    }
-    const wasInterrupted = this.#watcher === undefined && (isLoading || this.#lanes.size > 0);
-    if (this.#watcher?.isSynced() === true) this.#seen = member.store.queuedRevision ?? member.store.revision;
-    this.#suspend();
-    this.#signal = undefined;
-    if (!isHealthy || wasInterrupted) return host.clockMs() + RETRY_MS;
-    let next = Infinity;
-    for (const { dueAtMs } of this.#lanes.values()) next = Math.min(next, dueAtMs ?? Infinity);
-    return next === Infinity ? null : next;
+  /** While the job is active, each lane has its own timer. */
+  protected get nextAtMs(): number | null {
+    return this.#watcher === undefined ? earliest(Array.from(this.#lanes.values(), ({ dueAtMs }) => dueAtMs)) : null;
   }
 
-  /** Starts to follow the queues, if there are targets. @returns false if that has failed */
-  #activate(): boolean {
+  protected begin(): void {
+    if (this.#watcher === undefined) return this.#activate();
+    this.#read();
+    if (this.#lanes.size === 0 && !this.isBusy) return this.#suspend();
+    this.#followAuth();
+  }
+
+  protected reset(): void {
+    this.#seen = 0;
+    this.#suspend();
+  }
+
+  protected override beforeSleep(): void {
     const { store } = this.#services.member;
-    if (this.#watcher !== undefined || this.#stopping.signal.aborted || this.#emptyAt === store.revision) return true;
-    try {
-      if (this.#lanes.size === 0 && !this.hasAny) {
-        [this.#emptyAt, this.#seen] = [store.revision, 0];
-        return true;
-      }
-      const missed = store.revision - this.#seen;
-      const needsLoad = this.#seen <= Math.max(0, store.compactedRevision) || missed > REVISIONS_PER_TARGET * this.#lanes.size;
-      if (needsLoad) this.#seen = store.revision;
-      const filters = { noPut: false, noDelete: false, prevKv: false };
-      const onReady = (): void => this.#track(Promise.resolve().then(() => this.#read()));
-      this.#watcher = store.watch({ ...keysUnder(QUEUES_PREFIX), ...filters, startRevision: this.#seen + 1, isBrief: true, onReady });
-      if (needsLoad) this.#track(this.#load());
-      else for (const lane of this.#lanes.values()) lane.wakeIfDue();
-      this.#followAuth();
-      this.#read();
-      return true;
-    } catch (error) {
-      this.#restart();
-      this.#report(error);
-      return false;
+    if (this.#watcher?.isSynced() === true) this.#seen = store.queuedRevision ?? store.revision;
+    this.#suspend();
+  }
+
+  /** Starts to follow the queues, if there are targets. */
+  #activate(): void {
+    const { store } = this.#services.member;
+    if (this.#emptyAt === store.revision) return;
+    if (this.#lanes.size === 0 && !this.hasAny) {
+      [this.#emptyAt, this.#seen] = [store.revision, 0];
+      return;
     }
+    const missed = store.revision - this.#seen;
+    const needsLoad = this.#seen <= Math.max(0, store.compactedRevision) || missed > REVISIONS_PER_TARGET * this.#lanes.size;
+    if (needsLoad) this.#seen = store.revision;
+    const filters = { noPut: false, noDelete: false, prevKv: false };
+    const onReady = (): void => this.track(Promise.resolve().then(() => this.#read()));
+    this.#watcher = store.watch({ ...keysUnder(QUEUES_PREFIX), ...filters, startRevision: this.#seen + 1, isBrief: true, onReady });
+    if (needsLoad) this.track(this.#load());
+    else for (const lane of this.#lanes.values()) lane.wakeIfDue();
+    this.#followAuth();
+    this.#read();
   }
 
   /** Begins no more work. Attempts in progress are finished, and acknowledged through the next leader. */
@@ -139,12 +112,6 @@ export class PushJob implements LeaderJob {
     for (const lane of this.#lanes.values()) lane.updateTimer();
   }
 
-  /** Makes the next tick or alarm load all targets. */
-  #restart(): void {
-    this.#seen = 0;
-    this.#suspend();
-  }
-
   async #load(): Promise<void> {
     const { member, scheduler } = this.#services;
     try {
@@ -153,12 +120,11 @@ export class PushJob implements LeaderJob {
       for (let rest = SECRETS; ; await scheduler.pause()) {
         const { kvs, more } = member.store.range(readOf(rest, { limit: PAGE_KEYS, keysOnly: true, skipCount: true }));
         for (const queue of kvs.flatMap(({ key }) => queueOfSecrets(key) ?? [])) if (!this.#lanes.has(queue)) this.#laneOf(queue).reload();
-        if (!more) return;
+        if (!more) return this.problems.recordSuccess(null);
         rest = { ...rest, key: successor(kvs.at(-1)!.key) };
       }
     } catch (error) {
-      this.#restart();
-      throw error;
+      this.restartAfter(error);
     }
   }
 
@@ -179,12 +145,12 @@ export class PushJob implements LeaderJob {
   /** Passes the next changes to the lanes. A long history is read in time slices. */
   #read(): void {
     for (let steps = 0; this.#watcher !== undefined && !this.#isReading; steps++) {
-      if (steps === 4) return this.#track(this.#readLater());
+      if (steps === 4) return this.track(this.#readLater());
       const step = this.#watcher.take(EVENTS_BYTES_MAX / 4);
       if (step === undefined) return;
       if (step.kind === "compacted") {
-        this.#restart();
-        return void this.#activate();
+        this.reset();
+        return this.beginDue();
       }
       for (const event of step.events) this.#see(event);
       this.#seen = step.revision;
@@ -206,16 +172,6 @@ export class PushJob implements LeaderJob {
     if (lane === undefined || !wakesConsumer(type, rest, null)) return;
     if (type === "put" && /^[df]\//.test(rest)) lane.wakeAt(Number(rest.split("/")[1]));
     else lane.wake();
-  }
-
-  #track(work: Promise<unknown>): void {
-    const tracked = work.catch((error: unknown) => this.#report(error)).then(() => void this.#work.delete(tracked));
-    this.#work.add(tracked);
-  }
-
-  /** Without a leader or a quorum, nothing can be written. The member reports that itself. */
-  #report(error: unknown): void {
-    if (!isQuorateError(error) && !this.#stopping.signal.aborted) this.#services.onInternalError(error);
   }
 }
 

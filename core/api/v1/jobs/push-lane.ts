@@ -32,6 +32,7 @@ import { objectIn } from "../../../recipes/stored.ts";
 import type { KeyValue } from "../../../store/command.ts";
 import type { V1Services } from "../framework/services.ts";
 import { contextOfAuthor } from "./job-context.ts";
+import type { JobProblems } from "./job-problems.ts";
 import { type Failure, attempt } from "./push-attempt.ts";
 import { lackOfRights, problemOfRights, refusalOf } from "./push-problems.ts";
 import type { PushStats } from "./push-stats.ts";
@@ -46,8 +47,6 @@ const MIB = 1024 * 1024;
 /** Sizes of bodies in flight at which no more are taken. A target with none in flight always takes, so that it waits for no other. */
 const BYTES_MAX = { step: MIB, target: 8 * MIB, store: 32 * MIB };
 const STORE_IN_FLIGHT_MAX = 4_000;
-/** Delays after a failed step. */
-const RETRY_MS = { first: 250, max: 10_000 };
 /** Timers have a maximum delay, and the store's clock can jump. */
 const TIMER_MS_MAX = 60_000;
 
@@ -57,12 +56,16 @@ export interface LaneHost {
   /** For the state of targets. Messages are taken with the rights of the author. */
   readonly root: RecipeContext;
   readonly stats: PushStats;
+  /** By the name of the queue. */
+  readonly problems: JobProblems;
   /** Fires when the member shuts down. */
   readonly stopped: AbortSignal;
   /** Whether new work may begin. */
   isActive(): boolean;
   /** Registers work in progress, and reports its errors. */
   track(work: Promise<unknown>): void;
+  /** Records a failed step, and returns when to try again. */
+  backOff(queue: string, error: unknown): number;
   /** Called when the queue has no target and nothing is in progress. */
   onGone(): void;
 }
@@ -84,7 +87,6 @@ export class PushLane {
   #mayHaveMessages = true;
   #dueAtMs: number | null = null;
   #cancelTimer: (() => void) | undefined;
-  #retryMs = RETRY_MS.first;
   #inFlight = 0;
   #bytes = 0;
   /** Receipts of accepted messages that are not acknowledged yet. */
@@ -145,25 +147,24 @@ export class PushLane {
   }
 
   async #stepWhileNeeded(): Promise<void> {
-    const { host, scheduler } = this.#host.services;
+    const { scheduler } = this.#host.services;
     try {
       // The responses and events that arrive together are handled by one step.
       await scheduler.pause();
       while (this.#needsStep && !this.#host.stopped.aborted) {
         this.#needsStep = false;
         await this.#step();
-        this.#retryMs = RETRY_MS.first;
+        this.#host.problems.recordSuccess(this.#queue);
         if (this.#needsStep) await scheduler.pause();
       }
       if (this.#declared === null && this.#inFlight === 0) {
         this.#dueAtMs = null;
+        this.#host.problems.forget(this.#queue);
         this.#host.onGone();
       }
     } catch (error) {
       this.#mayHaveMessages = true;
-      this.#dueAtMs = host.clockMs() + this.#retryMs;
-      this.#retryMs = Math.min(2 * this.#retryMs, RETRY_MS.max);
-      throw error;
+      this.#dueAtMs = this.#host.backOff(this.#queue, error);
     } finally {
       this.#isStepping = false;
       this.updateTimer();

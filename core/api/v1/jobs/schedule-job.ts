@@ -7,80 +7,67 @@
  * have been written. Without that memory or history, a run reads all again.
  */
 import type { Bytes } from "../../../bytes/bytes.ts";
-import { QuorateError, errPermissionDenied, isQuorateError } from "../../../errors.ts";
+import { QuorateError, errPermissionDenied } from "../../../errors.ts";
 import type { RecipeContext } from "../../../recipes/client-port.ts";
 import { readOf } from "../../../recipes/requests.ts";
 import { type ScheduleState, fireSchedules, stopSchedules } from "../../../recipes/queues/schedule.ts";
 import { ROOT } from "../../../store/auth/auth-store.ts";
+import { isInRange } from "../../../store/mvcc/key-range.ts";
+import type { RevisionRecord } from "../../../store/version-store-port.ts";
 import { isTokenRevoked } from "../../auth/revoked-tokens.ts";
 import { SCHEDULES, couldMisuse } from "../../auth/schedule-author.ts";
 import { TOKEN_REVOKED, contextAs } from "./job-context.ts";
+import { LeaderJob, earliest } from "./leader-job.ts";
 import { changesAfter } from "../framework/recent-changes.ts";
 import type { V1Services } from "../framework/services.ts";
 
-export { SCHEDULES };
-/** Delay before a failed run is retried. */
-const RETRY_MS = 1_000;
 /** Each single read waits for a read barrier. If more schedules are due, all are read in pages. */
 const KEYS_READ_SINGLY_MAX = 100;
-/** Interval between calls of `tick`, for all background jobs. */
-export const JOB_TICK_MS = 200;
 /** Tolerance where timers can be a minute late in normal operation: alarms of Durable Objects, and hidden pages. */
 export const LATE_TIMER_TOLERANCE_MS = 90_000;
 
-export class ScheduleJob {
+export class ScheduleJob extends LeaderJob {
   readonly #services: V1Services;
   readonly #context: RecipeContext;
   /** When the next schedule is due; null if nothing is due until a schedule is written. */
   #nextAtMs: number | null = 0;
   /** When each running schedule is due, by key; undefined if the next run has to read all. */
   #dueMs: Map<Bytes, number> | undefined;
-  #isBusy = false;
   /** Revision up to which all schedules are known. */
   #seen = 0;
   /** Duration of the last run, if it succeeded. */
   #busyMs = 0;
   readonly #toleranceMs: number | undefined;
 
-  /**
-   * @param options.seen revision up to which schedules are known already, because an alarm covers them that outlives this process
-   * @param options.toleranceMs see `FireOptions`
-   */
-  constructor(services: V1Services, { seen, toleranceMs }: { readonly seen?: number; readonly toleranceMs?: number } = {}) {
+  /** @param options.toleranceMs see `FireOptions` */
+  constructor(services: V1Services, { toleranceMs }: { readonly toleranceMs?: number | undefined } = {}) {
+    super(services, "schedule", SCHEDULES);
     this.#services = services;
     this.#toleranceMs = toleranceMs;
-    if (seen !== undefined) {
-      this.#seen = seen;
-      this.#nextAtMs = null;
-    }
     this.#context = contextAs(services, ROOT);
   }
 
-  /** When the next schedule is due, as far as is known; null if nothing is due until a schedule is written. */
-  get nextAtMs(): number | null {
-    return this.#nextAtMs;
+  isConcernedBy({ kvs }: RevisionRecord): boolean {
+    return kvs.some(({ key, version }) => version > 0 && isInRange(key, SCHEDULES));
   }
 
-  /** Whether there are schedules. */
-  get hasAny(): boolean {
-    return this.#services.member.store.range(readOf(SCHEDULES, { limit: 1, keysOnly: true, skipCount: true })).kvs.length > 0;
+  protected get nextAtMs(): number | null {
+    return this.isBusy ? null : this.#nextAtMs;
   }
 
-  /** Makes the next tick look for due schedules, whatever `nextAtMs` is. */
-  rescan(): void {
-    this.#nextAtMs = 0;
-  }
-
-  /**
-   * Call this several times a second. Never throws.
-   * @returns a promise that resolves when all due schedules have run; undefined if none is due
-   */
-  tick(): Promise<void> | undefined {
-    const { member, host } = this.#services;
-    if (this.#isBusy || member.status().leaderId !== member.memberId) return undefined;
+  protected begin(): void {
+    if (this.isBusy) return;
     this.#catchUp();
-    if (this.#nextAtMs === null || this.#nextAtMs > host.clockMs()) return undefined;
-    this.#isBusy = true;
+    if (this.#nextAtMs === null || this.#nextAtMs > this.#services.host.clockMs()) return;
+    this.track(this.#fireDue().catch((error: unknown) => this.restartAfter(error)));
+  }
+
+  protected reset(): void {
+    [this.#dueMs, this.#nextAtMs, this.#busyMs] = [undefined, 0, 0];
+  }
+
+  async #fireDue(): Promise<void> {
+    const { host } = this.#services;
     const startedMs = host.monotonicMs();
     const keys = this.#takeDue();
     const dueMs = this.#dueMs ?? new Map<Bytes, number>();
@@ -94,22 +81,11 @@ export class ScheduleJob {
       onRefused: ({ name, by }: ScheduleState, error: Error) =>
         this.#services.onJobRefused?.({ job: "schedule", subject: name, user: by, error }),
     };
-    return fireSchedules(this.#context, this.#services.nextTick, options)
-      .then(
-        () => {
-          this.#dueMs = dueMs;
-          this.#nextAtMs = earliest(dueMs.values());
-          this.#busyMs = host.monotonicMs() - startedMs;
-        },
-        (error: unknown) => {
-          // Without a leader or a quorum, nothing can be written. The member reports that itself.
-          if (!isQuorateError(error)) this.#services.onInternalError(error);
-          this.#nextAtMs = host.clockMs() + RETRY_MS;
-          this.#dueMs = undefined;
-          this.#busyMs = 0;
-        },
-      )
-      .finally(() => void (this.#isBusy = false));
+    await fireSchedules(this.#context, this.#services.nextTick, options);
+    this.#dueMs = dueMs;
+    this.#nextAtMs = earliest(dueMs.values());
+    this.#busyMs = host.monotonicMs() - startedMs;
+    this.problems.recordSuccess(null);
   }
 
   /** undefined if the revision is compacted, or was imported without a time. */
@@ -145,7 +121,8 @@ export class ScheduleJob {
     }
     for (const { type, kv } of changes) {
       if (type === "delete") dueMs!.delete(kv.key);
-      else dueMs!.set(kv.key, (this.#nextAtMs = 0));
+      else dueMs!.set(kv.key, 0);
+      this.#nextAtMs = 0;
     }
   }
 
@@ -177,9 +154,3 @@ function hasRevokedToken({ member }: V1Services, { token }: ScheduleState): bool
 }
 
 const errTokenRevoked = (): QuorateError => new QuorateError("unauthenticated", "invalidAuthToken", TOKEN_REVOKED);
-
-function earliest(times: Iterable<number>): number | null {
-  let first = Infinity;
-  for (const atMs of times) if (atMs < first) first = atMs;
-  return first === Infinity ? null : first;
-}

@@ -7,7 +7,6 @@
  */
 import type { Bytes } from "../../../bytes/bytes.ts";
 import { utf8Encode } from "../../../bytes/utf8.ts";
-import { isQuorateError } from "../../../errors.ts";
 import {
   CHECKPOINT_KEY,
   CURSORS,
@@ -28,15 +27,12 @@ import { RangeIndex } from "../../../store/watch/range-index.ts";
 import type { Watcher } from "../../../store/watch/watcher.ts";
 import type { V1Services } from "../framework/services.ts";
 import { contextAs } from "./job-context.ts";
-import type { LeaderJob } from "./leader-job.ts";
+import { LeaderJob, earliest } from "./leader-job.ts";
 import { SubscriptionFeed } from "./subscription-feed.ts";
 import { keyValueAt, readCheckpoint } from "./subscription-state.ts";
 
 /** Delay from a write to the checkpoint that covers it. A Durable Object stays in memory for longer, so its watchers cover the meantime. */
 const CHECKPOINT_MS = 5_000;
-/** Delay before held or failed work is tried again. Where that takes an alarm, it doubles up to the maximum. */
-const RETRY_MS = 1_000;
-const RETRY_MS_MAX = 60_000;
 /** Maximum number of subscriptions that read or write at the same time. The others wait in a queue. */
 const RUNNING_MAX = 32;
 const DECLARATIONS_BYTES = 256 * 1024;
@@ -51,7 +47,7 @@ export interface SubscriptionStats {
   readonly resets: number;
 }
 
-export class SubscriptionJob implements LeaderJob {
+export class SubscriptionJob extends LeaderJob {
   readonly #services: V1Services;
   /** Watches the declarations; undefined while the job is not started. */
   #declarations: Watcher | undefined;
@@ -60,24 +56,25 @@ export class SubscriptionJob implements LeaderJob {
   readonly #ready = new Set<SubscriptionFeed>();
   readonly #running = new Set<SubscriptionFeed>();
   readonly #held = new Set<SubscriptionFeed>();
-  /** Everything that is in progress. None rejects. */
-  readonly #work = new Set<Promise<void>>();
+  /** When those whose last step has failed are tried again. */
+  readonly #retryAtMs = new Map<SubscriptionFeed, number>();
   /** The ranges of all sources; undefined until `isConcernedBy` needs them. */
   #sources: RangeIndex<KeyRange> | undefined;
-  /** Whether work may begin. Between calls of `runDue`, watchers only collect it. */
-  #mayBegin = (): boolean => false;
-  #retryAtMs: number | null = null;
-  #retryMs = RETRY_MS;
+  /** Revision at which the store had no subscriptions that can run. */
+  #emptyAt = 0;
   /** Revision that the stored checkpoint covers. */
   #checkpointed = 0;
   #checkpointAtMs: number | null = null;
   #isCheckpointing = false;
+  /** The last compacted revision that caused a checkpoint. If that fails, the next one waits as usual. */
+  #urgentFor = 0;
   /** Whether there may be cursors without a declaration. */
-  #hasOrphans = false;
+  #hasOrphans = true;
   #messages = 0;
   #resets = 0;
 
   constructor(services: V1Services) {
+    super(services, "subscription", SUBSCRIPTIONS);
     this.#services = services;
   }
 
@@ -85,25 +82,15 @@ export class SubscriptionJob implements LeaderJob {
     return { subscriptions: this.#feeds.size, held: this.#held.size, messages: this.#messages, resets: this.#resets };
   }
 
-  get hasAny(): boolean {
-    return this.#services.member.store.range(readOf(SUBSCRIPTIONS, { limit: 1, keysOnly: true, skipCount: true })).kvs.length > 0;
+  protected get nextAtMs(): number | null {
+    return earliest([this.#checkpointAtMs, ...this.#retryAtMs.values()]);
   }
 
-  tick(): void {
-    const { member } = this.#services;
-    if (member.status().leaderId !== member.memberId) return this.stop();
-    // Without subscriptions, the job has no watcher: any watcher makes every write a little slower.
-    if (this.#declarations === undefined && !this.hasAny) return;
-    this.#mayBegin = () => true;
-    this.#retryMs = RETRY_MS;
-    this.#beginDue();
-  }
-
-  stop(): void {
+  protected reset(): void {
     this.#declarations?.close();
     this.#declarations = undefined;
     for (const key of this.#feeds.keys()) this.#remove(key);
-    this.#retryAtMs = this.#checkpointAtMs = null;
+    this.#checkpointAtMs = null;
   }
 
   isConcernedBy({ kvs }: RevisionRecord): boolean {
@@ -116,23 +103,6 @@ export class SubscriptionJob implements LeaderJob {
     return kvs.some(({ key }) => [...sources.containing(key)].length > 0);
   }
 
-  async runDue(signal: AbortSignal): Promise<number | null> {
-    const { member, host } = this.#services;
-    this.#mayBegin = () => !signal.aborted;
-    do {
-      await member.store.untilEventsQueued?.();
-      this.#beginDue();
-      // Without subscriptions the job has stopped itself, and another pass would start it again.
-      if (this.#work.size === 0 || this.#declarations === undefined) break;
-      await Promise.race(this.#work);
-    } while (!signal.aborted);
-    this.#mayBegin = () => false;
-    while (this.#work.size > 0) await Promise.all(this.#work);
-    if (signal.aborted) return host.clockMs();
-    const dueMs = Math.min(this.#retryAtMs ?? Infinity, this.#checkpointAtMs ?? Infinity);
-    return dueMs === Infinity ? null : dueMs;
-  }
-
   #indexOfSources(): RangeIndex<KeyRange> {
     const index = new RangeIndex<KeyRange>();
     for (const { subscription } of this.#feeds.values()) {
@@ -142,24 +112,18 @@ export class SubscriptionJob implements LeaderJob {
     return index;
   }
 
-  /** Never throws. */
-  #beginDue(): void {
-    if (!this.#mayBegin()) return;
-    try {
-      if (this.#retryAtMs !== null && this.#retryAtMs <= this.#services.host.clockMs()) {
-        this.#retryAtMs = null;
-        this.#retryMs = Math.min(2 * this.#retryMs, RETRY_MS_MAX);
-        for (const feed of this.#held) this.#ready.add(feed);
-      }
-      this.#followDeclarations();
-      this.#beginReady();
-      this.#checkpointIfDue();
-      if (this.#hasOrphans) this.#track(this.#deleteOrphans());
-      if (this.#feeds.size === 0) this.stop();
-    } catch (error) {
-      this.stop();
-      this.#failed(error);
-    }
+  protected begin(): void {
+    const { member, host } = this.#services;
+    // Without subscriptions, the job has no watcher: any watcher makes every write a little slower.
+    if (this.#declarations === undefined && this.#emptyAt === member.store.revision) return;
+    if (this.#declarations !== undefined || this.#hasOrphans || this.hasAny) this.#followDeclarations();
+    for (const [feed, atMs] of this.#retryAtMs) if (atMs <= host.clockMs()) this.#ready.add(feed);
+    this.#beginReady();
+    this.#checkpointIfDue();
+    if (this.#hasOrphans) this.track(this.#deleteOrphans());
+    if (this.#feeds.size > 0) return;
+    this.reset();
+    this.#emptyAt = member.store.revision;
   }
 
   #followDeclarations(): void {
@@ -167,7 +131,7 @@ export class SubscriptionJob implements LeaderJob {
     if (this.#declarations === undefined) this.#start();
     for (let taken; (taken = this.#declarations!.take(DECLARATIONS_BYTES)) !== undefined;) {
       if (taken.kind === "compacted") {
-        this.stop();
+        this.reset();
         this.#start();
         continue;
       }
@@ -183,7 +147,7 @@ export class SubscriptionJob implements LeaderJob {
   #start(): void {
     const { store } = this.#services.member;
     const filters = { noPut: false, noDelete: false, prevKv: false };
-    this.#declarations = store.watch({ ...SUBSCRIPTIONS, ...filters, startRevision: 0, onReady: () => this.#soon(() => this.#beginDue()) });
+    this.#declarations = store.watch({ ...SUBSCRIPTIONS, ...filters, startRevision: 0, onReady: () => this.#soon(() => this.beginDue()) });
     const checkpoint = readCheckpoint(store);
     this.#checkpointed = checkpoint.revision;
     this.#hasOrphans = true;
@@ -192,7 +156,7 @@ export class SubscriptionJob implements LeaderJob {
 
   /** Watchers are notified while entries are applied, which is no time to propose more. */
   #soon(act: () => void): void {
-    if (this.#mayBegin()) this.#track(Promise.resolve().then(act));
+    if (this.mayBegin) this.track(Promise.resolve().then(act));
   }
 
   #declare(kv: KeyValue, checkpoint: Checkpoint): void {
@@ -221,21 +185,23 @@ export class SubscriptionJob implements LeaderJob {
     this.#feeds.delete(key);
     this.#ready.delete(feed);
     this.#held.delete(feed);
+    this.#retryAtMs.delete(feed);
   }
 
   #beginReady(): void {
     for (const feed of this.#ready) {
-      if (this.#running.size >= RUNNING_MAX || !this.#mayBegin()) return;
+      if (this.#running.size >= RUNNING_MAX || !this.mayBegin) return;
       if (this.#running.has(feed)) continue;
       this.#ready.delete(feed);
       this.#running.add(feed);
-      this.#track(this.#run(feed));
+      this.#retryAtMs.delete(feed);
+      this.track(this.#run(feed));
     }
   }
 
   async #run(feed: SubscriptionFeed): Promise<void> {
     const step = await feed.step().catch((error: unknown) => {
-      this.#failed(error);
+      this.backOff(feed.subscription.name, error);
       return "held" as const;
     });
     // Adding messages waits for the log anyway, but reading a long history would not yield.
@@ -244,9 +210,10 @@ export class SubscriptionJob implements LeaderJob {
     if (this.#feeds.get(subscriptionKey(feed.subscription.name)) !== feed) feed.close();
     else if (step === "held") {
       this.#held.add(feed);
-      this.#retryLater();
+      this.#retryAtMs.set(feed, this.#services.host.clockMs() + 1_000);
     } else {
-      if (this.#held.delete(feed) && this.#held.size === 0) this.#retryMs = RETRY_MS;
+      this.#held.delete(feed);
+      this.problems.recordSuccess(feed.subscription.name);
       if (step === "more") this.#ready.add(feed);
     }
     this.#beginReady();
@@ -257,12 +224,14 @@ export class SubscriptionJob implements LeaderJob {
     const { store } = member;
     if (this.#isCheckpointing || this.#feeds.size === 0 || store.revision <= this.#checkpointed) return;
     // After a compaction, only this job's watchers know that nothing was lost.
-    const isUrgent = store.compactedRevision > this.#checkpointed && this.#retryAtMs === null && this.#running.size === 0;
+    const isUrgent =
+      store.compactedRevision > this.#checkpointed && this.#urgentFor !== store.compactedRevision && this.#running.size === 0;
     this.#checkpointAtMs ??= host.clockMs() + CHECKPOINT_MS;
     if (!isUrgent && this.#checkpointAtMs > host.clockMs()) return;
+    if (isUrgent) this.#urgentFor = store.compactedRevision;
     this.#isCheckpointing = true;
     this.#checkpointAtMs = null;
-    this.#track(this.#checkpoint().finally(() => void (this.#isCheckpointing = false)));
+    this.track(this.#checkpoint().finally(() => void (this.#isCheckpointing = false)));
   }
 
   /** All declarations up to the queued revision must be known. */
@@ -290,20 +259,5 @@ export class SubscriptionJob implements LeaderJob {
 
   async #write(request: TxnRequest): Promise<void> {
     await contextAs(this.#services, ROOT).store.txn(request);
-  }
-
-  #track(work: Promise<void>): void {
-    const tracked: Promise<void> = work.catch((error: unknown) => this.#failed(error)).finally(() => this.#work.delete(tracked));
-    this.#work.add(tracked);
-  }
-
-  #failed(error: unknown): void {
-    // The member itself reports that it has no quorum or no space.
-    if (!isQuorateError(error)) this.#services.onInternalError(error);
-    this.#retryLater();
-  }
-
-  #retryLater(): void {
-    this.#retryAtMs ??= this.#services.host.clockMs() + this.#retryMs;
   }
 }

@@ -1,0 +1,46 @@
+/** Assembles the background jobs of one store, for every runtime. */
+import type { V1Services } from "../framework/services.ts";
+import { HealthCheckJob, type ProgressStorage } from "./health-check-job.ts";
+import type { JobProblem } from "./job-problems.ts";
+import type { LeaderJob } from "./leader-job.ts";
+import { PushJob } from "./push-job.ts";
+import type { PushStats } from "./push-stats.ts";
+import { ScheduleJob } from "./schedule-job.ts";
+import { SubscriptionJob, type SubscriptionStats } from "./subscription-job.ts";
+
+/** Interval between calls of `tick`. */
+export const JOB_TICK_MS = 200;
+
+export interface JobsOptions {
+  /** How overdue a schedule's run may be without counting as missed. */
+  readonly toleranceMs?: number;
+  /** Whether health checks run. Default: yes. */
+  readonly hasChecks?: boolean;
+  /** For runtimes that sleep. */
+  readonly checkProgress?: ProgressStorage;
+}
+
+export interface Jobs {
+  /** For runtimes that drive each job by its deadline. */
+  readonly all: readonly LeaderJob[];
+  /** Calls `tick` of each job. */
+  tick(): void;
+  /** Abandons all work, when the member shuts down. */
+  stop(): void;
+  stats(): { readonly push: PushStats; readonly subscriptions: SubscriptionStats };
+  /** What has stopped or keeps failing. Empty unless this member leads. */
+  problems(): JobProblem[];
+}
+
+export function createJobs(services: V1Services, { toleranceMs, hasChecks = true, checkProgress }: JobsOptions = {}): Jobs {
+  const [push, subscriptions] = [new PushJob(services), new SubscriptionJob(services)];
+  const checks = hasChecks ? [new HealthCheckJob(services, checkProgress)] : [];
+  const all = [new ScheduleJob(services, { toleranceMs }), ...checks, subscriptions, push];
+  return {
+    all,
+    tick: () => all.forEach((job) => job.tick()),
+    stop: () => all.forEach((job) => job.stop()),
+    stats: () => ({ push: push.stats, subscriptions: subscriptions.stats }),
+    problems: () => all.flatMap((job) => job.problems.list()),
+  };
+}
