@@ -18,7 +18,7 @@ test("every response warns, and the log warns once", async () => {
   const expected = 'ttl 3600 has no unit, so it means 3600 milliseconds. Write "3600s" for seconds, or "3600ms".';
   for (const key of ["a", "b"]) expect(await warningFor("PUT", `kv/${key}?ttl=3600`)).toBe(expected);
   expect(await warningFor("POST", "txn", { success: [{ op: "put", key: "a", value: "", ttl: 86400 }] })).toMatch(/^ttl 86400 /);
-  expect(await warningFor("PUT", "limits/api", { limit: 5, per: 60 })).toMatch(/^per 60 /);
+  expect(await warningFor("POST", "limits/api/ann?limit=5&per=60")).toMatch(/^per 60 /);
   await expect.poll(() => server.output()).toContain("per 60 has no unit");
   expect(server.output().match(/ttl 3600 has no unit/g)).toHaveLength(1);
 });
