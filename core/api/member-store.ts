@@ -3,6 +3,7 @@
  * linearizable through the member's read barrier; transactions that only read do not go through the log.
  */
 import { errCompacted, errFutureRevision, errLeaseExists, errLeaseTtlTooLarge, isQuorateError } from "../errors.ts";
+import { mayHaveHappened } from "./http/error-table.ts";
 import type { AsOf, CallOptions, ReadOptions, Store, WatchBatch, WatchRequest } from "../recipes/client-port.ts";
 import type { Member, ProposalAttributes } from "../replica/member.ts";
 import type {
@@ -78,6 +79,8 @@ export class MemberStore implements Store {
   readonly #options: MemberStoreOptions;
   readonly #isForReader: boolean;
   #hasProposed = false;
+  /** Number of writes that have changed keys, or still may. */
+  #changes = 0;
 
   /** @param isForReader whether the request is read-only, so that its lists may queue behind replies. A write's lists never do */
   constructor(member: Member, options: MemberStoreOptions, isForReader = false) {
@@ -99,6 +102,16 @@ export class MemberStore implements Store {
   /** Whether a write was proposed through this store, whatever its outcome. */
   get hasProposed(): boolean {
     return this.#hasProposed;
+  }
+
+  /** Whether the request has changed keys, or has a write whose outcome is not known. A lease without keys does not count. */
+  get mayHaveChanged(): boolean {
+    return this.#changes > 0;
+  }
+
+  /** Records a change that the request has made without this store. */
+  recordChange(): void {
+    this.#changes++;
   }
 
   get opsMax(): number {
@@ -244,7 +257,16 @@ export class MemberStore implements Store {
     if (!hidesPrevious) checkPrevious(this.#member.store, request);
     const attributes = session === undefined ? this.#options.txnAttributes : { ...this.#options.txnAttributes, session };
     this.#hasProposed = true;
-    const { result, revision } = await unlessAborted(this.#member.propose({ kind: "txn", ...request }, attributes), signal);
+    this.#changes++;
+    let result: TxnResult;
+    let revision: number;
+    try {
+      ({ result, revision } = await unlessAborted(this.#member.propose({ kind: "txn", ...request }, attributes), signal));
+    } catch (error) {
+      if (isQuorateError(error) && !mayHaveHappened(error) && signal?.aborted !== true) this.#changes--;
+      throw error;
+    }
+    if (!result.responses.some(isChange)) this.#changes--;
     // The caller will process these keys, so schedule and charge that as a read.
     if (hasLazyList(listsOf(result))) {
       await scheduleRead(this.#options, { read: () => {}, bytesOf: () => BUDGET_BYTES, isOfWrite: true });
@@ -321,6 +343,11 @@ export class MemberStore implements Store {
     signal?.throwIfAborted();
     return unlessAborted(this.#member.leaseRemainingSeconds(id), signal);
   }
+}
+
+function isChange(result: OperationResult): boolean {
+  if (result.op === "txn") return result.responses.some(isChange);
+  return result.op === "delete" ? result.deleted > 0 : result.op !== "range";
 }
 
 /** A watch yields after a batch of this size. */

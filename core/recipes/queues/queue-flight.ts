@@ -64,7 +64,8 @@ export async function acknowledgeAll(
   for (const [at, receipt] of receipts.entries()) {
     if (!(await isAcknowledged(context, name, all[at]!, responses[at] as TxnResult, { signal }))) late.push(receipt);
   }
-  if (late.length > 0) throw errReceiptExpired({ receipts: late.join(" "), revision });
+  const isPartial = late.length < receipts.length;
+  if (late.length > 0) throw errReceiptExpired({ receipts: late.join(" "), revision, ...(isPartial && { outcome: "unknown" }) });
   return { revision };
 }
 

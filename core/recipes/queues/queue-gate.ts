@@ -5,7 +5,7 @@
  */
 import { type Bytes, EMPTY } from "../../bytes/bytes.ts";
 import { utf8Decode, utf8Encode } from "../../bytes/utf8.ts";
-import { errBadField, isReason } from "../../errors.ts";
+import { errBadField, isQuorateError, isReason } from "../../errors.ts";
 import type { KeyValue, TxnRequest, TxnResult } from "../../store/command.ts";
 import type { CallOptions, ReadOptions, RecipeContext } from "../client-port.ts";
 import { prefixOf, segmentOf } from "../names.ts";
@@ -55,7 +55,10 @@ export async function setGate(context: RecipeContext, name: string, gate: Gate):
 
 /** Returns a condition that was set, with its current state unless it has been replaced since. */
 export async function gateAsSet(context: RecipeContext, name: string, gate: Gate): Promise<Gate> {
-  const now = await readGate(context, name);
+  const now = await readGate(context, name).catch((error: unknown) => {
+    if (!isQuorateError(error)) throw error;
+    return null; // it is set, even if this caller cannot evaluate it
+  });
   return now !== null && declarationOf({ ...now, open: false }) === declarationOf({ ...gate, open: false }) ? now : gate;
 }
 

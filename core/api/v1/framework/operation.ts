@@ -30,6 +30,7 @@ import type { MemberStore } from "../../member-store.ts";
 import type { Steps } from "../../../flow/steps.ts";
 import { wantsEvents } from "./waiting.ts";
 import type { ClientInput, ClientOutput, RouteTypes } from "./hono-schema.ts";
+import { reportPartialWrites } from "./partial-writes.ts";
 import { requireLeader } from "./require-leader.ts";
 import { untilRevoked } from "./until-revoked.ts";
 import type { V1Services } from "./services.ts";
@@ -181,6 +182,9 @@ export function operation<
   const handle = waits || hasEvents ? untilRevoked(waits ? handlePoll : spec.handle) : spec.handle;
   const repeat = spec.repeat ?? (spec.method === "GET" ? "none" : "reply");
   // The casts are safe: the fields are validated with the schemas that define the handler's types.
-  const handlers = { handle: handle as Operation["handle"], replay: spec.replay as Operation["replay"] };
+  const handlers = {
+    handle: (spec.method === "GET" ? handle : reportPartialWrites(handle)) as Operation["handle"],
+    replay: spec.replay as Operation["replay"],
+  };
   return { ...spec, repeat, ...handlers, ...(query === undefined ? {} : { query }) };
 }

@@ -272,7 +272,10 @@ const errChangedSince = (revision: number) =>
   errConflict(`one of the keys has changed since revision ${revision}: review the changes again`, { revision });
 
 const errPartlyDone = ({ code, reason, message, details }: QuorateError, keys: number) =>
-  new QuorateError(code, reason, `${message}; ${keys} keys were restored before that, and a new undo restores the others`, details);
+  new QuorateError(code, reason, `${message}; ${keys} keys were restored before that, and a new undo restores the others`, {
+    ...details,
+    outcome: "unknown",
+  });
 
 function actionFor({ key, before, after }: Difference, range: KeyRange): Action {
   if ([before, after].some((kv) => kv !== undefined && kv.lease !== NO_LEASE)) return "keepLeased";

@@ -14,7 +14,7 @@ import { utf8Decode, utf8Encode } from "../../../bytes/utf8.ts";
 import { errRequestRepeated, errSessionLost, errTimeout, isQuorateError, isReason } from "../../../errors.ts";
 import { overlay } from "../../../overlay.ts";
 import type { Store } from "../../../recipes/client-port.ts";
-import { isTransient, isUnknown } from "../../../recipes/retry.ts";
+import { afterWrite, isTransient, isUnknown } from "../../../recipes/retry.ts";
 import { oneKey, readOf, txnOf } from "../../../recipes/requests.ts";
 import { isStoreFull } from "../../../replica/capacity.ts";
 import type { RequestResult, CommandSession } from "../../../store/command.ts";
@@ -201,9 +201,9 @@ export class RepeatedRequests {
 
   async #replay({ policy, call, waitMs, run, replay, codec }: Delivery, { text, revision }: Found): Promise<ApiReply> {
     const note = text.startsWith("{") ? undefined : (text.slice(text.indexOf("\n") + 1) as Bytes);
-    const reply = note === undefined ? (JSON.parse(text) as RecordedReply) : await replay!(call, { note, revision });
+    const reply = note === undefined ? (JSON.parse(text) as RecordedReply) : await afterWrite(() => replay!(call, { note, revision }));
     if (policy !== "acquire" || reply.status >= 300) {
-      const whole = (await codec?.decode(call, reply)) ?? reply;
+      const whole = (await afterWrite(() => codec?.decode(call, reply))) ?? reply;
       return { ...whole, headers: { ...whole.headers, "idempotent-replayed": "true" } };
     }
     // The recorded reply would promise a full TTL, and acquiring again would create a hold that is never released.
@@ -231,8 +231,10 @@ export class RepeatedRequests {
       return { reply, mayRunAgain, final: reply };
     } catch (error) {
       let final: ApiReply | undefined;
-      if (isQuorateError(error) && problemOf(error).outcome === "none") {
-        mayRunAgain = true;
+      const hasNoEffect = isQuorateError(error) && problemOf(error).outcome === "none";
+      // A refusal after some of the writes is final too, so that a delayed copy does not make the others.
+      if (isQuorateError(error) && (hasNoEffect || (error.details["outcome"] === "unknown" && error.reason !== "waitCanceled"))) {
+        mayRunAgain ||= hasNoEffect;
         // The client retries these with the same request ID. With a key of its own, it may try again after any refusal.
         const isRetried = isTransient(error) || error.code === "unauthenticated" || isReason(error, "authOldRevision");
         if (!isRetried && isRequestSession(session.client)) final = problemReply(error);
@@ -274,7 +276,8 @@ export class RepeatedRequests {
   }
 }
 
-const errEnded = (): Error => errSessionLost("the request was carried out before, and what it acquired has been released or has expired");
+const errEnded = (): Error =>
+  errSessionLost("the request was carried out before, and what it acquired has been released or has expired", { outcome: "unknown" });
 
 /** The store for a repeated acquisition. If its lease is revoked while it runs, it must not grant that again. */
 function withoutNewLeases(store: Store): Store {

@@ -71,6 +71,7 @@ const grant = operation({
         kind: "auth",
         change: { op: "roleGrant", name: call.params.name, permission: permissionOfEntry(entry) },
       });
+      call.store.recordChange();
     }
     return json(200, { allow: entriesOf(call) });
   },
@@ -97,6 +98,7 @@ const revoke = operation({
       await call.member.propose({ kind: "auth", change: { op: "roleRevoke", name, key, end } }).catch((error: unknown) => {
         if (!isReason(error, "permissionNotGranted")) throw error; // it was named twice, or another request was first
       });
+      call.store.recordChange();
     }
     return json(200, { allow: entriesOf(call) });
   },

@@ -1,6 +1,7 @@
 /** Operations for scoped tokens: see core/tokens. */
 import * as z from "zod";
 import { QuorateError, errBadField } from "../../../errors.ts";
+import { afterWrite } from "../../../recipes/retry.ts";
 import { must } from "../../../invariant.ts";
 import { ROOT } from "../../../store/auth/auth-store.ts";
 import { REVOCATIONS_WHEN_FULL_MAX, countRevocations } from "../../../store/revocation-list.ts";
@@ -82,7 +83,7 @@ const revoke = operation({
     const exp = must(root.exp, () => "a token that the server issued without an expiry");
     await revokeToken(contextAs(services, ROOT), root.jti, exp, services.wallMs(), user);
     member.audit?.record({ operation: "tokenRevoke", subject: root.jti });
-    await stopRevokedSchedules(services);
+    await afterWrite(() => stopRevokedSchedules(services));
     return empty(204);
   },
 });
@@ -105,7 +106,7 @@ const revokeAll = operation({
   handle: async ({ member, services }) => {
     await new TokenIssuer(services).revokeAll(member);
     member.audit?.record({ operation: "tokenRevokeAll" });
-    await stopRevokedSchedules(services);
+    await afterWrite(() => stopRevokedSchedules(services));
     return empty(204);
   },
 });

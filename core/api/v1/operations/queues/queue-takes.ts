@@ -4,6 +4,8 @@
  * cannot be combined, such as those of different users, are sent a few at a time.
  */
 import { EMPTY } from "../../../../bytes/bytes.ts";
+import { isReason } from "../../../../errors.ts";
+import { withUnknownOutcome } from "../../../../recipes/retry.ts";
 import type { RecipeContext } from "../../../../recipes/client-port.ts";
 import { withPermit } from "../../../../recipes/permits.ts";
 import { type TakeMessagesOptions, type TakenMessages, takeFor } from "../../../../recipes/queues/queue-take.ts";
@@ -49,7 +51,13 @@ export class QueueTakes {
         const first = batch[0]?.item;
         if (first !== undefined) await takeFor((batch.length === 1 && first.own) || first.context, name, requests, { visibilityMs, pop });
       });
-    return this.#batcher.submit(JSON.stringify([permissions, name, visibilityMs, pop]), { ...options, context }, send, client);
+    const taken = this.#batcher.submit(JSON.stringify([permissions, name, visibilityMs, pop]), { ...options, context }, send, client);
+    if (options.acknowledge === undefined) return taken;
+    return taken.catch((error: unknown) => {
+      // The acknowledgements can be a write of their own, before the step that failed. Errors about receipts state their own outcome.
+      const isExact = isReason(error, "receiptExpired") || isReason(error, "badField");
+      throw isExact ? error : withUnknownOutcome(error);
+    });
   }
 }
 

@@ -161,6 +161,7 @@ const takeSome = operation({
       client,
       own,
     });
+    if (acknowledge !== undefined) store.recordChange(); // a batch writes through another store
     // With an idempotency key, the messages stay claimed for a repeat of the request.
     if (request.isGone?.() === true && request.header(IDEMPOTENCY_KEY) === undefined) {
       await returnUndelivered(own, name, taken.messages);
