@@ -391,6 +391,21 @@ describe("delivery", () => {
     expect([bodies(), await counts()]).toMatchObject([["m"], { ...EMPTY_QUEUE, visible: 1 }]);
   });
 
+  test("that fails after its target was deleted leaves no key of the target", async () => {
+    respond = async () => (await call("DELETE", TARGET), status(500));
+    await runDue();
+    expect(member.store.range(readOf(keysUnder(KEY))).kvs).toEqual([]);
+  });
+
+  test("continues for a target that is declared while its deleted predecessor is being removed", async () => {
+    await call("DELETE", "/v1/queues/q");
+    beforeNextWrite(declare);
+    await runDue();
+    await enqueue("later");
+    await runDue();
+    expect(bodies()).toEqual(["later"]);
+  });
+
   test("is aborted by a shutdown, which does not count as a failure of the receiver", async () => {
     respond = () => (job.stop(), { status: null, error: "aborted" });
     await runDue();
