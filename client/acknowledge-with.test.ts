@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { type TestClient, TestStore } from "../testing/test-store.ts";
+import { startTestStore } from "../test/helpers/deployed-test-store.ts";
+import type { TestClient, TestStore } from "../testing/test-store.ts";
 import { Queue, type QueueMessage } from "./queue.ts";
 import { text } from "./values.ts";
 
@@ -9,7 +10,7 @@ let store: TestStore;
 let q: TestClient["q"];
 let queue: Queue<string>;
 beforeEach(async () => {
-  store = await TestStore.start();
+  store = await startTestStore();
   const client = store.client();
   client.network.latencyMs = () => 100;
   q = client.q;

@@ -1,10 +1,11 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { type TestClient, TestStore } from "../testing/test-store.ts";
+import { startTestStore } from "../test/helpers/deployed-test-store.ts";
+import type { TestClient, TestStore } from "../testing/test-store.ts";
 
 let store: TestStore;
 let client: TestClient;
 beforeEach(async () => {
-  store = await TestStore.start();
+  store = await startTestStore({ allow: ["kv:..:read,write"] });
   client = store.client();
 });
 afterEach(() => store[Symbol.asyncDispose]());

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { z } from "zod";
-import { TestStore } from "../testing/test-store.ts";
+import { startTestStore } from "../test/helpers/deployed-test-store.ts";
 import { type Client, Config, Queue, Topic, bytes, json } from "./client.ts";
 
 const dated = json(z.object({ at: z.date() }));
@@ -13,7 +13,7 @@ test.each<[string, (q: Client) => Promise<unknown>]>([
   ["Topic.publish", (q) => new Topic(q, "a", dated).publish(value)],
   ["Config.set", (q) => new Config(q, "a", dated).set("b", value)],
 ])("%s refuses a value that could not be read back", async (_, write) => {
-  await using store = await TestStore.start();
+  await using store = await startTestStore();
   await expect(store.run(write(store.client().q))).rejects.toMatchObject({
     reason: "badValue",
     message: expect.stringMatching(/read back.* at: /),

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { TestStore } from "../testing/test-store.ts";
+import { startTestStore } from "../test/helpers/deployed-test-store.ts";
 
 test("a watch resumes soon after an outage of any length", async () => {
-  await using store = await TestStore.start();
+  await using store = await startTestStore();
   const { q, network } = store.client();
   const seen: string[] = [];
   const over = new AbortController();

@@ -1,7 +1,8 @@
 /** Renamed options and exports work under both their current and their deprecated names. */
 import { Hono, type MiddlewareHandler } from "hono";
 import { afterEach, beforeEach, describe, expect, expectTypeOf, test, vi } from "vitest";
-import { type TestClient, TestStore } from "../testing/test-store.ts";
+import { startTestStore } from "../test/helpers/deployed-test-store.ts";
+import type { TestClient, TestStore } from "../testing/test-store.ts";
 import * as sdk from "./client.ts";
 import { config, exclusive, idempotent } from "./hono/hono.ts";
 import { rateLimitStore } from "./stores/rate-limiter.ts";
@@ -9,7 +10,7 @@ import { rateLimitStore } from "./stores/rate-limiter.ts";
 let store: TestStore;
 let client: TestClient;
 beforeEach(async () => {
-  store = await TestStore.start();
+  store = await startTestStore();
   client = store.client();
 });
 afterEach(() => store[Symbol.asyncDispose]());

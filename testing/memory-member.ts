@@ -3,13 +3,16 @@
  * revision, for checks that do not depend on time.
  */
 import { MemoryLogStorage } from "../adapters/memory/log-storage.ts";
+import { AuthorisedMember } from "../core/api/auth/authorised-member.ts";
 import { MemberStore, type MemberStoreOptions } from "../core/api/member-store.ts";
 import { ZERO } from "../core/bytes/bytes.ts";
 import { utf8Encode } from "../core/bytes/utf8.ts";
 import { Xoshiro128 } from "../core/raft/prng.ts";
 import { readOf } from "../core/recipes/requests.ts";
+import type { Member } from "../core/replica/member.ts";
 import { Replica } from "../core/replica/replica.ts";
 import { Solo } from "../core/replica/solo.ts";
+import { ROOT } from "../core/store/auth/auth-store.ts";
 import type { KeyValue, LeaseId } from "../core/store/command.ts";
 import { LATEST_STATE_VERSION } from "../core/store/state-machine-version.ts";
 import type { WatchEvent } from "../core/store/watch/watcher.ts";
@@ -32,6 +35,8 @@ export interface Revision {
 
 export class MemoryMember {
   readonly replica: Replica;
+  /** The store that is served and inspected: the default one, or a namespace. */
+  readonly keyspace: Member;
   /** The store as recipes see it, without a network in between. */
   readonly store: MemberStore;
   /** All revisions, oldest first. */
@@ -39,7 +44,7 @@ export class MemoryMember {
   readonly #time: VirtualTime;
   #closed = false;
 
-  private constructor(time: VirtualTime, seed: number) {
+  private constructor(time: VirtualTime, seed: number, namespace: string | undefined) {
     this.#time = time;
     const prng = new Xoshiro128(seed, "member");
     this.replica = new Replica({
@@ -65,12 +70,13 @@ export class MemoryMember {
       diskBytes: () => 0,
       logReserve: () => "ok",
     });
-    this.store = new MemberStore(this.replica, storeOptions());
+    this.keyspace = namespace === undefined ? this.replica : this.replica.namespace(namespace);
+    this.store = new MemberStore(this.keyspace, storeOptions());
   }
 
   /** @param seed for all random bytes */
-  static async start(time: VirtualTime, seed: number): Promise<MemoryMember> {
-    const member = new MemoryMember(time, seed);
+  static async start(time: VirtualTime, seed: number, namespace?: string): Promise<MemoryMember> {
+    const member = new MemoryMember(time, seed, namespace);
     await member.replica.start();
     await member.replica.propose({ kind: "rules", rules: LATEST_STATE_VERSION }); // as in a new cluster
     member.#record();
@@ -96,29 +102,34 @@ export class MemoryMember {
         }
       }
     };
-    const watcher = this.replica.store.watch({ ...options, onReady: take });
+    const watcher = this.keyspace.store.watch({ ...options, onReady: take });
     take();
   }
 
   /** The keys that begin with `prefix`, with their values. */
   keys(prefix = ""): readonly KeyValue[] {
     const bytes = utf8Encode(prefix);
-    return this.replica.store.range(readOf({ key: ZERO, end: ZERO })).kvs.filter(({ key }) => key.startsWith(bytes));
+    return this.keyspace.store.range(readOf({ key: ZERO, end: ZERO })).kvs.filter(({ key }) => key.startsWith(bytes));
   }
 
   /** The existing leases. */
   leases(): readonly LeaseId[] {
-    return this.replica.store.leaseIds();
+    return this.keyspace.store.leaseIds();
   }
 
   get revision(): number {
-    return this.replica.store.revision;
+    return this.keyspace.store.revision;
   }
 
   /** Compacts the history before the current revision. */
   async compact(): Promise<void> {
-    const { revision, compactedRevision } = this.replica.store;
-    if (revision > compactedRevision) await this.replica.propose({ kind: "compact", revision });
+    const { revision, compactedRevision } = this.keyspace.store;
+    if (revision > compactedRevision) await this.keyspace.propose({ kind: "compact", revision });
+  }
+
+  /** Revokes a lease if it exists, whoever owns its keys. */
+  revoke(lease: LeaseId): Promise<void> {
+    return new MemberStore(new AuthorisedMember(this.keyspace, { user: ROOT }), storeOptions()).revoke(lease);
   }
 
   async close(): Promise<void> {

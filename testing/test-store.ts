@@ -12,6 +12,7 @@ import { type V1Deps, v1Services } from "../core/api/v1/framework/services.ts";
 import { v1Routes } from "../core/api/v1/routes.ts";
 import { utf8Decode } from "../core/bytes/utf8.ts";
 import { Xoshiro128 } from "../core/raft/prng.ts";
+import type { AuthChange } from "../core/store/auth/auth-change.ts";
 import type { LeaseId } from "../core/store/command.ts";
 import { MemoryMember, STARTED_AT, storeOptions, randomBytes } from "./memory-member.ts";
 import { type Handler, TestNetwork } from "./test-network.ts";
@@ -23,6 +24,12 @@ export { VirtualTime } from "./virtual-time.ts";
 
 const URL_OF_TESTS = "http://store.test";
 const BODY_BYTES_MAX = 2 * 1024 * 1024;
+
+/** Where the requests of clients go, and their default token. */
+interface Endpoint {
+  readonly handler: Handler;
+  readonly token?: string;
+}
 
 /** A client of the store, with its own network. */
 export interface TestClient {
@@ -46,7 +53,7 @@ export class TestStore implements AsyncDisposable {
   readonly time: VirtualTime;
   readonly #member: MemoryMember;
   readonly #seed: number;
-  readonly #handler: Handler;
+  #endpoint: Endpoint;
   readonly #outbound: TestOutbound;
   readonly #jobs: Jobs;
   readonly #bugs: unknown[] = [];
@@ -56,13 +63,13 @@ export class TestStore implements AsyncDisposable {
     this.time = time;
     this.#member = member;
     this.#seed = seed;
-    this.#outbound = new TestOutbound(time, member.replica);
+    this.#outbound = new TestOutbound(time, member.keyspace);
     const onBug = (error: unknown): void => void this.#bugs.push(error);
     const prng = new Xoshiro128(seed, "api");
     const wallMs = (): number => STARTED_AT + time.now;
     const monotonicMs = (): number => time.now;
     const authenticator = new Authenticator({
-      member: member.replica,
+      member: member.keyspace,
       passwords: { hash: (password) => Promise.resolve(password), matches: (password, hash) => Promise.resolve(password === hash) },
       randomToken: () => Array.from(randomBytes(prng, 16), (byte) => byte.toString(16)).join(""),
       monotonicMs,
@@ -70,7 +77,7 @@ export class TestStore implements AsyncDisposable {
     });
     const deps: V1Deps = {
       ...storeOptions(),
-      member: member.replica,
+      member: member.keyspace,
       authenticator,
       wallMs,
       monotonicMs,
@@ -91,14 +98,23 @@ export class TestStore implements AsyncDisposable {
     };
     poll();
     const access = { corsOrigins: [], hosts: ["*"] };
-    const { app } = createApp({ member: member.replica, routes, access, bodyBytesMax: BODY_BYTES_MAX, onError: onBug });
-    this.#handler = (request) => app.fetch(request);
+    const { app } = createApp({ member: member.keyspace, routes, access, bodyBytesMax: BODY_BYTES_MAX, onError: onBug });
+    this.#endpoint = { handler: (request) => app.fetch(request) };
   }
 
   /** Starts an empty store. */
   static async start(options: TestStoreOptions = {}): Promise<TestStore> {
     const time = new VirtualTime();
     return new TestStore(time, await MemoryMember.start(time, options.seed ?? 1), options);
+  }
+
+  /** @internal Serves a namespace, in which `setUp` can turn authentication on. Only for this project's tests. */
+  static async startInNamespace(namespace: string, options: TestStoreOptions, setUp: (changeAuth: (change: AuthChange) => Promise<unknown>, handler: Handler, url: string) => Promise<Endpoint>): Promise<TestStore> {
+    const time = new VirtualTime();
+    const store = new TestStore(time, await MemoryMember.start(time, options.seed ?? 1, namespace), options);
+    const changeAuth = (change: AuthChange): Promise<unknown> => store.#member.keyspace.propose({ kind: "auth", change });
+    store.#endpoint = await time.run(setUp(changeAuth, store.#endpoint.handler, URL_OF_TESTS));
+    return store;
   }
 
   /**
@@ -108,14 +124,15 @@ export class TestStore implements AsyncDisposable {
   client({ clockOffMs = 0, ...options }: Omit<ConnectOptions, "platform" | "fetch"> & { readonly clockOffMs?: number } = {}): TestClient {
     const { time } = this;
     const prng = new Xoshiro128(this.#seed, `client ${this.#clients++}`);
-    const network = new TestNetwork(time, this.#handler, () => ({ date: new Date(STARTED_AT + time.now).toUTCString() }));
+    const { handler, ...credentials } = this.#endpoint;
+    const network = new TestNetwork(time, handler, () => ({ date: new Date(STARTED_AT + time.now).toUTCString() }));
     const platform = {
       monotonicMs: () => time.now,
       wallMs: () => STARTED_AT + time.now + clockOffMs,
       sleep: (ms: number, signal?: AbortSignal) => time.sleep(ms, signal),
       randomBytes: (count: number) => randomBytes(prng, count),
     };
-    return { q: connectAll({ url: URL_OF_TESTS, ...options, fetch: network.fetch, platform }), network };
+    return { q: connectAll({ url: URL_OF_TESTS, ...credentials, ...options, fetch: network.fetch, platform }), network };
   }
 
   /**
@@ -159,7 +176,7 @@ export class TestStore implements AsyncDisposable {
 
   /** Expires a lease at once. */
   async expire(lease: LeaseId): Promise<void> {
-    await this.#member.store.revoke(lease);
+    await this.#member.revoke(lease);
   }
 
   /** Stops the store. @throws errors inside the store, which are bugs */

@@ -1,6 +1,6 @@
 /** A call that fails leaves nothing in the store, even if its function is frozen as soon as it has the error. */
 import { expect, test } from "vitest";
-import { TestStore } from "../../testing/test-store.ts";
+import { startTestStore } from "../../test/helpers/deployed-test-store.ts";
 import { type Client, Membership, PoolMember, acquireLock, enterRendezvous } from "../client.ts";
 
 const LATENCY_MS = 20;
@@ -11,7 +11,7 @@ test.each<[string, number, (q: Client, signal: AbortSignal) => Promise<unknown>]
   ["PoolMember.join()", 1, (q, signal) => PoolMember.join(q, "a", "n", {}, { signal })],
   ["Membership.join()", 2, (q, signal) => Membership.join(q, "a", {}, { signal })],
 ])("%s has revoked its lease when it rejects after an abort during request %i", async (_, request, call) => {
-  await using store = await TestStore.start();
+  await using store = await startTestStore();
   const { q, network } = store.client();
   network.latencyMs = () => LATENCY_MS;
   const canceled = new AbortController();
@@ -23,7 +23,7 @@ test.each<[string, number, (q: Client, signal: AbortSignal) => Promise<unknown>]
 });
 
 test("PoolMember.flush() waits for the pending report", async () => {
-  await using store = await TestStore.start();
+  await using store = await startTestStore();
   const node = await store.run(PoolMember.join(store.client().q, "web", "n", { capacity: 10 }));
   node.report({ inflight: 9 });
   await store.run(node.flush());

@@ -1,11 +1,12 @@
 import { afterEach, beforeEach, expect, test } from "vitest";
+import { startTestStore } from "../../test/helpers/deployed-test-store.ts";
 import { instanceUrl } from "./pick.ts";
-import { type TestClient, TestStore } from "../../testing/test-store.ts";
+import type { TestClient, TestStore } from "../../testing/test-store.ts";
 
 let store: TestStore;
 let client: TestClient;
 beforeEach(async () => {
-  store = await TestStore.start();
+  store = await startTestStore();
   client = store.client();
 });
 afterEach(() => store[Symbol.asyncDispose]());

@@ -1,7 +1,7 @@
 import { Hono } from "hono";
 import { expect, test } from "vitest";
 import { Config, text } from "../../client/client.ts";
-import { TestStore } from "../../testing/test-store.ts";
+import { startTestStore } from "../../test/helpers/deployed-test-store.ts";
 import { config } from "./config.ts";
 
 test.each<[string, unknown, unknown]>([
@@ -19,7 +19,7 @@ test.each<[string, unknown, unknown]>([
   ["[1]", [], [1]],
   ["word", null, "word"],
 ])("config reads %j with the default %j as %j", async (written, byDefault, value) => {
-  await using store = await TestStore.start();
+  await using store = await startTestStore();
   const { q } = store.client();
   await store.run(new Config(q, "web", text).set("value", written));
   const app = new Hono().get("/", config(q, "web", { value: byDefault }), (c) => c.text(JSON.stringify(c.var.config)));

@@ -4,14 +4,15 @@ import { stream } from "hono/streaming";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { Client, Config, type Hold, acquireLock, connect, text } from "../../client/client.ts";
 import { errBadField, errNoSpace } from "../../core/errors.ts";
-import { type TestClient, TestStore } from "../../testing/test-store.ts";
+import { startTestStore } from "../../test/helpers/deployed-test-store.ts";
+import type { TestClient, TestStore } from "../../testing/test-store.ts";
 import { digest } from "../digest.ts";
 import { type IdempotentOptions, config, exclusive, fromContext, idempotent } from "./hono.ts";
 
 let store: TestStore;
 let client: TestClient;
 beforeEach(async () => {
-  store = await TestStore.start();
+  store = await startTestStore();
   client = store.client();
   client.network.latencyMs = () => 20; // so that an unawaited request is still in flight at the response
 });

@@ -3,7 +3,8 @@ import { Hono } from "hono";
 import { stream } from "hono/streaming";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { Config, text } from "../../client/client.ts";
-import { type TestClient, TestStore } from "../../testing/test-store.ts";
+import { startTestStore } from "../../test/helpers/deployed-test-store.ts";
+import type { TestClient, TestStore } from "../../testing/test-store.ts";
 import { config } from "./config.ts";
 import { exclusive } from "./exclusive.ts";
 import { type IdempotentOptions, idempotent } from "./idempotent.ts";
@@ -11,7 +12,7 @@ import { type IdempotentOptions, idempotent } from "./idempotent.ts";
 let store: TestStore;
 let client: TestClient;
 beforeEach(async () => {
-  store = await TestStore.start();
+  store = await startTestStore();
   client = store.client();
 });
 afterEach(() => store[Symbol.asyncDispose]());

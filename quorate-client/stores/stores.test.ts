@@ -4,7 +4,8 @@ import { rateLimiter } from "hono-rate-limiter";
 import { Keyv } from "keyv";
 import { createStorage } from "unstorage";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { type TestClient, TestStore } from "../../testing/test-store.ts";
+import { startTestStore } from "../../test/helpers/deployed-test-store.ts";
+import type { TestClient, TestStore } from "../../testing/test-store.ts";
 import { keyvStore } from "./keyv.ts";
 import { rateLimitStore } from "./rate-limiter.ts";
 import { unstorageDriver } from "./unstorage.ts";
@@ -12,7 +13,7 @@ import { unstorageDriver } from "./unstorage.ts";
 let store: TestStore;
 let client: TestClient;
 beforeEach(async () => {
-  store = await TestStore.start();
+  store = await startTestStore({ allow: ["limits:*:manage"] });
   client = store.client();
 });
 afterEach(() => store[Symbol.asyncDispose]());

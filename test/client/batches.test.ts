@@ -1,12 +1,13 @@
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { TestStore } from "../../testing/test-store.ts";
+import type { TestStore } from "../../testing/test-store.ts";
 import { type FullClient, connectAll } from "../../client/all.ts";
 import { outcomeOf } from "../../client/outcome.ts";
+import { startTestStore } from "../helpers/deployed-test-store.ts";
 
 let store: TestStore;
 let statuses: number[];
 beforeEach(async () => {
-  store = await TestStore.start();
+  store = await startTestStore();
   statuses = [];
 });
 afterEach(() => store[Symbol.asyncDispose]());
@@ -33,7 +34,7 @@ test.each(["x", "€"])("batches of %s stay below 1 MiB", async (character) => {
 
 test("a batch that a proxy refuses is halved, and each write is applied once", async () => {
   const { kv } = connectThroughProxy(10_000);
-  const keys = Array.from({ length: 16 }, (_, n) => String(n).padEnd(1_000, "k"));
+  const keys = Array.from({ length: 16 }, (_, n) => `k${n}`.padEnd(1_000, "k"));
   await store.run(Promise.all(keys.map((key) => kv.put(key, "v"))));
   const entries = await store.run(Promise.all(keys.map((key) => kv.get(key))));
   expect(entries).toMatchObject(keys.map((key) => ({ key, version: 1 })));
@@ -43,7 +44,7 @@ test("a batch that a proxy refuses is halved, and each write is applied once", a
 
 test("only the call that is too large fails", async () => {
   const { kv } = connectThroughProxy(1_000);
-  const outcomes = await store.run(Promise.all([1, 2_000, 3].map((size) => outcomeOf(kv.put(`${size}`, "x".repeat(size))))));
+  const outcomes = await store.run(Promise.all([1, 2_000, 3].map((size) => outcomeOf(kv.put(`k${size}`, "x".repeat(size))))));
   expect(outcomes).toMatchObject([{ kind: "done" }, { kind: "failed", error: { reason: "requestTooLarge" } }, { kind: "done" }]);
 });
 

@@ -22,17 +22,16 @@ import type { WatchStep } from "../../client/keys.ts";
 import { type Bytes, ascii } from "../../core/bytes/bytes.ts";
 import { oneKey, readOf } from "../../core/recipes/requests.ts";
 import { freePort } from "../helpers/free-port.ts";
-import { startQuorate } from "../helpers/start-quorate.ts";
-import type { ServerProcess } from "../helpers/start-server.ts";
+import { type DeployedServer, startDeployed } from "../helpers/start-deployed.ts";
 
-let server: ServerProcess;
+let server: DeployedServer;
 let q: Client;
-beforeAll(async () => void (server = await startQuorate()));
+beforeAll(async () => void (server = await startDeployed({ allow: ["kv:*:read"] })));
 afterAll(() => server.stop());
 let at = 0;
 let prefix = "";
 beforeEach(() => {
-  q = connect(server.url);
+  q = connect(server.client);
   prefix = `test/${at++}/`;
 });
 
@@ -102,7 +101,7 @@ describe("keys", () => {
   test("are deleted after their TTL, or with their session", async () => {
     const keys = q.keys(prefix);
     await keys.put("a", "1", { ttl: "2s" });
-    const all = connectAll(server.url);
+    const all = connectAll(server.client);
     const session = await all.session({ ttl: "5s" });
     await keys.put("b", "2", { lease: session });
     const ends = take(keys.watch(), 3);
@@ -148,7 +147,7 @@ describe("transactions", () => {
   });
 
   test("guarded by a released lock change nothing, and fail", async () => {
-    const all = connectAll(server.url);
+    const all = connectAll(server.client);
     const [first, key] = [await all.lock(prefix, { ttl: "5s" }), `${prefix}guarded`];
     expect((await q.txn().ifHeld(first).put(key, "1").commit()).succeeded).toBe(true);
     const stale = () => q.txn().ifHeld(first).put(key, "2");
@@ -183,7 +182,7 @@ test("recipes also run on a store of the caller's own, which has only the method
 
 describe("recipes as methods", () => {
   test("locks exclude each other, wake the next client, and are released automatically", async () => {
-    const [one, other] = [connectAll(server.url), connectAll(server.url)];
+    const [one, other] = [connectAll(server.client), connectAll(server.client)];
     const hold = await one.lock(prefix, { ttl: "5s", owner: "one" });
     expect(await other.tryLock(prefix)).toBeNull();
     expect((await other.lockState(prefix)).holder).toMatchObject({ owner: "one", fence: hold.fence });
@@ -197,7 +196,7 @@ describe("recipes as methods", () => {
   });
 
   test("all kinds of recipes work", async () => {
-    const [a, b] = [connectAll(server.url), connectAll(server.url)];
+    const [a, b] = [connectAll(server.client), connectAll(server.client)];
     const name = prefix;
     const readers = [await a.rwlock(name).read({ ttl: "5s" }), await b.rwlock(name).read({ ttl: "5s" })];
     const writing = a.rwlock(name).write({ ttl: "5s" });
@@ -225,7 +224,7 @@ describe("recipes as methods", () => {
   });
 
   test("all subscribers of a topic receive the same events, and consumers continue where they stopped", async () => {
-    const [a, b] = [connectAll(server.url), connectAll(server.url)];
+    const [a, b] = [connectAll(server.client), connectAll(server.client)];
     const news = a.topic(prefix, json<{ n: number }>());
     for (const n of [1, 2, 3]) await news.publish({ n });
     const twice = await Promise.all([4, 4].map((n) => news.publish({ n }, { idempotencyKey: "four" })));
@@ -253,7 +252,7 @@ describe("recipes as methods", () => {
   });
 
   test("tasks show which workers are active, and which were lost", async () => {
-    const all = connectAll(server.url);
+    const all = connectAll(server.client);
     const task = all.task(prefix);
     await task.direct("move");
     const [lost, done] = [await all.session({ ttl: "5s" }), await all.session({ ttl: "5s" })];
@@ -265,7 +264,7 @@ describe("recipes as methods", () => {
   });
 
   test("a lock can be passed to another process", async () => {
-    const [one, other] = [connectAll(server.url), connectAll(server.url)];
+    const [one, other] = [connectAll(server.client), connectAll(server.client)];
     const hold = await one.lock(prefix, { ttl: "5s" });
     const resumed = await other.resume(JSON.parse(JSON.stringify(hold)));
     expect(resumed.fence).toBe(hold.fence);
@@ -279,10 +278,10 @@ describe("concurrent calls", () => {
   test("are combined into one request for reads and one for writes, each with its own result", async () => {
     const sent: string[] = [];
     const asked = (url: string, init: RequestInit) => {
-      sent.push(new URL(url).pathname);
+      sent.push(url.slice(server.url.length));
       return fetch(url, init);
     };
-    const keys = connect({ url: server.url, fetch: asked }).keys(prefix);
+    const keys = connect({ ...server.client, fetch: asked }).keys(prefix);
     await Promise.all(["a", "b", "c"].map((key) => keys.put(key, key)));
     expect(sent.splice(0)).toEqual(["/v1/batch"]);
     const outcomes = await Promise.allSettled([
@@ -316,7 +315,7 @@ describe("concurrent calls", () => {
       if (lost.size === lost.add(init.body).size) return reply; // it is a repetition
       throw new TypeError("cut");
     };
-    const keys = connect({ url: server.url, fetch: asked }).keys(prefix);
+    const keys = connect({ ...server.client, fetch: asked }).keys(prefix);
     const outcomes = await Promise.all(
       [keys.get("a"), keys.get("b"), keys.put("a", "1"), keys.put("b", "2")].map((one) => outcomeOf<unknown>(one)),
     );
@@ -333,7 +332,7 @@ describe("concurrent calls", () => {
 
   test("are divided into several batches if there are too many", async () => {
     let requests = 0;
-    const keys = connect({ url: server.url, fetch: (url, init) => (requests++, fetch(url, init)) }).keys(prefix);
+    const keys = connect({ ...server.client, fetch: (url, init) => (requests++, fetch(url, init)) }).keys(prefix);
     const values = Array.from({ length: 300 }, (_, n) => `${n}`);
     await Promise.all(values.map((value) => keys.put(value, value)));
     expect([requests, await keys.count()]).toEqual([3, 300]);
@@ -347,7 +346,7 @@ describe("serializable reads", () => {
       asked.push(new Headers(init.headers).get("quorate-min-revision"));
       return fetch(url, init);
     };
-    const { kv } = connect({ url: server.url, fetch: watched });
+    const { kv } = connect({ ...server.client, fetch: watched });
     const revision = await kv.put(`${prefix}a`, "1");
     expect((await kv.get(`${prefix}a`, { serializable: true }))?.value).toBe("1");
     expect(asked).toEqual([null, `${revision}`]);
@@ -361,7 +360,7 @@ describe("serializable reads", () => {
   test("work after a response that did not come from the store", async () => {
     for (const body of ["{}", "[]", '{"results":[{},{}]}']) {
       let answers = 0;
-      const { kv } = connect({ url: server.url, fetch: async (url, init) => (answers++ === 0 ? new Response(body) : fetch(url, init)) });
+      const { kv } = connect({ ...server.client, fetch: async (url, init) => (answers++ === 0 ? new Response(body) : fetch(url, init)) });
       await Promise.all(["a", "b"].map((key) => kv.get(key)));
       expect(await kv.get(`${prefix}none`, { serializable: true })).toBeNull();
     }
@@ -394,7 +393,7 @@ describe("connect()", () => {
   test("distinguishes failed writes from those with an unknown outcome", async () => {
     const nobody = connect({ url: `http://127.0.0.1:${await freePort()}`, retry: { attempts: 2 } });
     expect(await outcomeOf(nobody.kv.put("a", "1"))).toMatchObject({ kind: "failed", error: { reason: "unreachable" } });
-    const lost = connect({ url: server.url, fetch: async (url, init) => (await fetch(url, init), Promise.reject(new TypeError("cut"))) });
+    const lost = connect({ ...server.client, fetch: async (url, init) => (await fetch(url, init), Promise.reject(new TypeError("cut"))) });
     const outcome = await outcomeOf(lost.kv.put(`${prefix}a`, "1"));
     expect(outcome).toMatchObject({ kind: "unknown", error: { reason: "connectionLost" } });
     expect(outcome.kind === "unknown" && isUnknown(outcome.error)).toBe(true);
@@ -416,14 +415,14 @@ describe("connect()", () => {
   test("a call can be aborted, and rejects with the signal's reason", async () => {
     const gone = new AbortController();
     const stuck = connect({
-      url: server.url,
+      ...server.client,
       fetch: (_url, { signal }) => new Promise((_, reject) => signal!.addEventListener("abort", () => reject(new Error("aborted")))),
     });
     const asked = stuck.kv.get("a", { signal: gone.signal });
     gone.abort(new Error("mine"));
     await expect(asked).rejects.toThrow("mine");
     const slow = connect({
-      url: server.url,
+      ...server.client,
       retry: { attemptMs: 20, attempts: 2 },
       fetch: (_url, { signal }) => new Promise((_, reject) => signal!.addEventListener("abort", () => reject(signal!.reason as Error))),
     });
@@ -463,7 +462,7 @@ describe("connect()", () => {
   });
 
   test("over etcd's protocol, extensions still work with this server, because it serves both APIs", async () => {
-    const q = connectAll({ url: server.url, wire: etcdWire() });
+    const q = connectAll({ ...server.client, wire: etcdWire() });
     const queue = q.queue("mixed");
     await queue.put("1");
     const [message] = await queue.take();
@@ -481,8 +480,8 @@ describe("connect()", () => {
   test("recipes run in the client over a custom wire, whose store may not support them", async () => {
     const asked = new Set<string>();
     const record = (url: string, init: RequestInit): Promise<Response> => {
-      asked.add(new URL(url).pathname.split("/")[1]!);
-      return fetch(url, init);
+      asked.add(url.slice(server.url.length).split("/")[1]!);
+      return server.fetch(url, init);
     };
     const q = connectAll({ url: server.url, wire: ownWire(), fetch: record });
     const hold = await q.lock("own wire");

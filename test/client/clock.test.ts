@@ -1,8 +1,9 @@
 /** A client whose machine has a wrong clock: nothing that it stores or promises depends on it. */
 import { expect, test } from "vitest";
 import { STARTED_AT } from "../../testing/memory-member.ts";
-import { TestStore } from "../../testing/test-store.ts";
+import type { TestStore } from "../../testing/test-store.ts";
 import { type FullClient, extendMessage, presign, putSchedule, readToken, rejectMessage, takeMessages } from "../../client/all.ts";
+import { startTestStore } from "../helpers/deployed-test-store.ts";
 
 const HOUR = 3_600_000;
 
@@ -39,7 +40,7 @@ async function returnMessage(store: TestStore, clockOffMs: number): Promise<void
 }
 
 async function storedWith(clockOffMs: number): Promise<readonly Record<string, string>[]> {
-  await using store = await TestStore.start();
+  await using store = await startTestStore();
   for (const operation of OPERATIONS) await store.run(operation(store.client({ clockOffMs }).q));
   await returnMessage(store, clockOffMs);
   const now = store.keys();
@@ -55,7 +56,7 @@ test("what a client stores does not depend on its clock", async () => {
 });
 
 test("a link expires by the clock of the store", async () => {
-  await using store = await TestStore.start();
+  await using store = await startTestStore();
   const { q, network } = store.client({ clockOffMs: HOUR });
   await store.run(q.kv.get("a"));
   const reply = await network.fetch("http://store.test/v1/tokens", {

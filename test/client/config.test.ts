@@ -2,12 +2,13 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import * as z from "zod";
 import { type FullClient, json, setConfigSchema } from "../../client/all.ts";
-import { TestStore } from "../../testing/test-store.ts";
+import type { TestStore } from "../../testing/test-store.ts";
+import { startTestStore } from "../helpers/deployed-test-store.ts";
 
 let store: TestStore;
 let q: FullClient;
 beforeEach(async () => {
-  store = await TestStore.start();
+  store = await startTestStore({ allow: ["config:*:manage"] });
   ({ q } = store.client());
 });
 afterEach(() => store[Symbol.asyncDispose]());

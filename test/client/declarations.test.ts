@@ -1,10 +1,11 @@
 /** Declarations as a JavaScript program writes them, without a compiler that checks their fields. */
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { putSchedule, setConfigSchema } from "../../client/client.ts";
-import { TestStore } from "../../testing/test-store.ts";
+import type { TestStore } from "../../testing/test-store.ts";
+import { startTestStore } from "../helpers/deployed-test-store.ts";
 
 let store: TestStore;
-beforeEach(async () => void (store = await TestStore.start()));
+beforeEach(async () => void (store = await startTestStore({ allow: ["config:*:manage"] })));
 afterEach(() => store[Symbol.asyncDispose]());
 
 test.each<[object, string]>([

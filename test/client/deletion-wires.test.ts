@@ -2,11 +2,10 @@
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { connectAll, deleteQueue, setLimit, setSemaphoreLimit } from "../../client/all.ts";
 import { etcdWire } from "../../client/etcd.ts";
-import { startQuorate } from "../helpers/start-quorate.ts";
-import type { ServerProcess } from "../helpers/start-server.ts";
+import { type DeployedServer, startDeployed } from "../helpers/start-deployed.ts";
 
-let server: ServerProcess;
-beforeAll(async () => void (server = await startQuorate()));
+let server: DeployedServer;
+beforeAll(async () => void (server = await startDeployed({ allow: ["limits:*:manage", "queues:*:manage", "topics:*:manage", "semaphores:*:manage"] })));
 afterAll(() => server.stop());
 
 test.each([
@@ -14,7 +13,7 @@ test.each([
   ["v3", etcdWire()],
 ])("a limit is read, reset and deleted with only the API %s", async (api, wire) => {
   const apis = new Set<string | undefined>();
-  const q = connectAll({ url: server.url, wire, fetch: (url, init) => (apis.add(new URL(url).pathname.split("/")[1]), fetch(url, init)) });
+  const q = connectAll({ ...server.client, wire, fetch: (url, init) => (apis.add(url.slice(server.url.length).split("/")[1]), fetch(url, init)) });
   const limiter = q.limiter(api);
   await setLimit(q, api, { limit: 3, per: "3h" });
   for (const subject of [".rule", "ann"]) await limiter.take(subject, 2);
@@ -29,7 +28,7 @@ test.each([
   ["etcd's wire", etcdWire()],
   ["a wire that runs all recipes in the client", { ...etcdWire(), recipes: undefined as never }],
 ])("queues, topics and semaphores are deleted over %s", async (_, wire) => {
-  const [own, q] = [connectAll(server.url), connectAll({ url: server.url, wire })];
+  const [own, q] = [connectAll(server.client), connectAll({ ...server.client, wire })];
   await Promise.all([own.queue("a").put("1"), own.topic("a").publish("1"), setSemaphoreLimit(own, "a", 1)]);
   const counts = () => Promise.all(["queues", "topics", "sem"].map((kind) => own.keys(`/quorate/${kind}/`).count()));
   expect(await counts()).not.toContain(0);

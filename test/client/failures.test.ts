@@ -2,7 +2,7 @@
  * When the store hangs, loses replies or refuses, client calls fail in time, with a specific error, and after a limited number of requests.
  */
 import { describe, expect, test } from "vitest";
-import { TestStore } from "../../testing/test-store.ts";
+import type { TestStore } from "../../testing/test-store.ts";
 import {
   type FullClient,
   type Hold,
@@ -16,6 +16,7 @@ import {
   setLimit,
   withLock,
 } from "../../client/all.ts";
+import { startTestStore } from "../helpers/deployed-test-store.ts";
 
 /** Created while the store works, for the calls that depend on it. */
 interface Before {
@@ -78,7 +79,7 @@ const FAULTS: Readonly<Record<string, (network: Network) => void>> = {
 };
 
 async function started() {
-  const store = await TestStore.start();
+  const store = await startTestStore();
   const client = store.client();
   const { q } = client;
   await store.run(q.queue("full").put("1"));
@@ -162,7 +163,7 @@ describe("an acquisition whose response is late", () => {
   });
 
   test("is renewed and stays valid if it was the request that was delayed", async () => {
-    await using store = await TestStore.start();
+    await using store = await startTestStore();
     const { q, network } = store.client();
     network.fault = ({ number }) => (number === 1 ? "loseRequest" : "none");
     network.latencyMs = ({ number }) => (number === 1 ? 4_000 : 0);
@@ -173,7 +174,7 @@ describe("an acquisition whose response is late", () => {
 });
 
 test("a hanging token provider times out no later than an unresponsive store", async () => {
-  await using store = await TestStore.start();
+  await using store = await startTestStore();
   const { q } = store.client({ token: () => new Promise<string>(() => {}) });
   await expect(store.run(q.kv.get("a"))).rejects.toMatchObject({ reason: "timeout" });
   expect(store.time.now).toBeLessThan(12_000);

@@ -4,10 +4,10 @@ import { connectAll } from "../../client/all.ts";
 import { connect, isUnknown } from "../../client/client.ts";
 import type { Keys } from "../../client/keys.ts";
 import { CutProxy } from "../helpers/cut-proxy.ts";
+import { NAMESPACE } from "../helpers/deployment.ts";
 import { Cluster } from "../helpers/start-cluster.ts";
-import { startQuorate } from "../helpers/start-quorate.ts";
+import { type DeployedServer, startDeployed } from "../helpers/start-deployed.ts";
 import { untilTrue } from "../helpers/until-ready.ts";
-import type { ServerProcess } from "../helpers/start-server.ts";
 
 /** Collects the values that a watch receives, until the last one has arrived. */
 async function follow(keys: Keys<string>, last: string, seen: string[] = []): Promise<string[]> {
@@ -20,16 +20,16 @@ async function follow(keys: Keys<string>, last: string, seen: string[] = []): Pr
 }
 
 describe("through a proxy that cuts connections", () => {
-  let server: ServerProcess;
+  let server: DeployedServer;
   let proxy: CutProxy;
-  beforeAll(async () => void (server = await startQuorate()));
+  beforeAll(async () => void (server = await startDeployed()));
   afterAll(() => server.stop());
   beforeEach(async () => void (proxy = await CutProxy.start(server.port)));
   afterEach(() => proxy.stop());
 
   test("a watch continues without gaps or repetitions, wherever its stream is cut", async () => {
-    const keys = connect(proxy.url).keys("cut/");
-    const direct = connect(server.url).keys("cut/");
+    const keys = connect({ url: `${proxy.url}/ns/${NAMESPACE}`, token: server.client.token }).keys("cut/");
+    const direct = connect(server.client).keys("cut/");
     const values = Array.from({ length: 120 }, (_, n) => `${n}`);
     // Streams end after varying numbers of bytes: in the head, in a line, or between two lines.
     proxy.cutRepliesAfter(100, 331);
@@ -40,8 +40,8 @@ describe("through a proxy that cuts connections", () => {
   });
 
   test("a watch whose connection is cut resumes after the last event it received", async () => {
-    const keys = connect(proxy.url).keys("told/");
-    const direct = connect(server.url).keys("told/");
+    const keys = connect({ url: `${proxy.url}/ns/${NAMESPACE}`, token: server.client.token }).keys("told/");
+    const direct = connect(server.client).keys("told/");
     const values = Array.from({ length: 30 }, (_, n) => `${n}`);
     const seen: string[] = [];
     const following = follow(keys, values.at(-1)!, seen);
@@ -56,8 +56,8 @@ describe("through a proxy that cuts connections", () => {
   });
 
   test("a read is repeated, and a write whose reply is lost has an unknown outcome", async () => {
-    const q = connect(proxy.url);
-    const direct = connect(server.url);
+    const q = connect({ url: `${proxy.url}/ns/${NAMESPACE}`, token: server.client.token });
+    const direct = connect(server.client);
     await direct.kv.put("read", "1");
     proxy.cutRepliesAfter(20);
     await expect(q.kv.put("write", "1")).rejects.toSatisfy(isUnknown);
@@ -68,8 +68,8 @@ describe("through a proxy that cuts connections", () => {
   });
 
   test("a write with an idempotency key is executed once and succeeds, even if replies are lost repeatedly", async () => {
-    const q = connect({ url: proxy.url, retry: { attempts: 1_000 } });
-    const direct = connect(server.url);
+    const q = connect({ url: `${proxy.url}/ns/${NAMESPACE}`, token: server.client.token, retry: { attempts: 1_000 } });
+    const direct = connect(server.client);
     proxy.cutRepliesAfter(20);
     const put = q.kv.put("keyed", "1", { idempotencyKey: "once-1" });
     await untilTrue(async () => (await direct.kv.get("keyed")) !== null, { what: () => "the key exists" });
@@ -82,7 +82,7 @@ describe("through a proxy that cuts connections", () => {
   });
 
   test("an idempotency key is valid only for the same write, and a repetition keeps the lease", async () => {
-    const q = connect(server.url);
+    const q = connect(server.client);
     const put = (value = "1") => q.kv.put("dying", value, { ttl: "60s", idempotencyKey: "dying-1" });
     const revision = await put();
     const lease = (await q.kv.get("dying"))?.lease;
@@ -92,12 +92,12 @@ describe("through a proxy that cuts connections", () => {
   });
 
   test("a lock is acquired only once, even if replies are lost", async () => {
-    const q = connectAll({ url: proxy.url, retry: { attemptMs: 300 } });
+    const q = connectAll({ url: `${proxy.url}/ns/${NAMESPACE}`, token: server.client.token, retry: { attemptMs: 300 } });
     proxy.silence();
     const asked = q.lock("cut", { ttl: "10s" });
-    const other = connectAll(server.url);
-    // Wait until the server has created the lease, although the client has not received the reply.
-    while ((await fetch(`${server.url}/v3/lease/leases`, { method: "POST", body: "{}" }).then((r) => r.text())).includes('"ID"') === false);
+    const other = connectAll(server.client);
+    // Wait until the server has granted the lock, although the client has not received the reply.
+    while ((await other.lockState("cut")).holder == null);
     proxy.cut();
     proxy.heal();
     await using hold = await asked;

@@ -1,13 +1,14 @@
 /** What the client offers to functions that do not keep running: `drain`, announced services, and lists with a limit. */
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { type FullClient, type ListOptions, json } from "../../client/all.ts";
-import { type TestNetwork, TestStore } from "../../testing/test-store.ts";
+import { type TestNetwork, type TestStore } from "../../testing/test-store.ts";
+import { startTestStore } from "../helpers/deployed-test-store.ts";
 
 let store: TestStore;
 let q: FullClient;
 let network: TestNetwork;
 beforeEach(async () => {
-  store = await TestStore.start();
+  store = await startTestStore({ allow: ["kv:*:read"] });
   ({ q, network } = store.client());
 });
 afterEach(() => store[Symbol.asyncDispose]());

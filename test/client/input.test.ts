@@ -2,12 +2,13 @@
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { type FullClient, bytes, connect, json } from "../../client/all.ts";
 import { errAuthFailed } from "../../core/errors.ts";
-import { TestStore } from "../../testing/test-store.ts";
+import type { TestStore } from "../../testing/test-store.ts";
+import { startTestStore } from "../helpers/deployed-test-store.ts";
 
 let store: TestStore;
 let q: FullClient;
 beforeAll(async () => {
-  store = await TestStore.start();
+  store = await startTestStore();
   ({ q } = store.client());
 });
 afterAll(() => store[Symbol.asyncDispose]());

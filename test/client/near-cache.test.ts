@@ -4,17 +4,17 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { type CacheStorage, NearCache, type SavedCache, connect, json } from "../../client/client.ts";
 import { idbCache } from "../../client/idb-cache.ts";
 import { CutProxy } from "../helpers/cut-proxy.ts";
-import { startQuorate } from "../helpers/start-quorate.ts";
-import type { ServerProcess } from "../helpers/start-server.ts";
+import { NAMESPACE } from "../helpers/deployment.ts";
+import { type DeployedServer, startDeployed } from "../helpers/start-deployed.ts";
 import { untilTrue } from "../helpers/until-ready.ts";
 
-let server: ServerProcess;
-beforeAll(async () => void (server = await startQuorate()));
+let server: DeployedServer;
+beforeAll(async () => void (server = await startDeployed()));
 afterAll(() => server.stop());
 
 test("contains the current state, follows every change, and never goes back while the store is unavailable", async () => {
   const proxy = await CutProxy.start(server.port);
-  const [near, q] = [connect(proxy.url), connect(server.url)];
+  const [near, q] = [connect({ url: `${proxy.url}/ns/${NAMESPACE}`, token: server.client.token }), connect(server.client)];
   const numbers = q.keys("near/", json<number>());
   await numbers.put("a", 1);
   const revisions: number[] = [];
@@ -33,7 +33,7 @@ test("contains the current state, follows every change, and never goes back whil
 });
 
 test("starts with the stored state, marked as stale, and continues when the store is available", async () => {
-  const q = connect(server.url);
+  const q = connect(server.client);
   const keys = q.keys("saved/");
   await keys.put("a", "1");
   {
@@ -42,7 +42,7 @@ test("starts with the stored state, marked as stale, and continues when the stor
   }
   const proxy = await CutProxy.start(server.port);
   proxy.silence();
-  const near = connect(proxy.url);
+  const near = connect({ url: `${proxy.url}/ns/${NAMESPACE}`, token: server.client.token });
   await using cache = new NearCache(near, near.keys("saved/"), { storage: idbCache() });
   await cache.ready;
   expect([cache.get("a")?.value, cache.stale]).toEqual(["1", true]);
@@ -56,7 +56,7 @@ test("starts with the stored state, marked as stale, and continues when the stor
 });
 
 test("reports why it stopped, and errors of its storage", async () => {
-  const q = connect(server.url);
+  const q = connect(server.client);
   await q.kv.put("bad/a", "{");
   const errors: unknown[] = [];
   const cache = new NearCache(q, q.keys("bad/", json()), { onError: (error) => errors.push(error) });

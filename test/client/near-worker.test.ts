@@ -3,8 +3,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { connectAll } from "../../client/all.ts";
 import { workerdBinary } from "../../runtime-worker/local/workerd.ts";
-import { startQuorate } from "../helpers/start-quorate.ts";
-import type { ServerProcess } from "../helpers/start-server.ts";
+import { type DeployedServer, startDeployed } from "../helpers/start-deployed.ts";
 import { type WorkerProcess, startWorker } from "../helpers/start-worker.ts";
 import { untilTrue } from "../helpers/until-ready.ts";
 
@@ -15,11 +14,11 @@ interface Shown {
 }
 
 describe.skipIf(workerdBinary() === undefined)("in a Worker", () => {
-  let server: ServerProcess;
+  let server: DeployedServer;
   let worker: WorkerProcess;
   beforeAll(async () => {
-    server = await startQuorate();
-    worker = await startWorker(join(import.meta.dirname, "near-worker.ts"), { QUORATE_URL: server.url });
+    server = await startDeployed();
+    worker = await startWorker(join(import.meta.dirname, "near-worker.ts"), { QUORATE_URL: server.url, QUORATE_TOKEN: server.client.token });
   });
   afterAll(() => Promise.all([worker.stop(), server.stop()]));
 
@@ -31,7 +30,7 @@ describe.skipIf(workerdBinary() === undefined)("in a Worker", () => {
   }
 
   async function write(value: string): Promise<void> {
-    const q = connectAll(server.url);
+    const q = connectAll(server.client);
     await Promise.all([q.kv.put("near/a", value), q.config("near").set("a", value)]);
   }
 

@@ -3,6 +3,7 @@ import { type Client, NearCache, NearConfig, fromEnv } from "../../client/client
 
 interface Env {
   readonly QUORATE_URL: string;
+  readonly QUORATE_TOKEN: string;
 }
 
 interface Context {

@@ -153,7 +153,7 @@ test("an aborted waiter has left the queue when its promise settles", async () =
 });
 
 test("after a semaphore's limit is lowered, holders renew and finish, and waiters obey the new limit", async () => {
-  const { client, time, ask, leader, cluster } = await threeMembers();
+  const { client, time, ask, leader, cluster } = await threeMembers({ allow: ["semaphores:*:manage"] });
   const q = client([leader]);
   const status = async (method: string, rest: string) => (await time.run(ask(leader, method, `/v1/semaphores/a${rest}`))).status;
   for (const id of [1, 2, 3, 4]) expect(await status("POST", `?limit=3&queue&id=${id}`)).toBe(id < 4 ? 201 : 202);
@@ -169,7 +169,7 @@ test("after a semaphore's limit is lowered, holders renew and finish, and waiter
 });
 
 test("a change of the limit that was interrupted admits no waiter", async () => {
-  const { client, time, ask, fetch, leader } = await threeMembers();
+  const { client, time, ask, fetch, leader } = await threeMembers({ allow: ["semaphores:*:manage"] });
   for (const id of [1, 2, 3]) await time.run(ask(leader, "POST", `/v1/semaphores/a?limit=2&queue&ttl=1m&id=${id}`));
   let writes = 0;
   const dying: Fetch = (url, init) => ((init.body as string).includes('"put"') && writes++ > 0 ? new Promise(() => {}) : fetch(url, init));

@@ -19,17 +19,18 @@ import {
   text,
   transferElection,
 } from "../../client/client.ts";
-import { type Fault, TestStore } from "../../testing/test-store.ts";
+import { type Fault, type TestStore } from "../../testing/test-store.ts";
+import { startTestStore } from "../helpers/deployed-test-store.ts";
 
 const FAULTS: readonly Fault[] = ["loseReply", "loseRequest", "refuse", "twice", "halfReply"];
 
 /** Calls `operation` with a new store for each request that it sends, and each fault of that request. @returns the results */
-async function withEachFault<T>(operation: (store: TestStore, client: ReturnType<TestStore["client"]>) => Promise<T>): Promise<T[]> {
+async function withEachFault<T>(operation: (store: TestStore, client: ReturnType<TestStore["client"]>) => Promise<T>, allow: readonly string[] = []): Promise<T[]> {
   const results: T[] = [];
   let requests = 1;
   for (let nth = 0; nth <= requests; nth++) {
     for (const fault of FAULTS) {
-      await using store = await TestStore.start();
+      await using store = await startTestStore({ allow });
       const client = store.client();
       let sent = 0;
       client.network.fault = () => (++sent === nth ? fault : "none");
@@ -104,7 +105,7 @@ describe("if any request is lost, repeated or refused, or its reply is lost or c
       const again = await store.run(q.counter("c").set(7n, set.revision));
       const task = await store.run(q.task("t").direct("v1", 0));
       return [again.revision - set.revision, task.revision - again.revision, await store.run(q.counter("c").get())];
-    });
+    }, ["counters:c:manage"]);
     for (const result of results) expect(result).toEqual([1, 1, 7n]);
   });
 
@@ -190,7 +191,7 @@ describe("if any request is lost, repeated or refused, or its reply is lost or c
 });
 
 test("a lock that was taken away is reported as lost, although its release is repeated", async () => {
-  await using store = await TestStore.start();
+  await using store = await startTestStore();
   const other = store.client().q;
   for (const take of [(lease: string) => other.store.revoke(lease), () => breakLock(other, "l")]) {
     const { q, network } = store.client();
@@ -204,7 +205,7 @@ test("a lock that was taken away is reported as lost, although its release is re
 });
 
 test("a forced release that is repeated takes the lock only from the holder that is meant", async () => {
-  await using store = await TestStore.start();
+  await using store = await startTestStore();
   const { q, network } = store.client();
   const [first, second] = [await store.run(q.lock("l")), store.client().q.lock("l", { ttl: "1h" })];
   await expect.poll(async () => (await store.run(q.lockState("l"))).line).toHaveLength(1);

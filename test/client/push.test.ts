@@ -4,7 +4,8 @@ import { Webhook } from "standardwebhooks";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { type FullClient, type PushedMessage, type SubscriptionEvent, json, listTargets, verifyDelivery } from "../../client/all.ts";
 import { delivery } from "../../quorate-client/hono/hono.ts";
-import { TestStore } from "../../testing/test-store.ts";
+import type { TestStore } from "../../testing/test-store.ts";
+import { startTestStore } from "../helpers/deployed-test-store.ts";
 import { secretOf } from "../helpers/signed-delivery.ts";
 
 const url = "https://app.test/hook";
@@ -13,7 +14,7 @@ const secret = secretOf("first");
 let store: TestStore;
 let q: FullClient;
 beforeEach(async () => {
-  store = await TestStore.start();
+  store = await startTestStore();
   ({ q } = store.client());
 });
 afterEach(() => store[Symbol.asyncDispose]());

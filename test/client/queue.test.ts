@@ -4,12 +4,13 @@ import * as z from "zod";
 import { type FullClient, connectAll, json } from "../../client/all.ts";
 import { acknowledge } from "../../client/operations/queue.ts";
 import type { QuorateError } from "../../core/errors.ts";
-import { TestStore } from "../../testing/test-store.ts";
+import type { TestStore } from "../../testing/test-store.ts";
+import { startTestStore } from "../helpers/deployed-test-store.ts";
 
 let store: TestStore;
 let q: FullClient;
 beforeEach(async () => {
-  store = await TestStore.start();
+  store = await startTestStore({ allow: ["queues:*:manage", "schedules:poll:manage"] });
   ({ q } = store.client());
 });
 afterEach(() => store[Symbol.asyncDispose]());

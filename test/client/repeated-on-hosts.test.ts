@@ -1,16 +1,16 @@
 /** Repeated requests at real servers that have just started. repeated-calls.test.ts has all calls, in memory. */
 import { expect, onTestFinished, test } from "vitest";
 import { connectAll } from "../../client/all.ts";
-import { startQuorateWorker, workerd } from "../helpers/start-quorate-worker.ts";
-import { startQuorate } from "../helpers/start-quorate.ts";
+import { type DeployedStore, startDeployed, startDeployedWorker } from "../helpers/start-deployed.ts";
+import { workerd } from "../helpers/start-quorate-worker.ts";
 
 async function repeating(url: string, init: RequestInit): Promise<Response> {
   await Promise.all([1, 2].map(async () => (await fetch(url, init)).text()));
   return fetch(url, init);
 }
 
-async function expectEffectsOnce(url: string): Promise<void> {
-  const q = connectAll({ url, fetch: repeating, retry: { attemptMs: 60_000 } });
+async function expectEffectsOnce({ client }: DeployedStore): Promise<void> {
+  const q = connectAll({ ...client, fetch: repeating });
   await q.kv.put("balance", "100", { ifRevision: 0, ttl: "10m" });
   await q.kv.update("balance", (value) => `${Number(value) - 10}`);
   expect(await q.kv.get("balance")).toMatchObject({ value: "90", version: 2 });
@@ -21,13 +21,13 @@ async function expectEffectsOnce(url: string): Promise<void> {
 }
 
 test("in a namespace on Node", async () => {
-  const server = await startQuorate({ flags: ["--namespaces", "orders"] });
+  const server = await startDeployed();
   onTestFinished(() => server.stop());
-  await expectEffectsOnce(`${server.url}/ns/orders`);
+  await expectEffectsOnce(server);
 });
 
 test.skipIf(workerd === undefined)("on Workers", async () => {
-  const server = await startQuorateWorker({ vars: { OPEN: "true" } });
+  const server = await startDeployedWorker();
   onTestFinished(() => server.stop());
-  await expectEffectsOnce(server.url);
+  await expectEffectsOnce(server);
 });

@@ -2,12 +2,13 @@
 import { readFileSync } from "node:fs";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { segmentOf } from "../../core/recipes/names.ts";
-import { TestStore } from "../../testing/test-store.ts";
+import type { TestStore } from "../../testing/test-store.ts";
+import { startTestStore } from "../helpers/deployed-test-store.ts";
 import { countRequests } from "./request-counts.ts";
 import { REQUESTS_PAGE, requestsPage } from "./requests-page.ts";
 
 let store: TestStore;
-beforeEach(async () => void (store = await TestStore.start()));
+beforeEach(async () => void (store = await startTestStore()));
 afterEach(() => store[Symbol.asyncDispose]());
 
 test("a lock is acquired, refused and released with one request each", async () => {

@@ -6,6 +6,7 @@ import { Registration } from "../../client/operations/registration.ts";
 import { ascii } from "../../core/bytes/bytes.ts";
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import { TestStore } from "../../testing/test-store.ts";
+import { startTestStore } from "../helpers/deployed-test-store.ts";
 import { RecipeLab } from "../helpers/recipe-lab.ts";
 
 type Acquire = (q: RecipeContext, name: string, options?: AcquireOptions) => Promise<Hold>;
@@ -24,7 +25,7 @@ describe.each(["server", "client"])("with recipes in the %s", (place) => {
   let q: RecipeContext;
   let session: sdk.Session;
   beforeEach(async () => {
-    store = await (place === "server" ? TestStore : RecipeLab).start();
+    store = await (place === "server" ? startTestStore() : RecipeLab.start());
     q = store instanceof TestStore ? store.client().q : store.client().context;
     session = await store.run(sdk.Session.open(q));
   });
@@ -139,7 +140,7 @@ describe("over HTTP", () => {
     ["POST", "/v1/rendezvous/a?parties=2&wait=1s&leave&id=7"],
     ["POST", "/v1/rendezvous/a?parties=2&wait=1s&leave&id=8"],
   ])("%s %s neither frees a lock nor leaves a lease", async (method, path) => {
-    await using store = await TestStore.start();
+    await using store = await startTestStore();
     const { q, network } = store.client();
     await store.run(Promise.all([q.lock("a", { id: "7" }), sdk.closeBarrier(q, "closed")]));
     expect([200, 204, 423]).toContain((await store.run(network.fetch(`http://store.test${path}`, { method }))).status);
@@ -148,7 +149,7 @@ describe("over HTTP", () => {
 });
 
 test("a membership that is lost while it joins does not follow its group", async () => {
-  await using store = await TestStore.start();
+  await using store = await startTestStore();
   using _ = vi.spyOn(Registration.prototype, "lost", "get").mockReturnValue(AbortSignal.abort());
   expect((await store.run(sdk.Membership.join(store.client().q, "g", null))).stale).toBe(true);
 });

@@ -3,7 +3,8 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { type Client, Membership, NearCache, NearConfig, Pool, connect, json, text } from "../../client/client.ts";
 import { edgeReplica } from "../../client/edge.ts";
 import type { TestNetwork } from "../../testing/test-network.ts";
-import { TestStore } from "../../testing/test-store.ts";
+import type { TestStore } from "../../testing/test-store.ts";
+import { startTestStore } from "../helpers/deployed-test-store.ts";
 
 let store: TestStore;
 let network: TestNetwork;
@@ -13,7 +14,7 @@ let frozen: { monotonic: number; wall: number };
 let isDenied: boolean;
 
 beforeEach(async () => {
-  store = await TestStore.start();
+  store = await startTestStore();
   const client = store.client();
   ({ network } = client);
   frozen = { monotonic: 0, wall: 0 };

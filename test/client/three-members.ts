@@ -9,6 +9,7 @@ import { LATEST_STATE_VERSION } from "../../core/store/state-machine-version.ts"
 import { STARTED_AT, storeOptions, randomBytes } from "../../testing/memory-member.ts";
 import { TestNetwork } from "../../testing/test-network.ts";
 import { VirtualTime } from "../../testing/virtual-time.ts";
+import { Credentials, type DeploymentOptions, NAMESPACE, PASSWORD, enableAuthentication } from "../helpers/deployment.ts";
 import { IDS, type Id, LabCluster } from "../helpers/lab-cluster.ts";
 import { localAuthenticator } from "../helpers/local-authenticator.ts";
 
@@ -16,10 +17,10 @@ const BODY_BYTES_MAX = 1 << 20;
 
 export const urlOf = (id: Id): string => `http://m${id}.test`;
 
-/** Starts a cluster that ends with the test. */
-export async function threeMembers(options: { readonly quotaBytes?: number } = {}) {
+/** Starts a cluster in the deployed configuration, which ends with the test. */
+export async function threeMembers(options: DeploymentOptions & { readonly quotaBytes?: number } = {}) {
   const time = new VirtualTime();
-  const cluster = await LabCluster.start(time, 1, options);
+  const cluster = await LabCluster.start(time, 1, { ...options, namespace: NAMESPACE });
   const prng = new Xoshiro128(1, "three members");
   const bugs: unknown[] = [];
   const onError = (error: unknown): void => void bugs.push(error);
@@ -35,12 +36,12 @@ export async function threeMembers(options: { readonly quotaBytes?: number } = {
     randomBytes: (count: number) => randomBytes(prng, count),
   };
   const serve = (id: Id): TestNetwork => {
-    const member = cluster.replica(id);
+    const member = cluster.keyspace(id);
     const routes = v1Routes({
       ...storeOptions(),
       ...platform,
       member,
-      authenticator: localAuthenticator(member),
+      authenticator: localAuthenticator(member, platform.wallMs),
       after: (ms, act) => time.after(ms, act),
       onInternalError: onError,
       maxRequestBytes: BODY_BYTES_MAX,
@@ -51,14 +52,21 @@ export async function threeMembers(options: { readonly quotaBytes?: number } = {
     return new TestNetwork(time, app.fetch, () => ({}));
   };
   const networks = { "1": serve("1"), "2": serve("2"), "3": serve("3") };
-  const fetch: Fetch = (url, init) =>
+  const send: Fetch = (url, init) =>
     new Promise((resolve, reject) => {
       init.signal?.addEventListener("abort", () => reject(init.signal!.reason as Error));
       networks[IDS.find((id) => url.startsWith(urlOf(id)))!].fetch(url, init).then(resolve, reject);
     });
   const leader = cluster.leader!;
   await time.run(cluster.replica(leader).propose({ kind: "rules", rules: LATEST_STATE_VERSION }));
+  await time.run(enableAuthentication((change) => cluster.keyspace(leader).propose({ kind: "auth", change }), `plain:${PASSWORD}`, options));
+  const credentials = await time.run(Credentials.issue(send, urlOf(leader), options));
   await time.advance(200); // until all members have applied it
+  for (const id of IDS) {
+    await time.run(credentials.verify(send, urlOf(id)));
+    networks[id].requests.length = 0;
+  }
+  const fetch: Fetch = (url, init) => send(url, { ...init, headers: credentials.authorize(url, init) });
   const [follower, other] = IDS.filter((id) => id !== leader) as [Id, Id];
   return {
     time,
@@ -69,6 +77,6 @@ export async function threeMembers(options: { readonly quotaBytes?: number } = {
     follower,
     other,
     ask: (id: Id, method: string, path: string, init?: RequestInit): Promise<Response> => fetch(urlOf(id) + path, { method, ...init }),
-    client: (ids: readonly Id[], through = fetch): FullClient => connectAll({ endpoints: ids.map(urlOf), fetch: through, platform }),
+    client: (ids: readonly Id[], through = fetch): FullClient => connectAll({ endpoints: ids.map(urlOf), token: credentials.token, fetch: through, platform }),
   };
 }

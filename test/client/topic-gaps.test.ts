@@ -2,12 +2,13 @@
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { bytes, publish, readEvents, setRetention, text } from "../../client/client.ts";
 import type { Bytes } from "../../core/bytes/bytes.ts";
-import { type TestClient, TestStore } from "../../testing/test-store.ts";
+import type { TestClient, TestStore } from "../../testing/test-store.ts";
+import { startTestStore } from "../helpers/deployed-test-store.ts";
 
 let store: TestStore;
 let client: TestClient;
 beforeEach(async () => {
-  store = await TestStore.start();
+  store = await startTestStore({ allow: ["topics:t:manage"] });
   client = store.client();
 });
 afterEach(() => store[Symbol.asyncDispose]());

@@ -85,7 +85,7 @@ describe("enqueue in a transaction", () => {
         .else((otherwise) => otherwise.put("y", ""))
         .commit();
       expect(done).toMatchObject({ succeeded: false, steps: [{ did: "put" }] });
-    }));
+    }, { allow: ["queues:*:manage"] }));
 
   test("takes effect once if it is repeated at another member, after a second attempt that filled the queue", () =>
     V1Cluster.run(async (cluster) => {
@@ -102,7 +102,7 @@ describe("enqueue in a transaction", () => {
       expect(first).toMatchObject({ succeeded: true });
       expect(await (await deliver(1)).json()).toEqual(first);
       expect(await taken(q, "jobs")).toEqual(["one", "two"]);
-    }));
+    }, { allow: ["queues:*:manage"] }));
 
   test("waits for the condition of the queue, and opens it", () =>
     V1Cluster.run(async (cluster) => {

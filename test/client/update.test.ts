@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import * as z from "zod";
 import { json } from "../../client/client.ts";
-import { TestStore } from "../../testing/test-store.ts";
+import { startTestStore } from "../helpers/deployed-test-store.ts";
 import { V1Cluster } from "../helpers/v1-cluster.ts";
 
 test("fifty callers that update one key back off", () =>
@@ -16,7 +16,7 @@ test("fifty callers that update one key back off", () =>
 
 /** Stores a value, updates it, and returns what is stored then. */
 async function updated<In, Out>(schema: z.ZodType<Out, In>, first: In, change: (value: Out) => unknown): Promise<unknown> {
-  await using store = await TestStore.start();
+  await using store = await startTestStore();
   const keys = store.client().q.keys("", json(schema));
   await store.run(keys.put("a", first));
   await store.run(keys.update("a", (value) => change(value!) as In));

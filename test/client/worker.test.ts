@@ -2,21 +2,20 @@
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { connect } from "../../client/client.ts";
-import { startQuorate } from "../helpers/start-quorate.ts";
-import type { ServerProcess } from "../helpers/start-server.ts";
 import { workerdBinary } from "../../runtime-worker/local/workerd.ts";
+import { type DeployedServer, startDeployed } from "../helpers/start-deployed.ts";
 import { type WorkerProcess, startWorker } from "../helpers/start-worker.ts";
 import { untilTrue } from "../helpers/until-ready.ts";
 
 const missing = workerdBinary() === undefined;
 
 describe.skipIf(missing)(`a Worker${missing ? " (skipped: workerd is not available for this machine)" : ""}`, () => {
-  let server: ServerProcess;
+  let server: DeployedServer;
   let worker: WorkerProcess;
 
   beforeAll(async () => {
-    server = await startQuorate();
-    worker = await startWorker(join(import.meta.dirname, "worker.ts"), { STORE: server.url });
+    server = await startDeployed();
+    worker = await startWorker(join(import.meta.dirname, "worker.ts"), { STORE: server.url, TOKEN: server.client.token });
   });
   afterAll(() => Promise.all([worker.stop(), server.stop()]));
 
@@ -31,15 +30,15 @@ describe.skipIf(missing)(`a Worker${missing ? " (skipped: workerd is not availab
     const answers = await Promise.all(Array.from({ length: 5 }, () => ask<{ succeeded: boolean; fence: string }>("/count")));
     expect(answers.every(({ succeeded }) => succeeded)).toBe(true);
     expect(new Set(answers.map(({ fence }) => fence)).size).toBe(5);
-    expect((await connect(server.url).kv.get("count"))?.value).toBe("5");
+    expect((await connect(server.client).kv.get("count"))?.value).toBe("5");
     // The lock is released after the last response.
-    const line = connect(server.url).keys("/quorate/locks/worker/");
+    const line = connect(server.client).keys("/quorate/locks/worker/");
     await untilTrue(async () => (await line.count()) === 0, { what: () => "the lock is released" });
   });
 
   test("watches", async () => {
     const seen = ask<string[]>("/watch");
-    const keys = connect(server.url).keys("watched/");
+    const keys = connect(server.client).keys("watched/");
     await keys.put("first", "1");
     await keys.put("last", "2");
     expect(await seen).toEqual(["first", "last"]);

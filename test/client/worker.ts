@@ -3,6 +3,7 @@ import { connectAll, outcomeOf } from "../../client/all.ts";
 
 interface Env {
   readonly STORE: string;
+  readonly TOKEN: string;
 }
 
 interface Context {
@@ -11,7 +12,7 @@ interface Context {
 
 export default {
   async fetch(request: Request, env: Env, context: Context): Promise<Response> {
-    const q = connectAll({ url: env.STORE, waitUntil: (work) => context.waitUntil(work) });
+    const q = connectAll({ url: env.STORE, token: env.TOKEN, waitUntil: (work) => context.waitUntil(work) });
     const { pathname } = new URL(request.url);
     if (pathname === "/count") {
       // Released after the response.

@@ -15,6 +15,7 @@ import { errNoLeader, errTimeout } from "../../core/errors.ts";
 import { Xoshiro128 } from "../../core/raft/prng.ts";
 import type { Store, WatchBatch, WatchRequest } from "../../core/recipes/client-port.ts";
 import { readOf } from "../../core/recipes/requests.ts";
+import type { Member } from "../../core/replica/member.ts";
 import { RaftConsensus } from "../../core/replica/raft-consensus.ts";
 import { Replica } from "../../core/replica/replica.ts";
 import type { KeyValue, LeaseId } from "../../core/store/command.ts";
@@ -39,6 +40,12 @@ interface Up {
   readonly die: () => void;
 }
 
+interface LabOptions {
+  readonly quotaBytes?: number;
+  /** The store of `keyspace`, `keys`, `leases`, `revision` and `compact`. Default: the default store. */
+  readonly namespace?: string | undefined;
+}
+
 export class LabCluster {
   readonly history: Revision[] = [];
   /** Descriptions of revisions that differ between members, and of members that failed. */
@@ -55,9 +62,11 @@ export class LabCluster {
   readonly #breaking = new Set<string>();
   readonly #seen = new Map<number, string>();
   readonly #quotaBytes: number;
+  readonly #namespace: string | undefined;
   #closed = false;
 
-  private constructor(time: VirtualTime, seed: number, quotaBytes: number) {
+  private constructor(time: VirtualTime, seed: number, quotaBytes: number, namespace: string | undefined) {
+    this.#namespace = namespace;
     this.#quotaBytes = quotaBytes;
     this.#time = time;
     this.#rng = new SeededRandom(seed, "members");
@@ -71,8 +80,8 @@ export class LabCluster {
     this.store = this.#anyStore();
   }
 
-  static async start(time: VirtualTime, seed: number, { quotaBytes = 2 ** 30 } = {}): Promise<LabCluster> {
-    const cluster = new LabCluster(time, seed, quotaBytes);
+  static async start(time: VirtualTime, seed: number, { quotaBytes = 2 ** 30, namespace }: LabOptions = {}): Promise<LabCluster> {
+    const cluster = new LabCluster(time, seed, quotaBytes, namespace);
     for (const id of IDS) await cluster.#start(id);
     cluster.#tick();
     await time.run(cluster.#untilLed());
@@ -148,6 +157,15 @@ export class LabCluster {
     return this.#up.get(id)!.replica;
   }
 
+  /** The store under test on a running member. */
+  keyspace(id: Id): Member {
+    return this.#select(this.#up.get(id)!);
+  }
+
+  #select({ replica }: Up): Member {
+    return this.#namespace === undefined ? replica : replica.namespace(this.#namespace);
+  }
+
   async #untilLed(): Promise<void> {
     while (this.leader === undefined) await this.#time.sleep(TICK_MS);
   }
@@ -213,30 +231,30 @@ export class LabCluster {
   #newest(): Up {
     const all = [...this.#up.values()];
     if (all.length === 0) throw errNoLeader();
-    return all.reduce((best, one) => (one.replica.store.revision > best.replica.store.revision ? one : best));
+    return all.reduce((best, one) => (this.#select(one).store.revision > this.#select(best).store.revision ? one : best));
   }
 
   keys(prefix = ""): readonly KeyValue[] {
     const bytes = utf8Encode(prefix);
-    return this.#newest()
-      .replica.store.range(readOf({ key: ZERO, end: ZERO }))
+    return this.#select(this.#newest()).store.range(readOf({ key: ZERO, end: ZERO }))
       .kvs.filter(({ key }) => key.startsWith(bytes));
   }
 
   leases(): readonly LeaseId[] {
-    return this.#newest().replica.store.leaseIds();
+    return this.#select(this.#newest()).store.leaseIds();
   }
 
   get revision(): number {
-    return this.#newest().replica.store.revision;
+    return this.#select(this.#newest()).store.revision;
   }
 
   /** Compacts the history up to the current revision, if a member is able to. */
   async compact(): Promise<void> {
     if (this.#up.size === 0) return;
-    const { replica, dies } = this.#newest();
-    const { revision, compactedRevision } = replica.store;
-    if (revision > compactedRevision) await Promise.race([replica.propose({ kind: "compact", revision }), dies]).catch(() => {});
+    const newest = this.#newest();
+    const member = this.#select(newest);
+    const { revision, compactedRevision } = member.store;
+    if (revision > compactedRevision) await Promise.race([member.propose({ kind: "compact", revision }), newest.dies]).catch(() => {});
   }
 
   async close(): Promise<void> {

@@ -1,5 +1,6 @@
 /** Requests with equal permissions share log entries, and no request gains or loses a permission by that. */
 import { describe, expect, test } from "vitest";
+import { APP } from "../helpers/deployment.ts";
 import { V1Cluster } from "../helpers/v1-cluster.ts";
 
 type Headers = Record<string, string>;
@@ -10,17 +11,10 @@ const REQUESTS = 60;
 
 /** Fills the queue and stores the rule. Returns a function that issues tokens. */
 async function prepare(cluster: V1Cluster): Promise<(allow: readonly string[]) => Promise<Headers>> {
-  const changes = [
-    { op: "userAdd", name: "root", hash: "plain:pw" },
-    { op: "userGrant", name: "root", role: "root" },
-    { op: "enable" },
-  ] as const;
-  for (const change of changes) await cluster.members[0]!.propose({ kind: "auth", change });
-  const root = { authorization: `Basic ${btoa("root:pw")}` };
-  for (let n = 0; n < REQUESTS; n++) await cluster.request("POST", "/v1/queues/q", "job", root)(0);
-  await cluster.request("PUT", "/v1/limits/l/.rule", { limit: 1_000, per: "1h" }, root)(0);
+  for (let n = 0; n < REQUESTS; n++) await cluster.request("POST", "/v1/queues/q", "job")(0);
+  await cluster.request("PUT", "/v1/limits/l/.rule", { limit: 1_000, per: "1h" })(0);
   return async (allow) => {
-    const reply = await cluster.request("POST", "/v1/tokens", { allow, ttl: "1h" }, root)(0);
+    const reply = await cluster.request("POST", "/v1/tokens", { allow, ttl: "1h" })(0);
     expect(reply.status, await reply.clone().text()).toBe(201);
     const headers = { authorization: `Bearer ${((await reply.json()) as { token: string }).token}` };
     await cluster.request("GET", "/v1/queues/q", undefined, headers)(0); // verifies the signature, which takes real time
@@ -48,7 +42,7 @@ describe.each([TAKE, "/v1/counters/c", "/v1/limits/l/ann"])("concurrent requests
   test("are each checked against their own token", () =>
     V1Cluster.run(async (cluster) => {
       const issue = await prepare(cluster);
-      const statuses = await sendAll(cluster, path, [await issue(ALLOW), await issue(["queues:other:take"]), {}]);
+      const statuses = await sendAll(cluster, path, [await issue(ALLOW), await issue(["queues:other:take"]), { authorization: "" }]);
       expect(statuses).toEqual(statuses.map((_, n) => [200, 403, 401][n % 3]));
     }));
 });
@@ -58,5 +52,5 @@ test("the history names the user and the token of combined takes", () =>
     const issue = await prepare(cluster);
     await sendAll(cluster, TAKE, [await issue(ALLOW)]);
     const { store } = cluster.members[0]!;
-    expect(store.origin(store.revision).author).toMatchObject({ user: "root", token: expect.stringMatching(/./) as string });
+    expect(store.origin(store.revision).author).toMatchObject({ user: APP, token: expect.stringMatching(/./) as string });
   }));

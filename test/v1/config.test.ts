@@ -1,13 +1,12 @@
 /** Reading a configuration from a real server: single values, and streams that are resumed or conflated. */
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { startQuorate } from "../helpers/start-quorate.ts";
-import type { ServerProcess } from "../helpers/start-server.ts";
+import { type DeployedServer, startDeployed } from "../helpers/start-deployed.ts";
 import { EventReader } from "./event-reader.ts";
 import { asking } from "./http.ts";
 
-let server: ServerProcess;
+let server: DeployedServer;
 const ask = asking(() => server);
-beforeAll(async () => void (server = await startQuorate()));
+beforeAll(async () => void (server = await startDeployed()));
 afterAll(() => server.stop());
 
 /** @returns its revision */
@@ -17,7 +16,7 @@ const compact = (revision: number) => ask("POST", "/v3/kv/compaction", { body: {
 
 async function stream(path: string, after?: number): Promise<() => Promise<unknown[]>> {
   const headers = { accept: "text/event-stream", ...(after === undefined ? {} : { "last-event-id": String(after) }) };
-  const events = await EventReader.open(`${server.url}/v1/config/${path}`, { headers });
+  const events = await EventReader.open(server, `/v1/config/${path}`, { headers });
   onTestFinished(() => events.hangUp());
   return async () => {
     const { event, id, data } = (await events.next())!;

@@ -1,4 +1,5 @@
 /** A stream of server-sent events from a real server, read one by one. */
+import type { DeployedStore } from "../helpers/start-deployed.ts";
 
 export interface SentEvent {
   readonly event: string;
@@ -12,9 +13,9 @@ export class EventReader {
   #text = "";
 
   /** @throws Error when the reply is no stream */
-  static async open(url: string, init: RequestInit = {}): Promise<EventReader> {
+  static async open(store: DeployedStore, path: string, init: RequestInit = {}): Promise<EventReader> {
     const stream = new EventReader();
-    const reply = await fetch(url, { ...init, signal: stream.#hungUp.signal });
+    const reply = await store.fetch(store.url + path, { ...init, signal: stream.#hungUp.signal });
     if (reply.headers.get("content-type") !== "text/event-stream") throw new Error(`${reply.status} ${await reply.text()}`);
     stream.#reader = reply.body!.getReader();
     return stream;

@@ -3,15 +3,18 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { Program } from "../clients/program.ts";
 import { CAN_COMPARE } from "../clients/sides.ts";
 import { ETCDCTL } from "../helpers/etcdctl.ts";
+import { type DeployedServer, startDeployed } from "../helpers/start-deployed.ts";
 import { startQuorate } from "../helpers/start-quorate.ts";
-import type { ServerProcess } from "../helpers/start-server.ts";
 import { untilTrue } from "../helpers/until-ready.ts";
 import { EventReader } from "./event-reader.ts";
 import { asking } from "./http.ts";
+import type { ServerProcess } from "../helpers/start-server.ts";
 
-let server: ServerProcess;
-const ask = asking(() => server);
-beforeAll(async () => void (server = await startQuorate()));
+let server: DeployedServer;
+/** Where `ask` sends requests. */
+let target: ServerProcess;
+const ask = asking(() => target);
+beforeAll(async () => void (target = server = await startDeployed()));
 afterAll(() => server.stop());
 
 /** JSON of a reply with this status. */
@@ -146,10 +149,10 @@ describe("locks", () => {
   });
 
   test("held by a connection: it outlives its TTL while that is open, and is free when it closes", async () => {
-    const stream = await EventReader.open(`${server.url}/v1/locks/shell?hold=connection&ttl=5s`, { method: "POST" });
+    const stream = await EventReader.open(server, "/v1/locks/shell?hold=connection&ttl=5s", { method: "POST" });
     const granted = await stream.next();
     expect(granted).toMatchObject({ event: "granted", data: { ttl: 5, key: expect.stringMatching(/^\/quorate\/locks\/shell\//) } });
-    const next = await EventReader.open(`${server.url}/v1/locks/shell?hold=connection&ttl=5s`, { method: "POST" });
+    const next = await EventReader.open(server, "/v1/locks/shell?hold=connection&ttl=5s", { method: "POST" });
     await untilQueued("/v1/locks/shell", 2);
     const until = performance.now() + 6_000;
     await untilTrue(() => performance.now() > until, { what: () => "longer than the lease lives without being renewed" });
@@ -169,13 +172,13 @@ describe("locks", () => {
     const query = end.includes("?") ? "" : "?";
     const accept = { accept: "text/event-stream" };
     const first = await json(201, "POST", `${path}${end}`);
-    const refused = await EventReader.open(`${server.url}${path}${end}${query}wait=10ms`, { method: "POST", headers: accept });
+    const refused = await EventReader.open(server, `${path}${end}${query}wait=10ms`, { method: "POST", headers: accept });
     expect(await refused.next()).toMatchObject({ event: "error", data: { status: 423, code: "held" } });
-    const gone = await EventReader.open(`${server.url}${path}${end}`, { method: "POST", headers: accept });
+    const gone = await EventReader.open(server, `${path}${end}`, { method: "POST", headers: accept });
     await untilWaiting(path, 1);
     gone.hangUp();
     await untilWaiting(path, 0);
-    const stream = await EventReader.open(`${server.url}${path}${end}${query}id=5150`, { method: "POST", headers: accept });
+    const stream = await EventReader.open(server, `${path}${end}${query}id=5150`, { method: "POST", headers: accept });
     await untilWaiting(path, 1);
     await json(204, "DELETE", `${path}/${String(first["lease"])}`);
     const granted = await stream.next();
@@ -186,7 +189,7 @@ describe("locks", () => {
   });
 
   test("held by a connection and force-released: the stream ends with the problem", async () => {
-    const stream = await EventReader.open(`${server.url}/v1/locks/taken?hold=connection&ttl=5s`, { method: "POST" });
+    const stream = await EventReader.open(server, "/v1/locks/taken?hold=connection&ttl=5s", { method: "POST" });
     const granted = await stream.next();
     await json(204, "DELETE", `/v1/leases/${String(granted!.data["lease"])}`);
     expect(await stream.next()).toMatchObject({ event: "error", data: { code: "session_lost", status: 410 } });
@@ -200,7 +203,7 @@ describe("locks", () => {
       ["wait=50s&id=9001&ttl=60s", 2],
     ] as const) {
       const gone = new AbortController();
-      const waiting = fetch(`${server.url}/v1/locks/hangup?${query}`, { method: "POST", signal: gone.signal });
+      const waiting = server.fetch(`${server.url}/v1/locks/hangup?${query}`, { method: "POST", signal: gone.signal });
       waiting.catch(() => {});
       await untilQueued("/v1/locks/hangup", 2);
       gone.abort();
@@ -214,7 +217,7 @@ describe("locks", () => {
 });
 
 test("elections: the leader is reported immediately, by long poll and as a stream", async () => {
-  const stream = await EventReader.open(`${server.url}/v1/elections/db`, { headers: { accept: "text/event-stream" } });
+  const stream = await EventReader.open(server, "/v1/elections/db", { headers: { accept: "text/event-stream" } });
   expect((await stream.next())?.event).toBe("none");
   const state = await ask("GET", "/v1/elections/db");
   expect(state.headers.get("etag")).toBe('"0"');
@@ -258,7 +261,7 @@ test("semaphores: permits up to the limit, and a higher limit wakes waiters", as
 
 test("rendezvous: waited for by a stream", async () => {
   const open = () =>
-    EventReader.open(`${server.url}/v1/rendezvous/streams?parties=2`, { method: "POST", headers: { accept: "text/event-stream" } });
+    EventReader.open(server, "/v1/rendezvous/streams?parties=2", { method: "POST", headers: { accept: "text/event-stream" } });
   const streams = [await open(), await open()];
   const met = await Promise.all(streams.map((stream) => stream.next()));
   for (const one of met) expect(one).toMatchObject({ event: "ready", data: { generation: 1, members: { length: 2 } } });
@@ -267,7 +270,7 @@ test("rendezvous: waited for by a stream", async () => {
 });
 
 test("barriers release their waiters; a rendezvous blocks until all parties arrive", async () => {
-  const stream = await EventReader.open(`${server.url}/v1/barriers/x`, { headers: { accept: "text/event-stream" } });
+  const stream = await EventReader.open(server, "/v1/barriers/x", { headers: { accept: "text/event-stream" } });
   expect(await stream.next()).toMatchObject({ event: "open", data: { closed: null } });
   await json(201, "PUT", "/v1/barriers/x");
   expect((await stream.next())?.event).toBe("closed");
@@ -292,7 +295,14 @@ test("barriers release their waiters; a rendezvous blocks until all parties arri
 });
 
 describe.skipIf(!CAN_COMPARE)("etcdctl on the same name", () => {
-  const etcdctl = (...args: string[]) => new Program(ETCDCTL, args, { ETCDCTL_API: "3", ETCDCTL_ENDPOINTS: server.url });
+  // etcdctl takes neither a scoped token nor the path of a namespace.
+  let open: ServerProcess;
+  beforeAll(async () => void (target = open = await startQuorate()));
+  afterAll(async () => {
+    target = server;
+    await open.stop();
+  });
+  const etcdctl = (...args: string[]) => new Program(ETCDCTL, args, { ETCDCTL_API: "3", ETCDCTL_ENDPOINTS: open.url });
 
   test("lock: it holds, v1 waits; v1 holds, it waits", async () => {
     const theirs = etcdctl("lock", "/quorate/locks/both");

@@ -1,4 +1,5 @@
 /** Requests to the v1 API of a real server, and the response fields that tests inspect. */
+import type { DeployedStore } from "../helpers/start-deployed.ts";
 import type { ServerProcess } from "../helpers/start-server.ts";
 
 export interface Answer {
@@ -17,10 +18,11 @@ export interface Sent {
 
 export type Ask = (method: string, path: string, sent?: Sent) => Promise<Answer>;
 
-export function asking(server: () => ServerProcess): Ask {
+export function asking(server: () => ServerProcess | DeployedStore): Ask {
   return async (method, path, { body, headers = {} } = {}) => {
     const raw = body === undefined || typeof body === "string" || body instanceof Uint8Array ? body : JSON.stringify(body);
-    const reply = await fetch(server().url + path, { method, headers, ...(raw === undefined ? {} : { body: raw }) });
+    const target = server();
+    const reply = await ("fetch" in target ? target.fetch : fetch)(target.url + path, { method, headers, ...(raw === undefined ? {} : { body: raw }) });
     const text = await reply.text();
     const isJson = /^application\/(problem\+)?json$/.test(reply.headers.get("content-type") ?? "") && text !== "";
     return {

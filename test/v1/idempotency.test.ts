@@ -1,17 +1,16 @@
 /** Requests that are sent twice and take effect once. */
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { isSharedLease } from "../../core/store/lease/shared-lease-ids.ts";
-import { startQuorate } from "../helpers/start-quorate.ts";
-import type { ServerProcess } from "../helpers/start-server.ts";
+import { type DeployedServer, startDeployed } from "../helpers/start-deployed.ts";
 
-let server: ServerProcess;
+let server: DeployedServer;
 beforeAll(async () => {
-  server = await startQuorate();
+  server = await startDeployed();
 });
 afterAll(() => server.stop());
 
 const ask = (method: string, path: string, body?: string, headers: Record<string, string> = {}): Promise<Response> =>
-  fetch(server.url + path, { method, headers, ...(body === undefined ? {} : { body }) });
+  server.fetch(server.url + path, { method, headers, ...(body === undefined ? {} : { body }) });
 
 test("a write repeated with its Idempotency-Key gets the original response", async () => {
   const headers = { "idempotency-key": "order-17" };

@@ -2,19 +2,19 @@
 import { request } from "node:http";
 import { json } from "node:stream/consumers";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { type DeployedServer, startDeployed } from "../helpers/start-deployed.ts";
 import { startQuorate } from "../helpers/start-quorate.ts";
-import type { ServerProcess } from "../helpers/start-server.ts";
 import { asking } from "./http.ts";
 
-let server: ServerProcess;
+let server: DeployedServer;
 beforeAll(async () => {
-  server = await startQuorate({ flags: ["--cors", "https://app.example", "--max-request-bytes", "1000"] });
+  server = await startDeployed({ flags: ["--cors", "https://app.example", "--max-request-bytes", "2000"], allow: ["kv:/quorate/queues/q/f/*:write"] });
 });
 afterAll(() => server.stop());
 const ask = asking(() => server);
 
 test("a page of keys ends early if their values are large", async () => {
-  const largeServer = await startQuorate();
+  const largeServer = await startDeployed();
   const requestLarge = asking(() => largeServer);
   const value = "v".repeat(1024 * 1024);
   for (const key of ["a", "b", "c", "d", "e"]) await requestLarge("PUT", `/v1/kv/large/${key}`, { body: value });
@@ -53,7 +53,7 @@ describe("/v1/kv", () => {
       status: 201,
       json: { key: { base64: "YW55LwD/Lw==" } },
     });
-    const reply = await fetch(`${server.url}/v1/kv/any/%00%FF/`);
+    const reply = await server.fetch(`${server.url}/v1/kv/any/%00%FF/`);
     expect(new Uint8Array(await reply.arrayBuffer())).toEqual(value);
   });
 
@@ -77,7 +77,7 @@ describe("/v1/kv", () => {
     await ask("PUT", "/v1/kv/typed", { body: "a=b", headers: { "content-type": "application/x-www-form-urlencoded" } });
     expect((await ask("GET", "/v1/kv/typed")).headers.get("content-type")).toBe("application/octet-stream");
     const line = await ask("POST", "/v1/kv/typed/", { body: "<p>", headers: { "content-type": "text/html" } });
-    expect((await ask("GET", line.headers.get("location")!)).headers.get("content-type")).toBe("text/html");
+    expect((await server.fetch(server.origin + line.headers.get("location")!)).headers.get("content-type")).toBe("text/html");
     const op = { op: "put", key: "typed", value: "1", contentType: "text/csv" };
     await ask("POST", "/v1/txn", { body: { success: [op] } });
     expect(await ask("POST", "/v1/txn", { body: { success: [{ op: "put", key: "typed", lease: undefined }] } })).toMatchObject({
@@ -164,6 +164,7 @@ describe("/v1/kv", () => {
     await ask("DELETE", `/v1/leases/${lease}`);
     expect(await ask("GET", "/v1/kv/ttl")).toMatchObject({ status: 404 });
     const leases = await ask("POST", "/v3/lease/leases", { body: {} });
+    expect(leases.status).toBe(200);
     await ask("PUT", "/v1/kv/ttl?ttl=60s", { body: "1", headers: { "if-match": "*" } });
     expect((await ask("POST", "/v3/lease/leases", { body: {} })).json!["leases"]).toEqual(leases.json!["leases"]);
   });
@@ -290,15 +291,15 @@ describe("behaviour common to all v1 requests", () => {
 
   test("a body over --max-request-bytes is refused before it is parsed", async () => {
     const large = { status: 413, json: { code: "request_too_large", status: 413 } };
-    expect(await ask("PUT", "/v1/kv/large", { body: "x".repeat(1001) })).toMatchObject(large);
+    expect(await ask("PUT", "/v1/kv/large", { body: "x".repeat(2001) })).toMatchObject(large);
     expect(await announced(4_000_000)).toEqual({ status: 413, code: "request_too_large" });
-    expect(await ask("PUT", "/v1/kv/large", { body: "x".repeat(1000) })).toMatchObject({ status: 201 });
+    expect(await ask("PUT", "/v1/kv/large", { body: "x".repeat(2000) })).toMatchObject({ status: 201 });
   });
 
   test("a transaction counts the bytes of its values, and not those of their JSON", async () => {
     const put = (value: unknown) => ask("POST", "/v1/txn", { body: JSON.stringify({ success: [{ op: "put", key: "large", value }] }) });
-    for (const value of ["\0".repeat(900), { base64: btoa("x".repeat(900)) }]) expect((await put(value)).status).toBe(200);
-    for (const value of ["é".repeat(500), { base64: btoa("x".repeat(1000)) }]) expect((await put(value)).status).toBe(413);
+    for (const value of ["\0".repeat(1900), { base64: btoa("x".repeat(1900)) }]) expect((await put(value)).status).toBe(200);
+    for (const value of ["é".repeat(1000), { base64: btoa("x".repeat(2000)) }]) expect((await put(value)).status).toBe(413);
   });
 
   test("a future revision is reported as such", async () => {
@@ -321,8 +322,8 @@ describe("behaviour common to all v1 requests", () => {
     expect(put.headers.get("access-control-allow-headers")).toBeNull(); // only in the preflight response
     expect(put.headers.get("vary")).toBe("origin");
     const other = await ask("GET", "/v1/kv/cors", { headers: { origin: "https://evil.example" } });
-    expect([other.headers.get("access-control-allow-origin"), other.headers.get("vary")]).toEqual([null, "origin"]);
-    expect((await ask("GET", "/v1/watch?key=a")).headers.get("vary")).toBe("accept, origin");
+    expect([other.headers.get("access-control-allow-origin"), other.headers.get("vary")]).toEqual([null, "quorate-namespace, origin"]);
+    expect((await ask("GET", "/v1/watch?key=a")).headers.get("vary")).toBe("accept, quorate-namespace, origin");
     expect((await ask("POST", "/v3/kv/range", { body: { key: "AA==" } })).headers.get("vary")).toBeNull();
   });
 
@@ -352,7 +353,7 @@ test("content types are read back from the log, and from a snapshot", async () =
 });
 
 test("the root URL leads browsers to the console, and gives programs etcd's response", async () => {
-  const opened = await fetch(server.url, { headers: { accept: "text/html" }, redirect: "manual" });
+  const opened = await fetch(server.origin, { headers: { accept: "text/html" }, redirect: "manual" });
   expect([opened.status, opened.headers.get("location")]).toEqual([302, "/console"]);
-  expect((await fetch(server.url)).status).toBe(404);
+  expect((await fetch(server.origin)).status).toBe(404);
 });

@@ -3,19 +3,18 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import * as z from "zod";
 import { OPERATIONS } from "../../core/api/v1/operations.ts";
 import { problemSchema } from "../../core/api/http/problem.ts";
-import { startQuorate } from "../helpers/start-quorate.ts";
-import type { ServerProcess } from "../helpers/start-server.ts";
+import { type DeployedServer, startDeployed } from "../helpers/start-deployed.ts";
 import type { SampleServer } from "./sample.ts";
 import { SAMPLES } from "./samples.ts";
 
 /** Declared where the document itself is. */
 const DOCUMENT = { method: "GET", path: "/v1/openapi.json", replies: { 200: { schema: z.looseObject({ openapi: z.literal("3.1.0") }) } } };
 
-let server: ServerProcess;
+let server: DeployedServer;
 let samples: SampleServer;
 
 beforeAll(async () => {
-  server = await startQuorate({ flags: ["--push-hosts", "push.test"] });
+  server = await startDeployed({ flags: ["--push-hosts", "push.test"] });
   samples = {
     call: async (method, path, body, headers = {}) => {
       const reply = await send(method, path, body, headers);
@@ -29,7 +28,7 @@ afterAll(() => server.stop());
 
 function send(method: string, path: string, body: unknown, headers: Readonly<Record<string, string>>): Promise<Response> {
   const text = body === undefined || typeof body === "string" ? body : JSON.stringify(body);
-  return fetch(server.url + path, { method, headers, ...(text === undefined ? {} : { body: text }) });
+  return server.fetch(server.url + path, { method, headers, ...(text === undefined ? {} : { body: text }) });
 }
 
 test("every operation has a sample that succeeds", () => {

@@ -291,7 +291,7 @@ test("a declaration waits for the state-machine version of a new cluster, and is
     await cluster.time.sleep(500);
     await cluster.members[0]!.propose({ kind: "rules", rules: LATEST_STATE_VERSION });
     expect(await declared).toBe(201);
-  }, 1));
+  }, { isOpen: true, rules: 1 }));
 
 /** The store uses no I/O, so its writes are done after one iteration of the event loop. Signing a request may take longer. */
 const flush = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));

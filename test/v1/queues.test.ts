@@ -1,16 +1,15 @@
 /** Queues over HTTP, by several consumers at once. */
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { startQuorate } from "../helpers/start-quorate.ts";
-import type { ServerProcess } from "../helpers/start-server.ts";
+import { type DeployedServer, startDeployed } from "../helpers/start-deployed.ts";
 
-let server: ServerProcess;
+let server: DeployedServer;
 beforeAll(async () => {
-  server = await startQuorate();
+  server = await startDeployed();
 });
 afterAll(() => server.stop());
 
 const ask = (method: string, path: string, body?: string, headers: Record<string, string> = {}): Promise<Response> =>
-  fetch(server.url + path, { method, headers, ...(body === undefined ? {} : { body }) });
+  server.fetch(server.url + path, { method, headers, ...(body === undefined ? {} : { body }) });
 interface Taken {
   readonly id: string;
   readonly body: string;
@@ -35,7 +34,7 @@ test("waiting consumers get one message each, in order of arrival", async () => 
 
 test("a disconnected consumer gets nothing, and the next one gets the message", async () => {
   const gone = new AbortController();
-  const first = fetch(`${server.url}/v1/queues/hang/take?wait=30s`, { method: "POST", signal: gone.signal }).catch(() => null);
+  const first = server.fetch(`${server.url}/v1/queues/hang/take?wait=30s`, { method: "POST", signal: gone.signal }).catch(() => null);
   await new Promise((resolve) => setTimeout(resolve, 50));
   const second = take("hang", "?wait=30s");
   await new Promise((resolve) => setTimeout(resolve, 50));

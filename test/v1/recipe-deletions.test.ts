@@ -77,6 +77,10 @@ const KINDS: Readonly<Record<string, Kind>> = {
   },
 };
 
+function runAsOperator(work: (cluster: V1Cluster) => Promise<void>, rules = LATEST_STATE_VERSION): Promise<void> {
+  return V1Cluster.run(work, { rules, allow: Object.keys(KINDS).map((kind) => `${kind}s:*:manage`) });
+}
+
 async function keysOf(q: FullClient, prefix: string): Promise<string[]> {
   return (await q.store.range(readOf(keysUnder(ascii(prefix))))).kvs.map(({ key }) => key);
 }
@@ -98,7 +102,7 @@ function repeatingClient(cluster: V1Cluster, between: () => Promise<unknown>): F
 
 describe.each(Object.entries(KINDS))("deleting a %s", (_, { prefix, fill, remove }) => {
   test("removes all its keys in one log entry, and none of a similar name", () =>
-    V1Cluster.run(async (cluster) => {
+    runAsOperator(async (cluster) => {
       const q = cluster.client();
       for (const name of ["a/b", "a0", "a-"]) await fill(q, name);
       const others = await keysOf(q, prefix);
@@ -111,7 +115,7 @@ describe.each(Object.entries(KINDS))("deleting a %s", (_, { prefix, fill, remove
     }));
 
   test("works in a full store", () =>
-    V1Cluster.run(async (cluster) => {
+    runAsOperator(async (cluster) => {
       const q = cluster.client();
       await fill(q, "a");
       await cluster.whileFull(() => remove(q, "a"));
@@ -119,7 +123,7 @@ describe.each(Object.entries(KINDS))("deleting a %s", (_, { prefix, fill, remove
     }));
 
   test.each([LATEST_STATE_VERSION, 6])("a second time by a repeated request spares the next one of that name, at version %i", (version) =>
-    V1Cluster.run(async (cluster) => {
+    runAsOperator(async (cluster) => {
       const q = cluster.client();
       await fill(q, "a");
       let next: string[] = [];
@@ -137,7 +141,7 @@ describe.each(Object.entries(KINDS))("deleting a %s", (_, { prefix, fill, remove
 
 describe("after a queue is deleted", () => {
   test("an old receipt neither brings its message back nor affects a new one", () =>
-    V1Cluster.run(async (cluster) => {
+    runAsOperator(async (cluster) => {
       const q = cluster.client();
       const queue = q.queue("a");
       await queue.put("old", { group: "g" });
@@ -154,7 +158,7 @@ describe("after a queue is deleted", () => {
     }));
 
   test("a waiting consumer gets the next message, without the former limit and condition", () =>
-    V1Cluster.run(async (cluster) => {
+    runAsOperator(async (cluster) => {
       const q = cluster.client();
       const queue = q.queue("a");
       await queue.configure({ maxLength: 1 });
@@ -168,7 +172,7 @@ describe("after a queue is deleted", () => {
     }));
 
   test("a retry of an earlier put adds no message", () =>
-    V1Cluster.run(async (cluster) => {
+    runAsOperator(async (cluster) => {
       const q = cluster.client();
       const put = () => enqueue(q, "a", [text.encode("once")], { idempotencyKey: "k" });
       const ids = await put();
@@ -179,7 +183,7 @@ describe("after a queue is deleted", () => {
 });
 
 test("after a topic is deleted, numbers keep increasing, and readers learn what they have missed", () =>
-  V1Cluster.run(async (cluster) => {
+  runAsOperator(async (cluster) => {
     const q = cluster.client();
     const topic = q.topic("a");
     await setRetention(q, "a", { maxAgeMs: HOUR_MS, maxCount: 2 });
@@ -203,7 +207,7 @@ test("after a topic is deleted, numbers keep increasing, and readers learn what 
 
 describe("a semaphore in use", () => {
   test("is deleted only once its permits are released", () =>
-    V1Cluster.run(async (cluster) => {
+    runAsOperator(async (cluster) => {
       const semaphore = cluster.client().semaphore("a", 2);
       const hold = await semaphore.acquire();
       await expect(semaphore.delete()).rejects.toMatchObject({ reason: "held" });
@@ -214,7 +218,7 @@ describe("a semaphore in use", () => {
     }));
 
   test("is deleted by force: holders and waiters lose their entries, but not a shared session", () =>
-    V1Cluster.run(async (cluster) => {
+    runAsOperator(async (cluster) => {
       const q = cluster.client();
       const session = await q.session({ ttl: "1h" });
       await q.kv.put("mine", "1", { lease: session });
@@ -238,7 +242,7 @@ describe("a semaphore in use", () => {
 
 describe("the limit of a subject", () => {
   test("is read without a log entry, and as the next take finds it", () =>
-    V1Cluster.run(async (cluster) => {
+    runAsOperator(async (cluster) => {
       const q = cluster.client();
       const limiter = q.limiter("a", { ...RULE, burst: 2 });
       expect(await limiter.state("ann")).toMatchObject({ remaining: 2, limit: 3, retryAfterMs: 0, resetMs: 0 });
@@ -253,7 +257,7 @@ describe("the limit of a subject", () => {
     }));
 
   test.each(["ann", ".rule", ".", "..", "a/b ü"])("%j is reset alone, in one log entry, and only once", (subject) =>
-    V1Cluster.run(async (cluster) => {
+    runAsOperator(async (cluster) => {
       const q = cluster.client();
       await setLimit(q, "a", RULE);
       const limiter = q.limiter("a");
@@ -270,7 +274,7 @@ describe("the limit of a subject", () => {
   );
 
   test("has no reserved tokens left after a reset or a deletion", () =>
-    V1Cluster.run(async (cluster) => {
+    runAsOperator(async (cluster) => {
       const limiter = cluster.client().limiter("a", { ...RULE, reserve: 3, for: "1h" });
       const allowed = async () => (await Promise.all([..."123456"].map(() => limiter.take("ann")))).filter(({ ok }) => ok).length;
       for (const clear of [() => limiter.reset("ann"), () => limiter.delete()]) {
@@ -282,7 +286,7 @@ describe("the limit of a subject", () => {
     }));
 
   test("has no rule once that is deleted", () =>
-    V1Cluster.run(async (cluster) => {
+    runAsOperator(async (cluster) => {
       const q = cluster.client();
       await setLimit(q, "a", RULE);
       await takeFromLimit(q, "a", "ann", { n: 3 });
@@ -295,13 +299,13 @@ describe("the limit of a subject", () => {
 });
 
 test("a path whose last segment is empty, as from an unset variable, deletes nothing", () =>
-  V1Cluster.run(async (cluster) => {
+  runAsOperator(async (cluster) => {
     const q = cluster.client();
     for (const { fill } of Object.values(KINDS)) await fill(q, "a");
     await setSemaphoreLimit(q, "idle", 1);
-    const before = await keysOf(q, "/quorate/");
+    const before = cluster.lab.keys("/quorate/");
     for (const path of ["queues/a/", "topics/a/", "semaphores/idle/", "limits/a/"]) {
       expect((await cluster.request("DELETE", `/v1/${path}`)(0)).ok, path).toBe(false);
     }
-    expect(await keysOf(q, "/quorate/")).toEqual(before);
+    expect(cluster.lab.keys("/quorate/")).toEqual(before);
   }));

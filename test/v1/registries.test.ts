@@ -3,14 +3,14 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { ENTRIES_MAX } from "../../core/api/v1/framework/long-lists.ts";
+import { type DeployedServer, startDeployed } from "../helpers/start-deployed.ts";
 import { startQuorate } from "../helpers/start-quorate.ts";
-import type { ServerProcess } from "../helpers/start-server.ts";
 import { asking } from "./http.ts";
 
-let server: ServerProcess;
+let server: DeployedServer;
 const ask = asking(() => server);
 beforeAll(async () => {
-  server = await startQuorate({ flags: ["--service-check-hosts", "127.0.0.1"] });
+  server = await startDeployed({ flags: ["--service-check-hosts", "127.0.0.1"] });
 });
 afterAll(() => server.stop());
 
@@ -22,7 +22,7 @@ type StreamEvent = readonly [name: string, data: Readonly<Record<string, unknown
 /** The first events of a stream: name, data, id. `action` runs once the stream is open. */
 async function events(path: string, count: number, action: () => Promise<unknown>, more = {}): Promise<StreamEvent[]> {
   const end = new AbortController();
-  const reply = await fetch(server.url + path, { headers: { accept: "text/event-stream", ...more }, signal: end.signal });
+  const reply = await server.fetch(server.url + path, { headers: { accept: "text/event-stream", ...more }, signal: end.signal });
   expect(reply.headers.get("content-type")).toBe("text/event-stream");
   let text = "";
   const found = (): StreamEvent[] =>
@@ -56,7 +56,7 @@ test("a list can be long-polled by its ETag, and cached briefly", async () => {
 });
 
 test("a wait continues after a change that its filter hides", async () => {
-  const watches = async (): Promise<string> => /^quorate_limit_used\{of="watches"\}.*/m.exec((await ask("GET", "/metrics")).text)![0];
+  const watches = async (): Promise<string> => /^quorate_limit_used\{of="watches"\}.*/m.exec(await (await fetch(`${server.origin}/metrics`)).text())![0];
   const { headers: first } = await ask("GET", "/v1/services/zoned?zone=eu");
   const before = await watches();
   const waiting = ask("GET", "/v1/services/zoned?zone=eu&wait=20s", { headers: { "if-none-match": first.get("etag")! } });
@@ -70,7 +70,7 @@ test.each([
   ["leaves", (path: string) => ask("DELETE", path, { headers })],
   ["moves away", (path: string) => enter(path, { address: "10.0.0.1", zone: "us" })],
 ])("a wait with a filter ends when an instance %s", async (_, change) => {
-  const watches = async (): Promise<string> => /^quorate_limit_used\{of="watches"\}.*/m.exec((await ask("GET", "/metrics")).text)![0];
+  const watches = async (): Promise<string> => /^quorate_limit_used\{of="watches"\}.*/m.exec(await (await fetch(`${server.origin}/metrics`)).text())![0];
   await enter("/v1/services/moving/a", { address: "10.0.0.1", zone: "eu" });
   const { headers: first } = await ask("GET", "/v1/services/moving?zone=eu");
   const before = await watches();
@@ -112,14 +112,14 @@ test("a group stream reports members that leave", async () => {
 test("configuration keys can be named like properties of Object.prototype", async () => {
   const values = '{"__proto__":1,"constructor":2,"toString":3}';
   expect((await ask("PATCH", "/v1/config/names", { body: `{"set":${values}}` })).status).toBe(200);
-  expect(await (await fetch(`${server.url}/v1/config/names`)).text()).toContain(`"values":${values}`);
+  expect(await (await server.fetch(`${server.url}/v1/config/names`)).text()).toContain(`"values":${values}`);
 });
 
 test("numbers in configuration keep all of their digits", async () => {
   const values = '{"a":{"id":12345678901234567890,"version":[1.10]},"b":-0}';
   expect((await ask("PATCH", "/v1/config/digits", { body: `{"set":${values}}` })).status).toBe(200);
-  expect(await (await fetch(`${server.url}/v1/config/digits/a`)).text()).toBe('{"id":12345678901234567890,"version":[1.10]}');
-  expect(await (await fetch(`${server.url}/v1/config/digits`)).text()).toContain(`"values":${values}`);
+  expect(await (await server.fetch(`${server.url}/v1/config/digits/a`)).text()).toBe('{"id":12345678901234567890,"version":[1.10]}');
+  expect(await (await server.fetch(`${server.url}/v1/config/digits`)).text()).toContain(`"values":${values}`);
 });
 
 test("a value that is nested too deeply for the list is there as bytes", async () => {
@@ -236,10 +236,10 @@ test("lists with thousands of entries, generated in time slices, are complete an
     "/v1/config/long": /"(e\d+)":\{/g,
   };
   for (const [path, pattern] of Object.entries(idsIn)) {
-    const reply = await fetch(server.url + path);
+    const reply = await server.fetch(server.url + path);
     const text = JSON.stringify(await reply.json());
     expect([path, ...[...text.matchAll(pattern)].map(([, id]) => id)]).toEqual([path, ...ids]);
-    expect((await fetch(server.url + path, { headers: { "if-none-match": reply.headers.get("etag")! } })).status).toBe(304);
+    expect((await server.fetch(server.url + path, { headers: { "if-none-match": reply.headers.get("etag")! } })).status).toBe(304);
   }
 });
 

@@ -89,7 +89,7 @@ test("a write with a TTL that is denied leaves no lease", () =>
     await addUsers(cluster);
     expect(await statusOf(cluster.request("PUT", "/v1/kv/a?ttl=1h", "1", { ...ID, ...as("bob") })(1))).toBe(403);
     expect(cluster.lab.leases()).toEqual([]);
-  }));
+  }, { isOpen: true }));
 
 test.each([
   ["POST", "/v1/leases", { id: "7", ttl: "60s" }],
@@ -173,7 +173,7 @@ test.each([ID, KEY])("a recorded reply goes only to its user: %o", (key) =>
     await addUsers(cluster);
     const remove = (headers: object) => statusOf(cluster.request("DELETE", "/v1/counters/c", undefined, { ...key, ...headers })(0));
     expect([await remove(as("ann")), await remove(as("bob")), await remove({})]).toEqual([204, 403, 401]);
-  }),
+  }, { isOpen: true }),
 );
 
 test.each([
@@ -186,7 +186,7 @@ test.each([
     const add = cluster.request("POST", "/v1/counters/c", undefined, { ...ID, ...as(user) });
     expect([await statusOf(add(1)), await statusOf(add(2))]).toEqual([200, status]);
     expect(cluster.lab.keys("/quorate/counters/")).toMatchObject([{ value: "1" }]);
-  }, rules),
+  }, { isOpen: true, rules }),
 );
 
 test("the client retries a refused part of a batch so that the store recognises it", () =>

@@ -65,7 +65,7 @@ test("writes have the fingerprint of earlier releases until all members are upgr
     cluster.facts = UPGRADED;
     await cluster.time.sleep(5_000);
     expect([await put("b"), await put("b", { "if-none-match": "*" })]).toEqual([201, 422]);
-  }));
+  }, { isOpen: true }));
 
 test.each(WRITES)("a repeat of %s %s is recognised by a member that prefers the other fingerprint", (method, path, body) =>
   V1Cluster.run(async (cluster) => {

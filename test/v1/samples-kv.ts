@@ -76,6 +76,5 @@ export const KV_SAMPLES: readonly Sample[] = [
       return { path: "/v1/tokens/revoke", body: { token } };
     },
   },
-  { method: "POST", path: "/v1/tokens/void", status: 204, request: () => ({ path: "/v1/tokens/void" }) },
   { method: "GET", path: "/v1/openapi.json", status: 200, request: () => ({ path: "/v1/openapi.json" }) },
 ];

@@ -28,4 +28,6 @@ export const SAMPLES: readonly Sample[] = [
   ...CONFIG_SAMPLES,
   ...ACCESS_SAMPLES,
   ...DELETION_SAMPLES,
+  // Last, because it revokes the token that sends the others.
+  { method: "POST", path: "/v1/tokens/void", status: 204, request: () => ({ path: "/v1/tokens/void" }) },
 ];

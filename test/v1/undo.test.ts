@@ -1,16 +1,15 @@
 /** Diff and undo: listing the changes since an earlier state, and reverting them. */
 import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
-import { startQuorate } from "../helpers/start-quorate.ts";
-import type { ServerProcess } from "../helpers/start-server.ts";
+import { type DeployedServer, startDeployed } from "../helpers/start-deployed.ts";
 import { untilTrue } from "../helpers/until-ready.ts";
 import { asking } from "./http.ts";
 
-let server: ServerProcess;
+let server: DeployedServer;
 /** Of the state to which each test goes back. */
 let since: number;
 const ask = asking(() => server);
 beforeAll(async () => {
-  server = await startQuorate();
+  server = await startDeployed({ allow: ["kv:*:read,write"] });
 });
 afterAll(() => server.stop());
 

@@ -1,18 +1,17 @@
 /** A client that disconnects while waiting leaks no watch on the server. */
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { WebSocket } from "ws";
-import { startQuorate } from "../helpers/start-quorate.ts";
-import type { ServerProcess } from "../helpers/start-server.ts";
+import { type DeployedServer, startDeployed } from "../helpers/start-deployed.ts";
 
 const WAITERS = 40;
 const POLL_MS = 20;
 
-let server: ServerProcess;
-beforeAll(async () => void (server = await startQuorate()));
+let server: DeployedServer;
+beforeAll(async () => void (server = await startDeployed()));
 afterAll(() => server.stop());
 
 async function watchers(): Promise<number> {
-  const page = await (await fetch(`${server.url}/metrics`)).text();
+  const page = await (await fetch(`${server.origin}/metrics`)).text();
   return Number(/^etcd_debugging_mvcc_watcher_total (\d+)$/m.exec(page)![1]);
 }
 
@@ -23,7 +22,7 @@ async function untilWatchers(count: number): Promise<void> {
 /** @returns a function that disconnects */
 function wait(path: string, headers: Readonly<Record<string, string>> = {}): () => void {
   const stop = new AbortController();
-  fetch(server.url + path, { headers, signal: stop.signal }).then(
+  server.fetch(server.url + path, { headers, signal: stop.signal }).then(
     (reply) => void reply.text().catch(() => {}),
     () => {}, // the expected disconnect
   );
@@ -31,7 +30,7 @@ function wait(path: string, headers: Readonly<Record<string, string>> = {}): () 
 }
 
 function open(path: string): () => void {
-  const socket = new WebSocket(server.url.replace("http", "ws") + path);
+  const socket = new WebSocket(server.url.replace("http", "ws") + path, { headers: server.headers });
   return () => socket.terminate();
 }
 
@@ -42,7 +41,7 @@ test.each([
   ["a WebSocket", () => open("/v1/watch?prefix=a")],
 ])("%s", async (_, begin) => {
   const hangUps = Array.from({ length: WAITERS }, begin);
-  await untilWatchers(WAITERS);
+  await untilWatchers(WAITERS + 1); // one follows the list of revoked tokens
   for (const hangUp of hangUps) hangUp();
   await untilWatchers(0);
   expect(server.exit()).toBeUndefined();

@@ -1,12 +1,12 @@
 /** Watches over HTTP on a real server: server-sent events, long polls, and WebSockets. Each resumes where it was interrupted. */
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { WebSocket } from "ws";
+import { type DeployedServer, startDeployed } from "../helpers/start-deployed.ts";
 import { startQuorate } from "../helpers/start-quorate.ts";
-import type { ServerProcess } from "../helpers/start-server.ts";
 import { asking } from "./http.ts";
 
-let server: ServerProcess;
-beforeAll(async () => void (server = await startQuorate({ flags: ["--cors", "https://app.example"] })));
+let server: DeployedServer;
+beforeAll(async () => void (server = await startDeployed({ flags: ["--cors", "https://app.example"] })));
 afterAll(() => server.stop());
 const ask = asking(() => server);
 
@@ -30,7 +30,7 @@ const keysOf = (data: Change): string[] => data.events.map(({ key }) => key);
 /** A stream of server-sent events, and its end. */
 async function events(path: string, headers: Readonly<Record<string, string>> = {}): Promise<{ next(): Promise<Received>; close(): void }> {
   const stop = new AbortController();
-  const reply = await fetch(server.url + path, { headers: { accept: "text/event-stream", ...headers }, signal: stop.signal });
+  const reply = await server.fetch(server.url + path, { headers: { accept: "text/event-stream", ...headers }, signal: stop.signal });
   expect([reply.status, reply.headers.get("content-type")]).toEqual([200, "text/event-stream"]);
   const chunks = reply.body!.pipeThrough(new TextDecoderStream()).getReader();
   let text = "";
@@ -105,7 +105,7 @@ interface Socket {
 
 /** @throws Error with the status when it is refused */
 function connect(path: string, headers: Readonly<Record<string, string>> = {}): Promise<Socket> {
-  const socket = new WebSocket(server.url.replace("http", "ws") + path, { headers });
+  const socket = new WebSocket(server.url.replace("http", "ws") + path, { headers: { ...(!path.includes("token=") && server.headers), ...headers } });
   const messages: (Received & { id: string })[] = [];
   let wake = (): void => {};
   socket.on("message", (data: Buffer) => {
@@ -213,7 +213,7 @@ describe("a WebSocket", () => {
     await expect(connect("/v1/watch?key=a&token=nobody.1")).rejects.toThrow("401");
     await expect(connect("/v1/watch?key=a", { origin: "https://evil.example" })).rejects.toThrow("403");
     await expect(connect("/v1/kv/a")).rejects.toThrow("404");
-    for (const origin of ["https://app.example", server.url]) (await connect("/v1/watch?key=a", { origin })).socket.close();
+    for (const origin of ["https://app.example", server.origin]) (await connect("/v1/watch?key=a", { origin })).socket.close();
   });
 
   test("limits the number of watches and the message size", async () => {
@@ -267,7 +267,7 @@ test("the deletion of many keys at once is a single event", async () => {
 test("a request for an upgrade to HTTP/2 is served without upgrading", async () => {
   const { request } = await import("node:http");
   const status = await new Promise((resolve, reject) => {
-    const headers = { connection: "Upgrade, HTTP2-Settings", upgrade: "h2c", "http2-settings": "" };
+    const headers = { ...server.headers, connection: "Upgrade, HTTP2-Settings", upgrade: "h2c", "http2-settings": "" };
     request(`${server.url}/v1/watch?key=h2c`, { headers }, (reply) => resolve(reply.statusCode))
       .on("error", reject)
       .end();

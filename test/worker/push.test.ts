@@ -4,6 +4,8 @@ import type { AddressInfo } from "node:net";
 import { SignJWT, exportJWK, generateKeyPair } from "jose";
 import type { Miniflare } from "miniflare";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { NAMESPACE } from "../helpers/deployment.ts";
+import { type DeployedStore, WORKER_VARS, deployOnWorker } from "../helpers/start-deployed.ts";
 import { startMiniflare } from "../helpers/start-miniflare.ts";
 import { workerd } from "../helpers/start-quorate-worker.ts";
 import { tempDir } from "../helpers/temp-dir.ts";
@@ -16,11 +18,12 @@ describe.skipIf(workerd === undefined)("requests of the hosted store (skipped wh
   let worker: Miniflare;
   let origin: string;
   let app: string;
+  let store: DeployedStore;
 
   async function start(): Promise<void> {
     const issuer = { issuer: app, audience: "quorate", keys: `${app}/keys`, rules: [{ claims: { sub: "job" }, user: "root" }] };
     const allowed = { PUSH_HOSTS: "127.0.0.1", PUSH_BINDINGS: "SELF", SERVICE_CHECK_HOSTS: "127.0.0.1" };
-    const vars = { OPEN: "true", TRUSTED_ISSUERS: JSON.stringify([issuer]), ...allowed };
+    const vars = { ...WORKER_VARS, TRUSTED_ISSUERS: JSON.stringify([issuer]), ...allowed };
     worker = await startMiniflare({ directory, vars, selfBindings: ["SELF"] });
     ({ origin } = await worker.ready);
   }
@@ -28,6 +31,7 @@ describe.skipIf(workerd === undefined)("requests of the hosted store (skipped wh
     await new Promise<void>((resolve) => receiver.listen(0, "127.0.0.1", resolve));
     app = `http://127.0.0.1:${(receiver.address() as AddressInfo).port}`;
     await start();
+    store = await deployOnWorker(origin);
   });
   afterAll(async () => {
     await worker.dispose();
@@ -35,7 +39,7 @@ describe.skipIf(workerd === undefined)("requests of the hosted store (skipped wh
   });
 
   async function call(method: string, path: string, body?: unknown): Promise<string> {
-    const reply = await fetch(origin + path, { method, body: body === undefined ? null : JSON.stringify(body) });
+    const reply = await store.fetch(`${origin}/ns/${NAMESPACE}${path}`, { method, body: body === undefined ? null : JSON.stringify(body) });
     return `${reply.status} ${await reply.text()}`;
   }
   const ok = async (method: string, path: string, body?: unknown) => expect(await call(method, path, body)).toMatch(/^2/);
@@ -65,8 +69,10 @@ describe.skipIf(workerd === undefined)("requests of the hosted store (skipped wh
   });
 
   test("a handler behind a binding writes to the same namespace", async () => {
-    await ok("PUT", "/v1/queues/bound/target", { binding: "SELF", path: "/v3/kv/put" });
-    await ok("POST", "/v1/queues/bound", { key: btoa("bound"), value: btoa("1") });
+    const issued = await call("POST", "/v1/tokens", { allow: ["kv:bound:write"], ttl: "1h" });
+    const { token } = JSON.parse(issued.slice("201 ".length)) as { token: string };
+    await ok("PUT", "/v1/queues/bound/target", { binding: "SELF", path: `/ns/${NAMESPACE}/v1/txn?token=${token}` });
+    await ok("POST", "/v1/queues/bound", { success: [{ op: "put", key: "bound", value: "1" }] });
     await untilKey("bound", 200);
   });
 
@@ -98,7 +104,7 @@ describe.skipIf(workerd === undefined)("requests of the hosted store (skipped wh
 
   test("a handler acknowledges a message with its write", async () => {
     handlers.set("/ack", async (reply, { headers }) => {
-      await fetch(`${origin}/v1/kv/acked`, { method: "PUT", body: "1", headers: { "quorate-ack": String(headers["quorate-receipt"]) } });
+      await store.fetch(`${origin}/ns/${NAMESPACE}/v1/kv/acked`, { method: "PUT", body: "1", headers: { "quorate-ack": String(headers["quorate-receipt"]) } });
       reply.end();
     });
     await ok("PUT", "/v1/queues/ack/target", { url: `${app}/ack` });
@@ -124,14 +130,10 @@ describe.skipIf(workerd === undefined)("requests of the hosted store (skipped wh
   test("a platform identity signs in", async () => {
     const { publicKey, privateKey } = await generateKeyPair("ES256");
     handlers.set("/keys", async (reply) => reply.end(JSON.stringify({ keys: [await exportJWK(publicKey)] })));
-    await ok("POST", "/ns/id/v3/auth/user/add", { name: "root", password: "secret" });
-    await ok("POST", "/ns/id/v3/auth/role/add", { name: "root" });
-    await ok("POST", "/ns/id/v3/auth/user/grant", { user: "root", role: "root" });
-    await ok("POST", "/ns/id/v3/auth/enable", {});
     const statusAs = async (sub: string): Promise<number> => {
       const jwt = new SignJWT({ sub, iss: app, aud: "quorate" }).setProtectedHeader({ alg: "ES256" }).setExpirationTime("1m");
       const headers = { authorization: `Bearer ${await jwt.sign(privateKey)}` };
-      return (await fetch(`${origin}/ns/id/v1/kv/a`, { method: "PUT", body: "1", headers })).status;
+      return (await fetch(`${origin}/ns/${NAMESPACE}/v1/kv/a`, { method: "PUT", body: "1", headers })).status;
     };
     expect([await statusAs("other"), await statusAs("job")]).toEqual([401, 201]);
   });

@@ -10,7 +10,8 @@ import { historyOf } from "../cluster/history-of.ts";
 import { SCENARIOS, SHORT, type Scenario, isLoss } from "../cluster/recipe-scenarios.ts";
 import { SeededRandom } from "../helpers/seeded-random.ts";
 import { SEED } from "../helpers/seed.ts";
-import { startQuorateWorker, workerd } from "../helpers/start-quorate-worker.ts";
+import { type DeployedStore, deployOnWorker, startClosedWorker } from "../helpers/start-deployed.ts";
+import { workerd } from "../helpers/start-quorate-worker.ts";
 import type { ServerProcess } from "../helpers/start-server.ts";
 
 const ENTRY = join(import.meta.dirname, "clumsy-worker.ts");
@@ -18,14 +19,18 @@ const KILLS = 4;
 /** Time between two kills. */
 const APART_MS = [800, 2_500] as const;
 const ATTEMPTS_MAX = 40;
+/** The scenarios write their results and declare rules and schedules, and the checks read the whole history. */
+const ALLOW = ["kv:/data/*:write", "kv:/done/*:write", "limits:*:manage", "schedules:*:manage", "kv:*:read"];
 
 describe.skipIf(workerd === undefined)(`recipes at a Durable Object, seed ${SEED} (skipped where workerd is not there)`, () => {
   let server: ServerProcess;
   let killing: Promise<void>;
   let kills = 0;
+  const stores = new Map<string, DeployedStore>();
 
   beforeAll(async () => {
-    server = await startQuorateWorker({ entry: ENTRY });
+    server = await startClosedWorker({ entry: ENTRY });
+    for (const scenario of Object.keys(SCENARIOS)) stores.set(scenario, await deployOnWorker(server.url, scenario.replace(" ", "-"), { allow: ALLOW }));
     killing = killAgainAndAgain();
   });
   afterAll(async () => {
@@ -38,7 +43,7 @@ describe.skipIf(workerd === undefined)(`recipes at a Durable Object, seed ${SEED
     while (kills < KILLS) {
       await new Promise((resolve) => setTimeout(resolve, rng.int(...APART_MS)));
       await server.kill("SIGKILL");
-      server = await startQuorateWorker({ entry: ENTRY, directory: server.dataDir, port: server.port });
+      server = await startClosedWorker({ entry: ENTRY, directory: server.dataDir, port: server.port });
       kills++;
     }
   }
@@ -65,8 +70,7 @@ describe.skipIf(workerd === undefined)(`recipes at a Durable Object, seed ${SEED
   /** @returns the number of rounds, in which two clients used the recipe */
   async function untilKilledEnough(scenario: string, { act, after, check }: Scenario): Promise<number> {
     const namespace = scenario.replace(" ", "-");
-    const url = `${server.url}/ns/${namespace}`;
-    const connected = () => connectAll({ url, retry: { attempts: 100 } });
+    const connected = () => connectAll({ ...stores.get(scenario)!.client, retry: { attempts: 100 } });
     let round = 0;
     for (; kills < KILLS; round++) {
       const name = `${namespace}-${round}`;

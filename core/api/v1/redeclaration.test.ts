@@ -1,14 +1,15 @@
 /** Declaring the same thing again changes nothing, and a changed setting takes effect at once. */
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { Queue, listServices, putSchedule, readSchedule, registerService, setLimit, takeFromLimit, text } from "../../../client/client.ts";
+import { startTestStore } from "../../../test/helpers/deployed-test-store.ts";
 import { STARTED_AT } from "../../../testing/memory-member.ts";
-import { type TestClient, TestStore } from "../../../testing/test-store.ts";
+import type { TestClient, TestStore } from "../../../testing/test-store.ts";
 import { JOB_TICK_MS } from "./jobs/create-jobs.ts";
 
 let store: TestStore;
 let q: TestClient["q"];
 beforeEach(async () => {
-  store = await TestStore.start({ probe: () => "HTTP 404" });
+  store = await startTestStore({ allow: ["limits:*:manage"], probe: () => "HTTP 404" });
   ({ q } = store.client());
 });
 afterEach(() => store[Symbol.asyncDispose]());

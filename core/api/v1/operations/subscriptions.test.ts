@@ -12,7 +12,7 @@ test("declaring a subscription again writes nothing, and another queue keeps its
     expect(await cluster.sync()).toBe(cursor);
     await declare({ queue: "q" });
     const all = await (await cluster.request("GET", "/v1/subscriptions")(2)).json();
-    expect(all).toEqual([{ name: "s", source: { prefix: "a/" }, queue: "q", cursor, problem: null }]);
+    expect(all).toEqual([{ name: "s", source: { prefix: "a/" }, queue: "q", cursor, by: "app", problem: null }]);
   }));
 
 test.each([

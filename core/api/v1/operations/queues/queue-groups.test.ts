@@ -1,7 +1,7 @@
 /** Free groups are served behind any backlog of busy ones, at a cost that does not depend on it. */
 import { expect, test, vi } from "vitest";
 import { Queue, text } from "../../../../../client/client.ts";
-import { TestStore } from "../../../../../testing/test-store.ts";
+import { startTestStore } from "../../../../../test/helpers/deployed-test-store.ts";
 import { takeMessages } from "../../../../recipes/queues/queue-take.ts";
 import type { TxnRequest } from "../../../../store/command.ts";
 import { StateMachine } from "../../../../store/state-machine.ts";
@@ -12,7 +12,7 @@ async function addBacklog(queue: Queue<string>, group: string, length: number): 
 }
 
 test.each(["strict", "weighted"] as const)("members and clients take from behind a busy group of a %s queue", async (fair) => {
-  await using store = await TestStore.start();
+  await using store = await startTestStore({ allow: ["queues:*:manage"] });
   const { q } = store.client();
   const queue = new Queue(q, "q", text);
   await store.run(queue.configure({ fair }));
@@ -25,7 +25,7 @@ test.each(["strict", "weighted"] as const)("members and clients take from behind
 });
 
 test("push serves another group while a group with a backlog is in flight", async () => {
-  await using store = await TestStore.start();
+  await using store = await startTestStore();
   const queue = new Queue(store.client().q, "q", text);
   await store.run(addBacklog(queue, "big", 300));
   await store.run(queue.put("small", { group: "small" }));
@@ -44,7 +44,7 @@ test.each([
   [1, 1_000],
   [300, 2],
 ])("behind %i busy groups of %i messages, a take reads and compares a few keys", async (groups, length) => {
-  await using store = await TestStore.start();
+  await using store = await startTestStore();
   const queue = new Queue(store.client().q, "q", text, { visibility: "1h" });
   for (let n = 0; n < groups; n++) await store.run(addBacklog(queue, `busy${n}`, length));
   while ((await store.run(queue.take({ max: 100 }))).length > 0);
@@ -59,7 +59,7 @@ test.each([
 });
 
 test("a due message is taken from behind the due messages of a busy group", async () => {
-  await using store = await TestStore.start();
+  await using store = await startTestStore();
   const queue = new Queue(store.client().q, "q", text);
   await store.run(queue.putAll(Array<string>(50).fill("big"), { group: "big", delay: "1s" }));
   await store.run(queue.put("small", { group: "small", delay: "1s" }));

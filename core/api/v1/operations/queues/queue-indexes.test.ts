@@ -54,5 +54,5 @@ test.each([1, 2])("a maintained index and a new one find the same as a full read
         expect(ranges[0]!.more || expected.length <= count).toBe(true);
       }
     }
-  }),
+  }, { isOpen: true }),
 );

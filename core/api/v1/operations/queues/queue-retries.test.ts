@@ -1,12 +1,13 @@
 /** Retries of messages, and repeated requests of consumers. */
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { Queue, messagesInFlight, takeMessages, text } from "../../../../../client/client.ts";
-import { type TestClient, TestStore } from "../../../../../testing/test-store.ts";
+import { startTestStore } from "../../../../../test/helpers/deployed-test-store.ts";
+import type { TestClient, TestStore } from "../../../../../testing/test-store.ts";
 
 let store: TestStore;
 let q: TestClient["q"];
 beforeEach(async () => {
-  store = await TestStore.start();
+  store = await startTestStore({ allow: ["queues:q:manage"] });
   ({ q } = store.client());
 });
 afterEach(() => store[Symbol.asyncDispose]());

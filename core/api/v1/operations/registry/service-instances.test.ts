@@ -1,14 +1,15 @@
 /** Manual registration of instances by URL. */
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { startTestStore } from "../../../../../test/helpers/deployed-test-store.ts";
 import { listServices } from "../../../../recipes/registry/services.ts";
-import { TestStore } from "../../../../../testing/test-store.ts";
+import type { TestStore } from "../../../../../testing/test-store.ts";
 
 let fault: string | null = null;
 let probed: string[] = [];
 let store: TestStore;
 beforeEach(async () => {
   [fault, probed] = [null, []];
-  store = await TestStore.start({ probe: (url) => (probed.push(url), fault) });
+  store = await startTestStore({ probe: (url) => (probed.push(url), fault) });
 });
 afterEach(() => store[Symbol.asyncDispose]());
 
@@ -123,7 +124,7 @@ describe("is refused", () => {
 });
 
 test("a store without health checks explains how to enable them", async () => {
-  await using plain = await TestStore.start();
+  await using plain = await startTestStore();
   const { fetch } = plain.client().network;
   const body = JSON.stringify({ address: "10.0.0.7", check: { url: "tcp://10.0.0.7:80" } });
   const reply = await plain.run(fetch("http://store/v1/services/shop/v1", { method: "PUT", body }));
