@@ -64,8 +64,9 @@ export function isUnknown(error: unknown): error is QuorateError {
 
 /** Marks an error that follows an attempt or step that may have changed something. It returns a copy, because calls can share an error. */
 export function withUnknownOutcome<E>(error: E): E | QuorateError {
-  if (!isQuorateError(error) || isUnknown(error)) return error;
-  return new QuorateError(error.code, error.reason, error.message, { ...error.details, outcome: "unknown" }, { cause: error });
+  if (!isQuorateError(error)) return error;
+  const { code, reason, message, details } = error;
+  return isUnknown(error) ? error : new QuorateError(code, reason, message, { ...details, outcome: "unknown" }, { cause: error });
 }
 
 /** Runs a step that follows a write, so that its errors do not claim that nothing was changed. */

@@ -8,7 +8,7 @@ import { nameOf } from "../../auth/caller.ts";
 import { type Call, operation } from "../framework/operation.ts";
 import { json } from "../framework/reply.ts";
 
-type RoleCall = Pick<Call<{ readonly name: string }>, "params" | "request" | "services" | "member">;
+type RoleCall = Pick<Call<{ readonly name: string }>, "params" | "caller" | "services" | "member">;
 
 const ENTRIES_MAX = 100;
 
