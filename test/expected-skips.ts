@@ -9,6 +9,12 @@ interface ExpectedSkip {
 const EXPECTED_SKIPS: readonly ExpectedSkip[] = [
   { test: /test\/conformance\/.* > conformance v[23], .*\)$/, reason: "the recorded case needs a single member, a leader or JSON" },
   { test: /test\/simulation\/sdk\/on-release\.test\.ts/, reason: "runs only at full depth" },
+  { test: /test\/client\/store\.test\.ts > .*\(etcd's API has no append\)$/, reason: "the wire has no append" },
+  {
+    test: /test\/client\/store\.test\.ts > .*(not supported|refuses a queue, of which no key remains)$/,
+    reason: "the store supports the feature",
+  },
+  { test: /core\/store\/memory-state-storage\.test\.ts/, reason: "a storage in memory has no transactions and cannot be reopened" },
 ];
 
 /** Whether CI may skip the test with this file and full name. */
