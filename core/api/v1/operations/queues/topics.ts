@@ -1,7 +1,7 @@
 /** Operations for topics and tasks: see core/recipes/queues/topic.ts and task.ts. */
 import * as z from "zod";
 import { ascii } from "../../../../bytes/bytes.ts";
-import { Session } from "../../../../recipes/session/session.ts";
+import { Session, openSession } from "../../../../recipes/session/session.ts";
 import { putForSession } from "../../../../recipes/locks/acquisition.ts";
 import type { TxnRequest } from "../../../../store/command.ts";
 import { deleteTask, directTask, forgetWorker, reportProgress, taskChange, taskSpec, taskState } from "../../../../recipes/queues/task.ts";
@@ -345,8 +345,7 @@ const report = operation({
   },
   replay: (_, { note, revision }) => json(200, { ...(JSON.parse(note) as object), revision }, revision),
   handle: async ({ params: { name, worker }, query: { lease, ttl }, body, context, signal }) => {
-    const open = () => (context.store.hasTxnExtras ? Session.deferred(context, { ttl }) : Session.open(context, { ttl, signal }));
-    const session = await (lease === undefined ? open() : Session.resume(context, lease, signal));
+    const session = await (lease === undefined ? openSession(context, { ttl, signal }) : Session.resume(context, lease, signal));
     session.detach(); // the reports of the worker keep it alive
     const leased = { lease: session.id, ttl: session.ttlSeconds };
     const send = (request: TxnRequest) => putForSession(context, session, request, ascii(JSON.stringify(leased)));
