@@ -1,4 +1,5 @@
 /** Push targets through the v1 API, with the dispatcher of one member and a receiver in the same process. */
+import { inspect } from "node:util";
 import { Webhook } from "standardwebhooks";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { createApp } from "../../core/api/app/create-app.ts";
@@ -9,7 +10,7 @@ import { retryAfterMs } from "../../core/api/v1/jobs/push-attempt.ts";
 import { PushJob } from "../../core/api/v1/jobs/push-job.ts";
 import { v1Routes } from "../../core/api/v1/routes.ts";
 import { type Bytes, ascii, prefixEnd } from "../../core/bytes/bytes.ts";
-import { errTimeout } from "../../core/errors.ts";
+import { errNoSpace, errTimeout } from "../../core/errors.ts";
 import type { OutboundRequest, OutboundResult } from "../../core/recipes/push/outbound-port.ts";
 import { retryDelayMs } from "../../core/recipes/push/retry-delay.ts";
 import { deleteOp, keysUnder, putOp, readOf, txnOf } from "../../core/recipes/requests.ts";
@@ -284,14 +285,17 @@ test("a service target keeps the query of the instance's URL", async () => {
 });
 
 test("a declaration waits for the state-machine version of a new cluster, and is refused if that does not come", () =>
-  V1Cluster.run(async (cluster) => {
-    const declareAtFollower = async () => (await cluster.request("PUT", TARGET, { url: URL_OK })(1)).status;
-    expect(await declareAtFollower()).toBe(409);
-    const declared = declareAtFollower();
-    await cluster.time.sleep(500);
-    await cluster.members[0]!.propose({ kind: "rules", rules: LATEST_STATE_VERSION });
-    expect(await declared).toBe(201);
-  }, { isOpen: true, rules: 1 }));
+  V1Cluster.run(
+    async (cluster) => {
+      const declareAtFollower = async () => (await cluster.request("PUT", TARGET, { url: URL_OK })(1)).status;
+      expect(await declareAtFollower()).toBe(409);
+      const declared = declareAtFollower();
+      await cluster.time.sleep(500);
+      await cluster.members[0]!.propose({ kind: "rules", rules: LATEST_STATE_VERSION });
+      expect(await declared).toBe(201);
+    },
+    { isOpen: true, rules: 1 },
+  ));
 
 /** The store uses no I/O, so its writes are done after one iteration of the event loop. Signing a request may take longer. */
 const flush = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
@@ -418,6 +422,52 @@ describe("delivery", () => {
     await enqueue("second");
     await Promise.all([hangUntil(1), tick()]);
     expect(await counts()).toMatchObject({ visible: 1, inFlight: 1 });
+  });
+
+  test.each([{ inFlight: 4_000 }, { inFlightBytes: 32 * 2 ** 20 }])(
+    "is limited to one message while other targets have %j",
+    async (load) => {
+      Object.assign(job.stats, load);
+      await enqueue("second");
+      await Promise.all([hangUntil(1), tick()]);
+      expect(await counts()).toMatchObject({ visible: 1, inFlight: 1 });
+    },
+  );
+
+  test("proceeds if the state of its rate limit cannot be stored", async () => {
+    await declare({ rate: { limit: 2, per: "10s" } });
+    const propose = member.propose.bind(member);
+    const isRateWrite = (body: object): boolean => inspect(body, { depth: null }).includes('"tat"');
+    const spy = vi.spyOn(member, "propose");
+    spy.mockImplementation((body, attributes) => (isRateWrite(body) ? Promise.reject(errNoSpace()) : propose(body, attributes)));
+    await runDue();
+    expect([bodies(), spy.mock.calls.some(([body]) => isRateWrite(body))]).toEqual([["m"], true]);
+  });
+
+  test("in progress is acknowledged after its target has stopped", async () => {
+    respond = async () => {
+      await storeOf("root").txn(txnOf([], [putOp(KEY, ascii(JSON.stringify({ ...stored(), problem: "stopped" })))]));
+      await flush();
+      return status(200);
+    };
+    await runDue();
+    expect([bodies(), await counts()]).toMatchObject([["m"], EMPTY_QUEUE]);
+  });
+
+  test("reaches an instance with an IPv6 address", async () => {
+    await call("PUT", "/v1/services/s/a", { address: "2001:db8::1", port: 81 });
+    await call("PUT", TARGET, { service: "s" });
+    await runDue();
+    expect(received.map(({ url }) => url.href)).toEqual(["http://[2001:db8::1]:81/"]);
+  });
+
+  test.each([
+    [undefined, "text/plain; charset=utf-8"],
+    ["text/csv", "text/csv"],
+  ])("of text with the contentType %s has the type %s", async (contentType, expected) => {
+    await declare({ contentType });
+    await runDue();
+    expect(received).toMatchObject([{ headers: { "content-type": expected } }]);
   });
 
   test("ends with leadership, and resumes with it", async () => {

@@ -138,6 +138,9 @@ export const PROMISES: Readonly<Record<string, Readonly<Record<string, Checkers>
     "A message has at most one valid receipt, and is acknowledged at most once.": ["queue-one-receipt", "queue-one-ack"],
     "A message that is delivered again keeps its position in the queue.": ["queue-keeps-place"],
     "Only one message of a group is in flight at a time, and the group waits while that message waits for a retry.": ["queue-group-order"],
+    "A busy group holds back no other message, however long its backlog is.": [
+      tested("core/api/v1/operations/queues/queue-groups.test.ts", "members and clients take from behind a busy group"),
+    ],
     "A message that is added again with the same idempotency key is stored only once.": ["enqueue-once"],
   },
   "push.md": {
