@@ -228,6 +228,18 @@ export class LabCluster {
     this.history.push({ revision, at: this.#time.now, events });
   }
 
+  /** A replica reports only the commits of its default store, so a namespace is compared by its final content. */
+  #compareNamespace(): void {
+    const contents = new Map<number, string>();
+    for (const [id, up] of this.#up) {
+      const { store } = this.#select(up);
+      const text = JSON.stringify(store.range(readOf({ key: ZERO, end: ZERO })).kvs);
+      if (text !== (contents.get(store.revision) ?? text))
+        this.differences.push(`revision ${store.revision}: the namespace differs on member ${id}`);
+      contents.set(store.revision, text);
+    }
+  }
+
   #newest(): Up {
     const all = [...this.#up.values()];
     if (all.length === 0) throw errNoLeader();
@@ -236,7 +248,8 @@ export class LabCluster {
 
   keys(prefix = ""): readonly KeyValue[] {
     const bytes = utf8Encode(prefix);
-    return this.#select(this.#newest()).store.range(readOf({ key: ZERO, end: ZERO }))
+    return this.#select(this.#newest())
+      .store.range(readOf({ key: ZERO, end: ZERO }))
       .kvs.filter(({ key }) => key.startsWith(bytes));
   }
 
@@ -258,6 +271,7 @@ export class LabCluster {
   }
 
   async close(): Promise<void> {
+    if (this.#namespace !== undefined) this.#compareNamespace();
     this.#closed = true;
     const members = [...this.#up.values()];
     this.#up.clear();

@@ -8,7 +8,10 @@ import { asking } from "./http.ts";
 
 let server: DeployedServer;
 beforeAll(async () => {
-  server = await startDeployed({ flags: ["--cors", "https://app.example", "--max-request-bytes", "2000"], allow: ["kv:/quorate/queues/q/f/*:write"] });
+  server = await startDeployed({
+    flags: ["--cors", "https://app.example", "--max-request-bytes", "2000"],
+    allow: ["kv:/quorate/queues/q/f/*:write"],
+  });
 });
 afterAll(() => server.stop());
 const ask = asking(() => server);
@@ -323,7 +326,7 @@ describe("behaviour common to all v1 requests", () => {
     expect(put.headers.get("vary")).toBe("origin");
     const other = await ask("GET", "/v1/kv/cors", { headers: { origin: "https://evil.example" } });
     expect([other.headers.get("access-control-allow-origin"), other.headers.get("vary")]).toEqual([null, "quorate-namespace, origin"]);
-    expect((await ask("GET", "/v1/watch?key=a")).headers.get("vary")).toBe("accept, quorate-namespace, origin");
+    expect((await ask("GET", "/v1/watch?key=a")).headers.get("vary")).toBe("accept, origin");
     expect((await ask("POST", "/v3/kv/range", { body: { key: "AA==" } })).headers.get("vary")).toBeNull();
   });
 
