@@ -109,7 +109,11 @@ export class TestStore implements AsyncDisposable {
   }
 
   /** @internal Serves a namespace, in which `setUp` can turn authentication on. Only for this project's tests. */
-  static async startInNamespace(namespace: string, options: TestStoreOptions, setUp: (changeAuth: (change: AuthChange) => Promise<unknown>, handler: Handler, url: string) => Promise<Endpoint>): Promise<TestStore> {
+  static async startInNamespace(
+    namespace: string,
+    options: TestStoreOptions,
+    setUp: (changeAuth: (change: AuthChange) => Promise<unknown>, handler: Handler, url: string) => Promise<Endpoint>,
+  ): Promise<TestStore> {
     const time = new VirtualTime();
     const store = new TestStore(time, await MemoryMember.start(time, options.seed ?? 1, namespace), options);
     const changeAuth = (change: AuthChange): Promise<unknown> => store.#member.keyspace.propose({ kind: "auth", change });

@@ -5,7 +5,10 @@ import { etcdWire } from "../../client/etcd.ts";
 import { type DeployedServer, startDeployed } from "../helpers/start-deployed.ts";
 
 let server: DeployedServer;
-beforeAll(async () => void (server = await startDeployed({ allow: ["limits:*:manage", "queues:*:manage", "topics:*:manage", "semaphores:*:manage"] })));
+beforeAll(
+  async () =>
+    void (server = await startDeployed({ allow: ["limits:*:manage", "queues:*:manage", "topics:*:manage", "semaphores:*:manage"] })),
+);
 afterAll(() => server.stop());
 
 test.each([
@@ -13,7 +16,11 @@ test.each([
   ["v3", etcdWire()],
 ])("a limit is read, reset and deleted with only the API %s", async (api, wire) => {
   const apis = new Set<string | undefined>();
-  const q = connectAll({ ...server.client, wire, fetch: (url, init) => (apis.add(url.slice(server.url.length).split("/")[1]), fetch(url, init)) });
+  const q = connectAll({
+    ...server.client,
+    wire,
+    fetch: (url, init) => (apis.add(url.slice(server.url.length).split("/")[1]), fetch(url, init)),
+  });
   const limiter = q.limiter(api);
   await setLimit(q, api, { limit: 3, per: "3h" });
   for (const subject of [".rule", "ann"]) await limiter.take(subject, 2);

@@ -18,7 +18,10 @@ describe.skipIf(workerdBinary() === undefined)("in a Worker", () => {
   let worker: WorkerProcess;
   beforeAll(async () => {
     server = await startDeployed();
-    worker = await startWorker(join(import.meta.dirname, "near-worker.ts"), { QUORATE_URL: server.url, QUORATE_TOKEN: server.client.token });
+    worker = await startWorker(join(import.meta.dirname, "near-worker.ts"), {
+      QUORATE_URL: server.url,
+      QUORATE_TOKEN: server.client.token,
+    });
   });
   afterAll(() => Promise.all([worker.stop(), server.stop()]));
 

@@ -25,7 +25,10 @@ import { startTestStore } from "../helpers/deployed-test-store.ts";
 const FAULTS: readonly Fault[] = ["loseReply", "loseRequest", "refuse", "twice", "halfReply"];
 
 /** Calls `operation` with a new store for each request that it sends, and each fault of that request. @returns the results */
-async function withEachFault<T>(operation: (store: TestStore, client: ReturnType<TestStore["client"]>) => Promise<T>, allow: readonly string[] = []): Promise<T[]> {
+async function withEachFault<T>(
+  operation: (store: TestStore, client: ReturnType<TestStore["client"]>) => Promise<T>,
+  allow: readonly string[] = [],
+): Promise<T[]> {
   const results: T[] = [];
   let requests = 1;
   for (let nth = 0; nth <= requests; nth++) {
@@ -100,12 +103,15 @@ describe("if any request is lost, repeated or refused, or its reply is lost or c
   });
 
   test("a counter and a task are set once", async () => {
-    const results = await withEachFault(async (store, { q }) => {
-      const set = await store.run(q.counter("c").set(5n));
-      const again = await store.run(q.counter("c").set(7n, set.revision));
-      const task = await store.run(q.task("t").direct("v1", 0));
-      return [again.revision - set.revision, task.revision - again.revision, await store.run(q.counter("c").get())];
-    }, ["counters:c:manage"]);
+    const results = await withEachFault(
+      async (store, { q }) => {
+        const set = await store.run(q.counter("c").set(5n));
+        const again = await store.run(q.counter("c").set(7n, set.revision));
+        const task = await store.run(q.task("t").direct("v1", 0));
+        return [again.revision - set.revision, task.revision - again.revision, await store.run(q.counter("c").get())];
+      },
+      ["counters:c:manage"],
+    );
     for (const result of results) expect(result).toEqual([1, 1, 7n]);
   });
 

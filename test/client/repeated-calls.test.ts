@@ -14,12 +14,15 @@ const PROXIES: Readonly<Record<string, Proxy>> = {
 };
 
 function observe(name: string, proxy: Proxy): Promise<object> {
-  return V1Cluster.run(async (cluster) => {
-    const late: Deliver[] = [];
-    const seen = await PROGRAMS[name]!(cluster.client((deliver) => proxy(deliver, cluster, late)));
-    for (const deliver of late) await deliver(2);
-    return { seen, revision: await cluster.sync(), keys: cluster.lab.keys().length };
-  }, { allow: PROGRAM_ENTRIES[name] ?? [] });
+  return V1Cluster.run(
+    async (cluster) => {
+      const late: Deliver[] = [];
+      const seen = await PROGRAMS[name]!(cluster.client((deliver) => proxy(deliver, cluster, late)));
+      for (const deliver of late) await deliver(2);
+      return { seen, revision: await cluster.sync(), keys: cluster.lab.keys().length };
+    },
+    { allow: PROGRAM_ENTRIES[name] ?? [] },
+  );
 }
 
 describe.each(Object.keys(PROGRAMS))("%s", (name) => {

@@ -59,7 +59,9 @@ export async function threeMembers(options: DeploymentOptions & { readonly quota
     });
   const leader = cluster.leader!;
   await time.run(cluster.replica(leader).propose({ kind: "rules", rules: LATEST_STATE_VERSION }));
-  await time.run(enableAuthentication((change) => cluster.keyspace(leader).propose({ kind: "auth", change }), `plain:${PASSWORD}`, options));
+  await time.run(
+    enableAuthentication((change) => cluster.keyspace(leader).propose({ kind: "auth", change }), `plain:${PASSWORD}`, options),
+  );
   const credentials = await time.run(Credentials.issue(send, urlOf(leader), options));
   await time.advance(200); // until all members have applied it
   for (const id of IDS) {
@@ -77,6 +79,7 @@ export async function threeMembers(options: DeploymentOptions & { readonly quota
     follower,
     other,
     ask: (id: Id, method: string, path: string, init?: RequestInit): Promise<Response> => fetch(urlOf(id) + path, { method, ...init }),
-    client: (ids: readonly Id[], through = fetch): FullClient => connectAll({ endpoints: ids.map(urlOf), token: credentials.token, fetch: through, platform }),
+    client: (ids: readonly Id[], through = fetch): FullClient =>
+      connectAll({ endpoints: ids.map(urlOf), token: credentials.token, fetch: through, platform }),
   };
 }

@@ -64,45 +64,51 @@ describe("a typed transaction", () => {
 
 describe("enqueue in a transaction", () => {
   test("never exceeds maxLength, and writes nothing if the queue is full", () =>
-    V1Cluster.run(async (cluster) => {
-      const q = cluster.client();
-      await q.txn().enqueue(q.queue("jobs"), "0").commit(); // the first member now remembers an unbounded queue
-      await q.queue("jobs").configure({ maxLength: 4 });
-      const add = (n: number) =>
-        cluster.request("POST", "/v1/txn", {
-          success: [
-            { op: "put", key: `k/${n}`, value: "" },
-            { op: "enqueue", queue: "jobs", value: "" },
-          ],
-        })(n % 3);
-      const statuses = (await Promise.all([0, 1, 2, 3, 4, 5].map(add))).map(({ status }) => status);
-      expect(statuses.toSorted((a, b) => a - b)).toEqual([200, 200, 200, 429, 429, 429]);
-      expect([await q.keys("k/").count(), (await q.queue("jobs").state()).visible]).toEqual([3, 4]);
-      const done = await q
-        .txn()
-        .ifPresent("x")
-        .enqueue(q.queue("jobs"), "no")
-        .else((otherwise) => otherwise.put("y", ""))
-        .commit();
-      expect(done).toMatchObject({ succeeded: false, steps: [{ did: "put" }] });
-    }, { allow: ["queues:*:manage"] }));
+    V1Cluster.run(
+      async (cluster) => {
+        const q = cluster.client();
+        await q.txn().enqueue(q.queue("jobs"), "0").commit(); // the first member now remembers an unbounded queue
+        await q.queue("jobs").configure({ maxLength: 4 });
+        const add = (n: number) =>
+          cluster.request("POST", "/v1/txn", {
+            success: [
+              { op: "put", key: `k/${n}`, value: "" },
+              { op: "enqueue", queue: "jobs", value: "" },
+            ],
+          })(n % 3);
+        const statuses = (await Promise.all([0, 1, 2, 3, 4, 5].map(add))).map(({ status }) => status);
+        expect(statuses.toSorted((a, b) => a - b)).toEqual([200, 200, 200, 429, 429, 429]);
+        expect([await q.keys("k/").count(), (await q.queue("jobs").state()).visible]).toEqual([3, 4]);
+        const done = await q
+          .txn()
+          .ifPresent("x")
+          .enqueue(q.queue("jobs"), "no")
+          .else((otherwise) => otherwise.put("y", ""))
+          .commit();
+        expect(done).toMatchObject({ succeeded: false, steps: [{ did: "put" }] });
+      },
+      { allow: ["queues:*:manage"] },
+    ));
 
   test("takes effect once if it is repeated at another member, after a second attempt that filled the queue", () =>
-    V1Cluster.run(async (cluster) => {
-      const q = cluster.client();
-      await q.txn().enqueue(q.queue("jobs"), "one").commit();
-      await q.queue("jobs").configure({ maxLength: 2 });
-      const deliver = cluster.request(
-        "POST",
-        "/v1/txn",
-        { success: [{ op: "enqueue", queue: "jobs", value: "two" }] },
-        { "idempotency-key": "k" },
-      );
-      const first: unknown = await (await deliver(0)).json();
-      expect(first).toMatchObject({ succeeded: true });
-      expect(await (await deliver(1)).json()).toEqual(first);
-      expect(await taken(q, "jobs")).toEqual(["one", "two"]);
-    }, { allow: ["queues:*:manage"] }));
+    V1Cluster.run(
+      async (cluster) => {
+        const q = cluster.client();
+        await q.txn().enqueue(q.queue("jobs"), "one").commit();
+        await q.queue("jobs").configure({ maxLength: 2 });
+        const deliver = cluster.request(
+          "POST",
+          "/v1/txn",
+          { success: [{ op: "enqueue", queue: "jobs", value: "two" }] },
+          { "idempotency-key": "k" },
+        );
+        const first: unknown = await (await deliver(0)).json();
+        expect(first).toMatchObject({ succeeded: true });
+        expect(await (await deliver(1)).json()).toEqual(first);
+        expect(await taken(q, "jobs")).toEqual(["one", "two"]);
+      },
+      { allow: ["queues:*:manage"] },
+    ));
 
   test("waits for the condition of the queue, and opens it", () =>
     V1Cluster.run(async (cluster) => {

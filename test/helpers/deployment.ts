@@ -23,7 +23,12 @@ export interface DeploymentOptions {
 }
 
 const KEY_ENTRIES = Array.from("abcdefghijklmnopqrstuvwxyz", (letter) => `kv:${letter}*:read,write`);
-const RECIPE_ENTRIES = Object.entries(KINDS).map(([kind, { verbs }]) => `${kind}:*:${Object.keys(verbs).filter((verb) => verb !== "manage").join()}`);
+const RECIPE_ENTRIES = Object.entries(KINDS).map(
+  ([kind, { verbs }]) =>
+    `${kind}:*:${Object.keys(verbs)
+      .filter((verb) => verb !== "manage")
+      .join()}`,
+);
 const MANAGE_ENTRIES = Object.entries(KINDS).flatMap(([kind, { verbs }]) => ("manage" in verbs ? `${kind}:*:manage` : []));
 
 /** The header that signs a user in with the password. */
@@ -42,7 +47,11 @@ export function listPermissions({ allow = [] }: DeploymentOptions): ReturnType<t
  * Adds the users to a store in this process, and turns authentication on.
  * @param hash of `PASSWORD`
  */
-export async function enableAuthentication(apply: (change: AuthChange) => Promise<unknown>, hash: string, options: DeploymentOptions): Promise<void> {
+export async function enableAuthentication(
+  apply: (change: AuthChange) => Promise<unknown>,
+  hash: string,
+  options: DeploymentOptions,
+): Promise<void> {
   await apply({ op: "roleAdd", name: APP });
   await Promise.all(listPermissions(options).map((permission) => apply({ op: "roleGrant", name: APP, permission })));
   for (const name of ["root", APP]) {
@@ -59,11 +68,11 @@ const ALSO_MANAGING = ["PUT /v1/subscriptions/{name}", "POST /v1/schedules/{name
 
 /** Patterns of `METHOD path` for the operations that the application's token does not allow. */
 const PRIVILEGED: readonly (readonly [RegExp, Level])[] = Object.entries(V1_DOORS).flatMap(([operation, { right, token }]) => {
-    const isManaging = token?.endsWith(":manage") ?? ALSO_MANAGING.includes(operation);
-    const level = right === "root" ? "root" : right === "unscoped" ? "user" : isManaging ? "operator" : undefined;
-    const pattern = operation.replaceAll(".", "\\.").replace(/\{\w+\}/g, "[^/]+");
-    return level === undefined ? [] : [[new RegExp(`^${pattern}$`), level] as const];
-  });
+  const isManaging = token?.endsWith(":manage") ?? ALSO_MANAGING.includes(operation);
+  const level = right === "root" ? "root" : right === "unscoped" ? "user" : isManaging ? "operator" : undefined;
+  const pattern = operation.replaceAll(".", "\\.").replace(/\{\w+\}/g, "[^/]+");
+  return level === undefined ? [] : [[new RegExp(`^${pattern}$`), level] as const];
+});
 
 /** The credentials for one store. */
 export class Credentials {

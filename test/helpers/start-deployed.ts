@@ -67,7 +67,10 @@ async function logInAsRoot(url: string): Promise<Record<string, string>> {
 async function untilAccepted(server: ServerProcess, path: string, init: RequestInit): Promise<void> {
   const isAccepted = (): Promise<boolean> => {
     if (server.exit() !== undefined) throw new Error(`${server.name} has exited: ${server.output()}`);
-    return fetch(server.url + path, init).then((reply) => reply.text().then(() => reply.ok), () => false);
+    return fetch(server.url + path, init).then(
+      (reply) => reply.text().then(() => reply.ok),
+      () => false,
+    );
   };
   await untilTrue(isAccepted, { what: () => `${server.name} accepts ${path}; its output: ${server.output()}` });
 }
@@ -95,6 +98,7 @@ async function deploy(url: string, headers: Record<string, string>, options: Dep
     url,
     client: { url, token, retry: { attemptMs: WAIT_TIMEOUT_MS / 2 } },
     headers: { authorization: `Bearer ${token}` },
-    fetch: async (target, init = {}) => fetch(target, { ...init, headers: V3_FOR_ROOT.test(target) ? await logInAsRoot(url) : credentials.authorize(target, init) }),
+    fetch: async (target, init = {}) =>
+      fetch(target, { ...init, headers: V3_FOR_ROOT.test(target) ? await logInAsRoot(url) : credentials.authorize(target, init) }),
   };
 }

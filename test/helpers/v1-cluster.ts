@@ -68,7 +68,9 @@ export class V1Cluster implements AsyncDisposable {
       const common = { access: { corsOrigins: [], hosts: ["*"] }, bodyBytesMax: BODY_BYTES_MAX, onError };
       const store = createApp({ ...common, member, routes });
       const rules = { hostSuffix: null, names: new Set([NAMESPACE]), namesSetting: "--namespaces" };
-      const pipeline = options.isOpen ? store.pipeline : new Pipeline({ ...common, store: createApp({ ...common, member, routes: [] }), namespaces: { rules, storeOf: () => store } });
+      const pipeline = options.isOpen
+        ? store.pipeline
+        : new Pipeline({ ...common, store: createApp({ ...common, member, routes: [] }), namespaces: { rules, storeOf: () => store } });
       return (url, init) => serveFetch(pipeline, new Request(url, init));
     });
   }
@@ -82,7 +84,12 @@ export class V1Cluster implements AsyncDisposable {
     const time = new VirtualTime();
     const lab = await LabCluster.start(time, 1, { namespace: options.isOpen ? undefined : NAMESPACE });
     await using cluster = new V1Cluster(time, lab, options);
-    await time.run(lab.replica(lab.leader!).propose({ kind: "rules", rules: options.rules }).then(() => cluster.sync()));
+    await time.run(
+      lab
+        .replica(lab.leader!)
+        .propose({ kind: "rules", rules: options.rules })
+        .then(() => cluster.sync()),
+    );
     if (!options.isOpen) await time.run(cluster.#deploy());
     return await time.run(work(cluster));
   }

@@ -22,7 +22,11 @@ export function asking(server: () => ServerProcess | DeployedStore): Ask {
   return async (method, path, { body, headers = {} } = {}) => {
     const raw = body === undefined || typeof body === "string" || body instanceof Uint8Array ? body : JSON.stringify(body);
     const target = server();
-    const reply = await ("fetch" in target ? target.fetch : fetch)(target.url + path, { method, headers, ...(raw === undefined ? {} : { body: raw }) });
+    const reply = await ("fetch" in target ? target.fetch : fetch)(target.url + path, {
+      method,
+      headers,
+      ...(raw === undefined ? {} : { body: raw }),
+    });
     const text = await reply.text();
     const isJson = /^application\/(problem\+)?json$/.test(reply.headers.get("content-type") ?? "") && text !== "";
     return {

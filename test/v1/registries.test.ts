@@ -56,7 +56,8 @@ test("a list can be long-polled by its ETag, and cached briefly", async () => {
 });
 
 test("a wait continues after a change that its filter hides", async () => {
-  const watches = async (): Promise<string> => /^quorate_limit_used\{of="watches"\}.*/m.exec(await (await fetch(`${server.origin}/metrics`)).text())![0];
+  const watches = async (): Promise<string> =>
+    /^quorate_limit_used\{of="watches"\}.*/m.exec(await (await fetch(`${server.origin}/metrics`)).text())![0];
   const { headers: first } = await ask("GET", "/v1/services/zoned?zone=eu");
   const before = await watches();
   const waiting = ask("GET", "/v1/services/zoned?zone=eu&wait=20s", { headers: { "if-none-match": first.get("etag")! } });
@@ -70,7 +71,8 @@ test.each([
   ["leaves", (path: string) => ask("DELETE", path, { headers })],
   ["moves away", (path: string) => enter(path, { address: "10.0.0.1", zone: "us" })],
 ])("a wait with a filter ends when an instance %s", async (_, change) => {
-  const watches = async (): Promise<string> => /^quorate_limit_used\{of="watches"\}.*/m.exec(await (await fetch(`${server.origin}/metrics`)).text())![0];
+  const watches = async (): Promise<string> =>
+    /^quorate_limit_used\{of="watches"\}.*/m.exec(await (await fetch(`${server.origin}/metrics`)).text())![0];
   await enter("/v1/services/moving/a", { address: "10.0.0.1", zone: "eu" });
   const { headers: first } = await ask("GET", "/v1/services/moving?zone=eu");
   const before = await watches();

@@ -85,11 +85,14 @@ test("a repeat gets the outcome of a first delivery that was not yet committed w
   }));
 
 test("a write with a TTL that is denied leaves no lease", () =>
-  V1Cluster.run(async (cluster) => {
-    await addUsers(cluster);
-    expect(await statusOf(cluster.request("PUT", "/v1/kv/a?ttl=1h", "1", { ...ID, ...as("bob") })(1))).toBe(403);
-    expect(cluster.lab.leases()).toEqual([]);
-  }, { isOpen: true }));
+  V1Cluster.run(
+    async (cluster) => {
+      await addUsers(cluster);
+      expect(await statusOf(cluster.request("PUT", "/v1/kv/a?ttl=1h", "1", { ...ID, ...as("bob") })(1))).toBe(403);
+      expect(cluster.lab.leases()).toEqual([]);
+    },
+    { isOpen: true },
+  ));
 
 test.each([
   ["POST", "/v1/leases", { id: "7", ttl: "60s" }],
@@ -169,11 +172,14 @@ test("if a separate reply was never recorded, an addition is unknown and not rep
   }, REQUEST_STATE_VERSION));
 
 test.each([ID, KEY])("a recorded reply goes only to its user: %o", (key) =>
-  V1Cluster.run(async (cluster) => {
-    await addUsers(cluster);
-    const remove = (headers: object) => statusOf(cluster.request("DELETE", "/v1/counters/c", undefined, { ...key, ...headers })(0));
-    expect([await remove(as("ann")), await remove(as("bob")), await remove({})]).toEqual([204, 403, 401]);
-  }, { isOpen: true }),
+  V1Cluster.run(
+    async (cluster) => {
+      await addUsers(cluster);
+      const remove = (headers: object) => statusOf(cluster.request("DELETE", "/v1/counters/c", undefined, { ...key, ...headers })(0));
+      expect([await remove(as("ann")), await remove(as("bob")), await remove({})]).toEqual([204, 403, 401]);
+    },
+    { isOpen: true },
+  ),
 );
 
 test.each([
@@ -181,12 +187,15 @@ test.each([
   [REQUEST_STATE_VERSION - 1, "root", 200],
   [REQUEST_STATE_VERSION - 1, "ann", 503],
 ])("with state-machine version %i, an addition of %s needs no further permission and happens once", (rules, user, status) =>
-  V1Cluster.run(async (cluster) => {
-    await addUsers(cluster);
-    const add = cluster.request("POST", "/v1/counters/c", undefined, { ...ID, ...as(user) });
-    expect([await statusOf(add(1)), await statusOf(add(2))]).toEqual([200, status]);
-    expect(cluster.lab.keys("/quorate/counters/")).toMatchObject([{ value: "1" }]);
-  }, { isOpen: true, rules }),
+  V1Cluster.run(
+    async (cluster) => {
+      await addUsers(cluster);
+      const add = cluster.request("POST", "/v1/counters/c", undefined, { ...ID, ...as(user) });
+      expect([await statusOf(add(1)), await statusOf(add(2))]).toEqual([200, status]);
+      expect(cluster.lab.keys("/quorate/counters/")).toMatchObject([{ value: "1" }]);
+    },
+    { isOpen: true, rules },
+  ),
 );
 
 test("the client retries a refused part of a batch so that the store recognises it", () =>

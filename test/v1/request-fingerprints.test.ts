@@ -55,17 +55,20 @@ const UPGRADED = { fingerprintsHeaders: true } as SeenFacts;
 const sha256 = (text: string): Buffer => createHash("sha256").update(text).digest();
 
 test("writes have the fingerprint of earlier releases until all members are upgraded", () =>
-  V1Cluster.run(async (cluster) => {
-    const put = async (key: string, headers = {}): Promise<number> =>
-      (await cluster.request("PUT", `/v1/kv/${key}`, "1", { "idempotency-key": key, ...headers })(0)).status;
-    cluster.facts = EARLIER;
-    await put("a", { "if-none-match": "*" });
-    const session = { client: `once ${sha256("\na").toString("base64")}`, sequence: 1 + sha256("PUT\n/v1/kv/a\n\n1").readUIntBE(0, 6) };
-    expect(cluster.members[0]!.store.recorded!(session)).toMatchObject({ ok: true });
-    cluster.facts = UPGRADED;
-    await cluster.time.sleep(5_000);
-    expect([await put("b"), await put("b", { "if-none-match": "*" })]).toEqual([201, 422]);
-  }, { isOpen: true }));
+  V1Cluster.run(
+    async (cluster) => {
+      const put = async (key: string, headers = {}): Promise<number> =>
+        (await cluster.request("PUT", `/v1/kv/${key}`, "1", { "idempotency-key": key, ...headers })(0)).status;
+      cluster.facts = EARLIER;
+      await put("a", { "if-none-match": "*" });
+      const session = { client: `once ${sha256("\na").toString("base64")}`, sequence: 1 + sha256("PUT\n/v1/kv/a\n\n1").readUIntBE(0, 6) };
+      expect(cluster.members[0]!.store.recorded!(session)).toMatchObject({ ok: true });
+      cluster.facts = UPGRADED;
+      await cluster.time.sleep(5_000);
+      expect([await put("b"), await put("b", { "if-none-match": "*" })]).toEqual([201, 422]);
+    },
+    { isOpen: true },
+  ));
 
 test.each(WRITES)("a repeat of %s %s is recognised by a member that prefers the other fingerprint", (method, path, body) =>
   V1Cluster.run(async (cluster) => {

@@ -105,7 +105,9 @@ interface Socket {
 
 /** @throws Error with the status when it is refused */
 function connect(path: string, headers: Readonly<Record<string, string>> = {}): Promise<Socket> {
-  const socket = new WebSocket(server.url.replace("http", "ws") + path, { headers: { ...(!path.includes("token=") && server.headers), ...headers } });
+  const socket = new WebSocket(server.url.replace("http", "ws") + path, {
+    headers: { ...(!path.includes("token=") && server.headers), ...headers },
+  });
   const messages: (Received & { id: string })[] = [];
   let wake = (): void => {};
   socket.on("message", (data: Buffer) => {

@@ -104,7 +104,11 @@ describe.skipIf(workerd === undefined)("requests of the hosted store (skipped wh
 
   test("a handler acknowledges a message with its write", async () => {
     handlers.set("/ack", async (reply, { headers }) => {
-      await store.fetch(`${origin}/ns/${NAMESPACE}/v1/kv/acked`, { method: "PUT", body: "1", headers: { "quorate-ack": String(headers["quorate-receipt"]) } });
+      await store.fetch(`${origin}/ns/${NAMESPACE}/v1/kv/acked`, {
+        method: "PUT",
+        body: "1",
+        headers: { "quorate-ack": String(headers["quorate-receipt"]) },
+      });
       reply.end();
     });
     await ok("PUT", "/v1/queues/ack/target", { url: `${app}/ack` });

@@ -30,7 +30,8 @@ describe.skipIf(workerd === undefined)(`recipes at a Durable Object, seed ${SEED
 
   beforeAll(async () => {
     server = await startClosedWorker({ entry: ENTRY });
-    for (const scenario of Object.keys(SCENARIOS)) stores.set(scenario, await deployOnWorker(server.url, scenario.replace(" ", "-"), { allow: ALLOW }));
+    for (const scenario of Object.keys(SCENARIOS))
+      stores.set(scenario, await deployOnWorker(server.url, scenario.replace(" ", "-"), { allow: ALLOW }));
     killing = killAgainAndAgain();
   });
   afterAll(async () => {
