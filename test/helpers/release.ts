@@ -11,6 +11,9 @@ import { tempDir } from "./temp-dir.ts";
 /** The first release. Data stored by its members must keep its meaning in all later releases. */
 export const FIRST_RELEASE = "c2d043e";
 
+/** All releases, oldest first. After adding one, store its data with test/upgrade/fixtures/generate.ts. */
+export const RELEASES: readonly string[] = [FIRST_RELEASE, "7599b8fe", "d17b5ef9"];
+
 /**
  * Later releases that changed the log, snapshots, tables or frames, and what they added. Add the commit when you change one of these
  * formats.
@@ -23,8 +26,10 @@ export const LATER_FORMATS: Readonly<Record<string, string>> = {
   "172c7acf": "records of requests in the log, and deletions of the compacted revision in snapshots",
   b3c0a1be: "leases and records in transactions, and implicit leases",
   d1aac052: "the journal and pages of Durable Objects",
+  "7ce9b9bf": "state-machine version 8",
   "244bba8f": "the registry of namespaces, and their generations in commands",
   af35d037: "limits of namespaces in Durable Objects, deleted ones in their directory, and tokens of schedules",
+  d6d76727: "conditions in the fingerprints of idempotency keys, and the peer fact that announces them",
 };
 
 /** For the names of tests that need an earlier release. */
