@@ -1,4 +1,4 @@
-/** Waits until a server is ready, which is when it answers a linearizable read. */
+/** Waits until a server is ready, which is when it answers a linearizable read, or asks for credentials. */
 import { request } from "node:http";
 import { WAIT_TIMEOUT_MS } from "./wait-timeout.ts";
 
@@ -44,7 +44,7 @@ export async function untilReady(url: string, options: ReadyOptions = {}): Promi
   throw new Error(`${url} was not ready within ${timeoutMs} ms; last: ${last}`);
 }
 
-/** @returns an empty string if the read succeeded, otherwise the response */
+/** @returns an empty string if the read succeeded or needs credentials, otherwise the response */
 function readOnce(url: string): Promise<string> {
   return new Promise((resolve, reject) => {
     const body = '{"key":"cmVhZHk="}';
@@ -52,7 +52,9 @@ function readOnce(url: string): Promise<string> {
     const sent = request(`${url}/v3/kv/range`, { method: "POST", agent: false, headers, timeout: 5_000 }, (reply) => {
       let text = "";
       reply.on("data", (chunk: Buffer) => (text += chunk.toString("latin1")));
-      reply.on("end", () => resolve(reply.statusCode === 200 ? "" : `${reply.statusCode} ${text.slice(0, 200)}`));
+      reply.on("end", () =>
+        resolve(reply.statusCode === 200 || text.includes("user name is empty") ? "" : `${reply.statusCode} ${text.slice(0, 200)}`),
+      );
       reply.on("error", reject);
     });
     sent.on("timeout", () => sent.destroy(new Error("no response within 5 s")));

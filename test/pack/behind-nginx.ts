@@ -51,6 +51,7 @@ test.skipIf(!isInstalled("nginx"))("the edge function of the README works behind
 
   expect((await call("")).stderr).toContain("unauthenticated");
   expect(await call(token)).toMatchObject({ stdout: "1,2,3,4,5\n", stderr: "" });
-  await cluster.member(await cluster.untilLeader()).process.kill("SIGKILL");
+  const metrics = await Promise.all(cluster.urls.map(async (url) => (await fetch(`${url}/metrics`)).text()));
+  await cluster.members[metrics.findIndex((text) => text.includes("\netcd_server_is_leader 1"))]!.process.kill("SIGKILL");
   expect(await call(token)).toMatchObject({ stdout: "6,7,8,9,10\n", stderr: "" });
 });
