@@ -87,7 +87,7 @@ export interface TxnDone {
   succeeded: boolean;
   /** Revision of the store after the transaction. */
   revision: number;
-  /** Results of the operations that were carried out, in order. */
+  /** Results of the operations that were carried out, in order. `acknowledge` adds operations of its own, so call it last. */
   steps: readonly TxnStep[];
 }
 

@@ -177,7 +177,7 @@ export function errPreconditionFailed(message: string, modRevision: number): Quo
   return new QuorateError("failedPrecondition", "preconditionFailed", message, details);
 }
 export const errStaleHolder = make("aborted", "staleHolder", "the hold that guards this write has been lost");
-export const errReceiptExpired = make("aborted", "receiptExpired", "the receipt has expired");
+export const errReceiptExpired = make("aborted", "receiptExpired", "the receipt has expired, or has already been used");
 export const errQueueFull = make("resourceExhausted", "queueFull", "the queue is full");
 /** Another member may already have the revision. */
 export const errStateReplaced = make(

@@ -318,5 +318,5 @@ export async function untilFree(
 /** Returns the error for a deleted entry. A session that was opened only for this entry is lost with it. */
 export function entryGone(session: Session, ownSession: boolean): QuorateError {
   if (ownSession) session.lose("its key no longer exists");
-  return errSessionLost("its key no longer exists", { lease: session.id });
+  return errSessionLost("it holds nothing under this name", { lease: session.id });
 }
