@@ -40,6 +40,10 @@ export interface Incident {
     readonly behind?: number;
     readonly since?: number;
   }>;
+  /** Background jobs that have stopped or keep failing. */
+  readonly jobs?: Listed<IncidentJob>;
+  /** Their number in each namespace. Only administrators of the default store get it. */
+  readonly namespaceJobs?: readonly { readonly namespace: string; readonly count: number }[];
   readonly seenBy: string;
   readonly time?: number;
   readonly version: string;
@@ -64,6 +68,13 @@ export interface IncidentMember {
   readonly certificates?: readonly { readonly setting: string; readonly subject: string; readonly expiresAt: number }[];
 }
 
+export interface IncidentJob {
+  readonly kind: keyof typeof JOBS;
+  /** null if all jobs of this kind are affected. */
+  readonly name: string | null;
+  readonly problem: string;
+}
+
 interface Listed<T> {
   readonly count: number;
   readonly first: readonly T[];
@@ -76,11 +87,12 @@ export interface IncidentLine {
 }
 
 const KINDS = { locks: "lock", elections: "election", rw: "read-write lock", sem: "semaphore", barriers: "barrier" } as const;
+const JOBS = { target: "push target", schedule: "schedule", subscription: "subscription", check: "health check" } as const;
 const CONSUMED = { queues: "queue", topics: "topic", config: "configuration" } as const;
 
 /** All lines of the report: problems first, then general information. */
 export function incidentLines(incident: Incident): readonly IncidentLine[] {
-  const { members, alarms = [], namespaceAlarms = [], failing, held, still } = incident;
+  const { members, alarms = [], namespaceAlarms = [], failing, held, still, jobs, namespaceJobs = [] } = incident;
   const nameOf = (id: string): string => members.find((one) => one.id === id)?.name ?? BigInt(id).toString(16);
   const lines: readonly IncidentLine[] = [
     { what: "cluster", state: incident.state, found: verdictOf(incident) },
@@ -117,6 +129,13 @@ export function incidentLines(incident: Incident): readonly IncidentLine[] {
       found: `${stalledText(kind, consumer, behind)}${began(since)}`,
     })),
     ...more(still, "consumers stand still"),
+    ...(jobs?.first ?? []).map((job) => ({ what: jobTitle(job), state: "warning" as const, found: job.problem })),
+    ...more(jobs, "jobs have stopped or keep failing"),
+    ...namespaceJobs.map(({ namespace, count }) => ({
+      what: `namespace ${namespace}`,
+      state: "warning" as const,
+      found: `${failingJobsText(count)}. For details, run quorate doctor --endpoints URL/ns/${namespace}`,
+    })),
   ];
   return lines.map(({ what, state, found }) => ({ what: singleLine(what), state, found: singleLine(found) }));
 }
@@ -136,6 +155,13 @@ const more = (list: Listed<unknown> | undefined, what: string): readonly Inciden
   list === undefined || list.count <= list.first.length
     ? []
     : [{ what: "more", state: "warning", found: `${list.count - list.first.length} other ${what}` }];
+
+/** Names a job, such as "schedule nightly". */
+export const jobTitle = ({ kind, name }: IncidentJob): string => (name === null ? `all ${JOBS[kind]}s` : `${JOBS[kind]} ${name}`);
+
+/** Says how many jobs have a problem. */
+export const failingJobsText = (count: number): string =>
+  count === 1 ? "1 job has stopped or keeps failing" : `${count.toLocaleString("en")} jobs have stopped or keep failing`;
 
 /** Describes a stalled consumer. */
 export function stalledText(kind: "queues" | "topics" | "config", consumer: string | undefined, behind = 0): string {

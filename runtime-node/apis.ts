@@ -19,8 +19,9 @@ import { OpenRequests } from "../core/api/http/open-requests.ts";
 import type { SocketRoutes } from "../core/api/http/pipeline.ts";
 import { RequestRate } from "../core/api/http/request-rate.ts";
 import type { Metrics } from "../core/api/metrics-port.ts";
-import { type V1Deps, v1Services } from "../core/api/v1/framework/services.ts";
+import { type V1Deps, type V1Services, v1Services } from "../core/api/v1/framework/services.ts";
 import { CLUSTER_POLL_MS, ClusterEventLog } from "../core/api/v1/history/cluster-event-log.ts";
+import { findJobProblems } from "../core/api/v1/jobs/find-problems.ts";
 import { createJobs } from "../core/api/v1/jobs/create-jobs.ts";
 import type { V1Sockets } from "../core/api/v1/routes.ts";
 import { StreamSockets } from "../core/api/v3/gateway/stream-sockets.ts";
@@ -46,6 +47,9 @@ import { onTick } from "./process/ticker.ts";
 import { timeBudget } from "./process/time-budget.ts";
 import { after, clock, every, randomBytes } from "./timing.ts";
 
+/** Problems of jobs that a member sends to another. Most are also in the store, where each member finds all of them. */
+const SHARED_PROBLEMS_MAX = 200;
+
 export type Apis = Readonly<ReturnType<typeof buildApis>>;
 
 /** Builds the APIs of the default store now, and those of a namespace on its first request. */
@@ -65,7 +69,15 @@ export function buildApis(local: LocalMember, metrics: Metrics, cleanup: Cleanup
   };
   const member = withDnsOf(settings, tracing.member(replica));
   const authenticator = new Authenticator({ ...authentication, member, signedTokens: local.signedTokens });
-  const store = openStore(local, shared, { member, authenticator, quotaBytes: () => limits.quota, onNotice });
+  const ofNamespaces = new Set<V1Services>();
+  const namespaceServices = (): V1Services[] => [...ofNamespaces];
+  const store = openStore(local, shared, { member, authenticator, namespaceServices, quotaBytes: () => limits.quota, onNotice });
+  const allServices = (): V1Services[] => [store.jobServices, ...ofNamespaces];
+  local.shareJobProblems(() =>
+    allServices()
+      .flatMap(({ namespace, jobProblems }) => jobProblems!().map((problem) => ({ ...problem, namespace })))
+      .slice(0, SHARED_PROBLEMS_MAX),
+  );
   const files = consoleFiles();
   const rules = namespaceRules(settings);
   const main = store.serve({
@@ -95,6 +107,7 @@ export function buildApis(local: LocalMember, metrics: Metrics, cleanup: Cleanup
       tick,
       serve,
       pushing: jobs,
+      jobServices,
     } = openStore(local, shared, {
       member: keyspace,
       authenticator: own,
@@ -103,6 +116,7 @@ export function buildApis(local: LocalMember, metrics: Metrics, cleanup: Cleanup
       onNotice: (level, message, details) => onNotice(level, message, { namespace: name, ...details }),
     });
     pushing.add(jobs);
+    ofNamespaces.add(jobServices);
     return {
       tick,
       serve: () => {
@@ -118,6 +132,7 @@ export function buildApis(local: LocalMember, metrics: Metrics, cleanup: Cleanup
       retire: () => {
         jobs.stop();
         pushing.delete(jobs);
+        ofNamespaces.delete(jobServices);
       },
     };
   };
@@ -135,6 +150,9 @@ export function buildApis(local: LocalMember, metrics: Metrics, cleanup: Cleanup
     namespaces,
     runJobs,
     pushStats: () => [...pushing].map((jobs) => jobs.stats()),
+    async *jobProblems() {
+      for (const services of allServices()) yield { namespace: services.namespace, problems: await findJobProblems(services) };
+    },
     http: { ...httpDeps(local), member, metrics },
   };
 }
@@ -150,7 +168,7 @@ function namespaceRules({ namespaces, "namespace-host-suffix": suffix }: Setting
 }
 
 /** What differs between the stores of a member. */
-interface StoreOptions extends Pick<V1Deps, "member" | "authenticator"> {
+interface StoreOptions extends Pick<V1Deps, "member" | "authenticator" | "namespaceServices"> {
   /** Omitted for the default store. */
   readonly namespace?: string;
   readonly quotaBytes: () => number;
@@ -158,13 +176,16 @@ interface StoreOptions extends Pick<V1Deps, "member" | "authenticator"> {
 }
 
 /** Creates the background jobs of a store. Its APIs take far more memory, so they are only built by `serve`. */
-function openStore(local: LocalMember, shared: SharedV1Deps, { member, authenticator, namespace, quotaBytes, onNotice }: StoreOptions) {
+function openStore(local: LocalMember, shared: SharedV1Deps, options: StoreOptions) {
+  const { member, authenticator, namespace, namespaceServices, quotaBytes, onNotice } = options;
   const { settings, measures, tracing } = local;
   const v1: V1Deps = {
     ...shared,
     member,
     authenticator,
     namespace,
+    namespaceServices,
+    jobProblems: () => jobs.problems(),
     namespaceAlarms: namespace === undefined ? shared.namespaceAlarms : undefined,
     clusterLog: () => (shared.clusterLog?.() ?? []).filter((event) => (event.namespace ?? namespace) === namespace),
     onInternalError: (error, source) => onNotice("error", "a request of the v1 API failed", { ...source, error }),
@@ -175,7 +196,8 @@ function openStore(local: LocalMember, shared: SharedV1Deps, { member, authentic
       onNotice("warn", `a ${what} lacks rights`, { name: subject, user, error: error.message });
     },
   };
-  const jobs = createJobs(v1Services(v1));
+  const jobServices = v1Services(v1);
+  const jobs = createJobs(jobServices);
   const serve = (extra: Pick<AppDeps, "routes" | "metrics" | "counting" | "healthCounts">) => {
     const { routes, services, sockets, watch, v2Counters } = tracing.views(
       storeApis({
@@ -199,7 +221,7 @@ function openStore(local: LocalMember, shared: SharedV1Deps, { member, authentic
       stop: () => watch.stop(),
     };
   };
-  return { tick: jobs.tick, serve, pushing: jobs };
+  return { tick: jobs.tick, serve, pushing: jobs, jobServices };
 }
 
 type SharedV1Deps = Omit<V1Deps, "member" | "authenticator" | "onInternalError" | "onJobRefused">;

@@ -8,7 +8,7 @@ import { MemoryBudget } from "../core/flow/memory-budget.ts";
 import { MeasuredConsensus, MeasuredFileSystem, Measures } from "../adapters/prometheus/measures.ts";
 import { MemoryLimits } from "../core/api/memory-limits.ts";
 import { parseDuration } from "../core/recipes/durations.ts";
-import type { MemberFacts } from "../core/replica/member-facts.ts";
+import type { JobFact, MemberFacts } from "../core/replica/member-facts.ts";
 import { Replica } from "../core/replica/replica.ts";
 import { LATEST_STATE_VERSION } from "../core/store/state-machine-version.ts";
 import { WATCH_LIMITS } from "../core/store/watch/watch-group.ts";
@@ -84,6 +84,7 @@ export async function openMember(settings: Settings, limits: MemberLimits, logge
     });
   /** Set if backups are scheduled. */
   let backupRecord: () => BackupRecord | undefined = () => undefined;
+  let jobProblems: () => readonly JobFact[] = () => [];
   const scheduler = nodeScheduler();
   const replica: Replica = new Replica({
     consensus: new MeasuredConsensus(tracing.consensus(consensus), measures),
@@ -100,7 +101,7 @@ export async function openMember(settings: Settings, limits: MemberLimits, logge
     onRemoved: () => onRemoved(),
     onNotice,
     diskBytes: () => storage.sizeBytes(),
-    facts: async () => withRecord(await facts(), backupRecord()),
+    facts: async () => withRecord({ ...(await facts()), jobProblems: jobProblems() }, backupRecord()),
     logReserve: () => storage.reserve(),
   });
   await replica.start();
@@ -142,6 +143,8 @@ export async function openMember(settings: Settings, limits: MemberLimits, logge
     advertise: (urls: readonly string[]): void => void (clientUrls = urls),
     /** Adds the record of backups to the facts that other members ask for. */
     shareBackupRecord: (read: () => BackupRecord | undefined): void => void (backupRecord = read),
+    /** Adds the problems of background jobs to those facts. */
+    shareJobProblems: (read: () => readonly JobFact[]): void => void (jobProblems = read),
   };
 }
 

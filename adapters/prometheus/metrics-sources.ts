@@ -13,6 +13,7 @@ import type { Histogram } from "../../core/api/histogram.ts";
 import type { BackupStats } from "./backup-metrics.ts";
 import type { LimitSources } from "./limit-metrics.ts";
 import type { Measures } from "./measures.ts";
+import type { StoreJobProblems } from "./job-metrics.ts";
 import type { StorePushStats } from "./push-metrics.ts";
 
 export interface MetricsSources extends LimitSources {
@@ -41,6 +42,7 @@ export interface MetricsSources extends LimitSources {
   /** Number of open v3 watch streams. */
   readonly watchStreams: () => number;
   readonly pushStats: () => readonly StorePushStats[];
+  readonly jobProblems: () => AsyncIterable<StoreJobProblems>;
   readonly certificates: () => readonly CertificateExpiry[];
   /** Undefined without `--backup-to`. */
   readonly backups?: BackupStats | undefined;

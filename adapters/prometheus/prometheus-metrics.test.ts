@@ -99,6 +99,7 @@ test("the page shows the current values of a member", async () => {
     longestPauseMs: () => 250,
     watchStreams: () => 5,
     pushStats: () => [],
+    async *jobProblems() {},
     certificates: () => [],
     peers: () => [],
     peersRefused: () => ({ "the cluster ID does not match": 2 }),

@@ -22,6 +22,7 @@ import { sharedPage } from "./shared-scrapes.ts";
 import { Page } from "./page.ts";
 import { addProcess } from "./process-usage.ts";
 import type { MetricsSources } from "./metrics-sources.ts";
+import { addJobProblems } from "./job-metrics.ts";
 import { addPush } from "./push-metrics.ts";
 import { addKeyspaces } from "./keyspace-metrics.ts";
 
@@ -36,6 +37,7 @@ export function prometheusMetrics(sources: MetricsSources, closed?: AbortSignal)
   addApis(page, sources);
   addKeyspaces(page, sources.replica);
   addPush(page, sources.pushStats);
+  addJobProblems(page, sources.jobProblems);
   addBackups(page, sources.backups);
   addDisk(page, sources.measures);
   addPeers(page, sources);

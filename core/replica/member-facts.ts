@@ -12,6 +12,15 @@ export interface CertificateExpiry {
   readonly expiresAt: number;
 }
 
+/** A background job that has stopped or keeps failing. */
+export interface JobFact {
+  /** Absent for the default store. */
+  readonly namespace?: string | undefined;
+  readonly job: string;
+  readonly subject: string | null;
+  readonly problem: string;
+}
+
 export interface MemberFacts {
   readonly version: string;
   /** Its clock, in milliseconds since 1970. */
@@ -33,6 +42,8 @@ export interface MemberFacts {
   readonly certificates?: readonly CertificateExpiry[];
   /** Whether it recognises idempotency keys whose fingerprint includes headers. Earlier releases omit it. */
   readonly fingerprintsHeaders?: boolean;
+  /** What it has seen while it leads. Earlier releases omit it. */
+  readonly jobProblems?: readonly JobFact[];
 }
 
 const NUMBERS = ["clockMs", "startedAt", "raftIndex", "appliedIndex", "diskBytes", "slowestWriteMs"] as const;
@@ -41,16 +52,21 @@ const NUMBERS = ["clockMs", "startedAt", "raftIndex", "appliedIndex", "diskBytes
 export function parseMemberFacts(response: unknown): MemberFacts | undefined {
   if (typeof response !== "object" || response === null) return undefined;
   const facts = response as Partial<MemberFacts>;
-  const { version, problems, freeBytes, certificates = [] } = facts;
+  const { version, problems, freeBytes, certificates = [], jobProblems = [] } = facts;
   const isValid =
     typeof version === "string" &&
     Array.isArray(problems) &&
     problems.every((problem) => typeof problem === "string") &&
     Array.isArray(certificates) &&
     certificates.every(isExpiry) &&
+    Array.isArray(jobProblems) &&
+    jobProblems.every(isJobFact) &&
     [freeBytes ?? 0, ...NUMBERS.map((name) => facts[name])].every(Number.isFinite);
   return isValid ? { ...(facts as MemberFacts), freeBytes: freeBytes ?? null } : undefined;
 }
+
+const isJobFact = (one: Partial<JobFact> | null): boolean =>
+  typeof one?.job === "string" && typeof one.problem === "string" && (one.subject === null || typeof one.subject === "string");
 
 const isExpiry = (one: Partial<CertificateExpiry> | null): boolean =>
   typeof one?.setting === "string" && typeof one.subject === "string" && Number.isFinite(one.expiresAt);

@@ -39,7 +39,11 @@ export function lazyMetrics(scheduler: Scheduler, cleanup: CleanupStack, sources
 }
 
 /** Collects everything that the metrics read. */
-export function metricsSources(local: LocalMember, { main, namespaces, pushStats }: Apis, listeners: Listeners): MetricsSources {
+export function metricsSources(
+  local: LocalMember,
+  { main, namespaces, pushStats, jobProblems }: Apis,
+  listeners: Listeners,
+): MetricsSources {
   const { replica, measures, limits, version, transport, consensus, pauses } = local;
   const { grpc } = listeners;
   const stores = () => [main, ...(namespaces?.served() ?? [])];
@@ -62,6 +66,7 @@ export function metricsSources(local: LocalMember, { main, namespaces, pushStats
     descriptorsMax: limits.filesMax,
     longestPauseMs: () => pauses.longestMs,
     pushStats,
+    jobProblems,
     certificates: () => certificatesInUse(local),
     watchStreams: () => stores().reduce((sum, store) => sum + store.grpc.watch.streamCount, 0),
     grpc: () => grpc.counts(),

@@ -208,8 +208,23 @@ tests:
           - exp_labels: { severity: warning, job: quorate }
             exp_annotations:
               summary: Most attempts to push messages fail
-              description: Messages end in the dead letters. GET /v1/targets shows the last error of each target.
-              runbook: Requests are slow or fail
+              description: Messages wait for their retries. GET /v1/targets shows the last error of each target.
+              runbook: A job has stopped or keeps failing
+  - name: a stopped schedule raises one alert, however many members report it
+    interval: 1m
+    input_series:
+      - { series: 'quorate_job_problems{job="quorate",instance="a",kind="schedule"}', values: "0x10" }
+      - { series: 'quorate_job_problems{job="quorate",instance="a",kind="schedule",namespace="shop"}', values: "1x10" }
+      - { series: 'quorate_job_problems{job="quorate",instance="b",kind="schedule",namespace="shop"}', values: "1x10" }
+    alert_rule_test:
+      - eval_time: 6m
+        alertname: QuorateJobProblem
+        exp_alerts:
+          - exp_labels: { severity: warning, job: quorate, kind: schedule, namespace: shop }
+            exp_annotations:
+              summary: A schedule has stopped or keeps failing
+              description: Run quorate doctor for its name and the cause.
+              runbook: A job has stopped or keeps failing
   - name: a partition differs from a member that is down
     interval: 1m
     input_series:

@@ -173,8 +173,16 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Most attempts to push messages fail
-          description: Messages end in the dead letters. GET /v1/targets shows the last error of each target.
-          runbook: Requests are slow or fail
+          description: Messages wait for their retries. GET /v1/targets shows the last error of each target.
+          runbook: A job has stopped or keeps failing
+      - alert: QuorateJobProblem
+        expr: max by (job, namespace, exported_namespace, kind) (quorate_job_problems{job="quorate"}) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "A {{ $labels.kind }} has stopped or keeps failing"
+          description: Run quorate doctor for its name and the cause.
+          runbook: A job has stopped or keeps failing
       - alert: QuorateCertificateExpiresSoon
         expr: quorate_certificate_expiry_timestamp_seconds{job="quorate"} - time() < 14 * 86400 >= 86400
         labels: { severity: warning }

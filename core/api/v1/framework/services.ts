@@ -12,6 +12,7 @@ import type { OnInternalError } from "../../http/error-table.ts";
 import type { HostWithSemaphore } from "../../../recipes/permits.ts";
 import { KeyedSemaphore } from "../../../flow/semaphore.ts";
 import type { ClusterEvent, NamespaceAlarm } from "../history/cluster-event-log.ts";
+import type { JobProblem } from "../jobs/job-problems.ts";
 import type { SchemaHost } from "../operations/config/schema-checks.ts";
 import { QueueIndexes } from "../operations/queues/queue-indexes.ts";
 import type { MemberStoreOptions } from "../../member-store.ts";
@@ -60,6 +61,10 @@ export interface V1Deps extends MemberStoreOptions {
   readonly namespace?: string | undefined;
   /** The active alarms of all namespaces. Only the default store of a cluster has it. */
   readonly namespaceAlarms?: (() => readonly NamespaceAlarm[]) | undefined;
+  /** The services of all namespaces. Only the default store of a cluster has it. */
+  readonly namespaceServices?: (() => readonly V1Services[]) | undefined;
+  /** See `Jobs.problems`. */
+  readonly jobProblems?: (() => readonly JobProblem[]) | undefined;
   /** Requests a member's status. Resolves to undefined if it does not or cannot respond. Absent in a single-member store. */
   readonly factsOf?: ((memberId: string) => Promise<SeenFacts | undefined>) | undefined;
   /** Limits the time that checking values against a schema may take. Default: no limit. */

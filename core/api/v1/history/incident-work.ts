@@ -97,7 +97,8 @@ export function workOf(services: V1Services, caller: Caller, signal?: AbortSigna
   return withPermit(services.host, "incident", find, { permits: CONCURRENT_SCANS });
 }
 
-const listed = <T>(all: readonly T[]): Listed<T> => ({ count: all.length, first: all.slice(0, LISTED_MAX) });
+/** Cuts a list to the length that the report shows. */
+export const listed = <T>(all: readonly T[]): Listed<T> => ({ count: all.length, first: all.slice(0, LISTED_MAX) });
 
 /** Oldest first; unknown times sort first. */
 const bySince = (a: { readonly since?: number }, b: { readonly since?: number }): number => (a.since ?? 0) - (b.since ?? 0);

@@ -6,6 +6,7 @@ import { type Caller, nameOf } from "../../auth/caller.ts";
 import { alarmedSince } from "./cluster-event-log.ts";
 import { flagParam } from "../framework/fields.ts";
 import { type IncidentInput, incidentReport, memberOut } from "./incident-report.ts";
+import { jobOut, namespaceJobsOut, reportJobs } from "./incident-jobs.ts";
 import { LISTED_MAX, workOf } from "./incident-work.ts";
 import { operation } from "../framework/operation.ts";
 import { json } from "../framework/reply.ts";
@@ -75,7 +76,7 @@ const incident = operation({
   description:
     "Any member responds from its local state, even without a leader. The report contains no values, and only names that you may read. " +
     "In a namespace, it covers that namespace and the members of the cluster.",
-  query: z.object({ brief: flagParam.describe("Leave out `failing`, `held` and `still`.") }),
+  query: z.object({ brief: flagParam.describe("Leave out `failing`, `held`, `still`, `jobs` and `namespaceJobs`.") }),
   replies: {
     200: {
       description: "The state of the cluster, as this member sees it.",
@@ -95,6 +96,11 @@ const incident = operation({
         failing: listOf(failingOut).optional().describe("Instances of services whose health check fails."),
         held: listOf(heldOut).optional().describe("Locks that have been held for a minute or longer, contended ones first."),
         still: listOf(stillOut).optional().describe("Stalled consumers: pending work, but no progress for a minute."),
+        jobs: listOf(jobOut).optional().describe("Background jobs that have stopped or keep failing."),
+        namespaceJobs: z
+          .array(namespaceJobsOut)
+          .optional()
+          .describe("For administrators of the default store: the number of such jobs in each namespace that has any."),
         seenBy: z.string().describe("ID of this member."),
         time: z.int().describe("Time of the report, in milliseconds since 1970."),
         version: z.string(),
@@ -110,6 +116,7 @@ const incident = operation({
     const { namespace } = services;
     const alarms = alarmsOf(services, caller);
     const others = namespace === undefined ? alarms.namespaceAlarms : [];
+    const leader = responses.find(([id]) => id === member.status().leaderId)?.[1];
     const report = incidentReport({
       memberId: member.memberId,
       status: member.status(),
@@ -126,7 +133,7 @@ const incident = operation({
       namespace,
       alarms: member.store.effectiveAlarms().map(({ memberId, alarm }) => ({ member: memberId, alarm })),
       ...(others.length === 0 ? {} : { namespaceAlarms: others.map(({ memberId, ...rest }) => ({ member: memberId, ...rest })) }),
-      ...(brief ? {} : await workOf(services, caller, signal)),
+      ...(brief ? {} : { ...(await workOf(services, caller, signal)), ...(await reportJobs(services, caller, leader)) }),
       seenBy: member.memberId,
       time: Math.floor(services.wallMs()),
       version: services.version,

@@ -1,0 +1,66 @@
+/**
+ * Finds the jobs of a store that have stopped or keep failing. It reads the member's own store, so it also works on a follower, without
+ * quorum, and after a Durable Object has slept. Checks no permission of the caller.
+ */
+import { successor } from "../../../bytes/bytes.ts";
+import { isQuorateError } from "../../../errors.ts";
+import { SUBSCRIPTIONS, subscriptionIn } from "../../../recipes/push/subscription.ts";
+import { SECRETS, queueOfSecrets, targetKeys } from "../../../recipes/push/target-keys.ts";
+import { targetIn } from "../../../recipes/push/target.ts";
+import { stateIn } from "../../../recipes/queues/schedule.ts";
+import { readOf } from "../../../recipes/requests.ts";
+import type { KeyRange, KeyValue } from "../../../store/command.ts";
+import { SCHEDULES } from "../../auth/schedule-author.ts";
+import type { V1Services } from "../framework/services.ts";
+import type { JobKind, JobProblem } from "./job-problems.ts";
+import { permissionProblem as problemOfSubscription } from "./subscription-state.ts";
+
+/** Declarations that are checked between two pauses. */
+const PAGE_KEYS = 100;
+
+/**
+ * Returns one problem for each job that has any. Targets come first, because they cause problems of what feeds them.
+ * @param ofLeader what only the leader knows, such as a write that keeps failing. Default: what this member knows
+ */
+export async function findJobProblems(
+  services: V1Services,
+  ofLeader: readonly JobProblem[] = services.jobProblems?.() ?? [],
+): Promise<JobProblem[]> {
+  const found = new Map<string, JobProblem>();
+  const add = (job: JobKind, subject: string | null, problem: string | null): void => {
+    const id = `${job}/${subject ?? ""}`;
+    if (problem !== null && !found.has(id)) found.set(id, { job, subject, problem });
+  };
+  await forEachKey(services, SECRETS, ({ key }) => {
+    const queue = queueOfSecrets(key);
+    const target = queue && targetIn(queue, services.member.store.range(readOf(targetKeys(queue))).kvs);
+    if (target) add("target", target.queue, target.problem);
+  });
+  await forEachKey(services, SCHEDULES, (kv) => {
+    const schedule = stateIn(kv);
+    if (schedule.name !== "") add("schedule", schedule.name, schedule.problem);
+  });
+  await forEachKey(services, SUBSCRIPTIONS, (kv) => {
+    const subscription = subscriptionIn(kv);
+    if (subscription !== undefined) add("subscription", subscription.name, problemOfSubscription(services, subscription));
+  });
+  for (const { job, subject, problem } of ofLeader) add(job, subject, problem);
+  return [...found.values()];
+}
+
+async function forEachKey({ member, scheduler }: V1Services, range: KeyRange, visit: (kv: KeyValue) => void): Promise<void> {
+  for (let rest = range; ;) {
+    const { kvs, more } = member.store.range(readOf(rest, { limit: PAGE_KEYS, skipCount: true }));
+    for (const kv of kvs) {
+      try {
+        visit(kv);
+      } catch (error) {
+        // Another program can write a name that no job can have. That must not hide the other jobs.
+        if (!isQuorateError(error) || error.reason !== "badField") throw error;
+      }
+    }
+    if (kvs.length > 0) await scheduler.pause();
+    if (!more) return;
+    rest = { ...rest, key: successor(kvs.at(-1)!.key) };
+  }
+}
