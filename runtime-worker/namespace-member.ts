@@ -199,7 +199,7 @@ export class NamespaceMember {
         wallMs: () => clock.wallMs(),
       }),
     });
-    const v1 = this.#v1Deps(options, authenticator);
+    const v1: V1Deps = { ...this.#v1Deps(options, authenticator), jobProblems: () => jobs.problems() };
     const jobs = createJobs(v1Services(v1), {
       toleranceMs: LATE_TIMER_TOLERANCE_MS,
       hasChecks: settings.serviceCheckHosts.length > 0,
