@@ -42,6 +42,7 @@ export {
   type DrainOptions,
   type NackOptions,
   type PutMessageOptions,
+  type ListedMessage,
   Queue,
   QueueMessage,
   type QueueOptions,
@@ -167,12 +168,14 @@ export type { EnqueueOptions } from "../core/recipes/queues/queue.ts";
 export { type RejectOptions, acknowledgedBy } from "../core/recipes/queues/queue-flight.ts";
 export { type QueueSettings, setQueue } from "../core/recipes/queues/queue-settings.ts";
 export { type ConsumeOptions, consumeMessages } from "./operations/queue-consume.ts";
+export type { ListDeadOptions, ListMessagesOptions } from "./operations/queue-messages.ts";
 export type { Drained } from "./operations/queue-drain.ts";
 export { Delivery } from "./operations/queue-delivery.ts";
 export { purgeDead, queueState, readGate, redriveDead, removeGate, setGate } from "./operations/queue-admin.ts";
 export {
   type InFlightMessage,
   type Peeked,
+  type DelayedMessage,
   type QueueState,
   type RedriveOptions,
   messagesInFlight,

@@ -12,6 +12,14 @@ import { type ConsumeOptions, consumeMessages } from "./operations/queue-consume
 import { Delivery } from "./operations/queue-delivery.ts";
 import { type Drained, drainMessages } from "./operations/queue-drain.ts";
 import { enqueue, type takeMessages, takeUntil } from "./operations/queue.ts";
+import {
+  type ListDeadOptions,
+  type ListMessagesOptions,
+  deleteDead,
+  listDead,
+  listDelayed,
+  purgeMessages,
+} from "./operations/queue-messages.ts";
 import { purgeDead, queueState, readGate, redriveDead, removeGate, setGate } from "./operations/queue-admin.ts";
 import {
   type DeclaredTarget,
@@ -30,7 +38,7 @@ import type { EnqueueOptions } from "../core/recipes/queues/queue.ts";
 import type { RejectOptions } from "../core/recipes/queues/queue-flight.ts";
 import type { Gate } from "../core/recipes/queues/queue-gate.ts";
 import { type QueueSettings, setQueue } from "../core/recipes/queues/queue-settings.ts";
-import type { QueueState } from "../core/recipes/queues/queue-state.ts";
+import type { DelayedMessage, Peeked, QueueState } from "../core/recipes/queues/queue-state.ts";
 import { type TakeMessagesOptions, VISIBILITY_MS } from "../core/recipes/queues/queue-take.ts";
 import type { Operation, TxnRequest } from "../core/store/command.ts";
 import type { Guard, TxnMessageOptions, TxnQueue } from "./txn.ts";
@@ -146,6 +154,12 @@ export class QueueMessage<T> implements Guard {
 export interface NackOptions extends Omit<RejectOptions, "delayMs"> {
   /** Time before the next delivery. Default: 1 s, doubled with each delivery, up to 5 min. */
   delay?: Duration | undefined;
+}
+
+/** A message in a list. */
+export interface ListedMessage<T> extends Peeked {
+  /** The decoded body; undefined if the codec rejects it. */
+  value: T | undefined;
 }
 
 /** A queue whose messages have type `T`. */
@@ -307,6 +321,12 @@ export class Queue<T, In = T> implements TxnQueue<In> {
   get dead() {
     const [context, name] = [this.#context, this.#name];
     return {
+      /** Lists dead letters with their `reason`, in the order in which they were added. */
+      list: async (options?: ListDeadOptions): Promise<ListedMessage<T>[]> => this.#decoded(await listDead(context, name, options)),
+      /** Requeues one dead letter. Resolves to false if there is none with this ID. */
+      retry: async (id: string, options?: CallOptions) => (await redriveDead(context, name, { ...options, id: id ?? "" })) > 0, // no ID would mean all
+      /** Deletes one dead letter. Resolves to false if there is none with this ID. */
+      delete: (id: string, options?: CallOptions) => deleteDead(context, name, id, options),
       /** Requeues the dead letters at their original positions. @returns their number */
       redrive: (options?: CallOptions) => redriveDead(context, name, options),
       /** Deletes the dead letters. @returns their number */
@@ -314,9 +334,32 @@ export class Queue<T, In = T> implements TxnQueue<In> {
     };
   }
 
+  /** Lists the messages that are delayed or wait for a retry, earliest first. */
+  async delayed(options?: ListMessagesOptions): Promise<(ListedMessage<T> & DelayedMessage)[]> {
+    return this.#decoded(await listDelayed(this.#context, this.#name, options));
+  }
+
+  /** Deletes all messages, including those in flight and dead letters. The settings, condition and target stay. */
+  purge(options?: CallOptions): Promise<void> {
+    return purgeMessages(this.#context, this.#name, options);
+  }
+
   /** Deletes the queue with its messages, settings, condition and target. Waiting consumers continue to wait. */
   delete(options?: CallOptions): Promise<void> {
     return deleteQueue(this.#context, this.#name, options);
+  }
+
+  #decoded<M extends Peeked>(messages: readonly M[]): Promise<(M & ListedMessage<T>)[]> {
+    return Promise.all(
+      messages.map(async (message) => {
+        try {
+          return { ...message, value: await this.#codec.decode(message.body) };
+        } catch (error) {
+          if (!isQuorateError(error)) throw error;
+          return { ...message, value: undefined };
+        }
+      }),
+    );
   }
 
   #delivery(message: Awaited<ReturnType<typeof takeMessages>>["messages"][number], sentMs: number): Delivery {

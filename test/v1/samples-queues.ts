@@ -73,6 +73,16 @@ export const QUEUE_SAMPLES: readonly Sample[] = [
     },
   },
   { method: "POST", path: `${QUEUE}/dead/{id}/redrive`, status: 404, request: () => ({ path: `${queue}/dead/7/redrive` }) },
+  {
+    method: "DELETE",
+    path: `${QUEUE}/dead/{id}`,
+    status: 204,
+    request: async (server) => {
+      await server.call("POST", `${queue}/nack`, { receipt: await takeOne(server), dead: true });
+      const [{ id }] = (await server.call("GET", `${queue}/dead`)) as unknown as [{ id: string }];
+      return { path: `${queue}/dead/${id}` };
+    },
+  },
   { method: "POST", path: `${QUEUE}/ack`, status: 204, request: withReceipt("ack") },
   { method: "POST", path: `${QUEUE}/extend`, status: 200, request: withReceipt("extend", { visibility: "2m" }) },
   { method: "POST", path: `${QUEUE}/nack`, status: 204, request: withReceipt("nack", { dead: true, reason: "no such order" }) },
@@ -90,6 +100,8 @@ export const QUEUE_SAMPLES: readonly Sample[] = [
   { method: "GET", path: `${QUEUE}/dead`, status: 200, request: () => ({ path: `${queue}/dead` }) },
   { method: "POST", path: `${QUEUE}/dead/redrive`, status: 200, request: () => ({ path: `${queue}/dead/redrive` }) },
   { method: "DELETE", path: `${QUEUE}/dead`, status: 200, request: () => ({ path: `${queue}/dead` }) },
+  { method: "GET", path: `${QUEUE}/delayed`, status: 200, request: () => ({ path: `${queue}/delayed` }) },
+  { method: "DELETE", path: `${QUEUE}/messages`, status: 204, request: () => ({ path: `${queue}/messages` }) },
   {
     method: "PUT",
     path: `${QUEUE}/condition`,

@@ -10,7 +10,8 @@ export type SubscriptionSource =
   | { topic: string }
   | { service: string }
   | { config: string }
-  | { election: string };
+  | { election: string }
+  | { dead: string };
 
 interface EventOf<Type extends string> {
   /** Identifies the kind of event. */
@@ -73,6 +74,22 @@ export interface ElectionChangedEvent extends EventOf<"election.changed"> {
   leader: { lease: string; term: number; value?: EventBytes } | null;
 }
 
+/** A message has become a dead letter. It stays in its queue until it is retried or deleted. */
+export interface MessageDeadEvent extends EventOf<"message.dead"> {
+  /** Name of the queue that has the dead letter. */
+  queue: string;
+  /** ID of the message in that queue. */
+  id: string;
+  /** Number of times that it was delivered. */
+  deliveries: number;
+  /** Group with which it was added, or null. */
+  group: string | null;
+  /** Why it is no longer delivered. Missing if `truncated`. */
+  reason?: string | undefined;
+  /** Body of the message. Missing only if `truncated`. */
+  value?: EventBytes;
+}
+
 /** Changes up to `revision` may be missing. Read the source again; the messages for all later changes follow. */
 export interface ResetEvent extends EventOf<"reset"> {
   /** `compacted`: the store has deleted the history before the subscription could read it. */
@@ -87,4 +104,5 @@ export type SubscriptionEvent =
   | ServiceEvent
   | ConfigChangedEvent
   | ElectionChangedEvent
+  | MessageDeadEvent
   | ResetEvent;

@@ -10,6 +10,7 @@ import { type Bytes, EMPTY, ZERO } from "../../bytes/bytes.ts";
 import { errBadField, isReason } from "../../errors.ts";
 import type { KeyRange, KeyValue } from "../../store/command.ts";
 import { isPlain, kindPrefix, nameOfSegment, prefixOf, segmentOf } from "../names.ts";
+import { queueKey } from "../queues/queue-keys.ts";
 import { keysUnder } from "../requests.ts";
 import { objectIn } from "../stored.ts";
 import type { Author } from "./author.ts";
@@ -22,7 +23,7 @@ export const SUBSCRIPTIONS: KeyRange = keysUnder(PREFIX);
 export const CURSORS: KeyRange = keysUnder(CURSOR_PREFIX);
 export const CHECKPOINT_KEY = "/quorate/subscription-checkpoint" as Bytes;
 
-export const SOURCE_KINDS = ["prefix", "topic", "service", "config", "election"] as const;
+export const SOURCE_KINDS = ["prefix", "topic", "service", "config", "election", "dead"] as const;
 const PREFIX_BYTES_MAX = 1_024;
 
 /**
@@ -96,6 +97,7 @@ export function isReported(key: Bytes): boolean {
 export function rangeOfSource({ kind, name }: Source): KeyRange {
   if (kind !== "prefix") {
     segmentOf(name, `source.${kind}`);
+    if (kind === "dead") return keysUnder(queueKey(name, "x/"));
     const prefix = prefixOf(kind === "config" ? kind : `${kind}s`, name);
     return keysUnder(kind === "topic" ? (`${prefix}e/` as Bytes) : prefix);
   }

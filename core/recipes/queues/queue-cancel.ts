@@ -1,9 +1,11 @@
-/** Removes a message before it is due. */
+/** Removes messages without delivering them. */
 import { successor } from "../../bytes/bytes.ts";
 import type { KeyValue, Operation } from "../../store/command.ts";
 import type { CallOptions, RecipeContext } from "../client-port.ts";
+import { segmentOf } from "../names.ts";
 import { deleteOp, keysUnder, modifiedAt, oneKey, readOf, recordOps, txnOf } from "../requests.ts";
 import { commit, readKeys } from "../retry.ts";
+import { promoteAll } from "./queue-due.ts";
 import { freed } from "./queue-flight.ts";
 import { heldIn, itemIn, queueKey } from "./queue-keys.ts";
 
@@ -24,7 +26,27 @@ export async function cancelDelayed(context: RecipeContext, name: string, id: st
   return kv !== undefined && heldIn(kv.value).held.backoff === true && remove(kv, freed(name, kv.key));
 }
 
-/** These keys are ordered by time, so they have to be searched. */
+/**
+ * Deletes one dead letter.
+ * @returns false if there is none with this ID
+ */
+export async function deleteDead(context: RecipeContext, name: string, id: string, { signal }: CallOptions = {}): Promise<boolean> {
+  const search = { statePrefix: `x/${segmentOf(id, "id")}`, id, signal };
+  // A message whose last delivery has timed out is listed as dead before it is moved.
+  const kv = (await find(context, name, search)) ?? (await promoteAll(context, name, { signal }).then(() => find(context, name, search)));
+  if (kv === undefined) return false;
+  const request = txnOf([modifiedAt(kv.key, kv.modRevision)], [deleteOp(oneKey(kv.key)), ...recordOps(context)]);
+  return (await commit(context, request, { signal })).succeeded;
+}
+
+/** Deletes the messages in all states, and unblocks their groups. The settings, the condition and the target stay. */
+export async function purgeMessages(context: RecipeContext, name: string, { signal }: CallOptions = {}): Promise<void> {
+  const deletions = ["i/", "d/", "f/", "x/", "g/"].map((statePrefix) => deleteOp(keysUnder(queueKey(name, statePrefix))));
+  // Not retried: a second attempt could delete messages that were added after the first.
+  await context.store.txn(txnOf([], [...deletions, ...recordOps(context)]), { signal });
+}
+
+/** Searches by ID, because the keys of most states are ordered by time. */
 async function find(
   context: RecipeContext,
   name: string,

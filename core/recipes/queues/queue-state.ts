@@ -78,14 +78,16 @@ export interface Peeked {
   reason?: string | undefined;
 }
 
-/** Reads the next messages, or the dead ones, without taking them. */
+/** Reads the next messages, or the dead ones, without taking them. A list of dead ones continues `after` an ID. */
 export async function peekMessages(
   context: RecipeContext,
   name: string,
-  { dead = false, limit = 10, ...options }: ReadOptions & { dead?: boolean; limit?: number } = {},
+  { dead = false, limit = 10, after, ...options }: ReadOptions & { dead?: boolean; limit?: number; after?: string | undefined } = {},
 ): Promise<Peeked[]> {
   const statePrefix = queueKey(name, dead ? "x/" : "i/");
-  const ranges = [keysUnder(statePrefix), dueIn(name, "f/", context.host), dueIn(name, "d/", context.host)];
+  // "$" sorts after the "!" or "#" that follows an ID, and before the "." in the next ID of its batch.
+  const start = dead && after !== undefined ? queueKey(name, `x/${segmentOf(after, "after")}$`) : statePrefix;
+  const ranges = [{ ...keysUnder(statePrefix), key: start }, dueIn(name, "f/", context.host), dueIn(name, "d/", context.host)];
   const request = txnOf([], [settingsOp(name), ...ranges.map((range) => rangeOp(range, { limit, skipCount: true }))]);
   const result = await commit(context, request, options);
   const settings = settingsIn(foundAt(result, 0)[0]);
@@ -97,7 +99,10 @@ export async function peekMessages(
   const there = result.responses[1];
   // A member truncates a list of large values. Due messages must not be listed ahead of the omitted ones.
   const last = there?.op === "range" && there.more && there.kvs.length < limit ? there.kvs.at(-1)?.key : undefined;
-  const all = [...foundAt(result, 1).filter(isItem), ...due.filter(({ key }) => key.startsWith(statePrefix) && key <= (last ?? key))];
+  const all = [
+    ...foundAt(result, 1).filter(isItem),
+    ...due.filter(({ key }) => key.startsWith(statePrefix) && key >= start && key <= (last ?? key)),
+  ];
   const next = all.toSorted((a, b) => (a.key < b.key ? -1 : 1)).slice(0, limit);
   return next.map(({ key, value }) => {
     const { id, deliveries } = itemIn(key)!;
@@ -121,21 +126,58 @@ export async function messagesInFlight(
   name: string,
   { limit = 10, ...options }: ReadOptions & { limit?: number } = {},
 ): Promise<InFlightMessage[]> {
-  const { end: now } = dueIn(name, "f/", context.host);
-  const taken: KeyValue[] = [];
-  for (let key = now; ;) {
-    const page = readOf({ key, end: keysUnder(queueKey(name, "f/")).end }, { limit, skipCount: true });
-    const { kvs, more } = await readKeys(context, page, options);
-    taken.push(...kvs.filter((kv) => isItem(kv) && !heldIn(kv.value).held.backoff));
-    // A short page has reached the member's limit of bytes.
-    if (!more || taken.length >= limit || (kvs.length < limit && taken.length > 0)) break;
-    key = successor(kvs.at(-1)!.key);
-  }
+  const taken = await notYetDue(context, name, "f/", (kv) => !isBackoff(kv), { ...options, limit });
   return taken.slice(0, limit || undefined).map(({ key, value }) => {
     const { id, deliveries } = itemIn(key)!;
     const { held, body } = heldIn(value);
     return { id, deliveries, body, priority: held.priority, consumer: held.consumer, untilMs: Number(segmentBefore(key)) };
   });
+}
+
+/** A message that was added with a delay, or waits for a retry. */
+export interface DelayedMessage extends Omit<Peeked, "reason"> {
+  /** When it becomes visible, in ms since 1970. */
+  dueAtMs: number;
+}
+
+/** Reads the delayed messages, earliest first. */
+export async function delayedMessages(
+  context: RecipeContext,
+  name: string,
+  options: ReadOptions & { limit: number },
+): Promise<DelayedMessage[]> {
+  const delayed = (await notYetDue(context, name, "d/", () => true, options)).map(({ key, value }) => {
+    const { id, deliveries } = itemIn(key)!;
+    return { id, deliveries, body: value, priority: Number(segmentBefore(key)), dueAtMs: Number(segmentBefore(key, 2)) };
+  });
+  const retrying = (await notYetDue(context, name, "f/", isBackoff, options)).map(({ key, value }) => {
+    const { id, deliveries } = itemIn(key)!;
+    const { held, body } = heldIn(value);
+    return { id, deliveries, body, priority: held.priority, dueAtMs: Number(segmentBefore(key)) };
+  });
+  return [...delayed, ...retrying].toSorted((a, b) => a.dueAtMs - b.dueAtMs).slice(0, options.limit);
+}
+
+const isBackoff = ({ value }: KeyValue): boolean => heldIn(value).held.backoff === true;
+
+/** Reads pages of a state that is ordered by time, until at least `limit` messages match. */
+async function notYetDue(
+  context: RecipeContext,
+  name: string,
+  statePrefix: "d/" | "f/",
+  matches: (kv: KeyValue) => boolean,
+  { limit, ...options }: ReadOptions & { limit: number },
+): Promise<KeyValue[]> {
+  const { end: now } = dueIn(name, statePrefix, context.host);
+  const found: KeyValue[] = [];
+  for (let key = now; ;) {
+    const page = readOf({ key, end: keysUnder(queueKey(name, statePrefix)).end }, { limit, skipCount: true });
+    const { kvs, more } = await readKeys(context, page, options);
+    found.push(...kvs.filter((kv) => isItem(kv) && matches(kv)));
+    // A short page has reached the member's limit of bytes.
+    if (!more || found.length >= limit || (kvs.length < limit && found.length > 0)) return found;
+    key = successor(kvs.at(-1)!.key);
+  }
 }
 
 export interface RedriveOptions extends CallOptions {

@@ -10,10 +10,12 @@ import { keyIn } from "../../../recipes/config/config.ts";
 import { FIRST } from "../../../recipes/locks/wait-queue.ts";
 import type { EventBytes, SubscriptionEvent } from "../../../recipes/push/subscription-events.ts";
 import { type Subscription, isReported, rangeOfSource } from "../../../recipes/push/subscription.ts";
+import { itemIn } from "../../../recipes/queues/queue-keys.ts";
 import { eventIn } from "../../../recipes/queues/topic.ts";
 import { entryIn } from "../../../recipes/registry/registry.ts";
 import { type Instance, instanceOf, statusesToPick } from "../../../recipes/registry/services.ts";
 import { readOf } from "../../../recipes/requests.ts";
+import { objectIn } from "../../../recipes/stored.ts";
 import { type KeyRange, type KeyValue, NO_LEASE } from "../../../store/command.ts";
 import type { StoreView } from "../../../store/store-view.ts";
 import type { WatchEvent } from "../../../store/watch/watcher.ts";
@@ -25,6 +27,11 @@ const CHANGES_MAX = 200;
 const KEY_BYTES_MAX = 4_096;
 /** The end of a key names its group. Three bytes for each character fit into the name of a group. */
 const GROUP_CHARS_MAX = 85;
+/**
+ * Starts the group of each report of a dead letter. A report that dies is not reported, so no arrangement of subscriptions can loop. Each
+ * has its own group, so that one which keeps failing delays no other.
+ */
+const REPORT_GROUP = "quorate.dead.";
 
 type Fields<E = SubscriptionEvent> = E extends unknown ? Omit<E, "subscription" | "revision"> : never;
 
@@ -78,7 +85,7 @@ export function bodyOf(subscription: string, { revision, fields }: PendingMessag
   return whole.length <= bytesMax ? whole : utf8Encode(JSON.stringify({ ...fields(true), subscription, revision, truncated: true }));
 }
 
-/** Messages of a group are delivered in order: those of one key, or all of another source. */
+/** Messages of a group are delivered in order: those of one key or dead letter, or all of another source. */
 export function groupOf(subscription: string, { key }: PendingMessage): string {
   return key === undefined ? subscription : utf8Decode(key).slice(-GROUP_CHARS_MAX);
 }
@@ -144,7 +151,34 @@ const DRAFTS: Readonly<Record<Subscription["source"]["kind"], (change: Change) =
     });
     yield first?.modRevision === revision || events.some(wasAhead) ? { fields } : undefined;
   },
+
+  *dead({ name, events }) {
+    for (const { type, kv } of events) {
+      const item = type === "put" ? itemIn(kv.key) : undefined;
+      if (item === undefined || item.group?.startsWith(REPORT_GROUP)) {
+        yield undefined;
+        continue;
+      }
+      const { id, deliveries, group } = item;
+      const fields = (isTruncated: boolean): Fields => ({
+        type: "message.dead",
+        queue: name,
+        id,
+        deliveries,
+        group,
+        ...(!isTruncated && deadLetterIn(kv)),
+      });
+      yield { key: utf8Encode(REPORT_GROUP + id.slice(0, GROUP_CHARS_MAX - REPORT_GROUP.length)), fields };
+    }
+  },
 };
+
+/** Unlike `heldIn`, accepts what another program has written, which must not stop the subscription. */
+function deadLetterIn({ value }: KeyValue): { reason: string | undefined; value: EventBytes } {
+  const start = value.indexOf("\n") + 1;
+  const { reason } = objectIn(value.slice(0, start) as Bytes) ?? {};
+  return { reason: typeof reason === "string" ? reason : undefined, value: bytesToJson(value.slice(start) as Bytes) };
+}
 
 const isUp = (instance: Instance | undefined): boolean => instance !== undefined && statusesToPick(undefined).includes(instance.status);
 

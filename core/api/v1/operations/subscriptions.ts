@@ -2,7 +2,7 @@
 import * as z from "zod";
 import { type Bytes, EMPTY } from "../../../bytes/bytes.ts";
 import { utf8Decode, utf8Encode } from "../../../bytes/utf8.ts";
-import { errAbsent } from "../../../errors.ts";
+import { errAbsent, errBadField } from "../../../errors.ts";
 import { unchangedOps } from "../../../recipes/declare.ts";
 import { segmentOf } from "../../../recipes/names.ts";
 import { isSameAuthor } from "../../../recipes/push/author.ts";
@@ -41,6 +41,7 @@ const namedSources = {
   service: nameParam.optional().describe("The instances of this service going up or down."),
   config: nameParam.optional().describe("The changes of this configuration."),
   election: nameParam.optional().describe("The leader of this election."),
+  dead: nameParam.optional().describe("The messages of this queue that become dead letters."),
 };
 
 const sourceIn = z
@@ -131,7 +132,7 @@ const put = operation({
     queue: nameParam.optional().describe("Queue that gets the messages. Default: the name of the subscription."),
     target: targetIn.optional().describe("Target of the queue, set in the same transaction. Default: the queue stays as it is."),
   }),
-  needsTxnExtras: ({ target }) => target !== undefined,
+  needsTxnExtras: ({ source, target }) => target !== undefined || source.kind === "dead",
   replies: {
     200: { description: "The subscription existed.", schema: declaredOut },
     201: { description: "The subscription is created.", schema: declaredOut },
@@ -142,6 +143,8 @@ const put = operation({
     const { source, queue = name, target } = call.body;
     const key = subscriptionKey(name);
     segmentOf(queue, "queue");
+    if (source.kind === "dead" && source.name === queue)
+      throw errBadField("queue", "queue: must differ from source.dead; by default, it is the name of the subscription");
     const check = permissionCheck(key, needsOf({ source, queue }));
     const author = authorOfCall(call);
     for (;;) {

@@ -13,6 +13,7 @@ import { durationOf, newCommand, onCluster, type Run, wholeOf } from "../../clie
 import { CommandError } from "../../exit-codes.ts";
 import { forwardSignals, shutdownSignal } from "./hold-command.ts";
 import { inBackground } from "./job.ts";
+import { messageCommands } from "./queue-messages.ts";
 import { readStandardInput } from "../../standard-input.ts";
 
 export function command(): Command {
@@ -22,9 +23,10 @@ export function command(): Command {
     "queue take mails --follow -- ./send.sh  # until ctrl-C",
     "queue cancel mails 00000000000000000042  # the ID that put printed",
     "queue state mails",
+    "queue dead list mails",
     "queue delete mails",
   ]);
-  for (const part of [put(), take(), cancel(), state(), remove()]) group.addCommand(part);
+  for (const part of [put(), take(), cancel(), state(), ...messageCommands(), remove()]) group.addCommand(part);
   return group;
 }
 

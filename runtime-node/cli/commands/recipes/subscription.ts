@@ -40,6 +40,7 @@ interface SetFlags extends TargetFlags {
   readonly fromService?: string;
   readonly fromConfig?: string;
   readonly fromElection?: string;
+  readonly fromDead?: string;
   readonly queue?: string;
 }
 
@@ -54,12 +55,13 @@ Declaring the same subscription again changes nothing.`,
     .option("--from-service <NAME>", "instances of this service that go up or down")
     .option("--from-config <NAMESPACE>", "changes of this configuration")
     .option("--from-election <NAME>", "changes of the leader of this election")
+    .option("--from-dead <QUEUE>", "messages of this queue that become dead letters")
     .option("--queue <NAME>", "queue for the messages (default: the name of the subscription)");
   return onCluster<SetFlags>(withTargetFlags(command), async ({ cluster, print }, [name], flags) => {
     const { fromPrefix: prefix, fromTopic: topic, fromService: service, fromConfig: config, fromElection: election, queue } = flags;
-    const source = { prefix, topic, service, config, election };
+    const source = { prefix, topic, service, config, election, dead: flags.fromDead };
     if (countGiven(source) !== 1) {
-      const sources = "--from-prefix, --from-topic, --from-service, --from-config and --from-election";
+      const sources = "--from-prefix, --from-topic, --from-service, --from-config, --from-election and --from-dead";
       throw new CommandError(`a subscription needs exactly one of ${sources}`, EXIT.usage);
     }
     const declaration = { source: source as SubscriptionSource, queue, target: await targetOf(flags) };

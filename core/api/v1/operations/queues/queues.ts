@@ -9,9 +9,18 @@ import {
   rejectMessage,
   returnUndelivered,
 } from "../../../../recipes/queues/queue-flight.ts";
+import { deleteDead, purgeMessages } from "../../../../recipes/queues/queue-cancel.ts";
 import { queueKey } from "../../../../recipes/queues/queue-keys.ts";
 import { setQueue } from "../../../../recipes/queues/queue-settings.ts";
-import { type Peeked, messagesInFlight, peekMessages, purgeDead, queueState, redriveDead } from "../../../../recipes/queues/queue-state.ts";
+import {
+  type Peeked,
+  delayedMessages,
+  messagesInFlight,
+  peekMessages,
+  purgeDead,
+  queueState,
+  redriveDead,
+} from "../../../../recipes/queues/queue-state.ts";
 import type { TakenMessages } from "../../../../recipes/queues/queue-take.ts";
 import { type Gate, gateAsSet, readGate, removeGate, setGate } from "../../../../recipes/queues/queue-gate.ts";
 import { errBadField, errAbsent, errWaitCanceled } from "../../../../errors.ts";
@@ -343,10 +352,16 @@ const dead = operation({
   tag: "queues",
   summary: "Returns the dead messages.",
   params,
-  query: limitQuery,
+  query: limitQuery.extend({
+    after: z
+      .string()
+      .regex(/^\d{20}(\.\d+)?$/, "must be the ID of a message")
+      .optional()
+      .describe("ID of the last message of the previous page."),
+  }),
   replies: { 200: { description: "Dead messages.", schema: z.array(peekedOut) } },
   handle: (call) => {
-    const read = () => peekMessages(call.context, call.params.name, { ...pageOptions(call), dead: true });
+    const read = () => peekMessages(call.context, call.params.name, { ...pageOptions(call), dead: true, after: call.query.after });
     return countedJson(call, read, peekedToJson, bodyBytes);
   },
 });
@@ -373,6 +388,24 @@ const flight = operation({
     const read = () => messagesInFlight(call.context, call.params.name, pageOptions(call));
     return countedJson(call, read, ({ untilMs, ...one }) => ({ ...one, body: bytesToJson(one.body), until: untilMs }), bodyBytes);
   },
+});
+
+const delayed = operation({
+  method: "GET",
+  path: `${PATH}/delayed`,
+  tag: "queues",
+  summary: "Returns the messages that are delayed or wait for a retry.",
+  params,
+  query: limitQuery,
+  replies: {
+    200: {
+      description: "Delayed messages, earliest first.",
+      schema: z.array(
+        peekedOut.omit({ reason: true }).extend({ dueAtMs: z.int().describe("When it becomes visible, in milliseconds since 1970.") }),
+      ),
+    },
+  },
+  handle: (call) => countedJson(call, () => delayedMessages(call.context, call.params.name, pageOptions(call)), peekedToJson, bodyBytes),
 });
 
 const countOut = z.object({ count: z.int() });
@@ -427,6 +460,34 @@ const purge = operation({
   handle: async ({ params: { name }, context, once, signal }) => {
     const options: MemberTxnOptions = { signal, session: once };
     return json(200, { count: await purgeDead(context, name, options) });
+  },
+});
+
+const removeDead = operation({
+  method: "DELETE",
+  path: `${PATH}/dead/{id}`,
+  tag: "queues",
+  summary: "Deletes one dead message. Returns 404 if there is no such message.",
+  params: z.object({ name: nameParam, id: z.string().min(1).describe("ID of the message.") }),
+  replies: { 204: { description: "The message is deleted." } },
+  replay: () => empty(204),
+  handle: async ({ params: { name, id }, context, signal }) => {
+    if (!(await deleteDead(context, name, id, { signal }))) throw errAbsent(`the dead message ${JSON.stringify(id)}`, { name, id });
+    return empty(204);
+  },
+});
+
+const purgeAll = operation({
+  method: "DELETE",
+  path: `${PATH}/messages`,
+  tag: "queues",
+  summary: "Deletes the messages in all states. The queue keeps its limits, its condition and its target.",
+  params,
+  replies: { 204: { description: "The queue is empty." } },
+  replay: () => empty(204),
+  handle: async ({ params: { name }, context, signal }) => {
+    await purgeMessages(context, name, { signal });
+    return empty(204);
   },
 });
 
@@ -501,10 +562,13 @@ export const queueOperations = [
   configure,
   peek,
   flight,
+  delayed,
   dead,
   redriveAll,
   redriveOne,
   purge,
+  removeDead,
+  purgeAll,
   readCondition,
   setCondition,
   removeCondition,

@@ -1,0 +1,58 @@
+/** Lists and deletes messages of a queue without taking them. */
+import type { CallOptions, RecipeContext } from "../../core/recipes/client-port.ts";
+import { segmentOf } from "../../core/recipes/names.ts";
+import type { DelayedMessage, Peeked } from "../../core/recipes/queues/queue-state.ts";
+import { type BytesMessage, bytesOf } from "../v1-messages.ts";
+import { callOf, pathWith, serverOf, unless } from "./operation.ts";
+import { queuePath } from "./queue.ts";
+import { requestId } from "./request-id.ts";
+
+/** Options of `Queue.delayed`. */
+export interface ListMessagesOptions extends CallOptions {
+  /** Messages to return at most, up to 1,000; fewer if they are large. Default 100. */
+  limit?: number | undefined;
+}
+
+/** Options of `Queue.dead.list`. */
+export interface ListDeadOptions extends ListMessagesOptions {
+  /** ID of the last message of the previous page. */
+  after?: string | undefined;
+}
+
+/** Lists dead letters, in the order in which they were added to the queue. */
+export function listDead(context: RecipeContext, name: string, options?: ListDeadOptions): Promise<Peeked[]> {
+  return list(context, name, "dead", options);
+}
+
+/** Lists the messages that are delayed or wait for a retry, earliest first. */
+export function listDelayed(context: RecipeContext, name: string, options?: ListMessagesOptions): Promise<DelayedMessage[]> {
+  return list(context, name, "delayed", options);
+}
+
+/**
+ * Deletes one dead letter.
+ * @returns false if there is none with this ID
+ */
+export async function deleteDead(context: RecipeContext, name: string, id: string, options?: CallOptions): Promise<boolean> {
+  return (await unless("keyAbsent", remove(context, name, `dead/${segmentOf(id, "id")}`, options), false)) !== false;
+}
+
+/** Deletes the messages in all states. */
+export function purgeMessages(context: RecipeContext, name: string, options?: CallOptions): Promise<void> {
+  return remove(context, name, "messages", options);
+}
+
+async function list<M extends Peeked>(
+  context: RecipeContext,
+  name: string,
+  state: string,
+  { limit = 100, after, signal }: ListDeadOptions = {},
+): Promise<M[]> {
+  const call = callOf<{ body: BytesMessage }[]>("GET", pathWith(`${queuePath(name)}/${state}`, { limit, after }), "map");
+  return (await serverOf(context, "listing messages").call(call, signal)).map((one) => ({ ...one, body: bytesOf(one.body) }) as M);
+}
+
+async function remove(context: RecipeContext, name: string, path: string, options?: CallOptions): Promise<void> {
+  const call = callOf<void>("DELETE", `${queuePath(name)}/${path}`, undefined, undefined, requestId(context.host));
+  return serverOf(context, "deleting messages").call(call, options?.signal);
+}
