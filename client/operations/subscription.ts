@@ -12,7 +12,7 @@ export type { SubscriptionSource };
 export interface SubscriptionSpec {
   /** What to watch for changes. */
   source: SubscriptionSource;
-  /** Queue for its messages, which are `SubscriptionEvent`s in JSON. Default: the name of the subscription. */
+  /** Queue for its messages, which are `SubscriptionEvent`s or `DeadLetterEvent`s in JSON. Default: the name of the subscription. */
   queue?: string | undefined;
   /** Also declares the target of that queue, atomically. */
   target?: Target | undefined;

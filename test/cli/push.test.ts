@@ -122,6 +122,25 @@ test("a delayed message is cancelled by the ID that put printed, once", async ()
   expect(await attempt(`queue cancel later ${id}`)).toMatchObject({ code: 1, stdout: "" });
 });
 
+test("dead letters are reported, listed, retried and deleted, and a purge keeps the target", async () => {
+  const queue = q.queue("letters");
+  await quorate(`subscription set failures --from-dead letters --url ${hooks}/failures`);
+  const [first, second] = await queue.putAll(["a", "b"]);
+  for (const message of await queue.take({ max: 2 })) await message.nack({ dead: true, reason: "broken" });
+  expect(JSON.parse((await requestTo("/failures")).body)).toMatchObject({ type: "message.dead", queue: "letters" });
+  await quorate("subscription delete failures");
+  expect(await quorate(`queue dead list letters --after ${first}`)).toBe(`${second} 1 broken b\n`);
+  await quorate(`queue dead retry letters ${first}`);
+  await quorate(`queue dead delete letters ${second}`);
+  expect(await queue.state()).toMatchObject({ visible: 1, dead: 0 });
+
+  const id = await q.queue("failures").put("é", { delay: "1h" });
+  expect(JSON.parse(await quorate("queue delayed failures -w json"))).toMatchObject([{ id, body: "é" }]);
+  await quorate("queue purge failures");
+  expect(await q.queue("failures").delayed()).toEqual([]);
+  expect(await q.queue("failures").target.get()).toMatchObject({ url: `${hooks}/failures` });
+});
+
 test("a subscription is declared with its target, shown, listed and deleted", async () => {
   expect(await quorate(`subscription set carts --from-prefix carts/ --queue changes --url ${hooks}/carts --secret-file -`, SECRET)).toBe(
     `Subscription carts feeds the queue changes, whose target is ${hooks}/carts\n`,

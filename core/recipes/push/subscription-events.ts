@@ -96,7 +96,10 @@ export interface ResetEvent extends EventOf<"reset"> {
   reason: "compacted";
 }
 
-/** A message of a subscription. */
+/** A message of a subscription to dead letters. */
+export type DeadLetterEvent = MessageDeadEvent | ResetEvent;
+
+/** A message of a subscription to any source but dead letters. */
 export type SubscriptionEvent =
   | KeyPutEvent
   | KeyDeleteEvent
@@ -104,5 +107,4 @@ export type SubscriptionEvent =
   | ServiceEvent
   | ConfigChangedEvent
   | ElectionChangedEvent
-  | MessageDeadEvent
   | ResetEvent;

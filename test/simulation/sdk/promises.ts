@@ -154,10 +154,8 @@ export const PROMISES: Readonly<Record<string, Readonly<Record<string, Checkers>
       "subscription-no-gap",
     ],
     "If changes are lost, one `reset` message takes their place.": ["subscription-no-gap"],
-    "Messages about the same key, or about the same source if it is not a prefix, belong to one queue group and are delivered in order.": [
-      "subscription-groups",
-      "push-group-order",
-    ],
+    "Messages about the same key, dead letter, topic, service, configuration or election belong to one queue group and are delivered in order.":
+      ["subscription-groups", "push-group-order"],
   },
   "schedules.md": {
     "A scheduled run adds one message, even if several members try to send it or a response is lost.": [

@@ -8,7 +8,7 @@ import { errCompacted } from "../../../errors.ts";
 import type { Steps } from "../../../flow/steps.ts";
 import { keyIn } from "../../../recipes/config/config.ts";
 import { FIRST } from "../../../recipes/locks/wait-queue.ts";
-import type { EventBytes, SubscriptionEvent } from "../../../recipes/push/subscription-events.ts";
+import type { DeadLetterEvent, EventBytes, SubscriptionEvent } from "../../../recipes/push/subscription-events.ts";
 import { type Subscription, isReported, rangeOfSource } from "../../../recipes/push/subscription.ts";
 import { itemIn } from "../../../recipes/queues/queue-keys.ts";
 import { eventIn } from "../../../recipes/queues/topic.ts";
@@ -33,7 +33,7 @@ const GROUP_CHARS_MAX = 85;
  */
 const REPORT_GROUP = "quorate.dead.";
 
-type Fields<E = SubscriptionEvent> = E extends unknown ? Omit<E, "subscription" | "revision"> : never;
+type Fields<E = SubscriptionEvent | DeadLetterEvent> = E extends unknown ? Omit<E, "subscription" | "revision"> : never;
 
 /** A message that is not encoded yet: a revision can have far more than a transaction takes. */
 interface Draft {
