@@ -42,7 +42,7 @@ export class MemoryMember {
   /** All revisions, oldest first. */
   readonly history: Revision[] = [];
   readonly #time: VirtualTime;
-  #closed = false;
+  #stopTicks: (() => void) | undefined;
 
   private constructor(time: VirtualTime, seed: number, namespace: string | undefined) {
     this.#time = time;
@@ -80,14 +80,14 @@ export class MemoryMember {
     await member.replica.start();
     await member.replica.propose({ kind: "rules", rules: LATEST_STATE_VERSION }); // as in a new cluster
     member.#record();
-    member.#tick();
+    member.#startTicks();
     return member;
   }
 
-  #tick(): void {
-    if (this.#closed) return;
+  #startTicks(): void {
+    const idleMs = (): number => (this.replica.nextTickDueMs ?? Infinity) - this.#time.now;
     this.replica.tick();
-    this.#time.after(TICK_MS, () => this.#tick());
+    this.#stopTicks = this.#time.every(TICK_MS, () => this.replica.tick(), idleMs);
   }
 
   #record(): void {
@@ -133,7 +133,7 @@ export class MemoryMember {
   }
 
   async close(): Promise<void> {
-    this.#closed = true;
+    this.#stopTicks?.();
     await this.replica.stop();
   }
 }

@@ -91,15 +91,23 @@ export class TestStore implements AsyncDisposable {
       prober: probe && { allows: () => true, probe: ({ href }) => Promise.resolve(probe(href)) },
     };
     const routes = v1Routes(deps);
-    this.#jobs = createJobs(v1Services(deps));
-    const poll = (): void => {
-      this.#jobs.tick();
-      time.after(JOB_TICK_MS, poll);
-    };
-    poll();
+    const services = v1Services(deps);
+    this.#jobs = createJobs(services);
+    this.#startJobs(() => services.host.clockMs());
     const access = { corsOrigins: [], hosts: ["*"] };
     const { app } = createApp({ member: member.keyspace, routes, access, bodyBytesMax: BODY_BYTES_MAX, onError: onBug });
     this.#endpoint = { handler: (request) => app.fetch(request) };
+  }
+
+  #startJobs(clockMs: () => number): void {
+    let seen = 0;
+    const tick = (): void => {
+      seen = this.revision;
+      this.#jobs.tick();
+    };
+    const dueAtMs = (): number => Math.min(...this.#jobs.all.map((job) => job.dueAtMs ?? Infinity));
+    tick();
+    this.time.every(JOB_TICK_MS, tick, () => (seen === this.revision ? dueAtMs() - clockMs() : 0));
   }
 
   /** Starts an empty store. */
@@ -153,7 +161,7 @@ export class TestStore implements AsyncDisposable {
     return this.time.run(work);
   }
 
-  /** Advances virtual time by `ms` milliseconds, and fires due timers in order. */
+  /** Advances virtual time by `ms` milliseconds, and fires due timers in order. Idle periods are skipped. */
   advance(ms: number): Promise<void> {
     return this.time.advance(ms);
   }

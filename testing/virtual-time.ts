@@ -7,6 +7,17 @@ interface Timer {
   readonly wake: () => void;
 }
 
+interface Ticker extends Timer {
+  at: number;
+  order: number;
+  readonly intervalMs: number;
+  readonly idleMs: () => number;
+}
+
+const byTime = (a: Timer, b: Timer): number => a.at - b.at || a.order - b.order;
+
+/** No tick is skipped for this long after something has happened, because maintenance that follows a write has no deadline. */
+const BUSY_MS = 1_000;
 /** Virtual milliseconds after which awaited work counts as stuck. */
 const STUCK_MS = 6 * 3600_000;
 
@@ -19,7 +30,9 @@ const { setImmediate: defer = (task: () => void): unknown => setTimeout(task, 0)
 export class VirtualTime {
   #now = 0;
   #order = 0;
-  readonly #timers = new TinyQueue<Timer>([], (a, b) => a.at - b.at || a.order - b.order);
+  readonly #timers = new TinyQueue<Timer>([], byTime);
+  readonly #tickers = new Set<Ticker>();
+  #busyUntil = 0;
   readonly #digests = new CountedDigests();
 
   /** Virtual milliseconds since the start. */
@@ -32,6 +45,17 @@ export class VirtualTime {
     let wanted = true;
     this.#timers.push({ at: Math.ceil(this.#now + Math.max(0, ms) - 1e-6), order: this.#order++, wake: () => wanted && wake() });
     return () => (wanted = false);
+  }
+
+  /**
+   * @internal Calls `wake` at an interval. `advance` skips the calls while nothing is due.
+   * @param idleMs for how long `wake` has nothing to do, unless something else happens
+   * @returns a function that ends the calls
+   */
+  every(intervalMs: number, wake: () => void, idleMs: () => number): () => void {
+    const ticker = { at: Math.ceil(this.#now + intervalMs), order: this.#order++, wake, intervalMs, idleMs };
+    this.#tickers.add(ticker);
+    return () => void this.#tickers.delete(ticker);
   }
 
   /** Resolves after `ms` virtual milliseconds. Rejects with the signal's reason if the signal fires. */
@@ -60,7 +84,11 @@ export class VirtualTime {
   async advance(ms: number): Promise<void> {
     const until = this.#now + ms;
     await this.settle();
-    while ((this.#timers.peek()?.at ?? Infinity) <= until) await this.#step();
+    this.#busyUntil = this.#now + BUSY_MS;
+    while ((this.#next?.at ?? Infinity) <= until) {
+      if (this.#now > this.#busyUntil) this.#skipIdleTicks(until);
+      await this.#step();
+    }
     this.#now = until;
     await this.settle();
   }
@@ -73,17 +101,41 @@ export class VirtualTime {
     const stuckAt = this.#now + STUCK_MS;
     await this.settle();
     while (!done) {
-      if (this.#timers.length === 0 || this.#now > stuckAt) throw new Error(`still not done at ${this.#now} ms`);
+      if (this.#next === undefined || this.#now > stuckAt) throw new Error(`still not done at ${this.#now} ms`);
       await this.#step();
     }
     return work;
   }
 
+  get #next(): Timer | Ticker | undefined {
+    let next = this.#timers.peek();
+    for (const ticker of this.#tickers) if (next === undefined || byTime(ticker, next) < 0) next = ticker;
+    return next;
+  }
+
+  /** Moves the tickers to just before the next timer or deadline. They keep their phase, so events occur when they otherwise would. */
+  #skipIdleTicks(until: number): void {
+    const deadlines = Array.from(this.#tickers, ({ idleMs }) => this.#now + Math.max(0, idleMs()));
+    const idleUntil = Math.min(until, this.#timers.peek()?.at ?? Infinity, ...deadlines);
+    for (const ticker of this.#tickers) {
+      ticker.at += Math.max(0, Math.floor((idleUntil - ticker.at) / ticker.intervalMs) - 1) * ticker.intervalMs;
+    }
+    this.#busyUntil = idleUntil + BUSY_MS;
+  }
+
   /** Advances to the next timer, and runs the work that it triggers. */
   async #step(): Promise<void> {
-    const timer = this.#timers.pop()!;
+    const timer = this.#next!;
     this.#now = Math.max(this.#now, timer.at);
-    timer.wake();
+    if ("intervalMs" in timer) {
+      timer.at = this.#now + timer.intervalMs;
+      timer.wake();
+      timer.order = this.#order++;
+    } else {
+      this.#timers.pop();
+      this.#busyUntil = this.#now + BUSY_MS;
+      timer.wake();
+    }
     await this.settle();
   }
 

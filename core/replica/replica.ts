@@ -485,7 +485,10 @@ export class Replica implements Member {
 
   /** When `tick` has to be called next, on the monotonic clock in milliseconds; undefined if nothing is scheduled. */
   get nextTickDueMs(): number | undefined {
-    return this.#leadership.leading ? this.defaultKeyspace.lessor.nextTickDueMs : undefined;
+    if (!this.#leadership.leading) return undefined;
+    let dueMs = Infinity;
+    for (const { lessor } of this.#keyspaces.values()) dueMs = Math.min(dueMs, lessor.nextTickDueMs ?? Infinity);
+    return dueMs === Infinity ? undefined : dueMs;
   }
 
   /** Advances time. Call about ten times a second. Never throws; errors are reported through `onNotice` and `onFailed`. */
