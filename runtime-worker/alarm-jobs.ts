@@ -43,7 +43,15 @@ export class AlarmJobs {
 
   /** Call this with each revision. @returns whether it needs an alarm. A running one serves it, and the platform repeats one that fails */
   committed(record: RevisionRecord): boolean {
-    const concerned = this.#all.filter(({ job }) => job.isConcernedBy(record));
+    return this.#makeDue(this.#all.filter(({ job }) => job.isConcernedBy(record)));
+  }
+
+  /** Call this when users or roles change, which creates no revision. @returns whether it needs an alarm */
+  authChanged(): boolean {
+    return this.#makeDue(this.#all.filter(({ job }) => job.hasAny));
+  }
+
+  #makeDue(concerned: readonly Driven[]): boolean {
     if (concerned.length === 0) return false;
     for (const one of concerned) {
       one.dueMs = 0;

@@ -107,6 +107,8 @@ export class NamespaceMember {
   /** Whether the directory lists the namespace. */
   #isListed: boolean;
   #isCreated: boolean;
+  /** Revision of the users and roles that the jobs know of; undefined until the member has started. */
+  #authRevision: number | undefined;
   #isClosed: boolean;
   #isHalted = false;
   #maintainedAtMs = -Infinity;
@@ -220,6 +222,7 @@ export class NamespaceMember {
 
   /** The platform drops an alarm after six failures, so due work may have none. */
   #armAlarm(): void {
+    this.#authRevision = this.replica.store.auth.revision;
     // Must come first: schedule times are not in the tables, so an existing alarm covers them, but one set below would not.
     if (this.#alarm.at === null && this.#jobs.hasAny) this.#alarm.notLaterThan(clock.wallMs());
     this.#advanceAlarm();
@@ -288,8 +291,15 @@ export class NamespaceMember {
 
   /** Sets the alarm in the same event-loop iteration as the transaction, so that both commit atomically. */
   #sync(): Promise<void> {
+    this.#followAuth();
     this.#advanceAlarm();
     return this.#storage.sync();
+  }
+
+  #followAuth(): void {
+    if (this.#authRevision === undefined || this.#authRevision === this.replica.store.auth.revision) return;
+    this.#authRevision = this.replica.store.auth.revision;
+    if (this.#jobs.authChanged()) this.#alarm.notLaterThan(clock.wallMs());
   }
 
   #committed(record: RevisionRecord): void {

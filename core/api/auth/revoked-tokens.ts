@@ -41,7 +41,7 @@ export function isTokenRevoked(store: StoreView, id: string, kid: string | undef
 
 /**
  * Revokes a token and all tokens derived from it. Writes nothing if it is revoked already. An expired token also gets an entry for a few
- * minutes, because its schedules outlive it.
+ * minutes, because its schedules, targets and subscriptions outlive it.
  * @param wallMs this member's wall clock; members check expiry against their own clocks, which may lag behind the store's time
  * @param by name of the revoking user, for information only
  */

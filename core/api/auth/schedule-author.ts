@@ -2,7 +2,7 @@
  * Records who wrote a schedule, a push target or a subscription. The cluster runs these with their author's permissions, and any client that
  * may write the key could forge the author. So the server sets the author on every write, in every API. Only administrators may name another
  * user. All three record the scoped token, if there is one, so that revoking it stops them. Targets and subscriptions also record its
- * scope and expiry, because they read data for as long as they run.
+ * scope, because they read data for as long as they run. Its expiry stops nothing.
  */
 import { type Bytes, EMPTY } from "../../bytes/bytes.ts";
 import { utf8Encode } from "../../bytes/utf8.ts";
@@ -29,7 +29,7 @@ export function authorOf({ user, scope, tokenId }: Caller, auth: AuthView): Auth
   const by = (auth.enabled && user) || undefined;
   if (scope === undefined) return { by };
   const token = tokenId === undefined ? {} : { id: tokenId, kid: auth.tokenKey?.id };
-  return { by, token: { allow: scope.entries, ...token, ...(scope.expires < Infinity && { exp: scope.expires }) } };
+  return { by, token: { allow: scope.entries, ...token } };
 }
 
 /**

@@ -8,8 +8,10 @@ export interface AuthorScope {
   readonly id?: string | undefined;
   /** ID of the key that signed it. */
   readonly kid?: string | undefined;
-  /** Expiry, in seconds since 1970. */
+  /** When it stops, in seconds since 1970. Earlier releases stored the token's expiry here: see author-job.ts. */
   readonly exp?: number | undefined;
+  /** Outlasts the token's entry in the revocation list. */
+  readonly revoked?: true | undefined;
 }
 
 export interface Author {

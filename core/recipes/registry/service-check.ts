@@ -147,6 +147,8 @@ export interface ServiceChecksOptions {
   readonly isOwnLease: (lease: LeaseId) => boolean;
   /** Called with each check that begins. It rejects with errors of the store, which the callee has to handle. */
   readonly onStarted: (key: Bytes, check: Promise<void>) => void;
+  /** Called after each check with the reason why it was not allowed; null if it was. */
+  readonly onChecked?: (key: Bytes, refusal: string | null) => void;
   /** Called when an instance is no longer checked. */
   readonly onRemoved?: (key: Bytes) => void;
 }
@@ -275,12 +277,13 @@ export class ServiceChecks {
   async #probe(key: Bytes, one: Watched): Promise<void> {
     const { url, timeoutMs, failAfter } = one.terms;
     const { prober } = this.#options;
-    if (prober?.allows(url) !== true) {
-      const output = `checks of ${url.host} are not allowed by ${prober?.setting ?? CHECK_HOSTS_FLAG}`;
-      return this.#writeVerdict(key, one, { status: "refused", output });
-    }
-    const fault = await prober.probe(url, timeoutMs);
-    if (fault !== null && typeof fault === "object") return this.#writeVerdict(key, one, { status: "refused", output: fault.refused });
+    const fault =
+      prober?.allows(url) === true
+        ? await prober.probe(url, timeoutMs)
+        : { refused: `checks of ${url.host} are not allowed by ${prober?.setting ?? CHECK_HOSTS_FLAG}` };
+    const isRefused = fault !== null && typeof fault === "object";
+    if (this.#watched.get(key) === one) this.#options.onChecked?.(key, isRefused ? fault.refused : null);
+    if (isRefused) return this.#writeVerdict(key, one, { status: "refused", output: fault.refused });
     one.failures = fault === null ? 0 : one.failures + 1;
     if (fault === null) {
       if (one.renews) await this.#renew(key, one);

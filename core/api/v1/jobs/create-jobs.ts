@@ -1,5 +1,6 @@
 /** Assembles the background jobs of one store, for every runtime. */
 import type { V1Services } from "../framework/services.ts";
+import { AuthorJob } from "./author-job.ts";
 import { HealthCheckJob, type ProgressStorage } from "./health-check-job.ts";
 import type { JobProblem } from "./job-problems.ts";
 import type { LeaderJob } from "./leader-job.ts";
@@ -35,7 +36,8 @@ export interface Jobs {
 export function createJobs(services: V1Services, { toleranceMs, hasChecks = true, checkProgress }: JobsOptions = {}): Jobs {
   const [push, subscriptions] = [new PushJob(services), new SubscriptionJob(services)];
   const checks = hasChecks ? [new HealthCheckJob(services, checkProgress)] : [];
-  const all = [new ScheduleJob(services, { toleranceMs }), ...checks, subscriptions, push];
+  const authors = [new AuthorJob(services, "subscription"), new AuthorJob(services, "target")];
+  const all = [...authors, new ScheduleJob(services, { toleranceMs }), ...checks, subscriptions, push];
   return {
     all,
     tick: () => all.forEach((job) => job.tick()),

@@ -49,6 +49,7 @@ export class HealthCheckJob extends LeaderJob {
       leaseOf: (key) => member.store.range(readOf(oneKey(key))).kvs[0]?.lease,
       isOwnLease: (lease) => someKeysOf(member.store.lease(lease), 2).length === 1,
       onStarted: (key, check) => this.track(this.#recordOutcome(key, check)),
+      onChecked: (key, refusal) => this.problems.report(nameInstance(key), refusal),
       onRemoved: (key) => this.problems.forget(nameInstance(key)),
     });
   }

@@ -42,7 +42,8 @@ export function problemOfAuthor({ member: { store }, wallMs }: V1Services, { by,
   if (auth.enabled && auth.user(by!) === undefined) return `its author ${by} no longer exists: declare it again`;
   if (token === undefined) return undefined;
   if (scopeOf(token) === undefined) return "its author was written by another program: declare it again";
-  const { id, kid, exp } = token;
+  const { id, kid, exp, revoked } = token;
+  if (revoked === true) return TOKEN_REVOKED;
   if (exp !== undefined && wallMs() >= exp * 1_000) return "the token with which it was declared has expired: declare it again";
   return id !== undefined && isTokenRevoked(store, id, kid) ? TOKEN_REVOKED : undefined;
 }

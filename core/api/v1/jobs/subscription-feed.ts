@@ -17,11 +17,12 @@ import {
 } from "../../../recipes/push/subscription.ts";
 import { queueCapacity } from "../../../recipes/queues/queue-bound.ts";
 import { prepareEnqueue } from "../../../recipes/queues/queue-add.ts";
+import { queueKey } from "../../../recipes/queues/queue-keys.ts";
 import { putWithin } from "../../../recipes/queues/queue.ts";
-import { modifiedAt, putOp, txnOf } from "../../../recipes/requests.ts";
+import { keysUnder, modifiedAt, putOp, txnOf } from "../../../recipes/requests.ts";
 import { isCompacted } from "../../../recipes/retry.ts";
 import { ROOT } from "../../../store/auth/auth-store.ts";
-import type { Compare, Operation } from "../../../store/command.ts";
+import type { Compare, KeyRange, Operation } from "../../../store/command.ts";
 import type { Watcher } from "../../../store/watch/watcher.ts";
 import { AuthorisedMember } from "../../auth/authorised-member.ts";
 import { MemberStore } from "../../member-store.ts";
@@ -37,7 +38,7 @@ const OTHER_OPS = 4;
 /** A message must fit into a request, with its key and the cursor. */
 const OVERHEAD_BYTES = 4_096;
 
-/** `more`: call `step` again. `idle`: wait for `onReady`. `held`: it has messages that it cannot add now. */
+/** `more`: call `step` again. `idle`: wait for `onReady`. `held`: wait for `onReady` or a change of permissions. */
 export type FeedStep = "more" | "idle" | "held";
 
 export interface FeedListener {
@@ -55,6 +56,8 @@ export class SubscriptionFeed {
   #cursorRevision: number;
   #problem: string | null;
   #watcher: Watcher | undefined;
+  /** Open while the queue is full. */
+  #queueWatcher: Watcher | undefined;
   /** The messages from `#at` on are still to be added. They cover all revisions up to `#readTo`. */
   #pending: readonly PendingMessage[] = [];
   #at = 0;
@@ -83,8 +86,23 @@ export class SubscriptionFeed {
     return this.#at >= this.#pending.length && this.#watcher?.isSynced() !== true;
   }
 
-  /** Releases the watcher and the events. A later `step` continues at the position. */
+  /** The keys of its queue. */
+  get queueRange(): KeyRange {
+    return keysUnder(queueKey(this.subscription.queue, ""));
+  }
+
+  /** Releases the watchers and the events. A later `step` continues at the position. */
   close(): void {
+    this.#closeQueueWatcher();
+    this.#closeSource();
+  }
+
+  #closeQueueWatcher(): void {
+    this.#queueWatcher?.close();
+    this.#queueWatcher = undefined;
+  }
+
+  #closeSource(): void {
     this.#watcher?.close();
     this.#watcher = undefined;
     this.#pending = [];
@@ -94,6 +112,7 @@ export class SubscriptionFeed {
   /** Reads events or adds messages, once. Not to be called again before it has ended. @throws QuorateError; it can be called again */
   async step(): Promise<FeedStep> {
     this.#isIdle = false;
+    this.#closeQueueWatcher();
     this.#followCursor();
     if (this.#at < this.#pending.length) return this.#add();
     try {
@@ -132,11 +151,12 @@ export class SubscriptionFeed {
       ...rangeOfSource(source),
       ...filters,
       startRevision: revision + 1,
+      isBrief: true,
       onReady: this.#listener.onReady,
     });
     const taken = this.#watcher.take(BATCH_BYTES);
     if (taken === undefined) {
-      if (this.#problem !== null) await this.#report(null);
+      if (this.#problem !== null) await this.report(null);
       this.#isIdle = true;
       return "idle";
     }
@@ -156,7 +176,7 @@ export class SubscriptionFeed {
     try {
       return await this.#add(true);
     } finally {
-      this.close();
+      this.#closeSource();
     }
   }
 
@@ -169,10 +189,11 @@ export class SubscriptionFeed {
     const { queue } = this.subscription;
     const context = this.#context();
     if (permissionProblem(this.#services, this.subscription) !== null) return "held";
+    const { revision } = this.#services.member.store;
     const { free } = await queueCapacity(context, queue);
     if (free < 1) {
-      await this.#report("its queue is full");
-      return "held";
+      await this.report("its queue is full");
+      return this.#waitForQueue(revision);
     }
     const puts = this.#nextPuts(free);
     if (puts.length === 0) return "more"; // closed in the meantime
@@ -198,6 +219,13 @@ export class SubscriptionFeed {
     return "more";
   }
 
+  /** @param revision at which the queue was full, or an earlier one */
+  #waitForQueue(revision: number): FeedStep {
+    const options = { noPut: false, noDelete: false, prevKv: false, startRevision: revision + 1, onReady: this.#listener.onReady };
+    this.#queueWatcher = this.#services.member.store.watch({ ...this.queueRange, ...options, isBrief: true });
+    return this.#queueWatcher.take(BATCH_BYTES) === undefined ? "held" : "more";
+  }
+
   #nextPuts(free: number): Operation[] {
     const { host, maxRequestBytes, maxTxnOps } = this.#services;
     const { name, queue } = this.subscription;
@@ -216,7 +244,7 @@ export class SubscriptionFeed {
   }
 
   /** Stores the problem, so that every member can show it. */
-  async #report(problem: string | null): Promise<void> {
+  async report(problem: string | null): Promise<void> {
     if (problem === this.#problem) return;
     const result = await this.#context().store.txn(txnOf(this.#unchanged(), [this.#cursorPut(this.#position, problem)]));
     if (!result.succeeded) return;

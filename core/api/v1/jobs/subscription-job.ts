@@ -28,8 +28,8 @@ import type { Watcher } from "../../../store/watch/watcher.ts";
 import type { V1Services } from "../framework/services.ts";
 import { contextAs } from "./job-context.ts";
 import { LeaderJob, earliest } from "./leader-job.ts";
-import { SubscriptionFeed } from "./subscription-feed.ts";
-import { keyValueAt, readCheckpoint } from "./subscription-state.ts";
+import { type FeedStep, SubscriptionFeed } from "./subscription-feed.ts";
+import { feedProblem, keyValueAt, permissionProblem, readCheckpoint } from "./subscription-state.ts";
 
 /** Delay from a write to the checkpoint that covers it. A Durable Object stays in memory for longer, so its watchers cover the meantime. */
 const CHECKPOINT_MS = 5_000;
@@ -70,6 +70,8 @@ export class SubscriptionJob extends LeaderJob {
   #urgentFor = 0;
   /** Whether there may be cursors without a declaration. */
   #hasOrphans = true;
+  /** Revision of the users and roles, as last seen; 0 while authentication is off. */
+  #authRevision = 0;
   #messages = 0;
   #resets = 0;
 
@@ -99,6 +101,7 @@ export class SubscriptionJob extends LeaderJob {
     if (this.#declarations === undefined) return this.hasAny;
     if (this.#feeds.size === 0) return false;
     if (this.#checkpointAtMs === null) return true;
+    for (const { queueRange } of this.#held) if (kvs.some(({ key }) => isInRange(key, queueRange))) return true;
     const sources = (this.#sources ??= this.#indexOfSources());
     return kvs.some(({ key }) => [...sources.containing(key)].length > 0);
   }
@@ -117,6 +120,7 @@ export class SubscriptionJob extends LeaderJob {
     // Without subscriptions, the job has no watcher: any watcher makes every write a little slower.
     if (this.#declarations === undefined && this.#emptyAt === member.store.revision) return;
     if (this.#declarations !== undefined || this.#hasOrphans || this.hasAny) this.#followDeclarations();
+    this.#followAuth();
     for (const [feed, atMs] of this.#retryAtMs) if (atMs <= host.clockMs()) this.#ready.add(feed);
     this.#beginReady();
     this.#checkpointIfDue();
@@ -124,6 +128,14 @@ export class SubscriptionJob extends LeaderJob {
     if (this.#feeds.size > 0) return;
     this.reset();
     this.#emptyAt = member.store.revision;
+  }
+
+  #followAuth(): void {
+    const { auth } = this.#services.member.store;
+    const revision = auth.enabled ? auth.revision : 0;
+    if (revision === this.#authRevision) return;
+    this.#authRevision = revision;
+    for (const feed of this.#feeds.values()) this.#ready.add(feed);
   }
 
   #followDeclarations(): void {
@@ -147,7 +159,13 @@ export class SubscriptionJob extends LeaderJob {
   #start(): void {
     const { store } = this.#services.member;
     const filters = { noPut: false, noDelete: false, prevKv: false };
-    this.#declarations = store.watch({ ...SUBSCRIPTIONS, ...filters, startRevision: 0, onReady: () => this.#soon(() => this.beginDue()) });
+    this.#declarations = store.watch({
+      ...SUBSCRIPTIONS,
+      ...filters,
+      startRevision: 0,
+      isBrief: true,
+      onReady: () => this.#soon(() => this.beginDue()),
+    });
     const checkpoint = readCheckpoint(store);
     this.#checkpointed = checkpoint.revision;
     this.#hasOrphans = true;
@@ -182,6 +200,7 @@ export class SubscriptionJob extends LeaderJob {
     const feed = this.#feeds.get(key);
     if (feed === undefined) return;
     feed.close();
+    this.problems.forget(feed.subscription.name);
     this.#feeds.delete(key);
     this.#ready.delete(feed);
     this.#held.delete(feed);
@@ -200,23 +219,36 @@ export class SubscriptionJob extends LeaderJob {
   }
 
   async #run(feed: SubscriptionFeed): Promise<void> {
-    const step = await feed.step().catch((error: unknown) => {
-      this.backOff(feed.subscription.name, error);
-      return "held" as const;
-    });
+    const step = await feed.step().catch((error: unknown) => this.#retryLater(feed, error));
     // Adding messages waits for the log anyway, but reading a long history would not yield.
     if (step === "more" && feed.isScanning) await this.#services.scheduler.pause();
     this.#running.delete(feed);
-    if (this.#feeds.get(subscriptionKey(feed.subscription.name)) !== feed) feed.close();
-    else if (step === "held") {
-      this.#held.add(feed);
-      this.#retryAtMs.set(feed, this.#services.host.clockMs() + 1_000);
-    } else {
-      this.#held.delete(feed);
-      this.problems.recordSuccess(feed.subscription.name);
-      if (step === "more") this.#ready.add(feed);
-    }
+    if (!this.#isCurrent(feed)) feed.close();
+    else if (step !== undefined) this.#recordStep(feed, step);
     this.#beginReady();
+  }
+
+  #isCurrent(feed: SubscriptionFeed): boolean {
+    return this.#feeds.get(subscriptionKey(feed.subscription.name)) === feed;
+  }
+
+  #recordStep(feed: SubscriptionFeed, step: FeedStep): void {
+    const { subscription } = feed;
+    if (step === "held") this.#held.add(feed);
+    else this.#held.delete(feed);
+    // It recovers only when it has caught up. Otherwise a slow consumer would cause two log lines for each message.
+    if (step === "more") this.#ready.add(feed);
+    else this.problems.report(subscription.name, (step === "held" ? feedProblem : permissionProblem)(this.#services, subscription));
+    this.problems.recordSuccess(subscription.name);
+  }
+
+  async #retryLater(feed: SubscriptionFeed, error: unknown): Promise<undefined> {
+    if (!this.#isCurrent(feed)) return;
+    const { name } = feed.subscription;
+    this.#held.add(feed);
+    this.#retryAtMs.set(feed, this.backOff(name, error));
+    const problem = this.problems.get(name);
+    if (problem !== undefined) await feed.report(problem).catch((cause: unknown) => this.backOff(name, cause));
   }
 
   #checkpointIfDue(): void {

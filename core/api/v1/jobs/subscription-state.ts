@@ -1,12 +1,23 @@
 /** Reads the state of subscriptions from a member's own store, for the job and for the API. Checks no permission of the caller. */
 import type { Bytes } from "../../../bytes/bytes.ts";
-import { CHECKPOINT_KEY, type Checkpoint, type Subscription, checkpointIn, rangeOfSource } from "../../../recipes/push/subscription.ts";
+import {
+  CHECKPOINT_KEY,
+  type Checkpoint,
+  type Subscription,
+  checkpointIn,
+  cursorKey,
+  cursorOf,
+  rangeOfSource,
+} from "../../../recipes/push/subscription.ts";
+import { targetKeys } from "../../../recipes/push/target-keys.ts";
+import { targetIn } from "../../../recipes/push/target.ts";
 import { PRIORITY_DEFAULT, queueKey } from "../../../recipes/queues/queue-keys.ts";
 import { keysUnder, oneKey, readOf } from "../../../recipes/requests.ts";
 import type { KeyRange, KeyValue } from "../../../store/command.ts";
 import type { StoreView } from "../../../store/store-view.ts";
 import { Scope } from "../../../tokens/scope.ts";
 import type { V1Services } from "../framework/services.ts";
+import { targetToJson } from "../operations/queues/target-fields.ts";
 import { problemOfAuthor } from "./job-context.ts";
 
 export function keyValueAt(store: StoreView, key: Bytes): KeyValue | undefined {
@@ -20,6 +31,26 @@ export function readCheckpoint(store: StoreView): Checkpoint {
 /** The permissions that a subscription runs with. @throws QuorateError badField */
 export function needsOf({ source, queue }: Pick<Subscription, "source" | "queue">): { readonly read: KeyRange; readonly write: KeyRange } {
   return { read: rangeOfSource(source), write: keysUnder(queueKey(queue, `i/${PRIORITY_DEFAULT}/`)) };
+}
+
+/** Why a subscription adds no messages, or why its target does not deliver them; null if both work. */
+export function problemOfSubscription(services: V1Services, subscription: Subscription): string | null {
+  return feedProblem(services, subscription) ?? targetProblem(services, subscription);
+}
+
+/** Why a subscription adds no messages; null if it does. */
+export function feedProblem(services: V1Services, subscription: Subscription): string | null {
+  const { store } = services.member;
+  const { problem } = cursorOf(subscription, keyValueAt(store, cursorKey(subscription.name)), checkpointIn(undefined));
+  // A full store could not record that it is full.
+  const isFull = store.effectiveAlarms().some(({ alarm }) => alarm === "nospace");
+  return permissionProblem(services, subscription) ?? (isFull ? "the store is full" : problem);
+}
+
+function targetProblem(services: V1Services, { queue }: Subscription): string | null {
+  const target = targetIn(queue, services.member.store.range(readOf(targetKeys(queue))).kvs);
+  const problem = target && targetToJson(services, target).problem;
+  return problem ? `its target has a problem: ${problem}` : null;
 }
 
 /** Why a subscription may not run; null if it may. */

@@ -30,7 +30,7 @@ import { keysIn, readableParts } from "../framework/readable-keys.ts";
 import { empty, json } from "../framework/reply.ts";
 import type { V1Services } from "../framework/services.ts";
 import { bytesField, bytesOut, bytesToJson } from "../framework/wire.ts";
-import { keyValueAt, needsOf, permissionProblem, readCheckpoint } from "../jobs/subscription-state.ts";
+import { feedProblem, keyValueAt, needsOf, problemOfSubscription, readCheckpoint } from "../jobs/subscription-state.ts";
 import { authorOfCall, planTargetOf, secretField, targetIn, targetOut, targetToJson } from "./queues/target-fields.ts";
 
 const params = z.object({ name: nameParam });
@@ -60,7 +60,7 @@ const subscriptionOut = z.object({
   source: z.object({ prefix: bytesOut.optional(), ...namedSources }),
   queue: z.string(),
   cursor: z.int().describe("The queue has got the messages of all changes up to this revision."),
-  problem: z.string().nullable().describe("Why it does not add messages; null if it does."),
+  problem: z.string().nullable().describe("Why it does not add messages, or why its target does not deliver them; null if both work."),
   by: z.string().optional().describe("User whose permissions it runs with, if authentication is on."),
 });
 
@@ -78,14 +78,12 @@ function toJson(
   const { name, source, queue } = subscription;
   const { by } = subscription.author;
   const cursor = cursorOf(subscription, keyValueAt(store, cursorKey(name)), checkpoint);
-  // A full store could not record that it is full.
-  const isFull = store.effectiveAlarms().some(({ alarm }) => alarm === "nospace");
   return {
     name,
     source: source.kind === "prefix" ? { prefix: bytesToJson(source.name as Bytes) } : { [source.kind]: source.name },
     queue,
     cursor: cursor.revision,
-    problem: permissionProblem(services, subscription) ?? (isFull ? "the store is full" : cursor.problem),
+    problem: problemOfSubscription(services, subscription),
     ...(by !== undefined && { by }),
   };
 }
@@ -155,7 +153,12 @@ const put = operation({
       const isSame = kept?.queue === queue && isSameAuthor(kept.author, author);
       const value = utf8Encode(JSON.stringify({ source: { [source.kind]: source.name }, queue, since: kept?.since, ...author }));
       const before = kept && toJson(services, kept);
-      const progress: Progress = { status: kv === undefined ? 201 : 200, cursor: before?.cursor, problem: isSame ? before!.problem : null };
+      const problemOf = plan?.isChanged === true ? feedProblem : problemOfSubscription;
+      const progress: Progress = {
+        status: kv === undefined ? 201 : 200,
+        cursor: before?.cursor,
+        problem: isSame ? problemOf(services, kept) : null,
+      };
       const writes = [
         ...(isSame ? unchangedOps({ ...context, recorder: undefined }, key, 0) : [check, putOp(key, value)]),
         ...(plan?.operations ?? []),

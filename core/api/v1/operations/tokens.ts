@@ -12,6 +12,8 @@ import { type Caller, nameOf } from "../../auth/caller.ts";
 import { expiryIn, isRevoked, revokeToken } from "../../auth/revoked-tokens.ts";
 import { TokenIssuer } from "../../auth/token-issuer.ts";
 import { identifyCaller } from "../framework/callers.ts";
+import type { V1Services } from "../framework/services.ts";
+import { updateAuthors } from "../jobs/author-job.ts";
 import { contextAs } from "../jobs/job-context.ts";
 import { stopRevokedSchedules } from "../jobs/schedule-job.ts";
 import { durationField } from "../framework/fields.ts";
@@ -83,10 +85,16 @@ const revoke = operation({
     const exp = must(root.exp, () => "a token that the server issued without an expiry");
     await revokeToken(contextAs(services, ROOT), root.jti, exp, services.wallMs(), user);
     member.audit?.record({ operation: "tokenRevoke", subject: root.jti });
-    await afterWrite(() => stopRevokedSchedules(services));
+    await afterWrite(() => stopRevokedJobs(services));
     return empty(204);
   },
 });
+
+/** Stores in each schedule, target and subscription of a revoked token that it has stopped. */
+async function stopRevokedJobs(services: V1Services): Promise<void> {
+  await updateAuthors(services);
+  await stopRevokedSchedules(services);
+}
 
 /** A full store accepts a limited number of revocations. Half of them are reserved for administrators. @throws QuorateError noSpace */
 function checkRoomFor({ user, scope }: Caller, store: StoreView): void {
@@ -106,7 +114,7 @@ const revokeAll = operation({
   handle: async ({ member, services }) => {
     await new TokenIssuer(services).revokeAll(member);
     member.audit?.record({ operation: "tokenRevokeAll" });
-    await afterWrite(() => stopRevokedSchedules(services));
+    await afterWrite(() => stopRevokedJobs(services));
     return empty(204);
   },
 });

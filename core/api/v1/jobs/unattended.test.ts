@@ -1,0 +1,179 @@
+/** What stops a job that nobody attends to, and how it says so. Authentication is on. */
+import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
+import { LocalMember } from "../../../../test/helpers/local-member.ts";
+import { localServices } from "../../../../test/helpers/local-services.ts";
+import { ascii } from "../../../bytes/bytes.ts";
+import { errTooManyWatches } from "../../../errors.ts";
+import { setQueue } from "../../../recipes/queues/queue-settings.ts";
+import { deleteOp, keysUnder, oneKey, putOp, readOf, txnOf } from "../../../recipes/requests.ts";
+import type { Operation } from "../../../store/command.ts";
+import { REVOCATION_LIST } from "../../../store/revocation-list.ts";
+import { LATEST_STATE_VERSION } from "../../../store/state-machine-version.ts";
+import { createApp } from "../../app/create-app.ts";
+import { TokenIssuer } from "../../auth/token-issuer.ts";
+import type { V1Services } from "../framework/services.ts";
+import { v1Routes } from "../routes.ts";
+import { type Jobs, createJobs } from "./create-jobs.ts";
+import { contextAs } from "./job-context.ts";
+import { earliest } from "./leader-job.ts";
+
+const HOUR = 3_600_000;
+const SUBSCRIPTION = "/v1/subscriptions/s";
+const ALLOW = ["subscriptions:*:manage", "queues:*:manage", "kv:a/*:read"];
+const MESSAGES = keysUnder(ascii("/quorate/queues/s/i/"));
+let member: LocalMember;
+let services: V1Services;
+let app: ReturnType<typeof createApp>["app"];
+let jobs: Jobs;
+let pushed: number;
+let warnings: string[];
+
+beforeEach(async () => {
+  [member, pushed, warnings] = [new LocalMember(), 0, []];
+  await member.propose({ kind: "rules", rules: LATEST_STATE_VERSION });
+  await member.propose({ kind: "auth", change: { op: "userAdd", name: "root", hash: null } });
+  await member.propose({ kind: "auth", change: { op: "userGrant", name: "root", role: "root" } });
+  await member.propose({ kind: "auth", change: { op: "enable" } });
+  services = localServices(member, {
+    randomBytes: (count) => crypto.getRandomValues(new Uint8Array(count)),
+    onWarning: (message) => warnings.push(message),
+    outbound: { refusal: () => undefined, send: async () => (pushed++, { status: 204, retryAfter: undefined }) },
+  });
+  const access = { corsOrigins: [], hosts: ["*"] };
+  app = createApp({
+    member,
+    routes: v1Routes(services),
+    access,
+    bodyBytesMax: 1e6,
+    onError: (error) => expect.unreachable(String(error)),
+  }).app;
+  jobs = createJobs(services);
+});
+afterEach(() => jobs.stop());
+
+const issue = () => new TokenIssuer(services).issue({ user: "root" }, { allow: ALLOW, ttlMs: HOUR });
+const write = (operation: Operation) => contextAs(services, "root").store.txn(txnOf([], [operation]));
+const change = () => write(putOp(ascii("a/1"), ascii("v")));
+const countMessages = (): number => member.store.range(readOf(MESSAGES)).count;
+const readProblems = async () => [(await call("GET", SUBSCRIPTION)).problem, (await call("GET", "/v1/queues/s/target")).problem];
+
+async function call(method: string, path: string, body?: object, token?: string): Promise<{ problem?: string | null }> {
+  const headers = { authorization: `Bearer ${token ?? (await issue()).token}` };
+  const response = await app.fetch(new Request(`http://store.test${path}`, { method, headers, body: JSON.stringify(body) }));
+  const text = await response.text();
+  expect(response.ok, text).toBe(true);
+  return JSON.parse(text || "{}") as object;
+}
+
+/** Advances the clock and runs all jobs. Returns their next deadline. */
+async function runAfter(ms: number): Promise<number | null> {
+  member.advance(ms);
+  const deadlines = [];
+  for (const job of jobs.all) deadlines.push(await job.runDue(new AbortController().signal));
+  return earliest(deadlines);
+}
+
+describe("a subscription and a target that a token has declared", () => {
+  const DECLARATION = { source: { prefix: "a/" }, target: { url: "https://app.test/" } };
+  const stopped = (text: string): unknown[] => [expect.stringContaining(text), expect.stringContaining(text)];
+  let token: string;
+  let id: string;
+  beforeEach(async () => {
+    ({ token, id } = await issue());
+    await call("PUT", SUBSCRIPTION, DECLARATION, token);
+  });
+
+  test("outlive the token", async () => {
+    await change();
+    await runAfter(2 * HOUR);
+    expect([pushed, await readProblems()]).toEqual([1, [null, null]]);
+  });
+
+  test("both show the problem of the target", async () => {
+    await write(putOp(ascii("/quorate/targets/s"), ascii("{}")));
+    await runAfter(0);
+    expect(await readProblems()).toEqual(stopped("its secret is missing"));
+  });
+
+  test.each([
+    ["the request", () => call("POST", "/v1/tokens/revoke", { token })],
+    ["only the leader", () => write(putOp(ascii(REVOCATION_LIST.key + id), ascii(""))).then(() => runAfter(0))],
+  ])("stay stopped when the entry of a revocation that %s has seen is gone, until they are declared again", async (_, revoke) => {
+    await runAfter(2 * HOUR);
+    await revoke();
+    await write(deleteOp(REVOCATION_LIST));
+    await change();
+    await runAfter(HOUR);
+    expect([pushed, countMessages(), await readProblems()]).toEqual([0, 0, stopped("revoked")]);
+    await runAfter(HOUR); // the checkpoint
+    expect(await runAfter(HOUR)).toBeNull();
+    await call("PUT", SUBSCRIPTION, DECLARATION);
+    await runAfter(0);
+    expect([pushed, jobs.problems()]).toEqual([1, []]);
+  });
+
+  test.each([
+    ["keep running if the token is still valid", 0, [null, null]],
+    ["stay stopped if the token has expired", 2 * HOUR, stopped("expired")],
+  ])("in an earlier release %s", async (_, upgradeMs, problems) => {
+    for (const key of ["/quorate/subscriptions/s", "/quorate/queues/s/target"].map((text) => ascii(text))) {
+      const stored = JSON.parse(member.store.range(readOf(oneKey(key))).kvs[0]!.value) as { token: object };
+      await write(putOp(key, ascii(JSON.stringify({ ...stored, token: { ...stored.token, exp: (member.nowMs + HOUR) / 1_000 } }))));
+    }
+    await change();
+    await runAfter(upgradeMs);
+    await runAfter(2 * HOUR);
+    expect([pushed, await readProblems()]).toEqual([upgradeMs === 0 ? 1 : 0, problems]);
+  });
+});
+
+describe("a subscription", () => {
+  const LOGGED = ["a subscription has a problem", "a subscription has recovered"];
+  beforeEach(async () => {
+    await call("PUT", SUBSCRIPTION, { source: { prefix: "a/" } });
+    await change();
+  });
+
+  function refuseWatches(isRefused: (options: Parameters<typeof member.store.watch>[0]) => boolean) {
+    const watch = member.store.watch.bind(member.store);
+    return vi.spyOn(member.store, "watch").mockImplementation((options) => {
+      if (isRefused(options)) throw errTooManyWatches();
+      return watch(options);
+    });
+  }
+
+  test("runs at the watch limit", async () => {
+    using _ = refuseWatches(({ isBrief }) => isBrief !== true);
+    await runAfter(0);
+    expect(countMessages()).toBe(1);
+  });
+
+  test("shows and logs an error that persists", async () => {
+    const refusing = refuseWatches(({ key }) => key === "a/");
+    for (let n = 0; n < 3; n++) await runAfter(HOUR);
+    expect((await call("GET", SUBSCRIPTION)).problem).toContain("too many watches");
+    refusing.mockRestore();
+    await runAfter(HOUR);
+    expect([countMessages(), (await call("GET", SUBSCRIPTION)).problem, warnings]).toEqual([1, null, LOGGED]);
+  });
+
+  test("waits for a write to its full queue, without a deadline", async () => {
+    await setQueue(contextAs(services, "root"), "s", { maxLength: 1 });
+    await change();
+    await runAfter(0);
+    expect(await runAfter(HOUR)).toBeNull();
+    await write(deleteOp(MESSAGES));
+    await runAfter(0);
+    expect([countMessages(), warnings]).toEqual([1, LOGGED]);
+  });
+});
+
+test("a health check that is refused is a problem until its instance is gone", async () => {
+  const key = ascii("/quorate/services/web/1");
+  await write(putOp(key, ascii('{"address":"a","check":{"url":"https://app.test/"}}')));
+  for (let n = 0; n < 2; n++) await runAfter(HOUR);
+  expect(jobs.problems()).toMatchObject([{ job: "check", subject: "web/1" }]);
+  await write(deleteOp(oneKey(key)));
+  await runAfter(HOUR);
+  expect([jobs.problems(), warnings]).toEqual([[], ["a health check has a problem"]]);
+});
