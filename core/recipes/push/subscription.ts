@@ -4,7 +4,7 @@
  *
  *     /quorate/subscriptions/<name>           {source, queue, since?, by?, token?}; a prefix is stored as a byte string
  *     /quorate/subscription-cursors/<name>    {since, revision, skip, problem}; written together with the messages
- *     /quorate/subscription-checkpoint        {revision, behind}; moves the cursors of all idle subscriptions with one write
+ *     /quorate/subscription-checkpoint        {revision, behind, coversDead}; moves the cursors of all idle subscriptions with one write
  */
 import { type Bytes, EMPTY, ZERO } from "../../bytes/bytes.ts";
 import { errBadField, isReason } from "../../errors.ts";
@@ -66,6 +66,8 @@ export interface Cursor extends Position {
 export interface Checkpoint {
   readonly revision: number;
   readonly behind: ReadonlyMap<string, number>;
+  /** A leader of an earlier release ignores subscriptions to dead letters, so its checkpoint must not move their cursors. */
+  readonly coversDead?: boolean;
 }
 
 /** @throws QuorateError `badField` */
@@ -141,20 +143,21 @@ export function subscriptionIn({ key, value, modRevision }: Pick<KeyValue, "key"
 const isCount = (value: unknown): value is number => Number.isSafeInteger(value) && (value as number) >= 0;
 
 export function checkpointIn(kv: KeyValue | undefined): Checkpoint {
-  const { revision, behind } = (kv && objectIn(kv.value)) ?? {};
+  const { revision, behind, coversDead } = (kv && objectIn(kv.value)) ?? {};
   if (kv === undefined || !isCount(revision) || revision >= kv.modRevision || !Array.isArray(behind))
     return { revision: 0, behind: new Map() };
   const pairs = behind.filter((one): one is [string, number] => Array.isArray(one) && typeof one[0] === "string" && isCount(one[1]));
   // Its own write is no event. Otherwise, each checkpoint would call for another one.
-  return { revision: kv.modRevision === revision + 1 ? kv.modRevision : revision, behind: new Map(pairs) };
+  return { revision: kv.modRevision === revision + 1 ? kv.modRevision : revision, behind: new Map(pairs), coversDead: coversDead === true };
 }
 
 /** How far a subscription is. @param kv of its cursor, if there is one */
-export function cursorOf({ name, since }: Subscription, kv: KeyValue | undefined, checkpoint: Checkpoint): Cursor {
+export function cursorOf({ name, since, source }: Subscription, kv: KeyValue | undefined, checkpoint: Checkpoint): Cursor {
   const { since: owner, revision, skip, problem } = (kv && objectIn(kv.value)) ?? {};
   const isOwn = owner === since && isCount(revision) && isCount(skip) && revision < kv!.modRevision;
   const own = isOwn ? { revision, skip } : { revision: since, skip: 0 };
-  const shared = since > checkpoint.revision ? 0 : Math.min(checkpoint.behind.get(name) ?? Infinity, checkpoint.revision);
+  const isCovered = since <= checkpoint.revision && (source.kind !== "dead" || checkpoint.coversDead === true);
+  const shared = isCovered ? Math.min(checkpoint.behind.get(name) ?? Infinity, checkpoint.revision) : 0;
   return {
     ...(shared > own.revision ? { revision: shared, skip: 0 } : own),
     problem: isOwn && typeof problem === "string" ? problem : null,

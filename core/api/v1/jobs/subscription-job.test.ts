@@ -4,7 +4,7 @@ import { localServices } from "../../../../test/helpers/local-services.ts";
 import { type Bytes, ascii } from "../../../bytes/bytes.ts";
 import { utf8Decode } from "../../../bytes/utf8.ts";
 import type { SubscriptionEvent } from "../../../recipes/push/subscription-events.ts";
-import { CURSORS, cursorKey, subscriptionKey } from "../../../recipes/push/subscription.ts";
+import { CHECKPOINT_KEY, CURSORS, cursorKey, subscriptionKey } from "../../../recipes/push/subscription.ts";
 import { setQueue } from "../../../recipes/queues/queue-settings.ts";
 import { publish } from "../../../recipes/queues/topic.ts";
 import { deleteOp, keysUnder, oneKey, putOp, readOf, txnOf } from "../../../recipes/requests.ts";
@@ -49,6 +49,19 @@ async function untilAsleep(): Promise<void> {
 }
 
 describe("SubscriptionJob", () => {
+  test("a subscription to dead letters follows checkpoints, except those of an earlier release", async () => {
+    await declare({ dead: "jobs" });
+    await put(`/quorate/queues/jobs/x/${"1".repeat(20)}#1`, "written by hand");
+    await put(CHECKPOINT_KEY, JSON.stringify({ revision: member.store.revision, behind: [] }));
+    await untilAsleep();
+    await put("other");
+    await untilAsleep();
+    await compact();
+    restart();
+    await run();
+    expect(events()).toMatchObject([{ type: "message.dead", value: "written by hand" }]);
+  });
+
   test("two leaders add each change of a huge revision once, in order", async () => {
     const names = Array.from({ length: 350 }, (_, n) => `a/${1000 + n}`);
     for (const name of names) await put(name);

@@ -272,7 +272,7 @@ export class SubscriptionJob extends LeaderJob {
     const stored = keyValueAt(store, CHECKPOINT_KEY);
     const revision = store.queuedRevision ?? store.revision;
     const reached = [...this.#feeds.values()].map((feed) => [feed.subscription.name, feed.reached(revision)] as const);
-    const value = utf8Encode(JSON.stringify({ revision, behind: reached.filter(([, own]) => own < revision) }));
+    const value = utf8Encode(JSON.stringify({ revision, behind: reached.filter(([, own]) => own < revision), coversDead: true }));
     // Two leaders would otherwise answer each other's checkpoints.
     if (checkpointIn(stored).revision < revision) {
       await this.#write(txnOf([modifiedAt(CHECKPOINT_KEY, stored?.modRevision ?? 0)], [putOp(CHECKPOINT_KEY, value)]));
