@@ -43,7 +43,7 @@ import {
 } from "../core/recipes/registry/services.ts";
 import { type RunScheduleOptions, type Schedule, deleteSchedule, readSchedule } from "../core/recipes/queues/schedule.ts";
 import { listSchedules } from "./operations/listings.ts";
-import { putSchedule, runSchedule } from "./operations/schedule.ts";
+import { pauseSchedule, putSchedule, resumeSchedule, runSchedule, scheduleStatus } from "./operations/schedule.ts";
 import {
   type SubscriptionSpec,
   deleteSubscription,
@@ -68,7 +68,7 @@ import { parseDurationOption } from "./warnings.ts";
 export * from "./client.ts";
 
 /** A schedule that adds messages to a queue, by a cron expression or at a fixed interval. */
-export interface ScheduleSpec extends Pick<Schedule, "cron" | "tz" | "queue"> {
+export interface ScheduleSpec extends Pick<Schedule, "cron" | "tz" | "queue" | "overlap"> {
   /** Interval between messages, instead of `cron`. At least 1 s. */
   every?: Duration;
   /** Body of each message. Default: empty. */
@@ -241,6 +241,10 @@ export class FullClient extends Client {
     return {
       put: (name: string, schedule: ScheduleSpec, options?: CallOptions) => putSchedule(this, name, scheduleOf(schedule), options),
       get: (name: string) => readSchedule(this, name),
+      /** Returns the recent runs with their outcomes, and any problem of the schedule or its target. */
+      status: (name: string, options?: CallOptions) => scheduleStatus(this, name, options),
+      pause: (name: string, options?: CallOptions) => pauseSchedule(this, name, options),
+      resume: (name: string, options?: CallOptions) => resumeSchedule(this, name, options),
       list: () => listSchedules(this),
       delete: (name: string) => deleteSchedule(this, name),
       /** Sends the message now, in addition to its scheduled times. */

@@ -263,7 +263,16 @@ export {
   stateIn,
 } from "../core/recipes/queues/schedule.ts";
 export { listSchedules } from "./operations/listings.ts";
-export { putSchedule, runSchedule } from "./operations/schedule.ts";
+export {
+  type ScheduleRun,
+  type ScheduleStatus,
+  listScheduleStatuses,
+  pauseSchedule,
+  putSchedule,
+  resumeSchedule,
+  runSchedule,
+  scheduleStatus,
+} from "./operations/schedule.ts";
 export {
   type DeclaredTarget,
   type RotateOptions,

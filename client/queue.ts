@@ -95,6 +95,8 @@ export class QueueMessage<T> implements Guard {
   readonly priority: number;
   /** Group with which the message was added, or null. */
   readonly group: string | null;
+  /** For the message of a schedule: the time for which it was scheduled, in ms since 1970. */
+  readonly scheduledAt?: number | undefined;
   readonly #delivery: Delivery;
   readonly #signal: AbortSignal;
 
@@ -102,6 +104,7 @@ export class QueueMessage<T> implements Guard {
   constructor(delivery: Delivery, value: T, signal = delivery.signal) {
     const { id, deliveries, priority, group } = delivery.message;
     [this.id, this.value, this.deliveries, this.priority, this.group] = [id, value, deliveries, priority, group];
+    this.scheduledAt = delivery.message.scheduledAt;
     this.#delivery = delivery;
     this.#signal = signal;
   }

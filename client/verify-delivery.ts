@@ -43,6 +43,8 @@ export interface PushedMessage<T> extends Guard {
   readonly group: string | null;
   /** Number of deliveries, including this one. */
   readonly deliveries: number;
+  /** For the message of a schedule: the time for which it was scheduled, in ms since 1970. */
+  readonly scheduledAt?: number | undefined;
   /** Identifies this delivery. It is the value for the header `Quorate-Ack`. */
   readonly receipt: string;
 }
@@ -85,6 +87,12 @@ export async function verifyParts(
   const body = fromUint8Array(new Uint8Array(await readBody()));
   if (!(await isSigned(toUint8Array(`${webhookId}.${timestamp}.${body}` as Bytes), keys, signatures)))
     throw errNotDelivery("webhook-signature does not match the secret");
+  const scheduledAt = headers.get("quorate-scheduled-at");
+  if (scheduledAt !== null) {
+    const content = toUint8Array(`${webhookId}.scheduled.${scheduledAt}` as Bytes);
+    if (!(await isSigned(content, keys, signaturesIn(required(headers, "quorate-scheduled-signature")))))
+      throw errNotDelivery("quorate-scheduled-signature does not match the secret");
+  }
   const queue = decoded(headers, "quorate-queue");
   const receipt = required(headers, "quorate-receipt");
   return {
@@ -93,6 +101,7 @@ export async function verifyParts(
     queue,
     group: headers.has("quorate-group") ? decoded(headers, "quorate-group") : null,
     deliveries: Number(required(headers, "quorate-deliveries")),
+    ...(scheduledAt !== null && { scheduledAt: Number(scheduledAt) }),
     receipt,
     value: await codec.decode(body),
     guard: (txn: TxnRequest) => acknowledgedBy(txn, queue, receipt),

@@ -80,6 +80,7 @@ export const CATALOGUE: Readonly<Record<string, CatalogueEntry>> = {
     summary: "push the messages of a queue to a URL or a service",
     load: () => import("./commands/recipes/target.ts"),
   },
+  schedule: { onCluster: true, summary: "add a message to a queue at set times", load: () => import("./commands/recipes/schedule.ts") },
   subscription: {
     onCluster: true,
     summary: "add a message to a queue for each change of keys, a topic or a service",

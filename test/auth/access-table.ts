@@ -138,6 +138,8 @@ export const V1_DOORS: Readonly<Record<string, Door>> = {
   "GET /v1/schedules/{name}": { right: "keys", token: "schedules:*:read" },
   "GET /v1/schedules": { right: "user", token: "schedules:*:read" },
   "POST /v1/schedules/{name}/run": { right: "keys" },
+  "POST /v1/schedules/{name}/pause": { right: "keys", token: "schedules:*:manage" },
+  "POST /v1/schedules/{name}/resume": { right: "keys", token: "schedules:*:manage" },
   "DELETE /v1/schedules/{name}": { right: "keys", token: "schedules:*:manage" },
   "POST /v1/topics/{name}": { right: "keys", token: "topics:*:publish" },
   "GET /v1/topics/{name}": { right: "keys", token: "topics:*:read" },

@@ -21,6 +21,8 @@ export const SCHEDULE_SAMPLES: readonly Sample[] = [
   { method: "GET", path: SCHEDULE, status: 200, request: () => ({ path: schedule }) },
   { method: "GET", path: "/v1/schedules", status: 200, request: () => ({ path: "/v1/schedules" }) },
   { method: "POST", path: `${SCHEDULE}/run`, status: 201, request: () => ({ path: `${schedule}/run` }) },
+  { method: "POST", path: `${SCHEDULE}/pause`, status: 204, request: () => ({ path: `${schedule}/pause` }) },
+  { method: "POST", path: `${SCHEDULE}/resume`, status: 204, request: () => ({ path: `${schedule}/resume` }) },
   { method: "DELETE", path: SCHEDULE, status: 204, request: () => ({ path: schedule }) },
   { method: "GET", path: SCHEDULE, status: 404, request: () => ({ path: schedule }) },
 ];

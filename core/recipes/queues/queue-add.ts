@@ -16,6 +16,7 @@ interface NewMessage {
   readonly delay?: number | undefined;
   readonly priority?: number | undefined;
   readonly group?: string | null | undefined;
+  readonly scheduledAt?: number | undefined;
 }
 
 /**
@@ -24,9 +25,13 @@ interface NewMessage {
  * @throws QuorateError `badField`
  */
 export function prepareEnqueue(message: NewMessage, nowMs: number): Extract<Operation, { op: "append" }> {
-  const { queue, body, delay = 0, priority = PRIORITY_DEFAULT, group = null } = message;
+  const { queue, body, delay = 0, priority = PRIORITY_DEFAULT, group = null, scheduledAt } = message;
   const statePrefix = delay === 0 ? `i/${priority}/` : `d/${timeDigits(nowMs + delay)}/${priority}/`;
-  return appendOp(queueKey(queue, statePrefix), ascii(suffixOf({ putAt: Math.floor(nowMs), deliveries: 0, group })), body);
+  return appendOp(
+    queueKey(queue, statePrefix),
+    ascii(suffixOf({ putAt: Math.floor(scheduledAt ?? nowMs), scheduledAt, deliveries: 0, group })),
+    body,
+  );
 }
 
 /**

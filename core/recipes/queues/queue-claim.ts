@@ -25,6 +25,8 @@ export interface Message {
   priority: number;
   /** Group with which the message was added; null if it has none. */
   group: string | null;
+  /** For the message of a schedule: the time for which it was scheduled, in ms since 1970. */
+  scheduledAt?: number | undefined;
   /** To acknowledge the message; null after `pop`, which has removed it. */
   receipt: string | null;
 }
@@ -39,7 +41,8 @@ export function claimsMax(opsMax = OPS_MAX, acknowledgements = 0): number {
 
 /** @param ready with its body */
 export function claimedOf({ kv, item, body }: Ready): Claimed {
-  return { id: item.id, body: body!, deliveries: item.deliveries + 1, priority: Number(segmentBefore(kv.key)), group: item.group };
+  const { id, group, scheduledAt } = item;
+  return { id, body: body!, deliveries: item.deliveries + 1, priority: Number(segmentBefore(kv.key)), group, scheduledAt };
 }
 
 /** The key of a message once it is claimed. @param deadline see `timeDigits` */
@@ -49,8 +52,9 @@ export function flightKeyOf(name: string, { item }: Ready, deadline: string): By
 
 /** @param flight its key; null if it was removed @param revision of the claim */
 export function messageOf(claimed: Claimed, flight: Bytes | null, revision: number): Message {
-  const { id, body, deliveries, priority, group } = claimed;
-  return { id, body, deliveries, priority, group, receipt: flight === null ? null : receiptOf(flight, revision) };
+  const { id, body, deliveries, priority, group, scheduledAt } = claimed;
+  const receipt = flight === null ? null : receiptOf(flight, revision);
+  return { id, body, deliveries, priority, group, receipt, ...(scheduledAt !== undefined && { scheduledAt }) };
 }
 
 /** A message on its way to a consumer. */

@@ -12,7 +12,8 @@
  * an expired message back and unblocks its group in one transaction, so the order also holds for earlier clients that run this recipe.
  *
  * `<item>` is `<number>[!<put at, ms, base 36>][#<deliveries>][~<group>]`; times are 15 decimal digits of milliseconds since 1970. Messages
- * that are added by hand, as in-order keys of v2 under `i/5`, consist of the number alone.
+ * that are added by hand, as in-order keys of v2 under `i/5`, consist of the number alone. The message of a schedule has its scheduled time as
+ * `<put at>`, marked by a leading zero, which earlier releases ignore.
  */
 import { type Bytes, ascii } from "../../bytes/bytes.ts";
 import { utf8Decode, utf8Encode } from "../../bytes/utf8.ts";
@@ -28,6 +29,8 @@ export interface Item {
   readonly id: string;
   /** When it was added, in milliseconds since 1970; null if unknown. */
   readonly putAt: number | null;
+  /** Equal to `putAt`, if a schedule has added it. */
+  readonly scheduledAt?: number | undefined;
   /** Number of deliveries. */
   readonly deliveries: number;
   readonly group: string | null;
@@ -57,8 +60,8 @@ export function nowDigits(nowMs: number): string {
 }
 
 /** The part after the number when an item is added. */
-export function suffixOf({ putAt, deliveries, group }: Omit<Item, "id">): string {
-  const time = putAt === null ? "" : `!${putAt.toString(36)}`;
+export function suffixOf({ putAt, scheduledAt, deliveries, group }: Omit<Item, "id">): string {
+  const time = putAt === null ? "" : `!${scheduledAt === undefined ? "" : "0"}${putAt.toString(36)}`;
   return `${time}${deliveries === 0 ? "" : `#${deliveries}`}${group === null ? "" : `~${segmentOf(group, "group")}`}`;
 }
 
@@ -77,6 +80,7 @@ export function itemIn(key: Bytes): Item | undefined {
     putAt: putAt === undefined ? null : Number.parseInt(putAt, 36),
     deliveries: Number(deliveries ?? 0),
     group: group === undefined ? null : nameOfSegment(group as Bytes),
+    ...(putAt?.[0] === "0" && putAt !== "0" && { scheduledAt: Number.parseInt(putAt, 36) }),
   };
 }
 

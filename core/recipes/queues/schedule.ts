@@ -16,6 +16,7 @@ import { nameOfKey, prefixOf, segmentOf } from "../names.ts";
 import { forgetBound, queueCapacity, whenAdding } from "./queue-bound.ts";
 import { prepareEnqueue } from "./queue-add.ts";
 import { putWithin } from "./queue.ts";
+import { type Run, TICKS_MAX, hasUnfinishedRun, parseRuns, trimRuns } from "./schedule-runs.ts";
 import { commit, readKeys } from "../retry.ts";
 import { deleteOp, keysUnder, modifiedAt, oneKey, putOp, readOf, recordOps, txnOf } from "../requests.ts";
 import { converted, inSlices } from "../../flow/steps.ts";
@@ -23,9 +24,11 @@ import { objectIn } from "../stored.ts";
 
 const KIND = "schedules";
 const ROOT = "/quorate/schedules/" as Bytes;
-/** Maximum number of messages that one transaction adds. */
-const TICKS_MAX = 50;
-/** If the queue is full, it is checked again after this time. */
+/** Limits of the schedules that fire concurrently. Each has its own transaction and author, but they share writes of the log. */
+const BATCH = { schedules: 128, chars: 256 * 1024 };
+/** The stored `problem` of a paused schedule, so that a leader of an earlier release does not run it either. */
+const PAUSED = "it is paused";
+/** Without `FireOptions.onFull`, a full queue is checked again after this time. */
 const FULL_MS = 1_000;
 /** Default of `FireOptions.toleranceMs`: enough for an election. */
 const TOLERANCE_MS = 5_000;
@@ -55,6 +58,8 @@ export interface Schedule {
   body: string;
   /** How many of the runs missed during an outage to send afterwards: none, one or all. */
   catchUp: "none" | "one" | "all";
+  /** `skip` leaves out a run while the message of the previous one is queued, in flight or waits for a retry. Default: `allow`. */
+  overlap?: "allow" | "skip" | undefined;
 }
 
 /** A stored schedule and its current state. */
@@ -65,6 +70,10 @@ export interface ScheduleState extends Schedule {
   nextAtMs: number | null;
   /** Why the schedule cannot run; null if it can. */
   problem: string | null;
+  /** Set while it is paused. */
+  paused?: true | undefined;
+  /** @internal Newest first. */
+  runs?: readonly Run[] | undefined;
   /** User with whose permissions it runs. Missing if it was written while authentication was off. */
   by?: string | undefined;
   /** @internal Set by the server if it was written with a scoped token. */
@@ -82,6 +91,8 @@ export interface ScheduleToken {
 interface StoredSchedule extends Schedule {
   readonly nextAtMs: number | null;
   readonly problem: string | null;
+  readonly paused?: true | undefined;
+  readonly runs?: readonly Run[] | undefined;
   readonly by?: string | undefined;
   readonly token?: ScheduleToken | undefined;
 }
@@ -112,10 +123,12 @@ export async function putSchedule(
 ): Promise<AsOf> {
   checkSchedule(schedule);
   const key = scheduleKey(name);
-  const put = (nextAtMs: number | null): Operation[] => [
-    putOp(key, encode({ ...schedule, nextAtMs, problem: null, token: undefined })),
-    ...recordOps(context),
-  ];
+  const overlap = schedule.overlap === "skip" ? "skip" : undefined;
+  const put = (nextAtMs: number | null, old?: ScheduleState): Operation[] => {
+    // The outcomes of runs are looked up in the queue.
+    const kept = { paused: old?.paused, runs: old?.queue === schedule.queue ? old.runs : undefined };
+    return [putOp(key, encode({ ...schedule, ...kept, overlap, nextAtMs, problem: null, token: undefined })), ...recordOps(context)];
+  };
   for (;;) {
     const { compare = [], operations = [] } = (await beside?.()) ?? {};
     let old: ScheduleState | undefined;
@@ -129,12 +142,14 @@ export async function putSchedule(
       continue;
     }
     const running = old?.problem === null && hasSameTimes(old, schedule) ? old : undefined;
-    const wanted = { by: author, ...schedule };
+    const wanted = { by: author, ...schedule, overlap };
     const isSame =
       running !== undefined &&
       running.token?.id === tokenId &&
-      (["queue", "body", "catchUp", "by"] as const).every((field) => running[field] === wanted[field]);
-    const writes = isSame ? unchangedOps(context, key, running.modRevision) : put(running === undefined ? firstAtMs : running.nextAtMs);
+      (["queue", "body", "catchUp", "overlap", "by"] as const).every((field) => running[field] === wanted[field]);
+    const writes = isSame
+      ? unchangedOps(context, key, running.modRevision)
+      : put(running === undefined ? firstAtMs : running.nextAtMs, old);
     const request = txnOf([modifiedAt(key, old?.modRevision ?? 0), ...compare], [...writes, ...operations]);
     const { succeeded, revision } = await commit(context, request, { signal });
     if (succeeded) return { revision: isSame ? running.modRevision : revision };
@@ -154,6 +169,7 @@ export function checkSchedule(schedule: Schedule): void {
   if (Number.isNaN(Number(everyMs ?? 0))) throw errBadField("everyMs", "everyMs: must be a number of milliseconds");
   if ((cron === undefined) === (everyMs === undefined)) throw errBadField("cron", "cron: set either cron or every, but not both");
   if (everyMs !== undefined && !(everyMs >= EVERY_MS_MIN)) throw errBadField("every", "every: must be at least 1s");
+  if (!["allow", "skip"].includes(schedule.overlap ?? "allow")) throw errBadField("overlap", "overlap: must be allow or skip");
   segmentOf(queue, "queue");
 }
 
@@ -174,6 +190,16 @@ export async function deleteSchedule(context: RecipeContext, name: string): Prom
   await commit(context, txnOf([], [deleteOp(oneKey(scheduleKey(name))), ...recordOps(context)]));
 }
 
+/**
+ * Pauses or resumes a schedule. Times that have passed during the pause are not caught up.
+ * @returns false if the schedule was changed since it was read
+ */
+export async function setSchedulePaused(context: RecipeContext, schedule: ScheduleState, isPaused: boolean): Promise<boolean> {
+  if ((schedule.paused === true) === isPaused) return true;
+  const nextAtMs = (schedule.nextAtMs ?? 0) > context.host.clockMs() ? schedule.nextAtMs : null;
+  return update(context, { ...schedule, paused: isPaused || undefined, nextAtMs });
+}
+
 export type RunScheduleOptions = OnceOptions;
 
 /**
@@ -187,7 +213,7 @@ export async function runSchedule(
 ): Promise<AsOf> {
   const schedule = await readSchedule(context, name, { signal });
   if (schedule === undefined) throw errKeyAbsent({ name });
-  const message = messageOf(context, schedule);
+  const message = messageOf(schedule, context.host.clockMs());
   return once(context, { kind: KIND, name, key: idempotencyKey, request: [], signal }, async (parts) => ({
     revision: await putWithin(context, schedule.queue, { puts: [message], parts, signal, isOnce: idempotencyKey !== undefined }),
   }));
@@ -208,6 +234,12 @@ export interface FireOptions extends CallOptions {
   keys?: readonly Bytes[] | undefined;
   /** @internal Called with the time at which a schedule is due next, if it has one. */
   onNext?: ((key: Bytes, atMs: number) => void) | undefined;
+  /** @internal Called with each schedule that was read, after it has fired. */
+  onChecked?: ((schedule: ScheduleState) => void) | undefined;
+  /** @internal Called instead of `onNext` if a schedule waits for a full queue. */
+  onFull?: ((schedule: ScheduleState) => void) | undefined;
+  /** @internal Whether the message of a run is a dead letter. That is then stored, because the dead letter can be deleted. */
+  hasFailed?: ((queue: string, run: Run) => boolean) | undefined;
 }
 
 interface FirePass extends FireOptions {
@@ -223,13 +255,31 @@ export async function fireSchedules(context: RecipeContext, nextTick: NextTick, 
   const { toleranceMs = TOLERANCE_MS, busyMs = 0 } = options;
   const pass = { ...options, missedBeforeMs: context.host.clockMs() - toleranceMs - busyMs };
   let next: number | null = null;
-  for await (const schedule of options.keys === undefined ? eachSchedule(context, options) : schedulesAt(context, options.keys, options)) {
-    const at = await fireOrStop(context, schedule, nextTick, pass);
-    if (at === null) continue;
-    options.onNext?.(scheduleKey(schedule.name), at);
-    if (next === null || at < next) next = at;
+  const schedules = options.keys === undefined ? eachSchedule(context, options) : schedulesAt(context, options.keys, options);
+  for await (const batch of inBatches(schedules)) {
+    const firing = batch.map(async (schedule) => {
+      const at = await fireOrStop(context, schedule, nextTick, pass);
+      options.onChecked?.(schedule);
+      if (at === null) return;
+      options.onNext?.(scheduleKey(schedule.name), at);
+      if (next === null || at < next) next = at;
+    });
+    // Nothing may still be in progress when an error is thrown.
+    for (const result of await Promise.allSettled(firing)) if (result.status === "rejected") throw result.reason;
   }
   return next;
+}
+
+async function* inBatches(schedules: AsyncIterable<ScheduleState>): AsyncGenerator<ScheduleState[], void, void> {
+  let batch: ScheduleState[] = [];
+  let chars = 0;
+  for await (const schedule of schedules) {
+    chars += schedule.body.length;
+    if (batch.push(schedule) < BATCH.schedules && chars < BATCH.chars) continue;
+    yield batch;
+    [batch, chars] = [[], 0];
+  }
+  yield batch;
 }
 
 async function* schedulesAt(
@@ -256,6 +306,15 @@ async function fireOrStop(context: RecipeContext, schedule: ScheduleState, nextT
   if (schedule.problem !== null) return null;
   try {
     const own = options.contextOf?.(schedule) ?? context;
+    const runs = schedule.runs?.map((run): Run =>
+      run.outcome === undefined && options.hasFailed?.(schedule.queue, run) ? { ...run, outcome: "failed" } : run,
+    );
+    if (runs?.some((run, at) => run !== schedule.runs![at])) {
+      const key = scheduleKey(schedule.name);
+      await commit(own, txnOf([modifiedAt(key, schedule.modRevision)], [putOp(key, encode({ ...schedule, runs }))]), options);
+      return own.host.clockMs();
+    }
+    if (schedule.paused === true) return null;
     if (schedule.nextAtMs !== null && schedule.nextAtMs > own.host.clockMs()) return schedule.nextAtMs;
     return await whenAdding(own, schedule.queue, () => fire(own, schedule, nextTick, options), { ...options, priority: "high" });
   } catch (error) {
@@ -264,17 +323,17 @@ async function fireOrStop(context: RecipeContext, schedule: ScheduleState, nextT
     const problem = isRight
       ? `${schedule.by} no longer has the rights to run it, or never had: it needs the queue ${schedule.queue}`
       : error.message;
-    if (!(await stop(context, schedule, problem, options))) return context.host.clockMs(); // it was changed meanwhile, perhaps to one that can run
+    if (!(await update(context, { ...schedule, problem }, options))) return context.host.clockMs(); // it was changed meanwhile, perhaps to one that can run
     options.onRefused?.(schedule, error);
     return null;
   }
 }
 
 /** @returns false if the schedule was changed meanwhile */
-async function stop(context: RecipeContext, schedule: ScheduleState, problem: string, options: CallOptions = {}): Promise<boolean> {
+async function update(context: RecipeContext, schedule: ScheduleState, options: CallOptions = {}): Promise<boolean> {
   const key = scheduleKey(schedule.name);
   // A full store lets a value of any size grow a little, but only in a transaction that also deletes. No schedule has this second key.
-  const writes = [putOp(key, encode({ ...schedule, problem })), deleteOp(oneKey(`${key}/stopped` as Bytes))];
+  const writes = [putOp(key, encode(schedule)), deleteOp(oneKey(`${key}/stopped` as Bytes))];
   return (await commit(context, txnOf([modifiedAt(key, schedule.modRevision)], writes), options)).succeeded;
 }
 
@@ -290,7 +349,7 @@ export async function stopSchedules(context: RecipeContext, { problemOf, onStopp
     for (let schedule: ScheduleState | undefined = found; schedule?.problem === null; schedule = await readSchedule(context, found.name)) {
       const problem = problemOf(schedule);
       if (problem === undefined) break;
-      if (await stop(context, schedule, problem)) onStopped(schedule);
+      if (await update(context, { ...schedule, problem })) onStopped(schedule);
     }
   }
 }
@@ -299,25 +358,33 @@ async function fire(context: RecipeContext, schedule: ScheduleState, nextTick: N
   const { name, modRevision, ...rest } = schedule;
   const now = context.host.clockMs();
   const capacity = await queueCapacity(context, rest.queue, options);
-  if (rest.nextAtMs !== null && capacity.free < 1 && rest.catchUp !== "none") return now + FULL_MS;
+  const isSkipped = rest.nextAtMs !== null && rest.overlap === "skip" && (await hasUnfinishedRun(context, schedule, options));
+  if (rest.nextAtMs !== null && capacity.free < 1 && rest.catchUp !== "none" && !isSkipped) {
+    options.onFull?.(schedule);
+    return options.onFull === undefined ? now + FULL_MS : null;
+  }
   let stored: StoredSchedule;
-  let count = 0;
+  let times: readonly number[] = [];
   try {
-    let { nextAtMs } = rest;
+    let { nextAtMs, runs } = rest;
     if (nextAtMs === null) {
       nextAtMs = nextTick(rest, options.writtenAtMs?.(schedule) ?? now);
       if (nextAtMs === null) return null; // its last run has passed
     } else {
-      const most = Math.min(capacity.free, TICKS_MAX);
-      ({ count, nextAtMs } = due(rest, nextAtMs, nextTick, { now, most, missedBeforeMs: options.missedBeforeMs }));
+      const [dueMs, at] = [nextAtMs, Math.floor(now)];
+      const limits = { now, most: isSkipped ? 0 : Math.min(capacity.free, TICKS_MAX), missedBeforeMs: options.missedBeforeMs };
+      ({ times, nextAtMs } = due(isSkipped ? { ...rest, catchUp: "none" } : rest, dueMs, nextTick, limits));
+      const added = times.map((ms, index): Run => ({ scheduledAt: Math.floor(ms), at, pending: { index, nextAtMs } })).toReversed();
+      if (times[0] !== dueMs) added.push({ scheduledAt: Math.floor(dueMs), at, outcome: isSkipped ? "skipped" : "missed" });
+      runs = trimRuns([...added, ...(runs ?? [])]);
     }
-    stored = { ...rest, nextAtMs };
+    stored = { ...rest, nextAtMs, runs };
   } catch (error) {
     stored = { ...rest, problem: (error as Error).message };
   }
-  const messages = Array.from({ length: count }, () => messageOf(context, schedule));
-  const compare = [modifiedAt(scheduleKey(name), modRevision), ...(count === 0 ? [] : capacity.compare)];
-  const request = txnOf(compare, [putOp(scheduleKey(name), encode(stored)), ...messages, ...(count === 0 ? [] : capacity.count)]);
+  const messages = times.map((ms) => messageOf(schedule, ms));
+  const compare = [modifiedAt(scheduleKey(name), modRevision), ...(times.length === 0 ? [] : capacity.compare)];
+  const request = txnOf(compare, [putOp(scheduleKey(name), encode(stored)), ...messages, ...(times.length === 0 ? [] : capacity.count)]);
   const { succeeded } = await commit(context, request, options);
   if (succeeded) return stored.problem === null ? stored.nextAtMs : null;
   // Another member was faster, the response was lost, or the queue's maximum length has changed. The next check resolves it.
@@ -326,7 +393,7 @@ async function fire(context: RecipeContext, schedule: ScheduleState, nextTick: N
 }
 
 /**
- * Returns the number of messages to send, at most `most`, and the next time. Only `all` sends more than one. Intervals are counted from `dueMs`,
+ * Returns the times to send messages for, at most `most`, and the next time. Only `all` sends more than one. Intervals are counted from `dueMs`,
  * so that a delay does not shift later times.
  */
 function due(
@@ -334,24 +401,25 @@ function due(
   dueMs: number,
   nextTick: NextTick,
   { now, most, missedBeforeMs }: { readonly now: number; readonly most: number; readonly missedBeforeMs: number },
-): { readonly count: number; readonly nextAtMs: number | null } {
+): { readonly times: number[]; readonly nextAtMs: number | null } {
   const { catchUp, everyMs } = schedule;
   if (catchUp === "all") {
-    let count = 0;
+    const times: number[] = [];
     let nextAtMs: number | null = dueMs;
-    for (; nextAtMs !== null && nextAtMs <= now && count < most; count++) nextAtMs = nextTick(schedule, nextAtMs);
-    return { count, nextAtMs };
+    for (; nextAtMs !== null && nextAtMs <= now && times.length < most; nextAtMs = nextTick(schedule, nextAtMs)) times.push(nextAtMs);
+    return { times, nextAtMs };
   }
   const firstAfter = (ms: number): number | null => {
     if (dueMs > ms) return dueMs;
     return everyMs === undefined ? nextTick(schedule, ms) : dueMs + (Math.floor((ms - dueMs) / everyMs) + 1) * everyMs;
   };
   const atMs = catchUp === "one" ? dueMs : firstAfter(missedBeforeMs);
-  return { count: atMs !== null && atMs <= now && most > 0 ? 1 : 0, nextAtMs: firstAfter(now) };
+  return { times: atMs !== null && atMs <= now && most > 0 ? [atMs] : [], nextAtMs: firstAfter(now) };
 }
 
-function messageOf(context: RecipeContext, { queue, body }: Schedule): Operation {
-  return prepareEnqueue({ queue, body: utf8Encode(body) }, context.host.clockMs());
+/** The group also keeps manual runs and those that are caught up from overlapping. */
+function messageOf({ name, queue, body, overlap }: ScheduleState, scheduledAt: number): Operation {
+  return prepareEnqueue({ queue, body: utf8Encode(body), group: overlap === "skip" ? name : null, scheduledAt }, scheduledAt);
 }
 
 /** The schedule in a key. */
@@ -360,14 +428,17 @@ export function stateIn({ key, value, modRevision }: KeyValue): ScheduleState {
   const stored = objectIn(value) as StoredSchedule | undefined;
   const isSchedule = typeof stored?.queue === "string" && typeof stored.body === "string" && scheduleKey(name) === key;
   const hasValidToken = stored?.token === undefined || /^[\w-]+$/.test((stored.token as ScheduleToken | null)?.id ?? "");
-  if (isSchedule && hasValidToken) return { ...stored, name, modRevision };
+  if (isSchedule && hasValidToken) {
+    const problem = stored.paused === true && stored.problem === PAUSED ? null : stored.problem;
+    return { ...stored, problem, ...(stored.runs !== undefined && { runs: parseRuns(stored, modRevision) }), name, modRevision };
+  }
   const nothing = { queue: "", body: "", catchUp: "none", nextAtMs: null } as const;
   return { ...nothing, problem: "written by another program", name, modRevision };
 }
 
 function encode(stored: StoredSchedule & { readonly name?: string; readonly modRevision?: number }): Bytes {
   const { name: _, modRevision: __, ...rest } = stored;
-  return utf8Encode(JSON.stringify(rest));
+  return utf8Encode(JSON.stringify({ ...rest, problem: rest.problem ?? (rest.paused === true ? PAUSED : null) }));
 }
 
 /** @throws QuorateError `badField` */

@@ -4,13 +4,23 @@
  * the scoped token that wrote it is revoked, but not when that expires.
  *
  * The first run reads all schedules and remembers when each is due. Later runs read only those that are due, or that the history shows to
- * have been written. Without that memory or history, a run reads all again.
+ * have been written. Without that memory or history, a run reads all again. A schedule whose queue is full has no deadline: a write to
+ * that queue makes it due. So does a dead letter, which is recorded as the outcome of its run.
  */
 import type { Bytes } from "../../../bytes/bytes.ts";
 import { QuorateError, errPermissionDenied } from "../../../errors.ts";
 import type { RecipeContext } from "../../../recipes/client-port.ts";
-import { readOf } from "../../../recipes/requests.ts";
-import { type ScheduleState, fireSchedules, stopSchedules } from "../../../recipes/queues/schedule.ts";
+import { nameOfKey } from "../../../recipes/names.ts";
+import { segmentBefore } from "../../../recipes/queues/queue-keys.ts";
+import { keysUnder, oneKey, readOf } from "../../../recipes/requests.ts";
+import {
+  type FireOptions,
+  type ScheduleState,
+  fireSchedules,
+  scheduleKey,
+  stateIn,
+  stopSchedules,
+} from "../../../recipes/queues/schedule.ts";
 import { ROOT } from "../../../store/auth/auth-store.ts";
 import { isInRange } from "../../../store/mvcc/key-range.ts";
 import type { RevisionRecord } from "../../../store/version-store-port.ts";
@@ -18,9 +28,13 @@ import { isTokenRevoked } from "../../auth/revoked-tokens.ts";
 import { SCHEDULES, couldMisuse } from "../../auth/schedule-author.ts";
 import { TOKEN_REVOKED, contextAs } from "./job-context.ts";
 import { LeaderJob, earliest } from "./leader-job.ts";
+import { isDeadLetter, isQueueFull, isValidName, isScheduledMessage, problemOfRuns, readMaxLength } from "./schedule-state.ts";
 import { changesAfter } from "../framework/recent-changes.ts";
 import type { V1Services } from "../framework/services.ts";
 
+const QUEUES = keysUnder("/quorate/queues/" as Bytes);
+/** A database is searched this far back for dead letters. One that is not noticed is recorded with the next run of its schedule. */
+const REVISIONS_SEARCHED_MAX = 1_000;
 /** Each single read waits for a read barrier. If more schedules are due, all are read in pages. */
 const KEYS_READ_SINGLY_MAX = 100;
 /** Tolerance where timers can be a minute late in normal operation: alarms of Durable Objects, and hidden pages. */
@@ -33,6 +47,10 @@ export class ScheduleJob extends LeaderJob {
   #nextAtMs: number | null = 0;
   /** When each running schedule is due, by key; undefined if the next run has to read all. */
   #dueMs: Map<Bytes, number> | undefined;
+  /** The queue of each schedule, by name. */
+  readonly #queues = new Map<string, string>();
+  /** Queues for which a schedule waits. */
+  readonly #full = new Set<string>();
   /** Revision up to which all schedules are known. */
   #seen = 0;
   /** Duration of the last run, if it succeeded. */
@@ -48,7 +66,17 @@ export class ScheduleJob extends LeaderJob {
   }
 
   isConcernedBy({ kvs }: RevisionRecord): boolean {
-    return kvs.some(({ key, version }) => version > 0 && isInRange(key, SCHEDULES));
+    return kvs.some(({ key, version }) => {
+      if (isInRange(key, SCHEDULES)) return version > 0 || this.problems.get(nameOfKey("schedules", key)!) !== undefined;
+      if (!isInRange(key, QUEUES)) return false;
+      if (isScheduledMessage(key) && segmentBefore(key) === "x") return true;
+      const isSettings = key.endsWith("/cfg");
+      if (version > 0 && !isSettings) return false;
+      const queue = nameOfKey("queues", key)!;
+      if (this.#dueMs !== undefined) return this.#full.has(queue);
+      // After a restart, it is not known which schedules wait.
+      return this.hasAny && (isSettings || (isValidName(queue) && readMaxLength(this.#services.member.store, queue) !== null));
+    });
   }
 
   protected get nextAtMs(): number | null {
@@ -71,8 +99,16 @@ export class ScheduleJob extends LeaderJob {
     const startedMs = host.monotonicMs();
     const keys = this.#takeDue();
     const dueMs = this.#dueMs ?? new Map<Bytes, number>();
-    const options = {
+    const { store } = this.#services.member;
+    const unseen = new Set(keys === undefined ? this.#queues.keys() : []);
+    const options: FireOptions = {
       keys,
+      onFull: ({ queue }) => void this.#full.add(queue),
+      hasFailed: (queue, run) => isDeadLetter(store, queue, run),
+      onChecked: ({ name }) => {
+        unseen.delete(name);
+        if (isValidName(name)) this.#review(name);
+      },
       onNext: (key: Bytes, atMs: number) => void dueMs.set(key, atMs),
       toleranceMs: this.#toleranceMs,
       busyMs: this.#busyMs,
@@ -82,10 +118,41 @@ export class ScheduleJob extends LeaderJob {
         this.#services.onJobRefused?.({ job: "schedule", subject: name, user: by, error }),
     };
     await fireSchedules(this.#context, this.#services.nextTick, options);
+    for (const name of unseen) this.#review(name);
     this.#dueMs = dueMs;
     this.#nextAtMs = earliest(dueMs.values());
     this.#busyMs = host.monotonicMs() - startedMs;
     this.problems.recordSuccess(null);
+  }
+
+  /** Notes the current queue and problem of a schedule, or that it is deleted. The push job reports the problems of targets. */
+  #review(name: string): void {
+    const [kv] = this.#services.member.store.range(readOf(oneKey(scheduleKey(name)))).kvs;
+    if (kv === undefined) {
+      this.#queues.delete(name);
+      return this.problems.forget(name);
+    }
+    const schedule = stateIn(kv);
+    this.#queues.set(name, schedule.queue);
+    this.problems.report(name, problemOfRuns(this.#services, schedule));
+  }
+
+  /** Makes the schedules due whose queue is no longer full, or whose runs may have a new outcome. */
+  #catchUpWithQueues(after: number, dueMs: Map<Bytes, number>): void {
+    const { store } = this.#services.member;
+    const changed = new Set([...this.#full].filter((queue) => !isQueueFull(store, queue)));
+    for (const queue of changed) this.#full.delete(queue);
+    // Any other change of a message only matters as the end of a problem.
+    const active = new Set<string>();
+    for (const { kv } of changesAfter(store, QUEUES, { after, keyCount: REVISIONS_SEARCHED_MAX }) ?? []) {
+      if (isScheduledMessage(kv.key)) (segmentBefore(kv.key) === "x" ? changed : active).add(nameOfKey("queues", kv.key)!);
+    }
+    if (changed.size + active.size === 0) return;
+    for (const [name, queue] of this.#queues) {
+      if (!changed.has(queue) && !(active.has(queue) && this.problems.get(name) !== undefined)) continue;
+      dueMs.set(scheduleKey(name), 0);
+      this.#nextAtMs = 0;
+    }
   }
 
   /** undefined if the revision is compacted, or was imported without a time. */
@@ -113,13 +180,18 @@ export class ScheduleJob extends LeaderJob {
     const [after, dueMs] = [this.#seen, this.#dueMs];
     if (store.revision === after) return;
     this.#seen = store.revision;
-    const changes = dueMs?.size ? changesAfter(store, SCHEDULES, { after, keyCount: dueMs.size }) : undefined;
+    const keyCount = dueMs === undefined ? 0 : this.#queues.size;
+    if (keyCount > 0) this.#catchUpWithQueues(after, dueMs!);
+    const changes = keyCount > 0 ? changesAfter(store, SCHEDULES, { after, keyCount }) : undefined;
     if (changes === undefined) {
+      for (const { subject } of this.problems.list()) if (subject !== null) this.#review(subject);
       const newer = readOf(SCHEDULES, { limit: 1, keysOnly: true, skipCount: true, minModRevision: after + 1 });
       if (store.range(newer).kvs.length > 0) [this.#dueMs, this.#nextAtMs] = [undefined, 0];
       return;
     }
     for (const { type, kv } of changes) {
+      const name = nameOfKey("schedules", kv.key)!;
+      if (type === "delete" && this.#queues.has(name)) this.#review(name);
       if (type === "delete") dueMs!.delete(kv.key);
       else dueMs!.set(kv.key, 0);
       this.#nextAtMs = 0;

@@ -63,7 +63,7 @@ const UNITS = [
 ] as const;
 
 /** A duration as the flags take it. */
-function durationText(ms: number): string {
+export function durationText(ms: number): string {
   const [unit, size] = UNITS.find(([, one]) => ms >= one && ms % one === 0) ?? ["ms", 1];
   return `${ms / size}${unit}`;
 }

@@ -40,16 +40,18 @@ export const messageOut = z.object({
   deliveries: z.int().describe("Number of deliveries, including this one."),
   priority: z.int(),
   group: z.string().optional(),
+  scheduledAt: z.int().optional().describe("For the message of a schedule: its scheduled time, in milliseconds since 1970."),
   receipt: z.string().optional().describe("Needed to acknowledge the message; missing with `ack=auto`."),
 });
 
-function messageToJson({ id, body, deliveries, priority, group, receipt }: Message): z.infer<typeof messageOut> {
+function messageToJson({ id, body, deliveries, priority, group, scheduledAt, receipt }: Message): z.infer<typeof messageOut> {
   return {
     id,
     body: bytesToJson(body),
     deliveries,
     priority,
     ...(group === null ? {} : { group }),
+    ...(scheduledAt === undefined ? {} : { scheduledAt }),
     ...(receipt === null ? {} : { receipt }),
   };
 }

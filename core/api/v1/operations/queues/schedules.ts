@@ -1,6 +1,7 @@
 /** Operations for schedules: see core/recipes/queues/schedule.ts. */
 import * as z from "zod";
-import { QuorateError, errBadField, errAbsent } from "../../../../errors.ts";
+import { EMPTY } from "../../../../bytes/bytes.ts";
+import { QuorateError, errBadField, errAbsent, isQuorateError } from "../../../../errors.ts";
 import {
   type Schedule,
   type ScheduleState,
@@ -10,24 +11,31 @@ import {
   readSchedule,
   runSchedule,
   scheduleKey,
+  setSchedulePaused,
   stateIn,
 } from "../../../../recipes/queues/schedule.ts";
 import { declaredAt } from "../../../../recipes/declare.ts";
 import { prefixOf } from "../../../../recipes/names.ts";
-import { keysUnder, oneKey, rangeOp, readOf } from "../../../../recipes/requests.ts";
+import { keysUnder, oneKey, putOp, rangeOp, readOf, txnOf } from "../../../../recipes/requests.ts";
+import { targetKeys } from "../../../../recipes/push/target-keys.ts";
+import { commit } from "../../../../recipes/retry.ts";
+import { ROOT } from "../../../../store/auth/auth-store.ts";
 import { objectIn } from "../../../../recipes/stored.ts";
 import type { StoreView } from "../../../../store/store-view.ts";
 import { idempotencyKey } from "../../framework/conditions.ts";
 import { durationField, nameParam } from "../../framework/fields.ts";
 import type { Caller } from "../../../auth/caller.ts";
-import { SCHEDULES, messagesOf } from "../../../auth/schedule-author.ts";
+import { SCHEDULES, couldMisuse, messagesOf } from "../../../auth/schedule-author.ts";
 import { keysIn, readableParts } from "../../framework/readable-keys.ts";
 import { lazyKeys } from "../../framework/lazy-lists.ts";
 import { LazyList, lazyJson } from "../../framework/long-json.ts";
-import { operation } from "../../framework/operation.ts";
+import { type Call, operation } from "../../framework/operation.ts";
 import { empty, etagOf, json } from "../../framework/reply.ts";
 import type { V1Services } from "../../framework/services.ts";
 import { scheduleRead } from "../../../scheduled-reads.ts";
+import type { ApiReply } from "../../../http/exchange.ts";
+import { contextAs } from "../../jobs/job-context.ts";
+import { RUN_OUTCOMES, problemOfSchedule, readOutcome } from "../../jobs/schedule-state.ts";
 import { planTargetOf, targetIn } from "./target-fields.ts";
 
 const params = z.object({ name: nameParam });
@@ -46,7 +54,15 @@ const scheduleIn = z.strictObject({
     .enum(["none", "one", "all"])
     .default("one")
     .describe("What to do after an outage: send nothing, one message, or one for each missed time."),
+  overlap: z.enum(["allow", "skip"]).optional().describe("`skip` leaves out a run while the previous one is unfinished. Default: `allow`."),
   target: targetIn.optional().describe("Sets the target of the queue in the same transaction. Without it, the queue keeps its target."),
+});
+
+const runOut = z.object({
+  scheduledAt: z.int().describe("In milliseconds since 1970."),
+  at: z.int().describe("When it was sent or left out."),
+  id: z.string().nullable().describe("ID of its message, as in dead letters and the attempts of a target; null if it was left out."),
+  outcome: z.enum(RUN_OUTCOMES).describe("`finished`: its message was acknowledged or deleted. `failed`: it became a dead letter."),
 });
 
 const scheduleOut = z.object({
@@ -57,28 +73,50 @@ const scheduleOut = z.object({
   queue: z.string(),
   body: z.string(),
   catchUp: z.enum(["none", "one", "all"]),
-  next: z.int().nullable().describe("In milliseconds since 1970, by the store's clock; null if it is not known yet."),
-  last: z
-    .int()
-    .nullable()
-    .describe(
-      "When it last ran or skipped one of its times, in milliseconds since 1970; null if it has not since it was changed, or if the history of the store does not go back that far.",
-    ),
-  problem: z.string().nullable().describe("Why it does not run; null if it does."),
+  overlap: z.enum(["allow", "skip"]),
+  paused: z.boolean(),
+  next: z.int().nullable().describe("In milliseconds since 1970, by the store's clock; null if it is paused or the time is not known yet."),
+  last: z.int().nullable().describe("When it last ran or skipped one of its times, in milliseconds since 1970; null if no run is known."),
+  runs: z.array(runOut).describe("The last 10 scheduled runs, newest first."),
+  problem: z.string().nullable().describe("Why it has stopped, or its runs or its target fail; null if they work."),
   by: z.string().optional().describe("User whose permissions it runs with, if authentication is on."),
 });
 
-function toJson(store: StoreView, state: ScheduleState): z.infer<typeof scheduleOut> {
-  const { everyMs, nextAtMs, modRevision: _, token: __, ...rest } = state;
-  const every = everyMs === undefined ? {} : { every: everyMs };
-  return { ...rest, ...every, next: nextAtMs === null ? null : Math.round(nextAtMs), last: lastRunOf(store, state) };
+function toJson({ services, member }: Pick<Call, "services" | "member">, state: ScheduleState): z.infer<typeof scheduleOut> {
+  const { everyMs, nextAtMs, overlap = "allow", paused = false, runs = [], modRevision: _, token: __, ...rest } = state;
+  return {
+    ...rest,
+    ...(everyMs !== undefined && { every: everyMs }),
+    overlap,
+    paused,
+    next: nextAtMs === null || paused ? null : Math.round(nextAtMs),
+    last: runs[0]?.at ?? lastRunOf(services.member.store, state),
+    runs: runs.map((run) => ({
+      scheduledAt: run.scheduledAt,
+      at: run.at,
+      id: run.id ?? null,
+      outcome: readOutcome(services, state.queue, run),
+    })),
+    problem: problemOfSchedule(services, state, () => mayReadTarget(member.store, state.queue)),
+  };
 }
 
-/** A run writes the schedule with its next time. So the last change was a run if one was due before it. */
-function lastRunOf(store: StoreView, { name, modRevision, problem, nextAtMs }: ScheduleState): number | null {
-  if (problem !== null || modRevision - 1 < Math.max(1, store.compactedRevision)) return null;
+function mayReadTarget(store: StoreView, queue: string): boolean {
+  try {
+    store.range(readOf(targetKeys(queue), { countOnly: true }));
+    return true;
+  } catch (error) {
+    if (!isQuorateError(error)) throw error;
+    return false;
+  }
+}
+
+/** For runs of earlier releases, which stored none. A run writes the next time, so the last change was a run if one was due before it. */
+function lastRunOf(store: StoreView, { name, modRevision, problem, paused, nextAtMs }: ScheduleState): number | null {
+  if (problem !== null || paused || modRevision - 1 < Math.max(1, store.compactedRevision)) return null;
   const [before] = store.range(readOf(oneKey(scheduleKey(name)), { revision: modRevision - 1 })).kvs;
-  const due = before && objectIn(before.value)?.["nextAtMs"];
+  const previous = before && objectIn(before.value);
+  const due = previous?.["paused"] === true ? undefined : previous?.["nextAtMs"];
   const { time } = store.origin(modRevision);
   return typeof due === "number" && due <= time && due !== nextAtMs ? time : null;
 }
@@ -119,7 +157,7 @@ const put = operation({
   tag: "schedules",
   summary: "Sets a schedule, which adds messages to a queue at set times.",
   description:
-    "Setting the same schedule again changes nothing. Its next time stays as long as `cron`, `every` and `tz` do. The caller must be allowed to put messages to the queue.",
+    "Setting the same schedule again changes nothing. A pause is kept. Its next time stays as long as `cron`, `every` and `tz` do. The caller must be allowed to put messages to the queue.",
   params,
   body: scheduleIn,
   needsTxnExtras: ({ target }) => target !== undefined,
@@ -145,13 +183,13 @@ const read = operation({
   method: "GET",
   path: PATH,
   tag: "schedules",
-  summary: "Returns a schedule, and when it runs next.",
+  summary: "Returns a schedule with its next time and its recent runs.",
   params,
   replies: { 200: { description: "The current state.", schema: scheduleOut } },
-  handle: async ({ params: { name }, context, member, signal }) => {
+  handle: async ({ params: { name }, context, member, services, signal }) => {
     const found = await readSchedule(context, name, { signal });
     if (found === undefined) throw errAbsent(`the schedule ${JSON.stringify(name)}`, { name });
-    return json(200, toJson(member.store, found), undefined, { etag: etagOf(found.modRevision), "cache-control": "no-cache" });
+    return json(200, toJson({ services, member }, found), undefined, { etag: etagOf(found.modRevision), "cache-control": "no-cache" });
   },
 });
 
@@ -169,7 +207,7 @@ const list = operation({
     // The caller may read these keys, and a long reply must not be aborted because its token expires.
     const list = new LazyList(
       all,
-      (kv) => toJson(services.member.store, stateIn(kv)),
+      (kv) => toJson(call, stateIn(kv)),
       ({ value }) => value.length,
     );
     return lazyJson({ request, services }, list);
@@ -192,6 +230,41 @@ const run = operation({
   replay: (_, { revision }) => json(201, { revision }, revision),
 });
 
+/** A write by the caller would make it the author. So the caller only proves that it may write, with a branch that never runs. */
+async function changePause(
+  { params: { name }, context, services, signal }: Call<{ readonly name: string }>,
+  isPaused: boolean,
+): Promise<ApiReply> {
+  await commit(context, txnOf([], [], [putOp(scheduleKey(name), EMPTY)]), { signal });
+  for (;;) {
+    const found = await readSchedule(context, name, { signal });
+    if (found === undefined) throw errAbsent(`the schedule ${JSON.stringify(name)}`, { name });
+    // Root would become the author of a schedule that has none.
+    const isUntrusted = typeof found.by !== "string" && couldMisuse(services.member.store.auth, name, found.queue);
+    if (await setSchedulePaused(isUntrusted ? context : contextAs(services, ROOT), found, isPaused)) return empty(204);
+  }
+}
+
+const pause = operation({
+  method: "POST",
+  path: `${PATH}/pause`,
+  tag: "schedules",
+  summary: "Pauses a schedule. Setting it again does not resume it.",
+  params,
+  replies: { 204: { description: "The schedule is paused." } },
+  handle: (call) => changePause(call, true),
+});
+
+const resume = operation({
+  method: "POST",
+  path: `${PATH}/resume`,
+  tag: "schedules",
+  summary: "Resumes a schedule, without the runs that were due during the pause.",
+  params,
+  replies: { 204: { description: "The schedule is not paused." } },
+  handle: (call) => changePause(call, false),
+});
+
 const remove = operation({
   method: "DELETE",
   path: PATH,
@@ -206,4 +279,4 @@ const remove = operation({
   replay: () => empty(204),
 });
 
-export const scheduleOperations = [put, read, list, run, remove] as const;
+export const scheduleOperations = [put, read, list, run, pause, resume, remove] as const;

@@ -1,0 +1,62 @@
+/** The recent runs of a schedule. They are stored in its value, by the transaction that sends their messages. */
+import type { CallOptions, RecipeContext } from "../client-port.ts";
+import { segmentOf } from "../names.ts";
+import { foundAt, keysUnder, oneKey, rangeOp, txnOf } from "../requests.ts";
+import { commit } from "../retry.ts";
+import { PRIORITY_DEFAULT, queueKey } from "./queue-keys.ts";
+import { idsAt } from "./queue.ts";
+
+const RUNS_MAX = 10;
+/** Maximum number of messages that one transaction adds. */
+export const TICKS_MAX = 50;
+
+export interface Run {
+  readonly scheduledAt: number;
+  /** When it was sent or left out. */
+  readonly at: number;
+  /** Missing if it has no message. */
+  readonly id?: string;
+  /** Missing unless it has no message, or that became a dead letter. Other outcomes are read from the queue. */
+  readonly outcome?: "skipped" | "missed" | "failed";
+  /**
+   * Stored instead of `id`, which depends on the revision of the write: the position of the message in its transaction. Earlier releases copy
+   * this field when they run or stop the schedule, so it only counts while the next time is the same and there is no problem.
+   */
+  readonly pending?: { readonly index: number; readonly nextAtMs: number | null };
+}
+
+/** Returns the runs in a stored schedule, with their IDs. Those that another program has written are ignored. */
+export function parseRuns(
+  stored: { readonly runs?: unknown; readonly nextAtMs: number | null; readonly problem: string | null },
+  modRevision: number,
+): Run[] {
+  const runs = Array.isArray(stored.runs) ? (stored.runs as (Run | null)[]).slice(0, RUNS_MAX) : [];
+  return runs.flatMap((one) => {
+    if (one === null || !Number.isSafeInteger(one.scheduledAt) || !Number.isSafeInteger(one.at)) return [];
+    const { pending, ...run } = one;
+    if (!pending) return run.id === undefined || (typeof run.id === "string" && /^[\d.]+$/.test(run.id)) ? run : [];
+    const isCurrent = pending.nextAtMs === stored.nextAtMs && stored.problem === null && Number.isInteger(pending.index);
+    const id = isCurrent && idsAt(modRevision, Math.min(pending.index + 1, TICKS_MAX))[pending.index];
+    return id ? { ...run, id } : [];
+  });
+}
+
+/** Shortens a list of runs, newest first. The last one with a message is always kept, because it may be why the others were skipped. */
+export function trimRuns(runs: readonly Run[]): Run[] {
+  const sent = runs.findIndex(({ id, pending }) => id !== undefined || pending !== undefined);
+  return sent < RUNS_MAX ? runs.slice(0, RUNS_MAX) : [...runs.slice(0, RUNS_MAX - 1), runs[sent]!];
+}
+
+/** Whether the last message is still visible, or the schedule's group has one that is in flight or waits for a retry. */
+export async function hasUnfinishedRun(
+  context: RecipeContext,
+  { name, queue, runs }: { readonly name: string; readonly queue: string; readonly runs?: readonly Run[] | undefined },
+  { signal }: CallOptions,
+): Promise<boolean> {
+  const last = runs?.find(({ id }) => id !== undefined);
+  const ranges = [oneKey(queueKey(queue, `g/${segmentOf(name)}`))];
+  if (last !== undefined) ranges.push(keysUnder(queueKey(queue, `i/${PRIORITY_DEFAULT}/${last.id}!`)));
+  const reads = ranges.map((range) => rangeOp(range, { keysOnly: true }));
+  const result = await commit(context, txnOf([], reads), { signal });
+  return reads.some((_, at) => foundAt(result, at).length > 0);
+}

@@ -1,0 +1,111 @@
+/** `quorate schedule`: declares, shows, runs, pauses and deletes schedules. */
+import { type Command, Option } from "commander";
+import {
+  type ScheduleStatus,
+  listScheduleStatuses,
+  pauseSchedule,
+  putSchedule,
+  resumeSchedule,
+  runSchedule,
+  scheduleStatus,
+} from "../../../../client/operations/schedule.ts";
+import type { RecipeContext } from "../../../../core/recipes/client-port.ts";
+import { milliseconds } from "../../../../core/recipes/durations.ts";
+import { type Schedule, deleteSchedule } from "../../../../core/recipes/queues/schedule.ts";
+import { type ClientCommand, durationOf, newCommand, onCluster } from "../../client-command.ts";
+import { CommandError, EXIT } from "../../exit-codes.ts";
+import { type TargetFlags, countGiven, targetOf, withTargetFlags } from "./target-flags.ts";
+import { type Fact, durationText, shownFacts, shownLine, shownRows } from "./target-output.ts";
+
+export function command(): Command {
+  const group = newCommand("schedule", "add a message to a queue at set times", [
+    'schedule set nightly --cron "30 4 * * *" --url https://app.example.com/jobs/nightly',
+    "schedule set poll --every 10s --overlap skip",
+    "schedule get nightly",
+    "schedule pause nightly",
+    "schedule list",
+  ]);
+  const actions = [
+    action(named("run", "send the message now, in addition to the scheduled runs"), runSchedule, "triggered"),
+    action(named("pause", "send no messages until the schedule is resumed"), pauseSchedule, "paused"),
+    action(named("resume", "continue with the next scheduled time"), resumeSchedule, "resumed"),
+    action(named("delete", "delete a schedule; its queue keeps its messages and target"), deleteSchedule, "deleted"),
+  ];
+  for (const part of [set(), get(), list(), ...actions]) group.addCommand(part);
+  return group;
+}
+
+const named = (name: string, description: string): ClientCommand =>
+  newCommand(name, description).argument("<name>", "name of the schedule");
+const formatTime = (ms: number | null): string => (ms === null ? "-" : new Date(ms).toISOString());
+const formatState = ({ paused, problem }: ScheduleStatus): string => (problem !== null ? "failing" : paused ? "paused" : "active");
+
+/** The JSON format prints an `id` as a number, so the ID of a message is called `message`. */
+const toJson = (status: ScheduleStatus): object => ({ ...status, runs: status.runs.map(({ id, ...run }) => ({ ...run, message: id })) });
+
+interface SetFlags extends TargetFlags, Partial<Omit<Schedule, "everyMs">> {
+  readonly every?: string;
+}
+
+function set(): Command {
+  const command = named("set", "declare a schedule, and optionally the target of its queue")
+    .withNotes(
+      `Give --cron or --every. With --url, --service or --binding, the target of the queue is declared too, as by "quorate target set".
+Declaring the same schedule again changes nothing, and a paused one stays paused.`,
+    )
+    .option("--cron <EXPRESSION>", 'cron expression in quotes, such as "30 4 * * *"')
+    .option("--every <DURATION>", "interval of at least 1s")
+    .option("--tz <ZONE>", "time zone of the cron expression (default: UTC)")
+    .option("--queue <NAME>", "queue for the messages (default: the name of the schedule)")
+    .option("--body <TEXT>", "content of each message")
+    .addOption(new Option("--catch-up <RUNS>", "missed runs to send after an outage").choices(["none", "one", "all"]).default("one"))
+    .addOption(
+      new Option("--overlap <POLICY>", "what to do while the previous run is unfinished").choices(["allow", "skip"]).default("allow"),
+    );
+  return onCluster<SetFlags>(withTargetFlags(command), async ({ cluster, print }, [name], flags) => {
+    const { cron, every, tz, queue = name!, body = "", catchUp = "one", overlap } = flags;
+    if (countGiven({ cron, every }) !== 1) throw new CommandError("a schedule needs exactly one of --cron and --every", EXIT.usage);
+    const everyMs = every === undefined ? undefined : milliseconds(durationOf(every, "--every"), "--every");
+    const saved = await putSchedule(cluster.client(), name!, {
+      cron,
+      everyMs,
+      tz,
+      queue,
+      body,
+      catchUp,
+      overlap,
+      target: await targetOf(flags),
+    });
+    print.show(shownLine(`Schedule ${name} feeds the queue ${queue}`, saved));
+  });
+}
+
+function get(): Command {
+  return onCluster(named("get", "print a schedule with its recent runs"), async ({ cluster, print }, [name]) => {
+    const found = await scheduleStatus(cluster.client(), name!);
+    if (found === null) throw new CommandError(`there is no schedule ${name}`);
+    const { cron, tz, queue, catchUp, overlap, problem } = found;
+    const every = found.every === undefined ? undefined : durationText(found.every);
+    const facts = { cron, every, tz, queue, catchUp, overlap, state: formatState(found), problem, next: formatTime(found.next) };
+    const runs = found.runs.map(({ scheduledAt, outcome, id }): Fact => [
+      "run",
+      `${formatTime(scheduledAt)} ${outcome}${id === null ? "" : `, message ${id}`}`,
+    ]);
+    print.show(shownFacts([...Object.entries(facts), ...runs], toJson(found)));
+  });
+}
+
+function list(): Command {
+  return onCluster(newCommand("list", "list all schedules"), async ({ cluster, print }) => {
+    const all = await listScheduleStatuses(cluster.client());
+    const rows = all.map((one) => [one.name, one.queue, formatState(one), formatTime(one.next), one.runs[0]?.outcome ?? "-"]);
+    print.show(shownRows(["NAME", "QUEUE", "STATE", "NEXT", "LAST RUN"], rows, all.map(toJson)));
+  });
+}
+
+function action(command: ClientCommand, send: (context: RecipeContext, name: string) => Promise<unknown>, done: string): Command {
+  return onCluster(command, async ({ cluster, print }, [name]) => {
+    await send(cluster.client(), name!);
+    print.show(shownLine(`Schedule ${name} ${done}`, { [done]: name }));
+  });
+}
