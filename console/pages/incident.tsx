@@ -3,7 +3,15 @@
  * diagnostic details.
  */
 import { useRef } from "preact/hooks";
-import { type Incident as Report, type IncidentMember, clockSkewText, incidentText, stalledText } from "../../client/incident.ts";
+import {
+  type Incident as Report,
+  type IncidentMember,
+  clockSkewText,
+  failingJobsText,
+  incidentText,
+  jobTitle,
+  stalledText,
+} from "../../client/incident.ts";
 import { KINDS } from "../../core/recipes/locks/holders.ts";
 import { isTransient } from "../../core/recipes/retry.ts";
 import { type ApiCall, send } from "../api.ts";
@@ -42,17 +50,17 @@ function reader(): (signal: AbortSignal) => Promise<Report> {
         const isBrief = before !== undefined && count % FULL_REPORT_EVERY !== 0;
         const found = await send<Report>(isBrief ? { ...REPORT, path: `${REPORT.path}?brief` } : REPORT, over);
         count++;
-        return (before = { ...workIn(before), ...found });
+        return (before = { ...(isBrief && workIn(before)), ...found });
       },
       signal,
     );
 }
 
 /** The fields that a brief report omits. */
-function workIn(report: Report | undefined): Pick<Report, "failing" | "held" | "still"> {
+function workIn(report: Report | undefined): Pick<Report, "failing" | "held" | "still" | "jobs" | "namespaceJobs"> {
   if (report?.failing === undefined || report.held === undefined || report.still === undefined) return {};
-  const { failing, held, still } = report;
-  return { failing, held, still };
+  const { failing, held, still, jobs, namespaceJobs = [] } = report;
+  return { failing, held, still, namespaceJobs, ...(jobs && { jobs }) };
 }
 
 export function Incident() {
@@ -121,14 +129,17 @@ const STATES = { ok: "warn", warning: "warn", bad: "bad" } as const;
 
 const failingText = (count: number): string => counted(count, "instance fails its check", "instances fail their checks");
 const standingText = (count: number): string => counted(count, "consumer stands still", "consumers stand still");
+const countJobs = ({ jobs, namespaceJobs = [] }: Report): number => namespaceJobs.reduce((sum, { count }) => sum + count, jobs?.count ?? 0);
 
 /** Problems of the applications that use the store. */
-function applicationProblems({ failing, held, still }: Report): readonly string[] {
+function applicationProblems(report: Report): readonly string[] {
+  const { failing, held, still } = report;
   const deadlocked = held?.first.filter(({ deadlock }) => deadlock).length ?? 0;
   return [
     ...(failing === undefined || failing.count === 0 ? [] : [failingText(failing.count)]),
     ...(deadlocked === 0 ? [] : [`${counted(deadlocked, "lock")} ${deadlocked === 1 ? "is" : "are"} in a deadlock`]),
     ...(still === undefined || still.count === 0 ? [] : [standingText(still.count)]),
+    ...(countJobs(report) === 0 ? [] : [failingJobsText(countJobs(report))]),
   ];
 }
 
@@ -203,6 +214,7 @@ function Details({ report }: { readonly report: Report }) {
       )}
       <h2>Members</h2>
       <Members members={members} />
+      {countJobs(report) > 0 && <Jobs report={report} />}
       {isQuiet && <Nothing>No health check fails, no lock has been held for long, and no consumer stands still.</Nothing>}
       {failing !== undefined && failing.count > 0 && (
         <>
@@ -281,6 +293,32 @@ function Details({ report }: { readonly report: Report }) {
           <More list={still} />
         </>
       )}
+    </>
+  );
+}
+
+function Jobs({ report }: { readonly report: Report }) {
+  const { jobs, namespaceJobs = [] } = report;
+  const rows = [
+    ...(jobs?.first ?? []).map((job) => [jobTitle(job), job.problem] as const),
+    ...namespaceJobs.map(({ namespace, count }) => [`namespace ${namespace}`, failingJobsText(count)] as const),
+  ];
+  return (
+    <>
+      <h2>{failingJobsText(countJobs(report))}</h2>
+      <Table label="Jobs with a problem" columns={["Job", "Problem"]}>
+        {rows.map(([title, problem]) => (
+          <tr key={title}>
+            <th scope="row">
+              <Name text={title} />
+            </th>
+            <td class="long">
+              <Name text={problem} />
+            </td>
+          </tr>
+        ))}
+      </Table>
+      {jobs !== undefined && <More list={jobs} />}
     </>
   );
 }

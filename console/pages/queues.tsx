@@ -1,7 +1,7 @@
 /** Queues with their message counts, and the page of a single queue: next messages, dead messages, condition and push target. */
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
-import type { TargetState } from "../../client/client.ts";
+import type { TargetAttempt, TargetState } from "../../client/client.ts";
 import { kindPrefix } from "../../core/recipes/names.ts";
 import { queueKey } from "../../core/recipes/queues/queue-keys.ts";
 import { type ApiCall, v3Write, send } from "../api.ts";
@@ -11,6 +11,7 @@ import { useLive } from "../parts/keys/changes.ts";
 import { Empty, Failure, Nothing, insteadOf } from "../parts/failure.tsx";
 import { Name, inText } from "../parts/name.tsx";
 import { NAMES_MAX } from "../parts/recipes/names-of.ts";
+import { PushAttempts } from "../parts/recipes/push-attempts.tsx";
 import { PushTarget } from "../parts/recipes/push-target.tsx";
 import { type QueueState, getQueue as get, queueStates, unlessUnknown } from "../parts/recipes/queue-states.ts";
 import { Table } from "../parts/table.tsx";
@@ -97,12 +98,13 @@ function OneQueue({ name }: { readonly name: string }) {
       send<{ readonly kind: string; readonly open: boolean }>(get(`${path}/condition`), signal).catch(unlessUnknown),
       send<TargetState>(get(`${path}/target`), signal).catch(unlessUnknown),
     ]);
-    return { state, messages, flying, dead, condition, target, asOf: state.revision };
+    const attempts = target && (await send<readonly TargetAttempt[]>(get(`${path}/target/attempts`), signal).catch(unlessUnknown));
+    return { state, messages, flying, dead, condition, target, attempts, asOf: state.revision };
   };
   const polled = useLive({ prefix: queueKey(name, "") }, load, { everyMs: EVERY_MS, changes: reloads });
   const { value, error } = polled;
   if (value === undefined) return insteadOf(polled, "the queue");
-  const { state, messages, flying, dead, condition, target } = value;
+  const { state, messages, flying, dead, condition, target, attempts = [] } = value;
   const reload = (): void => setReloads(reloads + 1);
   return (
     <>
@@ -135,6 +137,7 @@ function OneQueue({ name }: { readonly name: string }) {
         </div>
       </dl>
       {target !== undefined && <PushTarget queue={name} target={target} onDone={reload} />}
+      {attempts.length > 0 && <PushAttempts attempts={attempts} />}
       <h2>Next messages</h2>
       {messages.length === 0 ? <Nothing>There are no visible messages.</Nothing> : <Messages of="Next" messages={messages} />}
       <div class="bar">

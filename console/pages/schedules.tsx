@@ -2,7 +2,7 @@
 import { useState } from "preact/hooks";
 import { type ApiCall, send } from "../api.ts";
 import { nameSegment } from "../key-value.ts";
-import { AsCurl, Confirm } from "../parts/action.tsx";
+import { Action, AsCurl, Confirm } from "../parts/action.tsx";
 import { Empty, Failure, insteadOf } from "../parts/failure.tsx";
 import { Name, inText } from "../parts/name.tsx";
 import { Paged } from "../parts/paged.tsx";
@@ -26,14 +26,20 @@ interface Schedule {
   readonly next: number | null;
   readonly last: number | null;
   readonly problem: string | null;
+  /** Earlier releases omit this and `runs`. */
+  readonly paused?: boolean;
+  /** Newest first. */
+  readonly runs?: readonly { readonly at: number; readonly outcome: string }[];
 }
+
+const TONES: Readonly<Record<string, string>> = { finished: "good", failed: "bad", retrying: "warn", skipped: "warn", missed: "warn" };
 
 export function Schedules() {
   const [reloads, setReloads] = useState(0);
   const polled = usePoll((signal) => send<readonly Schedule[]>(SCHEDULES, signal), EVERY_MS, "", reloads);
   const { value, error } = polled;
   if (value === undefined) return insteadOf(polled, "schedules");
-  // Stopped schedules come first: they are the reason to open this page.
+  // Schedules with a problem come first: they are the reason to open this page.
   const all = value.toSorted((a, b) => Number(a.problem === null) - Number(b.problem === null) || (a.next ?? 0) - (b.next ?? 0));
   return (
     <>
@@ -45,7 +51,7 @@ export function Schedules() {
       ) : (
         <Paged items={all} what="schedule">
           {(shown) => (
-            <Table label="Schedules" columns={["Schedule", "Runs", "Queue", "Next run", "Last run", { hidden: "Actions" }]}>
+            <Table label="Schedules" columns={["Schedule", "Runs", "Queue", "State", "Next run", "Last run", { hidden: "Actions" }]}>
               {shown.map((one) => (
                 <Row key={one.name} schedule={one} onDone={() => setReloads(reloads + 1)} />
               ))}
@@ -61,7 +67,8 @@ export function Schedules() {
 }
 
 function Row({ schedule, onDone }: { readonly schedule: Schedule; readonly onDone: () => void }) {
-  const { name, cron, every = 0, tz = "UTC", queue, next, last, problem } = schedule;
+  const { name, cron, every = 0, tz = "UTC", queue, next, problem, paused = false } = schedule;
+  const path = `/v1/schedules/${encodeURIComponent(name)}`;
   return (
     <tr data-schedule={name}>
       <th scope="row">
@@ -78,15 +85,18 @@ function Row({ schedule, onDone }: { readonly schedule: Schedule; readonly onDon
           </Link>
         )}
       </td>
+      <td class="long">
+        {paused && <span class="tag warn">paused</span>}{" "}
+        {problem !== null && <span class="tag bad">{next === null && !paused ? "stopped" : "failing"}</span>}
+        {!paused && problem === null && <span class="tag good">active</span>}
+        {problem !== null && (
+          <small>
+            <Name text={problem} />
+          </small>
+        )}
+      </td>
       <td>
-        {problem !== null ? (
-          <>
-            <span class="tag bad">stopped</span>
-            <small>
-              <Name text={problem} />
-            </small>
-          </>
-        ) : next === null ? (
+        {next === null ? (
           "–"
         ) : (
           <>
@@ -96,16 +106,32 @@ function Row({ schedule, onDone }: { readonly schedule: Schedule; readonly onDon
         )}
       </td>
       <td>
-        {last === null ? <span title="Not since it was changed, or before the history that is kept">unknown</span> : <When ms={last} />}
+        <LastRun schedule={schedule} />
       </td>
       <td class="does">
+        {paused ? (
+          <Action label="Resume" call={{ method: "POST", path: `${path}/resume` }} done={`Resumed ${name}.`} onDone={onDone} />
+        ) : (
+          <Confirm
+            trigger="Pause …"
+            triggerName={`Pause … ${name}`}
+            title={`Pause ${inText(name)}?`}
+            label="Pause"
+            danger={false}
+            call={{ method: "POST", path: `${path}/pause` }}
+            done={`Paused ${name}.`}
+            onDone={onDone}
+          >
+            It adds no messages until you resume it. Those that are in the queue are still delivered.
+          </Confirm>
+        )}
         <Confirm
           trigger="Run now …"
           triggerName={`Run now … ${name}`}
           title={`Run ${inText(name)} now?`}
           label="Run now"
           danger={false}
-          call={{ method: "POST", path: `/v1/schedules/${encodeURIComponent(name)}/run` }}
+          call={{ method: "POST", path: `${path}/run` }}
           done={`Sent the message of ${name}.`}
           onDone={onDone}
         >
@@ -113,5 +139,18 @@ function Row({ schedule, onDone }: { readonly schedule: Schedule; readonly onDon
         </Confirm>
       </td>
     </tr>
+  );
+}
+
+function LastRun({ schedule: { last, runs = [] } }: { readonly schedule: Schedule }) {
+  const [run] = runs;
+  if (run === undefined) return last === null ? <>none recorded</> : <When ms={last} />;
+  return (
+    <>
+      <When ms={run.at} />
+      <small>
+        <span class={`tag ${TONES[run.outcome] ?? ""}`}>{run.outcome}</span>
+      </small>
+    </>
   );
 }

@@ -337,4 +337,6 @@ export const CONSOLE_ACTIONS: Readonly<Record<string, string>> = {
   "Pause a push target": "POST /v1/queues/{name}/target/pause",
   "Resume a push target": "POST /v1/queues/{name}/target/resume",
   "Run a schedule now": "POST /v1/schedules/{name}/run",
+  "Pause a schedule": "POST /v1/schedules/{name}/pause",
+  "Resume a schedule": "POST /v1/schedules/{name}/resume",
 };

@@ -50,7 +50,7 @@ export function daySuite(lab: () => ConsoleLab): void {
       const row = page.locator('tr[data-schedule="night / <b>"]');
       await row.getByText("Europe/Berlin").waitFor();
       await row.getByText(/^in \d+ (h|min)/).waitFor();
-      await lab().confirm(row.getByRole("button"), "Run now");
+      await lab().confirm(row.getByRole("button", { name: "Run now" }), "Run now");
       await page.locator("tr[data-schedule=often] time").nth(1).waitFor();
       await row.getByRole("link", { name: "reports" }).click();
       await page.locator("tr[data-message=Next]").getByText("all").waitFor();

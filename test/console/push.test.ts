@@ -20,7 +20,7 @@ test.skipIf(chromiumProgram === undefined)(
     let delivered = 0;
     const receiver = createServer((_, reply) => {
       if (status === 200) delivered++;
-      reply.writeHead(status).end();
+      reply.writeHead(status).end("<b>the database is down</b>");
     });
     await once(receiver.listen(0, "127.0.0.1"), "listening");
     onTestFinished(() => void receiver.close());
@@ -43,6 +43,7 @@ test.skipIf(chromiumProgram === undefined)(
     await page.goto(`${server.url}/console/queues/mails`);
     await page.locator("tr[data-message=Dead]").getByText("503").waitFor();
     await fact("error").getByText("HTTP 503").waitFor();
+    await page.locator("tr[data-attempt=dead]").getByText("<b>the database is down</b>").waitFor();
     await fact("state").getByText("active").waitFor();
     expect(await fact("destination").textContent()).toBe(url);
     expect(await fact("limits").textContent()).toBe("10 requests at a time, 100 per 1 min, timeout 30 s, retries after 1 s to 1 h");
@@ -81,5 +82,17 @@ test.skipIf(chromiumProgram === undefined)(
     expect(await page.evaluate(() => document.documentElement.scrollWidth - innerWidth)).toBeLessThanOrEqual(0);
     expect(await page.content()).not.toContain("whsec_");
     expect(requested.filter((one) => one.includes("secret"))).toEqual([]);
+
+    await fetch(`${server.url}/v1/schedules/digest`, { method: "PUT", body: JSON.stringify({ every: "1h", queue: "mails" }) });
+    await page.goto(`${server.url}/console/overview`);
+    await page.getByRole("link", { name: /push target mails.*--push-hosts/ }).waitFor();
+    await page.getByRole("link", { name: "schedule digest" }).click();
+    const row = page.locator("tr[data-schedule=digest]");
+    await row.getByText("--push-hosts").waitFor();
+    await button("Pause … digest").click();
+    await button("Pause").click();
+    await row.getByText("paused", { exact: true }).waitFor();
+    await button("Resume").click();
+    await button("Pause … digest").waitFor();
   },
 );

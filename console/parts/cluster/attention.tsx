@@ -1,9 +1,11 @@
 /** Problems that need attention, the worst first, each with a link to its page. */
 import { isQuorateError } from "../../../client/client.ts";
 import type { Diagnosis } from "../../../client/diagnosis.ts";
+import { type Incident, type IncidentJob, failingJobsText, jobTitle } from "../../../client/incident.ts";
 import { useMemo } from "preact/hooks";
 import { waitQueuesOf, waitsIn, displayName } from "../../../core/recipes/locks/holders.ts";
 import { kindPrefix } from "../../../core/recipes/names.ts";
+import { send } from "../../api.ts";
 import { nameSegment } from "../../key-value.ts";
 import { Link } from "../../router.tsx";
 import { useLive } from "../keys/changes.ts";
@@ -14,6 +16,7 @@ import { healthOf } from "./health.ts";
 import { Icon } from "../icon.tsx";
 import { type Instance, instanceIn } from "../recipes/instances.ts";
 import { Name } from "../name.tsx";
+import { usePoll } from "../poll.ts";
 import { NAMES_MAX } from "../recipes/names-of.ts";
 import { type QueueNow, queueStates } from "../recipes/queue-states.ts";
 import { CONFIG, type Rollout, rolloutsNow, upToDate } from "../recipes/rollouts.ts";
@@ -22,6 +25,8 @@ import { type KeysAt, useKeys } from "../keys/use-keys.ts";
 
 /** Polling interval for queues and rollouts, which need one request per name. */
 const PACE_MS = 5_000;
+/** Polling interval for the full incident report, which has the problems of jobs. */
+const REPORT_MS = 10_000;
 const PREFIXES = ["/quorate/services/", "/quorate/locks/", "/quorate/rw/"];
 /** Problems shown. If there are more, they have a common cause, and a longer list would not help to find it. */
 const SHOWN_MAX = 50;
@@ -32,7 +37,7 @@ interface Problem {
   readonly name: string;
   readonly text: string;
   /** Page with the details, and the path within it. */
-  readonly page: "incident" | "services" | "locks" | "queues" | "config";
+  readonly page: "incident" | "services" | "locks" | "queues" | "config" | "schedules" | "namespaces";
   readonly of?: string;
 }
 
@@ -70,6 +75,26 @@ function rolloutsProblems(rollouts: readonly { readonly name: string; readonly r
   ];
 }
 
+function jobsProblems({ jobs, namespaceJobs = [] }: Partial<Incident>): readonly Problem[] {
+  const unlisted = jobs === undefined ? 0 : jobs.count - jobs.first.length;
+  return [
+    ...(unlisted === 0 ? [] : [{ tone: "bad", name: "Jobs", text: failingJobsText(jobs!.count), page: "incident" } as const]),
+    ...(jobs?.first ?? []).map((job): Problem => ({ tone: "bad", name: jobTitle(job), text: job.problem, ...pageOfJob(job) })),
+    ...namespaceJobs.map(({ namespace, count }): Problem => ({
+      tone: "warn",
+      name: `namespace ${namespace}`,
+      text: failingJobsText(count),
+      page: "namespaces",
+    })),
+  ];
+}
+
+/** Subscriptions have no page of their own. */
+function pageOfJob({ kind, name }: IncidentJob): Pick<Problem, "page" | "of"> {
+  if (kind === "target" && name !== null) return { page: "queues", of: name };
+  return { page: kind === "schedule" ? "schedules" : "incident" };
+}
+
 const notAll = (count: number, page: "queues" | "config"): readonly Problem[] =>
   count < NAMES_MAX
     ? []
@@ -87,11 +112,17 @@ function useWork(): { readonly problems: readonly Problem[]; readonly isKnown: b
   const keys = useKeys(PREFIXES);
   const queues = useLive({ prefix: kindPrefix("queues") }, queueStates, { paceMs: PACE_MS });
   const rollouts = useLive({ prefix: CONFIG }, rolloutsNow, { paceMs: PACE_MS });
+  const report = usePoll((signal) => send<Incident>({ method: "GET", path: "/v1/incident" }, signal), REPORT_MS);
   const ofKeys = useMemo(() => problemsOfKeys(keys.value?.keys ?? []), [keys.value]);
   return {
-    problems: [...ofKeys, ...queuesProblems(queues.value?.queues ?? []), ...rolloutsProblems(rollouts.value?.rollouts ?? [])],
-    isKnown: [keys, queues, rollouts].every(({ value, error }) => value !== undefined && error === undefined),
-    error: keys.error ?? queues.error ?? rollouts.error,
+    problems: [
+      ...ofKeys,
+      ...jobsProblems(report.value ?? {}),
+      ...queuesProblems(queues.value?.queues ?? []),
+      ...rolloutsProblems(rollouts.value?.rollouts ?? []),
+    ],
+    isKnown: [keys, queues, rollouts, report].every(({ value, error }) => value !== undefined && error === undefined),
+    error: keys.error ?? queues.error ?? rollouts.error ?? report.error,
   };
 }
 
@@ -133,7 +164,7 @@ export function Attention({ cluster }: { readonly cluster: ClusterState }) {
       )}
       {isHealthy && (
         <p class="well">
-          <Icon name="good" /> No problems with members, services, locks, queues or rollouts.
+          <Icon name="good" /> No problems with members, services, locks, queues, jobs or rollouts.
         </p>
       )}
       {all.length > 0 && (

@@ -16,7 +16,7 @@ interface PushTargetProps {
 }
 
 export function PushTarget({ queue, target, onDone }: PushTargetProps) {
-  const { paused, problem, lastError } = target;
+  const { paused, problem, lastError, failingSince } = target;
   const path = `/v1/queues/${encodeURIComponent(queue)}/target`;
   return (
     <section aria-label="Push target">
@@ -28,7 +28,8 @@ export function PushTarget({ queue, target, onDone }: PushTargetProps) {
         </dd>
         <dt>State</dt>
         <dd data-fact="state">
-          {paused && <span class="tag warn">paused</span>} {problem !== null && <span class="tag bad">stopped</span>}
+          {paused && <span class="tag warn">paused</span>}{" "}
+          {problem !== null && <span class="tag bad">{failingSince === undefined ? "stopped" : "failing"}</span>}
           {!paused && problem === null && <span class="tag good">active</span>} {problem !== null && <Name text={problem} />}
         </dd>
         <dt>Limits</dt>
