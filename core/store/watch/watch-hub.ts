@@ -66,6 +66,8 @@ class HubWatcher implements Watcher {
   long: LongEvents | null = null;
   /** Whether many recently read revisions had events for this watcher, so that searching for matching revisions saves nothing. */
   isDense = false;
+  /** Whether it counts towards the limit of watches. */
+  isCounted = true;
   /** The first revision after the events that were dropped under memory pressure; 0 if none were dropped. */
   lostBefore = 0;
   /** null after the watcher was closed. */
@@ -327,6 +329,7 @@ export class WatchHub {
     const next = options.startRevision > 0 ? options.startRevision : revision + 1;
     const flags = (options.noPut ? NO_PUT : 0) | (options.noDelete ? NO_DELETE : 0) | (options.prevKv ? PREV_KV : 0);
     const watcher = new HubWatcher(this, next, next <= revision ? next : null, options.onReady);
+    watcher.isCounted = options.isBrief !== true;
     watcher.isDense = options.isDense === true;
     const first = this.#ranges.get(options);
     let group: WatchGroup<HubWatcher> | null = first ?? null;
@@ -340,14 +343,14 @@ export class WatchHub {
     }
     watcher.group = group;
     this.#watchers++;
-    this.#count.opened(weightOf(options));
+    if (watcher.isCounted) this.#count.opened(weightOf(options));
     return watcher;
   }
 
   /** Removes a closed watcher. Only for `HubWatcher`. */
   leave(watcher: HubWatcher, group: WatchGroup<HubWatcher>): void {
     this.#watchers--;
-    this.#count.closed(weightOf(group));
+    if (watcher.isCounted) this.#count.closed(weightOf(group));
     group.remove(watcher);
     if (group.watchers.length > 0) return;
     this.#groups--;

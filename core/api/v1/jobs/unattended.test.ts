@@ -9,6 +9,7 @@ import { deleteOp, keysUnder, oneKey, putOp, readOf, txnOf } from "../../../reci
 import type { Operation } from "../../../store/command.ts";
 import { REVOCATION_LIST } from "../../../store/revocation-list.ts";
 import { LATEST_STATE_VERSION } from "../../../store/state-machine-version.ts";
+import { WatchCount } from "../../../store/watch/watch-count.ts";
 import { createApp } from "../../app/create-app.ts";
 import { TokenIssuer } from "../../auth/token-issuer.ts";
 import type { V1Services } from "../framework/services.ts";
@@ -142,10 +143,12 @@ describe("a subscription", () => {
     });
   }
 
-  test("runs at the watch limit", async () => {
+  test("runs at the watch limit, and does not count towards it", async () => {
+    using opened = vi.spyOn(WatchCount.prototype, "opened");
     using _ = refuseWatches(({ isBrief }) => isBrief !== true);
     await runAfter(0);
     expect(countMessages()).toBe(1);
+    expect(opened).not.toHaveBeenCalled();
   });
 
   test("shows and logs an error that persists", async () => {
