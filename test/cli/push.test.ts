@@ -6,6 +6,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
+import { promisify } from "node:util";
 import { Webhook } from "standardwebhooks";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { type FullClient, connectAll } from "../../client/all.ts";
@@ -166,4 +167,16 @@ test.each([
   const result = await attempt(line);
   expect(result).toMatchObject({ code, stdout: "", stderr: expect.stringContaining(message) });
   expect(result.stderr).not.toContain(SECRET);
+});
+
+test("a schedule is declared, paused, run and deleted", async () => {
+  const schedule = async (...args: string[]): Promise<string> =>
+    (await promisify(execFile)(process.execPath, [QUORATE_SCRIPT, "schedule", ...args, "--endpoints", server.url])).stdout;
+  await schedule("set", "hourly", "--every", "1h", "--overlap", "skip");
+  await schedule("pause", "hourly");
+  expect(await schedule("get", "hourly")).toBe("every: 1h\nqueue: hourly\ncatchUp: one\noverlap: skip\nstate: paused\nnext: -\n");
+  expect(await schedule("list")).toBe("hourly hourly paused - -\n");
+  expect(await schedule("run", "hourly")).toBe("Schedule hourly triggered\n");
+  await schedule("delete", "hourly");
+  expect(await q.schedules.status("hourly")).toBeNull();
 });

@@ -15,6 +15,9 @@ const SEVERAL_ENTRIES = [
   // A graceful leave writes a marker, which the revocation of the lease then deletes.
   ...["services", "groups", "pools"].map((kind) => `DELETE /v1/${kind}/{name}/{id}`),
   "DELETE /v1/registrations/{lease}",
+  // The permission of the caller is checked apart from the write, which keeps the author.
+  "POST /v1/schedules/{name}/pause",
+  "POST /v1/schedules/{name}/resume",
 ];
 const SEVERAL_WITH_ID = [
   "POST /v1/tokens/void",

@@ -10,7 +10,8 @@ const RUNS_MAX = 10;
 /** Maximum number of messages that one transaction adds. */
 export const TICKS_MAX = 50;
 
-export interface Run {
+/** @internal A run in the value of its schedule. */
+export interface StoredRun {
   readonly scheduledAt: number;
   /** When it was sent or left out. */
   readonly at: number;
@@ -29,8 +30,8 @@ export interface Run {
 export function parseRuns(
   stored: { readonly runs?: unknown; readonly nextAtMs: number | null; readonly problem: string | null },
   modRevision: number,
-): Run[] {
-  const runs = Array.isArray(stored.runs) ? (stored.runs as (Run | null)[]).slice(0, RUNS_MAX) : [];
+): StoredRun[] {
+  const runs = Array.isArray(stored.runs) ? (stored.runs as (StoredRun | null)[]).slice(0, RUNS_MAX) : [];
   return runs.flatMap((one) => {
     if (one === null || !Number.isSafeInteger(one.scheduledAt) || !Number.isSafeInteger(one.at)) return [];
     const { pending, ...run } = one;
@@ -42,7 +43,7 @@ export function parseRuns(
 }
 
 /** Shortens a list of runs, newest first. The last one with a message is always kept, because it may be why the others were skipped. */
-export function trimRuns(runs: readonly Run[]): Run[] {
+export function trimRuns(runs: readonly StoredRun[]): StoredRun[] {
   const sent = runs.findIndex(({ id, pending }) => id !== undefined || pending !== undefined);
   return sent < RUNS_MAX ? runs.slice(0, RUNS_MAX) : [...runs.slice(0, RUNS_MAX - 1), runs[sent]!];
 }
@@ -50,7 +51,7 @@ export function trimRuns(runs: readonly Run[]): Run[] {
 /** Whether the last message is still visible, or the schedule's group has one that is in flight or waits for a retry. */
 export async function hasUnfinishedRun(
   context: RecipeContext,
-  { name, queue, runs }: { readonly name: string; readonly queue: string; readonly runs?: readonly Run[] | undefined },
+  { name, queue, runs }: { readonly name: string; readonly queue: string; readonly runs?: readonly StoredRun[] | undefined },
   { signal }: CallOptions,
 ): Promise<boolean> {
   const last = runs?.find(({ id }) => id !== undefined);

@@ -16,7 +16,7 @@ import { nameOfKey, prefixOf, segmentOf } from "../names.ts";
 import { forgetBound, queueCapacity, whenAdding } from "./queue-bound.ts";
 import { prepareEnqueue } from "./queue-add.ts";
 import { putWithin } from "./queue.ts";
-import { type Run, TICKS_MAX, hasUnfinishedRun, parseRuns, trimRuns } from "./schedule-runs.ts";
+import { type StoredRun, TICKS_MAX, hasUnfinishedRun, parseRuns, trimRuns } from "./schedule-runs.ts";
 import { commit, readKeys } from "../retry.ts";
 import { deleteOp, keysUnder, modifiedAt, oneKey, putOp, readOf, recordOps, txnOf } from "../requests.ts";
 import { converted, inSlices } from "../../flow/steps.ts";
@@ -73,7 +73,7 @@ export interface ScheduleState extends Schedule {
   /** Set while it is paused. */
   paused?: true | undefined;
   /** @internal Newest first. */
-  runs?: readonly Run[] | undefined;
+  runs?: readonly StoredRun[] | undefined;
   /** User with whose permissions it runs. Missing if it was written while authentication was off. */
   by?: string | undefined;
   /** @internal Set by the server if it was written with a scoped token. */
@@ -92,7 +92,7 @@ interface StoredSchedule extends Schedule {
   readonly nextAtMs: number | null;
   readonly problem: string | null;
   readonly paused?: true | undefined;
-  readonly runs?: readonly Run[] | undefined;
+  readonly runs?: readonly StoredRun[] | undefined;
   readonly by?: string | undefined;
   readonly token?: ScheduleToken | undefined;
 }
@@ -239,7 +239,7 @@ export interface FireOptions extends CallOptions {
   /** @internal Called instead of `onNext` if a schedule waits for a full queue. */
   onFull?: ((schedule: ScheduleState) => void) | undefined;
   /** @internal Whether the message of a run is a dead letter. That is then stored, because the dead letter can be deleted. */
-  hasFailed?: ((queue: string, run: Run) => boolean) | undefined;
+  hasFailed?: ((queue: string, run: StoredRun) => boolean) | undefined;
 }
 
 interface FirePass extends FireOptions {
@@ -306,7 +306,7 @@ async function fireOrStop(context: RecipeContext, schedule: ScheduleState, nextT
   if (schedule.problem !== null) return null;
   try {
     const own = options.contextOf?.(schedule) ?? context;
-    const runs = schedule.runs?.map((run): Run =>
+    const runs = schedule.runs?.map((run): StoredRun =>
       run.outcome === undefined && options.hasFailed?.(schedule.queue, run) ? { ...run, outcome: "failed" } : run,
     );
     if (runs?.some((run, at) => run !== schedule.runs![at])) {
@@ -374,7 +374,7 @@ async function fire(context: RecipeContext, schedule: ScheduleState, nextTick: N
       const [dueMs, at] = [nextAtMs, Math.floor(now)];
       const limits = { now, most: isSkipped ? 0 : Math.min(capacity.free, TICKS_MAX), missedBeforeMs: options.missedBeforeMs };
       ({ times, nextAtMs } = due(isSkipped ? { ...rest, catchUp: "none" } : rest, dueMs, nextTick, limits));
-      const added = times.map((ms, index): Run => ({ scheduledAt: Math.floor(ms), at, pending: { index, nextAtMs } })).toReversed();
+      const added = times.map((ms, index): StoredRun => ({ scheduledAt: Math.floor(ms), at, pending: { index, nextAtMs } })).toReversed();
       if (times[0] !== dueMs) added.push({ scheduledAt: Math.floor(dueMs), at, outcome: isSkipped ? "skipped" : "missed" });
       runs = trimRuns([...added, ...(runs ?? [])]);
     }

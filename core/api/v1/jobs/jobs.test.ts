@@ -5,6 +5,8 @@ import { localServices } from "../../../../test/helpers/local-services.ts";
 import { type Bytes, EMPTY, ascii, prefixEnd } from "../../../bytes/bytes.ts";
 import { utf8Decode, utf8Encode } from "../../../bytes/utf8.ts";
 import { appendOp, keysUnder, oneKey, putOp, readOf, txnOf } from "../../../recipes/requests.ts";
+import { setQueue } from "../../../recipes/queues/queue-settings.ts";
+import { takeMessages } from "../../../recipes/queues/queue-take.ts";
 import { type Schedule, deleteSchedule, putSchedule, readSchedule } from "../../../recipes/queues/schedule.ts";
 import type { AuthChange } from "../../../store/auth/auth-change.ts";
 import type { PermissionType } from "../../../store/auth/permissions.ts";
@@ -145,6 +147,22 @@ describe("a schedule", () => {
     await putSchedule(contextAs(services, "root"), "s", EVERY);
     await run(job, 3);
     expect(messages()).toBeGreaterThan(before);
+  });
+
+  test("has no deadline while its queue is full, and reports that until there is capacity", async () => {
+    const context = contextAs(services, "root");
+    await setQueue(context, "q", { maxLength: 1 });
+    await putSchedule(context, "s", EVERY);
+    const job = new ScheduleJob(services);
+    await run(job, 3);
+    expect([job.dueAtMs, job.problems.get("s")]).toEqual([null, "its queue q is full"]);
+    await takeMessages(context, "q", { pop: true });
+    await run(job, 0);
+    expect([messages(), job.problems.list()]).toEqual([1, []]);
+    await run(job, 3);
+    await deleteSchedule(context, "s");
+    await run(job, 0);
+    expect(job.problems.list()).toEqual([]);
   });
 
   test("stops when its author is deleted", async () => {

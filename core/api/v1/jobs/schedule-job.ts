@@ -10,8 +10,8 @@
 import type { Bytes } from "../../../bytes/bytes.ts";
 import { QuorateError, errPermissionDenied } from "../../../errors.ts";
 import type { RecipeContext } from "../../../recipes/client-port.ts";
-import { nameOfKey } from "../../../recipes/names.ts";
-import { segmentBefore } from "../../../recipes/queues/queue-keys.ts";
+import { isName, nameOfKey } from "../../../recipes/names.ts";
+import { itemIn, segmentBefore } from "../../../recipes/queues/queue-keys.ts";
 import { keysUnder, oneKey, readOf } from "../../../recipes/requests.ts";
 import {
   type FireOptions,
@@ -28,7 +28,7 @@ import { isTokenRevoked } from "../../auth/revoked-tokens.ts";
 import { SCHEDULES, couldMisuse } from "../../auth/schedule-author.ts";
 import { TOKEN_REVOKED, contextAs } from "./job-context.ts";
 import { LeaderJob, earliest } from "./leader-job.ts";
-import { isDeadLetter, isQueueFull, isValidName, isScheduledMessage, problemOfRuns, readMaxLength } from "./schedule-state.ts";
+import { isDeadLetter, isQueueFull, isScheduledMessage, problemOfRuns, readMaxLength } from "./schedule-state.ts";
 import { changesAfter } from "../framework/recent-changes.ts";
 import type { V1Services } from "../framework/services.ts";
 
@@ -51,6 +51,10 @@ export class ScheduleJob extends LeaderJob {
   readonly #queues = new Map<string, string>();
   /** Queues for which a schedule waits. */
   readonly #full = new Set<string>();
+  /** Keys of dead letters of schedules that have changed since the last `#catchUp`. */
+  readonly #deadKeys = new Set<Bytes>();
+  /** IDs of dead letters, until they are recorded. A failure callback may delete one sooner. */
+  readonly #deadIds = new Set<string>();
   /** Revision up to which all schedules are known. */
   #seen = 0;
   /** Duration of the last run, if it succeeded. */
@@ -66,16 +70,17 @@ export class ScheduleJob extends LeaderJob {
   }
 
   isConcernedBy({ kvs }: RevisionRecord): boolean {
+    for (const { key } of kvs) if (isDeadRun(key)) this.#deadKeys.add(key);
     return kvs.some(({ key, version }) => {
       if (isInRange(key, SCHEDULES)) return version > 0 || this.problems.get(nameOfKey("schedules", key)!) !== undefined;
       if (!isInRange(key, QUEUES)) return false;
-      if (isScheduledMessage(key) && segmentBefore(key) === "x") return true;
+      if (this.#deadKeys.has(key)) return true;
       const isSettings = key.endsWith("/cfg");
       if (version > 0 && !isSettings) return false;
       const queue = nameOfKey("queues", key)!;
       if (this.#dueMs !== undefined) return this.#full.has(queue);
       // After a restart, it is not known which schedules wait.
-      return this.hasAny && (isSettings || (isValidName(queue) && readMaxLength(this.#services.member.store, queue) !== null));
+      return this.hasAny && (isSettings || (isName(queue) && readMaxLength(this.#services.member.store, queue) !== null));
     });
   }
 
@@ -104,10 +109,10 @@ export class ScheduleJob extends LeaderJob {
     const options: FireOptions = {
       keys,
       onFull: ({ queue }) => void this.#full.add(queue),
-      hasFailed: (queue, run) => isDeadLetter(store, queue, run),
+      hasFailed: (queue, run) => this.#deadIds.has(run.id ?? "") || isDeadLetter(store, queue, run),
       onChecked: ({ name }) => {
         unseen.delete(name);
-        if (isValidName(name)) this.#review(name);
+        if (isName(name)) this.#review(name);
       },
       onNext: (key: Bytes, atMs: number) => void dueMs.set(key, atMs),
       toleranceMs: this.#toleranceMs,
@@ -121,6 +126,7 @@ export class ScheduleJob extends LeaderJob {
     for (const name of unseen) this.#review(name);
     this.#dueMs = dueMs;
     this.#nextAtMs = earliest(dueMs.values());
+    if ((this.#nextAtMs ?? Infinity) > host.clockMs()) this.#deadIds.clear();
     this.#busyMs = host.monotonicMs() - startedMs;
     this.problems.recordSuccess(null);
   }
@@ -138,19 +144,25 @@ export class ScheduleJob extends LeaderJob {
   }
 
   /** Makes the schedules due whose queue is no longer full, or whose runs may have a new outcome. */
-  #catchUpWithQueues(after: number, dueMs: Map<Bytes, number>): void {
+  #catchUpWithQueues(after: number): void {
     const { store } = this.#services.member;
     const changed = new Set([...this.#full].filter((queue) => !isQueueFull(store, queue)));
     for (const queue of changed) this.#full.delete(queue);
     // Any other change of a message only matters as the end of a problem.
     const active = new Set<string>();
     for (const { kv } of changesAfter(store, QUEUES, { after, keyCount: REVISIONS_SEARCHED_MAX }) ?? []) {
-      if (isScheduledMessage(kv.key)) (segmentBefore(kv.key) === "x" ? changed : active).add(nameOfKey("queues", kv.key)!);
+      if (isDeadRun(kv.key)) this.#deadKeys.add(kv.key);
+      else if (isScheduledMessage(kv.key)) active.add(nameOfKey("queues", kv.key)!);
     }
+    for (const key of this.#deadKeys) {
+      changed.add(nameOfKey("queues", key)!);
+      this.#deadIds.add(itemIn(key)!.id);
+    }
+    this.#deadKeys.clear();
     if (changed.size + active.size === 0) return;
     for (const [name, queue] of this.#queues) {
       if (!changed.has(queue) && !(active.has(queue) && this.problems.get(name) !== undefined)) continue;
-      dueMs.set(scheduleKey(name), 0);
+      this.#dueMs?.set(scheduleKey(name), 0);
       this.#nextAtMs = 0;
     }
   }
@@ -181,7 +193,7 @@ export class ScheduleJob extends LeaderJob {
     if (store.revision === after) return;
     this.#seen = store.revision;
     const keyCount = dueMs === undefined ? 0 : this.#queues.size;
-    if (keyCount > 0) this.#catchUpWithQueues(after, dueMs!);
+    if (keyCount > 0 || this.#deadKeys.size > 0) this.#catchUpWithQueues(after);
     const changes = keyCount > 0 ? changesAfter(store, SCHEDULES, { after, keyCount }) : undefined;
     if (changes === undefined) {
       for (const { subject } of this.problems.list()) if (subject !== null) this.#review(subject);
@@ -220,6 +232,8 @@ export function stopRevokedSchedules(services: V1Services): Promise<void> {
     onStopped: ({ name, by }) => services.onJobRefused?.({ job: "schedule", subject: name, user: by, error: errTokenRevoked() }),
   });
 }
+
+const isDeadRun = (key: Bytes): boolean => isInRange(key, QUEUES) && isScheduledMessage(key) && segmentBefore(key) === "x";
 
 function hasRevokedToken({ member }: V1Services, { token }: ScheduleState): boolean {
   return token !== undefined && isTokenRevoked(member.store, token.id, token.kid);

@@ -1,12 +1,11 @@
 /** Reads the outcomes and problems of schedules from a member's own store, for the job and for the API. Checks no permission of the caller. */
 import type { Bytes } from "../../../bytes/bytes.ts";
-import { isReason } from "../../../errors.ts";
-import { segmentOf } from "../../../recipes/names.ts";
+import { isName, segmentOf } from "../../../recipes/names.ts";
 import { targetKeys } from "../../../recipes/push/target-keys.ts";
 import { targetIn } from "../../../recipes/push/target.ts";
 import { PRIORITY_DEFAULT, backoffEnd, itemIn, queueKey, segmentBefore } from "../../../recipes/queues/queue-keys.ts";
 import { settingsIn } from "../../../recipes/queues/queue-settings.ts";
-import type { Run } from "../../../recipes/queues/schedule-runs.ts";
+import type { StoredRun } from "../../../recipes/queues/schedule-runs.ts";
 import type { ScheduleState } from "../../../recipes/queues/schedule.ts";
 import { keysUnder, oneKey, readOf } from "../../../recipes/requests.ts";
 import type { StoreView } from "../../../store/store-view.ts";
@@ -43,29 +42,18 @@ function searchQueue(store: StoreView, queue: string): QueueSearch {
   return byQueue.get(queue)!;
 }
 
-/** Any client may write the keys, so a stored name can be one that no recipe accepts. */
-export function isValidName(name: string): boolean {
-  try {
-    segmentOf(name);
-    return true;
-  } catch (error) {
-    if (!isReason(error, "badField")) throw error;
-    return false;
-  }
-}
-
 /** Most keys are ruled out without parsing them. */
 export const isScheduledMessage = (key: Bytes): boolean => key.includes("!0") && itemIn(key)?.scheduledAt !== undefined;
 
 const hasKeyUnder = (store: StoreView, prefix: Bytes): boolean =>
   store.range(readOf(keysUnder(prefix), { limit: 1, keysOnly: true, skipCount: true })).kvs.length > 0;
 
-export const isDeadLetter = (store: StoreView, queue: string, { id }: Run): boolean =>
+export const isDeadLetter = (store: StoreView, queue: string, { id }: StoredRun): boolean =>
   id !== undefined && hasKeyUnder(store, queueKey(queue, `x/${id}!`));
 
 /** What has become of a run's message, whether it is pushed or taken. */
-export function readOutcome({ member: { store }, host }: V1Services, queue: string, run: Run): (typeof RUN_OUTCOMES)[number] {
-  if (run.outcome !== undefined || run.id === undefined || !isValidName(queue)) return run.outcome ?? "unknown";
+export function readOutcome({ member: { store }, host }: V1Services, queue: string, run: StoredRun): (typeof RUN_OUTCOMES)[number] {
+  if (run.outcome !== undefined || run.id === undefined || !isName(queue)) return run.outcome ?? "unknown";
   if (isDeadLetter(store, queue, run)) return "failed";
   if (hasKeyUnder(store, queueKey(queue, `i/${PRIORITY_DEFAULT}/${run.id}!`))) return "queued";
   const { keys, isComplete } = searchQueue(store, queue);
@@ -80,7 +68,7 @@ function isBackingOff(store: StoreView, queue: string, key: Bytes): boolean {
   const { group } = itemIn(key)!;
   return (
     group !== null &&
-    isValidName(group) &&
+    isName(group) &&
     store.range(readOf(oneKey(queueKey(queue, `g/${segmentOf(group)}`)))).kvs.some((kv) => backoffEnd(kv) !== undefined)
   );
 }
@@ -97,11 +85,11 @@ export function isQueueFull(store: StoreView, queue: string): boolean {
 /** Why a schedule has stopped, is blocked or has failed, apart from its target; null if it works or is paused. */
 export function problemOfRuns(services: V1Services, schedule: ScheduleState): string | null {
   const { queue, problem, paused, nextAtMs, runs = [] } = schedule;
-  if (problem !== null || paused === true || !isValidName(queue)) return problem ?? null;
+  if (problem !== null || paused === true || !isName(queue)) return problem ?? null;
   const { store } = services.member;
   const isLate = (nextAtMs ?? Infinity) <= services.host.clockMs() || runs[0]?.outcome === "missed";
   if (isLate && isQueueFull(store, queue)) return `its queue ${queue} is full`;
-  if (!hasKeyUnder(store, queueKey(queue, "x/"))) return null;
+  if (!runs.some((run) => isDeadLetter(store, queue, run))) return null;
   const ended = runs.find((run) => ["finished", "failed", "unknown"].includes(readOutcome(services, queue, run)));
   return ended !== undefined && isDeadLetter(store, queue, ended)
     ? `its last run has failed: see the dead letter ${ended.id} of the queue ${queue}`
@@ -114,7 +102,7 @@ export function problemOfRuns(services: V1Services, schedule: ScheduleState): st
  */
 export function problemOfSchedule(services: V1Services, schedule: ScheduleState, mayReadTarget = (): boolean => true): string | null {
   const { queue, problem, paused } = schedule;
-  if (problem !== null || paused === true || !isValidName(queue)) return problem ?? null;
+  if (problem !== null || paused === true || !isName(queue)) return problem ?? null;
   const target = targetIn(queue, services.member.store.range(readOf(targetKeys(queue))).kvs);
   const cause = target && targetToJson(services, target).problem;
   return cause ? `the target of its queue ${queue} has a problem${mayReadTarget() ? `: ${cause}` : ""}` : problemOfRuns(services, schedule);

@@ -10,7 +10,6 @@ import {
   scheduleStatus,
 } from "../../../../client/operations/schedule.ts";
 import type { RecipeContext } from "../../../../core/recipes/client-port.ts";
-import { milliseconds } from "../../../../core/recipes/durations.ts";
 import { type Schedule, deleteSchedule } from "../../../../core/recipes/queues/schedule.ts";
 import { type ClientCommand, durationOf, newCommand, onCluster } from "../../client-command.ts";
 import { CommandError, EXIT } from "../../exit-codes.ts";
@@ -40,9 +39,6 @@ const named = (name: string, description: string): ClientCommand =>
 const formatTime = (ms: number | null): string => (ms === null ? "-" : new Date(ms).toISOString());
 const formatState = ({ paused, problem }: ScheduleStatus): string => (problem !== null ? "failing" : paused ? "paused" : "active");
 
-/** The JSON format prints an `id` as a number, so the ID of a message is called `message`. */
-const toJson = (status: ScheduleStatus): object => ({ ...status, runs: status.runs.map(({ id, ...run }) => ({ ...run, message: id })) });
-
 interface SetFlags extends TargetFlags, Partial<Omit<Schedule, "everyMs">> {
   readonly every?: string;
 }
@@ -65,7 +61,7 @@ Declaring the same schedule again changes nothing, and a paused one stays paused
   return onCluster<SetFlags>(withTargetFlags(command), async ({ cluster, print }, [name], flags) => {
     const { cron, every, tz, queue = name!, body = "", catchUp = "one", overlap } = flags;
     if (countGiven({ cron, every }) !== 1) throw new CommandError("a schedule needs exactly one of --cron and --every", EXIT.usage);
-    const everyMs = every === undefined ? undefined : milliseconds(durationOf(every, "--every"), "--every");
+    const everyMs = every === undefined ? undefined : durationOf(every, "--every");
     const saved = await putSchedule(cluster.client(), name!, {
       cron,
       everyMs,
@@ -91,7 +87,7 @@ function get(): Command {
       "run",
       `${formatTime(scheduledAt)} ${outcome}${id === null ? "" : `, message ${id}`}`,
     ]);
-    print.show(shownFacts([...Object.entries(facts), ...runs], toJson(found)));
+    print.show(shownFacts([...Object.entries(facts), ...runs], found));
   });
 }
 
@@ -99,7 +95,7 @@ function list(): Command {
   return onCluster(newCommand("list", "list all schedules"), async ({ cluster, print }) => {
     const all = await listScheduleStatuses(cluster.client());
     const rows = all.map((one) => [one.name, one.queue, formatState(one), formatTime(one.next), one.runs[0]?.outcome ?? "-"]);
-    print.show(shownRows(["NAME", "QUEUE", "STATE", "NEXT", "LAST RUN"], rows, all.map(toJson)));
+    print.show(shownRows(["NAME", "QUEUE", "STATE", "NEXT", "LAST RUN"], rows, all));
   });
 }
 
