@@ -4,6 +4,7 @@
  */
 import { successor } from "../../../bytes/bytes.ts";
 import { isQuorateError } from "../../../errors.ts";
+import { isName } from "../../../recipes/names.ts";
 import { SUBSCRIPTIONS, subscriptionIn } from "../../../recipes/push/subscription.ts";
 import { SECRETS, queueOfSecrets, targetKeys } from "../../../recipes/push/target-keys.ts";
 import { targetIn } from "../../../recipes/push/target.ts";
@@ -12,8 +13,10 @@ import { readOf } from "../../../recipes/requests.ts";
 import type { KeyRange, KeyValue } from "../../../store/command.ts";
 import { SCHEDULES } from "../../auth/schedule-author.ts";
 import type { V1Services } from "../framework/services.ts";
+import { targetToJson } from "../operations/queues/target-fields.ts";
 import type { JobKind, JobProblem } from "./job-problems.ts";
-import { permissionProblem as problemOfSubscription } from "./subscription-state.ts";
+import { problemOfSchedule } from "./schedule-state.ts";
+import { problemOfSubscription } from "./subscription-state.ts";
 
 /** Declarations that are checked between two pauses. */
 const PAGE_KEYS = 100;
@@ -28,17 +31,20 @@ export async function findJobProblems(
 ): Promise<JobProblem[]> {
   const found = new Map<string, JobProblem>();
   const add = (job: JobKind, subject: string | null, problem: string | null): void => {
+    if (job !== "check" && subject !== null && !isName(subject)) return;
     const id = `${job}/${subject ?? ""}`;
     if (problem !== null && !found.has(id)) found.set(id, { job, subject, problem });
   };
   await forEachKey(services, SECRETS, ({ key }) => {
     const queue = queueOfSecrets(key);
     const target = queue && targetIn(queue, services.member.store.range(readOf(targetKeys(queue))).kvs);
-    if (target) add("target", target.queue, target.problem);
+    if (target) add("target", target.queue, targetToJson(services, target).problem);
   });
   await forEachKey(services, SCHEDULES, (kv) => {
     const schedule = stateIn(kv);
-    if (schedule.name !== "") add("schedule", schedule.name, schedule.problem);
+    // The problem of a target is only in its own entry, which not every reader of the schedule may see.
+    const problem = problemOfSchedule(services, schedule, () => false);
+    add("schedule", schedule.name, problem);
   });
   await forEachKey(services, SUBSCRIPTIONS, (kv) => {
     const subscription = subscriptionIn(kv);

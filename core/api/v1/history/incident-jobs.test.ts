@@ -1,0 +1,45 @@
+/** Who learns of which job's problem. */
+import { expect, test } from "vitest";
+import { LocalMember } from "../../../../test/helpers/local-member.ts";
+import { localServices } from "../../../../test/helpers/local-services.ts";
+import { ascii } from "../../../bytes/bytes.ts";
+import { putOp, txnOf } from "../../../recipes/requests.ts";
+import type { JobFact, MemberFacts } from "../../../replica/member-facts.ts";
+import { Scope } from "../../../tokens/scope.ts";
+import { MemberStore } from "../../member-store.ts";
+import { reportJobs } from "./incident-jobs.ts";
+
+const problem = "it keeps failing";
+const jobProblems: readonly JobFact[] = [
+  { job: "schedule", subject: "nightly", problem },
+  { job: "target", subject: "mail", problem },
+  { job: "target", subject: "orders", problem, namespace: "shop" },
+  { job: "of a later release", subject: "x", problem },
+];
+const leader = { jobProblems } as MemberFacts;
+const shop = { ...localServices(new LocalMember()), namespace: "shop" };
+const main = { ...localServices(new LocalMember()), namespaceServices: () => [shop] };
+const only = (kind: string, name: string) => ({ jobs: { count: 1, first: [{ kind, name, problem }] } });
+
+test("what the leader has seen is reported in its own store, and counted for administrators of the cluster", async () => {
+  expect(await reportJobs(main, { user: "" }, leader)).toMatchObject({
+    jobs: { count: 2 },
+    namespaceJobs: [{ namespace: "shop", count: 1 }],
+  });
+  expect(await reportJobs(shop, { user: "" }, leader)).toEqual(only("target", "orders"));
+});
+
+test("a token sees only the jobs that it may read", async () => {
+  const scope = new Scope({ restrictions: [{ allow: ["queues:mail:read"] }] });
+  expect(await reportJobs(main, { user: "", scope }, leader)).toEqual(only("target", "mail"));
+});
+
+test("stored problems are found without a leader, beyond the first page and among keys with invalid names", async () => {
+  const services = localServices(new LocalMember());
+  const store = new MemberStore(services.member, services);
+  const value = ascii(JSON.stringify({ queue: "q", body: "", nextAtMs: null, problem }));
+  for (const name of ["", "x".repeat(5_000), ...Array(150).keys()])
+    await store.txn(txnOf([], [putOp(ascii(`/quorate/schedules/${name}`), value)]));
+  const { count, first } = (await reportJobs(services, { user: "" }, undefined)).jobs;
+  expect([count, first.length, first[0]]).toEqual([150, 50, { kind: "schedule", name: "0", problem }]);
+});
