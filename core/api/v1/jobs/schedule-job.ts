@@ -69,7 +69,8 @@ export class ScheduleJob extends LeaderJob {
     this.#context = contextAs(services, ROOT);
   }
 
-  isConcernedBy({ kvs }: RevisionRecord): boolean {
+  isConcernedBy({ kvs, parts }: RevisionRecord): boolean {
+    if (parts !== undefined) return this.hasAny;
     for (const { key } of kvs) if (isDeadRun(key)) this.#deadKeys.add(key);
     return kvs.some(({ key, version }) => {
       if (isInRange(key, SCHEDULES)) return version > 0 || this.problems.get(nameOfKey("schedules", key)!) !== undefined;

@@ -40,6 +40,8 @@ import { planTargetOf, targetIn } from "./target-fields.ts";
 
 const params = z.object({ name: nameParam });
 const PATH = "/v1/schedules/{name}";
+/** Added to the size of each listed schedule, so that a chunk has few enough to look up their queues and targets. */
+const LOOKUP_BYTES = 512;
 
 const scheduleIn = z.strictObject({
   cron: z
@@ -208,7 +210,7 @@ const list = operation({
     const list = new LazyList(
       all,
       (kv) => toJson(call, stateIn(kv)),
-      ({ value }) => value.length,
+      ({ value }) => value.length + LOOKUP_BYTES,
     );
     return lazyJson({ request, services }, list);
   },
