@@ -277,6 +277,7 @@ export {
   type DeclaredTarget,
   type RotateOptions,
   type Target,
+  type TargetAttempt,
   type TargetSettings,
   type TargetState,
   cancelMessage,
@@ -287,6 +288,7 @@ export {
   resumeTarget,
   rotateSecret,
   setTarget,
+  targetAttempts,
   targetSecret,
 } from "./operations/target.ts";
 export {

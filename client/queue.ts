@@ -32,6 +32,7 @@ import {
   resumeTarget,
   rotateSecret,
   setTarget,
+  targetAttempts,
   targetSecret,
 } from "./operations/target.ts";
 import type { EnqueueOptions } from "../core/recipes/queues/queue.ts";
@@ -228,6 +229,7 @@ export class Queue<T, In = T> implements TxnQueue<In> {
     const [context, name] = [this.#context, this.#name];
     return {
       get: (options?: CallOptions) => getTarget(context, name, options),
+      attempts: (options?: CallOptions) => targetAttempts(context, name, options),
       remove: (options?: CallOptions) => removeTarget(context, name, options),
       pause: (options?: CallOptions) => pauseTarget(context, name, options),
       resume: (options?: CallOptions) => resumeTarget(context, name, options),

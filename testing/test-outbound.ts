@@ -1,4 +1,5 @@
 /** Delivers the requests that the test store pushes to functions in the test's process, without sockets and on virtual time. */
+import { readResponse } from "../core/api/v1/jobs/push-response.ts";
 import { toUint8Array } from "../core/bytes/bytes.ts";
 import type { Outbound, OutboundRequest, OutboundResult } from "../core/recipes/push/outbound-port.ts";
 import { unlessAborted } from "../core/recipes/scope.ts";
@@ -41,10 +42,9 @@ export class TestOutbound implements Outbound {
       const headers = await signedNow(this.#member, sent);
       const request = new Request(url, { method: "POST", headers, body: toUint8Array(body), signal: over });
       const response = await unlessAborted(Promise.resolve(handler(request)), over);
-      response.body?.cancel().catch(() => {}); // the handler may have locked it
-      return { status: response.status, retryAfter: response.headers.get("retry-after") ?? undefined };
+      return await readResponse(response, over, (ms, action) => this.#time.after(ms, action));
     } catch (error) {
-      return { status: null, error: error instanceof Error ? error.message : String(error) };
+      return { status: null, error: error instanceof Error ? error.message : String(error), isTimeout: timeout.signal.aborted };
     } finally {
       cancel();
     }

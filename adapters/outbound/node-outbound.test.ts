@@ -29,10 +29,24 @@ test("a name that resolves to a loopback address gets no connection", async () =
 test("connections are used again, and redirects are not followed", async () => {
   const { send, connections } = await setUp("*,127.0.0.1", (_, reply) => reply.writeHead(307, { location: "/", "retry-after": "3" }).end());
   await send();
-  expect([await send(), connections()]).toEqual([{ status: 307, retryAfter: "3" }, 1]);
+  expect([await send(), connections()]).toEqual([{ status: 307, retryAfter: "3", excerpt: "/" }, 1]);
 });
 
-test("an endless body ends with its status, and silence with an error", async () => {
-  expect(await (await setUp("*,127.0.0.1", (_, reply) => reply.write("x".repeat(100_000)))).send()).toMatchObject({ status: 200 });
-  expect(await (await setUp("*,127.0.0.1", () => {})).send(50)).toEqual({ status: null, error: "no answer within 50 ms" });
+test("a failure keeps the start of an endless body", async () => {
+  const { send } = await setUp("*,127.0.0.1", (_, reply) => reply.writeHead(400, { "quorate-retry": "never" }).write("x".repeat(100_000)));
+  expect(await send()).toEqual({ status: 400, retry: "never", excerpt: "x".repeat(512) });
+});
+
+test("a 2xx response counts only when it has ended", async () => {
+  const body = "x".repeat(100_000);
+  expect(await (await setUp("*,127.0.0.1", (_, reply) => reply.end(body))).send()).toEqual({ status: 200 });
+  expect(await (await setUp("*,127.0.0.1", (_, reply) => reply.write(body))).send(200)).toMatchObject({ status: null });
+  expect(await (await setUp("*,127.0.0.1", (_, reply) => reply.write(body, () => reply.destroy()))).send()).toMatchObject({ status: null });
+});
+
+test("silence ends with a timeout", async () => {
+  let requests = 0;
+  const { send } = await setUp("*,127.0.0.1", (_, reply) => requests++ === 0 && reply.end());
+  await send(); // opens the connection
+  expect(await send(50)).toEqual({ status: null, error: "no answer within 50 ms", isTimeout: true });
 });

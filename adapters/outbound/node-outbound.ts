@@ -4,14 +4,12 @@ import { Agent as HttpsAgent, request as httpsRequest } from "node:https";
 import type { LookupFunction } from "node:net";
 import { toUint8Array } from "../../core/bytes/bytes.ts";
 import type { Destination, Outbound, OutboundRequest, OutboundResult } from "../../core/recipes/push/outbound-port.ts";
+import { EXCERPT_BYTES_MAX, EXCERPT_MS_MAX, isSuccess, responseResult } from "../../core/recipes/push/response.ts";
 import { type Resolve, guardedLookup, reasonOf } from "./guarded-lookup.ts";
 import type { HostGuard } from "./host-guard.ts";
 
 /** Many servers close an idle connection after five seconds. */
 const IDLE_MS = 4_000;
-/** The body of a response is only read so that its connection can be used again. Beyond these limits, the connection is closed. */
-const BODY_BYTES_MAX = 64 * 1024;
-const BODY_MS_MAX = 1_000;
 const ABORTED: OutboundResult = { status: null, error: "the delivery was abandoned" };
 
 export class NodeOutbound implements Outbound {
@@ -39,8 +37,9 @@ export class NodeOutbound implements Outbound {
     if (signal?.aborted) return Promise.resolve(ABORTED);
     return new Promise((resolve) => {
       let outgoing: ClientRequest | undefined;
-      /** Once the status has arrived, it is the result, whatever happens to the body. */
-      let answer: OutboundResult | undefined;
+      /** Once the status of a failure has arrived, it is the result, whatever happens to the body. */
+      let rejection: (() => OutboundResult) | undefined;
+      let hasResponse = false;
       let isOver = false;
       const finish = (result: OutboundResult): void => {
         isOver = true;
@@ -50,22 +49,29 @@ export class NodeOutbound implements Outbound {
       };
       const cut = (result: OutboundResult): void => {
         if (isOver) return;
-        finish(answer ?? result);
+        finish(rejection?.() ?? result);
         outgoing?.destroy();
       };
       const abort = (): void => cut(ABORTED);
-      let timer = setTimeout(() => cut({ status: null, error: `no answer within ${timeoutMs} ms` }), timeoutMs);
+      let timer = setTimeout(() => {
+        // Without a connection, the handler is not the cause.
+        if (outgoing?.socket?.connecting === true) cut({ status: null, error: "ETIMEDOUT" });
+        else cut({ status: null, error: `no answer within ${timeoutMs} ms`, isTimeout: true });
+      }, timeoutMs);
       signal?.addEventListener("abort", abort);
       const deadlineMs = performance.now() + timeoutMs;
 
       const onResponse = (response: IncomingMessage): void => {
-        const result = (answer = { status: response.statusCode!, retryAfter: response.headers["retry-after"] });
+        hasResponse = true;
+        const bytes: number[] = [];
+        const result = (): OutboundResult => responseResult(response.statusCode!, (name) => response.headers[name]?.toString(), bytes);
+        response.on("end", () => finish(result()));
+        response.on("error", () => cut({ status: null, error: "the response was interrupted" }));
+        if (isSuccess(response.statusCode!)) return void response.resume();
+        rejection = result;
         clearTimeout(timer);
-        timer = setTimeout(abort, Math.max(1, Math.min(BODY_MS_MAX, deadlineMs - performance.now())));
-        let bytes = 0;
-        response.on("data", (chunk: Uint8Array) => (bytes += chunk.length) > BODY_BYTES_MAX && abort());
-        response.on("end", () => finish(result));
-        response.on("error", abort);
+        timer = setTimeout(abort, Math.max(1, Math.min(EXCERPT_MS_MAX, deadlineMs - performance.now())));
+        response.on("data", (chunk: Uint8Array) => bytes.push(...chunk.subarray(0, EXCERPT_BYTES_MAX)) >= EXCERPT_BYTES_MAX && abort());
       };
       const start = (mayRepeat: boolean): void => {
         try {
@@ -74,7 +80,7 @@ export class NodeOutbound implements Outbound {
           sent.on("error", (failure: NodeJS.ErrnoException) => {
             // The target may close an idle connection just as it is used again. That must not count as a failed delivery.
             const isStale = sent.reusedSocket && (failure.code === "ECONNRESET" || failure.code === "EPIPE");
-            if (mayRepeat && isStale && answer === undefined && !isOver) start(false);
+            if (mayRepeat && isStale && !hasResponse && !isOver) start(false);
             else if (sent === outgoing) cut({ status: null, error: reasonOf(failure) });
           });
           sent.end(toUint8Array(request.body));

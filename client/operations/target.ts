@@ -17,7 +17,7 @@ export interface Target {
   binding?: string | undefined;
   /** Path at the `service` or `binding`. */
   path?: string | undefined;
-  /** Time after which an attempt has failed. Default 30 s. */
+  /** Time after which an attempt has failed, at most 1 h, or 15 min on Workers. Default 30 s. */
   timeout?: Duration | undefined;
   /** Number of requests at the same time. Default 10. */
   concurrency?: number | undefined;
@@ -27,13 +27,15 @@ export interface Target {
   backoff?: { min?: Duration | undefined; max?: Duration | undefined } | undefined;
   /** `Content-Type` of the requests. Default: JSON, text or bytes, depending on the message. */
   contentType?: string | undefined;
+  /** Further request headers, such as credentials. They are stored with the secret, and never returned. */
+  headers?: Readonly<Record<string, string>> | undefined;
   /** Signs the requests: `whsec_`, followed by base64. Default: the current secret, or a random one for a new target. */
   secret?: string | undefined;
 }
 
 /** The settings of a target, with their defaults filled in. */
 export interface TargetSettings {
-  /** URL to which the messages are sent. */
+  /** URL to which the messages are sent. Its query, like that of `path`, is `?redacted` unless you manage the queue. */
   url?: string;
   /** Name of the registered service to which the messages are sent. */
   service?: string;
@@ -67,12 +69,34 @@ export interface TargetState extends TargetSettings {
   paused: boolean;
   /** The latest failed attempt: its time in ms since 1970, the HTTP status if there was a response, and the ID of its message. */
   lastError: { at: number; status: number | null; error: string; id: string } | null;
-  /** Why nothing is sent, such as revoked permissions. */
+  /** Why it has stopped, such as revoked permissions, or why it keeps failing. */
   problem: string | null;
+  /** Set if it runs but keeps failing: the time of the first failure, in ms since 1970. */
+  failingSince?: number;
   /** User whose permissions it runs with, if authentication is on. */
   by?: string;
   /** Revision of its last declaration. */
   revision: number;
+}
+
+/** An attempt to push a message. */
+export interface TargetAttempt {
+  /** When it ended, in ms since 1970. */
+  at: number;
+  /** ID of the message. */
+  id: string;
+  /** Number of this delivery. */
+  deliveries: number;
+  /** Duration of the request, in milliseconds. */
+  durationMs: number;
+  /** HTTP status; null if there was no complete response. */
+  status: number | null;
+  /** What happened to the message. `deferred`: it is retried, and this did not count as a delivery. */
+  outcome: "delivered" | "retry" | "deferred" | "dead";
+  /** Why it failed. */
+  error?: string;
+  /** The start of a failure's body, or the location of a redirect. Only for those who manage the queue. */
+  response?: string;
 }
 
 /** Options of `rotateSecret`. */
@@ -95,6 +119,14 @@ export async function setTarget(context: RecipeContext, queue: string, target: T
 /** Reads the target of a queue, without its secret. @returns null if the queue has none */
 export async function getTarget(context: RecipeContext, queue: string, options: CallOptions = {}): Promise<TargetState | null> {
   return unless("keyAbsent", pushServer(context).call(callOf<TargetState>("GET", targetPath(queue), "paused"), options.signal), null);
+}
+
+/**
+ * Lists the last 50 successful and the last 50 failed attempts of a target, newest first.
+ * @throws QuorateError `keyAbsent` if there is no target
+ */
+export async function targetAttempts(context: RecipeContext, queue: string, options: CallOptions = {}): Promise<TargetAttempt[]> {
+  return pushServer(context).call(callOf<TargetAttempt[]>("GET", `${targetPath(queue)}/attempts`, "map"), options.signal);
 }
 
 /** Lists the targets of all queues. */

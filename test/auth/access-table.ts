@@ -127,6 +127,7 @@ export const V1_DOORS: Readonly<Record<string, Door>> = {
   "DELETE /v1/queues/{name}/delayed/{id}": { right: "keys", token: "queues:*:take" },
   "PUT /v1/queues/{name}/target": { right: "keys", token: "queues:*:manage" },
   "GET /v1/queues/{name}/target": { right: "keys", token: "queues:*:read" },
+  "GET /v1/queues/{name}/target/attempts": { right: "keys", token: "queues:*:read" },
   "DELETE /v1/queues/{name}/target": { right: "keys", token: "queues:*:manage" },
   "POST /v1/queues/{name}/target/pause": { right: "keys", token: "queues:*:manage" },
   "POST /v1/queues/{name}/target/resume": { right: "keys", token: "queues:*:manage" },

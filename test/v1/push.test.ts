@@ -109,7 +109,9 @@ describe("a target", () => {
     [{ url: "ftp://app.test/" }, "http or https"],
     [{ url: URL_OK, service: "s" }, "exactly one"],
     [{ service: "s", path: "@other.test" }, "slash"],
-    [{ url: URL_OK, timeout: "6m" }, "5m"],
+    [{ url: URL_OK, timeout: "61m" }, "1h"],
+    [{ url: URL_OK, headers: { Host: "a" } }, "host is reserved"],
+    [{ url: URL_OK, headers: { a: "b\r\nc: d" } }, "printable ASCII"],
     [{ url: URL_OK, secret: "whsec_short" }, "24 to 64 bytes"],
   ])("%j is refused", async (body, cause) => {
     const reply = await call("PUT", TARGET, body);
@@ -132,14 +134,14 @@ describe("a target", () => {
   test("retries after Retry-After with the same ID, and ends in the dead letters", async () => {
     await call("PUT", "/v1/queues/q", { maxDeliveries: 2 });
     await declare();
-    respond = () => status(503, "60");
+    respond = () => status(500, "60");
     const id = await enqueue("m");
     expect((await runDue())! - services.host.clockMs()).toBeCloseTo(60_000, -2);
     member.advance(60_100);
     await runDue();
     expect(received.map(({ headers }) => headers["webhook-id"])).toEqual(Array(2).fill(received[0]!.headers["webhook-id"]));
-    expect((await call("GET", "/v1/queues/q/dead")).json).toMatchObject([{ id, reason: "HTTP 503" }]);
-    expect((await call("GET", TARGET)).json.lastError).toMatchObject({ id, status: 503 });
+    expect((await call("GET", "/v1/queues/q/dead")).json).toMatchObject([{ id, reason: "HTTP 500" }]);
+    expect((await call("GET", TARGET)).json.lastError).toMatchObject({ id, status: 500 });
   });
 
   test.each([200, 500])("that uses Quorate-Ack and answers %i gets the message once", async (code) => {
@@ -321,7 +323,7 @@ describe("delivery", () => {
     expect(await counts()).toMatchObject(EMPTY_QUEUE);
   });
 
-  test.each([null, 101, 300, 302, 307, 400, 404, 410, 429, 500])("is retried after a delay with status %s", async (code) => {
+  test.each([null, 101, 300, 302, 307, 400, 404, 410, 500])("is retried after a delay with status %s", async (code) => {
     respond = () => (code === null ? { status: null, error: "ECONNREFUSED" } : status(code));
     await runDue();
     expect(await counts()).toMatchObject({ ...EMPTY_QUEUE, delayed: 1 });

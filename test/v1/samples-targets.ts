@@ -9,6 +9,7 @@ export const TARGET_SAMPLES: readonly Sample[] = [
   { method: "PUT", path: TARGET, status: 201, request: () => ({ path: target, body }) },
   { method: "PUT", path: TARGET, status: 200, request: () => ({ path: target, body }) },
   { method: "GET", path: TARGET, status: 200, request: () => ({ path: target }) },
+  { method: "GET", path: `${TARGET}/attempts`, status: 200, request: () => ({ path: `${target}/attempts` }) },
   { method: "GET", path: "/v1/targets", status: 200, request: () => ({ path: "/v1/targets" }) },
   { method: "POST", path: `${TARGET}/pause`, status: 204, request: () => ({ path: `${target}/pause` }) },
   { method: "POST", path: `${TARGET}/resume`, status: 204, request: () => ({ path: `${target}/resume` }) },

@@ -1,6 +1,6 @@
 /**
  * Port: HTTP requests that the store sends to addresses which its users have chosen. The store may reach hosts that they cannot, so an
- * implementation sends only to destinations that the operator allows, follows no redirects, and reads a bounded part of the response.
+ * implementation sends only to destinations that the operator allows, follows no redirects, and keeps a bounded part of the response.
  */
 import type { Bytes } from "../../bytes/bytes.ts";
 
@@ -21,23 +21,40 @@ export interface OutboundRequest extends Destination {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** A response, or the reason why there is none. */
+/** A response, or the reason why there is none. One with a status of 2xx counts only when its body has ended. */
 export type OutboundResult =
   | {
       readonly status: number;
       /** The header `Retry-After`, as it was received. */
       readonly retryAfter: string | undefined;
+      /** The header `Quorate-Retry`. */
+      readonly retry?: string | undefined;
+      /** Of a failure: the location of a redirect, or the start of the body. */
+      readonly excerpt?: string | undefined;
     }
   | {
       readonly status: null;
       /** Such as `ECONNREFUSED`. Users see it, so it contains no headers and no part of a body. */
       readonly error: string;
+      readonly isTimeout?: boolean;
     };
+
+/** A reserved connection. Release it once, after its request or instead of it. */
+export interface Permit {
+  release(wasUsed: boolean): void;
+}
 
 /** Sends requests on behalf of users. */
 export interface Outbound {
   /** How many requests to one destination it can have in progress. Further ones would spend their timeout waiting. Default: any number. */
   readonly concurrencyMax?: number;
+  /** The longest timeout, if the platform has a limit. */
+  readonly timeoutMsMax?: number;
+  /**
+   * On a platform with few connections, each `send` needs a permit.
+   * @returns from 1 to `max` permits; a promise only if it has to wait for them
+   */
+  reserve?(destination: string, max: number): Permit[] | Promise<Permit[]>;
   /**
    * Checks a destination without sending anything. `send` checks it again, with the addresses that its name resolves to.
    * @returns why it is refused, in a sentence that names the operator's setting; undefined if it is allowed

@@ -6,7 +6,10 @@
  *     /quorate/queues/<name>/target-rotated  empty; written with each rotation of the secret
  *     /quorate/queues/<name>/target-error    the last failed attempt
  *     /quorate/queues/<name>/target-rate     the state of its rate limit
- *     /quorate/targets/<name>                the signing secrets
+ *     /quorate/queues/<name>/target-health   exists while it fails or is throttled
+ *     /quorate/queues/<name>/pushed/<slot>   recent successful attempts
+ *     /quorate/push-failures/<name>/<slot>   recent failed attempts, with their responses; no verb includes them
+ *     /quorate/targets/<name>                the signing secrets, the headers, and the query of the address
  *
  * The secrets are outside of the queue's prefix, so that permission to use the queue does not include them. Their keys also serve as the
  * list of all targets. Deleting a queue leaves that key behind: it then has no meaning, and the dispatcher removes it.
@@ -27,9 +30,12 @@ export const pausedKey = (queue: string): Bytes => queueKey(queue, "target-pause
 export const rotatedKey = (queue: string): Bytes => queueKey(queue, "target-rotated");
 export const errorKey = (queue: string): Bytes => queueKey(queue, "target-error");
 export const rateKey = (queue: string): Bytes => queueKey(queue, "target-rate");
+export const healthKey = (queue: string): Bytes => queueKey(queue, "target-health");
+export const successesPrefix = (queue: string): Bytes => queueKey(queue, "pushed/");
+export const failuresPrefix = (queue: string): Bytes => `/quorate/push-failures/${segmentOf(queue)}/` as Bytes;
 export const secretsKey = (queue: string): Bytes => (SECRETS_PREFIX + segmentOf(queue)) as Bytes;
 
-/** All keys of a target, except for its secrets. */
+/** All keys of a target, except for its secrets and attempts. */
 export const targetKeys = (queue: string): KeyRange => keysUnder(targetKey(queue));
 
 /** Whether a key may hold the settings of a target. */

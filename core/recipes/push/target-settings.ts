@@ -4,7 +4,7 @@ import { rateOf } from "../counters/gcra.ts";
 import { segmentOf } from "../names.ts";
 import type { Destination } from "./outbound-port.ts";
 
-export const TIMEOUT_MS_MAX = 300_000;
+export const TIMEOUT_MS_MAX = 3_600_000;
 export const CONCURRENCY_MAX = 1_000;
 export const BACKOFF_MS_MAX = 7 * 86_400_000;
 const URL_CHARS_MAX = 2_048;
@@ -38,7 +38,7 @@ export interface TargetSettings {
 export function checkedSettings(settings: TargetSettings): TargetSettings {
   const { url, service, binding, path, timeoutMs, concurrency, rate, backoff, contentType } = settings;
   checkAddress(settings);
-  if (!isBetween(timeoutMs, 1, TIMEOUT_MS_MAX)) throw errBadField("timeout", "timeout: must be from 1ms to 5m");
+  if (!isBetween(timeoutMs, 1, TIMEOUT_MS_MAX)) throw errBadField("timeout", "timeout: must be from 1ms to 1h");
   if (!isBetween(concurrency, 1, CONCURRENCY_MAX)) throw errBadField("concurrency", `concurrency: must be from 1 to ${CONCURRENCY_MAX}`);
   if (!isBetween(backoff?.minMs, 1, BACKOFF_MS_MAX)) throw errBadField("backoff.min", "backoff.min: must be from 1ms to 7d");
   if (!isBetween(backoff.maxMs, backoff.minMs, BACKOFF_MS_MAX))
@@ -72,7 +72,7 @@ function checkAddress({ url, service, binding, path }: TargetSettings): void {
   if (parsed?.protocol !== "http:" && parsed?.protocol !== "https:")
     throw errBadField("url", `url: must be an http or https URL of at most ${URL_CHARS_MAX} characters`);
   if (parsed.username !== "" || parsed.password !== "")
-    throw errBadField("url", "url: must not contain credentials, because readers of the queue see it; verify the signature instead");
+    throw errBadField("url", "url: must not contain credentials, because readers of the queue see it; use headers instead");
 }
 
 const isBetween = (value: number, min: number, max: number): boolean => Number.isInteger(value) && value >= min && value <= max;

@@ -4,16 +4,26 @@ import { utf8Encode } from "../../bytes/utf8.ts";
 import { errAbsent, isQuorateError } from "../../errors.ts";
 import type { Compare, KeyValue, Operation } from "../../store/command.ts";
 import type { CallOptions, RecipeContext } from "../client-port.ts";
-import { deleteOp, foundAt, isAt, modifiedAt, oneKey, putOp, rangeOp, readOf, recordOps, txnOf } from "../requests.ts";
+import { deleteOp, foundAt, isAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, recordOps, txnOf } from "../requests.ts";
 import { commit, readKeys } from "../retry.ts";
 import { objectIn } from "../stored.ts";
 import { type Author, isSameAuthor } from "./author.ts";
 import { type Secrets, checkSecret, isSecret, newSecret } from "./signature.ts";
-import { errorKey, pausedKey, rotatedKey, secretsKey, targetKey, targetKeys } from "./target-keys.ts";
+import { type TargetAccess, declaredAccess, withQuery } from "./target-access.ts";
+import { errorKey, pausedKey, rotatedKey, secretsKey, successesPrefix, targetKey, targetKeys } from "./target-keys.ts";
 import { type TargetSettings, checkedSettings } from "./target-settings.ts";
 
 /** For how long a replaced secret still signs, by default. */
 export const KEEP_MS = 86_400_000;
+
+/** Earlier releases would push without the credentials, and accept no longer timeout. This `problem` stops them, and is ignored here. */
+const NEEDS_UPGRADE = "its headers, query or timeout need a newer release: upgrade this member, or declare it again";
+const EARLIER_TIMEOUT_MS_MAX = 300_000;
+
+/** The value of `secretsKey`. */
+export interface TargetSecrets extends Secrets {
+  readonly access?: TargetAccess | undefined;
+}
 
 /** A failed attempt. */
 export interface PushError {
@@ -30,6 +40,8 @@ export interface TargetState {
   /** Name of the queue. */
   readonly queue: string;
   readonly settings: TargetSettings;
+  /** Whether its secrets include a `TargetAccess`. The query in `settings` is then empty. */
+  readonly hasAccess: boolean;
   readonly author: Author;
   /** Random. It makes `webhook-id` unique across queues, namespaces and clusters. */
   readonly nonce: string;
@@ -45,8 +57,16 @@ export interface TargetState {
 export const jsonValue = (value: unknown): Bytes => utf8Encode(JSON.stringify(value));
 
 /** The value of `targetKey`. */
-export function targetValue({ settings, author, nonce, problem }: Pick<TargetState, "settings" | "author" | "nonce" | "problem">): Bytes {
-  return jsonValue({ ...settings, nonce, problem, ...author });
+export function targetValue({ settings, hasAccess, author, nonce, problem }: TargetState): Bytes {
+  const isLong = settings.timeoutMs > EARLIER_TIMEOUT_MS_MAX;
+  return jsonValue({
+    ...settings,
+    ...(isLong && { timeoutMs: EARLIER_TIMEOUT_MS_MAX, longTimeoutMs: settings.timeoutMs }),
+    ...(hasAccess && { hasAccess }),
+    nonce,
+    problem: problem ?? (isLong || hasAccess ? NEEDS_UPGRADE : null),
+    ...author,
+  });
 }
 
 /** @param kvs of `targetKeys` @returns undefined if there is no target, or if another program wrote something else to its key */
@@ -60,10 +80,11 @@ export function targetIn(queue: string, kvs: readonly KeyValue[]): TargetState |
   try {
     return {
       queue,
-      settings: checkedSettings(stored as unknown as TargetSettings),
+      settings: checkedSettings({ ...stored, timeoutMs: stored["longTimeoutMs"] ?? stored["timeoutMs"] } as unknown as TargetSettings),
+      hasAccess: stored["hasAccess"] === true,
       author: { by: typeof by === "string" ? by : undefined, token: token as Author["token"] },
       nonce,
-      problem: typeof problem === "string" ? problem : null,
+      problem: typeof problem === "string" && problem !== NEEDS_UPGRADE ? problem : null,
       paused: at(pausedKey(queue)) !== undefined,
       lastError: errorIn(at(errorKey(queue))),
       revision: kv.modRevision,
@@ -81,9 +102,10 @@ function errorIn(kv: KeyValue | undefined): PushError | null {
 }
 
 /** @returns undefined if the key is missing, or holds something else */
-export function secretsIn(kv: KeyValue | undefined): Secrets | undefined {
-  const { secret, previous } = ((kv && objectIn(kv.value)) ?? {}) as Partial<Secrets>;
-  return isSecret(secret) ? { secret, previous: isSecret(previous?.secret) ? previous : undefined } : undefined;
+export function secretsIn(kv: KeyValue | undefined): TargetSecrets | undefined {
+  const { secret, previous, access } = ((kv && objectIn(kv.value)) ?? {}) as Partial<TargetSecrets>;
+  if (!isSecret(secret) || !String(access?.query ?? "?").startsWith("?")) return undefined;
+  return { secret, previous: isSecret(previous?.secret) ? previous : undefined, access };
 }
 
 /** Reads a target. It needs no access to the secrets. */
@@ -94,7 +116,7 @@ export async function readTarget(context: RecipeContext, queue: string, options:
 interface Current {
   readonly target: TargetState | undefined;
   /** undefined without a target. */
-  readonly secrets: Secrets | undefined;
+  readonly secrets: TargetSecrets | undefined;
   /** Holds while neither has changed. */
   readonly compare: readonly Compare[];
 }
@@ -110,6 +132,7 @@ async function readCurrent(context: RecipeContext, queue: string, { signal }: Ca
 
 export interface TargetDeclaration {
   readonly settings: TargetSettings;
+  readonly headers?: TargetAccess["headers"];
   /** Default: the current one, or a new one. */
   readonly secret?: string | undefined;
   /** As the server will record it. A target is written again if only its author differs, because it runs with the author's rights. */
@@ -136,17 +159,20 @@ export async function planTarget(
   options: CallOptions = {},
 ): Promise<TargetPlan> {
   const { author } = declaration;
-  const settings = checkedSettings(declaration.settings);
+  const settings = withQuery(checkedSettings(declaration.settings), "?");
+  const access = declaredAccess(declaration.settings, declaration.headers);
+  const hasAccess = access !== undefined;
   if (declaration.secret !== undefined) checkSecret(declaration.secret);
   const { target: old, secrets, compare } = await readCurrent(context, queue, options);
   const secret = declaration.secret ?? secrets?.secret ?? newSecret(context.host);
   const nonce = old?.nonce ?? Array.from(context.host.randomBytes(12), (byte) => byte.toString(16).padStart(2, "0")).join("");
-  const target = { paused: false, lastError: null, revision: 0, ...old, queue, settings, author, nonce, problem: null };
+  const target = { paused: false, lastError: null, revision: 0, ...old, queue, settings, hasAccess, author, nonce, problem: null };
   const isSame = old?.problem === null && isSameAuthor(old.author, author) && jsonValue(old.settings) === jsonValue(settings);
-  const isChanged = !isSame || secret !== secrets?.secret;
+  const isChanged =
+    !isSame || secret !== secrets?.secret || hasAccess !== old.hasAccess || JSON.stringify(access) !== JSON.stringify(secrets.access);
   const writes = [
     putOp(targetKey(queue), targetValue(target)),
-    putOp(secretsKey(queue), jsonValue(rotated(secrets, secret, context.host.clockMs() + KEEP_MS))),
+    putOp(secretsKey(queue), jsonValue({ ...rotated(secrets, secret, context.host.clockMs() + KEEP_MS), access })),
   ];
   const operations = isChanged ? writes : [neverRun(queue)];
   return { compare, operations, isNew: old === undefined, isChanged, target, secret };
@@ -158,9 +184,9 @@ function neverRun(queue: string): Operation {
   return { op: "txn", ...txnOf([isAt("version", oneKey(targetKey(queue)), -1)], deletions) };
 }
 
-function rotated(old: Secrets | undefined, secret: string, untilMs: number): Secrets {
+function rotated(old: TargetSecrets | undefined, secret: string, untilMs: number): TargetSecrets {
   if (old === undefined) return { secret };
-  return old.secret === secret ? old : { secret, previous: { secret: old.secret, untilMs } };
+  return old.secret === secret ? old : { ...old, secret, previous: { secret: old.secret, untilMs } };
 }
 
 /** Returns the current secret. @throws QuorateError `keyAbsent` */
@@ -203,7 +229,7 @@ export async function setPaused(context: RecipeContext, queue: string, isPaused:
 
 /** The operations that remove a target with its secrets. The messages stay in the queue. */
 export function removingTarget(queue: string): Operation[] {
-  return [deleteOp(targetKeys(queue)), deleteOp(oneKey(secretsKey(queue)))];
+  return [deleteOp(targetKeys(queue)), deleteOp(oneKey(secretsKey(queue))), deleteOp(keysUnder(successesPrefix(queue)))];
 }
 
 const errNoTarget = (queue: string): Error => errAbsent(`the target of the queue ${JSON.stringify(queue)}`, { name: queue });

@@ -8,8 +8,8 @@ import type { CallOptions, Host, RecipeContext } from "../client-port.ts";
 import { freed } from "./queue-flight.ts";
 import { heldIn, heldValue, isItem, itemIn, itemText, nowDigits, queueKey, segmentBefore } from "./queue-keys.ts";
 import { endReceipt } from "./queue-outcome.ts";
-import { type QueueSettings, settingsIn, settingsOp } from "./queue-settings.ts";
-import { commit, withRetries } from "../retry.ts";
+import { type QueueSettings, settingsIn, settingsOp, targetOp } from "./queue-settings.ts";
+import { commit } from "../retry.ts";
 import { deleteOp, foundAt, modifiedAt, oneKey, putOp, rangeOp, txnOf } from "../requests.ts";
 
 /** Maximum number of due messages of each kind that one take moves. */
@@ -57,8 +57,8 @@ interface Promoted {
 export async function promote(context: RecipeContext, name: string, options: CallOptions): Promise<Promoted> {
   const due = (statePrefix: "f/" | "d/"): Operation =>
     rangeOp(dueIn(name, statePrefix, context.host), { limit: PROMOTE_MAX, skipCount: true });
-  const result = await withRetries(context, () => context.store.txn(txnOf([], [settingsOp(name), due("f/"), due("d/")]), options), options);
-  const settings = settingsIn(foundAt(result, 0)[0]);
+  const result = await commit(context, txnOf([], [settingsOp(name), due("f/"), due("d/"), targetOp(name)]), options);
+  const settings = settingsIn(foundAt(result, 0)[0], foundAt(result, 3)[0]);
   const [expired, delayed] = [1, 2].map((at) => foundAt(result, at).filter(isItem)) as [KeyValue[], KeyValue[]];
   const move = async (kv: KeyValue): Promise<number> => {
     const gone = expired.includes(kv) ? freed(name, kv.key) : [deleteOp(oneKey(kv.key))];

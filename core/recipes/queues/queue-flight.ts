@@ -6,7 +6,7 @@ import type { AsOf, CallOptions, RecipeContext } from "../client-port.ts";
 import { nameOfSegment, segmentOf } from "../names.ts";
 import { backoffValue, heldIn, heldValue, itemIn, itemText, nowDigits, queueKey, segmentBefore, timeDigits } from "./queue-keys.ts";
 import { type Outcome, type Receipt, endReceipt, outcomeOf } from "./queue-outcome.ts";
-import { DELAY_MS_MAX, type QueueSettings, checkSpan, settingsIn, settingsOp } from "./queue-settings.ts";
+import { DELAY_MS_MAX, type QueueSettings, checkSpan, settingsIn, settingsOp, targetOp } from "./queue-settings.ts";
 import { commit } from "../retry.ts";
 import { deleteOp, foundAt, modifiedAt, oneKey, putOp, rangeOp, recordOps, txnOf } from "../requests.ts";
 
@@ -50,7 +50,10 @@ export async function acknowledgeAll(
   context: RecipeContext,
   name: string,
   receipts: readonly string[],
-  { signal }: CallOptions = {},
+  {
+    signal,
+    beside = [],
+  }: CallOptions & { /** Further operations of the same write. */ readonly beside?: readonly Operation[] | undefined } = {},
 ): Promise<AsOf> {
   const all = receipts.map((receipt) => useOf(context, name, receipt));
   const operations = all.map((used): Operation => ({ op: "txn", ...acknowledgement(name, used) }));
@@ -59,7 +62,7 @@ export async function acknowledgeAll(
     const valid = all.map(({ key, revision }) => modifiedAt(key, revision));
     operations.push({ op: "txn", ...txnOf(valid, recordOps(context)) });
   }
-  const { responses, revision } = await commit(context, txnOf([], operations), { signal });
+  const { responses, revision } = await commit(context, txnOf([], [...operations, ...beside]), { signal });
   const late: string[] = [];
   for (const [at, receipt] of receipts.entries()) {
     if (!(await isAcknowledged(context, name, all[at]!, responses[at] as TxnResult, { signal }))) late.push(receipt);
@@ -203,17 +206,19 @@ export async function returnUndelivered(
   context: RecipeContext,
   name: string,
   messages: readonly { readonly receipt: string | null; readonly priority: number; readonly body: Bytes }[],
+  beside: readonly Operation[] = [],
 ): Promise<void> {
   for (const { receipt, priority, body } of messages) {
     if (receipt === null) continue;
     const { key, revision } = receiptIn(name, receipt);
     const item = itemIn(key)!;
     const visible = queueKey(name, `i/${priority}/${itemText({ ...item, deliveries: item.deliveries - 1 })}`);
-    await commit(context, txnOf([modifiedAt(key, revision)], [...freed(name, key), putOp(visible, body)]));
+    await commit(context, txnOf([modifiedAt(key, revision)], [...freed(name, key), putOp(visible, body), ...beside]));
   }
 }
 
-function rejecting(name: string, { kv, settings }: Flight, nowMs: number, options: RejectOptions): Operation[] {
+/** The operations that move a rejected message. */
+export function rejecting(name: string, { kv, settings }: Omit<Flight, "kind">, nowMs: number, options: RejectOptions): Operation[] {
   const item = itemIn(kv.key)!;
   const { held, body } = heldIn(kv.value);
   const backoff = Math.min(BACKOFF_MS_MAX, BACKOFF_MS * 2 ** (item.deliveries - 1));
@@ -243,11 +248,11 @@ interface Flight {
 
 /** Reads a message in flight, or the receipt's outcome if it is no longer valid. */
 async function flightOf(context: RecipeContext, name: string, receipt: Receipt, options: CallOptions): Promise<Flight | Outcome> {
-  const result = await commit(context, txnOf([], [rangeOp(oneKey(receipt.key)), settingsOp(name)]), options);
+  const result = await commit(context, txnOf([], [rangeOp(oneKey(receipt.key)), settingsOp(name), targetOp(name)]), options);
   const [kv] = foundAt(result, 0);
   if (kv?.modRevision !== receipt.revision) return outcomeOf(context, name, receipt, options);
   if (isOver(kv.key, context.host.clockMs())) return { kind: "expired" };
-  return { kind: "valid", kv, settings: settingsIn(foundAt(result, 1)[0]) };
+  return { kind: "valid", kv, settings: settingsIn(foundAt(result, 1)[0], foundAt(result, 2)[0]) };
 }
 
 export function groupKey(name: string, group: string): Bytes {

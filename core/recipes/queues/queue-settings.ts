@@ -1,18 +1,21 @@
 /** Settings of a queue, in the key `cfg` beside its messages. */
-import { utf8Decode, utf8Encode } from "../../bytes/utf8.ts";
+import { utf8Encode } from "../../bytes/utf8.ts";
 import { errBadField } from "../../errors.ts";
 import type { KeyValue, Operation } from "../../store/command.ts";
 import type { RecipeContext } from "../client-port.ts";
 import { declareSetting } from "../declare.ts";
 import { queueKey } from "./queue-keys.ts";
 import { oneKey, rangeOp } from "../requests.ts";
+import { objectIn } from "../stored.ts";
 
 const DELIVERIES_MAX = 10;
+/** For how long a push target retries a message by default. */
+const PUSH_RETRY_MS = 86_400_000;
 
 export interface QueueSettings {
   /** Maximum number of messages that are not acknowledged. Further ones are rejected. null: no maximum. */
   maxLength: number | null;
-  /** Deliveries without an acknowledgement until a message is dead. */
+  /** Deliveries without an acknowledgement until a message is dead. Default: 10, or with a push target enough to retry for a day. */
   maxDeliveries: number;
   /**
    * `strict`: messages of higher priority always come first. `weighted`: the highest priority comes first in 1 of 2 cases, the next one in
@@ -30,7 +33,8 @@ export async function setQueue(context: RecipeContext, name: string, settings: P
   if (maxLength !== null && !(Number.isSafeInteger(maxLength) && maxLength >= 1))
     throw errBadField("maxLength", "maxLength: must be above 0");
   if (!(Number.isSafeInteger(maxDeliveries) && maxDeliveries >= 1)) throw errBadField("maxDeliveries", "maxDeliveries: must be above 0");
-  const value = utf8Encode(JSON.stringify(whole));
+  // The default of `maxDeliveries` is not stored, because it depends on the target.
+  const value = utf8Encode(JSON.stringify({ ...whole, maxDeliveries: settings.maxDeliveries }));
   await declareSetting(context, queueKey(name, "cfg"), value);
   return whole;
 }
@@ -40,14 +44,24 @@ export function settingsOp(name: string): Operation {
   return rangeOp(oneKey(queueKey(name, "cfg")));
 }
 
-/** @param kv of the settings, if there are any; a value written by another program counts as none */
-export function settingsIn(kv: KeyValue | undefined): QueueSettings {
-  if (kv === undefined) return SETTINGS;
-  try {
-    return { ...SETTINGS, ...(JSON.parse(utf8Decode(kv.value)) as Partial<QueueSettings>) };
-  } catch {
-    return SETTINGS;
-  }
+/** The operation that reads the push target, for `settingsIn`. */
+export function targetOp(name: string): Operation {
+  return rangeOp(oneKey(queueKey(name, "target")));
+}
+
+/**
+ * @param kv of the settings, if there are any; a value written by another program counts as none
+ * @param target the result of `targetOp`, if `maxDeliveries` is needed
+ */
+export function settingsIn(kv: KeyValue | undefined, target?: KeyValue): QueueSettings {
+  const backoff = (target && objectIn(target.value)?.["backoff"]) ?? {};
+  return { ...SETTINGS, maxDeliveries: defaultDeliveries(backoff), ...(kv && objectIn(kv.value)) };
+}
+
+/** Enough deliveries for `PUSH_RETRY_MS`, even if `retryDelayMs` always returns its shortest delay. */
+function defaultDeliveries({ minMs = 0, maxMs = 0 }: { minMs?: number; maxMs?: number }): number {
+  if (!(minMs >= 1 && maxMs >= minMs)) return DELIVERIES_MAX;
+  return Math.max(DELIVERIES_MAX, 1 + Math.ceil(Math.log2(maxMs / minMs)) + Math.ceil((1.5 * PUSH_RETRY_MS) / maxMs));
 }
 
 /** @throws QuorateError `badField` */

@@ -5,7 +5,7 @@ import type { AsOf, CallOptions, ReadOptions, RecipeContext } from "../client-po
 import { destinationOf, dueIn, moveEach, promoteAll } from "./queue-due.ts";
 import { backoffEnd, heldIn, isItem, itemIn, itemText, queueKey, segmentBefore } from "./queue-keys.ts";
 import { segmentOf } from "../names.ts";
-import { type QueueSettings, settingsIn, settingsOp } from "./queue-settings.ts";
+import { type QueueSettings, settingsIn, settingsOp, targetOp } from "./queue-settings.ts";
 import { commit, isCompacted, readKeys, withRetries } from "../retry.ts";
 import { deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, txnOf } from "../requests.ts";
 
@@ -37,15 +37,15 @@ export async function queueState(context: RecipeContext, name: string, options: 
   const first = (range: KeyRange, limit: number): Operation => rangeOp(range, { limit, keysOnly: true, skipCount: true });
   const heads = [first(due, DUE_KEYS_MAX), ...Array.from({ length: 10 }, (_, priority) => first(numberedIn(name, priority), 1))];
   const groups = rangeOp(keysUnder(queueKey(name, "g/")));
-  const request = txnOf([], [...counts, settingsOp(name), rangeOp(late, { keysOnly: true }), groups, ...heads]);
+  const request = txnOf([], [...counts, settingsOp(name), rangeOp(late, { keysOnly: true }), groups, targetOp(name), ...heads]);
   const result = await commit(context, request, options);
   const [visible = 0, delayed = 0, inFlight = 0, dead = 0, dueNow = 0] = result.responses.map((one) =>
     one.op === "range" ? one.count : 0,
   );
-  const settings = settingsIn(foundAt(result, 5)[0]);
+  const settings = settingsIn(foundAt(result, 5)[0], foundAt(result, 8)[0]);
   const returning = foundAt(result, 6).flatMap(({ key }) => itemIn(key) ?? []);
   const again = returning.filter(({ deliveries }) => deliveries < settings.maxDeliveries);
-  const oldest = heads.flatMap((_, at) => foundAt(result, 8 + at)).flatMap(({ key }) => itemIn(key) ?? []);
+  const oldest = heads.flatMap((_, at) => foundAt(result, 9 + at)).flatMap(({ key }) => itemIn(key) ?? []);
   const addedAt = [...oldest, ...again].flatMap(({ putAt }) => putAt ?? []);
   const backoffs = foundAt(result, 7).flatMap((group) => backoffEnd(group) ?? []);
   const retrying = backoffs.filter((end) => queueKey(name, `f/${end}`) >= late.end).length;
@@ -88,9 +88,9 @@ export async function peekMessages(
   // "$" sorts after the "!" or "#" that follows an ID, and before the "." in the next ID of its batch.
   const start = dead && after !== undefined ? queueKey(name, `x/${segmentOf(after, "after")}$`) : statePrefix;
   const ranges = [{ ...keysUnder(statePrefix), key: start }, dueIn(name, "f/", context.host), dueIn(name, "d/", context.host)];
-  const request = txnOf([], [settingsOp(name), ...ranges.map((range) => rangeOp(range, { limit, skipCount: true }))]);
+  const request = txnOf([], [settingsOp(name), ...ranges.map((range) => rangeOp(range, { limit, skipCount: true })), targetOp(name)]);
   const result = await commit(context, request, options);
-  const settings = settingsIn(foundAt(result, 0)[0]);
+  const settings = settingsIn(foundAt(result, 0)[0], foundAt(result, 4)[0]);
   const due = [2, 3].flatMap((at) =>
     foundAt(result, at)
       .filter(isItem)

@@ -3,7 +3,7 @@
  * messages are due or other clients interfere, one transaction serves any number of requests, with their acknowledgements and records.
  */
 import { errBadField, isReason } from "../../errors.ts";
-import type { KeyValue, RequestRecord } from "../../store/command.ts";
+import type { KeyValue, Operation, RequestRecord } from "../../store/command.ts";
 import type { CallOptions, RecipeContext } from "../client-port.ts";
 import { type Handover, claimTxn, claimedOf, claimsMax, flightKeyOf, messageOf } from "./queue-claim.ts";
 import { MOVED_BYTES_MAX, promote } from "./queue-due.ts";
@@ -56,7 +56,7 @@ export function takeMessages(context: RecipeContext, name: string, options: Take
 }
 
 /** What requests must have in common to be served together. */
-export type SharedTakeOptions = Pick<TakeMessagesOptions, "visibilityMs" | "pop" | "signal">;
+export type SharedTakeOptions = Pick<TakeMessagesOptions, "visibilityMs" | "pop" | "signal"> & Pick<TakeOptions, "beside">;
 
 /**
  * Serves requests in their order, and settles them. Together they may take up to 100 messages, and acknowledge as many.
@@ -66,10 +66,10 @@ export async function takeFor(
   context: RecipeContext,
   name: string,
   requests: readonly TakeRequest[],
-  { visibilityMs = VISIBILITY_MS, pop = false, signal }: SharedTakeOptions,
+  { visibilityMs = VISIBILITY_MS, pop = false, signal, beside }: SharedTakeOptions,
 ): Promise<void> {
   checkSpan(visibilityMs, VISIBILITY_MS_MAX, "visibility");
-  await new Take(context, name, requests, { visibilityMs, pop, signal }).run();
+  await new Take(context, name, requests, { visibilityMs, pop, signal, beside }).run();
 }
 
 /** `gone` if another client was faster; `overtaken` if another message goes first, or the first one may not be claimed now. */
@@ -78,6 +78,8 @@ type ClaimOutcome = "claimed" | "gone" | "overtaken" | "tooLarge";
 interface TakeOptions extends CallOptions {
   readonly visibilityMs: number;
   readonly pop: boolean;
+  /** Further operations of the write that acknowledges. */
+  readonly beside?: readonly Operation[] | undefined;
 }
 
 class Take {
@@ -213,7 +215,8 @@ class Take {
     const recorded = shares.filter(({ taker }) => taker.needsRecord);
     const records = recorded.map(({ taker, handovers }) => taker.record(handovers, this.#position));
     if (records.includes(undefined)) return "tooLarge";
-    const beside = records.length === 0 ? [] : [extrasOp({ records: records as RequestRecord[] })];
+    const beside: Operation[] = records.length === 0 ? [] : [extrasOp({ records: records as RequestRecord[] })];
+    if (receipts.length > 0) beside.push(...(this.#options.beside ?? []));
     const request = claimTxn(this.#name, {
       handovers: shares.flatMap(({ handovers }) => handovers),
       receipts,

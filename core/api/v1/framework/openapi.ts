@@ -4,6 +4,7 @@ import type { Steps } from "../../../flow/steps.ts";
 import { SERIALIZABLE } from "../../local-reads.ts";
 import { flagParam } from "./fields.ts";
 import { BYTES, type Operation, type ReplyDoc } from "./operation.ts";
+import { WEBHOOKS } from "./webhooks.ts";
 import { PROBLEM_TYPE, problemSchema } from "../../http/problem.ts";
 import { IDEMPOTENCY_KEY } from "../idempotency/idempotency-key.ts";
 
@@ -29,6 +30,7 @@ export function* openApiOf(operations: readonly Operation[], version: string): S
     // Relative to this document, so that it is also right in a namespace, in a mounted app and behind a proxy.
     servers: [{ url: ".." }],
     paths,
+    webhooks: WEBHOOKS,
     components: {
       schemas: { Problem: schemaOf(problemSchema, "output", shared), ...shared },
       securitySchemes: { bearer: { type: "http", scheme: "bearer" }, basic: { type: "http", scheme: "basic" } },

@@ -3,8 +3,11 @@ import { type Bytes, toUint8Array } from "../../../bytes/bytes.ts";
 import { utf8Encode } from "../../../bytes/utf8.ts";
 import type { Host } from "../../../recipes/client-port.ts";
 import { segmentOf } from "../../../recipes/names.ts";
-import type { Destination } from "../../../recipes/push/outbound-port.ts";
+import type { Destination, OutboundResult } from "../../../recipes/push/outbound-port.ts";
+import { isSuccess } from "../../../recipes/push/response.ts";
+import { scheduledHeaders } from "../../../recipes/push/scheduled-time.ts";
 import type { Signer } from "../../../recipes/push/signature.ts";
+import { type TargetAccess, withQuery } from "../../../recipes/push/target-access.ts";
 import type { TargetState } from "../../../recipes/push/target.ts";
 import { type TargetSettings, fixedDestination } from "../../../recipes/push/target-settings.ts";
 import type { Message } from "../../../recipes/queues/queue-take.ts";
@@ -14,6 +17,7 @@ import type { V1Services } from "../framework/services.ts";
 export interface Attempt {
   readonly target: TargetState;
   readonly signer: Signer;
+  readonly access: TargetAccess | undefined;
   readonly message: Message;
   /** The instances, if the target is a service. */
   readonly instances: ServiceList | undefined;
@@ -22,22 +26,50 @@ export interface Attempt {
 }
 
 export interface Failure {
-  /** null: there was no response. */
-  readonly status: number | null;
+  /**
+   * `rejected`, `permanent` and `backpressure` are answers of the handler. `unreachable`: the message is not the cause. After `interrupted`
+   * and `timeout`, the cause is unknown, and the handler may have run.
+   */
+  readonly kind: "rejected" | "permanent" | "backpressure" | "unreachable" | "interrupted" | "timeout";
   readonly error: string;
   readonly retryAfterMs?: number | undefined;
+  /** Text from the receiver, which only managers of the queue may see. */
+  readonly response?: string | undefined;
 }
 
-/** Sends a message. @returns undefined if the receiver has accepted it */
-export async function attempt({ outbound, host, wallMs }: V1Services, options: Attempt): Promise<Failure | undefined> {
-  const { target, signer, message, instances, timeoutMs, signal } = options;
+export interface AttemptResult {
+  /** null: there was no complete response. */
+  readonly status: number | null;
+  /** undefined if the receiver has accepted the message. */
+  readonly failure: Failure | undefined;
+}
+
+/** Statuses with which a proxy answers instead of the handler. Those from 520 are Cloudflare's. */
+const GATEWAY_ERRORS: Readonly<Record<number, Failure["kind"]>> = {
+  502: "interrupted",
+  503: "unreachable",
+  504: "timeout",
+  520: "interrupted",
+  521: "unreachable",
+  522: "unreachable",
+  523: "unreachable",
+  524: "timeout",
+  530: "unreachable",
+};
+const NO_CONNECTION = new Set(["ECONNREFUSED", "ENOTFOUND", "EAI_AGAIN", "EHOSTUNREACH", "ENETUNREACH", "ETIMEDOUT"]);
+
+/** Sends a message. */
+export async function attempt({ outbound, host, wallMs }: V1Services, options: Attempt): Promise<AttemptResult> {
+  const { target, signer, access, message, instances, timeoutMs, signal } = options;
   const { body, group } = message;
-  const destination = fixedDestination(target.settings) ?? instanceDestination(host, target.settings, instances!);
-  if (typeof destination === "string") return { status: null, error: destination };
+  const settings = withQuery(target.settings, access?.query);
+  const destination = fixedDestination(settings) ?? instanceDestination(host, settings, instances!);
+  if (typeof destination === "string") return { status: null, failure: { kind: "unreachable", error: destination } };
   // The signed content is delimited by full stops, so the specification allows none in the ID.
   const id = `msg_${target.nonce}_${message.id.replace(".", "_")}`;
   const timestamp = String(Math.floor(wallMs() / 1_000));
   const headers = {
+    ...access?.headers,
     "content-type": target.settings.contentType ?? contentTypeOf(body),
     "webhook-id": id,
     "webhook-timestamp": timestamp,
@@ -47,11 +79,25 @@ export async function attempt({ outbound, host, wallMs }: V1Services, options: A
     "quorate-deliveries": String(message.deliveries),
     "quorate-receipt": message.receipt!,
     ...(group !== null && { "quorate-group": percentEncoded(group) }),
+    ...(await scheduledHeaders(signer, id, message.scheduledAt, host.clockMs())),
   };
   const result = await outbound!.send({ ...destination, headers, body, timeoutMs, signal });
-  if (result.status === null) return result;
-  if (result.status >= 200 && result.status < 300) return undefined;
-  return { status: result.status, error: `HTTP ${result.status}`, retryAfterMs: retryAfterMs(result.retryAfter, wallMs()) };
+  return { status: result.status, failure: classify(result, wallMs()) };
+}
+
+function classify(result: OutboundResult, wallMs: number): Failure | undefined {
+  if (result.status === null) {
+    const { error, isTimeout } = result;
+    if (isTimeout) return { kind: "timeout", error: `${error}: raise the target's "timeout" if the handler needs longer` };
+    return { kind: NO_CONNECTION.has(error) ? "unreachable" : "interrupted", error };
+  }
+  const { status, retry, retryAfter, excerpt } = result;
+  if (isSuccess(status)) return undefined;
+  const failure = { error: `HTTP ${status}`, response: excerpt, retryAfterMs: retryAfterMs(retryAfter, wallMs) };
+  if (retry?.toLowerCase() === "never") return { ...failure, kind: "permanent" };
+  const hasDelay = failure.retryAfterMs !== undefined;
+  if (status === 429 || (status === 503 && hasDelay)) return { ...failure, kind: "backpressure" };
+  return { ...failure, kind: hasDelay ? "rejected" : (GATEWAY_ERRORS[status] ?? "rejected") };
 }
 
 /** Unlike `encodeURIComponent`, this accepts any text. */

@@ -106,8 +106,7 @@ export class PushJob extends LeaderJob {
 
   /** Begins no more work. Attempts in progress are finished, and acknowledged through the next leader. */
   #suspend(): void {
-    if (this.#watcher === undefined) return;
-    this.#watcher.close();
+    this.#watcher?.close();
     this.#watcher = undefined;
     for (const lane of this.#lanes.values()) lane.updateTimer();
   }

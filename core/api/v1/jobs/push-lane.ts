@@ -8,24 +8,15 @@ import type { Bytes } from "../../../bytes/bytes.ts";
 import { QuorateError, isQuorateError, isReason } from "../../../errors.ts";
 import type { RecipeContext } from "../../../recipes/client-port.ts";
 import { type Arrival, type Decision, take } from "../../../recipes/counters/gcra.ts";
-import { retryDelayMs } from "../../../recipes/push/retry-delay.ts";
+import type { Permit } from "../../../recipes/push/outbound-port.ts";
 import { Signer } from "../../../recipes/push/signature.ts";
-import { errorKey, rateKey, secretsKey, targetKey, targetKeys } from "../../../recipes/push/target-keys.ts";
-import {
-  type PushError,
-  type TargetState,
-  hasTarget,
-  jsonValue,
-  removingTarget,
-  secretsIn,
-  targetIn,
-  targetValue,
-} from "../../../recipes/push/target.ts";
-import { acknowledgeAll, isOver, receiptIn, rejectMessage, returnUndelivered } from "../../../recipes/queues/queue-flight.ts";
+import type { TargetAccess } from "../../../recipes/push/target-access.ts";
+import { rateKey, secretsKey, targetKey, targetKeys } from "../../../recipes/push/target-keys.ts";
+import { type TargetState, hasTarget, jsonValue, removingTarget, secretsIn, targetIn, targetValue } from "../../../recipes/push/target.ts";
+import { acknowledgeAll, receiptIn, returnUndelivered } from "../../../recipes/queues/queue-flight.ts";
 import { segmentBefore } from "../../../recipes/queues/queue-keys.ts";
 import { type Message, type TakenMessages, takeFor } from "../../../recipes/queues/queue-take.ts";
-import { randomFraction } from "../../../recipes/registry/picker.ts";
-import { type ServiceList, listServices } from "../../../recipes/registry/services.ts";
+import { listServices } from "../../../recipes/registry/services.ts";
 import { createdAt, modifiedAt, oneKey, putOp, readOf, txnOf } from "../../../recipes/requests.ts";
 import { commit } from "../../../recipes/retry.ts";
 import { objectIn } from "../../../recipes/stored.ts";
@@ -33,16 +24,18 @@ import type { KeyValue } from "../../../store/command.ts";
 import type { V1Services } from "../framework/services.ts";
 import { contextOfAuthor } from "./job-context.ts";
 import type { JobProblems } from "./job-problems.ts";
-import { type Failure, attempt } from "./push-attempt.ts";
+import { type Attempt, attempt } from "./push-attempt.ts";
+import { isDown, nextRequestAtMs, persistentFailure } from "./push-health.ts";
+import { removeFailures } from "./push-log.ts";
+import { BATCH_MAX, HANDOVER_MS, PushOutcomes } from "./push-outcomes.ts";
 import { lackOfRights, problemOfRights, refusalOf } from "./push-problems.ts";
+import { CONSUMER } from "./push-recovery.ts";
 import type { PushStats } from "./push-stats.ts";
 
 /** The visibility timeout is the target's timeout plus this, to take the message and to acknowledge it. */
 export const VISIBILITY_MARGIN_MS = 10_000;
 /** An attempt ends at least this long before the visibility timeout, so that it cannot overlap with the next one. */
 const SETTLE_MS = 1_000;
-/** Maximum number of messages that one step takes, and that it acknowledges. */
-const BATCH_MAX = 100;
 const MIB = 1024 * 1024;
 /** Sizes of bodies in flight at which no more are taken. A target with none in flight always takes, so that it waits for no other. */
 const BYTES_MAX = { step: MIB, target: 8 * MIB, store: 32 * MIB };
@@ -74,6 +67,7 @@ interface Declared {
   readonly target: TargetState;
   /** undefined if its secrets are missing. */
   readonly signer: Signer | undefined;
+  readonly access: TargetAccess | undefined;
 }
 
 export class PushLane {
@@ -89,14 +83,18 @@ export class PushLane {
   #cancelTimer: (() => void) | undefined;
   #inFlight = 0;
   #bytes = 0;
-  /** Receipts of accepted messages that are not acknowledged yet. */
-  #accepted: string[] = [];
-  #unsavedError: PushError | undefined;
-  #isSavingError = false;
+  #outcomes: PushOutcomes;
+  /** Connections that are reserved for the next take. */
+  readonly #permits: Permit[] = [];
+  #isReserving = false;
+  /** One for each request in progress. */
+  readonly #requests = new Set<AbortController>();
+  #cancelHandover: (() => void) | undefined;
 
   constructor(queue: string, host: LaneHost) {
     this.#queue = queue;
     this.#host = host;
+    this.#outcomes = new PushOutcomes(queue, host);
   }
 
   /** When it has work next, by the store's clock; null if only a write can cause any. */
@@ -126,11 +124,23 @@ export class PushLane {
   /** Sets the timer for `dueAtMs` while the host is active, and removes it otherwise. */
   updateTimer(): void {
     const { host, after } = this.#host.services;
+    this.#updateHandover();
     this.#cancelTimer?.();
     this.#cancelTimer = undefined;
     if (this.#dueAtMs === null || !this.#host.isActive()) return;
     const delayMs = Math.min(TIMER_MS_MAX, Math.max(1, Math.ceil(this.#dueAtMs - host.clockMs())));
     this.#cancelTimer = after(delayMs, () => this.wakeIfDue());
+  }
+
+  /** Abandons requests at a shutdown, and before the next leader repeats them. */
+  #updateHandover(): void {
+    const { services, stopped } = this.#host;
+    const abandon = (): void => this.#requests.forEach((request) => request.abort());
+    if (stopped.aborted) abandon();
+    if (this.#requests.size === 0 || stopped.aborted || this.#host.isActive()) {
+      this.#cancelHandover?.();
+      this.#cancelHandover = undefined;
+    } else this.#cancelHandover ??= services.after(HANDOVER_MS.abandon, abandon);
   }
 
   wakeIfDue(): void {
@@ -154,6 +164,7 @@ export class PushLane {
       while (this.#needsStep && !this.#host.stopped.aborted) {
         this.#needsStep = false;
         await this.#step();
+        if (this.#outcomes.hasAccepted) this.#needsStep = true;
         this.#host.problems.recordSuccess(this.#queue);
         if (this.#needsStep) await scheduler.pause();
       }
@@ -164,48 +175,73 @@ export class PushLane {
       }
     } catch (error) {
       this.#mayHaveMessages = true;
+      this.#declared = undefined; // a take whose outcome is unknown may have left orphans
       this.#dueAtMs = this.#host.backOff(this.#queue, error);
     } finally {
+      this.#releasePermits();
       this.#isStepping = false;
       this.updateTimer();
     }
   }
 
   async #step(): Promise<void> {
-    const { services } = this.#host;
-    const declared = this.#declared === undefined ? (this.#declared = this.#read()) : this.#declared;
+    const { services, root } = this.#host;
+    const declared = this.#declared === undefined ? await this.#load() : this.#declared;
     if (declared === null) {
-      await this.#acknowledge(this.#host.root);
+      await this.#acknowledge(root, undefined);
       return this.#removeLeftovers();
     }
-    const { target, signer } = declared;
-    if (target.problem !== null) return this.#acknowledge(this.#host.root);
+    const { target, signer, access } = declared;
+    if (target.problem !== null) {
+      this.#report(target.problem);
+      return this.#acknowledge(root, target);
+    }
     const problem = signer === undefined ? "its secret is missing: declare it again" : problemOfRights(services, target);
     if (problem !== undefined) return this.#stop(target, problem);
+    const refusal = refusalOf(services, target.settings);
     try {
       const context = contextOfAuthor(services, target.author);
-      const max = target.paused || refusalOf(services, target.settings) !== undefined ? 0 : this.#room(target);
-      await (max === 0 ? this.#acknowledge(context) : this.#takeAndSend(context, { target, signer: signer! }, max));
+      const max = target.paused || refusal !== undefined ? 0 : this.#reserve(target, this.#room(target));
+      await (max === 0 ? this.#acknowledge(context, target) : this.#takeAndSend(context, { target, signer: signer!, access }, max));
     } catch (error) {
       if (!isReason(error, "permissionDenied")) throw error;
-      await this.#stop(target, lackOfRights(target));
+      return this.#stop(target, lackOfRights(target));
     }
+    if (!this.#host.isActive()) return;
+    await this.#outcomes.recover(target);
+    await this.#outcomes.saveHealth();
+    const { health } = this.#outcomes;
+    if (health.orphans !== undefined) this.wakeAt(health.orphans.atMs);
+    this.#report(refusal ?? (target.paused ? null : persistentFailure(health)));
+  }
+
+  #report(problem: string | null): void {
+    if (this.#host.isActive()) this.#host.problems.report(this.#queue, problem);
+  }
+
+  async #load(): Promise<Declared | null> {
+    const declared = (this.#declared = this.#read());
+    if (this.#outcomes.isIdle) this.#outcomes = new PushOutcomes(this.#queue, this.#host);
+    if (declared !== null) await this.#outcomes.findOrphans();
+    return declared;
   }
 
   #read(): Declared | null {
     const target = targetIn(this.#queue, this.#host.services.member.store.range(readOf(targetKeys(this.#queue))).kvs);
     if (target === undefined) return null;
     const secrets = secretsIn(this.#local(secretsKey(this.#queue)));
-    return { target, signer: secrets && new Signer(secrets) };
+    const isComplete = secrets !== undefined && (!target.hasAccess || secrets.access !== undefined);
+    return { target, signer: isComplete ? new Signer(secrets) : undefined, access: secrets?.access };
   }
 
-  #local(key: Bytes, keysOnly = false): KeyValue | undefined {
-    return this.#host.services.member.store.range(readOf(oneKey(key), { keysOnly })).kvs[0];
+  #local(key: Bytes): KeyValue | undefined {
+    return this.#host.services.member.store.range(readOf(oneKey(key))).kvs[0];
   }
 
-  /** Deletes the secrets of a queue that was deleted. */
+  /** Deletes the secrets and failures of a queue that was deleted. */
   async #removeLeftovers(): Promise<void> {
     const queue = this.#queue;
+    await removeFailures(this.#host.services, queue);
     if (this.#local(secretsKey(queue)) === undefined || this.#local(targetKey(queue)) !== undefined) return;
     await commit(this.#host.root, txnOf([createdAt(targetKey(queue), 0)], removingTarget(queue)));
   }
@@ -229,14 +265,46 @@ export class PushLane {
       this.wakeAt(services.host.clockMs());
       return 0;
     }
+    const { health } = this.#outcomes;
+    const nextAtMs = nextRequestAtMs(health, target);
+    if (nextAtMs > services.host.clockMs()) {
+      this.#dueAtMs = nextAtMs;
+      return 0;
+    }
     const shared = stats.inFlightBytes < BYTES_MAX.store ? STORE_IN_FLIGHT_MAX - stats.inFlight : 0;
     const concurrency = Math.min(target.settings.concurrency, services.outbound?.concurrencyMax ?? Infinity);
     const own = this.#bytes < BYTES_MAX.target ? concurrency - this.#inFlight : 0;
-    const slots = Math.min(BATCH_MAX, own, Math.max(shared, this.#inFlight === 0 ? 1 : 0));
+    const slots = Math.min(isDown(health.outage) ? 1 : BATCH_MAX, own, Math.max(shared, this.#inFlight === 0 ? 1 : 0));
     if (slots <= 0) return 0;
     const decision = this.#rateDecision(target, slots);
     if (decision?.ok === false) this.wakeAt(services.host.clockMs() + decision.retryAfterMs);
     return decision?.taken ?? slots;
+  }
+
+  /**
+   * Reserves connections, so that no message spends its timeout waiting for one.
+   * @returns how many it has; if none, another step follows when one is free
+   */
+  #reserve({ settings: { url, binding, service } }: TargetState, wanted: number): number {
+    const { outbound } = this.#host.services;
+    if (outbound?.reserve === undefined || wanted === 0) return wanted;
+    if (this.#permits.length === 0 && !this.#isReserving) {
+      const permits = outbound.reserve(binding ?? (url === undefined ? `service ${service}` : new URL(url).origin), wanted);
+      if (Array.isArray(permits)) this.#permits.push(...permits);
+      else this.#host.track(this.#awaitPermits(permits));
+    }
+    return Math.min(wanted, this.#permits.length);
+  }
+
+  async #awaitPermits(permits: Promise<Permit[]>): Promise<void> {
+    this.#isReserving = true;
+    this.#permits.push(...(await permits));
+    this.#isReserving = false;
+    this.wake();
+  }
+
+  #releasePermits(): void {
+    for (const permit of this.#permits.splice(0)) permit.release(false);
   }
 
   /** The state of the rate limit is in the store, so that it also holds across leaders, and on an object that sleeps. */
@@ -249,16 +317,18 @@ export class PushLane {
     return take({ ...rate, burst: rate.limit }, last, this.#host.services.host.clockMs(), 1, count);
   }
 
-  async #takeAndSend(context: RecipeContext, { target, signer }: { target: TargetState; signer: Signer }, max: number): Promise<void> {
+  async #takeAndSend(context: RecipeContext, declared: Pick<Attempt, keyof Declared>, max: number): Promise<void> {
+    const { target } = declared;
     const { service, timeoutMs } = target.settings;
     const instances = service === undefined ? undefined : await listServices(context, service, {}, { serializable: true });
     const { host } = context;
     [this.#mayHaveMessages, this.#dueAtMs] = [false, null];
-    const taken = await this.#withAccepted(
-      (acknowledge) =>
+    const taken = await this.#outcomes.acknowledgeWith(
+      target,
+      (acknowledge, beside) =>
         new Promise<TakenMessages>((resolve, reject) => {
-          const request = { max, bytesMax: BYTES_MAX.step, consumer: "push", acknowledge, resolve, reject };
-          takeFor(context, this.#queue, [request], { visibilityMs: timeoutMs + VISIBILITY_MARGIN_MS }).catch(reject);
+          const request = { max, bytesMax: BYTES_MAX.step, consumer: CONSUMER, acknowledge, resolve, reject };
+          takeFor(context, this.#queue, [request], { visibilityMs: timeoutMs + VISIBILITY_MARGIN_MS, beside }).catch(reject);
         }),
     );
     if (taken === undefined) return this.wake();
@@ -266,57 +336,45 @@ export class PushLane {
     if (nextAtMs !== null) this.wakeAt(nextAtMs);
     const isFull = messages.length === max || messages.reduce((sum, { body }) => sum + body.length, 0) >= BYTES_MAX.step;
     if (isFull || (nextAtMs ?? Infinity) <= host.clockMs()) this.wake();
-    if (messages.length === 0) return;
+    if (messages.length === 0) return this.wakeAt((await this.#outcomes.probe(target)) ?? Infinity);
     const next = this.#rateDecision(target, messages.length)?.next;
-    if (next) await this.#save(rateKey(this.#queue), next);
-    for (const message of messages) this.#host.track(this.#deliver(context, { target, signer, instances, message }));
+    if (next) await this.#saveRate(next);
+    for (const message of messages) this.#host.track(this.#deliver(context, { ...declared, instances, message }));
+    this.#releasePermits();
   }
 
-  async #acknowledge(context: RecipeContext): Promise<void> {
-    await this.#withAccepted(async (receipts) => receipts.length > 0 && acknowledgeAll(context, this.#queue, receipts));
+  async #acknowledge(context: RecipeContext, target: TargetState | undefined): Promise<void> {
+    await this.#outcomes.acknowledgeWith(
+      target,
+      async (receipts, beside) => receipts.length > 0 && acknowledgeAll(context, this.#queue, receipts, { beside }),
+    );
   }
 
-  /** Runs a request that acknowledges the next accepted messages. @returns undefined if some had expired; the others are acknowledged */
-  async #withAccepted<T>(request: (receipts: readonly string[]) => Promise<T>): Promise<T | undefined> {
-    // A transaction has room for its operations plus those of the largest one that is nested in it.
-    const count = Math.max(1, Math.min(BATCH_MAX, this.#host.services.maxTxnOps - 2));
-    const receipts = this.#accepted.splice(0, count).filter((receipt) => this.#isValid(receipt));
-    if (this.#accepted.length > 0) this.#needsStep = true;
-    try {
-      return await request(receipts);
-    } catch (error) {
-      if (isReason(error, "receiptExpired")) return undefined;
-      this.#accepted.push(...receipts);
-      throw error;
-    }
-  }
-
-  /** False if it has expired, or the receiver has used it, as with `Quorate-Ack`. */
-  #isValid(receipt: string): boolean {
-    const { key, revision } = receiptIn(this.#queue, receipt);
-    return !isOver(key, this.#host.services.host.clockMs()) && this.#local(key, true)?.modRevision === revision;
-  }
-
-  async #deliver(
-    context: RecipeContext,
-    delivery: { target: TargetState; signer: Signer; instances: ServiceList | undefined; message: Message },
-  ): Promise<void> {
-    const { services, stats, stopped: signal } = this.#host;
+  async #deliver(context: RecipeContext, delivery: Omit<Attempt, "timeoutMs" | "signal">): Promise<void> {
+    const { services, stats, stopped } = this.#host;
     const { target, message } = delivery;
     const deadlineMs = Number(segmentBefore(receiptIn(this.#queue, message.receipt!).key));
     const timeoutMs = Math.min(target.settings.timeoutMs, Math.floor(deadlineMs - SETTLE_MS - services.host.clockMs()));
     // The store was so slow that no time is left for an attempt.
     if (timeoutMs <= 0) return returnUndelivered(context, this.#queue, [message]);
+    const [permit, request] = [this.#permits.pop(), new AbortController()];
+    this.#requests.add(request);
     this.#count(1, message);
     try {
-      const startedMs = services.monotonicMs();
-      const failure = await attempt(services, { ...delivery, timeoutMs, signal });
-      if (signal.aborted) return;
-      const outcome = failure === undefined ? "delivered" : failure.status === null ? "failed" : "rejected";
-      stats.count(outcome, (services.monotonicMs() - startedMs) / 1_000);
-      if (failure === undefined) this.#accepted.push(message.receipt!);
-      else if (this.#isValid(message.receipt!)) await this.#reject(context, delivery, failure);
+      await this.#outcomes.run(target, message, async () => {
+        const startedMs = services.monotonicMs();
+        const result = await attempt(services, { ...delivery, timeoutMs, signal: request.signal });
+        if (stopped.aborted) return undefined;
+        const durationMs = services.monotonicMs() - startedMs;
+        stats.count(result.failure === undefined ? "delivered" : result.status === null ? "failed" : "rejected", durationMs / 1_000);
+        return { ...result, durationMs };
+      });
+    } catch (error) {
+      this.#declared = undefined; // the message is now an orphan
+      throw error;
     } finally {
+      permit?.release(true);
+      this.#requests.delete(request);
       this.#count(-1, message);
       this.wake(); // its group may be free, and its deadline no longer counts
     }
@@ -329,32 +387,10 @@ export class PushLane {
     this.#host.stats.inFlightBytes += change * body.length;
   }
 
-  async #reject(context: RecipeContext, { target, message }: { target: TargetState; message: Message }, failure: Failure): Promise<void> {
-    const { host } = context;
-    const { status, error, retryAfterMs } = failure;
-    this.#unsavedError = { at: Math.floor(host.clockMs()), status, error, id: message.id };
-    if (!this.#isSavingError) this.#host.track(this.#saveErrors());
-    const delayMs = retryDelayMs(target.settings.backoff, { deliveries: message.deliveries, random: randomFraction(host), retryAfterMs });
-    await rejectMessage(context, this.#queue, message.receipt!, { delayMs, reason: error });
-  }
-
-  /** One write at a time, of the latest error. */
-  async #saveErrors(): Promise<void> {
-    this.#isSavingError = true;
+  /** Messages that have been taken are not held back if the store refuses this. */
+  async #saveRate(value: Arrival): Promise<void> {
     try {
-      for (let error = this.#unsavedError; error !== undefined; error = this.#unsavedError) {
-        this.#unsavedError = undefined;
-        await this.#save(errorKey(this.#queue), error);
-      }
-    } finally {
-      this.#isSavingError = false;
-    }
-  }
-
-  /** Writes a key of the target's state. Messages that have been taken are not held back if the store refuses that. */
-  async #save(key: Bytes, value: Arrival | PushError): Promise<void> {
-    try {
-      await commit(this.#host.root, txnOf([hasTarget(this.#queue)], [putOp(key, jsonValue(value))]));
+      await commit(this.#host.root, txnOf([hasTarget(this.#queue)], [putOp(rateKey(this.#queue), jsonValue(value))]));
     } catch (error) {
       if (!isQuorateError(error)) throw error;
     }

@@ -11,7 +11,7 @@ import {
 } from "../../../../recipes/queues/queue-flight.ts";
 import { deleteDead, purgeMessages } from "../../../../recipes/queues/queue-cancel.ts";
 import { queueKey } from "../../../../recipes/queues/queue-keys.ts";
-import { setQueue } from "../../../../recipes/queues/queue-settings.ts";
+import { setQueue, settingsIn } from "../../../../recipes/queues/queue-settings.ts";
 import {
   type Peeked,
   delayedMessages,
@@ -303,8 +303,8 @@ const configure = operation({
     maxDeliveries: z
       .int()
       .min(1)
-      .default(10)
-      .describe("Number of deliveries after which a message that was not acknowledged becomes dead."),
+      .exactOptional()
+      .describe("Deliveries after which an unacknowledged message is dead. Default: 10, or with a push target enough to retry for a day."),
     fair: z
       .enum(["strict", "weighted"])
       .default("strict")
@@ -313,7 +313,7 @@ const configure = operation({
       ),
   }),
   replies: { 200: { description: "The current limits.", schema: settingsOut } },
-  replay: ({ body }) => json(200, body),
+  replay: ({ body }) => json(200, { ...settingsIn(undefined), ...body }),
   handle: async ({ params: { name }, body, context }) => json(200, await setQueue(context, name, body)),
 });
 

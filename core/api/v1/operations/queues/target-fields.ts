@@ -1,16 +1,20 @@
 /** A push target in requests and replies, for all operations that declare one. */
 import * as z from "zod";
-import { errBadField, errUnsupported } from "../../../../errors.ts";
+import { errBadField, errUnsupported, isReason } from "../../../../errors.ts";
 import type { Author } from "../../../../recipes/push/author.ts";
+import { redacted, withQuery } from "../../../../recipes/push/target-access.ts";
+import { secretsKey } from "../../../../recipes/push/target-keys.ts";
 import { type TargetSettings, checkedSettings } from "../../../../recipes/push/target-settings.ts";
-import { type TargetPlan, type TargetState, planTarget } from "../../../../recipes/push/target.ts";
+import { type TargetPlan, type TargetSecrets, type TargetState, planTarget, secretsIn } from "../../../../recipes/push/target.ts";
 import { servicePrefix } from "../../../../recipes/registry/services.ts";
-import { keysUnder } from "../../../../recipes/requests.ts";
+import { keysUnder, oneKey, readOf } from "../../../../recipes/requests.ts";
+import type { StoreView } from "../../../../store/store-view.ts";
 import { accessProbe } from "../../../auth/previous-values.ts";
 import { authorOf } from "../../../auth/schedule-author.ts";
 import { contentTypeField, durationField, nameParam } from "../../framework/fields.ts";
 import type { Call } from "../../framework/operation.ts";
 import type { V1Services } from "../../framework/services.ts";
+import { persistentFailure, readHealth } from "../../jobs/push-health.ts";
 import { problemOfRights, refusalOf } from "../../jobs/push-problems.ts";
 
 const DEFAULTS = { timeoutMs: 30_000, concurrency: 10, minMs: 1_000, maxMs: 3_600_000 };
@@ -22,7 +26,7 @@ export const targetIn = z.strictObject({
   service: nameParam.optional().describe("Registered service. A healthy instance is picked for each attempt."),
   binding: z.string().optional().describe("Service binding of the Worker."),
   path: z.string().optional().describe("Path at the service or binding, beginning with a slash."),
-  timeout: durationField.optional().describe("Time for each attempt, at most 5m. Default: 30s."),
+  timeout: durationField.optional().describe("Time for each attempt, at most 1h, or 15m on Workers. Default: 30s."),
   concurrency: z.int().optional().describe("Requests at the same time, at most 1000. Default: 10."),
   rate: z
     .strictObject({ limit: z.int().min(1), per: durationField })
@@ -33,13 +37,14 @@ export const targetIn = z.strictObject({
     .optional()
     .describe("Time until a retry, which doubles from `min` to `max`. Default: 1s to 1h."),
   contentType: contentTypeField.optional().describe("Content type of the requests. Default: JSON, text or bytes, by their content."),
+  headers: z.record(z.string(), z.string()).optional().describe("Further request headers, such as credentials. They are never returned."),
   secret: secretField.optional().describe("Signing secret: `whsec_` and 24 to 64 bytes in base64. Default: generated once, and kept."),
 });
 export type TargetIn = z.output<typeof targetIn>;
 
 export const targetOut = z.object({
   queue: z.string(),
-  url: z.string().optional(),
+  url: z.string().optional().describe("Its query, like that of `path`, is `?redacted` unless the caller manages the queue."),
   service: z.string().optional(),
   binding: z.string().optional(),
   path: z.string().optional(),
@@ -58,15 +63,32 @@ export const targetOut = z.object({
     })
     .nullable()
     .describe("The last attempt that failed, even if later ones succeeded."),
-  problem: z.string().nullable().describe("Why nothing is pushed; null if it runs or is only paused."),
+  problem: z.string().nullable().describe("Why it has stopped or keeps failing; null if it works or is only paused."),
+  failingSince: z.int().optional().describe("Set if it runs but keeps failing: the first failure, in milliseconds since 1970."),
   by: z.string().optional().describe("User whose permissions it runs with, if authentication is on."),
   revision: z.int().describe("Revision of its last declaration."),
 });
 
-export function targetToJson(services: V1Services, target: TargetState): z.infer<typeof targetOut> {
+/** @param viewer the store with the caller's permissions. Without it, the query is redacted */
+export function targetToJson(services: V1Services, target: TargetState, viewer?: StoreView): z.infer<typeof targetOut> {
   const { queue, settings, paused, lastError, author, revision } = target;
-  const problem = target.problem ?? problemOfRights(services, target) ?? refusalOf(services, settings) ?? null;
-  return { queue, ...settings, paused, lastError, problem, by: author.by, revision };
+  const stopped = target.problem ?? problemOfRights(services, target) ?? refusalOf(services, settings);
+  const health = stopped === undefined && !paused ? readHealth(services.member.store, queue) : {};
+  const failure = persistentFailure(health);
+  const failingSince = failure === null ? undefined : health.failing?.sinceMs;
+  const secrets = viewer && readableSecrets(viewer, queue);
+  const shown = secrets === undefined ? redacted(settings) : withQuery(settings, secrets.access?.query);
+  return { queue, ...shown, paused, lastError, problem: stopped ?? failure, failingSince, by: author.by, revision };
+}
+
+/** The secrets of a target; undefined unless the caller manages its queue. */
+export function readableSecrets(viewer: StoreView, queue: string): TargetSecrets | undefined {
+  try {
+    return secretsIn(viewer.range(readOf(oneKey(secretsKey(queue)))).kvs[0]);
+  } catch (error) {
+    if (!isReason(error, "permissionDenied")) throw error;
+    return undefined;
+  }
 }
 
 /** The author that the server records for the writes of this call. */
@@ -82,9 +104,13 @@ export function authorOfCall({ caller, services }: Call): Author {
 export async function planTargetOf(call: Call, queue: string, target: TargetIn): Promise<TargetPlan> {
   const { context, member, services, signal } = call;
   const settings = settingsOf(target);
+  const timeoutMsMax = services.outbound?.timeoutMsMax ?? Infinity;
+  if (settings.timeoutMs > timeoutMsMax)
+    throw errBadField("timeout", `timeout: must be at most ${timeoutMsMax / 60_000}m on this platform`);
   if (context.store.hasTxnExtras !== true)
     throw errUnsupported("queues cannot have targets until all members of a new cluster have started, or an upgrade is complete");
-  const plan = await planTarget(context, queue, { settings, secret: target.secret, author: authorOfCall(call) }, { signal });
+  const { secret, headers } = target;
+  const plan = await planTarget(context, queue, { settings, secret, headers, author: authorOfCall(call) }, { signal });
   if (settings.service !== undefined) member.store.range(accessProbe(keysUnder(servicePrefix(settings.service))));
   const refusal = refusalOf(services, settings);
   const field = (["url", "service", "binding"] as const).find((one) => settings[one] !== undefined)!;
@@ -92,7 +118,7 @@ export async function planTargetOf(call: Call, queue: string, target: TargetIn):
   return plan;
 }
 
-function settingsOf({ timeout, concurrency, rate, backoff = {}, secret: _, ...rest }: TargetIn): TargetSettings {
+function settingsOf({ timeout, concurrency, rate, backoff = {}, secret: _, headers: _headers, ...rest }: TargetIn): TargetSettings {
   // A default must not contradict the bound that was given.
   const { min: minMs = Math.min(DEFAULTS.minMs, backoff.max || Infinity), max: maxMs = Math.max(DEFAULTS.maxMs, minMs) } = backoff;
   return checkedSettings({

@@ -7,13 +7,14 @@ import { KEEP_MS, readSecret, readTarget, removingTarget, rotateSecret, setPause
 import { type TargetState, targetIn as storedTarget } from "../../../../recipes/push/target.ts";
 import { cancelDelayed } from "../../../../recipes/queues/queue-cancel.ts";
 import { readOf, recordOps, txnOf } from "../../../../recipes/requests.ts";
-import { commit } from "../../../../recipes/retry.ts";
+import { afterWrite, commit } from "../../../../recipes/retry.ts";
 import type { StoreView } from "../../../../store/store-view.ts";
 import type { ApiReply } from "../../../http/exchange.ts";
 import { durationField, nameParam } from "../../framework/fields.ts";
 import { type Call, operation } from "../../framework/operation.ts";
 import { empty, json } from "../../framework/reply.ts";
-import { planTargetOf, secretField, targetIn, targetOut, targetToJson } from "./target-fields.ts";
+import { attemptOut, readAttempts, removeFailures } from "../../jobs/push-log.ts";
+import { planTargetOf, readableSecrets, secretField, targetIn, targetOut, targetToJson } from "./target-fields.ts";
 
 const params = z.object({ name: nameParam });
 const PATH = "/v1/queues/{name}/target";
@@ -49,7 +50,12 @@ const put = operation({
     201: { description: "The target is new.", schema: declaredOut },
   },
   replay: async (call, { note }) =>
-    json(Number(note), { ...targetToJson(call.services, await existing(call)), secret: await currentSecret(call) }, undefined, NO_STORE),
+    json(
+      Number(note),
+      { ...targetToJson(call.services, await existing(call), call.member.store), secret: await currentSecret(call) },
+      undefined,
+      NO_STORE,
+    ),
   handle: async (call) => {
     const { context, services, signal } = call;
     for (;;) {
@@ -58,7 +64,7 @@ const put = operation({
       const request = txnOf(compare, [...operations, ...recordOps(context, ascii(String(status)))]);
       const { succeeded, revision } = await commit(context, request, { signal });
       const declared = isChanged ? { ...target, revision } : target;
-      if (succeeded) return json(status, { ...targetToJson(services, declared), secret }, revision, NO_STORE);
+      if (succeeded) return json(status, { ...targetToJson(services, declared, call.member.store), secret }, revision, NO_STORE);
     }
   },
 });
@@ -70,7 +76,22 @@ const read = operation({
   summary: "Returns the target of a queue with its last error, but not its secret.",
   params,
   replies: { 200: { description: "The current state.", schema: targetOut } },
-  handle: async (call) => json(200, targetToJson(call.services, await existing(call))),
+  handle: async (call) => json(200, targetToJson(call.services, await existing(call), call.member.store)),
+});
+
+const attempts = operation({
+  method: "GET",
+  path: `${PATH}/attempts`,
+  tag: "queues",
+  summary: "Returns the last 50 successful and the last 50 failed attempts of a target, newest first.",
+  params,
+  replies: { 200: { description: "The attempts.", schema: z.array(attemptOut) } },
+  handle: async (call) => {
+    const target = await existing(call);
+    const all = readAttempts(call.services.member.store, target);
+    const isManager = readableSecrets(call.member.store, target.queue) !== undefined;
+    return json(200, isManager ? all : all.map(({ response: _, ...rest }) => rest), undefined, NO_STORE);
+  },
 });
 
 const list = operation({
@@ -85,7 +106,7 @@ const list = operation({
     for (let rest = SECRETS; ; await services.scheduler.pause()) {
       const { kvs, more } = services.member.store.range(readOf(rest, { limit: LIST_PAGE_KEYS, keysOnly: true, skipCount: true }));
       const found = kvs.flatMap(({ key }) => queueOfSecrets(key) ?? []).flatMap((queue) => readableTarget(member.store, queue) ?? []);
-      targets.push(...found.map((target) => targetToJson(services, target)));
+      targets.push(...found.map((target) => targetToJson(services, target, member.store)));
       if (!more) return json(200, targets);
       rest = { ...rest, key: successor(kvs.at(-1)!.key) };
     }
@@ -109,8 +130,9 @@ const remove = operation({
   params,
   replies: { 204: { description: "The queue has no target." } },
   replay: () => empty(204),
-  handle: async ({ params: { name }, context, signal }) => {
+  handle: async ({ params: { name }, context, services, signal }) => {
     await commit(context, txnOf([], [...removingTarget(name), ...recordOps(context)]), { signal });
+    await afterWrite(() => removeFailures(services, name));
     return empty(204);
   },
 });
@@ -187,4 +209,4 @@ const cancel = operation({
   },
 });
 
-export const targetOperations = [cancel, put, read, list, remove, pause, resume, secret, rotate] as const;
+export const targetOperations = [cancel, put, read, attempts, list, remove, pause, resume, secret, rotate] as const;

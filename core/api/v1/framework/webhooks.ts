@@ -1,0 +1,38 @@
+/** The `webhooks` of the OpenAPI document: the request that the store sends to a push target (jobs/push-attempt.ts). */
+
+const schema = { type: "string" };
+const header = (name: string, description: string, required = true): object => ({ name, in: "header", required, description, schema });
+const retryAfter = { "Retry-After": { description: "Seconds or a date, at most one day ahead.", schema } };
+
+export const WEBHOOKS: Readonly<Record<string, object>> = {
+  message: {
+    post: {
+      operationId: "receiveMessage",
+      tags: ["queues"],
+      summary: "A message that the store pushes to the target of its queue, signed as in Standard Webhooks.",
+      security: [],
+      parameters: [
+        header("webhook-id", "The same for all attempts to push a message."),
+        header("webhook-timestamp", "Time of the attempt, in seconds since 1970."),
+        header("webhook-signature", "Signatures of the ID, the timestamp and the body, separated by spaces."),
+        header("quorate-queue", "Name of the queue, percent-encoded."),
+        header("quorate-message", "ID of the message in the queue."),
+        header("quorate-deliveries", "Number of this delivery, starting at 1."),
+        header("quorate-receipt", "Send it as `Quorate-Ack` to acknowledge the message with a write."),
+        header("quorate-group", "Group of the message, percent-encoded.", false),
+        header("quorate-scheduled-at", "For the run of a schedule: its time, in milliseconds since 1970.", false),
+        header("quorate-scheduled-signature", "Signature of that time.", false),
+      ],
+      requestBody: { description: "The message, unchanged.", content: { "*/*": { schema: {} } } },
+      responses: {
+        "2XX": { description: "Acknowledges the message, when the response has ended." },
+        429: { description: "Pauses the target, and does not count as a delivery.", headers: retryAfter },
+        503: { description: "With `Retry-After`, the same as 429. Otherwise the message is retried.", headers: retryAfter },
+        default: {
+          description: "The message is retried.",
+          headers: { ...retryAfter, "Quorate-Retry": { description: "Makes it a dead letter.", schema: { ...schema, enum: ["never"] } } },
+        },
+      },
+    },
+  },
+};

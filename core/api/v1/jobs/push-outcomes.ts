@@ -1,0 +1,277 @@
+/**
+ * What follows from the attempts of one target: acknowledgements and rejections with their records, the target's health, and messages that
+ * return before their time. Its lane (push-lane.ts) decides when to take and to send.
+ */
+import type { Bytes } from "../../../bytes/bytes.ts";
+import { isReason } from "../../../errors.ts";
+import type { RecipeContext } from "../../../recipes/client-port.ts";
+import { retryDelayMs } from "../../../recipes/push/retry-delay.ts";
+import { errorKey, failuresPrefix, healthKey, successesPrefix, targetKey } from "../../../recipes/push/target-keys.ts";
+import { type TargetState, hasTarget, jsonValue } from "../../../recipes/push/target.ts";
+import {
+  VISIBILITY_MS_MAX,
+  isOver,
+  receiptIn,
+  receiptOf,
+  rejectMessage,
+  rejecting,
+  returnUndelivered,
+} from "../../../recipes/queues/queue-flight.ts";
+import { queueKey } from "../../../recipes/queues/queue-keys.ts";
+import { endReceipt, outcomeOf } from "../../../recipes/queues/queue-outcome.ts";
+import { settingsIn } from "../../../recipes/queues/queue-settings.ts";
+import type { Message } from "../../../recipes/queues/queue-take.ts";
+import { randomFraction } from "../../../recipes/registry/picker.ts";
+import { deleteOp, oneKey, putOp, readOf, txnOf } from "../../../recipes/requests.ts";
+import { commit } from "../../../recipes/retry.ts";
+import { objectIn } from "../../../recipes/stored.ts";
+import type { KeyValue, Operation } from "../../../store/command.ts";
+import type { V1Services } from "../framework/services.ts";
+import type { AttemptResult, Failure } from "./push-attempt.ts";
+import { type Health, PROBE_MS, healthAfter, isConfirmed, isDown, readHealth } from "./push-health.ts";
+import { AttemptLog, type AttemptRecord } from "./push-log.ts";
+import { type WaitingRetry, findPushed, findRetries } from "./push-recovery.ts";
+
+/** Maximum number of messages that one step takes, and that it acknowledges. */
+export const BATCH_MAX = 100;
+/**
+ * A member abandons its attempts some time after it has stopped leading, and the next leader repeats them a little later. Renewing a short
+ * visibility timeout would replace the receipt with which a handler acknowledges.
+ */
+export const HANDOVER_MS = { abandon: 30_000, repeat: 40_000 };
+
+export class PushOutcomes {
+  readonly #queue: string;
+  readonly #services: V1Services;
+  readonly #root: RecipeContext;
+  readonly #successes: AttemptLog;
+  readonly #failures: AttemptLog;
+  #health: Health;
+  /** Receipts of the attempts in progress. */
+  readonly #sending = new Set<string>();
+  /** Not acknowledged yet. */
+  readonly #accepted: { readonly receipt: string; readonly record: AttemptRecord }[] = [];
+  /** When the retries that were released early were due, by ID. If one fails again, it returns to that time. */
+  readonly #early = new Map<string, number>();
+  /** The revisions of outages that have ended, until their retries are released. */
+  readonly #ended: { readonly from: number; readonly to: number }[] = [];
+
+  constructor(queue: string, { services, root }: { readonly services: V1Services; readonly root: RecipeContext }) {
+    const { store } = services.member;
+    this.#queue = queue;
+    this.#services = services;
+    this.#root = root;
+    this.#successes = new AttemptLog(store, successesPrefix(queue));
+    this.#failures = new AttemptLog(store, failuresPrefix(queue));
+    this.#health = readHealth(store, queue);
+  }
+
+  get health(): Health {
+    return this.#health;
+  }
+
+  get hasAccepted(): boolean {
+    return this.#accepted.length > 0;
+  }
+
+  /** Whether nothing is in progress, so that it can be replaced by one that starts from the store. */
+  get isIdle(): boolean {
+    return this.#sending.size + this.#accepted.length + this.#ended.length === 0;
+  }
+
+  /**
+   * Makes an attempt, and rejects its message or keeps it for `acknowledgeWith`.
+   * @param send returns undefined if the member shuts down
+   */
+  async run(
+    target: TargetState,
+    message: Message,
+    send: () => Promise<(AttemptResult & { durationMs: number }) | undefined>,
+  ): Promise<void> {
+    const { id, deliveries } = message;
+    const receipt = message.receipt!;
+    const { outage } = this.#health;
+    if (outage !== undefined) this.#health = { ...this.#health, outage: { ...outage, lastMs: this.#nowMs } };
+    this.#sending.add(receipt);
+    try {
+      const result = await send();
+      if (result === undefined) return;
+      const failure = result.failure && !(await this.#isAcknowledged(receipt)) ? result.failure : undefined;
+      const record = { at: this.#nowMs, id, deliveries, durationMs: Math.round(result.durationMs), status: result.status };
+      this.#updateHealth(target, id, failure);
+      if (failure === undefined) this.#accepted.push({ receipt, record: { ...record, outcome: "delivered" } });
+      else await this.#reject(target, message, failure, record);
+    } finally {
+      this.#sending.delete(receipt);
+      this.#early.delete(id);
+    }
+  }
+
+  #updateHealth(target: TargetState, id: string, failure: Failure | undefined): void {
+    const [{ outage }, { revision }, nowMs] = [this.#health, this.#services.member.store, this.#nowMs];
+    this.#health = healthAfter(this.#health, { target, id, failure, isEarly: this.#early.has(id), nowMs, revision });
+    if (outage === undefined || this.#health.outage !== undefined) return;
+    // After a short outage, the retries are due soon anyway.
+    if (isConfirmed(outage) && nowMs - outage.sinceMs >= PROBE_MS) this.#ended.push({ from: outage.revision, to: revision });
+  }
+
+  /** Writes as root, because the author has no access to the keys of failures. */
+  async #reject(target: TargetState, message: Message, failure: Failure, record: Omit<AttemptRecord, "outcome">): Promise<void> {
+    const [queue, root, { kind, error, response }, { at, id, status }] = [this.#queue, this.#root, failure, record];
+    const records = (outcome: AttemptRecord["outcome"]): Operation[] => [
+      this.#failures.append(target, [{ ...record, outcome, error, response }]),
+      putOp(errorKey(queue), jsonValue({ at, status, error, id })),
+      ...this.#healthWrites(),
+    ];
+    const kv = this.#inFlight(message.receipt!, false);
+    if (kv === undefined) return; // another leader, or the handler, has moved it
+    if (kind === "backpressure")
+      return this.#withRecords(records("deferred"), (beside) => returnUndelivered(root, queue, [message], beside));
+    const settings = settingsIn(this.#local(queueKey(queue, "cfg")), this.#local(targetKey(queue)));
+    const dead = kind === "permanent" || message.deliveries >= settings.maxDeliveries;
+    const move = rejecting(queue, { kv, settings }, at, { dead, delayMs: this.#delayMs(target, message, failure), reason: error });
+    await this.#withRecords(records(dead ? "dead" : this.#early.has(id) ? "deferred" : "retry"), (beside) =>
+      endReceipt(root, queue, kv, { operations: [...move, ...beside], outcome: { kind: "rejected" } }),
+    );
+  }
+
+  #delayMs({ settings: { backoff } }: TargetState, { id, deliveries }: Message, { retryAfterMs }: Failure): number {
+    const [dueMs, { outage }] = [this.#early.get(id), this.#health];
+    if (dueMs !== undefined && retryAfterMs === undefined) return Math.max(1, dueMs - this.#nowMs);
+    // The next probes should use other messages, in case these are the cause.
+    const outageMs = outage && isDown(outage) ? Math.min(backoff.maxMs, 4 * (this.#nowMs - outage.sinceMs)) : 0;
+    return Math.max(outageMs, retryDelayMs(backoff, { deliveries, random: randomFraction(this.#root.host), retryAfterMs }));
+  }
+
+  /**
+   * Runs a request that acknowledges the next accepted messages, and records their attempts.
+   * @returns undefined if some had expired; the others are acknowledged
+   */
+  async acknowledgeWith<T>(
+    target: TargetState | undefined,
+    request: (receipts: readonly string[], beside: readonly Operation[]) => Promise<T>,
+  ): Promise<T | undefined> {
+    // A transaction has room for its operations plus those of the largest one that is nested in it.
+    const batch = this.#accepted.splice(0, Math.max(1, Math.min(BATCH_MAX, this.#services.maxTxnOps - 3)));
+    const receipts = batch.map(({ receipt }) => receipt).filter((receipt) => this.#inFlight(receipt) !== undefined);
+    const attempts = batch.map(({ record }) => record);
+    const records = target && batch.length > 0 ? [this.#successes.append(target, attempts), ...this.#healthWrites()] : [];
+    try {
+      if (receipts.length > 0) return await this.#withRecords(records, (beside) => request(receipts, beside));
+      await this.#write(records); // the handlers have acknowledged, so there is no commit to join
+      return await request([], []);
+    } catch (error) {
+      if (isReason(error, "receiptExpired")) return undefined;
+      this.#accepted.push(...batch);
+      throw error;
+    }
+  }
+
+  /** Corrects the stored health, after concurrent rejections and acknowledgements were committed in another order. */
+  async saveHealth(): Promise<void> {
+    if (this.isIdle) await this.#write(this.#healthWrites());
+  }
+
+  /**
+   * During an outage without visible messages, releases a retry to find out whether the destination is back.
+   * @returns when to call it again; null if that is not needed
+   */
+  async probe(target: TargetState): Promise<number | null> {
+    const { outage } = this.#health;
+    // A handler that is only too slow would do its work again with each probe.
+    if (outage === undefined || !isConfirmed(outage) || outage.kind === "timeout" || !this.isIdle) return null;
+    const settings = this.#local(queueKey(this.#queue, "cfg"));
+    // An explicit limit is exceeded only when several messages show that the destination is down.
+    if (!isDown(outage) && settings && objectIn(settings.value)?.["maxDeliveries"] !== undefined) return null;
+    const atMs = outage.lastMs + Math.max(PROBE_MS, target.settings.backoff.minMs);
+    if (atMs > this.#nowMs) return atMs;
+    const { value: retry } = await this.#retries(target, outage.revision, Infinity).next();
+    if (retry !== undefined) await this.#release(retry);
+    return null;
+  }
+
+  /** Looks for attempts of an earlier leader whose visibility timeout is far away. */
+  async findOrphans(): Promise<void> {
+    const atMs = this.#nowMs + HANDOVER_MS.repeat;
+    const revision = Math.max(0, ...(await this.#orphans(atMs + 2)).map(({ modRevision }) => modRevision));
+    if (revision > (this.#health.orphans?.revision ?? 0)) this.#health = { ...this.#health, orphans: { revision, atMs } };
+  }
+
+  /** Returns messages to the queue: the retries of an outage that has ended, and orphans whose time has come. */
+  async recover(target: TargetState): Promise<void> {
+    for (let ended = this.#ended[0]; ended !== undefined; ended = this.#ended[0]) {
+      for await (const retry of this.#retries(target, ended.from, ended.to)) await this.#release(retry);
+      this.#ended.shift();
+    }
+    const { orphans } = this.#health;
+    if (orphans === undefined || orphans.atMs > this.#nowMs) return;
+    for (const { key, modRevision } of await this.#orphans(this.#nowMs + 1)) {
+      if (modRevision > orphans.revision) continue;
+      try {
+        await rejectMessage(this.#root, this.#queue, receiptOf(key, modRevision), { delayMs: 0, reason: "the delivery was abandoned" });
+      } catch (error) {
+        if (!isReason(error, "receiptExpired")) throw error; // its handler has just acknowledged it
+      }
+    }
+    this.#health = { ...this.#health, orphans: undefined };
+  }
+
+  #orphans(fromMs: number): ReturnType<typeof findPushed> {
+    const own = new Set([...this.#sending, ...this.#accepted.map(({ receipt }) => receipt)]);
+    const matches = ({ key, modRevision }: KeyValue): boolean => !own.has(receiptOf(key, modRevision));
+    return findPushed(this.#services, { queue: this.#queue, fromMs, toMs: fromMs + VISIBILITY_MS_MAX, matches });
+  }
+
+  /** The retries of the messages that were rejected between two revisions. */
+  #retries({ settings }: TargetState, from: number, to: number): AsyncGenerator<WaitingRetry, undefined> {
+    const matches = ({ modRevision }: KeyValue): boolean => modRevision > from && modRevision <= to;
+    return findRetries(this.#services, { queue: this.#queue, fromMs: this.#nowMs, toMs: this.#nowMs + settings.backoff.maxMs, matches });
+  }
+
+  async #release({ id, dueMs, release }: WaitingRetry): Promise<void> {
+    if ((await commit(this.#root, release)).succeeded) this.#early.set(id, dueMs);
+  }
+
+  #healthWrites(): Operation[] {
+    const { failing, pause, outage, orphans } = this.#health;
+    const [key, value] = [healthKey(this.#queue), jsonValue({ failing, pause, outage, orphans })];
+    if (value === (this.#local(key)?.value ?? "{}")) return [];
+    return [value === "{}" ? deleteOp(oneKey(key)) : putOp(key, value)];
+  }
+
+  async #write(records: readonly Operation[]): Promise<void> {
+    await this.#withRecords(records, async (beside) => beside.length > 0 && commit(this.#root, txnOf([], beside)));
+  }
+
+  /** Writes with records, or without them if the store refuses that: a full store must still be able to drain its queues. */
+  async #withRecords<T>(records: readonly Operation[], write: (beside: readonly Operation[]) => Promise<T>): Promise<T> {
+    if (records.length === 0) return write([]);
+    try {
+      return await write([{ op: "txn", ...txnOf([hasTarget(this.#queue)], records) }]);
+    } catch (error) {
+      if (!isReason(error, "noSpace") && !isReason(error, "tooManyOps")) throw error;
+      return write([]);
+    }
+  }
+
+  /** undefined if the receipt has expired, or the receiver has used it, as with `Quorate-Ack`. */
+  #inFlight(receipt: string, keysOnly = true): KeyValue | undefined {
+    const { key, revision } = receiptIn(this.#queue, receipt);
+    const kv = this.#local(key, keysOnly);
+    return kv?.modRevision === revision && !isOver(key, this.#services.host.clockMs()) ? kv : undefined;
+  }
+
+  async #isAcknowledged(receipt: string): Promise<boolean> {
+    const used = receiptIn(this.#queue, receipt);
+    if (this.#local(used.key, true)?.modRevision === used.revision) return false;
+    return (await outcomeOf(this.#root, this.#queue, used, {})).kind === "acknowledged";
+  }
+
+  #local(key: Bytes, keysOnly = false): KeyValue | undefined {
+    return this.#services.member.store.range(readOf(oneKey(key), { keysOnly })).kvs[0];
+  }
+
+  get #nowMs(): number {
+    return Math.floor(this.#services.host.clockMs());
+  }
+}
