@@ -1,11 +1,15 @@
 /** Sends deliveries and health checks with `fetch`. A Worker cannot see what a name resolves to, so hosts are checked only as written. */
 import { HostGuard } from "../adapters/outbound/host-guard.ts";
+import { readResponse } from "../core/api/v1/jobs/push-response.ts";
 import { toUint8Array } from "../core/bytes/bytes.ts";
 import type { Outbound, OutboundResult } from "../core/recipes/push/outbound-port.ts";
 import type { Prober } from "../core/recipes/registry/service-check.ts";
 import { after } from "./host.ts";
 import type { Settings } from "./settings.ts";
 import { CONNECTIONS_PER_DESTINATION, type Subrequests } from "./subrequests.ts";
+
+/** The time limit of an alarm. */
+const TIMEOUT_MS_MAX = 15 * 60_000;
 
 const isHttp = ({ protocol }: URL): boolean => protocol === "http:" || protocol === "https:";
 
@@ -19,15 +23,16 @@ export function workerOutbound({ pushHosts, pushBindings }: Settings, subrequest
   return {
     refusal,
     concurrencyMax: CONNECTIONS_PER_DESTINATION,
+    timeoutMsMax: TIMEOUT_MS_MAX,
+    reserve: (destination, max) => subrequests.reserve(destination, max),
     send: async ({ url, binding, headers, body, timeoutMs, signal: abandoned }) => {
       const error = refusal({ url, binding });
       if (error !== undefined) return { status: null, error };
-      // The timeout includes the wait for a connection, because the message becomes visible again after it.
-      return exchange(timeoutMs, abandoned, (signal) => {
+      return exchange(timeoutMs, abandoned, async (signal) => {
         const all = { "user-agent": "quorate-push", ...headers };
         const request = new Request(url, { method: "POST", headers: all, body: toUint8Array(body), redirect: "manual", signal });
-        const send = (): Promise<Response> => (binding === undefined ? fetch(request) : pushBindings.get(binding)!.fetch(request));
-        return subrequests.run(binding ?? url.origin, send, signal);
+        const response = await (binding === undefined ? fetch(request) : pushBindings.get(binding)!.fetch(request));
+        return readResponse(response, signal, after);
       });
     },
   };
@@ -43,18 +48,22 @@ export function workerProber({ serviceCheckHosts }: Settings, subrequests: Subre
     // The wait for a connection is not the service's fault, so the timeout starts after it.
     probe: (url, timeoutMs) =>
       subrequests.run(`check ${url.origin}`, async () => {
-        const result = await exchange(timeoutMs, undefined, (signal) => fetch(url, { headers, redirect: "manual", signal }));
+        const result = await exchange(timeoutMs, undefined, async (signal) => {
+          const { status, body } = await fetch(url, { headers, redirect: "manual", signal });
+          body?.cancel().catch(() => {}); // the status is all that matters
+          return { status, retryAfter: undefined };
+        });
         if (result.status === null) return result.error;
         return result.status >= 200 && result.status < 300 ? null : `HTTP ${result.status}`;
       }),
   };
 }
 
-/** Waits for the head of a response, and discards its body. Never rejects. */
+/** Runs a request with a timeout. Never rejects. */
 async function exchange(
   timeoutMs: number,
   abandoned: AbortSignal | undefined,
-  send: (signal: AbortSignal) => Promise<Response>,
+  send: (signal: AbortSignal) => Promise<OutboundResult>,
 ): Promise<OutboundResult> {
   const controller = new AbortController();
   const abort = (): void => controller.abort();
@@ -63,15 +72,14 @@ async function exchange(
   if (abandoned?.aborted) abort();
   abandoned?.addEventListener("abort", abort);
   try {
-    const { status, headers, body } = await send(controller.signal);
-    body?.cancel().catch(() => {}); // the status is all that matters
-    return { status, retryAfter: headers.get("retry-after") ?? undefined };
+    return await send(controller.signal);
   } catch {
     if (abandoned?.aborted) return { status: null, error: "the delivery was abandoned" };
     // The error of a binding is whatever its Worker has thrown, which users of the queue must not see.
     return {
       status: null,
       error: controller.signal.aborted ? `no answer within ${timeoutMs} ms` : "the request failed without a response",
+      isTimeout: controller.signal.aborted,
     };
   } finally {
     cancelTimer();

@@ -2,6 +2,7 @@
  * Keeps the requests that an object sends within the platform's limits: six connections at once, and a number of subrequests for each
  * invocation (https://developers.cloudflare.com/workers/platform/limits/). Requests beyond them wait.
  */
+import type { Permit } from "../core/recipes/push/outbound-port.ts";
 
 const CONNECTIONS_MAX = 6;
 /** Leaves connections for others while one destination is slow. */
@@ -11,7 +12,8 @@ const PER_ALARM = 40;
 
 interface Waiter {
   readonly destination: string;
-  readonly start: () => void;
+  readonly max: number;
+  readonly start: (permits: Permit[]) => void;
 }
 
 export class Subrequests {
@@ -31,31 +33,45 @@ export class Subrequests {
     this.#admit();
   }
 
-  /** Calls `send` when the limits allow it. Rejects if `signal` is aborted before. */
-  async run<T>(destination: string, send: () => Promise<T>, signal?: AbortSignal): Promise<T> {
-    signal?.throwIfAborted();
-    await new Promise<void>((start, reject) => {
-      const waiter = { destination, start };
-      signal?.addEventListener("abort", () => this.#waiting.delete(waiter) && reject(signal.reason as Error));
-      this.#waiting.add(waiter);
-      this.#admit();
-    });
+  /** Calls `send` when the limits allow it. */
+  async run<T>(destination: string, send: () => Promise<T>): Promise<T> {
+    const [permit] = await this.reserve(destination, 1);
     try {
       return await send();
     } finally {
-      this.#open.splice(this.#open.indexOf(destination), 1);
-      this.#admit();
+      permit!.release(true);
     }
+  }
+
+  /** See `Outbound.reserve`. Waiters are served in their order. */
+  reserve(destination: string, max: number): Permit[] | Promise<Permit[]> {
+    const permits = this.#take(destination, max);
+    return permits.length > 0 ? permits : new Promise((start) => this.#waiting.add({ destination, max, start }));
+  }
+
+  #take(destination: string, max: number): Permit[] {
+    const open = this.#open.filter((one) => one === destination).length;
+    const length = Math.min(max, this.#left, CONNECTIONS_MAX - this.#open.length, CONNECTIONS_PER_DESTINATION - open);
+    return Array.from({ length }, () => {
+      this.#open.push(destination);
+      this.#left--;
+      return { release: (wasUsed: boolean) => this.#release(destination, wasUsed) };
+    });
+  }
+
+  #release(destination: string, wasUsed: boolean): void {
+    this.#open.splice(this.#open.indexOf(destination), 1);
+    if (!wasUsed) this.#left = Math.min(PER_ALARM, this.#left + 1);
+    this.#admit();
   }
 
   #admit(): void {
     for (const waiter of this.#waiting) {
       if (this.#left === 0 || this.#open.length === CONNECTIONS_MAX) return;
-      if (this.#open.filter((one) => one === waiter.destination).length === CONNECTIONS_PER_DESTINATION) continue;
+      const permits = this.#take(waiter.destination, waiter.max);
+      if (permits.length === 0) continue;
       this.#waiting.delete(waiter);
-      this.#open.push(waiter.destination);
-      this.#left--;
-      waiter.start();
+      waiter.start(permits);
     }
   }
 }
