@@ -73,7 +73,7 @@ test("a pause outlasts a deployment, keeps the author, and is not caught up", as
 test("a token that may only read a schedule cannot pause it", async () => {
   await store.run(q.schedules.put("s", EVERY));
   const body = JSON.stringify({ allow: ["schedules:s:read"], ttl: "1h" });
-  const issued = await store.run(store.fetch(`${store.url}/v1/tokens`, { method: "POST", body }));
+  const issued = await store.run(store.client().network.fetch("http://store.test/v1/tokens", { method: "POST", body }));
   const { token } = (await issued.json()) as { token: string };
   await expect(store.run(store.client({ token }).q.schedules.pause("s"))).rejects.toMatchObject({ code: "permissionDenied" });
 });

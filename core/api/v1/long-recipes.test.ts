@@ -65,9 +65,9 @@ test("schedules are read and converted incrementally", async () => {
   const { json, chunks } = await send<object[]>("GET", "/v1/schedules");
   expect(json).toHaveLength(MANY);
   expect(chunks).toBeGreaterThan(1);
-  // Converting one reads its previous version.
-  const converted = [...yields, member.store.ranges].map((reads, at) => reads - (yields[at - 1] ?? 0));
-  expect(member.store.ranges).toBeGreaterThanOrEqual(MANY);
+  // Converting one takes two reads: its previous version, and the target of its queue.
+  const converted = [...yields, member.store.ranges].map((reads, at) => (reads - (yields[at - 1] ?? 0)) / 2);
+  expect(member.store.ranges).toBeGreaterThanOrEqual(2 * MANY);
   expect(Math.max(...converted)).toBeLessThan(MANY / 2);
 });
 

@@ -40,8 +40,6 @@ import { planTargetOf, targetIn } from "./target-fields.ts";
 
 const params = z.object({ name: nameParam });
 const PATH = "/v1/schedules/{name}";
-/** Added to the size of each listed schedule, so that a chunk has few enough to look up their queues and targets. */
-const LOOKUP_BYTES = 512;
 
 const scheduleIn = z.strictObject({
   cron: z
@@ -210,7 +208,7 @@ const list = operation({
     const list = new LazyList(
       all,
       (kv) => toJson(call, stateIn(kv)),
-      ({ value }) => value.length + LOOKUP_BYTES,
+      ({ value }) => value.length,
     );
     return lazyJson({ request, services }, list);
   },
