@@ -28,7 +28,8 @@ export function goJson(value: unknown, name = ""): string {
   if (Array.isArray(value)) return `[${value.map((one) => goJson(one, name)).join(",")}]`;
   if (typeof value === "object" && value !== null) return objectOf(value);
   if (typeof value === "string") {
-    if (NUMBERS.has(name) && /^-?[0-9]+$/.test(value)) return value;
+    // The ID of a message has leading zeros, which a number in JSON must not have.
+    if (NUMBERS.has(name) && /^-?(0|[1-9][0-9]*)$/.test(value)) return value;
     const number = ENUMS[name]?.[value];
     if (number !== undefined) return String(number);
   }
