@@ -53,6 +53,25 @@ describe.skipIf(workerd === undefined)("requests of the hosted store (skipped wh
     expect(await call("PUT", "/v1/queues/no/target", { binding: "NAMESPACES" })).toContain("PUSH_BINDINGS");
   });
 
+  test("a subscription continues when its author gets a role", async () => {
+    const headers = { authorization: `Bearer ${WORKER_VARS.ADMIN_TOKEN}` };
+    const post = (path: string, body: object) =>
+      fetch(`${origin}/ns/${NAMESPACE}/v3/${path}`, { method: "POST", headers, body: JSON.stringify(body) });
+    const asRoot = async (path: string, body: object) =>
+      (await (await post(path, body)).json()) as { header: { revision: string }; kvs?: { mod_revision: string }[] };
+    await asRoot("auth/user/add", { name: "late", options: { no_password: true } });
+    const value = btoa(JSON.stringify({ source: { prefix: "late" }, queue: "late", by: "late" }));
+    await asRoot("kv/put", { key: btoa("/quorate/subscriptions/late"), value });
+    await asRoot("kv/put", { key: btoa("late") });
+    await until("the checkpoint, after which no alarm is set", async () => {
+      const { header, kvs } = await asRoot("kv/range", { key: btoa("/quorate/subscription-checkpoint") });
+      return kvs?.[0]?.mod_revision === header.revision;
+    });
+    await asRoot("auth/user/grant", { user: "late", role: "root" });
+    await until("the message", async () => (await call("GET", "/v1/queues/late")).includes('"visible":1'));
+    await ok("DELETE", "/v1/subscriptions/late");
+  });
+
   test("a slow target delays neither expiry nor more messages than one alarm may send", async () => {
     let slow: ServerResponse | undefined;
     let count = 0;
