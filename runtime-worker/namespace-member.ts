@@ -308,6 +308,7 @@ export class NamespaceMember {
 
   /** The alarm may be a minute late, so a request first ends the leases that have expired, and does so again while it waits. */
   async #serve(respond: () => Promise<Response>): Promise<Response> {
+    this.#subrequests.chain.received();
     if (this.#requests++ === 0) this.#cancelTimer = every(MAINTENANCE_MS, () => this.#expireLeases());
     try {
       if (this.#expireLeases()) await this.#untilApplied();

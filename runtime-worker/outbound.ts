@@ -28,12 +28,13 @@ export function workerOutbound({ pushHosts, pushBindings }: Settings, subrequest
     send: async ({ url, binding, headers, body, timeoutMs, signal: abandoned }) => {
       const error = refusal({ url, binding });
       if (error !== undefined) return { status: null, error };
-      return exchange(timeoutMs, abandoned, async (signal) => {
+      const post = async (signal: AbortSignal): Promise<OutboundResult> => {
         const all = { "user-agent": "quorate-push", ...headers };
         const request = new Request(url, { method: "POST", headers: all, body: toUint8Array(body), redirect: "manual", signal });
         const response = await (binding === undefined ? fetch(request) : pushBindings.get(binding)!.fetch(request));
         return readResponse(response, signal, after);
-      });
+      };
+      return subrequests.chain.track(() => exchange(timeoutMs, abandoned, post));
     },
   };
 }

@@ -3,6 +3,7 @@
  * invocation (https://developers.cloudflare.com/workers/platform/limits/). Requests beyond them wait.
  */
 import type { Permit } from "../core/recipes/push/outbound-port.ts";
+import { ChainDepth } from "./chain-depth.ts";
 
 const CONNECTIONS_MAX = 6;
 /** Leaves connections for others while one destination is slow. */
@@ -17,6 +18,7 @@ interface Waiter {
 }
 
 export class Subrequests {
+  readonly chain = new ChainDepth();
   /** The destination of each open connection. */
   readonly #open: string[] = [];
   readonly #waiting = new Set<Waiter>();
@@ -24,12 +26,13 @@ export class Subrequests {
 
   /** Whether requests wait for the next alarm. */
   get isExhausted(): boolean {
-    return this.#left === 0 && this.#waiting.size > 0;
+    return (this.#left === 0 || this.chain.isAtLimit) && this.#waiting.size > 0;
   }
 
   /** Call this when an alarm begins. */
   renew(): void {
     this.#left = PER_ALARM;
+    this.chain.restart();
     this.#admit();
   }
 
@@ -37,7 +40,7 @@ export class Subrequests {
   async run<T>(destination: string, send: () => Promise<T>): Promise<T> {
     const [permit] = await this.reserve(destination, 1);
     try {
-      return await send();
+      return await this.chain.track(send);
     } finally {
       permit!.release(true);
     }
@@ -50,6 +53,7 @@ export class Subrequests {
   }
 
   #take(destination: string, max: number): Permit[] {
+    if (this.chain.isAtLimit) return [];
     const open = this.#open.filter((one) => one === destination).length;
     const length = Math.min(max, this.#left, CONNECTIONS_MAX - this.#open.length, CONNECTIONS_PER_DESTINATION - open);
     return Array.from({ length }, () => {
