@@ -4,7 +4,6 @@ import type { AddressInfo } from "node:net";
 import { SignJWT, exportJWK, generateKeyPair } from "jose";
 import type { Miniflare } from "miniflare";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { connectAll } from "../../client/all.ts";
 import { NAMESPACE } from "../helpers/deployment.ts";
 import { type DeployedStore, WORKER_VARS, deployOnWorker } from "../helpers/start-deployed.ts";
 import { startMiniflare } from "../helpers/start-miniflare.ts";
@@ -153,9 +152,7 @@ describe.skipIf(workerd === undefined)("requests of the hosted store (skipped wh
 
   test("the incident report still has a blocked schedule after a restart", async () => {
     const isReported = async () => (await call("GET", "/v1/incident")).includes('"name":"blocked","problem":"its queue narrow is full"');
-    await connectAll({ ...store.client, url: `${origin}/ns/${NAMESPACE}`, fetch: store.fetch })
-      .queue("narrow")
-      .configure({ maxLength: 1 });
+    await ok("PUT", "/v1/queues/narrow", { maxLength: 1 });
     await ok("PUT", "/v1/schedules/blocked", { every: "1s", queue: "narrow" });
     await until("the problem", isReported);
     await worker.dispose();
