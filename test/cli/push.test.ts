@@ -113,6 +113,7 @@ test("the last error of a target is shown with its status and message", async ()
   await untilTrue(async () => (shown = await quorate("target get failing")).includes("lastError"), { what: () => shown });
   expect(shown).toMatch(new RegExp(`^lastError: \\d{4}-.*Z, message ${id}: .*503`, "m"));
   expect(JSON.parse(await quorate("target get failing -w json"))).toMatchObject({ lastError: { status: 503, message: id } });
+  expect(await quorate("target attempts failing")).toMatch(new RegExp(`Z ${id} \\d+ms retry HTTP 503`));
 });
 
 test("a delayed message is cancelled by the ID that put printed, once", async () => {
@@ -179,4 +180,13 @@ test("a schedule is declared, paused, run and deleted", async () => {
   expect(await schedule("run", "hourly")).toBe("Schedule hourly triggered\n");
   await schedule("delete", "hourly");
   expect(await q.schedules.status("hourly")).toBeNull();
+});
+
+test("--headers-file sends secret headers", async () => {
+  const line = `target set guarded --url ${hooks}/guarded --headers-file -`;
+  expect((await attempt(line, "secret")).stderr).toContain("no colon in line 1");
+  await quorate(line, "\uFEFFX-Key: a:b\r\n\r\n");
+  await q.queue("guarded").put("m");
+  await untilTrue(() => received.has("/guarded"), { what: () => "a delivery" });
+  expect(received.get("/guarded")!.headers["x-key"]).toBe("a:b");
 });

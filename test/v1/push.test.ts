@@ -573,3 +573,77 @@ describe("delivery with the rights of the author", () => {
     expect(stored()["problem"]).toContain("no longer has the rights");
   });
 });
+
+describe("credentials and responses", () => {
+  const target = { url: `${URL_OK}?key=hidden$&`, headers: { "X-Key": "hidden" } };
+  const as = async (verbs: string) => ({ authorization: `Bearer ${(await tokenWith(`queues:q:${verbs}`)).token}` });
+
+  test("are hidden from those who only use the queue, and deleted with the target", async () => {
+    const [manager, user] = [await as("manage"), await as("read,put,take")];
+    const { json: declared } = await call("PUT", TARGET, target, manager);
+    expect((await call("PUT", TARGET, target, manager)).json).toEqual({ ...declared, url: target.url });
+    await call("POST", `${TARGET}/rotate`);
+    respond = () => ({ status: 400, retryAfter: undefined, retry: "never", excerpt: "hidden" });
+    await enqueue("m");
+    await runDue();
+    expect([received[0]!.url.href, received[0]!.headers["x-key"]]).toEqual([target.url, "hidden"]);
+    const paths = [TARGET, `${TARGET}/attempts`, "/v1/targets", "/v1/kv//quorate/queues/q/?prefix", "/v1/kv//quorate/push-failures/q/1"];
+    const replies = await Promise.all(paths.map((path) => call("GET", path, undefined, user)));
+    expect(replies.map((reply) => reply.status)).toEqual([200, 200, 200, 200, 403]);
+    expect(JSON.stringify(replies)).not.toContain("hidden");
+    expect((await call("GET", `${TARGET}/attempts`, undefined, manager)).json).toMatchObject([{ outcome: "dead", response: "hidden" }]);
+    await call("DELETE", TARGET, undefined, manager);
+    expect(JSON.stringify(member.store.range(readOf(keysUnder(ascii("/quorate/")))))).not.toContain("hidden");
+  });
+
+  test("stop an earlier release, which would not send them", async () => {
+    expect(await declare({ ...target, timeout: "1h" })).toMatchObject({ problem: null, timeoutMs: 3_600_000 });
+    expect(stored()).toMatchObject({ problem: expect.stringContaining("newer release"), timeoutMs: 300_000 });
+  });
+});
+
+test.each([200, 429, 500])("an attempt with status %i is recorded without another commit", async (code) => {
+  await declare();
+  await enqueue("m");
+  const { revision } = member.store;
+  respond = () => status(code);
+  await runDue();
+  expect([member.store.revision - revision, (await call("GET", `${TARGET}/attempts`)).json]).toMatchObject([2, [{ status: code }]]);
+});
+
+test("a long job of a failed leader is repeated after 40 s, even if the job is created anew meanwhile", async () => {
+  await declare({ timeout: "1h" });
+  await enqueue("m");
+  await Promise.all([hangUntil(1), tick()]);
+  job.stop();
+  respond = () => status(200);
+  expect((await runDue(new PushJob(services)))! - services.host.clockMs()).toBeCloseTo(40_000, -2);
+  member.advance(40_100);
+  await runDue(new PushJob(services));
+  expect([bodies(), await counts()]).toMatchObject([["m", "m"], EMPTY_QUEUE]);
+});
+
+test("a member that no longer leads abandons its requests after 30 s", async () => {
+  await declare({ timeout: "1h" });
+  await enqueue("m");
+  await Promise.all([hangUntil(1), tick()]);
+  const after = vi.spyOn(services, "after");
+  const asFollower = { ...member.status(), leaderId: "1" };
+  vi.spyOn(member, "status").mockReturnValue(asFollower);
+  await tick();
+  expect(received[0]!.signal!.aborted).toBe(false);
+  after.mock.calls.find(([ms]) => ms === 30_000)![1]();
+  expect(received[0]!.signal!.aborted).toBe(true);
+});
+
+test("a message is taken only when a connection is free", async () => {
+  const release = vi.fn();
+  let grant!: () => void;
+  Object.assign(services.outbound!, { reserve: () => new Promise((resolve) => (grant = () => resolve([{ release }]))) });
+  await declare();
+  for (const body of "ab") await enqueue(body);
+  await tick();
+  expect(await counts()).toMatchObject({ visible: 2 });
+  await Promise.all([hangUntil(1), grant()]);
+  expect([await counts(), release.mock.calls]).toMatchObject([{ visible: 1, inFlight: 1 }, []]);
+});

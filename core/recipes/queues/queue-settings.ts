@@ -5,7 +5,8 @@ import type { KeyValue, Operation } from "../../store/command.ts";
 import type { RecipeContext } from "../client-port.ts";
 import { declareSetting } from "../declare.ts";
 import { queueKey } from "./queue-keys.ts";
-import { oneKey, rangeOp } from "../requests.ts";
+import { foundAt, oneKey, rangeOp, txnOf } from "../requests.ts";
+import { commit } from "../retry.ts";
 import { objectIn } from "../stored.ts";
 
 const DELIVERIES_MAX = 10;
@@ -28,7 +29,7 @@ const SETTINGS: QueueSettings = { maxLength: null, maxDeliveries: DELIVERIES_MAX
 
 /** Replaces the settings of a queue. Omitted ones are reset to their defaults. @throws QuorateError `badField` */
 export async function setQueue(context: RecipeContext, name: string, settings: Partial<QueueSettings>): Promise<QueueSettings> {
-  const whole = { ...SETTINGS, ...settings };
+  const whole = await withDefaults(context, name, settings);
   const { maxLength, maxDeliveries } = whole;
   if (maxLength !== null && !(Number.isSafeInteger(maxLength) && maxLength >= 1))
     throw errBadField("maxLength", "maxLength: must be above 0");
@@ -37,6 +38,12 @@ export async function setQueue(context: RecipeContext, name: string, settings: P
   const value = utf8Encode(JSON.stringify({ ...whole, maxDeliveries: settings.maxDeliveries }));
   await declareSetting(context, queueKey(name, "cfg"), value);
   return whole;
+}
+
+/** Fills in omitted settings. */
+export async function withDefaults(context: RecipeContext, name: string, settings: Partial<QueueSettings>): Promise<QueueSettings> {
+  const [target] = "maxDeliveries" in settings ? [] : foundAt(await commit(context, txnOf([], [targetOp(name)])), 0);
+  return { ...settingsIn(undefined, target), ...settings };
 }
 
 /** The operation that reads the settings. */

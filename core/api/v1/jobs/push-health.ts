@@ -77,9 +77,9 @@ export function healthAfter(health: Health, { target, id, failure, isEarly, nowM
 
 const pauseEnd = ({ pause }: Health, { revision }: TargetState): number => (pause?.revision === revision ? pause.untilMs : 0);
 
-/** Waiting for as long as the failures have lasted doubles the interval. */
+/** Grows with the time for which the failures have lasted. */
 const intervalMs = ({ settings }: TargetState, elapsedMs: number): number =>
-  Math.min(PROBE_MS, Math.max(settings.backoff.minMs, elapsedMs));
+  Math.min(PROBE_MS, Math.max(settings.backoff.minMs, Math.ceil(elapsedMs / 4)));
 
 export const isDown = (outage: Outage | undefined): boolean => outage?.ids.length === DOWN_MESSAGES;
 

@@ -40,6 +40,9 @@ export const BATCH_MAX = 100;
  */
 export const HANDOVER_MS = { abandon: 30_000, repeat: 40_000 };
 
+/** While a destination is down, a retry waits this many times the outage's age, so that the next probes use other messages. */
+const OUTAGE_DELAY_FACTOR = 8;
+
 export class PushOutcomes {
   readonly #queue: string;
   readonly #services: V1Services;
@@ -111,8 +114,9 @@ export class PushOutcomes {
     const [{ outage }, { revision }, nowMs] = [this.#health, this.#services.member.store, this.#nowMs];
     this.#health = healthAfter(this.#health, { target, id, failure, isEarly: this.#early.has(id), nowMs, revision });
     if (outage === undefined || this.#health.outage !== undefined) return;
-    // After a short outage, the retries are due soon anyway.
-    if (isConfirmed(outage) && nowMs - outage.sinceMs >= PROBE_MS) this.#ended.push({ from: outage.revision, to: revision });
+    // After a few failures in a short time, the retries are due soon anyway.
+    if (isDown(outage) || (isConfirmed(outage) && nowMs - outage.sinceMs >= PROBE_MS))
+      this.#ended.push({ from: outage.revision, to: revision });
   }
 
   /** Writes as root, because the author has no access to the keys of failures. */
@@ -138,8 +142,7 @@ export class PushOutcomes {
   #delayMs({ settings: { backoff } }: TargetState, { id, deliveries }: Message, { retryAfterMs }: Failure): number {
     const [dueMs, { outage }] = [this.#early.get(id), this.#health];
     if (dueMs !== undefined && retryAfterMs === undefined) return Math.max(1, dueMs - this.#nowMs);
-    // The next probes should use other messages, in case these are the cause.
-    const outageMs = outage && isDown(outage) ? Math.min(backoff.maxMs, 4 * (this.#nowMs - outage.sinceMs)) : 0;
+    const outageMs = outage && isDown(outage) ? Math.min(backoff.maxMs, OUTAGE_DELAY_FACTOR * (this.#nowMs - outage.sinceMs)) : 0;
     return Math.max(outageMs, retryDelayMs(backoff, { deliveries, random: randomFraction(this.#root.host), retryAfterMs }));
   }
 

@@ -169,7 +169,7 @@ const put = operation({
       if (!succeeded) continue;
       const subscription = isSame ? kept : subscriptionIn({ key, value, modRevision: revision })!;
       const pushed = plan && {
-        target: targetToJson(services, { ...plan.target, ...(plan.isChanged && { revision }) }),
+        target: targetToJson(services, { ...plan.target, ...(plan.isChanged && { revision }) }, call.member.store),
         secret: plan.secret,
       };
       return declaredReply({ ...toJson(services, subscription), ...pushed }, progress, revision);
@@ -180,7 +180,10 @@ const put = operation({
     const { context, services, body } = call;
     const subscription = await existing(call);
     const target = body.target && (await readTarget(context, subscription.queue));
-    const pushed = target && { target: targetToJson(services, target), secret: await readSecret(context, subscription.queue) };
+    const pushed = target && {
+      target: targetToJson(services, target, call.member.store),
+      secret: await readSecret(context, subscription.queue),
+    };
     return declaredReply({ ...toJson(services, subscription), ...pushed }, JSON.parse(utf8Decode(note)) as Progress, revision);
   },
 });

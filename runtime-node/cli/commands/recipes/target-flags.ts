@@ -22,6 +22,7 @@ export interface TargetFlags extends SecretFlags {
   readonly backoffMin?: string;
   readonly backoffMax?: string;
   readonly contentType?: string;
+  readonly headersFile?: string;
 }
 
 /** There is no flag for the secret itself, because other users of the machine can read a command line. */
@@ -40,7 +41,8 @@ export function withTargetFlags(command: Command): Command {
     .option("--rate <N/DURATION>", "most requests in a period, such as 100/1m")
     .option("--backoff-min <DURATION>", "delay before the first retry (default: 1s)")
     .option("--backoff-max <DURATION>", "longest delay between retries (default: 1h)")
-    .option("--content-type <TYPE>", "Content-Type of the requests (default: detected from each message)");
+    .option("--content-type <TYPE>", "Content-Type of the requests (default: detected from each message)")
+    .option("--headers-file <FILE>", 'file with secret request headers, one "Name: value" per line; - is standard input');
   return withSecretFlag(command);
 }
 
@@ -49,7 +51,7 @@ export function withTargetFlags(command: Command): Command {
  * @returns undefined if none of its flags is given @throws CommandError
  */
 export async function targetOf(flags: TargetFlags): Promise<Target | undefined> {
-  const { url, service, binding, path, contentType, secretFile } = flags;
+  const { url, service, binding, path, contentType, secretFile, headersFile } = flags;
   const backoff = {
     min: optional(flags.backoffMin, durationOf, "--backoff-min"),
     max: optional(flags.backoffMax, durationOf, "--backoff-max"),
@@ -62,9 +64,26 @@ export async function targetOf(flags: TargetFlags): Promise<Target | undefined> 
     rate: optional(flags.rate, rateOf, "--rate"),
     backoff: countGiven(backoff) === 0 ? undefined : backoff,
   };
-  if (countGiven({ url, service, binding, secretFile, ...settings }) === 0) return undefined;
+  if (countGiven({ url, service, binding, secretFile, headersFile, ...settings }) === 0) return undefined;
   if (countGiven({ url, service, binding }) !== 1) throw errDestination();
-  return { url, service, binding, ...settings, secret: await secretOf(flags) };
+  if (secretFile === "-" && headersFile === "-")
+    throw new CommandError("only one of --secret-file and --headers-file can be standard input", EXIT.usage);
+  const headers = headersFile === undefined ? undefined : await readHeaders(headersFile);
+  return { url, service, binding, ...settings, headers, secret: await secretOf(flags) };
+}
+
+/** Its errors never quote the file's content. */
+async function readHeaders(file: string): Promise<Record<string, string>> {
+  const refuse = (why: string): CommandError => new CommandError(`${file === "-" ? "standard input" : file} ${why}`, EXIT.input);
+  const text = decodeText(file === "-" ? await readStandardInput("the headers") : await readSecretFile(file), refuse);
+  const headers = text.split("\n").flatMap((line, at) => {
+    if (line.trim() === "") return [];
+    const colon = line.indexOf(":");
+    if (colon < 0) throw refuse(`has no colon in line ${at + 1}; expected "Name: value"`);
+    return [[line.slice(0, colon).trim(), line.slice(colon + 1).trim()] as const];
+  });
+  if (headers.length === 0) throw refuse('is empty; expected lines of "Name: value"');
+  return Object.fromEntries(headers);
 }
 
 export const errDestination = (): CommandError =>

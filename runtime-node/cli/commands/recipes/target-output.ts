@@ -1,5 +1,5 @@
 /** Prints push targets. Only `quorate target secret` and `rotate` print a secret, so that declarations are safe in the logs of a deployment. */
-import type { TargetSettings, TargetState } from "../../../../client/operations/target.ts";
+import type { TargetAttempt, TargetSettings, TargetState } from "../../../../client/operations/target.ts";
 import type { Bytes } from "../../../../core/bytes/bytes.ts";
 import { utf8Encode } from "../../../../core/bytes/utf8.ts";
 import { inOneLine } from "../../../visible-text.ts";
@@ -29,7 +29,19 @@ export function destinationOf({ url, service, binding, path = "" }: TargetSettin
   return url ?? `${service === undefined ? `binding:${binding}` : `service:${service}`}${path}`;
 }
 
-export const stateOf = ({ paused, problem }: TargetState): string => (paused ? "paused" : problem === null ? "active" : "stopped");
+export function stateOf({ paused, problem, failingSince }: TargetState): string {
+  if (paused) return "paused";
+  return problem === null ? "active" : failingSince === undefined ? "stopped" : "failing";
+}
+
+export function shownAttempts(attempts: readonly TargetAttempt[]): Shown {
+  const rows = attempts.map(({ at, id, durationMs, status, outcome, error = `HTTP ${status}`, response }) => {
+    const result = outcome === "delivered" && status === null ? "acknowledged by the handler" : error;
+    return [new Date(at).toISOString(), id, `${durationMs}ms`, outcome, response === undefined ? result : `${result}: ${response}`];
+  });
+  const json = attempts.map(({ id, ...rest }) => ({ message: id, ...rest }));
+  return shownRows(["TIME", "MESSAGE", "DURATION", "OUTCOME", "RESULT"], rows, json);
+}
 
 export function shownTarget(target: TargetState): Shown {
   const { problem, timeoutMs, concurrency, rate, backoff, contentType, lastError } = target;

@@ -8,18 +8,20 @@ import {
   resumeTarget,
   rotateSecret,
   setTarget,
+  targetAttempts,
   targetSecret,
 } from "../../../../client/operations/target.ts";
 import { type ClientCommand, durationOf, newCommand, onCluster } from "../../client-command.ts";
 import { CommandError } from "../../exit-codes.ts";
 import { type SecretFlags, type TargetFlags, errDestination, secretOf, targetOf, withSecretFlag, withTargetFlags } from "./target-flags.ts";
-import { destinationOf, shownLine, shownRows, shownTarget, stateOf, targetJson } from "./target-output.ts";
+import { destinationOf, shownAttempts, shownLine, shownRows, shownTarget, stateOf, targetJson } from "./target-output.ts";
 
 export function command(): Command {
   const group = newCommand("target", "push the messages of a queue to a URL or a service", [
     "target set mails --url https://app.example.com/hooks/mail",
     "target set mails --service mailer --path /send --rate 100/1m --secret-file secret.txt",
     "target get mails",
+    "target attempts mails",
     "target list",
     "target pause mails",
     "target resume mails",
@@ -27,7 +29,7 @@ export function command(): Command {
     "target rotate mails --keep 1h",
     "target delete mails",
   ]);
-  for (const part of [set(), get(), list(), pause(), resume(), showSecret(), rotate(), remove()]) group.addCommand(part);
+  for (const part of [set(), get(), attempts(), list(), pause(), resume(), showSecret(), rotate(), remove()]) group.addCommand(part);
   return group;
 }
 
@@ -52,6 +54,12 @@ function get(): Command {
     const target = await getTarget(cluster.client(), queue!);
     if (target === null) throw new CommandError(`the queue ${queue} has no target`);
     print.show(shownTarget(target));
+  });
+}
+
+function attempts(): Command {
+  return onCluster(ofQueue("attempts", "list the recent attempts of a target, newest first"), async ({ cluster, print }, [queue]) => {
+    print.show(shownAttempts(await targetAttempts(cluster.client(), queue!)));
   });
 }
 

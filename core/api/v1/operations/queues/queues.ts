@@ -11,7 +11,7 @@ import {
 } from "../../../../recipes/queues/queue-flight.ts";
 import { deleteDead, purgeMessages } from "../../../../recipes/queues/queue-cancel.ts";
 import { queueKey } from "../../../../recipes/queues/queue-keys.ts";
-import { setQueue, settingsIn } from "../../../../recipes/queues/queue-settings.ts";
+import { setQueue, withDefaults } from "../../../../recipes/queues/queue-settings.ts";
 import {
   type Peeked,
   delayedMessages,
@@ -313,7 +313,7 @@ const configure = operation({
       ),
   }),
   replies: { 200: { description: "The current limits.", schema: settingsOut } },
-  replay: ({ body }) => json(200, { ...settingsIn(undefined), ...body }),
+  replay: async ({ params: { name }, body, context }) => json(200, await withDefaults(context, name, body)),
   handle: async ({ params: { name }, body, context }) => json(200, await setQueue(context, name, body)),
 });
 
