@@ -5,7 +5,6 @@ import { Leases } from "./pages/leases.tsx";
 import { Locks } from "./pages/locks.tsx";
 import { Members } from "./pages/members.tsx";
 import { Overview } from "./pages/overview.tsx";
-import { Queues } from "./pages/queues.tsx";
 import { Services } from "./pages/services.tsx";
 import { type PageView, onDemand } from "./parts/on-demand.tsx";
 
@@ -60,7 +59,7 @@ export const PAGE_GROUPS: Readonly<Record<string, readonly PageEntry[]>> = {
   Coordination: [
     { path: "services", title: "Services", shortcut: "s", view: Services },
     { path: "locks", title: "Locks", shortcut: "l", view: Locks },
-    { path: "queues", title: "Queues", shortcut: "q", view: Queues },
+    { path: "queues", title: "Queues", shortcut: "q", view: onDemand(async () => (await import("./pages/queues.tsx")).Queues) },
     { path: "schedules", title: "Schedules", shortcut: "d", view: onDemand(async () => (await import("./pages/schedules.tsx")).Schedules) },
   ],
 };

@@ -2,7 +2,7 @@
 import { useState } from "preact/hooks";
 import { type ApiCall, send } from "../api.ts";
 import { nameSegment } from "../key-value.ts";
-import { Action, AsCurl, Confirm } from "../parts/action.tsx";
+import { AsCurl, Confirm } from "../parts/action.tsx";
 import { Empty, Failure, insteadOf } from "../parts/failure.tsx";
 import { Name, inText } from "../parts/name.tsx";
 import { Paged } from "../parts/paged.tsx";
@@ -110,7 +110,18 @@ function Row({ schedule, onDone }: { readonly schedule: Schedule; readonly onDon
       </td>
       <td class="does">
         {paused ? (
-          <Action label="Resume" call={{ method: "POST", path: `${path}/resume` }} done={`Resumed ${name}.`} onDone={onDone} />
+          <Confirm
+            trigger="Resume …"
+            triggerName={`Resume … ${name}`}
+            title={`Resume ${inText(name)}?`}
+            label="Resume"
+            danger={false}
+            call={{ method: "POST", path: `${path}/resume` }}
+            done={`Resumed ${name}.`}
+            onDone={onDone}
+          >
+            It runs again at its next time.
+          </Confirm>
         ) : (
           <Confirm
             trigger="Pause …"

@@ -92,6 +92,7 @@ test.skipIf(chromiumProgram === undefined)(
     await button("Pause … digest").click();
     await button("Pause").click();
     await row.getByText("paused", { exact: true }).waitFor();
+    await button("Resume … digest").click();
     await button("Resume").click();
     await button("Pause … digest").waitFor();
   },
