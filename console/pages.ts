@@ -1,5 +1,4 @@
 /** All pages in the order of the navigation. Each page is one file in `pages/`. */
-import { Config } from "./pages/config.tsx";
 import { Keys } from "./pages/keys.tsx";
 import { Leases } from "./pages/leases.tsx";
 import { Locks } from "./pages/locks.tsx";
@@ -54,7 +53,7 @@ export const PAGE_GROUPS: Readonly<Record<string, readonly PageEntry[]>> = {
     { path: "keys", title: "Keys", shortcut: "k", view: Keys },
     { path: "past", title: "Time machine", shortcut: "t", view: onDemand(async () => (await import("./pages/past.tsx")).Past) },
     { path: "leases", title: "Leases", shortcut: "e", view: Leases },
-    { path: "config", title: "Configuration", shortcut: "c", view: Config },
+    { path: "config", title: "Configuration", shortcut: "c", view: onDemand(async () => (await import("./pages/config.tsx")).Config) },
   ],
   Coordination: [
     { path: "services", title: "Services", shortcut: "s", view: Services },
