@@ -132,3 +132,19 @@ test("every healthy job takes effect once, and every failure is reported", async
   await store.advance(1_000);
   expect(await problems()).toEqual([]);
 });
+
+test("a token that may not read a target learns that it fails, but not why", async () => {
+  const store = await startTestStore();
+  onTestFinished(() => store[Symbol.asyncDispose]());
+  const deployer = await deploy(store);
+  for (const queue of ["reports", "failures"]) await store.run(deployer.queue(queue).put("x"));
+  await store.advance(5 * MINUTE_MS);
+  const body = JSON.stringify({ allow: ["schedules:*:read", "subscriptions:*:read"], ttl: "1h" });
+  const { token } = await request<{ token: string }>(store, "/v1/tokens", { method: "POST", body });
+  for (const path of ["/v1/incident", "/v1/schedules", "/v1/subscriptions"]) {
+    expect(JSON.stringify(await request(store, path))).toContain("ECONNREFUSED");
+    const limited = JSON.stringify(await request(store, path, { headers: { authorization: `Bearer ${token}` } }));
+    expect(limited).toContain("has a problem");
+    expect(limited).not.toContain("ECONNREFUSED");
+  }
+});

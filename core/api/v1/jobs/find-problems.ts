@@ -48,7 +48,7 @@ export async function findJobProblems(
   });
   await forEachKey(services, SUBSCRIPTIONS, (kv) => {
     const subscription = subscriptionIn(kv);
-    if (subscription !== undefined) add("subscription", subscription.name, problemOfSubscription(services, subscription));
+    if (subscription !== undefined) add("subscription", subscription.name, problemOfSubscription(services, subscription, false));
   });
   for (const { job, subject, problem } of ofLeader) add(job, subject, problem);
   return [...found.values()];

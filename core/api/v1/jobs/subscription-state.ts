@@ -33,9 +33,12 @@ export function needsOf({ source, queue }: Pick<Subscription, "source" | "queue"
   return { read: rangeOfSource(source), write: keysUnder(queueKey(queue, `i/${PRIORITY_DEFAULT}/`)) };
 }
 
-/** Why a subscription adds no messages, or why its target does not deliver them; null if both work. */
-export function problemOfSubscription(services: V1Services, subscription: Subscription): string | null {
-  return feedProblem(services, subscription) ?? targetProblem(services, subscription);
+/**
+ * Why a subscription adds no messages, or why its target does not deliver them; null if both work.
+ * @param mayReadTarget whether the text of the target's problem may be shown
+ */
+export function problemOfSubscription(services: V1Services, subscription: Subscription, mayReadTarget: boolean): string | null {
+  return feedProblem(services, subscription) ?? targetProblem(services, subscription, mayReadTarget);
 }
 
 /** Why a subscription adds no messages; null if it does. */
@@ -47,10 +50,10 @@ export function feedProblem(services: V1Services, subscription: Subscription): s
   return permissionProblem(services, subscription) ?? (isFull ? "the store is full" : problem);
 }
 
-function targetProblem(services: V1Services, { queue }: Subscription): string | null {
+function targetProblem(services: V1Services, { queue }: Subscription, mayReadTarget: boolean): string | null {
   const target = targetIn(queue, services.member.store.range(readOf(targetKeys(queue))).kvs);
   const problem = target && targetToJson(services, target).problem;
-  return problem ? `its target has a problem: ${problem}` : null;
+  return problem ? `its target has a problem${mayReadTarget ? `: ${problem}` : ""}` : null;
 }
 
 /** Why a subscription may not run; null if it may. */

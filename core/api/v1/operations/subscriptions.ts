@@ -28,8 +28,9 @@ import type { ApiReply } from "../../http/exchange.ts";
 import { type Call, operation } from "../framework/operation.ts";
 import { keysIn, readableParts } from "../framework/readable-keys.ts";
 import { empty, json } from "../framework/reply.ts";
-import type { V1Services } from "../framework/services.ts";
 import { bytesField, bytesOut, bytesToJson } from "../framework/wire.ts";
+import { targetKeys } from "../../../recipes/push/target-keys.ts";
+import { mayRead } from "../../auth/authorised-member.ts";
 import { feedProblem, keyValueAt, needsOf, problemOfSubscription, readCheckpoint } from "../jobs/subscription-state.ts";
 import { authorOfCall, planTargetOf, secretField, targetIn, targetOut, targetToJson } from "./queues/target-fields.ts";
 
@@ -70,7 +71,7 @@ const NO_STORE = { "cache-control": "no-store" };
 
 /** Whoever may read a subscription also sees its cursor. */
 function toJson(
-  services: V1Services,
+  { services, caller }: Pick<Call, "services" | "caller">,
   subscription: Subscription,
   checkpoint: Checkpoint = readCheckpoint(services.member.store),
 ): z.infer<typeof subscriptionOut> {
@@ -83,7 +84,7 @@ function toJson(
     source: source.kind === "prefix" ? { prefix: bytesToJson(source.name as Bytes) } : { [source.kind]: source.name },
     queue,
     cursor: cursor.revision,
-    problem: problemOfSubscription(services, subscription),
+    problem: problemOfSubscription(services, subscription, mayRead(store.auth, caller, targetKeys(queue))),
     ...(by !== undefined && { by }),
   };
 }
@@ -152,12 +153,11 @@ const put = operation({
       const kept = old?.source.kind === source.kind && old.source.name === source.name ? old : undefined;
       const isSame = kept?.queue === queue && isSameAuthor(kept.author, author);
       const value = utf8Encode(JSON.stringify({ source: { [source.kind]: source.name }, queue, since: kept?.since, ...author }));
-      const before = kept && toJson(services, kept);
-      const problemOf = plan?.isChanged === true ? feedProblem : problemOfSubscription;
+      const before = kept && toJson(call, kept);
       const progress: Progress = {
         status: kv === undefined ? 201 : 200,
         cursor: before?.cursor,
-        problem: isSame ? problemOf(services, kept) : null,
+        problem: !isSame ? null : plan?.isChanged === true ? feedProblem(services, kept) : before!.problem,
       };
       const writes = [
         ...(isSame ? unchangedOps({ ...context, recorder: undefined }, key, 0) : [check, putOp(key, value)]),
@@ -172,7 +172,7 @@ const put = operation({
         target: targetToJson(services, { ...plan.target, ...(plan.isChanged && { revision }) }, call.member.store),
         secret: plan.secret,
       };
-      return declaredReply({ ...toJson(services, subscription), ...pushed }, progress, revision);
+      return declaredReply({ ...toJson(call, subscription), ...pushed }, progress, revision);
     }
   },
   // Reads the reply again, so that no secret is recorded.
@@ -184,7 +184,7 @@ const put = operation({
       target: targetToJson(services, target, call.member.store),
       secret: await readSecret(context, subscription.queue),
     };
-    return declaredReply({ ...toJson(services, subscription), ...pushed }, JSON.parse(utf8Decode(note)) as Progress, revision);
+    return declaredReply({ ...toJson(call, subscription), ...pushed }, JSON.parse(utf8Decode(note)) as Progress, revision);
   },
 });
 
@@ -195,7 +195,7 @@ const read = operation({
   summary: "Returns a subscription, with its cursor and its problem.",
   params,
   replies: { 200: { description: "The current state.", schema: subscriptionOut } },
-  handle: async (call) => json(200, toJson(call.services, await existing(call))),
+  handle: async (call) => json(200, toJson(call, await existing(call))),
 });
 
 const list = operation({
@@ -214,7 +214,7 @@ const list = operation({
     const all = kvs.flatMap((kv) => subscriptionIn(kv) ?? []);
     const lazy = new LazyList(
       all,
-      (one) => toJson(services, one, checkpoint),
+      (one) => toJson(call, one, checkpoint),
       ({ source }) => source.name.length,
     );
     return lazyJson({ request, services }, lazy);
