@@ -97,7 +97,7 @@ describe("through a proxy that cuts connections", () => {
     const asked = q.lock("cut", { ttl: "10s" });
     const other = connectAll(server.client);
     // Wait until the server has granted the lock, although the client has not received the reply.
-    while ((await other.lockState("cut")).holder == null);
+    while (!(await other.lockState("cut")).holder);
     proxy.cut();
     proxy.heal();
     await using hold = await asked;

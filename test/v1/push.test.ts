@@ -644,6 +644,8 @@ test("a message is taken only when a connection is free", async () => {
   for (const body of "ab") await enqueue(body);
   await tick();
   expect(await counts()).toMatchObject({ visible: 2 });
-  await Promise.all([hangUntil(1), grant()]);
+  const hanging = hangUntil(1);
+  grant();
+  await hanging;
   expect([await counts(), release.mock.calls]).toMatchObject([{ visible: 1, inFlight: 1 }, []]);
 });

@@ -265,7 +265,8 @@ export async function fireSchedules(context: RecipeContext, nextTick: NextTick, 
       if (next === null || at < next) next = at;
     });
     // Nothing may still be in progress when an error is thrown.
-    for (const result of await Promise.allSettled(firing)) if (result.status === "rejected") throw result.reason;
+    await Promise.allSettled(firing);
+    await Promise.all(firing);
   }
   return next;
 }

@@ -1,6 +1,5 @@
 /** What has stopped or keeps failing in one job, as far as this member has seen while it leads. */
 import { isQuorateError } from "../../../errors.ts";
-import type { V1Services } from "../framework/services.ts";
 
 export type JobKind = "schedule" | "check" | "subscription" | "target";
 
@@ -20,14 +19,19 @@ const LABELS: Record<JobKind, string> = {
 /** Failures that end sooner, as during an election, are not reported. */
 const PERSISTENT_MS = 10_000;
 
+interface ProblemServices {
+  readonly monotonicMs: () => number;
+  readonly onWarning?: ((message: string, details: Record<string, unknown>) => void) | undefined;
+}
+
 export class JobProblems {
-  readonly #services: V1Services;
+  readonly #services: ProblemServices;
   readonly #job: JobKind;
   readonly #reported = new Map<string | null, string>();
   /** Consecutive errors, with the last one if they are persistent. */
   readonly #failures = new Map<string | null, { readonly sinceMs: number; readonly count: number; readonly problem: string | undefined }>();
 
-  constructor(services: V1Services, job: JobKind) {
+  constructor(services: ProblemServices, job: JobKind) {
     this.#services = services;
     this.#job = job;
   }
