@@ -17,6 +17,7 @@ import { bystander, bystanderAtExtremes } from "./workloads/bystander.ts";
 import { memoryAndRestart } from "./workloads/memory-and-restart.ts";
 import { clusterThroughput, failover } from "./workloads/cluster.ts";
 import { edge } from "./workloads/edge.ts";
+import { production } from "./workloads/production.ts";
 import { push } from "./workloads/push.ts";
 import { openPage } from "./workloads/open-page.ts";
 import { recipes } from "./workloads/recipes.ts";
@@ -63,6 +64,11 @@ const ifPresent =
 
 /** In the order in which they run. */
 const WORKLOADS: Readonly<Record<string, () => Promise<readonly Row[]>>> = {
+  production: ifPresent(
+    () => process.platform === "linux",
+    "processor time is read from /proc, so the production path is skipped",
+    () => production(runOptions),
+  ),
   ...Object.fromEntries(UNARY_WORKLOADS.map((name) => [name, () => throughput([name], runOptions)])),
   one: () => oneConnection(runOptions),
   watch: () => watchFanOut(JSON_FAN_OUTS, runOptions),

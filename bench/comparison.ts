@@ -58,3 +58,24 @@ export function comparisonTable(comparisons: readonly Comparison[], peer: string
     .map((line) => `| ${line.slice(0, hasPeer ? undefined : 3).join(" | ")} |`)
     .join("\n");
 }
+
+/**
+ * The CPU time of Quorate beside both etcd and Redis, with the geometric mean of the operations in the last line.
+ * @throws Error if a peer was not measured
+ */
+export function cpuTable(rows: readonly Row[]): string {
+  const besideRedis = comparisonsOf(rows, "Redis");
+  const costs = comparisonsOf(rows, "etcd").map(({ workload, ours, theirs: etcd }) => {
+    const redis = besideRedis.find((one) => one.workload === workload)?.theirs;
+    if (etcd === undefined || redis === undefined) throw new Error(`the run needs figures of both etcd and Redis for "${workload}"`);
+    return { workload, ours, etcd, redis };
+  });
+  const mean = (server: "ours" | "etcd" | "redis"): number =>
+    costs.reduce((product, one) => product * one[server], 1) ** (1 / costs.length);
+  const means = { workload: "**Geometric mean**", ours: mean("ours"), etcd: mean("etcd"), redis: mean("redis") };
+  const lines = [...costs, means].map(({ workload, ours, etcd, redis }) =>
+    [workload, figure(ours), figure(etcd), figure(redis), (ours / etcd).toFixed(2), (ours / redis).toFixed(1)].join(" | "),
+  );
+  const header = ["Server CPU time, µs | Quorate | etcd | Redis | Quorate ÷ etcd | Quorate ÷ Redis", "--- | --: | --: | --: | --: | --:"];
+  return [...header, ...lines].map((line) => `| ${line} |`).join("\n");
+}

@@ -29,8 +29,13 @@ const quorate: Contender = {
 
 let built: string | undefined;
 
-/** Builds the packaged `quorate` command and returns its path. `QUORATE_BENCH_CLONE=DIRECTORY` builds and measures another clone. */
+/**
+ * Builds the packaged `quorate` command and returns its path. `QUORATE_BENCH_CLONE=DIRECTORY` builds and measures another clone, and
+ * `QUORATE_BENCH_PACKAGE=node_modules/quorate` measures an installed package.
+ */
 export function builtCommand(): string {
+  const installed = process.env["QUORATE_BENCH_PACKAGE"];
+  if (installed !== undefined) return commandIn(resolve(installed));
   const root = resolve(process.env["QUORATE_BENCH_CLONE"] ?? PROJECT_ROOT);
   if (built === undefined) execFileSync("npm", ["run", "build"], { cwd: root, stdio: ["ignore", "ignore", "inherit"] });
   return (built ??= join(root, "bench", "built.js"));

@@ -41,6 +41,27 @@ test("a run that lacks a workload is refused, so that a page never mixes runs", 
   expect(() => withFigures(pageOf("headlines"), runOf(row("put", 250)))).toThrow("Writes over HTTP");
 });
 
+const cost = (workload: string, ours: number): NamedRow[] => [
+  { name: "production", workload, measure: "CPU µs", ours, etcd: 400 },
+  { name: "production", workload, measure: "Redis CPU µs", ours: 20, etcd: undefined },
+];
+
+test("the production table has both peers and the geometric mean", () => {
+  expect(withFigures(pageOf("production"), runOf(...cost("put", 100), ...cost("lock", 400)))).toContain(
+    "| lock | 400 | 400 | 20.0 | 1.00 | 20.0 |\n| **Geometric mean** | 200 | 400 | 20.0 | 0.50 | 10.0 |\n",
+  );
+});
+
+test("a production run without Redis is refused", () => {
+  expect(() => withFigures(pageOf("production"), runOf(cost("put", 100)[0]!))).toThrow("both etcd and Redis");
+});
+
+test("the production workload and the others keep each other's tables and setup", () => {
+  const [production, others] = [pageOf("production") + pageOf("production setup"), pageOf("put") + pageOf("setup")];
+  expect(withFigures(others, runOf(...cost("put", 100)))).toBe(others);
+  expect(withFigures(production, runOf(row("put", 250)))).toBe(production);
+});
+
 test("the chart draws a lower rate and a higher cost on the peer's side", () => {
   const bar = (measure: string, ours: number) => ({ workload: "w", measure, ours, theirs: 100 });
   const chart = ratioChart([bar("requests/s", 400), bar("requests/s", 50), bar("memory MB", 300)], "etcd");

@@ -5,7 +5,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { scriptArguments } from "../scripts/script-arguments.ts";
-import { type Comparison, comparisonTable, comparisonsOf } from "./comparison.ts";
+import { type Comparison, comparisonTable, comparisonsOf, cpuTable } from "./comparison.ts";
 import { ratioChart } from "./ratio-chart.ts";
 import type { Run } from "./row.ts";
 
@@ -14,6 +14,9 @@ const PAGES = [join(ROOT, "docs", "reference", "performance.md"), join(ROOT, "RE
 const CHART = join(ROOT, "docs", "reference", "performance.svg");
 /** A comment such as `<!-- figures: put range -->`, and the table after it. */
 const GENERATED = /^(<!-- figures: (.+) -->\n\n)(?:\|.*\n)+/gm;
+
+/** This workload has its own setup table, so it can be measured apart from all others. */
+const PRODUCTION = "production";
 
 /** The figures of the README and the chart: the title there, and the workload and measure of the row. */
 const HEADLINES: readonly (readonly [title: string, workload: RegExp, measure: string])[] = [
@@ -39,15 +42,20 @@ export function headlinesOf(run: Run): Comparison[] {
 
 /**
  * Replaces the generated tables of a page. A comment names `headlines`, `setup`, or workloads with an optional `beside PEER`.
- * @throws Error if the run lacks a workload, because a page must not mix figures of several runs
+ * `production` and `production setup` are one group of tables, and the rest is another. A group that the run has no rows for is kept.
+ * @throws Error if the run lacks a workload, because a group must not mix figures of several runs
  */
 export function withFigures(page: string, run: Run): string {
-  return page.replaceAll(GENERATED, (_, comment: string, contents: string) => `${comment}${tableOf(contents, run)}\n`);
+  return page.replaceAll(GENERATED, (existing, comment: string, contents: string) => {
+    const rows = run.rows.filter(({ name }) => (name === PRODUCTION) === contents.startsWith(PRODUCTION));
+    return rows.length === 0 ? existing : `${comment}${tableOf(contents, { ...run, rows })}\n`;
+  });
 }
 
 function tableOf(contents: string, run: Run): string {
   if (contents === "headlines") return comparisonTable(headlinesOf(run), `etcd ${run.etcd}`);
-  if (contents === "setup") return setupTable(run);
+  if (contents === PRODUCTION) return cpuTable(run.rows);
+  if (contents === "setup" || contents === `${PRODUCTION} setup`) return setupTable(run);
   const [list = "", peer = "etcd"] = contents.split(" beside ");
   const rows = list.split(" ").flatMap((name) => {
     const found = run.rows.filter((row) => row.name === name);
@@ -71,7 +79,8 @@ if (import.meta.main) {
   const { positionals } = scriptArguments(import.meta.filename, { allowPositionals: true });
   if (positionals.length !== 1) throw new Error("expected one file, written by: npm run bench -- --json FILE");
   const run = JSON.parse(readFileSync(positionals[0]!, "utf8")) as Run;
+  if (run.rows.length === 0) throw new Error("the run has no results");
   const pages = PAGES.map((path) => [path, withFigures(readFileSync(path, "utf8"), run)] as const);
-  writeFileSync(CHART, ratioChart(headlinesOf(run), `etcd ${run.etcd}`));
+  if (run.rows.some(({ name }) => name !== PRODUCTION)) writeFileSync(CHART, ratioChart(headlinesOf(run), `etcd ${run.etcd}`));
   for (const [path, text] of pages) writeFileSync(path, text);
 }

@@ -5,18 +5,24 @@ import { base64 } from "./requests.ts";
 /** Sends a request. @returns its JSON @throws Error unless the status is 2xx */
 export type Send = <T = unknown>(method: string, path: string, body?: string | object) => Promise<T>;
 
-/** A recipe for each server. `n` is different for every use. */
-export interface RecipeOperation {
+/** An operation for etcd and Redis. `n` is different for every use. */
+export interface PeerOperation {
   readonly title: string;
-  /** The most that it should cost, in puts. */
-  readonly putsMax?: number;
-  readonly quorate: (send: Send, n: number) => Promise<unknown>;
   readonly etcd: (send: Send, n: number) => Promise<unknown>;
   readonly redis: (redis: RedisConnection, n: number) => Promise<unknown>;
 }
 
-const VALUE = "v".repeat(100);
-const KEYS = 1_000;
+/** A recipe for each server. */
+export interface RecipeOperation extends PeerOperation {
+  /** The most that it should cost, in puts. */
+  readonly putsMax?: number;
+  readonly quorate: (send: Send, n: number) => Promise<unknown>;
+}
+
+/** The value of every key and message. */
+export const VALUE = "v".repeat(100);
+/** How many different keys are written. */
+export const KEYS = 1_000;
 const INSTANCES = 50;
 /** More than the clients can use, so that none waits or is refused. */
 const PERMITS = 1_000;
@@ -28,7 +34,8 @@ const REDIS_UNLOCK = "if redis.call('GET', KEYS[1]) == ARGV[1] then return redis
 const REDIS_ACQUIRE =
   "redis.call('ZREMRANGEBYSCORE', KEYS[1], 0, ARGV[2]) " +
   "if redis.call('ZCARD', KEYS[1]) < tonumber(ARGV[3]) then return redis.call('ZADD', KEYS[1], ARGV[2] + 60000, ARGV[1]) end";
-const REDIS_LIMIT = "local used = redis.call('INCR', KEYS[1]) if used == 1 then redis.call('EXPIRE', KEYS[1], 3600) end return used";
+/** Counts a request in a fixed window. */
+export const REDIS_LIMIT = "local used = redis.call('INCR', KEYS[1]) if used == 1 then redis.call('EXPIRE', KEYS[1], 3600) end return used";
 
 interface Found {
   readonly kvs?: readonly { readonly key: string; readonly value: string; readonly mod_revision: string }[];
@@ -41,6 +48,16 @@ const grant = async (send: Send, TTL: number): Promise<string> => (await send<{ 
 async function ifUnchanged(send: Send, key: string, revision: string, success: readonly object[]): Promise<boolean> {
   const compare = [{ key, target: "MOD", result: "EQUAL", mod_revision: revision }];
   return (await send<{ succeeded?: boolean }>("POST", "/v3/kv/txn", { compare, success })).succeeded === true;
+}
+
+/** Adds one to a counter by compare-and-swap. */
+export async function incrementInEtcd(send: Send, name: string): Promise<void> {
+  const key = base64(name);
+  for (let isCounted = false; !isCounted;) {
+    const [kv] = (await send<Found>("POST", "/v3/kv/range", { key })).kvs ?? [];
+    const value = base64(String(Number(atob(kv?.value ?? "")) + 1));
+    isCounted = await ifUnchanged(send, key, kv?.mod_revision ?? "0", [{ request_put: { key, value } }]);
+  }
 }
 
 /** The put comes first, because the others are compared with it. */
@@ -116,14 +133,7 @@ export const RECIPE_OPERATIONS: readonly RecipeOperation[] = [
     title: "rate limit, one subject",
     putsMax: 1.5,
     quorate: (send) => send("POST", `/v1/limits/api/everybody?limit=${LIMIT}&per=1h`),
-    etcd: async (send) => {
-      const key = base64("everybody");
-      for (let isCounted = false; !isCounted;) {
-        const [kv] = (await send<Found>("POST", "/v3/kv/range", { key })).kvs ?? [];
-        const value = base64(String(Number(atob(kv?.value ?? "")) + 1));
-        isCounted = await ifUnchanged(send, key, kv?.mod_revision ?? "0", [{ request_put: { key, value } }]);
-      }
-    },
+    etcd: (send) => incrementInEtcd(send, "everybody"),
     redis: (redis) => redis.send("EVAL", REDIS_LIMIT, 1, "everybody"),
   },
   {
