@@ -45,3 +45,7 @@ test.each([
 ])("%j is refused with its cause", (cron, message) => {
   expect(() => times(cron, "UTC")).toThrow(message);
 });
+
+test("an unknown time zone is refused with an example of a valid one", () => {
+  expect(() => times("@daily", "Berlin")).toThrow(/^"Berlin" is not a known time zone: use a name such as Europe\/Berlin$/);
+});

@@ -7,6 +7,12 @@ import { patternOf } from "./dialects.ts";
 export const nextTick: NextTick = ({ cron, everyMs, tz }, afterMs) => {
   if (everyMs !== undefined) return afterMs + everyMs;
   const { pattern, timezone } = patternOf(cron!, tz);
-  // `sloppyRanges` allows steps from a number, such as `0/15`.
-  return new Cron(pattern, { timezone, paused: true, sloppyRanges: true }).nextRun(new Date(afterMs))?.getTime() ?? null;
+  try {
+    // `sloppyRanges` allows steps from a number, such as `0/15`.
+    return new Cron(pattern, { timezone, paused: true, sloppyRanges: true }).nextRun(new Date(afterMs))?.getTime() ?? null;
+  } catch (cause) {
+    // For this mistake, croner nests three messages about its internals.
+    if (!String(cause).includes("Invalid timezone")) throw cause;
+    throw new Error(`${JSON.stringify(timezone)} is not a known time zone: use a name such as Europe/Berlin`, { cause });
+  }
 };

@@ -180,6 +180,7 @@ test("a schedule is declared, paused, run and deleted", async () => {
   expect(await schedule("run", "hourly")).toBe("Schedule hourly triggered\n");
   await schedule("delete", "hourly");
   expect(await q.schedules.status("hourly")).toBeNull();
+  await expect(schedule("run", "hourly")).rejects.toThrow(`the schedule "hourly" does not exist`);
 });
 
 test("--headers-file sends secret headers", async () => {

@@ -7,7 +7,7 @@
  */
 import { type Bytes, successor } from "../../bytes/bytes.ts";
 import { utf8Encode } from "../../bytes/utf8.ts";
-import { type ErrorCode, type QuorateError, errBadField, errKeyAbsent, isQuorateError, isReason } from "../../errors.ts";
+import { type ErrorCode, type QuorateError, errAbsent, errBadField, isQuorateError, isReason } from "../../errors.ts";
 import type { Compare, KeyValue, Operation } from "../../store/command.ts";
 import type { AsOf, CallOptions, OnceOptions, ReadOptions, RecipeContext } from "../client-port.ts";
 import { unchangedOps } from "../declare.ts";
@@ -212,7 +212,7 @@ export async function runSchedule(
   { idempotencyKey, signal }: RunScheduleOptions = {},
 ): Promise<AsOf> {
   const schedule = await readSchedule(context, name, { signal });
-  if (schedule === undefined) throw errKeyAbsent({ name });
+  if (schedule === undefined) throw errAbsent(`the schedule ${JSON.stringify(name)}`, { name });
   const message = messageOf(schedule, context.host.clockMs());
   return once(context, { kind: KIND, name, key: idempotencyKey, request: [], signal }, async (parts) => ({
     revision: await putWithin(context, schedule.queue, { puts: [message], parts, signal, isOnce: idempotencyKey !== undefined }),
