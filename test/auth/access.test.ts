@@ -191,7 +191,7 @@ test("v1", async () => {
     const ask = (caller: CallerName) => {
       // Leases of samples have no keys.
       const own = caller !== "root" && sample.path === "/v1/leases/{lease}" ? `/v1/leases/${LEASE}` : path;
-      const isLocal = OPERATIONS.some((one) => `${one.method} ${one.path}` === name && hasSerializable(one));
+      const isLocal = OPERATIONS.some((one) => `${one.method} ${one.path}` === name && hasSerializable(one.build()));
       return (isLocal ? isRefusedBothWays : isRefused)(sample.method, own, { body, headers: { ...headers, ...headersFor(caller) } });
     };
     if (seen.has(name) || sample.status >= 400 || name === "POST /v1/tokens/void") {

@@ -9,6 +9,7 @@ import { SAMPLES } from "./samples.ts";
 
 /** Declared where the document itself is. */
 const DOCUMENT = { method: "GET", path: "/v1/openapi.json", replies: { 200: { schema: z.looseObject({ openapi: z.literal("3.1.0") }) } } };
+const DECLARED = [...OPERATIONS.map(({ build }) => build()), DOCUMENT];
 
 let server: DeployedServer;
 let samples: SampleServer;
@@ -33,14 +34,14 @@ function send(method: string, path: string, body: unknown, headers: Readonly<Rec
 
 test("every operation has a sample that succeeds", () => {
   const called = new Set(SAMPLES.filter(({ status }) => status < 400).map(({ method, path }) => `${method} ${path}`));
-  const declared = [...OPERATIONS, DOCUMENT].map(({ method, path }) => `${method} ${path}`);
+  const declared = DECLARED.map(({ method, path }) => `${method} ${path}`);
   expect(declared.filter((one) => !called.has(one))).toEqual([]);
   expect(new Set(declared).size).toBe(declared.length);
 });
 
 describe("as the document says", () => {
   test.each(SAMPLES.map((sample) => [`${sample.method} ${sample.path} ${sample.status}`, sample] as const))("%s", async (_, sample) => {
-    const operation = [...OPERATIONS, DOCUMENT].find(({ method, path }) => method === sample.method && path === sample.path)!;
+    const operation = DECLARED.find(({ method, path }) => method === sample.method && path === sample.path)!;
     const { path, body, headers = {} } = await sample.request(samples);
     const reply = await send(sample.method, path, body, headers);
     const text = await reply.text();

@@ -1,5 +1,5 @@
 /** Lists all operations of v1, in the order of the reference page. */
-import type { Operation } from "./framework/operation.ts";
+import type { LazyOperation } from "./framework/operation.ts";
 import { barrierOperations, fenceOperations, rendezvousOperations } from "./operations/locks/barriers.ts";
 import { configOperations } from "./operations/config/config.ts";
 import { deletionOperations } from "./history/deletions.ts";
@@ -93,4 +93,4 @@ const GROUPS = [
 /** The union of all operations, each with its own types. */
 export type V1Operation = (typeof GROUPS)[number][number];
 
-export const OPERATIONS: readonly Operation[] = GROUPS.flat();
+export const OPERATIONS: readonly LazyOperation[] = GROUPS.flat();

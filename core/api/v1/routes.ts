@@ -41,7 +41,6 @@ export interface V1Sockets extends SocketRoutes {
 /** Returns the WebSockets of the v1 API. */
 export function v1Sockets(deps: V1Deps): V1Sockets {
   const services = v1Services(deps);
-  const entry = entryOf(watchOperation);
   const watchingOf = async (request: ApiRequest): Promise<Watching & { readonly isLink: boolean }> => {
     const { member, caller } = await resolveCaller(services, request);
     // Each watch is checked by itself. Without a user, none would be allowed.
@@ -61,7 +60,7 @@ export function v1Sockets(deps: V1Deps): V1Sockets {
     isAt: (path) => path === watchOperation.path,
     open: (request) =>
       orRefusal(request, async () => {
-        const params = checkedQuery(entry, request) as WatchParams;
+        const params = checkedQuery(entryOf(watchOperation.build()), request) as WatchParams;
         const first = [params.key, params.prefix, params.from].every((one) => one === undefined) ? undefined : params;
         const watching = await watchingOf(request);
         if (first !== undefined) checkWatch(watching, first);

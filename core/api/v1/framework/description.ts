@@ -13,9 +13,7 @@ const documents = new Map<string, Bytes>();
 const generators = new Map<string, Steps<void>>();
 
 /** `GET /v1/openapi.json`. */
-export const description = operation({
-  method: "GET",
-  path: "/v1/openapi.json",
+export const description = operation("GET", "/v1/openapi.json", () => ({
   tag: "about",
   summary: "Returns this API as an OpenAPI 3.1 document.",
   replies: { 200: { description: "The document.", schema: z.looseObject({ openapi: z.string() }) } },
@@ -24,7 +22,7 @@ export const description = operation({
     if (!documents.has(version)) await inSlices(host, OPERATIONS.length, generators.get(version)!);
     return bytes(200, documents.get(version)!, "application/json", undefined, { "cache-control": "max-age=300" });
   },
-});
+}));
 
 const described = (version: string): Steps<Record<string, unknown>> => openApiOf([...OPERATIONS, description], version);
 

@@ -28,7 +28,7 @@ import { decodeBytes } from "./percent.ts";
 import { GuardedStore } from "./guarded-store.ts";
 import { MemberStore, type MemberStoreOptions } from "../../member-store.ts";
 import { hasSerializable } from "./openapi.ts";
-import { BYTES, type Operation } from "./operation.ts";
+import { BYTES, type LazyOperation, type Operation } from "./operation.ts";
 import { parsedStore, sharedStore } from "../../../recipes/registry/parsed-store.ts";
 import { problemReply, withCredentialsDetail } from "../../http/problem.ts";
 import { Deduplicator } from "../idempotency/deduplicator.ts";
@@ -41,7 +41,7 @@ import { scheduleSteps } from "../../scheduled-reads.ts";
 import { WARNING_HEADER } from "../../../recipes/unit-warning.ts";
 import { UnitWarnings } from "./unit-warnings.ts";
 
-/** An operation, with everything that can be prepared before a request arrives. */
+/** An operation, with everything that is the same for all its requests. */
 export interface Entry {
   readonly operation: Operation;
   /** Path parameters, each with its range of segments. One that matches the rest of the path has no end. */
@@ -67,9 +67,9 @@ export class Dispatcher {
   readonly #recipeOptions: MemberStoreOptions;
   readonly #checkedRecipeOptions: MemberStoreOptions;
   readonly #unitWarnings: UnitWarnings;
-  readonly #router: Router<Entry>;
+  readonly #router: Router<() => Entry>;
 
-  constructor(services: V1Services, router: Router<Entry>) {
+  constructor(services: V1Services, router: Router<() => Entry>) {
     this.#router = router;
     this.#unitWarnings = new UnitWarnings(services.onWarning);
     this.#services = services;
@@ -110,7 +110,7 @@ export class Dispatcher {
   }
 
   #find({ method, path }: Pick<ApiRequest, "method" | "path">): Entry | undefined {
-    return this.#router.find(method === "HEAD" ? "GET" : method, path);
+    return this.#router.find(method === "HEAD" ? "GET" : method, path)?.();
   }
 
   /** Responds with 405 if the path exists for other methods, and with 404 otherwise. */
@@ -266,9 +266,12 @@ export function checkedQuery(entry: Entry, request: ApiRequest): object {
 }
 
 /** Builds a router for operations. It holds no state of a store, so all stores can share it. */
-export function routerOf(operations: readonly Operation[]): Router<Entry> {
-  const router = new Router<Entry>();
-  for (const operation of operations) router.add(operation.method, operation.path, entryOf(operation));
+export function routerOf(operations: readonly LazyOperation[]): Router<() => Entry> {
+  const router = new Router<() => Entry>();
+  for (const { method, path, build } of operations) {
+    let entry: Entry | undefined;
+    router.add(method, path, () => (entry ??= entryOf(build())));
+  }
   return router;
 }
 

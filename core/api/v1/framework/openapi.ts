@@ -3,7 +3,7 @@ import * as z from "zod";
 import type { Steps } from "../../../flow/steps.ts";
 import { SERIALIZABLE } from "../../local-reads.ts";
 import { flagParam } from "./fields.ts";
-import { BYTES, type Operation, type ReplyDoc } from "./operation.ts";
+import { BYTES, type LazyOperation, type Operation, type ReplyDoc } from "./operation.ts";
 import { WEBHOOKS } from "./webhooks.ts";
 import { PROBLEM_TYPE, problemSchema } from "../../http/problem.ts";
 import { IDEMPOTENCY_KEY } from "../idempotency/idempotency-key.ts";
@@ -11,12 +11,12 @@ import { IDEMPOTENCY_KEY } from "../idempotency/idempotency-key.ts";
 type Json = Record<string, unknown>;
 
 /** Builds the document, yielding after each operation. */
-export function* openApiOf(operations: readonly Operation[], version: string): Steps<Json> {
+export function* openApiOf(operations: readonly LazyOperation[], version: string): Steps<Json> {
   const paths: Record<string, Json> = {};
   const shared: Json = {};
   for (const operation of operations) {
     const path = operation.path.replace("*}", "}");
-    (paths[path] ??= {})[operation.method.toLowerCase()] = operationOf(operation, shared);
+    (paths[path] ??= {})[operation.method.toLowerCase()] = operationOf(operation.build(), shared);
     yield;
   }
   return {

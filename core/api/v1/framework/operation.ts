@@ -2,9 +2,7 @@
  * Declares an operation of the v1 API: its parameters, its replies, and its handler. Routes, validation, the types for `hc` and the
  * OpenAPI document are all derived from the declaration, so they cannot contradict each other.
  *
- *     export const counterAdd = operation({
- *       method: "POST",
- *       path: "/v1/counters/{name}",
+ *     export const counterAdd = operation("POST", "/v1/counters/{name}", () => ({
  *       tag: "counters",
  *       repeat: "reply",
  *       summary: "Adds to a counter.",
@@ -15,7 +13,7 @@
  *         const { value, revision } = await addToCounter(context, params.name, body.add, { signal });
  *         return json(200, { value, revision }, revision);
  *       },
- *     });
+ *     }));
  *
  * operations.ts lists all operations. A handler throws `QuorateError` for any failure, and problem.ts creates the reply. waiting.ts has
  * long polls and event streams, fields.ts the fields that several operations share. Every operation has a sample call in test/v1, and a
@@ -68,9 +66,6 @@ export type RepeatPolicy = "none" | "command" | "note" | "reply" | "acquire";
 type NoFields = z.ZodObject<Record<never, never>>;
 
 export interface OperationSpec<P extends z.ZodObject, Q extends z.ZodObject, H extends z.ZodObject, B extends z.ZodType | typeof BYTES> {
-  readonly method: Method;
-  /** Path with parameters, as in OpenAPI: `/v1/locks/{name}/{lease}`. The last parameter can be written `{key*}` to match slashes too. */
-  readonly path: string;
   readonly tag: string;
   /** Default: `none` for GET, otherwise `reply`. */
   readonly repeat?: RepeatPolicy;
@@ -150,16 +145,28 @@ export type Operation = Omit<
   OperationSpec<z.ZodObject, z.ZodObject, z.ZodObject, z.ZodType | typeof BYTES>,
   "handle" | "replay" | "needsTxnExtras"
 > & {
+  readonly method: Method;
+  readonly path: string;
   readonly needsTxnExtras?: (body: never) => boolean;
   readonly repeat: RepeatPolicy;
   readonly replay: ((call: Call, recorded: RecordedWrite) => Promise<ApiReply> | ApiReply) | undefined;
   readonly handle: (call: Call) => Promise<ApiReply> | ApiReply;
 };
 
-/** An operation with the types of its request and responses. */
-export type TypedOperation<M extends Method, Path extends string, Input, Output> = Operation & RouteTypes<M, Path, Input, Output>;
+/** An operation whose schemas are built on first use. Building all of them would use up much of the startup time that a Worker has. */
+export interface LazyOperation extends Pick<Operation, "method" | "path"> {
+  /** Returns the same object on every call. */
+  readonly build: () => Operation;
+}
 
-/** Declares an operation. Do not annotate the result or its list as `Operation`: that would erase the types for `hc`. */
+/** An operation with the types of its request and responses. */
+export type TypedOperation<M extends Method, Path extends string, Input, Output> = LazyOperation & RouteTypes<M, Path, Input, Output>;
+
+/**
+ * Declares an operation. Do not annotate the result or its list as `LazyOperation`: that would erase the types for `hc`.
+ * @param path with parameters, as in OpenAPI: `/v1/locks/{name}/{lease}`. The last one can be written `{key*}` to match slashes too
+ * @param spec called once, on first use
+ */
 export function operation<
   M extends Method,
   Path extends string,
@@ -169,8 +176,19 @@ export function operation<
   H extends z.ZodObject = NoFields,
   B extends z.ZodType | typeof BYTES = z.ZodUndefined,
 >(
-  spec: OperationSpec<P, Q, H, B> & { readonly method: M; readonly path: Path; readonly replies: R },
+  method: M,
+  path: Path,
+  spec: () => OperationSpec<P, Q, H, B> & { readonly replies: R },
 ): TypedOperation<M, Path, ClientInput<P, Q, H, B>, ClientOutput<R>> {
+  let built: Operation | undefined;
+  return { method, path, build: () => (built ??= buildOperation<P, Q, H, B>(method, path, spec())) };
+}
+
+function buildOperation<P extends z.ZodObject, Q extends z.ZodObject, H extends z.ZodObject, B extends z.ZodType | typeof BYTES>(
+  method: Method,
+  path: string,
+  spec: OperationSpec<P, Q, H, B>,
+): Operation {
   const query = spec.query?.strict();
   const hasEvents = Object.values<ReplyDoc>(spec.replies).some(({ events }) => events !== undefined);
   const handlePoll: typeof spec.handle = (call) => {
@@ -180,11 +198,11 @@ export function operation<
   };
   const waits = query !== undefined && "wait" in query.shape;
   const handle = waits || hasEvents ? untilRevoked(waits ? handlePoll : spec.handle) : spec.handle;
-  const repeat = spec.repeat ?? (spec.method === "GET" ? "none" : "reply");
+  const repeat = spec.repeat ?? (method === "GET" ? "none" : "reply");
   // The casts are safe: the fields are validated with the schemas that define the handler's types.
   const handlers = {
-    handle: (spec.method === "GET" ? handle : reportPartialWrites(handle)) as Operation["handle"],
+    handle: (method === "GET" ? handle : reportPartialWrites(handle)) as Operation["handle"],
     replay: spec.replay as Operation["replay"],
   };
-  return { ...spec, repeat, ...handlers, ...(query === undefined ? {} : { query }) };
+  return { ...spec, method, path, repeat, ...handlers, ...(query === undefined ? {} : { query }) };
 }

@@ -17,9 +17,7 @@ const DELETIONS_MAX = 1_000;
 
 const deletionOut = changeOut.omit({ type: true });
 
-const deletions = operation({
-  method: "GET",
-  path: "/v1/deletions",
+const deletions = operation("GET", "/v1/deletions", () => ({
   tag: "kv",
   summary: "Returns which keys were deleted since the last compaction, and when.",
   description: "The value that a key had last can be read at the revision before its deletion.",
@@ -56,6 +54,6 @@ const deletions = operation({
     const found = changesToJson(store, changes, { hasType: false });
     return lazyJson(call, { deletions: found, compactRevision: Math.max(compactRevision, store.compactedRevision), revision }, revision);
   },
-});
+}));
 
 export const deletionOperations = [deletions] as const;

@@ -32,9 +32,7 @@ export const changeOut = z.object({
     ),
 });
 
-const history = operation({
-  method: "GET",
-  path: "/v1/history",
+const history = operation("GET", "/v1/history", () => ({
   tag: "kv",
   summary: "Returns who has changed keys since the last compaction, and when.",
   description:
@@ -67,7 +65,7 @@ const history = operation({
     const found = changesToJson(store, changes);
     return lazyJson(call, { changes: found, compactRevision: Math.max(compactRevision, store.compactedRevision), revision }, revision);
   },
-});
+}));
 
 /** Converts changes, adding time and author. Omits changes that have been compacted meanwhile. */
 export function changesToJson(store: StoreView, changes: readonly WatchEvent[], { hasType = true } = {}): LazyList<Change> {

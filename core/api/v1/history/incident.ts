@@ -68,9 +68,7 @@ function alarmsOf({ member, namespace, clusterLog, namespaceAlarms }: V1Services
   return { alarms: inherited, alarmedSince: sinceOf(inherited, undefined), namespaceAlarms: own.map((alarm) => ({ ...alarm, since })) };
 }
 
-const incident = operation({
-  method: "GET",
-  path: "/v1/incident",
+const incident = operation("GET", "/v1/incident", () => ({
   tag: "about",
   summary: "Reports what is wrong with the cluster, what still works, and what to do next.",
   description:
@@ -139,6 +137,6 @@ const incident = operation({
       version: services.version,
     });
   },
-});
+}));
 
 export const incidentOperations = [incident] as const;

@@ -10,9 +10,7 @@ import { STATE, stateAt } from "./since.ts";
 
 const timeOut = z.int().optional();
 
-const revision = operation({
-  method: "GET",
-  path: "/v1/revision",
+const revision = operation("GET", "/v1/revision", () => ({
   tag: "kv",
   summary: "Returns the revision that the store had at a time.",
   query: z.object({ at: z.string().describe(`An earlier state. ${STATE}`) }),
@@ -52,7 +50,7 @@ const revision = operation({
       latestRevision,
     );
   },
-});
+}));
 
 /** When a revision was written. @returns undefined if that is no longer known */
 export function writtenAt(store: Pick<StoreView, "origin">, of: number): number | undefined {

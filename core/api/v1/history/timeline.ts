@@ -38,9 +38,7 @@ const entryOut = z.object({
 });
 type Entry = z.infer<typeof entryOut>;
 
-const timeline = operation({
-  method: "GET",
-  path: "/v1/timeline",
+const timeline = operation("GET", "/v1/timeline", () => ({
   tag: "about",
   summary: "Returns events of the cluster, locks, configuration, queues and services, newest first.",
   description:
@@ -79,7 +77,7 @@ const timeline = operation({
     const oldest = compacted > 1 && compacted < store.revision ? store.origin(compacted + 1).time : null;
     return json(200, { ...page, oldest, revision }, revision);
   },
-});
+}));
 
 type SpanQuery = { readonly [name in "since" | "until"]?: string | undefined } & { readonly before?: number | undefined };
 

@@ -42,9 +42,7 @@ function rangeOf({ key, prefix }: Keys): KeyRange {
 const changeOf = ({ before, after }: Difference): z.infer<typeof changeOut> =>
   before === undefined ? "created" : after === undefined ? "deleted" : "changed";
 
-const diff = operation({
-  method: "GET",
-  path: "/v1/diff",
+const diff = operation("GET", "/v1/diff", () => ({
   tag: "kv",
   summary: "Returns the keys that differ between two states, with both values.",
   query: z.object({
@@ -100,7 +98,7 @@ const diff = operation({
     });
     return lazyJson(call, { since: sinceOf(found.since), changes: listOf(found.keys), revision: found.revision }, found.revision);
   },
-});
+}));
 
 /** Encoded lazily, because the total length of the keys is unbounded. */
 const listOf = <T extends { readonly key: Bytes }>(items: readonly T[]): LazyList<T> =>
@@ -158,9 +156,7 @@ const actionOut = z
   );
 type Action = z.infer<typeof actionOut>;
 
-const undo = operation({
-  method: "POST",
-  path: "/v1/undo",
+const undo = operation("POST", "/v1/undo", () => ({
   tag: "kv",
   repeat: "command",
   summary:
@@ -228,7 +224,7 @@ const undo = operation({
       throw done.length > 0 && isQuorateError(error) ? errPartlyDone(error, done.flat().length) : error;
     }
   },
-});
+}));
 
 interface Outcome {
   readonly since: PastState;

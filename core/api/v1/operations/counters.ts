@@ -24,9 +24,7 @@ function addsOf(services: V1Services): CounterAdds {
   return adds;
 }
 
-const add = operation({
-  method: "POST",
-  path: "/v1/counters/{name}",
+const add = operation("POST", "/v1/counters/{name}", () => ({
   tag: "counters",
   repeat: "note",
   summary: "Adds to a counter, and returns the total.",
@@ -51,15 +49,13 @@ const add = operation({
     return addedReply(value, revision);
   },
   replay: (_, { note, revision }) => addedReply(BigInt(note), revision),
-});
+}));
 
 function addedReply(value: bigint, revision: number): ApiReply {
   return json(200, { value: jsonNumber(value), revision }, revision);
 }
 
-const read = operation({
-  method: "GET",
-  path: "/v1/counters/{name}",
+const read = operation("GET", "/v1/counters/{name}", () => ({
   tag: "counters",
   summary: "Returns the total, which is 0 without a counter.",
   params,
@@ -69,11 +65,9 @@ const read = operation({
     const { value, modRevision, revision } = await readCounter(context, name, { serializable, signal });
     return json(200, { value: jsonNumber(value), revision }, revision, { etag: etagOf(modRevision), "cache-control": "no-cache" });
   },
-});
+}));
 
-const set = operation({
-  method: "PUT",
-  path: "/v1/counters/{name}",
+const set = operation("PUT", "/v1/counters/{name}", () => ({
   tag: "counters",
   summary: "Sets a counter. Returns 412 if it has changed since.",
   params,
@@ -85,15 +79,13 @@ const set = operation({
     return setReply(value, revision);
   },
   replay: ({ body }, { revision }) => setReply(body.value, revision),
-});
+}));
 
 function setReply(value: bigint, revision: number): ApiReply {
   return json(200, { value: jsonNumber(value), revision }, revision, { etag: etagOf(revision) });
 }
 
-const remove = operation({
-  method: "DELETE",
-  path: "/v1/counters/{name}",
+const remove = operation("DELETE", "/v1/counters/{name}", () => ({
   tag: "counters",
   summary: "Deletes a counter. Its total is 0 again.",
   params,
@@ -103,6 +95,6 @@ const remove = operation({
     return empty(204);
   },
   replay: () => empty(204),
-});
+}));
 
 export const counterOperations = [add, read, set, remove] as const;

@@ -67,9 +67,7 @@ const readQuery = z.object({
   wait: waitParam,
 });
 
-const read = operation({
-  method: "GET",
-  path: "/v1/kv/{key*}",
+const read = operation("GET", "/v1/kv/{key*}", () => ({
   tag: "kv",
   summary: "Returns the value of a key, or all keys with a prefix.",
   description:
@@ -94,7 +92,7 @@ const read = operation({
     304: { description: "Nothing has changed." },
   },
   handle: (call) => (call.query.prefix ? list(call) : readOne(call)),
-});
+}));
 
 type ReadCall = Call<z.output<typeof params>, z.output<typeof readQuery>, { "if-none-match"?: string | undefined }>;
 
@@ -207,9 +205,7 @@ const putOut = z.object({
   ttl: z.int().optional().describe("In seconds."),
 });
 
-const put = operation({
-  method: "PUT",
-  path: "/v1/kv/{key*}",
+const put = operation("PUT", "/v1/kv/{key*}", () => ({
   tag: "kv",
   repeat: "command",
   summary: "Writes a value.",
@@ -259,7 +255,7 @@ const put = operation({
       throw error;
     }
   },
-});
+}));
 
 /** Whether the key of a failed write is certainly not attached to its lease, by this delivery of the request or by another one. */
 async function isLeaseUnused(error: unknown, { once, services }: Pick<Call, "once" | "services">): Promise<boolean> {
@@ -319,9 +315,7 @@ async function leaseFor(
   return { id, ttl: seconds };
 }
 
-const append = operation({
-  method: "POST",
-  path: "/v1/kv/{key*}",
+const append = operation("POST", "/v1/kv/{key*}", () => ({
   tag: "kv",
   repeat: "command",
   summary: "Writes a value under a new key: the prefix and the revision. The keys therefore sort in the order in which they were created.",
@@ -344,15 +338,13 @@ const append = operation({
     const location = `/v1/kv/${key.split("/").map(percentEncoded).join("/")}`;
     return json(201, { key: bytesToJson(key), revision }, revision, { location, etag: etagOf(revision) });
   },
-});
+}));
 
 function percentEncoded(text: string): string {
   return text.replace(/[^A-Za-z0-9._~-]/g, (char) => `%${char.charCodeAt(0).toString(16).toUpperCase().padStart(2, "0")}`);
 }
 
-const remove = operation({
-  method: "DELETE",
-  path: "/v1/kv/{key*}",
+const remove = operation("DELETE", "/v1/kv/{key*}", () => ({
   tag: "kv",
   repeat: "command",
   summary: "Deletes a key, or all keys with a prefix. If no key exists, nothing happens.",
@@ -371,7 +363,7 @@ const remove = operation({
     const [first] = result.responses;
     return json(200, { deleted: first?.op === "delete" ? first.deleted : 0, revision: result.revision }, result.revision);
   },
-});
+}));
 
 function checkKey(key: Bytes): void {
   if (key === EMPTY) throw errBadField("key", "key: must not be empty; to list all keys, add ?prefix");

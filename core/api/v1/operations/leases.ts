@@ -26,9 +26,7 @@ const leaseOut = z.object({ lease: z.string(), ttl: z.int().describe("In seconds
 const params = z.object({ lease: leaseParam });
 const guardHeader = conditionHeaders.pick({ "quorate-guard": true });
 
-const grant = operation({
-  method: "POST",
-  path: "/v1/leases",
+const grant = operation("POST", "/v1/leases", () => ({
   tag: "leases",
   summary: "Creates a lease.",
   description: "A repeated request with the same ID and time to live renews the lease instead.",
@@ -51,15 +49,13 @@ const grant = operation({
     await store.grant(lease, seconds, { signal });
     return granted(lease, ttl);
   },
-});
+}));
 
 function granted(lease: LeaseId, ttlMs: number): ApiReply {
   return json(201, { lease, ttl: Math.ceil(ttlMs / 1_000) }, undefined, { location: `/v1/leases/${lease}` });
 }
 
-const renew = operation({
-  method: "PUT",
-  path: "/v1/leases/{lease}",
+const renew = operation("PUT", "/v1/leases/{lease}", () => ({
   tag: "leases",
   repeat: "none",
   summary: "Renews a lease.",
@@ -71,11 +67,9 @@ const renew = operation({
     if (compares.length > 0 && !(await store.txn(txnOf(compares, []), { signal })).succeeded) throw errStaleHolder();
     return json(200, { lease, ttl: await store.keepAlive(lease, { signal }) });
   },
-});
+}));
 
-const get = operation({
-  method: "GET",
-  path: "/v1/leases/{lease}",
+const get = operation("GET", "/v1/leases/{lease}", () => ({
   tag: "leases",
   summary: "Returns the remaining time and the keys.",
   params,
@@ -104,11 +98,9 @@ const get = operation({
     };
     return longJson(call, { prepare, value });
   },
-});
+}));
 
-const revoke = operation({
-  method: "DELETE",
-  path: "/v1/leases/{lease}",
+const revoke = operation("DELETE", "/v1/leases/{lease}", () => ({
   tag: "leases",
   summary: "Revokes a lease and deletes its keys. If it does not exist, nothing happens.",
   description:
@@ -139,7 +131,7 @@ const revoke = operation({
     await store.revoke(params.lease, { signal });
     return empty(204);
   },
-});
+}));
 
 /**
  * Whether the guard was valid at the first request to end this hold. Without a recorded reply, only this record shows that a release has

@@ -14,9 +14,7 @@ const PATH = "/v1/limits/{name}/{subject}";
 const params = z.object({ name: nameParam, subject: nameParam });
 const countParam = z.coerce.number().pipe(z.int().min(1)).optional();
 
-const read = operation({
-  method: "GET",
-  path: PATH,
+const read = operation("GET", PATH, () => ({
   tag: "limits",
   summary: "Returns what is left of the limit of a subject, without taking from it.",
   description: "Uses the rule in the query, or otherwise the stored rule. Returns 409 if there is neither.",
@@ -43,11 +41,9 @@ const read = operation({
     const state = await limitState(context, name, subject, { rule, signal });
     return json(200, state, state.revision);
   },
-});
+}));
 
-const reset = operation({
-  method: "DELETE",
-  path: PATH,
+const reset = operation("DELETE", PATH, () => ({
   tag: "limits",
   summary: "Resets the limit of a subject, so that its full burst is available again.",
   params,
@@ -60,7 +56,7 @@ const reset = operation({
     await resetLimit(call.context, name, subject, { signal: call.signal });
     return empty(204);
   },
-});
+}));
 
 export const limitSubjectOperations = [read, reset] as const;
 

@@ -48,9 +48,7 @@ function takesOf(services: V1Services): LimitTakes {
   return takes;
 }
 
-const take = operation({
-  method: "POST",
-  path: "/v1/limits/{name}/{subject}",
+const take = operation("POST", "/v1/limits/{name}/{subject}", () => ({
   tag: "limits",
   repeat: "note",
   summary:
@@ -95,7 +93,7 @@ const take = operation({
     return takenReply(await takesOf(services).take(context, name, subject, terms, call), query);
   },
   replay: ({ query }, { note, revision }) => takenReply(takenIn(note, revision), query),
-});
+}));
 
 function takenReply(taken: Taken, query: { readonly reserve?: number | undefined; readonly for: number }): ApiReply {
   const fields = limitHeaders(taken);
@@ -115,9 +113,7 @@ function limitHeaders({ limit, remaining, resetMs }: Taken): Readonly<Record<str
   };
 }
 
-const setRule = operation({
-  method: "PUT",
-  path: "/v1/limits/{name}/.rule",
+const setRule = operation("PUT", "/v1/limits/{name}/.rule", () => ({
   tag: "limits",
   summary: "Sets the rule of a limit, for all its subjects.",
   params,
@@ -128,15 +124,13 @@ const setRule = operation({
     return ruleSetReply(revision);
   },
   replay: (_, recorded) => ruleSetReply(declaredAt(recorded)),
-});
+}));
 
 function ruleSetReply(revision: number): ApiReply {
   return json(200, { revision }, undefined, { etag: etagOf(revision) });
 }
 
-const getRule = operation({
-  method: "GET",
-  path: "/v1/limits/{name}/.rule",
+const getRule = operation("GET", "/v1/limits/{name}/.rule", () => ({
   tag: "limits",
   summary: "Returns the rule of a limit.",
   params,
@@ -147,7 +141,7 @@ const getRule = operation({
     const { rate, changed, revision } = found;
     return json(200, ruleToJson(rate, changed), revision, { etag: etagOf(changed), "cache-control": "no-cache" });
   },
-});
+}));
 
 function ruleToJson({ limit, perMs, burst }: Rate, revision: number): z.infer<typeof ruleOut> {
   return { limit, perMs, burst, revision };

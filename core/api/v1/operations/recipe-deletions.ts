@@ -7,9 +7,7 @@ import { empty } from "../framework/reply.ts";
 
 const params = z.object({ name: nameParam });
 
-export const queueDeletion = operation({
-  method: "DELETE",
-  path: "/v1/queues/{name}",
+export const queueDeletion = operation("DELETE", "/v1/queues/{name}", () => ({
   tag: "queues",
   summary: "Deletes a queue with its messages, limits, condition and target.",
   description:
@@ -21,11 +19,9 @@ export const queueDeletion = operation({
     await deleteQueue(context, name, { signal });
     return empty(204);
   },
-});
+}));
 
-export const topicDeletion = operation({
-  method: "DELETE",
-  path: "/v1/topics/{name}",
+export const topicDeletion = operation("DELETE", "/v1/topics/{name}", () => ({
   tag: "topics",
   summary: "Deletes a topic with its events, cursors and retention.",
   description: "Streams stay open. Later events have higher numbers than all deleted ones.",
@@ -36,11 +32,9 @@ export const topicDeletion = operation({
     await deleteTopic(context, name, { signal });
     return empty(204);
   },
-});
+}));
 
-export const semaphoreDeletion = operation({
-  method: "DELETE",
-  path: "/v1/semaphores/{name}",
+export const semaphoreDeletion = operation("DELETE", "/v1/semaphores/{name}", () => ({
   tag: "semaphores",
   summary: "Deletes a semaphore with its limit. Returns 423 if it has holders or waiting clients.",
   params,
@@ -53,11 +47,9 @@ export const semaphoreDeletion = operation({
     await deleteSemaphore(context, name, { force, signal });
     return empty(204);
   },
-});
+}));
 
-export const limitDeletion = operation({
-  method: "DELETE",
-  path: "/v1/limits/{name}/.rule",
+export const limitDeletion = operation("DELETE", "/v1/limits/{name}/.rule", () => ({
   tag: "limits",
   summary: "Deletes the rule of a limit, and what all its subjects have taken.",
   params,
@@ -67,4 +59,4 @@ export const limitDeletion = operation({
     await deleteLimit(context, name, { signal });
     return empty(204);
   },
-});
+}));

@@ -29,9 +29,7 @@ const namesOut = z.object({
 /** The operation that lists the names of a kind. @param what the kind in a sentence */
 export function namesOperation<const Kind extends string>(kind: Kind, what: string = kind) {
   const prefix = kindPrefix(KINDS[kind]!.at);
-  return operation({
-    method: "GET",
-    path: `/v1/${kind}` as const,
+  return operation("GET", `/v1/${kind}` as const, () => ({
     tag: kind,
     summary: `Returns the names of the ${what} that the caller may read.`,
     description: "A name is listed while it has any keys in the store.",
@@ -53,7 +51,7 @@ export function namesOperation<const Kind extends string>(kind: Kind, what: stri
       }
       return json(200, { names: names.slice(0, limit), more: names.length > limit });
     },
-  });
+  }));
 }
 
 /** The next segment under a prefix that has a key in the readable parts. Reads a few keys, however many each name has. */

@@ -23,9 +23,7 @@ const replies = {
   },
 };
 
-const read = operation({
-  method: "GET",
-  path: "/v1/roles/{name}",
+const read = operation("GET", "/v1/roles/{name}", () => ({
   tag: "roles",
   summary: "Returns the entries that a role was granted. Requires that role, or the role `root`.",
   params,
@@ -38,11 +36,9 @@ const read = operation({
     if (auth.user(nameOf(caller))?.roles.includes(call.params.name) !== true) checkAdmin(call.services.member, caller);
     return json(200, { allow: entriesOf(call) });
   },
-});
+}));
 
-const add = operation({
-  method: "PUT",
-  path: "/v1/roles/{name}",
+const add = operation("PUT", "/v1/roles/{name}", () => ({
   tag: "roles",
   summary: "Adds a role, unless it exists. Requires the role `root`.",
   params,
@@ -53,11 +49,9 @@ const add = operation({
     });
     return json(200, { allow: entriesOf(call) });
   },
-});
+}));
 
-const grant = operation({
-  method: "POST",
-  path: "/v1/roles/{name}/grant",
+const grant = operation("POST", "/v1/roles/{name}/grant", () => ({
   tag: "roles",
   summary: "Grants entries such as `queues:shop-*:put` to an existing role. Requires the role `root`.",
   description: "The verbs are granted one after the other. If the request fails, send it again.",
@@ -75,11 +69,9 @@ const grant = operation({
     }
     return json(200, { allow: entriesOf(call) });
   },
-});
+}));
 
-const revoke = operation({
-  method: "POST",
-  path: "/v1/roles/{name}/revoke",
+const revoke = operation("POST", "/v1/roles/{name}/revoke", () => ({
   tag: "roles",
   summary: "Revokes entries from a role. Requires the role `root`.",
   description: "Returns 400 and changes nothing if one of them was not granted. Part of a name with `*` cannot be revoked.",
@@ -102,7 +94,7 @@ const revoke = operation({
     }
     return json(200, { allow: entriesOf(call) });
   },
-});
+}));
 
 /** @throws QuorateError badField */
 function wantedIn(allow: readonly string[]): string[] {

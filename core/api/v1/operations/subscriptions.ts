@@ -119,9 +119,7 @@ function declaredReply(declared: object, { status, cursor, problem }: Progress, 
   return json(status, { ...declared, cursor: cursor ?? revision, problem }, revision, NO_STORE);
 }
 
-const put = operation({
-  method: "PUT",
-  path: PATH,
+const put = operation("PUT", PATH, () => ({
   tag: "subscriptions",
   summary: "Declares a subscription, which adds a message to a queue for each later change of its source.",
   description: "Declaring it again changes nothing. With another source, it begins anew; otherwise it keeps its cursor.",
@@ -186,21 +184,17 @@ const put = operation({
     };
     return declaredReply({ ...toJson(call, subscription), ...pushed }, JSON.parse(utf8Decode(note)) as Progress, revision);
   },
-});
+}));
 
-const read = operation({
-  method: "GET",
-  path: PATH,
+const read = operation("GET", PATH, () => ({
   tag: "subscriptions",
   summary: "Returns a subscription, with its cursor and its problem.",
   params,
   replies: { 200: { description: "The current state.", schema: subscriptionOut } },
   handle: async (call) => json(200, toJson(call, await existing(call))),
-});
+}));
 
-const list = operation({
-  method: "GET",
-  path: "/v1/subscriptions",
+const list = operation("GET", "/v1/subscriptions", () => ({
   tag: "subscriptions",
   summary: "Returns the subscriptions that the caller may read.",
   replies: { 200: { description: "The subscriptions.", schema: z.array(subscriptionOut) } },
@@ -219,11 +213,9 @@ const list = operation({
     );
     return lazyJson({ request, services }, lazy);
   },
-});
+}));
 
-const remove = operation({
-  method: "DELETE",
-  path: PATH,
+const remove = operation("DELETE", PATH, () => ({
   tag: "subscriptions",
   summary: "Deletes a subscription. Its queue keeps its messages and its target.",
   params,
@@ -233,6 +225,6 @@ const remove = operation({
     return empty(204);
   },
   replay: () => empty(204),
-});
+}));
 
 export const subscriptionOperations = [put, read, list, remove] as const;

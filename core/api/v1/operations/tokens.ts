@@ -20,9 +20,7 @@ import { durationField } from "../framework/fields.ts";
 import { operation } from "../framework/operation.ts";
 import { empty, json } from "../framework/reply.ts";
 
-const create = operation({
-  method: "POST",
-  path: "/v1/tokens",
+const create = operation("POST", "/v1/tokens", () => ({
   tag: "tokens",
   repeat: "none", // a recorded reply would store the token
   summary: "Creates a scoped token, with a subset of its user's permissions.",
@@ -58,11 +56,9 @@ const create = operation({
     member.audit?.record({ operation: "tokenCreate", subject: given.id, allow, expiresAt: given.expiresAtMs });
     return json(201, { token: given.token, id: given.id, expiresAt: given.expiresAtMs });
   },
-});
+}));
 
-const revoke = operation({
-  method: "POST",
-  path: "/v1/tokens/revoke",
+const revoke = operation("POST", "/v1/tokens/revoke", () => ({
   tag: "tokens",
   repeat: "none", // a repeat changes nothing, and a full disk would refuse the record of the request
   summary: "Revokes a scoped token, and all derived from it.",
@@ -88,7 +84,7 @@ const revoke = operation({
     await afterWrite(() => stopRevokedJobs(services));
     return empty(204);
   },
-});
+}));
 
 /** Stores in each schedule, target and subscription of a revoked token that it has stopped. */
 async function stopRevokedJobs(services: V1Services): Promise<void> {
@@ -105,9 +101,7 @@ function checkRoomFor({ user, scope }: Caller, store: StoreView): void {
   throw new QuorateError("resourceExhausted", "noSpace", message);
 }
 
-const revokeAll = operation({
-  method: "POST",
-  path: "/v1/tokens/void",
+const revokeAll = operation("POST", "/v1/tokens/void", () => ({
   tag: "tokens",
   summary: "Revokes all existing scoped tokens of this namespace. Requires the role `root`.",
   replies: { 204: { description: "All tokens created so far are invalid." } },
@@ -117,6 +111,6 @@ const revokeAll = operation({
     await afterWrite(() => stopRevokedJobs(services));
     return empty(204);
   },
-});
+}));
 
 export const tokenOperations = [create, revoke, revokeAll] as const;

@@ -29,9 +29,7 @@ const GROUP_BYTES = 64 * 1024;
 /** The same for its number of operations. */
 const GROUP_OPERATIONS = 512;
 
-const txn = operation({
-  method: "POST",
-  path: "/v1/txn",
+const txn = operation("POST", "/v1/txn", () => ({
   tag: "txn",
   repeat: "command",
   summary:
@@ -55,13 +53,11 @@ const txn = operation({
     const done = await run(call, call.body, options, lists);
     return replyWith(call, done, lists, done.revision);
   },
-});
+}));
 
 const batchIn = z.strictObject({ txns: z.array(txnIn).min(1).max(BATCH_MAX) });
 
-const batch = operation({
-  method: "POST",
-  path: "/v1/batch",
+const batch = operation("POST", "/v1/batch", () => ({
   tag: "txn",
   repeat: "command",
   summary: "Runs several transactions in one request. Each succeeds or fails by itself.",
@@ -98,7 +94,7 @@ const batch = operation({
     }
     return replyWith(call, { results: new InParts(await Promise.all(results)) }, lists);
   },
-});
+}));
 
 /** Whether a transaction may be queued. Only the leader knows how many keys the ranges of a write have. */
 function mayWait(member: Member, one: TxnRequest): boolean {

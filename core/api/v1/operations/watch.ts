@@ -54,9 +54,7 @@ const watchQuery = z.object({
   wait: waitParam,
 });
 
-const watch = operation({
-  method: "GET",
-  path: "/v1/watch",
+const watch = operation("GET", "/v1/watch", () => ({
   tag: "watch",
   summary: "Returns changes of keys, at once or as a stream.",
   description:
@@ -75,7 +73,7 @@ const watch = operation({
     // A poll has no read barrier, so it needs a leader even if it does not wait.
     return call.query.wait ? poll(call) : requireLeader(call, poll);
   },
-});
+}));
 
 type WatchCall = Call<unknown, z.output<typeof watchQuery>>;
 

@@ -70,9 +70,7 @@ function publish(
   return withSchemaCheck(services.schemas, (check) => publishConfig(context, namespace, changes, { ...options, check }));
 }
 
-const put = operation({
-  method: "PUT",
-  path: "/v1/config/{namespace}/{key}",
+const put = operation("PUT", "/v1/config/{namespace}/{key}", () => ({
   tag: "config",
   repeat: "note",
   recordsReply: "forRequestIds",
@@ -92,11 +90,9 @@ const put = operation({
     return json(200, { revision }, revision, { etag: etagOf(revision) });
   },
   replay: (_, { revision }) => json(200, { revision }, revision, { etag: etagOf(revision) }),
-});
+}));
 
-const remove = operation({
-  method: "DELETE",
-  path: "/v1/config/{namespace}/{key}",
+const remove = operation("DELETE", "/v1/config/{namespace}/{key}", () => ({
   tag: "config",
   repeat: "note",
   recordsReply: "forRequestIds",
@@ -109,11 +105,9 @@ const remove = operation({
     return empty(204, revision);
   },
   replay: (_, { revision }) => empty(204, revision),
-});
+}));
 
-const patch = operation({
-  method: "PATCH",
-  path: "/v1/config/{namespace}",
+const patch = operation("PATCH", "/v1/config/{namespace}", () => ({
   tag: "config",
   repeat: "note",
   recordsReply: "forRequestIds",
@@ -152,11 +146,9 @@ const patch = operation({
     return json(200, { revision }, revision);
   },
   replay: (_, { revision }) => json(200, { revision }, revision),
-});
+}));
 
-const get = operation({
-  method: "GET",
-  path: "/v1/config/{namespace}/{key}",
+const get = operation("GET", "/v1/config/{namespace}/{key}", () => ({
   tag: "config",
   summary: "Returns a value, current or at an earlier revision.",
   params: keyParams,
@@ -171,11 +163,9 @@ const get = operation({
     const type = isInJson ? "application/json" : "application/octet-stream";
     return bytes(200, entry.value, type, revision, { etag: etagOf(entry.revision), "cache-control": "no-cache" });
   },
-});
+}));
 
-const list = operation({
-  method: "GET",
-  path: "/v1/config/{namespace}",
+const list = operation("GET", "/v1/config/{namespace}", () => ({
   tag: "config",
   summary: "Returns all values of a namespace as of one revision.",
   description:
@@ -226,13 +216,11 @@ const list = operation({
       (snapshot) => snapshotToJson(context, snapshot as ConfigSnapshot),
     );
   },
-});
+}));
 
 const SCHEMA_PATH = "/v1/config/{namespace}/.schema";
 
-const putSchema = operation({
-  method: "PUT",
-  path: SCHEMA_PATH,
+const putSchema = operation("PUT", SCHEMA_PATH, () => ({
   tag: "config",
   summary: "Sets the JSON Schema of a namespace: an object with a property for each key.",
   description:
@@ -247,11 +235,9 @@ const putSchema = operation({
     return json(200, { revision }, revision);
   },
   replay: (_, recorded) => json(200, { revision: declaredAt(recorded) }, recorded.revision),
-});
+}));
 
-const getSchema = operation({
-  method: "GET",
-  path: SCHEMA_PATH,
+const getSchema = operation("GET", SCHEMA_PATH, () => ({
   tag: "config",
   summary: "Returns the JSON Schema of a namespace.",
   params,
@@ -261,11 +247,9 @@ const getSchema = operation({
     if (schema === null) throw errKeyAbsent();
     return json(200, schema);
   },
-});
+}));
 
-const removeSchema = operation({
-  method: "DELETE",
-  path: SCHEMA_PATH,
+const removeSchema = operation("DELETE", SCHEMA_PATH, () => ({
   tag: "config",
   summary: "Removes the schema of a namespace.",
   params,
@@ -275,11 +259,9 @@ const removeSchema = operation({
     return empty(204, revision);
   },
   replay: (_, { revision }) => empty(204, revision),
-});
+}));
 
-const rollBack = operation({
-  method: "POST",
-  path: "/v1/config/{namespace}/rollback",
+const rollBack = operation("POST", "/v1/config/{namespace}/rollback", () => ({
   tag: "config",
   repeat: "note",
   recordsReply: "always",
@@ -308,7 +290,7 @@ const rollBack = operation({
   },
   replay: async ({ params: { namespace }, context }, { note, revision }) =>
     json(200, { revision, changed: await rolledBackKeys(context, namespace, note, revision) }, revision),
-});
+}));
 
 const rolloutOut = z.object({
   target: z.int().describe("Revision that the counts refer to."),
@@ -316,9 +298,7 @@ const rolloutOut = z.object({
   done: z.boolean(),
 });
 
-const rollout = operation({
-  method: "GET",
-  path: "/v1/config/{namespace}/rollout",
+const rollout = operation("GET", "/v1/config/{namespace}/rollout", () => ({
   tag: "config",
   summary: "Shows which consumer uses which revision.",
   description: "With `wait`, waits until all consumers use this revision or a newer one. `done` is false if the wait times out.",
@@ -341,16 +321,14 @@ const rollout = operation({
     const body = { target, consumers: now.consumers, done: isRolledOut(now, target, atLeast) };
     return listJson({ request, services }, new Listing(body, 2), now.revision, { "cache-control": "no-store" });
   },
-});
+}));
 
 async function lastChange(context: RecipeContext, namespace: string, signal: AbortSignal): Promise<number> {
   const { entries } = await readConfig(context, namespace, { signal });
   return [...entries.values()].reduce((last, { revision }) => Math.max(last, revision), 0);
 }
 
-const acknowledge = operation({
-  method: "PUT",
-  path: "/v1/config/{namespace}/rollout/{consumer}",
+const acknowledge = operation("PUT", "/v1/config/{namespace}/rollout/{consumer}", () => ({
   tag: "config",
   summary: "Reports which revision a consumer uses. It never goes back.",
   params: z.object({ namespace: nameParam, consumer: nameParam }),
@@ -362,7 +340,7 @@ const acknowledge = operation({
     return empty(204);
   },
   replay: () => empty(204),
-});
+}));
 
 export const configOperations = [
   put,

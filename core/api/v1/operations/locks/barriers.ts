@@ -24,9 +24,7 @@ const barrierOut = z.object({
   lease: z.string().optional().describe("Lease that keeps it closed. PUT /v1/leases/{lease} renews it."),
 });
 
-const close = operation({
-  method: "PUT",
-  path: "/v1/barriers/{name}",
+const close = operation("PUT", "/v1/barriers/{name}", () => ({
   tag: "barriers",
   summary: "Closes a barrier, if it is open.",
   description:
@@ -47,11 +45,9 @@ const close = operation({
     session?.detach();
     return json(before ? 200 : 201, { closed, ...(session === null ? {} : { lease: session.id }) });
   },
-});
+}));
 
-const open = operation({
-  method: "DELETE",
-  path: "/v1/barriers/{name}",
+const open = operation("DELETE", "/v1/barriers/{name}", () => ({
   tag: "barriers",
   summary: "Opens a barrier for all waiters. If it is open already, nothing happens.",
   params: namedParams,
@@ -61,11 +57,9 @@ const open = operation({
     await openBarrier(context, params.name);
     return empty(204);
   },
-});
+}));
 
-const wait = operation({
-  method: "GET",
-  path: "/v1/barriers/{name}",
+const wait = operation("GET", "/v1/barriers/{name}", () => ({
   tag: "barriers",
   summary: "Waits until a barrier is open, or streams its changes.",
   description:
@@ -84,7 +78,7 @@ const wait = operation({
     const { closed, revision } = await barrierState(context, params.name, { signal });
     return json(200, { closed }, revision);
   },
-});
+}));
 
 async function* changes(context: RecipeContext, name: string, signal: AbortSignal): AsyncGenerator<ServerEvent> {
   for await (const { closed, revision } of observeBarrier(context, name, signal)) {
@@ -100,9 +94,7 @@ const metOut = z.object({
 });
 const waitingOut = z.object({ ticket: z.string(), generation: z.int(), lease: z.string() });
 
-const enter = operation({
-  method: "POST",
-  path: "/v1/rendezvous/{name}",
+const enter = operation("POST", "/v1/rendezvous/{name}", () => ({
   tag: "rendezvous",
   repeat: "acquire",
   replay: replayAcquisition,
@@ -141,7 +133,7 @@ const enter = operation({
     if (!isMet(found)) return json(202, { ticket: ticketOf(found), generation, lease });
     return json(200, await met(context, name, found), undefined, waitedHeader(found.session, arrivedMs));
   },
-});
+}));
 
 async function* readyEvent(context: RecipeContext, name: string, enter: () => Promise<Met>): AsyncGenerator<ServerEvent> {
   const rendezvous = await enter();
@@ -158,9 +150,7 @@ function ticketOf({ generation, lease }: { readonly generation: number; readonly
   return `${generation}.${lease}`;
 }
 
-const leave = operation({
-  method: "DELETE",
-  path: "/v1/rendezvous/{name}/{ticket}",
+const leave = operation("DELETE", "/v1/rendezvous/{name}/{ticket}", () => ({
   tag: "rendezvous",
   repeat: "none",
   summary: "Leaves a round, and waits until all parties have left.",
@@ -192,13 +182,11 @@ const leave = operation({
     }
     return empty(204);
   },
-});
+}));
 
 const fenceOut = z.object({ fence: bigOut.describe("Highest fencing token seen so far. A string if it is above 2^53.") });
 
-const fence = operation({
-  method: "POST",
-  path: "/v1/fences/{name}",
+const fence = operation("POST", "/v1/fences/{name}", () => ({
   tag: "fences",
   summary:
     "Checks a fencing token before an action outside the store. Returns 409 if a higher one has been seen, because there is a newer holder.",
@@ -213,7 +201,7 @@ const fence = operation({
     if (!accepted) throw errStaleHolder({ fence: jsonNumber(highest) });
     return json(200, { fence: jsonNumber(highest) });
   },
-});
+}));
 
 export const barrierOperations = [close, open, wait] as const;
 export const rendezvousOperations = [enter, leave] as const;

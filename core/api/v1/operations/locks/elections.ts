@@ -51,9 +51,7 @@ const stateOut = z.object({
 });
 const noneOut = z.object({ revision: z.int() });
 
-const acquire = operation({
-  method: "POST",
-  path: "/v1/elections/{name}",
+const acquire = operation("POST", "/v1/elections/{name}", () => ({
   tag: "elections",
   repeat: "acquire",
   replay: replayAcquisition,
@@ -79,11 +77,9 @@ const acquire = operation({
       },
     );
   },
-});
+}));
 
-const get = operation({
-  method: "GET",
-  path: "/v1/elections/{name}",
+const get = operation("GET", "/v1/elections/{name}", () => ({
   tag: "elections",
   summary: "Returns the leader and the waiting candidates.",
   description:
@@ -102,7 +98,7 @@ const get = operation({
   },
   handle: (call) =>
     wantsEvents(call.request) ? eventStream(call.services, (signal) => observations(call.context, call.params.name, signal)) : poll(call),
-});
+}));
 
 async function poll(call: Call<z.output<typeof namedParams>, { wait?: number | undefined }, { "if-none-match"?: string | undefined }>) {
   const { context, params, query, headers, services } = call;
@@ -147,9 +143,7 @@ function etagIn({ leader }: Observation): string {
   return etagOf(leader?.changed ?? 0);
 }
 
-const transfer = operation({
-  method: "POST",
-  path: "/v1/elections/{name}/transfer",
+const transfer = operation("POST", "/v1/elections/{name}/transfer", () => ({
   tag: "elections",
   summary: "Transfers leadership to a waiting candidate. Candidates ahead of it are dequeued, and must campaign again.",
   params: namedParams,
@@ -162,11 +156,9 @@ const transfer = operation({
     await transferElection(context, params.name, query.to);
     return empty(204);
   },
-});
+}));
 
-const renew = operation({
-  method: "PUT",
-  path: "/v1/elections/{name}/{lease}",
+const renew = operation("PUT", "/v1/elections/{name}/{lease}", () => ({
   tag: "elections",
   repeat: "none",
   summary: "Renews leadership or a wait queue entry. For a leader, a body replaces its value. Returns 410 if it is lost.",
@@ -189,7 +181,7 @@ const renew = operation({
     }
     return heldReply(200, held, arrivedMs);
   },
-});
+}));
 
 const pollEntry = pollOperation("elections", resumeCampaign);
 

@@ -189,9 +189,7 @@ type Resume = (context: RecipeContext, name: string, lease: LeaseId, options: Wa
 
 /** Creates the operation that renews a hold or a wait queue entry. */
 export function renewOperation<Kind extends string>(kind: Kind, summary: string, resume: Resume) {
-  return operation({
-    method: "PUT",
-    path: `/v1/${kind}/{name}/{lease}`,
+  return operation("PUT", `/v1/${kind}/{name}/{lease}`, () => ({
     tag: kind,
     repeat: "none",
     summary,
@@ -201,14 +199,12 @@ export function renewOperation<Kind extends string>(kind: Kind, summary: string,
       const arrivedMs = context.host.monotonicMs();
       return heldReply(200, await resume(context, name, lease, { wait: 0, signal }), arrivedMs);
     },
-  });
+  }));
 }
 
 /** Creates the operation that continues to wait with a ticket. @param rest appended to the path, if another POST uses the short path */
 export function pollOperation<Kind extends string, Rest extends string = "">(kind: Kind, resume: Resume, rest = "" as Rest) {
-  return operation({
-    method: "POST",
-    path: `/v1/${kind}/{name}/{lease}${rest}`,
+  return operation("POST", `/v1/${kind}/{name}/{lease}${rest}`, () => ({
     tag: kind,
     repeat: "none",
     summary: "Continues to wait, and renews the wait queue entry. Returns 410 if it is lost.",
@@ -219,7 +215,7 @@ export function pollOperation<Kind extends string, Rest extends string = "">(kin
       const arrivedMs = context.host.monotonicMs();
       return heldReply(200, await resume(context, name, lease, { wait, signal }), arrivedMs);
     },
-  });
+  }));
 }
 
 /** Creates the operation that releases a hold or leaves the wait queue. */
@@ -228,9 +224,7 @@ export function releaseOperation<Kind extends string>(
   summary: string,
   release: (context: RecipeContext, name: string, lease: LeaseId, options: LeaveOptions) => Promise<void>,
 ) {
-  return operation({
-    method: "DELETE",
-    path: `/v1/${kind}/{name}/{lease}`,
+  return operation("DELETE", `/v1/${kind}/{name}/{lease}`, () => ({
     tag: kind,
     summary,
     params: leasedParams,
@@ -241,5 +235,5 @@ export function releaseOperation<Kind extends string>(
       await release(context, name, lease, { keepsLease: query.keep });
       return empty(204);
     },
-  });
+  }));
 }

@@ -35,9 +35,7 @@ import { empty, json } from "../../framework/reply.ts";
 
 const lockEntryOut = entryOut.extend({ since: z.number().nullable().describe("In milliseconds since 1970.") });
 
-const acquire = operation({
-  method: "POST",
-  path: "/v1/locks/{name}",
+const acquire = operation("POST", "/v1/locks/{name}", () => ({
   tag: "locks",
   repeat: "acquire",
   replay: replayAcquisition,
@@ -67,11 +65,9 @@ const acquire = operation({
       holder: () => lockHolder(context, name),
     });
   },
-});
+}));
 
-const get = operation({
-  method: "GET",
-  path: "/v1/locks/{name}",
+const get = operation("GET", "/v1/locks/{name}", () => ({
   tag: "locks",
   summary: "Returns the holder of a lock, and who waits for it.",
   params: namedParams,
@@ -86,11 +82,9 @@ const get = operation({
     const value = { holder: holder === null ? null : entryToJson(holder), line: new LazyList(line, entryToJson), revision };
     return lazyJson({ request, services }, value, revision);
   },
-});
+}));
 
-const force = operation({
-  method: "DELETE",
-  path: "/v1/locks/{name}",
+const force = operation("DELETE", "/v1/locks/{name}", () => ({
   tag: "locks",
   summary: "Forcibly releases a lock. The next waiting client gets it.",
   description:
@@ -117,7 +111,7 @@ const force = operation({
     const broken = await breakLock(context, name, start ? start.revision : undefined);
     return broken === null ? empty(204) : json(200, entryToJson(broken));
   },
-});
+}));
 
 const renew = renewOperation("locks", "Renews a lock or a wait queue entry. Returns 410 if it is lost.", resumeLock);
 

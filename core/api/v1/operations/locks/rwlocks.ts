@@ -35,9 +35,7 @@ import { json } from "../../framework/reply.ts";
 const modeField = z.enum(["read", "write"]);
 const rwEntryOut = entryOut.extend({ mode: modeField });
 
-const acquire = operation({
-  method: "POST",
-  path: "/v1/rwlocks/{name}/{mode}",
+const acquire = operation("POST", "/v1/rwlocks/{name}/{mode}", () => ({
   tag: "rwlocks",
   repeat: "acquire",
   replay: replayAcquisition,
@@ -56,11 +54,9 @@ const acquire = operation({
       holder: async (first) => (await rwState(first, name)).holders[0],
     });
   },
-});
+}));
 
-const get = operation({
-  method: "GET",
-  path: "/v1/rwlocks/{name}",
+const get = operation("GET", "/v1/rwlocks/{name}", () => ({
   tag: "rwlocks",
   summary: "Returns the holders of a lock, and who waits for it.",
   params: namedParams,
@@ -75,15 +71,13 @@ const get = operation({
     const value = { holders: new LazyList(holders, entryToJson), line: new LazyList(line, entryToJson), revision };
     return lazyJson({ request, services }, value, revision);
   },
-});
+}));
 
 const renew = renewOperation("rwlocks", "Renews a lock or a wait queue entry. Returns 410 if it is lost.", resumeRw);
 
 const poll = pollOperation("rwlocks", resumeRw, "/wait");
 
-const downgrade = operation({
-  method: "POST",
-  path: "/v1/rwlocks/{name}/{lease}/downgrade",
+const downgrade = operation("POST", "/v1/rwlocks/{name}/{lease}/downgrade", () => ({
   tag: "rwlocks",
   summary:
     "Turns the writer into a reader, with no other writer in between. The reverse is not possible, because two readers that tried it would wait for each other.",
@@ -97,7 +91,7 @@ const downgrade = operation({
     const arrivedMs = context.host.monotonicMs();
     return heldReply(200, await downgradeRw(context, name, lease), arrivedMs);
   },
-});
+}));
 
 const release = releaseOperation(
   "rwlocks",

@@ -31,9 +31,7 @@ import { empty } from "../../framework/reply.ts";
 const semaphoreEntryOut = entryOut.extend({ permits: z.int() });
 const countParam = z.coerce.number().pipe(z.int().min(1).max(1_000_000)).optional();
 
-const acquire = operation({
-  method: "POST",
-  path: "/v1/semaphores/{name}",
+const acquire = operation("POST", "/v1/semaphores/{name}", () => ({
   tag: "semaphores",
   repeat: "acquire",
   replay: replayAcquisition,
@@ -61,11 +59,9 @@ const acquire = operation({
       holder: async (first) => (await semaphoreState(first, name)).holders[0],
     });
   },
-});
+}));
 
-const get = operation({
-  method: "GET",
-  path: "/v1/semaphores/{name}",
+const get = operation("GET", "/v1/semaphores/{name}", () => ({
   tag: "semaphores",
   summary: "Returns the holders of permits, who waits for them, and how many are free.",
   params: namedParams,
@@ -86,11 +82,9 @@ const get = operation({
     const value = { limit, available, holders: new LazyList(holders, entryToJson), line: new LazyList(line, entryToJson), revision };
     return lazyJson({ request, services }, value, revision);
   },
-});
+}));
 
-const setLimit = operation({
-  method: "PUT",
-  path: "/v1/semaphores/{name}/limit",
+const setLimit = operation("PUT", "/v1/semaphores/{name}/limit", () => ({
   tag: "semaphores",
   summary: "Changes the limit. A higher limit wakes waiting clients. After the limit is lowered, current holders may finish.",
   params: namedParams,
@@ -104,7 +98,7 @@ const setLimit = operation({
     await setSemaphoreLimit(context, params.name, body.limit);
     return empty(204);
   },
-});
+}));
 
 const renew = renewOperation("semaphores", "Renews permits or a wait queue entry. Returns 410 if they are lost.", resumePermits);
 

@@ -53,9 +53,7 @@ function putOptions({ delay, priority, group, item }: z.output<typeof putQuery>)
   return { delayMs: delay, priority, group, itemName: item };
 }
 
-const put = operation({
-  method: "POST",
-  path: PATH,
+const put = operation("POST", PATH, () => ({
   tag: "queues",
   repeat: "note",
   summary: "Adds a message. The body is its content.",
@@ -70,11 +68,9 @@ const put = operation({
     const [id] = await enqueue(context, name, [body], options);
     return json(201, { id });
   },
-});
+}));
 
-const putMany = operation({
-  method: "POST",
-  path: `${PATH}/batch`,
+const putMany = operation("POST", `${PATH}/batch`, () => ({
   tag: "queues",
   repeat: "note",
   summary: "Adds several messages: all or none.",
@@ -88,7 +84,7 @@ const putMany = operation({
     const options = { ...putOptions(query), idempotencyKey: headers["idempotency-key"], signal };
     return json(201, { ids: await enqueue(context, name, body.messages, options) });
   },
-});
+}));
 
 /** A member's concurrent take requests. */
 interface Consumers {
@@ -113,9 +109,7 @@ const TAKE_HEADERS = {
 
 const receipt = z.string().min(1).describe("Receipt that was returned with the message.");
 
-const takeSome = operation({
-  method: "POST",
-  path: `${PATH}/take`,
+const takeSome = operation("POST", `${PATH}/take`, () => ({
   tag: "queues",
   summary: "Takes messages. A message that is not acknowledged in time is delivered again.",
   description:
@@ -186,7 +180,7 @@ const takeSome = operation({
     }
     return replyToTake(call, taken, (taken.sinceMs ?? arrivedMs) - arrivedMs);
   },
-});
+}));
 
 function replyToTake(call: Call<{ readonly name: string }>, taken: TakenMessages, waitedMs: number): Promise<ApiReply> | ApiReply {
   const { messages, nextAtMs, revision } = taken;
@@ -197,9 +191,7 @@ function replyToTake(call: Call<{ readonly name: string }>, taken: TakenMessages
   return messages.length === 0 ? empty(204, revision, headers) : takeReply(call, call.params.name, taken, headers);
 }
 
-const ack = operation({
-  method: "POST",
-  path: `${PATH}/ack`,
+const ack = operation("POST", `${PATH}/ack`, () => ({
   tag: "queues",
   summary: "Acknowledges a message, which removes it. The header `Quorate-Ack` of any write does the same together with that write.",
   description:
@@ -216,11 +208,9 @@ const ack = operation({
     const done = one === undefined ? acknowledgeAll(context, name, receipts!, { signal }) : acknowledge(context, name, one, { signal });
     return empty(204, (await done).revision);
   },
-});
+}));
 
-const extend = operation({
-  method: "POST",
-  path: `${PATH}/extend`,
+const extend = operation("POST", `${PATH}/extend`, () => ({
   tag: "queues",
   summary: "Extends a message's visibility timeout.",
   description: "A repeat with the same receipt and `visibility` returns the same new receipt, and adds no time.",
@@ -230,11 +220,9 @@ const extend = operation({
   replay: (_, { note: key, revision }) => json(200, { receipt: receiptOf(key, revision) }),
   handle: async ({ params: { name }, body, context, signal }) =>
     json(200, { receipt: await extendMessage(context, name, body.receipt, body.visibility, { once: true, signal }) }),
-});
+}));
 
-const nack = operation({
-  method: "POST",
-  path: `${PATH}/nack`,
+const nack = operation("POST", `${PATH}/nack`, () => ({
   tag: "queues",
   summary: "Returns a message that could not be processed. It is delivered again later, or becomes dead.",
   params,
@@ -250,7 +238,7 @@ const nack = operation({
     await rejectMessage(context, name, rest.receipt, { delayMs: delay, dead, reason, signal });
     return empty(204);
   },
-});
+}));
 
 const settingsOut = z.object({
   maxLength: z.int().nullable(),
@@ -258,9 +246,7 @@ const settingsOut = z.object({
   fair: z.enum(["strict", "weighted"]),
 });
 
-const state = operation({
-  method: "GET",
-  path: PATH,
+const state = operation("GET", PATH, () => ({
   tag: "queues",
   summary: "Returns the number of messages in each state.",
   params,
@@ -285,11 +271,9 @@ const state = operation({
     const oldestAgeMs = oldestAtMs === null ? null : Math.max(0, Math.floor(services.host.clockMs() - oldestAtMs));
     return json(200, { ...rest, oldestAgeMs, revision }, revision);
   },
-});
+}));
 
-const configure = operation({
-  method: "PUT",
-  path: PATH,
+const configure = operation("PUT", PATH, () => ({
   tag: "queues",
   summary: "Sets the limits of a queue.",
   params,
@@ -315,7 +299,7 @@ const configure = operation({
   replies: { 200: { description: "The current limits.", schema: settingsOut } },
   replay: async ({ params: { name }, body, context }) => json(200, await withDefaults(context, name, body)),
   handle: async ({ params: { name }, body, context }) => json(200, await setQueue(context, name, body)),
-});
+}));
 
 const peekedOut = z.object({ id: z.string(), body: bytesOut, deliveries: z.int(), priority: z.int(), reason: z.string().optional() });
 
@@ -335,20 +319,16 @@ const pageOptions = ({ query: { limit }, signal }: Call<unknown, z.output<typeof
   bytesMax: PAGE_BYTES_MAX,
 });
 
-const peek = operation({
-  method: "GET",
-  path: `${PATH}/messages`,
+const peek = operation("GET", `${PATH}/messages`, () => ({
   tag: "queues",
   summary: "Returns the next messages without taking them.",
   params,
   query: limitQuery,
   replies: { 200: { description: "Visible messages.", schema: z.array(peekedOut) } },
   handle: (call) => countedJson(call, () => peekMessages(call.context, call.params.name, pageOptions(call)), peekedToJson, bodyBytes),
-});
+}));
 
-const dead = operation({
-  method: "GET",
-  path: `${PATH}/dead`,
+const dead = operation("GET", `${PATH}/dead`, () => ({
   tag: "queues",
   summary: "Returns the dead messages.",
   params,
@@ -364,11 +344,9 @@ const dead = operation({
     const read = () => peekMessages(call.context, call.params.name, { ...pageOptions(call), dead: true, after: call.query.after });
     return countedJson(call, read, peekedToJson, bodyBytes);
   },
-});
+}));
 
-const flight = operation({
-  method: "GET",
-  path: `${PATH}/flight`,
+const flight = operation("GET", `${PATH}/flight`, () => ({
   tag: "queues",
   summary: "Returns the messages taken and not yet acknowledged.",
   params,
@@ -388,11 +366,9 @@ const flight = operation({
     const read = () => messagesInFlight(call.context, call.params.name, pageOptions(call));
     return countedJson(call, read, ({ untilMs, ...one }) => ({ ...one, body: bytesToJson(one.body), until: untilMs }), bodyBytes);
   },
-});
+}));
 
-const delayed = operation({
-  method: "GET",
-  path: `${PATH}/delayed`,
+const delayed = operation("GET", `${PATH}/delayed`, () => ({
   tag: "queues",
   summary: "Returns the messages that are delayed or wait for a retry.",
   params,
@@ -406,7 +382,7 @@ const delayed = operation({
     },
   },
   handle: (call) => countedJson(call, () => delayedMessages(call.context, call.params.name, pageOptions(call)), peekedToJson, bodyBytes),
-});
+}));
 
 const countOut = z.object({ count: z.int() });
 
@@ -416,9 +392,7 @@ function redrive({ params: { name, id }, store, context, once, signal }: Call<{ 
   return redriveDead(context, name, { id, asOf, signal });
 }
 
-const redriveAll = operation({
-  method: "POST",
-  path: `${PATH}/dead/redrive`,
+const redriveAll = operation("POST", `${PATH}/dead/redrive`, () => ({
   tag: "queues",
   repeat: "note",
   recordsReply: "always",
@@ -427,11 +401,9 @@ const redriveAll = operation({
   headers: z.object({ "idempotency-key": idempotencyKey }),
   replies: { 200: { description: "Number of messages.", schema: countOut } },
   handle: async (call) => json(200, { count: await redrive(call) }),
-});
+}));
 
-const redriveOne = operation({
-  method: "POST",
-  path: `${PATH}/dead/{id}/redrive`,
+const redriveOne = operation("POST", `${PATH}/dead/{id}/redrive`, () => ({
   tag: "queues",
   repeat: "note",
   recordsReply: "always",
@@ -444,11 +416,9 @@ const redriveOne = operation({
     if ((await redrive(call)) === 0) throw errAbsent(`the dead message ${JSON.stringify(id)}`, { name, id });
     return empty(204);
   },
-});
+}));
 
-const purge = operation({
-  method: "DELETE",
-  path: `${PATH}/dead`,
+const purge = operation("DELETE", `${PATH}/dead`, () => ({
   tag: "queues",
   repeat: "note",
   recordsReply: "forRequestIds",
@@ -461,11 +431,9 @@ const purge = operation({
     const options: MemberTxnOptions = { signal, session: once };
     return json(200, { count: await purgeDead(context, name, options) });
   },
-});
+}));
 
-const removeDead = operation({
-  method: "DELETE",
-  path: `${PATH}/dead/{id}`,
+const removeDead = operation("DELETE", `${PATH}/dead/{id}`, () => ({
   tag: "queues",
   summary: "Deletes one dead message. Returns 404 if there is no such message.",
   params: z.object({ name: nameParam, id: z.string().min(1).describe("ID of the message.") }),
@@ -475,11 +443,9 @@ const removeDead = operation({
     if (!(await deleteDead(context, name, id, { signal }))) throw errAbsent(`the dead message ${JSON.stringify(id)}`, { name, id });
     return empty(204);
   },
-});
+}));
 
-const purgeAll = operation({
-  method: "DELETE",
-  path: `${PATH}/messages`,
+const purgeAll = operation("DELETE", `${PATH}/messages`, () => ({
   tag: "queues",
   summary: "Deletes the messages in all states. The queue keeps its limits, its condition and its target.",
   params,
@@ -489,7 +455,7 @@ const purgeAll = operation({
     await purgeMessages(context, name, { signal });
     return empty(204);
   },
-});
+}));
 
 const mode = z
   .enum(["latch", "cycle"])
@@ -510,9 +476,7 @@ const gateIn = z.discriminatedUnion("kind", [
 ]);
 const gateOut = z.looseObject({ kind: z.enum(["manual", "size", "has", "members"]), open: z.boolean(), mode: z.enum(["latch", "cycle"]) });
 
-const readCondition = operation({
-  method: "GET",
-  path: `${PATH}/condition`,
+const readCondition = operation("GET", `${PATH}/condition`, () => ({
   tag: "queues",
   summary: "Returns the condition of a queue, and whether it is met.",
   params,
@@ -522,11 +486,9 @@ const readCondition = operation({
     if (gate === null) throw errAbsent(`the condition of the queue ${JSON.stringify(name)}`, { name });
     return json(200, gate);
   },
-});
+}));
 
-const setCondition = operation({
-  method: "PUT",
-  path: `${PATH}/condition`,
+const setCondition = operation("PUT", `${PATH}/condition`, () => ({
   tag: "queues",
   summary: "Sets the condition of a queue. No messages are delivered until it is met.",
   description: "If the queue has this condition already, nothing changes. Remove it first to start over.",
@@ -535,11 +497,9 @@ const setCondition = operation({
   replies: { 200: { description: "The condition is set.", schema: gateOut } },
   replay: async ({ params: { name }, body, context }) => json(200, await gateAsSet(context, name, body)),
   handle: async ({ params: { name }, body, context }) => json(200, await setGate(context, name, body satisfies Gate)),
-});
+}));
 
-const removeCondition = operation({
-  method: "DELETE",
-  path: `${PATH}/condition`,
+const removeCondition = operation("DELETE", `${PATH}/condition`, () => ({
   tag: "queues",
   summary: "Removes the condition of a queue.",
   params,
@@ -549,7 +509,7 @@ const removeCondition = operation({
     await removeGate(context, name);
     return empty(204);
   },
-});
+}));
 
 export const queueOperations = [
   put,

@@ -151,9 +151,7 @@ function firstRunOf(schedule: Schedule, author: string | undefined, { member, ho
   return mayRun ? nextTick(schedule, Math.ceil(host.clockMs())) : null;
 }
 
-const put = operation({
-  method: "PUT",
-  path: PATH,
+const put = operation("PUT", PATH, () => ({
   tag: "schedules",
   summary: "Sets a schedule, which adds messages to a queue at set times.",
   description:
@@ -177,11 +175,9 @@ const put = operation({
     return json(200, { revision });
   },
   replay: (_, recorded) => json(200, { revision: declaredAt(recorded) }),
-});
+}));
 
-const read = operation({
-  method: "GET",
-  path: PATH,
+const read = operation("GET", PATH, () => ({
   tag: "schedules",
   summary: "Returns a schedule with its next time and its recent runs.",
   params,
@@ -191,11 +187,9 @@ const read = operation({
     if (found === undefined) throw errAbsent(`the schedule ${JSON.stringify(name)}`, { name });
     return json(200, toJson({ services, member }, found), undefined, { etag: etagOf(found.modRevision), "cache-control": "no-cache" });
   },
-});
+}));
 
-const list = operation({
-  method: "GET",
-  path: "/v1/schedules",
+const list = operation("GET", "/v1/schedules", () => ({
   tag: "schedules",
   summary: "Returns the schedules that the caller may read.",
   replies: { 200: { description: "The schedules.", schema: z.array(scheduleOut) } },
@@ -212,11 +206,9 @@ const list = operation({
     );
     return lazyJson({ request, services }, list);
   },
-});
+}));
 
-const run = operation({
-  method: "POST",
-  path: `${PATH}/run`,
+const run = operation("POST", `${PATH}/run`, () => ({
   tag: "schedules",
   repeat: "note",
   summary: "Sends the message of a schedule now.",
@@ -228,7 +220,7 @@ const run = operation({
     return json(201, { revision }, revision);
   },
   replay: (_, { revision }) => json(201, { revision }, revision),
-});
+}));
 
 /** A write by the caller would make it the author. So the caller only proves that it may write, with a branch that never runs. */
 async function changePause(
@@ -245,29 +237,23 @@ async function changePause(
   }
 }
 
-const pause = operation({
-  method: "POST",
-  path: `${PATH}/pause`,
+const pause = operation("POST", `${PATH}/pause`, () => ({
   tag: "schedules",
   summary: "Pauses a schedule. Setting it again does not resume it.",
   params,
   replies: { 204: { description: "The schedule is paused." } },
   handle: (call) => changePause(call, true),
-});
+}));
 
-const resume = operation({
-  method: "POST",
-  path: `${PATH}/resume`,
+const resume = operation("POST", `${PATH}/resume`, () => ({
   tag: "schedules",
   summary: "Resumes a schedule, without the runs that were due during the pause.",
   params,
   replies: { 204: { description: "The schedule is not paused." } },
   handle: (call) => changePause(call, false),
-});
+}));
 
-const remove = operation({
-  method: "DELETE",
-  path: PATH,
+const remove = operation("DELETE", PATH, () => ({
   tag: "schedules",
   summary: "Deletes a schedule.",
   params,
@@ -277,6 +263,6 @@ const remove = operation({
     return empty(204);
   },
   replay: () => empty(204),
-});
+}));
 
 export const scheduleOperations = [put, read, list, run, pause, resume, remove] as const;

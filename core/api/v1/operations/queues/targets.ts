@@ -35,9 +35,7 @@ async function existing({ params: { name }, context, signal }: Named): Promise<T
 const currentSecret = ({ params: { name }, context, signal }: Named): Promise<string> => readSecret(context, name, { signal });
 const secretReply = async (call: Named): Promise<ApiReply> => json(200, { secret: await currentSecret(call) }, undefined, NO_STORE);
 
-const put = operation({
-  method: "PUT",
-  path: PATH,
+const put = operation("PUT", PATH, () => ({
   tag: "queues",
   summary: "Sets the target of a queue, to which the store then posts its messages.",
   description:
@@ -67,21 +65,17 @@ const put = operation({
       if (succeeded) return json(status, { ...targetToJson(services, declared, call.member.store), secret }, revision, NO_STORE);
     }
   },
-});
+}));
 
-const read = operation({
-  method: "GET",
-  path: PATH,
+const read = operation("GET", PATH, () => ({
   tag: "queues",
   summary: "Returns the target of a queue with its last error, but not its secret.",
   params,
   replies: { 200: { description: "The current state.", schema: targetOut } },
   handle: async (call) => json(200, targetToJson(call.services, await existing(call), call.member.store)),
-});
+}));
 
-const attempts = operation({
-  method: "GET",
-  path: `${PATH}/attempts`,
+const attempts = operation("GET", `${PATH}/attempts`, () => ({
   tag: "queues",
   summary: "Returns the last 50 successful and the last 50 failed attempts of a target, newest first.",
   params,
@@ -92,11 +86,9 @@ const attempts = operation({
     const isManager = readableSecrets(call.member.store, target.queue) !== undefined;
     return json(200, isManager ? all : all.map(({ response: _, ...rest }) => rest), undefined, NO_STORE);
   },
-});
+}));
 
-const list = operation({
-  method: "GET",
-  path: "/v1/targets",
+const list = operation("GET", "/v1/targets", () => ({
   tag: "queues",
   summary: "Returns the targets of all queues that the caller may read.",
   replies: { 200: { description: "The targets.", schema: z.array(targetOut) } },
@@ -111,7 +103,7 @@ const list = operation({
       rest = { ...rest, key: successor(kvs.at(-1)!.key) };
     }
   },
-});
+}));
 
 function readableTarget(store: StoreView, queue: string): TargetState | undefined {
   try {
@@ -122,9 +114,7 @@ function readableTarget(store: StoreView, queue: string): TargetState | undefine
   }
 }
 
-const remove = operation({
-  method: "DELETE",
-  path: PATH,
+const remove = operation("DELETE", PATH, () => ({
   tag: "queues",
   summary: "Removes the target of a queue, with its secret. The messages stay.",
   params,
@@ -135,11 +125,9 @@ const remove = operation({
     await afterWrite(() => removeFailures(services, name));
     return empty(204);
   },
-});
+}));
 
-const pause = operation({
-  method: "POST",
-  path: `${PATH}/pause`,
+const pause = operation("POST", `${PATH}/pause`, () => ({
   tag: "queues",
   summary: "Stops pushing messages. Requests in progress are finished.",
   params,
@@ -149,11 +137,9 @@ const pause = operation({
     await setPaused(context, name, true, { signal });
     return empty(204);
   },
-});
+}));
 
-const resume = operation({
-  method: "POST",
-  path: `${PATH}/resume`,
+const resume = operation("POST", `${PATH}/resume`, () => ({
   tag: "queues",
   summary: "Continues to push messages.",
   params,
@@ -163,21 +149,17 @@ const resume = operation({
     await setPaused(context, name, false, { signal });
     return empty(204);
   },
-});
+}));
 
-const secret = operation({
-  method: "GET",
-  path: `${PATH}/secret`,
+const secret = operation("GET", `${PATH}/secret`, () => ({
   tag: "queues",
   summary: "Returns the secret with which the requests to a target are signed.",
   params,
   replies: { 200: { description: "The current secret.", schema: secretOut } },
   handle: secretReply,
-});
+}));
 
-const rotate = operation({
-  method: "POST",
-  path: `${PATH}/rotate`,
+const rotate = operation("POST", `${PATH}/rotate`, () => ({
   tag: "queues",
   summary: "Replaces the secret of a target. For a while, requests are signed with both.",
   params,
@@ -193,11 +175,9 @@ const rotate = operation({
     const options = { secret: body?.secret, keepMs: body?.keep ?? KEEP_MS, signal };
     return json(200, { secret: await rotateSecret(context, name, options) }, undefined, NO_STORE);
   },
-});
+}));
 
-const cancel = operation({
-  method: "DELETE",
-  path: "/v1/queues/{name}/delayed/{id}",
+const cancel = operation("DELETE", "/v1/queues/{name}/delayed/{id}", () => ({
   tag: "queues",
   summary: "Cancels a message that is delayed or waits for a retry. Returns 404 if there is no such message.",
   params: z.object({ name: nameParam, id: z.string().min(1).describe("ID of the message.") }),
@@ -207,6 +187,6 @@ const cancel = operation({
     if (!(await cancelDelayed(context, name, id, { signal }))) throw errAbsent(`the delayed message ${JSON.stringify(id)}`, { name, id });
     return empty(204);
   },
-});
+}));
 
 export const targetOperations = [cancel, put, read, attempts, list, remove, pause, resume, secret, rotate] as const;

@@ -31,9 +31,7 @@ const eventOut = z.object({ revision: z.int().describe("Revision of the event, w
 const eventToJson = ({ revision, value }: TopicEvent): z.infer<typeof eventOut> => ({ revision, value: bytesToJson(value) });
 const ifMatch = z.string().optional().describe("Only if the instruction still has this ETag.");
 
-const publishEvent = operation({
-  method: "POST",
-  path: "/v1/topics/{name}",
+const publishEvent = operation("POST", "/v1/topics/{name}", () => ({
   tag: "topics",
   repeat: "note",
   summary: "Publishes an event. The body is its content.",
@@ -46,7 +44,7 @@ const publishEvent = operation({
     return json(201, { revision }, revision);
   },
   replay: (_, { revision }) => json(201, { revision }, revision),
-});
+}));
 
 const streamQuery = z.object({
   after: z.coerce
@@ -62,9 +60,7 @@ const streamQuery = z.object({
   wait: waitParam,
 });
 
-const readStream = operation({
-  method: "GET",
-  path: "/v1/topics/{name}",
+const readStream = operation("GET", "/v1/topics/{name}", () => ({
   tag: "topics",
   summary: "Returns the events after a given one, in order.",
   description:
@@ -91,7 +87,7 @@ const readStream = operation({
     204: { description: "There are no events. Continue after the revision in `Quorate-Revision`." },
   },
   handle: (call) => (wantsEvents(call.request) ? stream(call) : page(call)),
-});
+}));
 
 type StreamCall = Call<z.output<typeof params>, z.output<typeof streamQuery>>;
 
@@ -144,9 +140,7 @@ async function stream(call: StreamCall): Promise<ApiReply> {
 
 const retentionOut = z.object({ maxAge: z.int().describe("In milliseconds."), maxCount: z.int().nullable() });
 
-const getRetention = operation({
-  method: "GET",
-  path: "/v1/topics/{name}/retention",
+const getRetention = operation("GET", "/v1/topics/{name}/retention", () => ({
   tag: "topics",
   summary: "Returns how long and how many events are retained.",
   params,
@@ -155,11 +149,9 @@ const getRetention = operation({
     const { retention, revision } = await readRetention(context, name, { signal });
     return json(200, { maxAge: retention.maxAgeMs, maxCount: retention.maxCount }, revision);
   },
-});
+}));
 
-const putRetention = operation({
-  method: "PUT",
-  path: "/v1/topics/{name}/retention",
+const putRetention = operation("PUT", "/v1/topics/{name}/retention", () => ({
   tag: "topics",
   summary: "Sets how long and how many events are retained. Applies to events published from now on.",
   params,
@@ -175,14 +167,12 @@ const putRetention = operation({
     return json(200, { maxAge, maxCount }, revision);
   },
   replay: ({ body: { maxAge, maxCount } }, { revision }) => json(200, { maxAge, maxCount }, revision),
-});
+}));
 
 const cursorParams = params.extend({ consumer: z.string().min(1).describe("Name of the consumer.") });
 const cursorOut = z.object({ after: z.int() });
 
-const getCursor = operation({
-  method: "GET",
-  path: "/v1/topics/{name}/cursors/{consumer}",
+const getCursor = operation("GET", "/v1/topics/{name}/cursors/{consumer}", () => ({
   tag: "topics",
   summary: "Returns the last event that a consumer has processed.",
   params: cursorParams,
@@ -193,11 +183,9 @@ const getCursor = operation({
     const { after, modRevision } = await readCursor(context, name, consumer, { signal });
     return json(200, { after }, undefined, { etag: etagOf(modRevision), "cache-control": "no-cache" });
   },
-});
+}));
 
-const putCursor = operation({
-  method: "PUT",
-  path: "/v1/topics/{name}/cursors/{consumer}",
+const putCursor = operation("PUT", "/v1/topics/{name}/cursors/{consumer}", () => ({
   tag: "topics",
   summary: "Moves a consumer to a new position. Returns 412 if another process of the same consumer has moved it.",
   params: cursorParams,
@@ -211,11 +199,9 @@ const putCursor = operation({
     return json(200, { after: moved.after }, moved.modRevision, { etag: etagOf(moved.modRevision) });
   },
   replay: ({ body: { after } }, { revision }) => json(200, { after }, revision, { etag: etagOf(revision) }),
-});
+}));
 
-const removeCursor = operation({
-  method: "DELETE",
-  path: "/v1/topics/{name}/cursors/{consumer}",
+const removeCursor = operation("DELETE", "/v1/topics/{name}/cursors/{consumer}", () => ({
   tag: "topics",
   summary: "Deletes the position of a consumer.",
   params: cursorParams,
@@ -225,11 +211,9 @@ const removeCursor = operation({
     return empty(204);
   },
   replay: () => empty(204),
-});
+}));
 
-const direct = operation({
-  method: "PUT",
-  path: "/v1/tasks/{name}",
+const direct = operation("PUT", "/v1/tasks/{name}", () => ({
   tag: "tasks",
   summary: "Sets the instruction for the workers of a task. The body is its content. Returns 412 if it has changed since.",
   params,
@@ -247,7 +231,7 @@ const direct = operation({
     return json(200, { revision }, revision, { etag: etagOf(revision) });
   },
   replay: (_, { revision }) => json(200, { revision }, revision, { etag: etagOf(revision) }),
-});
+}));
 
 const taskOut = z.object({
   spec: bytesOut.nullable(),
@@ -262,9 +246,7 @@ const taskOut = z.object({
   revision: z.int(),
 });
 
-const readTask = operation({
-  method: "GET",
-  path: "/v1/tasks/{name}",
+const readTask = operation("GET", "/v1/tasks/{name}", () => ({
   tag: "tasks",
   summary: "Returns the instruction of a task, and the progress of its workers.",
   params,
@@ -291,11 +273,9 @@ const readTask = operation({
     const value = { spec: spec === null ? null : bytesToJson(spec), workers: new LazyList(workers, (one) => one), revision };
     return lazyJson({ request, services }, value, revision, head);
   },
-});
+}));
 
-const readSpec = operation({
-  method: "GET",
-  path: "/v1/tasks/{name}/spec",
+const readSpec = operation("GET", "/v1/tasks/{name}/spec", () => ({
   tag: "tasks",
   summary: "Returns the instruction of a task as it was sent.",
   params,
@@ -305,11 +285,9 @@ const readSpec = operation({
     const head = { etag: etagOf(modRevision), "cache-control": "no-cache" };
     return spec === null ? empty(204, revision) : bytes(200, spec, "application/octet-stream", revision, head);
   },
-});
+}));
 
-const removeTask = operation({
-  method: "DELETE",
-  path: "/v1/tasks/{name}",
+const removeTask = operation("DELETE", "/v1/tasks/{name}", () => ({
   tag: "tasks",
   summary: "Deletes a task and the reports of its workers.",
   params,
@@ -319,13 +297,11 @@ const removeTask = operation({
     await deleteTask(context, name);
     return empty(204);
   },
-});
+}));
 
 const workerParams = params.extend({ worker: z.string().min(1).describe("Name of the worker.") });
 
-const report = operation({
-  method: "PUT",
-  path: "/v1/tasks/{name}/workers/{worker}",
+const report = operation("PUT", "/v1/tasks/{name}/workers/{worker}", () => ({
   tag: "tasks",
   summary: "Reports the progress of a worker, and keeps it alive.",
   description:
@@ -353,11 +329,9 @@ const report = operation({
     if (session.isDeferred !== false) await session.grant(); // the same report was there already
     return json(200, { ...leased, revision }, revision);
   },
-});
+}));
 
-const forget = operation({
-  method: "DELETE",
-  path: "/v1/tasks/{name}/workers/{worker}",
+const forget = operation("DELETE", "/v1/tasks/{name}/workers/{worker}", () => ({
   tag: "tasks",
   summary: "Deletes the report of a worker.",
   params: workerParams,
@@ -367,7 +341,7 @@ const forget = operation({
     await forgetWorker(context, name, worker);
     return empty(204);
   },
-});
+}));
 
 export const topicOperations = [publishEvent, readStream, getRetention, putRetention, getCursor, putCursor, removeCursor] as const;
 export const taskOperations = [direct, readTask, readSpec, removeTask, report, forget] as const;

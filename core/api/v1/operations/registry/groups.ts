@@ -28,9 +28,7 @@ const memberOut = z.object({
 });
 const viewOut = z.object({ revision: z.int(), members: z.array(memberOut) });
 
-const join = operation({
-  method: "PUT",
-  path: "/v1/groups/{name}/{id}",
+const join = operation("PUT", "/v1/groups/{name}/{id}", () => ({
   tag: "groups",
   summary: "Joins a group, or renews a membership. The body is the member's public data.",
   params: entryParams,
@@ -52,7 +50,7 @@ const join = operation({
     });
     return enterReply(call, { prefix: groupPrefix(name), id, anew: true }, call.query, value);
   },
-});
+}));
 
 const heartbeat = heartbeatOperation("groups", "Renews a membership. Returns 410 if it has ended; join again in that case.", groupPrefix);
 
@@ -62,9 +60,7 @@ const leave = leaveOperation(
   groupPrefix,
 );
 
-const view = operation({
-  method: "GET",
-  path: "/v1/groups/{name}",
+const view = operation("GET", "/v1/groups/{name}", () => ({
   tag: "groups",
   summary: "Returns the members as of one revision.",
   description:
@@ -91,7 +87,7 @@ const view = operation({
     if (wantsEvents(request)) return eventStream(services, (until) => events(context, name, stableFor, lastEventId(request), until));
     return listReply(call, wait, "no-cache", () => readGroup(context, name, { signal }), { prefix: groupPrefix(name) }, viewToJson);
   },
-});
+}));
 
 async function* events(
   context: RecipeContext,

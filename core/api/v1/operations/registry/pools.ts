@@ -37,9 +37,7 @@ const statusIn = z.strictObject({
 const nodeOut = z.looseObject({ id: z.string(), ...status, capacity: amount, inflight: amount, weight: amount, revision: z.int() });
 const poolOut = z.object({ nodes: z.array(nodeOut), revision: z.int() });
 
-const report = operation({
-  method: "PUT",
-  path: "/v1/pools/{name}/{id}",
+const report = operation("PUT", "/v1/pools/{name}/{id}", () => ({
   tag: "pools",
   summary: "Reports the state of a node, and renews it. It is enough to report changes of at least 10%, and at most once a second.",
   params: entryParams,
@@ -56,15 +54,13 @@ const report = operation({
     const value = { ...checkNode(call.body), updatedAt: call.context.host.clockMs() };
     return enterReply(call, { prefix: poolPrefix(name), id }, call.query, () => value);
   },
-});
+}));
 
 const heartbeat = heartbeatOperation("pools", "Renews a node without a new report. Returns 410 if it is no longer listed.", poolPrefix);
 
 const leave = leaveOperation("pools", "Removes a node from a pool. If it is not listed, nothing happens.", poolPrefix);
 
-const list = operation({
-  method: "GET",
-  path: "/v1/pools/{name}",
+const list = operation("GET", "/v1/pools/{name}", () => ({
   tag: "pools",
   summary: "Returns the nodes and their state.",
   description:
@@ -93,7 +89,7 @@ const list = operation({
       poolToJson,
     );
   },
-});
+}));
 
 async function* events(states: AsyncIterable<PoolState>): AsyncGenerator<ServerEvent> {
   for await (const state of states) yield { event: "nodes", id: state.revision, data: poolToJson(state) };
@@ -101,9 +97,7 @@ async function* events(states: AsyncIterable<PoolState>): AsyncGenerator<ServerE
 
 const pools = new PickCache(nodeOf);
 
-const pick = operation({
-  method: "GET",
-  path: "/v1/pools/{name}/pick",
+const pick = operation("GET", "/v1/pools/{name}/pick", () => ({
   tag: "pools",
   summary: "Chooses a node by what the nodes report. Returns 404 if there is none.",
   description: "If you need nodes often, choose from a local copy of the list, as `Pool` of the JavaScript client does.",
@@ -127,7 +121,7 @@ const pick = operation({
     if (node === undefined) throw errNoSuch(`the pool ${JSON.stringify(call.params.name)} has no node to pick`);
     return json(200, node, pool.revision, { "cache-control": "no-store" });
   },
-});
+}));
 
 function poolToJson({ nodes, revision }: PoolState): Listing {
   return new Listing({ nodes, revision }, 2);

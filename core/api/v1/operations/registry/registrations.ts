@@ -17,9 +17,7 @@ const entryId = {
   id: nameParam.describe("ID of the entry."),
 };
 
-const enter = operation({
-  method: "PUT",
-  path: "/v1/registrations/{lease}",
+const enter = operation("PUT", "/v1/registrations/{lease}", () => ({
   tag: "registrations",
   summary: "Registers an instance, member or node, on a lease that the client chooses and renews.",
   description:
@@ -57,11 +55,9 @@ const enter = operation({
     });
     return json(200, { incarnation, revision }, asOf, { etag: etagOf(revision) });
   },
-});
+}));
 
-const leave = operation({
-  method: "DELETE",
-  path: "/v1/registrations/{lease}",
+const leave = operation("DELETE", "/v1/registrations/{lease}", () => ({
   tag: "registrations",
   summary: "Removes the entry, and revokes its lease. If it has ended already, nothing happens.",
   params,
@@ -72,6 +68,6 @@ const leave = operation({
     await unregister(context, query, lease, { signal });
     return empty(204);
   },
-});
+}));
 
 export const registrationOperations = [enter, leave] as const;

@@ -225,9 +225,7 @@ function mayConcern(events: readonly WatchEvent[], mayShow: (kv: KeyValue) => bo
 
 /** Creates the operation that renews an entry without changing it. @param prefixOf returns the prefix for the entries of a name */
 export function heartbeatOperation<Kind extends string>(kind: Kind, summary: string, prefixOf: (name: string) => RegistryTarget["prefix"]) {
-  return operation({
-    method: "POST",
-    path: `/v1/${kind}/{name}/{id}/heartbeat`,
+  return operation("POST", `/v1/${kind}/{name}/{id}/heartbeat`, () => ({
     tag: kind,
     repeat: "none",
     summary,
@@ -235,14 +233,12 @@ export function heartbeatOperation<Kind extends string>(kind: Kind, summary: str
     headers: secretHeader,
     replies: { 200: { description: "The entry is renewed.", schema: heartbeatOut } },
     handle: (call) => heartbeatReply(call, { prefix: prefixOf(call.params.name), id: call.params.id }),
-  });
+  }));
 }
 
 /** Creates the operation that removes an entry. */
 export function leaveOperation<Kind extends string>(kind: Kind, summary: string, prefixOf: (name: string) => RegistryTarget["prefix"]) {
-  return operation({
-    method: "DELETE",
-    path: `/v1/${kind}/{name}/{id}`,
+  return operation("DELETE", `/v1/${kind}/{name}/{id}`, () => ({
     tag: kind,
     summary,
     params: entryParams,
@@ -250,5 +246,5 @@ export function leaveOperation<Kind extends string>(kind: Kind, summary: string,
     replies: { 204: { description: "The entry is removed." } },
     replay: () => empty(204),
     handle: (call) => leaveReply(call, { prefix: prefixOf(call.params.name), id: call.params.id }),
-  });
+  }));
 }

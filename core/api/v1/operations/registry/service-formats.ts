@@ -51,9 +51,7 @@ export async function writeAs({ host }: RecipeContext, format: Format, services:
   return new Listing(await inSlices(host, count, traefikConfig(services)), SERVERS_DEPTH);
 }
 
-const members = operation({
-  method: "GET",
-  path: "/v1/members",
+const members = operation("GET", "/v1/members", () => ({
   tag: "about",
   summary: "Returns the members of the cluster, as targets for Prometheus.",
   query: z.object({
@@ -64,7 +62,7 @@ const members = operation({
     checkUser(services.member.store.auth, nameOf(caller));
     return json(200, memberTargets(member.members()));
   },
-});
+}));
 
 /** Above this, even short lists add up to a long read. */
 const FEW_NAMES = 4;
@@ -83,9 +81,7 @@ async function listNamed(
   return { services, etag: tagOf(lists.flatMap(({ instances }) => instances)) };
 }
 
-const endpoints = operation({
-  method: "POST",
-  path: "/v3/discovery:endpoints",
+const endpoints = operation("POST", "/v3/discovery:endpoints", () => ({
   tag: "services",
   repeat: "none",
   summary: "Returns the instances of services as endpoints for Envoy.",
@@ -113,6 +109,6 @@ const endpoints = operation({
     const resources = await inSlices(context.host, instanceCount(services), loadAssignments(services, names));
     return listJson(call, new Listing({ version_info: etag.slice(1, -1), type_url: ENDPOINTS_TYPE, resources }, SERVERS_DEPTH));
   },
-});
+}));
 
 export const discoveryOperations = [members, endpoints] as const;

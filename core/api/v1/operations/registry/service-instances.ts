@@ -117,9 +117,7 @@ const propertyParams = {
 };
 const filterParams = { ...propertyParams, format: formatParam };
 
-const register = operation({
-  method: "PUT",
-  path: "/v1/services/{name}/{id}",
+const register = operation("PUT", "/v1/services/{name}/{id}", () => ({
   tag: "services",
   summary: "Registers an instance, or renews it.",
   description:
@@ -143,7 +141,7 @@ const register = operation({
     const defaultSecret = call.headers["quorate-secret"] === undefined ? await derivedSecret(target, call.request.body) : undefined;
     return enterReply(call, target, { ttl, longest: "7d", defaultSecret }, () => value);
   },
-});
+}));
 
 const heartbeat = heartbeatOperation(
   "services",
@@ -151,9 +149,7 @@ const heartbeat = heartbeatOperation(
   servicePrefix,
 );
 
-const change = operation({
-  method: "PATCH",
-  path: "/v1/services/{name}/{id}",
+const change = operation("PATCH", "/v1/services/{name}/{id}", () => ({
   tag: "services",
   summary: "Changes some fields of an instance. Returns 410 if it is no longer listed.",
   params: entryParams,
@@ -175,11 +171,9 @@ const change = operation({
     const { revision } = await revise(context, target, merged, { signal });
     return json(200, { revision }, revision, { etag: etagOf(revision) });
   },
-});
+}));
 
-const leave = operation({
-  method: "DELETE",
-  path: "/v1/services/{name}/{id}",
+const leave = operation("DELETE", "/v1/services/{name}/{id}", () => ({
   tag: "services",
   summary: "Removes an instance. If it is not listed, nothing happens.",
   params: entryParams,
@@ -210,11 +204,9 @@ const leave = operation({
     }
     return leaveReply(call, target);
   },
-});
+}));
 
-const list = operation({
-  method: "GET",
-  path: "/v1/services/{name}",
+const list = operation("GET", "/v1/services/{name}", () => ({
   tag: "services",
   summary: "Returns the instances.",
   description:
@@ -252,7 +244,7 @@ const list = operation({
       format === undefined ? listToJson : ({ instances }) => writeAs(context, format, new Map([[params.name, instances]])),
     );
   },
-});
+}));
 
 function keysOf(name: string, filter: ServiceFilter): ListKeys {
   const prefix = servicePrefix(name);
@@ -271,9 +263,7 @@ const pickable = new PickCache((entry) => {
   return instance && candidateOf(instance);
 });
 
-const pick = operation({
-  method: "GET",
-  path: "/v1/services/{name}/pick",
+const pick = operation("GET", "/v1/services/{name}/pick", () => ({
   tag: "services",
   summary: "Chooses an instance for one call. Returns 404 if there is none.",
   description:
@@ -294,11 +284,9 @@ const pick = operation({
     }
     throw errNoSuch(`the service ${JSON.stringify(call.params.name)} has no matching instance`);
   },
-});
+}));
 
-const listAll = operation({
-  method: "GET",
-  path: "/v1/services",
+const listAll = operation("GET", "/v1/services", () => ({
   tag: "services",
   summary: "Returns the instances of all services that the caller may read.",
   description: "Services without instances are not included. If the store cannot answer, it returns an error, never an empty list.",
@@ -328,7 +316,7 @@ const listAll = operation({
       cached,
     );
   },
-});
+}));
 
 async function* events(
   context: RecipeContext,
