@@ -82,6 +82,18 @@ test.each([sqliteStorage, rowStorage])("a range loads only the values that it re
   expect(read.bytes).toBeLessThan(2 * size);
 });
 
+test("objects share one cache budget, and the least recently used pages are evicted", () => {
+  const objects = [metered(), metered(), metered(), metered()];
+  for (const { apply } of objects) for (let n = 0; n < 5; n++) apply(put(`k${n}`, "v".repeat(1_100_000)));
+  const readsStorage = ({ state, read }: ReturnType<typeof metered>): boolean => {
+    const before = read.rows;
+    expect(state.range(rangeOf("k", "l")).kvs).toHaveLength(5);
+    return read.rows > before;
+  };
+  objects.forEach(readsStorage);
+  expect(objects.toReversed().map(readsStorage)).toEqual([false, false, false, true]);
+});
+
 test("a limited range is not counted if the caller does not need the count", () => {
   const { state, storage, apply } = metered();
   for (let n = 0; n < 5; n++) apply(put(`k${n}`));

@@ -38,6 +38,11 @@ export class Journal {
     return records;
   }
 
+  /** Number of records in the current epoch. */
+  get length(): number {
+    return this.#length;
+  }
+
   /** @returns false, without writing, if the journal is full */
   append(record: Bytes): boolean {
     if (this.#length >= this.#slots || this.#bytes + record.length > JOURNAL_BYTES_MAX) return false;

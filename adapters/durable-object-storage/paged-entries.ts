@@ -181,6 +181,11 @@ export class PagedEntries implements SortedEntries {
     else this.checkpoint();
   }
 
+  /** Number of commits that `load` has to replay. */
+  get journalLength(): number {
+    return this.#journal.length;
+  }
+
   /** Writes all changes to their pages, and empties the journal. */
   checkpoint(): void {
     try {

@@ -5,10 +5,9 @@
 import type { Bytes } from "../../core/bytes/bytes.ts";
 import { END_KEY, type Entry, FIRST_KEY, LENGTH_BYTES, type Span, joinStrings, lowerBound, splitStrings } from "./entries.ts";
 import { blob, bytesOf } from "./blobs.ts";
+import { PageCache } from "./page-cache.ts";
 import { ROW_BYTES_MAX, ROW_CHUNK_BYTES, type SqlDatabase } from "./sql-database.ts";
 
-/** Maximum memory of the cache. Several objects may share the 128 MB of an isolate. */
-const CACHE_BYTES = 8 * 1024 * 1024;
 /** Memory of a decoded entry, besides its content. */
 const CACHED_ENTRY_BYTES = 80;
 /** The longest `start` that fits into a row. Keys with a longer common prefix stay in one page. */
@@ -28,11 +27,7 @@ const sizeOf = ([key, value]: Entry): number => key.length + value.length + 2 * 
 export class Pages {
   readonly #sql: SqlDatabase;
   readonly #pageBytes: number;
-  /** The cached pages by start, least recently used first, and their starts in order. */
-  readonly #cached = new Map<string, Page>();
-  #starts: string[] = [];
-  #cachedBytes = 0;
-  #lastUsed: Page | undefined;
+  readonly #cache = new PageCache<Page>();
 
   /** @param pageBytes size above which a page is split */
   constructor(sql: SqlDatabase, pageBytes: number) {
@@ -42,26 +37,12 @@ export class Pages {
 
   /** The page to which a key belongs. */
   at(key: string): Page {
-    const at = lowerBound(this.#starts, key);
-    const page = this.#cachedAt(this.#starts[at] === key ? at : at - 1);
-    return page !== undefined && key < page.to ? this.#use(page) : this.#load("<=", key);
+    return this.#cache.at(key) ?? this.#load("<=", key);
   }
 
   /** The page to which the keys just below `key` belong. */
   below(key: string): Page {
-    const page = this.#cachedAt(lowerBound(this.#starts, key) - 1);
-    return page !== undefined && key <= page.to ? this.#use(page) : this.#load("<", key);
-  }
-
-  #cachedAt(at: number): Page | undefined {
-    return at < 0 ? undefined : this.#cached.get(this.#starts[at]!);
-  }
-
-  #use(page: Page): Page {
-    if (page === this.#lastUsed) return page;
-    this.#cached.delete(page.from);
-    this.#cached.set(page.from, page);
-    return (this.#lastUsed = page);
+    return this.#cache.below(key) ?? this.#load("<", key);
   }
 
   #load(operator: "<" | "<=", key: string): Page {
@@ -76,16 +57,7 @@ export class Pages {
     splitStrings(content).forEach((string, at) => (at % 2 === 0 ? keys : values).push(string));
     const [from, to] = [bytesOf(start), next === null ? END_KEY : bytesOf(next)];
     const memoryBytes = from.length + to.length + content.length + (keys.length + 1) * CACHED_ENTRY_BYTES;
-    const page = { id: Number(id), from, to, keys, values, hasTail, memoryBytes };
-    this.#cachedBytes += memoryBytes;
-    for (const old of this.#cached.values()) {
-      if (this.#cachedBytes <= CACHE_BYTES) break;
-      this.#cached.delete(old.from);
-      this.#starts.splice(lowerBound(this.#starts, old.from), 1);
-      this.#cachedBytes -= old.memoryBytes;
-    }
-    this.#starts.splice(lowerBound(this.#starts, from), 0, from);
-    return this.#use(page);
+    return this.#cache.add({ id: Number(id), from, to, keys, values, hasTail, memoryBytes });
   }
 
   /** Counts the entries of a non-empty span. Loads only its first and last page. */
@@ -136,10 +108,7 @@ export class Pages {
 
   /** Empties the cache. */
   forget(): void {
-    this.#cached.clear();
-    this.#starts = [];
-    this.#cachedBytes = 0;
-    this.#lastUsed = undefined;
+    this.#cache.clear();
   }
 }
 

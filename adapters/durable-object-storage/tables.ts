@@ -18,6 +18,8 @@ const STEP_ENTRIES = 2_000;
 const STEP_BYTES = 2_000_000;
 /** Above this size a second copy may not fit into the 10 GB of an object, so migrated versions are deleted at once, at one row each. */
 const COPIED_BYTES_MAX = 4_000_000_000;
+/** Commits from which a wake-up makes a checkpoint. The free plan allows 50 rows read for each request, and one row written. */
+const WAKE_JOURNAL_LENGTH = 64;
 
 export class Tables {
   readonly #db: SqlTransactions;
@@ -144,6 +146,14 @@ export class Tables {
   async sync(): Promise<void> {
     this.#transact(() => this.commit());
     await this.#db.sync();
+  }
+
+  /** Call this after waking up. A long journal saves a busy object writes, but one that often sleeps would read it for every request. */
+  shortenJournal(): void {
+    this.#checkOpen();
+    if (this.#paged.journalLength < WAKE_JOURNAL_LENGTH) return;
+    this.#isAsLoaded = false;
+    this.#transact(() => this.#paged.checkpoint());
   }
 
   #transact(work: () => void): void {
