@@ -26,7 +26,11 @@ export const PRODUCTION_OPERATIONS: readonly ProductionOperation[] = [
   },
   {
     title: "rate limit",
-    sdk: (q, n) => new Limiter(q, "api", { limit: 1_000, per: "1h", timeout: "20s" }).take(`subject${n % KEYS}`),
+    sdk: async (q, n) => {
+      const { ok, by } = await new Limiter(q, "api", { limit: 10_000, per: "1h", timeout: "20s" }).take(`subject${n % KEYS}`);
+      // A refusal writes nothing, so it would make the figure too low.
+      if (!ok) throw new Error(`the rate limit refused a request (by: ${by})`);
+    },
     etcd: (send, n) => incrementInEtcd(send, `subject${n % KEYS}`),
     redis: (redis, n) => redis.send("EVAL", REDIS_LIMIT, 1, `subject${n % KEYS}`),
   },
