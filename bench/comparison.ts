@@ -1,5 +1,5 @@
 /** Pairs the figures of Quorate with those of a peer, and formats them as a Markdown table. */
-import { type Row, figure } from "./row.ts";
+import { type Row, type Run, figure } from "./row.ts";
 
 export interface Comparison {
   readonly workload: string;
@@ -63,7 +63,7 @@ export function comparisonTable(comparisons: readonly Comparison[], peer: string
  * The CPU time of Quorate beside both etcd and Redis, with the geometric mean of the operations in the last line.
  * @throws Error if a peer was not measured
  */
-export function cpuTable(rows: readonly Row[]): string {
+export function cpuTable({ rows, etcd: version }: Run): string {
   const besideRedis = comparisonsOf(rows, "Redis");
   const costs = comparisonsOf(rows, "etcd").map(({ workload, ours, theirs: etcd }) => {
     const redis = besideRedis.find((one) => one.workload === workload)?.theirs;
@@ -76,6 +76,9 @@ export function cpuTable(rows: readonly Row[]): string {
   const lines = [...costs, means].map(({ workload, ours, etcd, redis }) =>
     [workload, figure(ours), figure(etcd), figure(redis), (ours / etcd).toFixed(2), (ours / redis).toFixed(1)].join(" | "),
   );
-  const header = ["Server CPU time, µs | Quorate | etcd | Redis | Quorate ÷ etcd | Quorate ÷ Redis", "--- | --: | --: | --: | --: | --:"];
+  const header = [
+    `Server CPU time, µs | Quorate | etcd ${version} | Redis | Quorate ÷ etcd | Quorate ÷ Redis`,
+    "--- | --: | --: | --: | --: | --:",
+  ];
   return [...header, ...lines].map((line) => `| ${line} |`).join("\n");
 }

@@ -54,7 +54,7 @@ export function withFigures(page: string, run: Run): string {
 
 function tableOf(contents: string, run: Run): string {
   if (contents === "headlines") return comparisonTable(headlinesOf(run), `etcd ${run.etcd}`);
-  if (contents === PRODUCTION) return cpuTable(run.rows);
+  if (contents === PRODUCTION) return cpuTable(run);
   if (contents === "setup" || contents === `${PRODUCTION} setup`) return setupTable(run);
   const [list = "", peer = "etcd"] = contents.split(" beside ");
   const rows = list.split(" ").flatMap((name) => {
