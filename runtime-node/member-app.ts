@@ -36,18 +36,22 @@ export class MemberApp {
   constructor(clientApis: PipelineOptions, { middleware = [], upgradeWebSocket }: AppOptions) {
     const sockets = (this.#sockets = upgradeWebSocket && new HostSockets(upgradeWebSocket));
     this.pipeline = this.createPipeline(clientApis);
-    this.hono = mountable((request, env, context) => {
-      const pipeline = this.#fromListener.get(env as object);
-      if (pipeline !== undefined) return serveFetch(pipeline, request, env as ConnectionInfo);
-      const signal = AbortSignal.any([context.req.raw.signal, this.#closing.signal]);
-      const upgrade: ConnectionInfo["upgrade"] = sockets && ((onSocket) => sockets.upgrade(context, onSocket));
-      // Field by field, because the built-in constructor cannot copy the request objects of @hono/node-server.
-      const { url, method, headers, body } = request;
-      return serveFetch(this.pipeline, new Request(url, { method, headers, body, signal, duplex: "half" } as RequestInit), {
-        isSecure: false,
-        upgrade,
-      });
-    }, clientApis.onError);
+    this.hono = mountable(
+      (request, env, context) => {
+        const pipeline = this.#fromListener.get(env as object);
+        if (pipeline !== undefined) return serveFetch(pipeline, request, env as ConnectionInfo);
+        const signal = AbortSignal.any([context.req.raw.signal, this.#closing.signal]);
+        const upgrade: ConnectionInfo["upgrade"] = sockets && ((onSocket) => sockets.upgrade(context, onSocket));
+        // Field by field, because the built-in constructor cannot copy the request objects of @hono/node-server.
+        const { url, method, headers, body } = request;
+        return serveFetch(this.pipeline, new Request(url, { method, headers, body, signal, duplex: "half" } as RequestInit), {
+          isSecure: false,
+          upgrade,
+        });
+      },
+      clientApis.onError,
+      (request, env) => serveFetch(this.#fromListener.get(env as object)!, request, env as ConnectionInfo),
+    );
     for (const handler of middleware) this.hono.use(rejectFactory(handler));
   }
 
@@ -57,7 +61,8 @@ export class MemberApp {
       isActive: () => hasUserHandlers(this.hono),
       fetch: (request, connection) => {
         this.#fromListener.set(connection, pipeline);
-        return this.hono.fetch(request, connection);
+        // Hono reads only the method and the URL before the first handler, which calls `deferRaw`.
+        return this.hono.fetch(request as Request, connection);
       },
     });
     const pipeline: Pipeline = new Pipeline({ ...options, interceptor });

@@ -3,6 +3,8 @@
  * the body and write the reply, so all their limits and timeouts apply.
  */
 import { setImmediate as nextIteration } from "node:timers/promises";
+import { BufferedResponse } from "../../core/api/http/buffered-response.ts";
+import { type DeferredRequest, isDeferred } from "../../core/api/http/deferred-request.ts";
 import type { ApiReply, ApiRequest } from "../../core/api/http/exchange.ts";
 import type { ConnectionInfo, ListenerLink } from "../../core/api/http/exchange-fetch.ts";
 import { methodNotAllowedPage, textPage } from "../../core/api/http/pages.ts";
@@ -13,13 +15,17 @@ import { type Bytes, EMPTY, fromUint8Array, toUint8Array } from "../../core/byte
 
 export interface FetchApplication extends Pick<Interceptor, "isActive"> {
   /** @param connection must be passed on to `serveFetch` */
-  fetch(request: Request, connection: ConnectionInfo): Response | Promise<Response>;
+  fetch(request: Request | DeferredRequest, connection: ConnectionInfo): Response | Promise<Response>;
 }
 
 /** Headers that the transport sets itself. */
 const FRAMING = new Set(["connection", "content-length", "date", "keep-alive", "transfer-encoding"]);
 /** Methods that a `Request` cannot have. */
 const FORBIDDEN_METHOD = /^(?:CONNECT|TRACE|TRACK)$/i;
+/** What a `Request` is certain to accept unchanged. */
+const PLAIN_METHOD = /^(?:GET|HEAD|POST|PUT|PATCH|DELETE|OPTIONS)$/;
+const PLAIN_NAME = /^[a-z\d_-]+$/;
+const PLAIN_VALUE = /^(?! )[ -~]*$(?<! )/;
 
 /** Returns the interceptor of a pipeline for an application. */
 export function fetchBridge(application: FetchApplication): Interceptor {
@@ -28,11 +34,20 @@ export function fetchBridge(application: FetchApplication): Interceptor {
 
 async function forward(application: FetchApplication, exchange: Exchange & ApiRequest, abort: (error: unknown) => void): Promise<ApiReply> {
   const hungUp = new AbortController();
-  const request = toRequest(exchange, hungUp.signal);
+  const request = toRequest(exchange, hungUp);
   if (request === undefined) return FORBIDDEN_METHOD.test(exchange.method) ? methodNotAllowedPage() : textPage(400, "400 Bad Request\n");
   exchange.onHangUp?.(() => hungUp.abort());
-  const finished = new AbortController();
-  const listener: ListenerLink = { exchange, finished: finished.signal };
+  // Only streams need this signal, and aborting one is expensive.
+  let finished: AbortController | undefined;
+  let isFinished = false;
+  const finish = (): void => {
+    isFinished = true;
+    finished?.abort();
+  };
+  const listener: ListenerLink = {
+    exchange,
+    finished: () => (isFinished ? AbortSignal.abort() : (finished ??= new AbortController()).signal),
+  };
   let onSocket: ApiReply["onSocket"];
   // Node's `Response` cannot have status 101, so middleware sees 200.
   const upgrade: ConnectionInfo["upgrade"] = (open) => ((onSocket = open), new Response(null));
@@ -46,16 +61,19 @@ async function forward(application: FetchApplication, exchange: Exchange & ApiRe
       listener,
       upgrade: canUpgrade ? upgrade : undefined,
     });
+    const buffered = response instanceof BufferedResponse ? response : undefined;
+    const fields = buffered?.untouchedHeaders ?? [...response.headers].flat();
     const head = {
       status: response.status,
       headers: {},
-      finalHeaders: [...response.headers].filter(([name]) => !FRAMING.has(name)).flat(),
+      finalHeaders: fields.filter((_, at) => !FRAMING.has(fields[at - (at % 2)]!)),
     };
     if (onSocket !== undefined && response.ok) return { ...head, status: 101, body: EMPTY, onSocket };
+    if (buffered?.untouchedBody !== undefined) return { ...head, body: buffered.untouchedBody };
     const body = await readResponse(response, (isComplete) => {
-      finished.abort();
+      finish();
       // This also keeps `request` alive: its signal stops following ours once it has been garbage-collected.
-      if (!isComplete && !request.signal.aborted) hungUp.abort();
+      if (!isComplete && !(isDeferred(request) ? hungUp : request).signal.aborted) hungUp.abort();
     });
     isStreaming = typeof body !== "string";
     if (typeof body === "string" || listener.isFinite === true) return { ...head, body };
@@ -69,12 +87,12 @@ async function forward(application: FetchApplication, exchange: Exchange & ApiRe
       },
     };
   } finally {
-    if (!isStreaming) finished.abort(); // middleware may have discarded a stream
+    if (!isStreaming) finish(); // middleware may have discarded a stream
   }
 }
 
 /** @returns undefined if the Fetch API cannot represent the request */
-function toRequest(exchange: Exchange, signal: AbortSignal): Request | undefined {
+function toRequest(exchange: Exchange, hungUp: AbortController): Request | DeferredRequest | undefined {
   const { method, path, query, fields, chunks } = exchange;
   if (!path.startsWith("/") && method !== "OPTIONS") return undefined;
   const host = exchange.header("host") ?? "";
@@ -83,21 +101,32 @@ function toRequest(exchange: Exchange, signal: AbortSignal): Request | undefined
   // A URL would turn a backslash into a slash and cut off a fragment, which would change the key.
   const target = ((path.startsWith("/") ? path : "/") + (query === "" ? "" : `?${query}`)).replace(/[\\#]/g, encodeURIComponent);
   const hasBody = method !== "GET" && method !== "HEAD" && (chunks !== undefined || exchange.body !== EMPTY);
-  const body = hasBody ? (chunks === undefined ? toUint8Array(exchange.body) : streamOf(chunks)) : null;
-  try {
+  const url = `${exchange.isSecure ? "https" : "http"}://${authority}${target}`;
+  const bytes = hasBody ? exchange.body : EMPTY;
+  const build = (): Request => {
+    const body = hasBody ? (chunks === undefined ? toUint8Array(bytes) : streamOf(chunks)) : null;
     const headers = new Headers();
     for (let at = 0; at < fields.length; at += 2) headers.append(fields[at]!, fields[at + 1]!);
     headers.set("host", host); // the allowlist must never see the substitute
-    return new Request(`${exchange.isSecure ? "https" : "http"}://${authority}${target}`, {
-      method,
-      headers,
-      body,
-      signal,
-      duplex: "half",
-    } as RequestInit);
+    return new Request(url, { method, headers, body, signal: hungUp.signal, duplex: "half" } as RequestInit);
+  };
+  try {
+    if (chunks !== undefined || !PLAIN_METHOD.test(method) || !arePlain(fields, host)) return build();
+    let request: Request | undefined;
+    return { method, url: new URL(url).href, fields, body: bytes, hungUp, toRequest: () => (request ??= build()) };
   } catch {
     return undefined;
   }
+}
+
+/** Whether the `Request` would have exactly these headers. */
+function arePlain(fields: readonly string[], host: string): boolean {
+  let hasHost = false;
+  for (let at = 0; at < fields.length; at += 2) {
+    if (!PLAIN_NAME.test(fields[at]!) || !PLAIN_VALUE.test(fields[at + 1]!)) return false;
+    if (fields[at] === "host") hasHost = fields[at + 1] === host;
+  }
+  return hasHost;
 }
 
 function streamOf(chunks: AsyncIterable<Uint8Array>): ReadableStream<Uint8Array> {

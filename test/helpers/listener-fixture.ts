@@ -11,6 +11,7 @@ import { RouteTable } from "../../core/api/http/route-table.ts";
 import { type Bytes, ascii } from "../../core/bytes/bytes.ts";
 import { readSettings } from "../../runtime-node/config/config.ts";
 import { ConnectionBuffers } from "../../adapters/node-http/connections/connection-buffers.ts";
+import { isDeferred } from "../../core/api/http/deferred-request.ts";
 import { fetchBridge } from "../../adapters/node-http/fetch-bridge.ts";
 import { HttpListener, type HttpListenerOptions } from "../../adapters/node-http/http-listener.ts";
 import type { Refusal } from "../../runtime-node/observability/log-throttle.ts";
@@ -94,7 +95,8 @@ export class Fixture {
       onError: (error) => void this.errors.push(error),
       interceptor: fetchBridge({
         isActive: () => this.middleware !== undefined,
-        fetch: (request, connection) => this.middleware!(request, () => serveFetch(pipeline, request, connection)),
+        fetch: (request, connection) =>
+          this.middleware!(isDeferred(request) ? request.toRequest() : request, () => serveFetch(pipeline, request, connection)),
       }),
     });
     this.listener = new HttpListener({

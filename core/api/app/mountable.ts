@@ -8,6 +8,8 @@
 import { type Context, type Env, Hono, type HonoRequest } from "hono";
 import { TrieRouter } from "hono/router/trie-router";
 import { type Bytes, toUint8Array } from "../../bytes/bytes.ts";
+import { BufferedResponse } from "../http/buffered-response.ts";
+import type { DeferredRequest } from "../http/deferred-request.ts";
 import type { ApiReply, ApiRequest } from "../http/exchange.ts";
 import { atPath, pathAndQuery, withBase } from "../http/exchange-fetch.ts";
 import { internalErrorReply } from "../http/pages.ts";
@@ -15,6 +17,7 @@ import { faultProblem } from "../http/problem.ts";
 import { description } from "../v1/framework/description.ts";
 import { type HonoSchema, honoPath } from "../v1/framework/hono-schema.ts";
 import { OPERATIONS, type V1Operation } from "../v1/operations.ts";
+import { deferRaw, stillDeferred } from "./defer-raw.ts";
 import { BODY_LOST, cacheBytesFirst, withOriginalBody } from "./original-body.ts";
 
 /** The Hono app of a store. `hc<QuorateApp>(url)` is a typed client for the v1 API. */
@@ -42,15 +45,23 @@ export const hasUserHandlers = (app: Pick<Hono, "routes">): boolean => app.route
 /**
  * Creates the app. It serves requests by itself, or as part of another app: `outer.route("/store", mountable(handle))`.
  * @param onError logs an error that middleware threw. Default: Hono prints it
+ * @param handleDeferred replaces `handle` for a `DeferredRequest` whose `Request` no middleware has needed
  */
 export function mountable<E extends Env = {}>(
   handle: StoreHandler<E>,
   onError?: (error: Error, request: Pick<ApiRequest, "method" | "path">) => void,
+  handleDeferred?: (request: DeferredRequest, env: E["Bindings"]) => Promise<Response>,
 ): QuorateApp<E> {
   const app: Hono<E> = new Hono<E>({ router: lazyRouter(() => app.routes) });
-  for (const { method, path } of STORE_ROUTES) app.on(method, path, (context) => forward(context, path, handle));
+  for (const { method, path } of STORE_ROUTES) {
+    app.on(method, path, async (context) => {
+      const deferred = stillDeferred(context.req);
+      const isDirect = deferred !== undefined && handleDeferred !== undefined && context.req.routePath === path;
+      return respond(context, await (isDirect ? handleDeferred(deferred, context.env) : forward(context, path, handle)));
+    });
+  }
   // Installed with the first handler of the user, so that it costs nothing without one.
-  const firstRoute = app.use(cacheBytesFirst).routes.pop()!;
+  const firstRoute = app.use((context, next) => (deferRaw(context.req), cacheBytesFirst(context, next))).routes.pop()!;
   // `outer.route()` copies this array in order, and apps from `basePath()` share it, so the array itself has to keep the order.
   const { routes } = app;
   Object.defineProperty(routes, "push", {
@@ -66,7 +77,7 @@ export function mountable<E extends Env = {}>(
     // Not `instanceof HTTPException`: it may be from another copy of Hono.
     const isHttp = "getResponse" in error;
     if (!isHttp) onError(error, { method, path });
-    void context.res; // keeps the headers that middleware has set, as in `forward`
+    void context.res; // keeps the headers that middleware has set, as in `respond`
     context.header("content-length", undefined); // of a response that this one replaces
     return isHttp ? error.getResponse() : errorResponse(internalErrorReply(path));
   });
@@ -93,9 +104,6 @@ function lazyRouter(routes: () => Hono["routes"]): Hono["router"] {
 
 /** Removes the mount point from the path and passes the request to the store. */
 async function forward<E extends Env>(context: Context<E>, ownPath: string, handle: StoreHandler<E>): Promise<Response> {
-  // Once `res` has been read, Hono copies our response and adds the headers that middleware has set. The copy's headers are mutable,
-  // unlike those of a response from a Durable Object.
-  if (context.req.routeIndex > 0) void context.res;
   const request = await withOriginalBody(context);
   if (request === undefined) return errorResponse(faultProblem(500, "internal", BODY_LOST));
   const segments = pathAndQuery(request.url).path.split("/");
@@ -105,6 +113,23 @@ async function forward<E extends Env>(context: Context<E>, ownPath: string, hand
   const mount = segments.slice(0, depth + 1).join("/");
   mounts.set(inner, mount);
   return withBase(await handle(inner, context.env, context), mount);
+}
+
+/** Makes the store's response get the headers that middleware has set. */
+function respond(context: Context, response: Response): Response {
+  if (context.req.routeIndex === 0) return response;
+  // Once `res` has been read, Hono copies our response and adds those headers. The copy's headers are mutable, unlike those of a response
+  // from a Durable Object.
+  const { headers } = context.res;
+  if (context.finalized || !(response instanceof BufferedResponse)) return response;
+  // That copy would turn the body into a stream.
+  headers.forEach((value, name) => {
+    if (name === "set-cookie") response.headers.append(name, value);
+    else if (name !== "content-type") response.headers.set(name, value);
+  });
+  context.res = undefined;
+  context.res = response;
+  return response;
 }
 
 /** Converts one of the store's error replies, whose bodies are never streams. */

@@ -3,6 +3,7 @@
  * the other forms from that. Text, JSON and form data do not convert back to the same bytes.
  */
 import type { Context, MiddlewareHandler } from "hono";
+import { stillDeferred } from "./defer-raw.ts";
 
 /** The message for a request whose body cannot be recovered. */
 export const BODY_LOST =
@@ -11,7 +12,7 @@ export const BODY_LOST =
 
 /** Makes later middleware cache the bytes first. It reads nothing itself, because some request bodies are endless streams. */
 export const cacheBytesFirst: MiddlewareHandler = ({ req }, next) => {
-  if (req.raw.bodyUsed) return next();
+  if (stillDeferred(req) === undefined && req.raw.bodyUsed) return next();
   const copy = async (): Promise<Response> =>
     new Response(await req.arrayBuffer(), { headers: { "content-type": req.header("content-type") ?? "" } });
   for (const form of ["text", "json", "formData"] as const) Object.assign(req, { [form]: async () => (await copy())[form]() });

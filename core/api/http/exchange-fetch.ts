@@ -4,6 +4,8 @@ import { appendChunk, joinBytes } from "../../bytes/chunks.ts";
 import { type QuorateError, isQuorateError } from "../../errors.ts";
 import { whenAborted } from "../../recipes/when-aborted.ts";
 import type { Access } from "./access.ts";
+import { BufferedResponse } from "./buffered-response.ts";
+import { type DeferredRequest, isDeferred } from "./deferred-request.ts";
 import type { ApiReply, ApiRequest, ReplySink } from "./exchange.ts";
 import { bodyTooLargeReply } from "./pages.ts";
 import type { Pipeline } from "./pipeline.ts";
@@ -27,8 +29,8 @@ export interface ConnectionInfo {
 /** Carries what `Request` and `Response` cannot, between one of the server's own listeners and the store behind the middleware. */
 export interface ListenerLink {
   readonly exchange: Pick<ApiRequest, "isGone" | "hasLeft" | "whenReading" | "requestBudget">;
-  /** Fires when the listener no longer reads the response. */
-  readonly finished: AbortSignal;
+  /** Returns a signal that fires when the listener no longer reads the response. */
+  finished(): AbortSignal;
   /** Set by the store: whether its reply ends by itself, unlike a watch. */
   isFinite?: boolean;
   /** Set by the store: see `ReplySink.closeIfUnacknowledged`. */
@@ -71,7 +73,7 @@ export function withBase(response: Response, base: string): Response {
 }
 
 /** Answers a request. @param connection what the host knows about it, if anything */
-export async function serveFetch(pipeline: Pipeline, request: Request, connection?: ConnectionInfo): Promise<Response> {
+export async function serveFetch(pipeline: Pipeline, request: Request | DeferredRequest, connection?: ConnectionInfo): Promise<Response> {
   const exchange = new FetchExchange(request, connection);
   const destination = pipeline.routeToStore(exchange);
   if ("status" in destination) pipeline.reply(exchange, destination);
@@ -90,23 +92,21 @@ export function toResponse(reply: ApiReply, request: Request, access: Access): R
 }
 
 class FetchExchange extends Exchange {
-  readonly fields: string[] = [];
+  readonly fields: readonly string[];
   readonly isSecure: boolean;
   readonly from: string | undefined;
   readonly certificateName: string | undefined;
   readonly whenReading: ApiRequest["whenReading"];
   requestBudget: ApiRequest["requestBudget"];
   readonly response: Promise<Response>;
-  readonly #request: Request;
+  readonly #request: Request | DeferredRequest;
   readonly #upgrade: ConnectionInfo["upgrade"];
   readonly #listener: ListenerLink | undefined;
   #resolve!: (response: Response | Promise<Response>) => void;
 
-  constructor(request: Request, connection: ConnectionInfo | undefined) {
+  constructor(request: Request | DeferredRequest, connection: ConnectionInfo | undefined) {
     super(request.method, request.url);
-    request.headers.forEach((value, name) => this.fields.push(name, value));
-    // A request that was created in this process has its host only in the URL.
-    if (!request.headers.has("host")) this.fields.push("host", new URL(request.url).host);
+    this.fields = isDeferred(request) ? request.fields : fieldsOf(request);
     this.isSecure = connection?.isSecure === true;
     this.from = connection?.from;
     this.certificateName = connection?.certificateName;
@@ -117,17 +117,21 @@ class FetchExchange extends Exchange {
     this.#listener = connection?.listener;
   }
 
+  get #signal(): AbortSignal {
+    return (isDeferred(this.#request) ? this.#request.hungUp : this.#request).signal;
+  }
+
   override get canUpgrade(): boolean {
     return this.#upgrade !== undefined && this.method === "GET" && this.header("upgrade")?.toLowerCase() === "websocket";
   }
 
   onHangUp(listener: (why?: QuorateError) => void): void {
-    const { signal } = this.#request;
+    const signal = this.#signal;
     whenAborted(signal, () => listener(isQuorateError(signal.reason) ? signal.reason : undefined));
   }
 
   isGone(): boolean {
-    return this.#listener?.exchange.isGone?.() ?? this.#request.signal.aborted;
+    return this.#listener?.exchange.isGone?.() ?? this.#signal.aborted;
   }
 
   hasLeft(): boolean {
@@ -137,7 +141,8 @@ class FetchExchange extends Exchange {
   /** @returns the refusal if the body is too large or incomplete */
   async readBody(bytesMax: number): Promise<ApiReply | undefined> {
     try {
-      const body = await readBody(this.#request, bytesMax);
+      // A listener has already applied the limit to a deferred request.
+      const body = isDeferred(this.#request) ? this.#request.body : await readBody(this.#request, bytesMax);
       this.body = body ?? EMPTY;
       return body === undefined ? bodyTooLargeReply(this.path) : undefined;
     } catch {
@@ -151,7 +156,7 @@ class FetchExchange extends Exchange {
   }
 
   async *#chunks(): AsyncIterable<Uint8Array> {
-    const { body } = this.#request;
+    const { body } = isDeferred(this.#request) ? this.#request.toRequest() : this.#request;
     try {
       if (body !== null) yield* readChunks(body);
     } catch {
@@ -172,20 +177,23 @@ class FetchExchange extends Exchange {
 
   toResponse({ status, body }: ApiReply, list: HeaderList): Response {
     const listener = this.#listener;
-    const headers = new Headers();
-    for (let at = 0; at < list.length; at += 2) headers.set(list[at]!, list[at + 1]!);
     if (listener !== undefined) listener.isFinite = typeof body !== "function";
-    if (typeof body === "string") {
+    if (listener !== undefined && typeof body === "string") {
       // For the threshold of compression middleware. Hono keeps the header when middleware replaces the body, and only our own listeners
       // correct it then.
-      if (listener !== undefined && body !== EMPTY) headers.set("content-length", String(body.length));
+      const withLength = body === EMPTY ? list : [...list, "content-length", String(body.length)];
+      return new BufferedResponse(isBodiless(this.method, status) ? EMPTY : body, status, withLength);
+    }
+    const headers = new Headers();
+    for (let at = 0; at < list.length; at += 2) headers.set(list[at]!, list[at + 1]!);
+    if (typeof body === "string") {
       // The host would add a content type to an empty body.
       return new Response(body === EMPTY || isBodiless(this.method, status) ? null : toUint8Array(body), { status, headers });
     }
     // Compression middleware would hold back the events of a watch until its buffer is full.
     if (typeof body === "function" && this.header("accept-encoding") !== undefined) headers.append("cache-control", "no-transform");
     const isHead = this.method === "HEAD";
-    const hungUp = isHead ? AbortSignal.abort() : (listener?.finished ?? this.#request.signal);
+    const hungUp = isHead ? AbortSignal.abort() : (listener?.finished() ?? this.#signal);
     const stream = typeof body === "function" ? streamOf(body, hungUp, listener) : streamOfChunks(body, hungUp);
     // On Node, the signal of a request stops following its source once the request has been garbage-collected.
     streamRequests.set(stream, this.#request);
@@ -193,7 +201,15 @@ class FetchExchange extends Exchange {
   }
 }
 
-const streamRequests = new WeakMap<ReadableStream, Request>();
+const streamRequests = new WeakMap<ReadableStream, Request | DeferredRequest>();
+
+function fieldsOf({ headers, url }: Request): string[] {
+  const fields: string[] = [];
+  headers.forEach((value, name) => fields.push(name, value));
+  // A request that was created in this process has its host only in the URL.
+  if (!headers.has("host")) fields.push("host", new URL(url).host);
+  return fields;
+}
 
 /** Reads a stream to its end. */
 export async function* readChunks(stream: ReadableStream<Uint8Array>): AsyncIterable<Uint8Array> {
