@@ -30,9 +30,9 @@ export class AlarmJobs {
     this.#subrequests = subrequests;
   }
 
-  /** Whether the store has anything that a job looks after. */
-  get hasAny(): boolean {
-    return this.#all.some(({ job }) => job.hasAny);
+  /** Whether the stored state may need an alarm. */
+  get mayHaveWork(): boolean {
+    return this.#all.some(({ job }) => job.mayHaveWork);
   }
 
   /** When the next alarm is needed; null if only a write can cause work. */

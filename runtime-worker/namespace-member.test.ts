@@ -1,5 +1,6 @@
 /** Housekeeping of a member that restarts all the time, and whose alarm is late. */
 import { afterEach, expect, test, vi } from "vitest";
+import { Journal } from "../adapters/durable-object-storage/journal.ts";
 import { hasPagedFormat } from "../adapters/durable-object-storage/schema.ts";
 import { LATEST_STATE_VERSION } from "../core/store/state-machine-version.ts";
 import { putOf } from "../test/helpers/sample-backup.ts";
@@ -95,4 +96,68 @@ test("the tables are migrated by alarms, and only after the upgrade hold", async
   await (await wake()).handleAlarm();
   alarm.at = null;
   expect([hasPagedFormat(db.sql), await statusOf(await wake(), "GET", "/v1/kv/a"), alarm.at]).toEqual([true, 200, null]);
+});
+
+test("a long journal is read by only one wake-up", async () => {
+  const { db, wake } = objectOf();
+  const member = await wake();
+  for (let n = 0; n < 70; n++) await member.replica.propose(putOf(`k${n}`, "1"));
+  await wake();
+  expect(new Journal(db.sql, Infinity).load()).toHaveLength(0);
+  expect(await statusOf(await wake(), "GET", "/v1/kv/k69")).toBe(200);
+});
+
+/** An object with a subscription to the prefix `a`, and with a push target for the queue `pushed`, after its last alarm. */
+async function idleObject() {
+  const object = objectOf(undefined, { PUSH_HOSTS: "127.0.0.1" });
+  const member = await object.wake();
+  const declarations = { "subscriptions/s": { source: { prefix: "a" }, queue: "q" }, "queues/pushed/target": { url: "http://127.0.0.1/" } };
+  for (const [path, body] of Object.entries(declarations)) {
+    const reply = await member.app.app.fetch(new Request(`http://store/v1/${path}`, { method: "PUT", body: JSON.stringify(body) }));
+    expect(reply.ok).toBe(true);
+  }
+  while (object.alarm.at !== null) {
+    advance(6_000);
+    object.alarm.at = null;
+    await member.handleAlarm();
+  }
+  return object;
+}
+
+test("an unrelated write beside a subscription costs two rows and no alarm, and compacting it causes no reset", async () => {
+  const { db, alarm, wake } = await idleObject();
+  const before = db.rowsWritten;
+  const { replica } = await wake();
+  const revision = replica.store.revision + 2;
+  await replica.propose(putOf("b", "1"));
+  expect(alarm.at).toBeNull();
+  await until("the checkpoint", () => replica.store.revision === revision);
+  expect(db.rowsWritten - before).toBe(2);
+  await replica.propose({ kind: "compact", revision });
+  const next = await wake();
+  await next.handleAlarm();
+  expect([alarm.at, next.replica.store.revision]).toEqual([null, revision]);
+});
+
+test("a change between unrelated writes reaches its subscription, even if its alarm is lost", async () => {
+  const { alarm, wake } = await idleObject();
+  const { replica } = await wake();
+  for (const key of ["b", "a", "c"]) await replica.propose(putOf(key, "1"));
+  expect(alarm.at).not.toBeNull();
+  alarm.at = null;
+  const next = await wake();
+  expect(alarm.at).not.toBeNull();
+  await next.handleAlarm();
+  expect(await (await next.app.app.fetch(new Request("http://store/v1/queues/q"))).json()).toMatchObject({ visible: 1 });
+});
+
+test.each(["", "?delay=1h"])("a wake-up replaces the lost alarm of a message to push%s", async (query) => {
+  const { alarm, wake } = await idleObject();
+  const member = await wake();
+  expect(alarm.at).toBeNull();
+  expect(await statusOf(member, "DELETE", "/v1/subscriptions/s")).toBeLessThan(300);
+  expect(await statusOf(member, "POST", `/v1/queues/pushed${query}`)).toBeLessThan(300);
+  alarm.at = null;
+  await wake();
+  expect(alarm.at).not.toBeNull();
 });

@@ -119,6 +119,7 @@ export class NamespaceMember {
   /** Opens the storage, and initialises it if it is new. @throws QuorateError unimplemented if a newer release has written the tables */
   static async open(options: MemberOptions): Promise<NamespaceMember> {
     const member = new NamespaceMember(options);
+    member.#shortenJournal();
     await member.#alarm.load();
     await member.replica.start();
     member.#armAlarm();
@@ -220,11 +221,20 @@ export class NamespaceMember {
     this.app = { ...app, app: { fetch: (request, connection) => this.#serve(() => app.app.fetch(request, connection)) } };
   }
 
+  /** An object that cannot write must still open, to serve reads. */
+  #shortenJournal(): void {
+    try {
+      this.#state.tables.shortenJournal();
+    } catch (error) {
+      this.#onError(error, { what: "a checkpoint, which is tried again at the next wake-up" });
+    }
+  }
+
   /** The platform drops an alarm after six failures, so due work may have none. */
   #armAlarm(): void {
     this.#authRevision = this.replica.store.auth.revision;
     // Must come first: schedule times are not in the tables, so an existing alarm covers them, but one set below would not.
-    if (this.#alarm.at === null && this.#jobs.hasAny) this.#alarm.notLaterThan(clock.wallMs());
+    if (this.#alarm.at === null && this.#jobs.mayHaveWork) this.#alarm.notLaterThan(clock.wallMs());
     this.#advanceAlarm();
   }
 

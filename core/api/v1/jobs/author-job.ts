@@ -16,7 +16,7 @@ import { jsonValue } from "../../../recipes/push/target.ts";
 import { modifiedAt, putOp, readOf, txnOf } from "../../../recipes/requests.ts";
 import { objectIn } from "../../../recipes/stored.ts";
 import { ROOT } from "../../../store/auth/auth-store.ts";
-import type { KeyRange, TxnRequest } from "../../../store/command.ts";
+import type { KeyRange, KeyValue, TxnRequest } from "../../../store/command.ts";
 import { isInRange } from "../../../store/mvcc/key-range.ts";
 import { REVOCATION_LIST } from "../../../store/revocation-list.ts";
 import type { RevisionRecord } from "../../../store/version-store-port.ts";
@@ -50,6 +50,10 @@ export class AuthorJob extends LeaderJob {
 
   isConcernedBy({ kvs }: RevisionRecord): boolean {
     return kvs.some(({ key, version }) => version > 0 && (isInRange(key, REVOCATION_LIST) || isInRange(key, this.#list))) && this.hasAny;
+  }
+
+  protected override isIdle({ key }: KeyValue): boolean {
+    return !this.#updater.isOutdated(key);
   }
 
   protected get nextAtMs(): null {
@@ -117,7 +121,7 @@ class AuthorUpdater {
     const outdated: Bytes[] = [];
     for (let rest = this.#list; ; await scheduler.pause()) {
       const { kvs, more } = member.store.range(readOf(rest, { limit: PAGE_KEYS, keysOnly: true, skipCount: true }));
-      for (const { key } of kvs) if (this.#plan(key) !== undefined) outdated.push(key);
+      for (const { key } of kvs) if (this.isOutdated(key)) outdated.push(key);
       if (!more) break;
       rest = { ...rest, key: successor(kvs.at(-1)!.key) };
     }
@@ -131,6 +135,10 @@ class AuthorUpdater {
     for (const key of keys) {
       for (let request; (request = this.#plan(key)) !== undefined;) if ((await store.txn(request)).succeeded) break;
     }
+  }
+
+  isOutdated(listed: Bytes): boolean {
+    return this.#plan(listed) !== undefined;
   }
 
   /** undefined if the declaration is up to date. */

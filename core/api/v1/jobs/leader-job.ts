@@ -4,7 +4,7 @@
  */
 import { isQuorateError } from "../../../errors.ts";
 import { readOf } from "../../../recipes/requests.ts";
-import type { KeyRange } from "../../../store/command.ts";
+import type { KeyRange, KeyValue } from "../../../store/command.ts";
 import type { RevisionRecord } from "../../../store/version-store-port.ts";
 import type { V1Services } from "../framework/services.ts";
 import { type JobKind, JobProblems } from "./job-problems.ts";
@@ -13,6 +13,8 @@ import { type JobKind, JobProblems } from "./job-problems.ts";
 const RETRY_MS = { first: 250, timer: 2_000, alarm: 60_000 };
 /** Limits of the timer for work that becomes due during `runDue`. */
 const TIMER_MS = { min: 50, max: 60_000 };
+/** Declarations that are inspected on each wake-up. With more of them, the job is run instead. */
+const INSPECTED_MAX = 100;
 
 export abstract class LeaderJob {
   readonly problems: JobProblems;
@@ -50,6 +52,19 @@ export abstract class LeaderJob {
   /** Whether the store has anything that this job looks after. Reads at most one key. */
   get hasAny(): boolean {
     return this.#services.member.store.range(readOf(this.#declarations, { limit: 1, keysOnly: true, skipCount: true })).kvs.length > 0;
+  }
+
+  /** For a runtime that wakes up without an alarm, which may have been lost: false if only a write can give the job work. */
+  get mayHaveWork(): boolean {
+    const { kvs, more } = this.#services.member.store.range(
+      readOf(this.#declarations, { limit: INSPECTED_MAX, keysOnly: true, skipCount: true }),
+    );
+    return more || !kvs.every((kv) => this.isIdle(kv));
+  }
+
+  /** Whether the store shows that a declaration needs no work, now or later. Its value is not loaded. */
+  protected isIdle(_declaration: KeyValue): boolean {
+    return false;
   }
 
   /** When the job has to run next, by the store's clock; null if it has no deadline. */

@@ -3,10 +3,12 @@
  * other. One watch of all queues wakes the lanes; a store without targets has none. Running on two members at once is harmless.
  */
 import { type Bytes, successor } from "../../../bytes/bytes.ts";
-import { QUEUES_PREFIX, SECRETS, queueOfSecrets, queueOfSegment, secretsKey } from "../../../recipes/push/target-keys.ts";
+import { QUEUES_PREFIX, SECRETS, queueOfSecrets, queueOfSegment, secretsKey, targetKey } from "../../../recipes/push/target-keys.ts";
+import { queueKey } from "../../../recipes/queues/queue-keys.ts";
 import { wakesConsumer } from "../../../recipes/queues/queue-take.ts";
 import { keysUnder, oneKey, readOf } from "../../../recipes/requests.ts";
 import { ROOT } from "../../../store/auth/auth-store.ts";
+import type { KeyRange, KeyValue } from "../../../store/command.ts";
 import type { RevisionRecord } from "../../../store/version-store-port.ts";
 import type { WatchEvent, Watcher } from "../../../store/watch/watcher.ts";
 import type { V1Services } from "../framework/services.ts";
@@ -59,6 +61,15 @@ export class PushJob extends LeaderJob {
       if (queue !== undefined && (changesTarget(rest!) || wakesConsumer(version === 0 ? "delete" : "put", rest!, null))) queues.add(queue);
     }
     return [...queues].some((queue) => store.range(readOf(oneKey(secretsKey(queue)), { keysOnly: true })).kvs.length > 0);
+  }
+
+  /** The queue has no visible, delayed or in-flight message, and has not been deleted, which leaves secrets to remove. */
+  protected override isIdle({ key }: KeyValue): boolean {
+    const { store } = this.#services.member;
+    const has = (range: KeyRange): boolean => store.range(readOf(range, { limit: 1, keysOnly: true, skipCount: true })).kvs.length > 0;
+    const queue = queueOfSecrets(key);
+    if (queue === undefined) return true;
+    return has(oneKey(targetKey(queue))) && !["i/", "d/", "f/"].some((state) => has(keysUnder(queueKey(queue, state))));
   }
 
   /** While the job is active, each lane has its own timer. */

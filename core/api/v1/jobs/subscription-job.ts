@@ -26,6 +26,7 @@ import type { RevisionRecord } from "../../../store/version-store-port.ts";
 import { RangeIndex } from "../../../store/watch/range-index.ts";
 import type { Watcher } from "../../../store/watch/watcher.ts";
 import type { V1Services } from "../framework/services.ts";
+import { IdleCheckpoint, isCaughtUp } from "./idle-checkpoint.ts";
 import { contextAs } from "./job-context.ts";
 import { LeaderJob, earliest } from "./leader-job.ts";
 import { type FeedStep, SubscriptionFeed } from "./subscription-feed.ts";
@@ -66,6 +67,7 @@ export class SubscriptionJob extends LeaderJob {
   #checkpointed = 0;
   #checkpointAtMs: number | null = null;
   #isCheckpointing = false;
+  readonly #idleCheckpoint: IdleCheckpoint;
   /** The last compacted revision that caused a checkpoint. If that fails, the next one waits as usual. */
   #urgentFor = 0;
   /** Whether there may be cursors without a declaration. */
@@ -78,6 +80,7 @@ export class SubscriptionJob extends LeaderJob {
   constructor(services: V1Services) {
     super(services, "subscription", SUBSCRIPTIONS);
     this.#services = services;
+    this.#idleCheckpoint = new IdleCheckpoint(services, (request) => this.track(this.#write(request)));
   }
 
   get stats(): SubscriptionStats {
@@ -93,14 +96,23 @@ export class SubscriptionJob extends LeaderJob {
     this.#declarations = undefined;
     for (const key of this.#feeds.keys()) this.#remove(key);
     this.#checkpointAtMs = null;
+    this.#idleCheckpoint.cancel();
   }
 
-  isConcernedBy({ kvs }: RevisionRecord): boolean {
+  override get mayHaveWork(): boolean {
+    const { store } = this.#services.member;
+    return this.hasAny && !isCaughtUp(keyValueAt(store, CHECKPOINT_KEY), store.revision);
+  }
+
+  isConcernedBy(record: RevisionRecord): boolean {
+    const { kvs } = record;
     if (kvs.length === 1 && kvs[0]!.key === CHECKPOINT_KEY) return false;
-    if (kvs.some(({ key }) => isInRange(key, SUBSCRIPTIONS))) return true;
-    if (this.#declarations === undefined) return this.hasAny;
-    if (this.#feeds.size === 0) return false;
-    if (this.#checkpointAtMs === null) return true;
+    if (kvs.some(({ key }) => isInRange(key, SUBSCRIPTIONS))) {
+      this.#idleCheckpoint.cancel();
+      return true;
+    }
+    if (this.#declarations === undefined ? !this.hasAny : this.#feeds.size === 0) return false;
+    if (this.#checkpointAtMs === null) return !this.#idleCheckpoint.cover(record);
     for (const { queueRange } of this.#held) if (kvs.some(({ key }) => isInRange(key, queueRange))) return true;
     const sources = (this.#sources ??= this.#indexOfSources());
     return kvs.some(({ key }) => [...sources.containing(key)].length > 0);
@@ -255,6 +267,7 @@ export class SubscriptionJob extends LeaderJob {
     const { member, host } = this.#services;
     const { store } = member;
     if (this.#isCheckpointing || this.#feeds.size === 0 || store.revision <= this.#checkpointed) return;
+    if (this.#checkpointAtMs === null && (this.#idleCheckpoint.isPending || !this.mayHaveWork)) return;
     // After a compaction, only this job's watchers know that nothing was lost.
     const isUrgent =
       store.compactedRevision > this.#checkpointed && this.#urgentFor !== store.compactedRevision && this.#running.size === 0;
