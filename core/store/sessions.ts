@@ -249,17 +249,6 @@ export class MemorySessionTable implements SessionTable {
   }
 }
 
-/** Drops the oldest results of the largest table, until all in-memory tables together fit the limit. */
-export function fitResults(all: readonly SessionTable[], charsMax: number): void {
-  const tables = all.filter((table) => table instanceof MemorySessionTable);
-  for (;;) {
-    const excess = tables.reduce((sum, { chars }) => sum + chars, 0) - charsMax;
-    if (excess <= 0) return;
-    const largest = tables.reduce((one, other) => (other.chars > one.chars ? other : one));
-    largest.dropResults(Math.max(0, largest.chars - excess));
-  }
-}
-
 /**
  * Returns the stored outcome if the command was already executed; undefined if it is new.
  * @throws QuorateError sequencePassed, keyReused, resultNotKept

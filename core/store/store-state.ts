@@ -5,7 +5,7 @@ import { LeasedKeys } from "./lease/leased-keys.ts";
 import { MemoryStateStorage } from "./memory-state-storage.ts";
 import type { TransactionContext } from "./mvcc/transaction.ts";
 import { FIRST_STATE_VERSION } from "./state-machine-version.ts";
-import { fitResults } from "./sessions.ts";
+import { ResultLimit } from "./result-limit.ts";
 import { AuthStore } from "./auth/auth-store.ts";
 import { Alarms } from "./alarms.ts";
 import { HashMark } from "./hash-mark.ts";
@@ -52,6 +52,8 @@ export interface ParentLink {
 export class StoreState {
   readonly #options: StateMachineOptions;
   readonly #storage: StateStorage;
+  /** Shared by the default store and all namespaces. */
+  readonly resultLimit: ResultLimit;
   /** undefined for the default store. */
   readonly parent: ParentLink | undefined;
   /** Empty, except in the default store. */
@@ -94,6 +96,12 @@ export class StoreState {
     this.versions = versions;
     this.leases = leases;
     this.sessions = storage.sessions;
+    this.resultLimit =
+      this.parent?.state.resultLimit ??
+      new ResultLimit(options.sessionResultChars ?? Infinity, () => [
+        this.sessions,
+        ...Array.from(this.namespaces.all(), ([, { state }]) => state.sessions),
+      ]);
     this.#load();
     this.rules = this.parent?.state.rules ?? this.rules;
     this.watchCount = new WatchCount(watchLimits.watchersMax, this.parent?.state.watchCount);
@@ -170,9 +178,7 @@ export class StoreState {
 
   /** Evicts stored session results until the default store and all namespaces together fit `sessionResultChars`. */
   fitResults(): void {
-    const { sessions, namespaces } = this.parent?.state ?? this;
-    const others = Array.from(namespaces.all(), ([, { state }]) => state.sessions);
-    fitResults([sessions, ...others], this.#options.sessionResultChars ?? Infinity);
+    this.resultLimit.enforce(this.sessions);
   }
 
   /** The hash that snapshots store. */

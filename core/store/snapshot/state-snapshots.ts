@@ -85,6 +85,7 @@ export function replaceState(state: StoreState, read: ForeignState, transaction:
     state.leases.adopt(read.leases);
     state.alarms.load(read.alarms);
     state.sessions.adopt(read.sessions);
+    state.resultLimit.invalidate();
     state.auth.load(read.auth);
     state.savedAuth = read.auth;
     state.clockMs = read.header.clockMs;
