@@ -8,7 +8,7 @@ import { NodeOutbound } from "../adapters/outbound/node-outbound.ts";
 import { nodeProber } from "../adapters/outbound/node-prober.ts";
 import { consoleRoutes } from "../core/api/app/console.ts";
 import { type App, type AppDeps, createApp, bodyBytesMaxFor } from "../core/api/app/create-app.ts";
-import { storeApis } from "../core/api/app/store-apis.ts";
+import { lazyStoreApis } from "../core/api/app/store-apis.ts";
 import { Authenticator, type AuthenticatorOptions } from "../core/api/auth/authenticator.ts";
 import { withBcrypt } from "../core/api/auth/bcrypt-hashes.ts";
 import { NamespaceAuthenticator } from "../core/api/auth/namespace-authenticator.ts";
@@ -199,8 +199,8 @@ function openStore(local: LocalMember, shared: SharedV1Deps, options: StoreOptio
   const jobServices = v1Services(v1);
   const jobs = createJobs(jobServices);
   const serve = (extra: Pick<AppDeps, "routes" | "metrics" | "counting" | "healthCounts">) => {
-    const { routes, services, sockets, watch, v2Counters } = tracing.views(
-      storeApis({
+    const { routes, etcdRoutes, services, sockets, watch, v2Counters } = tracing.views(
+      lazyStoreApis({
         v1,
         every,
         sha256: () => createHash("sha256"),
@@ -213,7 +213,8 @@ function openStore(local: LocalMember, shared: SharedV1Deps, options: StoreOptio
       }),
     );
     const http = httpDeps(local);
-    const served = createApp({ ...http, ...extra, member, routes: [...routes, ...extra.routes] });
+    const lazyRoutes = () => tracing.views({ routes: etcdRoutes(), services: [] }).routes;
+    const served = createApp({ ...http, ...extra, member, lazyRoutes, routes: [...routes, ...extra.routes] });
     return {
       served: { ...served, sockets: socketsOf(served, sockets, http.onError) },
       grpc: { services: grpcServices(services, { member, every }), watch, authenticator },

@@ -21,6 +21,8 @@ export interface AppDeps extends Pick<PipelineOptions, "bodyBytesMax" | "onError
   readonly member: Member;
   /** Routes of the views: v1, v2, v3. */
   readonly routes: readonly Route[];
+  /** See `RouteTable`. */
+  readonly lazyRoutes?: (() => readonly Route[]) | undefined;
   /** Default: no WebSockets. */
   readonly sockets?: SocketRoutes;
   /** Left out if `/metrics` is served elsewhere or not at all. */
@@ -58,7 +60,7 @@ export function createApp(deps: AppDeps): App {
     versionRoute(deps.release),
     ...(deps.metrics === undefined ? [] : [metricsRoute(deps.metrics)]),
   ];
-  const table = new RouteTable(routes, deps.counting);
+  const table = new RouteTable(routes, deps.counting, deps.lazyRoutes);
   const { member } = deps;
   const access = new Access(deps.access, {
     hasUsers: () => member.store.auth.enabled,

@@ -38,16 +38,27 @@ export interface StoreApis {
   readonly v2Counters: StoreCounters;
 }
 
-export function storeApis({ watchProgressMs = WATCH_PROGRESS_MS, hasV2 = true, ...options }: StoreApisOptions): StoreApis {
+/** `routes` has only those of v1. */
+export interface LazyStoreApis extends StoreApis {
+  /** Builds the routes of v2 and v3. */
+  readonly etcdRoutes: () => readonly Route[];
+}
+
+export function storeApis(options: StoreApisOptions): StoreApis {
+  const { etcdRoutes, ...apis } = lazyStoreApis(options);
+  return { ...apis, routes: [...etcdRoutes(), ...apis.routes] };
+}
+
+/** For hosts with many stores: etcd's routes take more memory than all the rest, and most stores never use them. */
+export function lazyStoreApis({ watchProgressMs = WATCH_PROGRESS_MS, hasV2 = true, ...options }: StoreApisOptions): LazyStoreApis {
   const v1 = { ...options.v1, memoryLimits: options.v1.memoryLimits ?? new MemoryLimits() };
   const etcd = { ...v1, ...options, version: ETCD_VERSION.server };
   const watch = new WatchService({ ...etcd, progressIntervalMs: watchProgressMs });
   const services = v3Services(etcd);
   const v2Counters = new StoreCounters();
-  const routes = [
+  const etcdRoutes = (): Route[] => [
     ...v3Routes({ ...etcd, services, watch }),
-    ...v1Routes(v1),
     ...(hasV2 ? v2Routes({ ...etcd, now: v1.wallMs, counters: v2Counters }) : []),
   ];
-  return { routes, services, watch, sockets: v1Sockets(v1), v2Counters };
+  return { routes: v1Routes(v1), etcdRoutes, services, watch, sockets: v1Sockets(v1), v2Counters };
 }

@@ -41,13 +41,14 @@ type Answer = Partial<Pick<ReflectionResponse, Exclude<keyof ReflectionResponse,
 
 /** @param services all other services of the server @returns one service for each version; they describe themselves too */
 export function reflectionServices(services: readonly Service[]): Service[] {
-  const call = (request: ReflectionRequest): Promise<ReflectionResponse> => Promise.resolve(catalogue.reply(request));
-  const own = VERSIONS.map((version): Service => {
+  let catalogue: Catalogue | undefined; // 120 kB for each store, and few clients use reflection
+  const call = (request: ReflectionRequest): Promise<ReflectionResponse> =>
+    Promise.resolve((catalogue ??= new Catalogue([...services, ...own])).reply(request));
+  const own: Service[] = VERSIONS.map((version): Service => {
     const { request, reply } = messagesOf(`grpc.reflection.${version}`);
     const method = erased({ kind: "bidiStream", name: "ServerReflectionInfo", paths: [], request, reply, call });
     return { name: `grpc.reflection.${version}.ServerReflection`, methods: [method] };
   });
-  const catalogue = new Catalogue([...services, ...own]);
   return own;
 }
 

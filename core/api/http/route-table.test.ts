@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { gate } from "../../../test/helpers/gate.ts";
 import { EMPTY, ascii } from "../../bytes/bytes.ts";
 import { InvariantError } from "../../invariant.ts";
@@ -16,6 +16,16 @@ const route = (method: Route["method"], path: string): Route => ({
 });
 
 const table = new RouteTable([route("POST", "/a"), route("*", "/a/*"), route("GET", "/a/b/*"), route("GET", "/c"), route("*", "/c")]);
+
+test("lazy routes are built once, by the first request that matches no other route", () => {
+  const build = vi.fn(() => [route("GET", "/c")]);
+  const lazy = new RouteTable([route("POST", "/a")], table, build);
+  expect(lazy.find("POST", "/a")?.path).toBe("/a");
+  expect(build).not.toHaveBeenCalled();
+  expect(lazy.find("GET", "/c")?.replies).toBe(table.find("GET", "/c")!.replies);
+  expect(lazy.find("GET", "/none")).toBeUndefined();
+  expect(build).toHaveBeenCalledOnce();
+});
 
 test.each([
   ["POST", "/a", "/a"],

@@ -74,13 +74,28 @@ export const withinBudget =
 export class RouteTable {
   readonly #router = new Router<TableRoute>();
   readonly #all: TableRoute[] = [];
+  readonly #counting: RouteTable | undefined;
+  #lazyRoutes: (() => readonly Route[]) | undefined;
 
-  /** @param counting a table that also counts the replies of this one, for routes that both have. Default: there is none */
-  constructor(routes: readonly Route[], counting?: RouteTable) {
-    for (const route of routes) this.#add(route, counting);
+  /**
+   * @param counting a table that also counts the replies of this one, for routes that both have. Default: there is none
+   * @param lazyRoutes builds further routes when a request first matches none of `routes`, so no wildcard of those may cover them
+   */
+  constructor(routes: readonly Route[], counting?: RouteTable, lazyRoutes?: () => readonly Route[]) {
+    this.#counting = counting;
+    this.#lazyRoutes = lazyRoutes;
+    for (const route of routes) this.#add(route);
   }
 
-  #add(route: Route, counting: RouteTable | undefined): void {
+  /** Adds the lazy routes, once. */
+  #complete(): Router<TableRoute> {
+    for (const route of this.#lazyRoutes?.() ?? []) this.#add(route);
+    this.#lazyRoutes = undefined;
+    return this.#router;
+  }
+
+  #add(route: Route): void {
+    const counting = this.#counting;
     const { path, kind, handle } = route;
     const known = counting === undefined ? undefined : counting.#declared(route);
     const { replies, codes, seconds, failedSeconds } = known ?? newCounts();
@@ -91,7 +106,7 @@ export class RouteTable {
 
   /** Finds a route by the path that it was declared with. */
   #declared({ method, path }: Route): TableRoute | undefined {
-    const found = this.#router.find(method, path);
+    const found = this.#complete().find(method, path);
     return found?.path === path ? found : undefined;
   }
 
@@ -99,15 +114,17 @@ export class RouteTable {
   find(method: string, path: string): TableRoute | undefined {
     const decoded = path.includes("%") ? decodePath(path) : undefined;
     // etcd decodes paths before it looks them up: `/%763/kv/put` is `/v3/kv/put`. It decodes only once.
-    return this.#router.find(method, decoded !== undefined && /^\/v[23][^%]*$/.test(decoded) ? decoded : path);
+    const wanted = decoded !== undefined && /^\/v[23][^%]*$/.test(decoded) ? decoded : path;
+    return this.#router.find(method, wanted) ?? this.#complete().find(method, wanted);
   }
 
   /** Whether the path exists for another method. */
   knows(path: string): boolean {
-    return this.#router.hasExact(path);
+    return this.#complete().hasExact(path);
   }
 
   all(): readonly TableRoute[] {
+    this.#complete();
     return this.#all;
   }
 }
