@@ -8,7 +8,7 @@ import { cpus, totalmem } from "node:os";
 import { scriptArguments } from "../scripts/script-arguments.ts";
 import { chromiumProgram } from "../test/helpers/chromium.ts";
 import { etcdVersion } from "../test/helpers/start-etcd.ts";
-import { contenders } from "./contender.ts";
+import { builtCommand, contenders } from "./contender.ts";
 import { UNARY_WORKLOADS } from "./load/requests.ts";
 import { hasH2load } from "./load/h2load.ts";
 import { hasWrk } from "./load/run-load.ts";
@@ -26,6 +26,7 @@ import { hostedRows } from "./workloads/hosted-rows.ts";
 import { recipeCpu } from "./workloads/recipe-cpu.ts";
 import { leases } from "./workloads/leases.ts";
 import { layers } from "./workloads/layers.ts";
+import { steadyState } from "./workloads/steady-state.ts";
 import { size } from "./workloads/size.ts";
 import { snapshotTransfer } from "./workloads/snapshot-transfer.ts";
 import { snapshotPause } from "./workloads/snapshot-pause.ts";
@@ -80,6 +81,7 @@ const WORKLOADS: Readonly<Record<string, () => Promise<readonly Row[]>>> = {
   "grpc-watch": () => watchFanOut(GRPC_FAN_OUTS, runOptions),
   "watch-scale": () => watchScale(runOptions),
   memory: () => memoryAndRestart(runOptions),
+  "steady-state": () => steadyState(builtCommand(), runOptions),
   size: () => size(runOptions),
   restore: () => restore(runOptions),
   layers: () => layers(runOptions),

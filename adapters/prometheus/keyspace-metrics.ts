@@ -1,4 +1,5 @@
 /** Metrics of the default store and the namespaces. Every metric in these tables covers both. */
+import { historyBytes, oldestChangeMs } from "../../core/replica/history-budget.ts";
 import type { Keyspace } from "../../core/replica/keyspace.ts";
 import type { Replica } from "../../core/replica/replica.ts";
 import type { Labels, Page } from "./page.ts";
@@ -20,6 +21,12 @@ const STATE: Readonly<Record<string, Metric>> = {
     "etcd_mvcc_db_total_size_in_use_in_bytes",
     "Bytes used by keys, values and history, without space not yet freed.",
     ({ store }) => store.sizeInUseBytes(),
+  ],
+  history_bytes: ["quorate_history_bytes", "Bytes used by overwritten and deleted versions.", ({ store }) => historyBytes(store)],
+  history_oldest_timestamp_seconds: [
+    "quorate_history_oldest_timestamp_seconds",
+    "When the oldest change in the history was made, in seconds since 1970; 0 if there is none, or it has no time.",
+    ({ store }) => Math.floor(oldestChangeMs(store) / 1_000),
   ],
   revision: ["etcd_debugging_mvcc_current_revision", "Current revision.", ({ store }) => store.revision],
   compact_revision: ["etcd_debugging_mvcc_compact_revision", "Revision of the last compaction.", ({ store }) => store.compactedRevision],
@@ -77,6 +84,7 @@ export function addKeyspaces(page: Page, replica: Replica): void {
   page.gauge("etcd_debugging_mvcc_db_total_size_in_bytes", "Older name of etcd_mvcc_db_total_size_in_bytes.", () =>
     defaultKeyspace.store.sizeBytes(),
   );
+  page.gauge("quorate_history_budget_enabled", "1 if the retention of history is auto.", () => Number(defaultKeyspace.hasHistoryBudget));
   for (const [name, help, read] of OPERATIONS) {
     counter(`etcd_mvcc_${name}`, help, read);
     counter(`etcd_debugging_mvcc_${name}`, help, read);

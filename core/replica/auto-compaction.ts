@@ -1,6 +1,6 @@
 /**
  * Automatic compaction with etcd's two modes: `periodic` keeps all revisions of a period of time, and `revision` keeps a number of latest
- * revisions (etcd documentation, "Maintenance", auto compaction).
+ * revisions (etcd documentation, "Maintenance", auto compaction). The default of a server is in history-budget.ts.
  */
 
 /** What automatic compaction keeps. */
@@ -16,6 +16,8 @@ export type AutoCompactionPolicy = (
 ) & {
   /** Set if the operator did not configure this retention: the oldest history is then deleted when writes need space. Default: false. */
   readonly compactsForSpace?: boolean;
+  /** Whether history is limited to its budget: always, or unless an earlier release founded the cluster. Default: never. */
+  readonly budget?: "always" | "ifNewCluster";
 };
 
 /** Interval between compactions in mode `revision`, as in etcd. */

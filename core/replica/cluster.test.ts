@@ -697,6 +697,22 @@ describe("Replica on RaftConsensus", () => {
     expect(since()).toEqual([ALWAYS, ALWAYS, ALWAYS]);
   });
 
+  test.each([
+    ["every member of a new cluster stores when it was founded", false],
+    ["a member that first starts after one of an earlier release does not make the cluster a new one", true],
+  ])("%s", async (_, isOld) => {
+    const leader = await three();
+    const { consensus } = cluster.members.get(leader)!;
+    const { meta } = consensus.members().find(({ id }) => id === leader)!;
+    const started = formatMemberMeta({ ...meta, boot: 1, diskId: consensus.identity.diskId });
+    await cluster.run(1_000);
+    if (isOld) await cluster.during(Promise.resolve(consensus.changeMembership({ add: [{ id: leader, meta: started, as: "voter" }] })));
+    cluster.publish = true;
+    await cluster.run(5_000);
+    expect(consensus.members().map((one) => one.meta.rules)).toEqual(IDS.map(() => LATEST_STATE_VERSION));
+    expect([...new Set(consensus.members().map((one) => one.meta.foundedAt))]).toEqual([isOld ? undefined : expect.any(Number)]);
+  });
+
   test("ids are never reused, neither those of members nor those of removed ones, even if the random numbers repeat", async () => {
     const leader = await three();
     const add = async (port: number) =>

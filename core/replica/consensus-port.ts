@@ -90,6 +90,8 @@ export interface MemberMeta {
   readonly rules?: number | undefined;
   /** When the member first published this version, by the store's clock; `ALWAYS` if that was at its first start. A downgrade resets it. */
   readonly rulesSince?: number | undefined;
+  /** When the cluster first started, by the store's clock. Undefined if a release without the history budget founded it. */
+  readonly foundedAt?: number | undefined;
 }
 
 /** Value of `MemberMeta.rulesSince` if the member never ran an earlier release. */
@@ -102,8 +104,8 @@ export function parseMemberMeta(text: string | undefined): MemberMeta {
 }
 
 /** Encodes the metadata of a member for a configuration. */
-export function formatMemberMeta({ name, peerUrls, clientUrls, boot, diskId, start, rules, rulesSince }: MemberMeta): string {
-  const started = boot === undefined ? {} : { boot, diskId: diskId ?? "0", start, rules, rulesSince };
+export function formatMemberMeta({ name, peerUrls, clientUrls, boot, diskId, start, rules, rulesSince, foundedAt }: MemberMeta): string {
+  const started = boot === undefined ? {} : { boot, diskId: diskId ?? "0", start, rules, rulesSince, foundedAt };
   return JSON.stringify({ name, peerUrls, clientUrls, ...started });
 }
 

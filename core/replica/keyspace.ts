@@ -11,6 +11,7 @@ import type { StateWriter } from "../store/snapshot/snapshot.ts";
 import type { StateMachine } from "../store/state-machine.ts";
 import { AlarmManager } from "./alarm-manager.ts";
 import { AutoCompaction, type AutoCompactionPolicy } from "./auto-compaction.ts";
+import { HISTORY_MS_MIN, findBudgetCompaction } from "./history-budget.ts";
 import { LeaseClock } from "./lease-clock.ts";
 import { Lessor, type LessorOptions } from "./lessor.ts";
 import { COMPACTION_SLICE } from "./limits.ts";
@@ -21,6 +22,8 @@ import type { ReplicaOptions } from "./replica-options.ts";
 import { KeyspaceStats } from "./stats.ts";
 import { NAMESPACE_STATE_VERSION } from "../store/state-machine-version.ts";
 
+const BUDGET_CHECK_MS = 10_000;
+
 /** What the replica provides to all its keyspaces. */
 export interface KeyspaceHost
   extends
@@ -29,6 +32,8 @@ export interface KeyspaceHost
   /** Its `propose` appends to the shared log. */
   readonly cluster: Cluster & Pick<Member, "propose">;
   readonly autoCompaction: AutoCompactionPolicy;
+  /** See `MemberMeta.foundedAt`. */
+  readonly foundedAt: () => number | undefined;
   /** Runs a background job, and logs its failure with `details`. */
   readonly background: (what: string, job: () => Promise<unknown>, details: Record<string, unknown>) => void;
   /** Starts freeing the memory of compacted history. */
@@ -68,6 +73,7 @@ export class Keyspace extends ForwardingCluster implements Member {
   readonly #defaultQuotaBytes: number;
   /** Whether the namespace was deleted or unloaded. Another instance then has its name. */
   #isDropped = false;
+  #budgetCheckedAt = -Infinity;
 
   constructor(host: KeyspaceHost, { name, store, deadlines = new LeaseClock(), onCommit }: KeyspaceOptions) {
     super(host.cluster);
@@ -204,8 +210,24 @@ export class Keyspace extends ForwardingCluster implements Member {
   lead(term: Term, now: number, elapsed: number): void {
     this.lessor.lead(term, now, elapsed);
     if (!this.exists) return; // a compaction would create it
-    const revision = this.#autoCompaction.due(now, this.store.revision, this.store.compactedRevision);
+    const revision = this.#autoCompaction.due(now, this.store.revision, this.store.compactedRevision) ?? this.#checkBudget(now);
     if (revision !== undefined) this.#background("automatic compaction", () => this.propose({ kind: "compact", revision }));
+  }
+
+  get hasHistoryBudget(): boolean {
+    const { budget } = this.#host.autoCompaction;
+    return budget === "always" || (budget === "ifNewCluster" && this.#host.foundedAt() !== undefined);
+  }
+
+  /** @returns the revision to compact at, if the history exceeds its budget */
+  #checkBudget(now: number): number | undefined {
+    if (now - this.#budgetCheckedAt < BUDGET_CHECK_MS) return undefined;
+    this.#budgetCheckedAt = now;
+    if (!this.hasHistoryBudget) return undefined;
+    const { dueMs, commandMs } = this.time();
+    // History that came with a backup is kept for the minimum time too.
+    if (dueMs - (this.#host.foundedAt() ?? -Infinity) < HISTORY_MS_MIN) return undefined;
+    return findBudgetCompaction(this.store, commandMs);
   }
 
   /** Called when this member gains or loses leadership. */

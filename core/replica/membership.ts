@@ -112,6 +112,11 @@ export class Membership {
     return this.#role.learner;
   }
 
+  /** See `MemberMeta.foundedAt`. Every member gets a copy when it starts, so that it outlasts the founders. */
+  get foundedAt(): number | undefined {
+    return this.#options.consensus.members().find(({ meta }) => meta.foundedAt !== undefined)?.meta.foundedAt;
+  }
+
   /** All members, ordered by id. */
   list(): readonly PeerInfo[] {
     const { consensus, attributes } = this.#options;
@@ -260,7 +265,9 @@ export class Membership {
         const since = meta.rules === rules ? meta.rulesSince : undefined;
         const now = meta.boot === undefined ? ALWAYS : this.#options.storeMs(); // at its first start, there is no earlier release to return to
         const rulesSince = rules === undefined ? undefined : (since ?? now);
-        return changeOf(member, { name, clientUrls, boot, diskId, start, rules, rulesSince, peerUrls }, status);
+        const isFirst = this.#options.consensus.members().every((one) => one.meta.boot === undefined);
+        const foundedAt = isFirst ? this.#options.storeMs() : this.foundedAt;
+        return changeOf(member, { name, clientUrls, boot, diskId, start, rules, rulesSince, foundedAt, peerUrls }, status);
       }
     }
   }

@@ -6,6 +6,8 @@ import { type Bytes, EMPTY, ascii } from "../bytes/bytes.ts";
 import { deleteOp, keysUnder, oneKey, putOp, readOf, txnOf } from "../recipes/requests.ts";
 import type { CommandBody, Operation } from "../store/command.ts";
 import type { AutoCompactionPolicy } from "./auto-compaction.ts";
+import { historyBytes } from "./history-budget.ts";
+import type { MemberAttributes } from "./membership.ts";
 import { RaftConsensus } from "./raft-consensus.ts";
 import { Replica } from "./replica.ts";
 import { Solo } from "./solo.ts";
@@ -24,6 +26,7 @@ class Host {
   /** The log waits for it before each write. */
   gate: Promise<void> = Promise.resolve();
   readonly notices: string[] = [];
+  attributes: MemberAttributes | null = null;
   replica!: Replica;
 
   async start(autoCompaction: AutoCompactionPolicy, consensus: "solo" | "raft" = "solo"): Promise<void> {
@@ -49,7 +52,7 @@ class Host {
       quotaBytes: QUOTA_BYTES,
       autoCompaction,
       strictReconfigCheck: true,
-      attributes: () => null,
+      attributes: () => this.attributes,
       onFailed: (error) => {
         throw error;
       },
@@ -148,6 +151,32 @@ describe("history", () => {
       const { revision, compactedRevision } = host.replica.store;
       expect(revision - compactedRevision).toBeGreaterThanOrEqual(Math.min(20, revision));
     }
+  });
+});
+
+describe("the history budget", () => {
+  const MIB = 2 ** 20;
+  const historyAfter = async (minutes: number): Promise<number> => {
+    host.now += minutes * 60_000;
+    await host.run(500);
+    return Math.round(historyBytes(host.replica.defaultKeyspace.store) / MIB);
+  };
+
+  test.each([
+    ["a new cluster keeps the minimum", "ifNewCluster", true, 1, 63],
+    ["more live data keeps more", "ifNewCluster", true, 35, 70],
+    ["an earlier cluster keeps everything", "ifNewCluster", false, 1, 80],
+    ["an earlier cluster can opt in", "always", false, 1, 63],
+  ] as const)("after an hour, %s", async (_, budget, isNew, liveMib, keptMib) => {
+    if (isNew) host.attributes = { name: "one", clientUrls: [], peerUrls: ["http://one"] };
+    await host.start({ ...DEFAULT, budget }, "raft");
+    host.replica.quotaBytes = 1_000 * MIB;
+    await host.run(3_000);
+    await historyAfter(120);
+    const value = ascii("x".repeat(MIB));
+    for (let n = 0; n < liveMib + 80; n++) await host.put(keyOf(n % liveMib), value);
+    expect(await historyAfter(59)).toBe(80);
+    expect(await historyAfter(2)).toBe(keptMib);
   });
 });
 

@@ -182,6 +182,7 @@ export class Replica implements Member {
     const host: KeyspaceHost = {
       ...options,
       cluster: this,
+      foundedAt: () => this.#membership.foundedAt,
       isFull: (reserve) => this.#leaseCount >= (options.leasesMax ?? LEASES_MAX) + reserve,
       leaderTerm,
       callLeader,

@@ -180,6 +180,7 @@ test.each([
 
 test.each([
   ["periodic", "0", { mode: "off" }],
+  ["periodic", "auto", { mode: "off", compactsForSpace: true, budget: "always" }],
   ["periodic", "2", { mode: "periodic", retentionMs: 7_200_000 }],
   ["periodic", "1h30m", { mode: "periodic", retentionMs: 5_400_000 }],
   ["revision", "0", { mode: "off" }],

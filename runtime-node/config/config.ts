@@ -207,7 +207,8 @@ const PING_INTERVAL_MS_MIN = 1_000;
 /** Parses the settings of automatic compaction. @throws ConfigError if the retention does not fit the mode */
 export function compactionPolicy(settings: Settings, source = "--auto-compaction-retention"): AutoCompactionPolicy {
   const amount = settings["auto-compaction-retention"];
-  if (amount === undefined) return { mode: "off", compactsForSpace: true };
+  if (amount === undefined) return { mode: "off", compactsForSpace: true, budget: "ifNewCluster" };
+  if (amount.toLowerCase() === "auto") return { mode: "off", compactsForSpace: true, budget: "always" };
   const fail = (): never => {
     throw new ConfigError(refusal(source, amount, metaOf("auto-compaction-retention").wants));
   };

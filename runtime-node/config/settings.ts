@@ -247,10 +247,12 @@ const SETTINGS = {
       .describe("Whether --auto-compaction-retention is a time or a number of revisions."),
     "auto-compaction-retention": text(
       "AMOUNT",
-      "hours (1), a duration (30m, 1h30m), or in revision mode a number of revisions; 0 for never",
+      "hours (1), a duration (30m, 1h30m), or in revision mode a number of revisions; 0 for never; or auto",
     )
       .optional()
-      .describe("How much history to keep; older history is deleted. Default: all, until writes need its space."),
+      .describe(
+        "How much history to keep; older history is deleted. auto keeps 64 MiB, twice the live data or the last hour, whichever is most, unless writes need the space. Default: auto; in a cluster that was founded before auto existed, all until writes need the space.",
+      ),
   },
   Backups: {
     "backup-to": text("TARGET", "a directory, or s3://BUCKET/PREFIX")

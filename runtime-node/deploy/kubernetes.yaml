@@ -97,7 +97,7 @@ spec:
             - name: QUORATE_ADVERTISE_CLIENT_URLS
               value: http://$(QUORATE_NAME).quorate-members:2379
             - name: QUORATE_AUTO_COMPACTION_RETENTION
-              value: 1h
+              value: auto
           ports:
             - { name: client, containerPort: 2379 }
             - { name: peer, containerPort: 2380 }

@@ -39,6 +39,7 @@ test("finds no problem on a healthy member, and leaves no files on its disk", as
   expect(stdout).toContain("disk: a write is synced to disk in");
   expect(stdout).toContain(`ok      member ${right.url}`);
   expect(stdout).toMatch(/^ok {6}clocks: members and this machine agree within \d+ ms$/m);
+  expect(stdout).toMatch(/^ok {6}history: takes 0 B on each member/m);
   expect(code).toBe(0);
   expect(readdirSync(folder)).toEqual([]);
 });

@@ -1,18 +1,14 @@
 /** Checks the age of the last scheduled backup, by the metrics of a member. */
-import type { Cluster } from "../commands/cluster/cluster.ts";
 import type { Finding } from "./finding.ts";
-import { metricsAt } from "./metrics.ts";
 
 /** As in the alert `QuorateBackupTooOld`. */
 const INTERVALS_MAX = 2;
 const ADVICE = 'Search the log of the leader for "backup failed"';
 
-/** @returns undefined if the member takes no backups, or does not serve its metrics at this endpoint */
-export async function backups(cluster: Cluster, endpoint: string): Promise<Finding | undefined> {
-  return judgeBackups(await metricsAt(cluster, endpoint), Date.now());
-}
-
-/** @param page metrics in Prometheus' text format */
+/**
+ * @param page metrics in Prometheus' text format
+ * @returns undefined if the member takes no backups, or does not serve its metrics at this endpoint
+ */
 export function judgeBackups(page: string, nowMs: number): Finding | undefined {
   const secondsOf = (name: string): number => Number(new RegExp(`^quorate_backup_${name}_seconds (\\S+)$`, "m").exec(page)?.[1]);
   const [last, interval] = [secondsOf("last_success_timestamp"), secondsOf("interval")];

@@ -9,9 +9,11 @@ import type { Command } from "commander";
 import { readSettings } from "../../../config/config.ts";
 import { readConfigFile } from "../../../config/config-file.ts";
 import { listenAddresses, peerAddresses } from "../../doctor/addresses.ts";
-import { backups } from "../../doctor/backups.ts";
+import { judgeBackups } from "../../doctor/backups.ts";
 import { clocks } from "../../doctor/clocks.ts";
 import type { Finding } from "../../doctor/finding.ts";
+import { judgeHistory } from "../../doctor/history.ts";
+import { metricsAt } from "../../doctor/metrics.ts";
 import { endpointFindings, viewsOf } from "../../doctor/members.ts";
 import { namespaceAlarms, namespaceQuotas, surveyNamespaces } from "../../doctor/namespaces.ts";
 import { readTlsFiles } from "../../../tls/tls-files.ts";
@@ -82,9 +84,9 @@ async function checkCluster({ cluster, settings }: Run, early: boolean): Promise
   if (answering.length === 0) return found;
   const silent = diagnosis?.isPartitioned === false ? diagnosis.members.flatMap(({ name, reachable }) => (reachable ? [] : [name])) : [];
   const clock = await clocks(cluster, answering);
-  const [survey, backup, addresses] = await Promise.all([
+  const [survey, metrics, addresses] = await Promise.all([
     surveyNamespaces(cluster, answering[0]!),
-    backups(cluster, answering[0]!),
+    metricsAt(cluster, answering[0]!),
     peerAddresses(views.members, settings.commandTimeoutMs, silent),
   ]);
   const reported = diagnosis?.namespaceAlarms?.flatMap(({ namespace }) => namespace ?? []);
@@ -92,7 +94,7 @@ async function checkCluster({ cluster, settings }: Run, early: boolean): Promise
     ...found,
     ...namespaceAlarms(survey, reported),
     ...namespaceQuotas(survey),
-    ...[backup, clock].filter((one) => one !== undefined),
+    ...[judgeHistory(metrics), judgeBackups(metrics, Date.now()), clock].filter((one) => one !== undefined),
     ...addresses,
   ];
 }

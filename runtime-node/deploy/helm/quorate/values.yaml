@@ -60,7 +60,8 @@ restore:
 
 # Further settings of the server, named as in docs/reference/configuration.md. A change restarts the members one by one.
 settings:
-  auto-compaction-retention: 1h
+  # At least an hour of history, unless writes need its space. A fixed period, such as 1h, can fill the quota of a namespace.
+  auto-compaction-retention: auto
 
 persistence:
   size: 10Gi
