@@ -1,8 +1,11 @@
 /**
  * Builds the package `quorate-client`: the client and what it needs of the core, without dependencies. Run by `npm pack`.
  *
- * Each source module stays a file of its own and is not minified, so that stack traces are readable and every bundler can drop the modules
- * that a program does not use.
+ * The code is built twice, and never minified, so that stack traces are readable:
+ * - `dist` has a file for each source module, so that every bundler can drop the modules that a program does not use. Bundlers select it
+ *   with the export condition `module`, even if they build for Node.
+ * - `dist/node` has a few large files, because loading many small ones takes a runtime several times as long. The entries share these
+ *   files, so each class exists once.
  */
 import { execFileSync } from "node:child_process";
 import { copyFileSync, rmSync } from "node:fs";
@@ -49,11 +52,18 @@ async function build(input: InputOptions, output: OutputOptions): Promise<void> 
 rmSync(join(FOLDER, "dist"), { recursive: true, force: true });
 copyFileSync(join(ROOT, "LICENSE"), join(FOLDER, "LICENSE"));
 
+const sources: InputOptions = { input: inputs(ROOT, ".ts"), platform: "neutral", treeshake: { moduleSideEffects: false } };
 await build(
-  { input: inputs(ROOT, ".ts"), platform: "neutral", treeshake: { moduleSideEffects: false } },
+  sources,
   // Tools treat a folder named node_modules specially.
   { preserveModulesRoot: ROOT, entryFileNames: ({ name }) => `${name.replace(/^.*node_modules\//, "vendor/")}.js` },
 );
+await build(sources, {
+  dir: join(FOLDER, "dist", "node"),
+  preserveModules: false,
+  comments: { jsdoc: false },
+  minifyInternalExports: false,
+});
 
 // Declarations come from the compiler's output.
 const DECLARATIONS = join(ROOT, ".tsbuild");
