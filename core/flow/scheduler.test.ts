@@ -89,11 +89,15 @@ test("forEach() visits the first batch at once, and the rest in order", async ()
 });
 
 test.each([
-  [1, 0, 2],
-  [50, 0, 51],
-  [Infinity, 0.5, 4],
-])("with %d new connections and iterations of %d ms, requests wait for %d iterations", async (connections, ms, expected) => {
+  [0, 1, 0, 2],
+  [0, 50, 0.5, 51],
+  [0, Infinity, 0.5, 100],
+  [256, 50, 0, 51],
+  [256, Infinity, 0.5, 4],
+])("after %d connections, %d more at %d ms each delay requests by %d iterations", async (earlier, connections, ms, expected) => {
   const loop = new ManualLoop();
+  for (let count = 0; count < earlier; count++) loop.scheduler.connectionAccepted();
+  await loop.drain();
   loop.scheduler.connectionAccepted();
   const { started } = burst("request", 2, { loop });
   let iterations = 0;

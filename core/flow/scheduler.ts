@@ -17,6 +17,9 @@ const OVERRUN_MS = 8;
 const BACKOFF_MS = 4;
 /** How long requests are held back at a time while connections are being accepted. */
 const ACCEPT_MS_MAX = 2;
+/** The same for a member's first connections. Its clients all connect at once, and unoptimized code accepts only a few in 2 ms. */
+const COLD_ACCEPT_MS_MAX = 50;
+const COLD_CONNECTIONS = 256;
 /** Number of items that `forEach` handles in one task. */
 export const BATCH_ITEMS = 32;
 
@@ -96,6 +99,7 @@ export class Scheduler {
   /** Until when requests may be held back for new connections; null while they are not. */
   #acceptUntilMs: number | null = null;
   #hasAccepted = false;
+  #acceptedCount = 0;
 
   constructor(loop: EventLoop) {
     this.#loop = loop;
@@ -182,7 +186,8 @@ export class Scheduler {
    */
   connectionAccepted(): void {
     this.#hasAccepted = true;
-    this.#acceptUntilMs ??= this.monotonicMs() + ACCEPT_MS_MAX;
+    const isCold = ++this.#acceptedCount <= COLD_CONNECTIONS;
+    this.#acceptUntilMs ??= this.monotonicMs() + (isCold ? COLD_ACCEPT_MS_MAX : ACCEPT_MS_MAX);
     this.#scheduleRefill();
   }
 
