@@ -23,7 +23,10 @@ export const WEBHOOKS: Readonly<Record<string, object>> = {
         header("quorate-scheduled-at", "For the run of a schedule: its time, in milliseconds since 1970.", false),
         header("quorate-scheduled-signature", "Signature of that time.", false),
       ],
-      requestBody: { description: "The message, unchanged.", content: { "*/*": { schema: {} } } },
+      requestBody: {
+        description: "The message, unchanged. Its content type can differ.",
+        content: { "application/octet-stream": { schema: {} } },
+      },
       responses: {
         "2XX": { description: "Acknowledges the message, when the response has ended." },
         429: { description: "Pauses the target, and does not count as a delivery.", headers: retryAfter },
