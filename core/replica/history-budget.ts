@@ -3,6 +3,7 @@
  * Everything is derived from the store, so restarts and changes of leader do not delay a compaction.
  */
 import { isReason } from "../errors.ts";
+import { firstIndex } from "../first-index.ts";
 import type { StateMachine } from "../store/state-machine.ts";
 
 type Store = Pick<StateMachine, "revision" | "compactedRevision" | "reclaimable" | "sizeInUseBytes" | "origin">;
@@ -45,13 +46,8 @@ export function findBudgetCompaction(store: Store, nowMs: number): number | unde
 
 /** A binary search, since the times of revisions never decrease. */
 function lastRevisionUntil(store: Store, timeMs: number): number {
-  let [low, high] = [Math.max(1, store.compactedRevision), store.revision];
-  while (low < high) {
-    const middle = low + Math.ceil((high - low) / 2);
-    if (writtenMs(store, middle) <= timeMs) low = middle;
-    else high = middle - 1;
-  }
-  return low;
+  const base = Math.max(1, store.compactedRevision);
+  return base + firstIndex(store.revision - base, (at) => writtenMs(store, base + 1 + at) <= timeMs);
 }
 
 /** 0 for a revision that was imported without a time. */
