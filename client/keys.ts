@@ -291,9 +291,10 @@ export class Keys<T, In = T> {
     const at = this.#one(key);
     const compare = ifRevision === undefined ? [] : [modifiedAt(at.key, ifRevision)];
     // Without the value, the result is small enough to be stored for a retry. With the caller's idempotency key, the request must match
-    // that of earlier releases.
+    // that of earlier releases. A plain write has no conflict to report, and so needs no permission to read.
     const readBack = rangeOp(at, { keysOnly: options.idempotencyKey === undefined });
-    const request = txnOf(compare, [operation], [readBack]);
+    const isPlain = compare.length === 0 && !ack && options.idempotencyKey === undefined;
+    const request = txnOf(compare, [operation], isPlain ? [] : [readBack]);
     const result = await acknowledgeWith([ack], options.signal, () => this.#context.store.txn(ack?.guard(request) ?? request, options));
     if (result.succeeded) return { revision: result.revision, response: result.responses[0] };
     const revision = foundAt(result, 0)[0]?.modRevision ?? 0;

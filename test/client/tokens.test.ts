@@ -41,6 +41,14 @@ test("a transaction needs the permission to put messages for `enqueue`, and only
   await expect(commit("queues:carts:put")).rejects.toMatchObject({ code: "permissionDenied" });
 });
 
+test("a put or delete needs the permission to read only if it has a condition", async () => {
+  const { kv } = connect({ url: server.url, token: await attenuate(token, { allow: ["kv:app/w:write"] }) });
+  const revision = await kv.put("app/w", "1");
+  await expect(kv.put("app/w", "2", { ifRevision: revision })).rejects.toMatchObject({ code: "permissionDenied" });
+  await expect(kv.get("app/w")).rejects.toMatchObject({ code: "permissionDenied" });
+  expect(await kv.delete("app/w")).toBe(true);
+});
+
 test("a signed link gives access to a single request", async () => {
   const link = await presign(`${server.url}/v1/kv/app/a?serializable`, { token });
   expect(await (await fetch(link)).text()).toBe("1");
