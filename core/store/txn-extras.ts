@@ -22,7 +22,10 @@ export function extrasIn({ extras, success, failure }: TxnRequest): readonly Txn
 
 /** The leases that a transaction may revoke. */
 export function revokedBy(request: TxnRequest): LeaseId[] {
-  return extrasIn(request).flatMap(({ revokes = [] }) => revokes);
+  // Not `flatMap`, which is slow: the permission checks call this several times for a command.
+  const leases: LeaseId[] = [];
+  for (const { revokes = [] } of extrasIn(request)) for (const lease of revokes) leases.push(lease);
+  return leases;
 }
 
 /**

@@ -92,13 +92,15 @@ export function entryPermits({ name, isWild, verbs, keys }: Entry, need: Need, {
   const rest = slash < 0 ? "" : text.slice(slash);
   if (!isWild && text.length - rest.length !== head.length) return false;
   if (need === "read") return isWild || isKey || rest !== "";
-  return verbs.some((verb) =>
-    Object.entries(recipe.verbs[verb]!).some(([at, may]) => {
+  for (const verb of verbs) {
+    const changes = recipe.verbs[verb]!;
+    for (const at of Object.keys(changes)) {
       const isOfAcks = at.startsWith("acks");
       const tail = isOfAcks ? at.slice("acks".length) : at;
-      return isOfAcks === (head === acks) && (need === "write" || may.includes(need)) && covers(tail, rest, isKey);
-    }),
-  );
+      if (isOfAcks === (head === acks) && covers(tail, rest, isKey) && (need === "write" || changes[at]!.includes(need))) return true;
+    }
+  }
+  return false;
 }
 
 /** Recipes read and create dedup records, and never change or delete one. */

@@ -12,6 +12,8 @@ const ENTRY_BYTES = 500;
 export class Scope {
   /** The entries of each restriction. Tokens with equal entries have the same permissions. */
   readonly entries: readonly (readonly string[])[];
+  /** Equal for scopes with the same entries and expiry. */
+  readonly fingerprint: string;
   readonly #blocks: readonly (readonly Entry[])[];
   readonly #requests: readonly AllowedRequest[];
   readonly #notBefore: number;
@@ -24,11 +26,12 @@ export class Scope {
     this.#requests = restrictions.flatMap(({ act }) => act ?? []);
     this.#notBefore = Math.max(0, ...restrictions.map(({ nbf }) => nbf ?? 0));
     this.#expires = Math.min(Infinity, ...restrictions.map(({ exp }) => exp ?? Infinity));
+    this.fingerprint = JSON.stringify([this.entries, this.#expires]);
   }
 
   /** Approximate memory use, excluding the names. */
   get bytes(): number {
-    return ENTRY_BYTES * this.#blocks.flat().length;
+    return ENTRY_BYTES * this.#blocks.flat().length + this.fingerprint.length;
   }
 
   /** In seconds since 1970; Infinity if it does not expire. */

@@ -24,7 +24,7 @@ import { type Caller, type ResolvedCaller, formatPermissionsKey } from "./caller
 import { CONCURRENT_PASSWORD_CHECKS, limitPasswordCheck } from "./password-checks.ts";
 import type { PlatformIdentities, PlatformIdentity } from "./platform-identities.ts";
 import { RevocationMonitor } from "./revocation-monitor.ts";
-import { isRevoked } from "./revoked-tokens.ts";
+import { prepareRevocationCheck } from "./revoked-tokens.ts";
 import { ScopedTokenReader, bareTokenIn, scopedTokenIn } from "./scoped-tokens.ts";
 import { SignedTokenReader, type SignedToken, type SignedTokens } from "./signed-tokens.ts";
 import type { Requester } from "../requester.ts";
@@ -101,7 +101,7 @@ export class Authenticator {
     const revocations = new RevocationMonitor(() => options.member.store);
     this.#scoped = new ScopedTokenReader({
       key: () => options.member.store.auth.tokenKey,
-      isRevoked: (id) => isRevoked(options.member.store, id),
+      prepareRevocationCheck: (id) => prepareRevocationCheck(options.member, id),
       revocations,
       wallMs: options.wallMs,
       caughtUp: () => this.#caughtUp(),

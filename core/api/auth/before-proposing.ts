@@ -10,7 +10,7 @@ import { errPermissionDenied, errUserEmpty } from "../../errors.ts";
 import { keysToCheck } from "../../store/lease/lease-keys.ts";
 import { isSharedLease } from "../../store/lease/shared-lease-ids.ts";
 import { type AuthView, ROOT } from "../../store/auth/auth-store.ts";
-import { type CommandBody, type LeaseId, NO_LEASE, type Operation } from "../../store/command.ts";
+import { type CommandBody, type LeaseId, NO_LEASE, type TxnRequest } from "../../store/command.ts";
 import type { StoreView } from "../../store/store-view.ts";
 import { checkOf, userAccess } from "./lease-access.ts";
 
@@ -35,15 +35,16 @@ export function checkProposal(store: StoreView, user: string, body: CommandBody)
  * lease deletes them all, and renewing it requires access to them all.
  */
 export function leasesUsed(body: CommandBody): LeaseId[] {
-  if (body.kind === "txn") return [...new Set(leasesIn([...body.success, ...body.failure]))];
+  if (body.kind === "txn") return [...collectLeases(body, new Set())];
   return body.kind === "append" && body.lease !== NO_LEASE ? [body.lease] : [];
 }
 
-function leasesIn(operations: readonly Operation[]): LeaseId[] {
-  return operations.flatMap((operation) => {
-    if (operation.op === "txn") return leasesIn([...operation.success, ...operation.failure]);
-    return (operation.op === "put" || operation.op === "append") && operation.lease !== NO_LEASE ? [operation.lease] : [];
-  });
+function collectLeases({ success, failure }: TxnRequest, leases: Set<LeaseId>): Set<LeaseId> {
+  for (const operation of [...success, ...failure]) {
+    if (operation.op === "txn") collectLeases(operation, leases);
+    else if ((operation.op === "put" || operation.op === "append") && operation.lease !== NO_LEASE) leases.add(operation.lease);
+  }
+  return leases;
 }
 
 /**

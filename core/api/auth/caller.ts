@@ -42,7 +42,7 @@ export interface ResolvedCaller {
 /** See `ResolvedCaller.permissionsKey`. A derived token has the ID of its parent, but may allow less or expire earlier. */
 export function formatPermissionsKey({ user, revision, tokenId, scope, identity }: Caller): string {
   if (user === "" && scope === undefined) return "";
-  return JSON.stringify([user, revision, tokenId, scope?.entries, scope?.expires, identity?.subject]);
+  return JSON.stringify([user, revision, tokenId, identity?.subject]) + (scope?.fingerprint ?? "");
 }
 
 /** @throws QuorateError invalidAuthToken */

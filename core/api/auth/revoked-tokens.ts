@@ -34,6 +34,12 @@ export function isRevoked(store: StoreView, id: string): boolean {
   return countRevocations(store, oneKey(keyOf(id))) > 0;
 }
 
+/** Like `isRevoked`, for a token that is checked several times in every request. Each call reads the current list. */
+export function prepareRevocationCheck(member: { readonly store: StoreView }, id: string): () => boolean {
+  const request = readOf(oneKey(keyOf(id)), { countOnly: true });
+  return () => member.store.range(request).count > 0;
+}
+
 /** Whether a token was revoked, by itself or together with all others. @param kid ID of the key that signed it */
 export function isTokenRevoked(store: StoreView, id: string, kid: string | undefined): boolean {
   return kid !== store.auth.tokenKey?.id || isRevoked(store, id);

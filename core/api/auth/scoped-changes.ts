@@ -20,7 +20,7 @@ export function changesOf(by: Writing | undefined, compare: readonly Compare[] =
     case "delete":
       return ["delete"];
     case "put":
-      if (absentIn(compare).has(by.key)) return ["create"];
+      if (compare.length > 0 && absentIn(compare).has(by.key)) return ["create"];
       // On a lease, an existing key would be deleted later.
       return by.lease === NO_LEASE || by.ignoreLease ? ["put"] : ["put", "delete"];
     case "v2":

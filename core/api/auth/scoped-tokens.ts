@@ -16,10 +16,13 @@ interface VerifiedToken {
   readonly scope: Scope;
   /** The signing key. If the cluster has a new one, the token is invalid. */
   readonly key: TokenKey;
+  readonly isRevoked: () => boolean;
 }
 
-/** For about 5,000 valid tokens with two entries each. */
+/** For about 4,000 valid tokens with two entries each. */
 const BUDGET = new CacheBudget(8 * 1024 * 1024);
+/** Memory used by the revocation check of a token. */
+const CHECK_BYTES = 300;
 const INVALID: Caller = Object.freeze({ user: null });
 
 /** The `authorization` header without `Bearer`, which is case-insensitive (RFC 9110 section 11.1) and which etcd's clients omit. */
@@ -36,8 +39,8 @@ export function scopedTokenIn(request: Credentials): string | undefined {
 export interface ScopedTokenReaderOptions {
   /** Returns the current signing key. */
   readonly key: () => TokenKey | null;
-  /** Whether the token with this ID was revoked. */
-  readonly isRevoked: (id: string) => boolean;
+  /** Returns a function that tells whether the token with this ID was revoked. */
+  readonly prepareRevocationCheck: (id: string) => () => boolean;
   readonly revocations: RevocationMonitor;
   readonly wallMs: () => number;
   /** Resolves when this member has applied everything committed so far, which may include a new key from another member. */
@@ -67,11 +70,11 @@ export class ScopedTokenReader {
   callerOf(request: Credentials): Caller {
     const known = this.#byRequest.get(request);
     if (known === undefined) return INVALID;
-    const { user, scope, id, key } = known;
-    const { wallMs, isRevoked, revocations } = this.#options;
+    const { user, scope, id, key, isRevoked } = known;
+    const { wallMs, revocations } = this.#options;
     // By ID, because restoring a snapshot replaces the object.
-    const isCurrent = (): boolean => key.id === this.#key()?.id && scope.isInTime(wallMs()) && !isRevoked(id);
-    if (!isCurrent() || !scope.allowsAct(request.act)) return { user: null, tokenId: id };
+    const isCurrent = (): boolean => key.id === this.#key()?.id && scope.isInTime(wallMs()) && !isRevoked();
+    if (!isCurrent() || (scope.isForOneRequest && !scope.allowsAct(request.act))) return { user: null, tokenId: id };
     return { user, scope, isCurrent, tokenId: id, onRevoked: revocations.of(id, key.id) };
   }
 
@@ -79,7 +82,7 @@ export class ScopedTokenReader {
     if (this.#key()?.id !== keyIdOf(token)) await this.#options.caughtUp();
     const key = this.#key();
     if (key === null) return;
-    const verified = await verifyToken(token, (id) => (id === key.id ? key : undefined));
+    const verified = await verifyToken(token, (kid) => (kid === key.id ? key : undefined));
     if (verified === null) return;
     let scope: Scope;
     try {
@@ -87,8 +90,9 @@ export class ScopedTokenReader {
     } catch {
       return; // an unknown entry could be a restriction
     }
-    const known = { user: verified.root.sub, id: verified.root.jti, scope, key };
-    this.#cache.set(token, known, token.length + scope.bytes);
+    const { sub: user, jti: id } = verified.root;
+    const known = { user, id, scope, key, isRevoked: this.#options.prepareRevocationCheck(id) };
+    this.#cache.set(token, known, token.length + scope.bytes + CHECK_BYTES);
     this.#byRequest.set(request, known);
   }
 }

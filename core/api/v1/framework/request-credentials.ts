@@ -6,6 +6,7 @@ import { decodeBytes } from "./percent.ts";
 
 /** The query without the token, which may have changed by the time a request is repeated. */
 export function queryWithoutToken(query: string): string {
+  if (!query.includes("token=")) return query;
   return query
     .split("&")
     .filter((part) => !part.startsWith("token="))
@@ -19,7 +20,7 @@ export class RequestCredentials implements Credentials {
 
   /** @throws QuorateError badField */
   constructor(request: ApiRequest) {
-    const parts = request.query === "" ? [] : request.query.split("&");
+    const parts = request.query.includes("token=") ? request.query.split("&") : [];
     const given = parts.find((part) => part.startsWith("token="))?.slice("token=".length);
     const header = given === undefined ? request.header("authorization") : utf8Decode(decodeBytes(given, "token"));
     this.#request = request;

@@ -44,13 +44,18 @@ export function runTxn(call: TxnCall, request: TxnRequest, options: RunOptions):
 }
 
 /** The conditions are a level of their own, so that a failed guard is an error and does not run `failure`. */
-async function submit(call: TxnCall, given: TxnRequest, { conditions, ...options }: RunOptions): Promise<TxnResult & AsOf> {
+async function submit(
+  call: TxnCall,
+  given: TxnRequest,
+  { conditions, serializable = false, session }: RunOptions,
+): Promise<TxnResult & AsOf> {
   const { store, signal } = call;
   const { request, grantFirst } = hasTtl(given) ? withLeases(call, given) : { request: given, grantFirst: [] };
   for (const { id, ttlSeconds } of grantFirst) await store.grant(id, ttlSeconds, { signal });
-  if (conditions === undefined) return store.txn(request, { signal, ...options, leavesLazy: true });
+  const options = { signal, serializable, session, leavesLazy: true };
+  if (conditions === undefined) return store.txn(request, options);
   const around = txnOf(conditions.compares, [{ op: "txn", ...request }], conditions.failureReads);
-  const { succeeded, responses, revision } = await store.txn(around, { signal, ...options, leavesLazy: true });
+  const { succeeded, responses, revision } = await store.txn(around, options);
   if (!succeeded) throw conditions.errorFor(responses);
   return { ...(responses[0] as TxnResult), revision };
 }
