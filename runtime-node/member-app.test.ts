@@ -69,3 +69,14 @@ test("c.res can be cloned, and read once", async () => {
   });
   expect(await (await fetch(url)).json()).toEqual([true, "a/b", false, 1, true, "TypeError"]);
 });
+
+test("c.res is a Response after the host has replaced that class", async () => {
+  const url = await start(async (c, next) => {
+    await next();
+    c.header("seen", `${c.res instanceof Response} ${c.res.headers.get("content-length")}`);
+  });
+  vi.stubGlobal("Response", class extends Response {});
+  onTestFinished(() => void vi.unstubAllGlobals());
+  const response = await send(url, "/v1/kv/a");
+  expect([response.headers["seen"], await text(response)]).toEqual(["true 1", "1"]);
+});

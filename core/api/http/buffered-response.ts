@@ -17,6 +17,11 @@ export class BufferedResponse extends Response {
     this.#list = headers;
   }
 
+  /** False once the program has replaced the global `Response`, as `@hono/node-server` does. Its class does not work with this one. */
+  static get isUsable(): boolean {
+    return Object.getPrototypeOf(Response.prototype) === Object.prototype && Object.getPrototypeOf(BufferedResponse) === Response;
+  }
+
   /** The headers, unless they have been accessed and may have changed. */
   get untouchedHeaders(): HeaderList | undefined {
     return this.#list;

@@ -181,8 +181,8 @@ class FetchExchange extends Exchange {
     if (listener !== undefined && typeof body === "string") {
       // For the threshold of compression middleware. Hono keeps the header when middleware replaces the body, and only our own listeners
       // correct it then.
-      const withLength = body === EMPTY ? list : [...list, "content-length", String(body.length)];
-      return new BufferedResponse(isBodiless(this.method, status) ? EMPTY : body, status, withLength);
+      if (body !== EMPTY) list = [...list, "content-length", String(body.length)];
+      if (BufferedResponse.isUsable) return new BufferedResponse(isBodiless(this.method, status) ? EMPTY : body, status, list);
     }
     const headers = new Headers();
     for (let at = 0; at < list.length; at += 2) headers.set(list[at]!, list[at + 1]!);
