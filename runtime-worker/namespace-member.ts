@@ -37,6 +37,7 @@ import { AlarmJobs } from "./alarm-jobs.ts";
 import type { NameHistory } from "./directory-object.ts";
 import { identitiesOf } from "./identities.ts";
 import { workerOutbound, workerProber } from "./outbound.ts";
+import { QuietLeases } from "./quiet-leases.ts";
 import { Subrequests } from "./subrequests.ts";
 import { Backups } from "./backups.ts";
 import type { Bucket } from "./bucket.ts";
@@ -278,6 +279,7 @@ export class NamespaceMember {
       onJobRefused: ({ job, subject, error }) => onError(error, { what: `${job} ${subject}` }),
       version,
       nextTick,
+      leasePolicy: new QuietLeases(this.replica, settings.quotaBytes),
       outbound: workerOutbound(settings, this.#subrequests),
       prober: workerProber(settings, this.#subrequests),
     };

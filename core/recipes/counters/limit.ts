@@ -19,7 +19,7 @@ import { prefixOf, segmentOf } from "../names.ts";
 import { declareSetting } from "../declare.ts";
 import { type RecipeRetryOptions, commit, readKeys } from "../retry.ts";
 import { deleteOp, foundAt, modifiedAt, oneKey, putOp, rangeOp, readOf, recordOps, txnOf } from "../requests.ts";
-import { type SharedLease, isShorterLease, sharedLeaseFor, withSharedLease } from "../session/shared-lease.ts";
+import { type HostWithLeasePolicy, type SharedLease, isShorterLease, sharedLeaseFor, withSharedLease } from "../session/shared-lease.ts";
 import { storedIn } from "../stored.ts";
 
 const KIND = "limits";
@@ -107,7 +107,7 @@ export async function takeAll(
   { rate: given, demands, records, dedup }: Demands,
   options: RecipeRetryOptions = {},
 ): Promise<AsOf & { readonly verdicts: readonly Verdict[] }> {
-  const { host } = context;
+  const host: HostWithLeasePolicy = context.host;
   const keys = { rule: ruleKey(name), subject: subjectKey(name, subject) };
   const by = [...host.randomBytes(6)].map((byte) => byte.toString(36)).join("");
   const reads = [rangeOp(oneKey(keys.subject)), rangeOp(oneKey(keys.rule)), ...(dedup?.reads ?? [])];
@@ -133,7 +133,7 @@ export async function takeAll(
     if (given === undefined) compare.push(modifiedAt(keys.rule, ruleKv!.modRevision));
     const write = (lease: string) =>
       commit(context, txnOf(compare, [putOp(keys.subject, value, lease), ...records(verdicts)], reads), options);
-    result = await withSharedLease(context, needed, write, options);
+    result = await withSharedLease(context, host.leasePolicy?.choose(needed) ?? needed, write, options);
     if (result.succeeded) return { verdicts, revision: result.revision };
   }
 }

@@ -18,6 +18,19 @@ export interface SharedLease {
   readonly keepMs: number;
 }
 
+/** Reduces the grants and renewals of a runtime that pays for each. */
+export interface LeasePolicy {
+  /** Returns `needed`, or a longer lease from `sharedLeaseFor`. Only for keys that may be deleted late. */
+  choose(needed: SharedLease): SharedLease;
+  /** Whether the lease exists with this TTL, and lasts for `neededMs` without a renewal. */
+  canReuse(id: LeaseId, ttlSeconds: number, neededMs: number): Promise<boolean>;
+}
+
+/** The host of a member. */
+export interface HostWithLeasePolicy extends Host {
+  readonly leasePolicy?: LeasePolicy | undefined;
+}
+
 /** First family for caller-chosen lifetimes: one for each power of two. */
 const FAMILIES = 256;
 const SLICE_SECONDS_MIN = 16;
@@ -74,7 +87,12 @@ async function leaseOf(context: RecipeContext, { family, sliceMs, keepMs }: Shar
   let known = granted.get(host);
   if (known === undefined) granted.set(host, (known = new Map()));
   if (known.get(family) === slice) return id;
-  await withRetries(context, () => store.grant(id, Math.ceil((keepMs + SLOWEST * sliceMs) / 1_000), { signal }), { signal });
+  const ttlSeconds = Math.ceil((keepMs + SLOWEST * sliceMs) / 1_000);
+  const { leasePolicy }: HostWithLeasePolicy = host;
+  const neededMs = keepMs + SLOWEST * ((slice + 1) * sliceMs - host.clockMs());
+  if (leasePolicy === undefined || !(await leasePolicy.canReuse(id, ttlSeconds, neededMs))) {
+    await withRetries(context, () => store.grant(id, ttlSeconds, { signal }), { signal });
+  }
   known.set(family, slice);
   return id;
 }

@@ -4,6 +4,7 @@ import type { Outbound } from "../../../recipes/push/outbound-port.ts";
 import type { HostWithFinder } from "../../../recipes/queues/queue-scan.ts";
 import type { NextTick } from "../../../recipes/queues/schedule.ts";
 import type { Prober } from "../../../recipes/registry/service-check.ts";
+import type { HostWithLeasePolicy, LeasePolicy } from "../../../recipes/session/shared-lease.ts";
 import type { Member } from "../../../replica/member.ts";
 import type { SeenFacts } from "../../../replica/member-facts.ts";
 import type { TransportStats } from "../../../replica/transport-port.ts";
@@ -53,6 +54,8 @@ export interface V1Deps extends MemberStoreOptions {
   readonly prober?: Prober | undefined;
   /** Sends the messages of queues to their targets. Without it, queues cannot have targets. */
   readonly outbound?: Outbound | undefined;
+  /** Absent if grants and renewals are cheap. */
+  readonly leasePolicy?: LeasePolicy | undefined;
   /** The connections to other members. Absent in a single-member store. */
   readonly links?: (() => readonly TransportStats[]) | undefined;
   /** The cluster event log: leader, membership and alarm changes seen by this member. */
@@ -83,7 +86,7 @@ export function v1Services(deps: V1Deps): V1Services {
   const { member, monotonicMs, randomBytes, after, scheduler } = deps;
   const semaphore = semaphores.get(member) ?? new KeyedSemaphore(scheduler.meters.recipes);
   semaphores.set(member, semaphore);
-  const host: HostWithSemaphore & HostWithFinder = {
+  const host: HostWithSemaphore & HostWithFinder & HostWithLeasePolicy = {
     monotonicMs,
     clockMs: () => member.time().dueMs,
     randomBytes,
@@ -103,6 +106,7 @@ export function v1Services(deps: V1Deps): V1Services {
       }),
     background: () => {}, // a server keeps running anyway
     semaphore,
+    leasePolicy: deps.leasePolicy,
     candidateFinder: new QueueIndexes(member, () => scheduler.pause()),
     inTurns: (entries, steps) => scheduleSteps(scheduler, entries, steps),
   };
