@@ -2,31 +2,32 @@
  * The entry `quorate/client/all`: a client with every recipe as a method, so a bundle includes all of them. For a smaller bundle, use the
  * tree-shakeable functions of `quorate/client`.
  */
+import type { Bytes } from "../core/bytes/bytes.ts";
 import { errBadField } from "../core/errors.ts";
 import type { CallOptions } from "../core/recipes/client-port.ts";
 import type { Duration } from "../core/recipes/durations.ts";
 import { closeBarrier, waitAtBarrier } from "./operations/barrier.ts";
 import { type BarrierWait, type CloseOptions, barrierState, openBarrier } from "../core/recipes/locks/barrier.ts";
-import { campaign, runAsLeader } from "./operations/election.ts";
-import { type Leadership, electionState, observeElection } from "../core/recipes/locks/election.ts";
+import { runAsLeader } from "./operations/election.ts";
+import type { Leadership } from "../core/recipes/locks/election.ts";
 import { Sequence, addToCounter, setCounter } from "./operations/counter.ts";
 import { type AddOptions, deleteCounter, readCounter } from "../core/recipes/counters/counter.ts";
 import type { DeleteSemaphoreOptions } from "../core/recipes/deletion.ts";
 import { deleteSemaphore } from "./operations/deletion.ts";
 import { checkFence } from "./operations/fence.ts";
-import { type WatchGroupOptions, readGroup, watchGroup } from "../core/recipes/registry/groups.ts";
+import { type WatchGroupOptions, readGroup, watchGroup, whenEmpty, whenGone, whenSize } from "../core/recipes/registry/groups.ts";
 import { type JoinOptions, Membership } from "./operations/membership.ts";
 import type { Hold, HoldJson } from "../core/recipes/session/hold.ts";
 import { resumeHold } from "./operations/hold.ts";
 import { Limiter, type LimiterOptions } from "./operations/limiter.ts";
-import { acquireLock, tryLock, withLock } from "./operations/lock.ts";
+import { acquireLock, breakLock, queueForLock, releaseLock, resumeLock, tryLock, withLock } from "./operations/lock.ts";
 import { acquireLocks } from "./operations/locks.ts";
 import { type LockOptions, lockState } from "../core/recipes/locks/lock.ts";
-import { enterRendezvous } from "./operations/rendezvous.ts";
-import { acquireRead, acquireWrite } from "./operations/rwlock.ts";
+import { enterRendezvous, queueForRendezvous } from "./operations/rendezvous.ts";
+import { acquireRead, acquireWrite, resumeRw } from "./operations/rwlock.ts";
 import { type RwOptions, rwState } from "../core/recipes/locks/rwlock.ts";
-import { acquirePermits, tryPermits } from "./operations/semaphore.ts";
-import { type SemaphoreOptions, semaphoreState } from "../core/recipes/locks/semaphore.ts";
+import { acquirePermits, resumePermits, tryPermits } from "./operations/semaphore.ts";
+import { type SemaphoreOptions, semaphoreState, setSemaphoreLimit } from "../core/recipes/locks/semaphore.ts";
 import type { PickOptions } from "../core/recipes/registry/picker.ts";
 import { type NodeStatus, type PickNodeOptions, Pool } from "../core/recipes/registry/pools.ts";
 import { PoolMember } from "./operations/pool-member.ts";
@@ -52,20 +53,28 @@ import {
   setSubscription,
 } from "./operations/subscription.ts";
 import type { Target } from "./operations/target.ts";
-import { directTask } from "./operations/task.ts";
 import { Session, type SessionOptions } from "../core/recipes/session/session.ts";
-import { type Progress, deleteTask, forgetWorker, reportProgress, taskState } from "../core/recipes/queues/task.ts";
-import type { AcquireOptions } from "../core/recipes/locks/acquisition.ts";
-import { Client, type ConnectOptions, connect } from "./connect.ts";
+import type { AcquireOptions, WaitOptions } from "../core/recipes/locks/acquisition.ts";
+import { Client, type ConnectOptions, connect as connectBasic } from "./connect.ts";
+import { type Election, electionOf } from "./election.ts";
+import { type Variables, fromEnv as basicFromEnv } from "./env.ts";
 import { Config, type ConfigOptions } from "./config.ts";
+import type { Keys } from "./keys.ts";
+import { NearCache, type NearCacheOptions } from "./near-cache.ts";
 import { Queue, type QueueOptions } from "./queue.ts";
 import { type Shards, type ShardsOptions, openShards } from "./shards.ts";
+import { type Task, taskOf } from "./task.ts";
 import { Topic } from "./topic.ts";
 import { type Data, dataOf } from "./txn.ts";
 import { type Codec, json, text } from "./values.ts";
 import { parseDurationOption } from "./warnings.ts";
 
-export * from "./client.ts";
+export * from "./client.ts"; // except `connect` and `fromEnv`, which this file replaces
+export type { Election, ElectionCandidate } from "./election.ts";
+export type { Task } from "./task.ts";
+
+/** The default of tasks and elections, whose callers decode the values themselves. */
+const undecoded: Codec<Bytes, Data> = { encode: dataOf, decode: (value) => value };
 
 /** A schedule that adds messages to a queue, by a cron expression or at a fixed interval. */
 export interface ScheduleSpec extends Pick<Schedule, "cron" | "tz" | "queue" | "overlap"> {
@@ -88,6 +97,11 @@ export class FullClient extends Client {
   /** Opens a session: a lease that the client keeps alive. Locks and keys can share it. */
   session(options?: SessionOptions): Promise<Session> {
     return Session.open(this, options);
+  }
+
+  /** Continues a session of another process, and renews it. */
+  resumeSession(lease: string, signal?: AbortSignal): Promise<Session> {
+    return Session.resume(this, lease, signal);
   }
 
   /** Takes over a hold from another process and renews it. `hold` is what `toJSON()` returned there. */
@@ -115,6 +129,26 @@ export class FullClient extends Client {
     return acquireLocks(this, names, options);
   }
 
+  /** Like `lock`, but returns a ticket on timeout, which keeps its position in the wait queue. */
+  queueForLock(name: string, options?: LockOptions) {
+    return queueForLock(this, name, options);
+  }
+
+  /** Continues to hold a lock or to wait for it, given only the lease. */
+  resumeLock(name: string, lease: string, options?: WaitOptions) {
+    return resumeLock(this, name, lease, options);
+  }
+
+  /** Releases a lock or leaves its wait queue, given only the lease. */
+  releaseLock(name: string, lease: string): Promise<void> {
+    return releaseLock(this, name, lease);
+  }
+
+  /** Releases a lock by force, and returns its former holder. */
+  breakLock(name: string) {
+    return breakLock(this, name);
+  }
+
   /** Returns the holder of a lock and the clients that wait for it. */
   lockState(name: string) {
     return lockState(this, name);
@@ -130,7 +164,8 @@ export class FullClient extends Client {
       withdraw: (name: string, id: string, secret: string, options?: CallOptions) => withdrawService(this, name, id, secret, options),
       pick: (name: string, options?: PickInstanceOptions) => pickInstance(this, name, options),
       list: async (name: string, filter?: ServiceFilter) => (await listServices(this, name, filter)).instances,
-      watch: (name: string, filter?: ServiceFilter, signal?: AbortSignal) => watchServices(this, name, filter, { signal }),
+      watch: (name: string, filter?: ServiceFilter, options: AbortSignal | Parameters<typeof watchServices>[3] = {}) =>
+        watchServices(this, name, filter, "aborted" in options ? { signal: options } : options),
     };
   }
 
@@ -140,6 +175,9 @@ export class FullClient extends Client {
       join: (data: unknown, options?: JoinOptions) => Membership.join(this, name, data, options),
       view: () => readGroup(this, name),
       watch: (options?: WatchGroupOptions) => watchGroup(this, name, options),
+      whenSize: (size: number, options?: WaitOptions) => whenSize(this, name, size, options),
+      whenEmpty: (options?: WaitOptions) => whenEmpty(this, name, options),
+      whenGone: (id: string, options?: WaitOptions) => whenGone(this, name, id, options),
     };
   }
 
@@ -150,6 +188,11 @@ export class FullClient extends Client {
   config(namespace: string, codec: Codec<unknown> | ConfigOptions = {}, options: ConfigOptions = {}): Config<unknown> {
     if ("decode" in codec) return new Config(this, namespace, codec, options);
     return new Config(this, namespace, json(), codec);
+  }
+
+  /** A local copy of keys, which a watch keeps up to date. */
+  nearCache<T, In>(keys: Keys<T, In>, options?: NearCacheOptions) {
+    return new NearCache(this, keys, options);
   }
 
   /** A pool of nodes for load balancing. */
@@ -171,6 +214,7 @@ export class FullClient extends Client {
     return {
       read: (options?: RwOptions) => acquireRead(this, name, options),
       write: (options?: RwOptions) => acquireWrite(this, name, options),
+      resume: (lease: string, options?: WaitOptions) => resumeRw(this, name, lease, options),
       state: () => rwState(this, name),
     };
   }
@@ -199,6 +243,8 @@ export class FullClient extends Client {
     return {
       acquire: (permits = 1, options?: Options) => acquirePermits(this, name, { ...options, permits, limit }),
       tryAcquire: (permits = 1, options?: Options) => tryPermits(this, name, { ...options, permits, limit }),
+      resume: (lease: string, options?: WaitOptions) => resumePermits(this, name, lease, options),
+      setLimit: (permits: number) => setSemaphoreLimit(this, name, permits),
       available: async () => (await semaphoreState(this, name)).available,
       delete: (options?: DeleteSemaphoreOptions) => deleteSemaphore(this, name, options),
     };
@@ -216,7 +262,11 @@ export class FullClient extends Client {
 
   /** A rendezvous: clients wait until `parties` of them have entered, and then continue together. */
   rendezvous(name: string, parties: number) {
-    return { enter: (options?: AcquireOptions) => enterRendezvous(this, name, parties, options) };
+    return {
+      enter: (options?: AcquireOptions) => enterRendezvous(this, name, parties, options),
+      /** Like `enter`, but returns a ticket on timeout, and stays in the round. */
+      join: (options?: AcquireOptions) => queueForRendezvous(this, name, parties, options),
+    };
   }
 
   /** A topic. Without a codec, its events are text. */
@@ -262,15 +312,12 @@ export class FullClient extends Client {
     };
   }
 
-  /** A task: a specification for workers, and their progress reports. */
-  task(name: string) {
-    return {
-      direct: (spec: Data, ifRevision?: number) => directTask(this, name, dataOf(spec), ifRevision),
-      report: (worker: string, progress: Progress, session: Session) => reportProgress(this, name, worker, progress, session.id),
-      state: () => taskState(this, name),
-      forget: (worker: string) => forgetWorker(this, name, worker),
-      delete: () => deleteTask(this, name),
-    };
+  /** A task: a specification for workers, which has the type of the codec, and their progress reports. */
+  task<T, In>(name: string, codec: Codec<T, In>): Task<T, In>;
+  /** @deprecated Pass a codec, such as `text`. Without one, the specification is read as a byte string. */
+  task(name: string): Task<Bytes, Data>;
+  task(name: string, codec: Codec<unknown, never> = undecoded): Task<unknown, never> {
+    return taskOf(this, name, codec);
   }
 
   /**
@@ -280,13 +327,12 @@ export class FullClient extends Client {
     return checkFence(this, name, fence);
   }
 
-  /** A leader election. */
-  election(name: string) {
-    return {
-      campaign: (data: Data, options?: AcquireOptions) => campaign(this, name, dataOf(data), options),
-      leader: async () => (await electionState(this, name)).leader,
-      observe: (signal?: AbortSignal) => observeElection(this, name, signal),
-    };
+  /** A leader election whose candidates publish values of the codec. */
+  election<T, In>(name: string, codec: Codec<T, In>): Election<T, In>;
+  /** @deprecated Pass a codec, such as `text`. Without one, the values are read as byte strings. */
+  election(name: string): Election<Bytes, Data>;
+  election(name: string, codec: Codec<unknown, never> = undecoded): Election<unknown, never> {
+    return electionOf(this, name, codec);
   }
 
   /** Runs `work` while this client is the leader. If leadership is lost, it campaigns again. */
@@ -299,10 +345,29 @@ export class FullClient extends Client {
   }
 }
 
-/** Creates a client that has the recipes as methods. Otherwise the same as `connect`. */
-export function connectAll(options: ConnectOptions | string): FullClient {
-  const { store, host } = connect(options);
+/**
+ * Creates a client that has the recipes as methods, from a URL or options.
+ * @throws QuorateError `badField` if an address is invalid
+ */
+export function connect(options: ConnectOptions | string): FullClient {
+  const { store, host } = connectBasic(options);
   return new FullClient(store, host);
+}
+
+/**
+ * Creates a client that has the recipes as methods, from `QUORATE_URL` and `QUORATE_TOKEN`, or for a Worker's own store.
+ * @param env the environment of the process by default; in a Worker, pass its bindings
+ * @param options can also be the context of an edge function, which has `waitUntil`
+ * @throws QuorateError `badField` if there is no address
+ */
+export function fromEnv(env?: Variables, options?: ConnectOptions): FullClient {
+  const { store, host } = basicFromEnv(env, options);
+  return new FullClient(store, host);
+}
+
+/** Another name for the `connect` of this entry. */
+export function connectAll(options: ConnectOptions | string): FullClient {
+  return connect(options);
 }
 
 /** Like `connectShards`, with clients that have the recipes as methods. */

@@ -48,7 +48,7 @@ export {
   type QueueOptions,
   type TakeOptionsOf,
 } from "./queue.ts";
-export { type SubscribeOptions, Topic, type TopicMessage } from "./topic.ts";
+export { type SubscribeOptions, Topic, type TopicMessage, type TopicPage } from "./topic.ts";
 export {
   type ChangeOptions,
   Config,
@@ -300,6 +300,7 @@ export {
   listSubscriptions,
   setSubscription,
 } from "./operations/subscription.ts";
+export { type TextSubscriptionEvent, textEvents } from "./text-events.ts";
 export type * from "../core/recipes/push/subscription-events.ts";
 export { type PushedMessage, type VerifyOptions, verifyDelivery } from "./verify-delivery.ts";
 export * from "./deprecated.ts";

@@ -1,5 +1,5 @@
 /** A configuration namespace with typed values: publish one or several at once, read them as of a revision, and subscribe to changes. */
-import type { CallOptions, RecipeContext, WatchRequest } from "../core/recipes/client-port.ts";
+import type { AsOf, CallOptions, RecipeContext, WatchRequest } from "../core/recipes/client-port.ts";
 import {
   type ConfigChange,
   type ConfigSnapshot,
@@ -7,9 +7,12 @@ import {
   type PublishOptions,
   type SchemaCheck,
   readConfig,
+  setConfigSchema,
   subscribeConfig,
 } from "../core/recipes/config/config.ts";
-import { publishConfig, rollBackConfig } from "./operations/config.ts";
+import { type Rollout, whenRolledOut } from "../core/recipes/config/rollout.ts";
+import type { Duration } from "../core/recipes/durations.ts";
+import { acknowledgeConfig, publishConfig, rollBackConfig } from "./operations/config.ts";
 import type { Codec } from "./values.ts";
 
 /** Options of a `Config`. */
@@ -122,6 +125,24 @@ export class Config<T, In = T> {
       const changed = step.changes === "reset" ? step.changes : [...step.changes.keys()];
       yield { ...(await this.#viewOf(step)), changed };
     }
+  }
+
+  /** Sets the JSON Schema that the store checks published values against. */
+  setSchema(schema: unknown, options?: CallOptions): Promise<AsOf> {
+    return setConfigSchema(this.#context, this.#namespace, schema, options);
+  }
+
+  /** Records that a consumer has applied a revision. */
+  acknowledge(consumer: string, revision: number, options?: CallOptions & { ttl?: Duration }): Promise<void> {
+    return acknowledgeConfig(this.#context, this.#namespace, consumer, revision, options);
+  }
+
+  /**
+   * Waits until the consumers have acknowledged a revision.
+   * @returns null on timeout
+   */
+  whenRolledOut(revision: number, options?: CallOptions & { wait?: Duration; atLeast?: number }): Promise<Rollout | null> {
+    return whenRolledOut(this.#context, this.#namespace, revision, options);
   }
 
   /** Creates a local copy that is kept up to date. */

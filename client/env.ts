@@ -4,7 +4,7 @@ import type { ObjectBinding } from "./binding.ts";
 import { type Client, type ConnectOptions, connect } from "./connect.ts";
 
 /** The variables that are read. */
-interface Variables {
+export interface Variables {
   /** Addresses of the store, separated by commas. */
   QUORATE_URL?: unknown;
   /** Sent with every request to `QUORATE_URL`. */

@@ -4,9 +4,17 @@
  */
 import { errBadField } from "../core/errors.ts";
 import type { CallOptions, RecipeContext } from "../core/recipes/client-port.ts";
-import { type Cursor, type PublishOptions, moveCursor, readCursor, subscribe } from "../core/recipes/queues/topic.ts";
+import {
+  type PublishOptions,
+  type Retention,
+  type TopicEvent,
+  moveCursor,
+  readCursor,
+  setRetention,
+  subscribe,
+} from "../core/recipes/queues/topic.ts";
 import { deleteTopic } from "./operations/deletion.ts";
-import { publish } from "./operations/topic.ts";
+import { publish, readEvents } from "./operations/topic.ts";
 import type { Codec } from "./values.ts";
 
 /** Options of `Topic.subscribe`. */
@@ -32,6 +40,18 @@ export type TopicMessage<T> =
     }
   | { kind: "reset"; revision: number };
 
+/** The result of `Topic.read`. */
+export interface TopicPage<T> {
+  /** The events, oldest first. */
+  events: Extract<TopicMessage<T>, { kind: "event" }>[];
+  /** The position after which the page starts. */
+  after: number;
+  /** Whether there are more events after these. */
+  more: boolean;
+  /** Whether events may have been deleted before they were read. */
+  reset: boolean;
+}
+
 /** A topic whose events have type `T`. */
 export class Topic<T, In = T> {
   readonly #context: RecipeContext;
@@ -53,6 +73,19 @@ export class Topic<T, In = T> {
     return publish(this.#context, this.#name, await this.#codec.encode(value), options);
   }
 
+  /** Sets the retention of the events that are published from now on. */
+  async setRetention(retention: Retention): Promise<void> {
+    await setRetention(this.#context, this.#name, retention);
+  }
+
+  /** Reads up to `limit` events without waiting. Without `after` and `consumer`, it starts at the oldest retained one. */
+  async read({ consumer, ...options }: SubscribeOptions & { limit?: number } = {}): Promise<TopicPage<T>> {
+    const { position, messageOf } = await this.#openConsumer(consumer, options.signal);
+    const after = options.after ?? position ?? 0;
+    const { events, more, reset = false } = await readEvents(this.#context, this.#name, { ...options, after });
+    return { events: await Promise.all(events.map(messageOf)), after, more, reset };
+  }
+
   /** Deletes the topic with its events, cursors and retention. Subscriptions continue, and later events have higher numbers. */
   delete(options?: CallOptions): Promise<void> {
     return deleteTopic(this.#context, this.#name, options);
@@ -60,27 +93,39 @@ export class Topic<T, In = T> {
 
   /** Yields every event from the starting point on. Ends without an error when the signal fires. */
   async *subscribe({ after, consumer, signal }: SubscribeOptions = {}): AsyncGenerator<TopicMessage<T>, void, void> {
-    const context = this.#context;
-    const name = this.#name;
-    let cursor: Cursor | undefined;
+    let opened: Consumer<T>;
     try {
-      if (consumer !== undefined) cursor = await readCursor(context, name, consumer, { signal });
+      opened = await this.#openConsumer(consumer, signal);
     } catch (error) {
       if (signal?.aborted) return;
       throw error;
     }
-    const from = after ?? cursor?.after;
-    for await (const step of subscribe(context, name, { signal, ...(from === undefined ? {} : { after: from }) })) {
-      if (step.kind === "reset") {
-        yield step;
-        continue;
-      }
-      const { revision } = step;
-      const ack = async (options: CallOptions = {}): Promise<void> => {
-        if (consumer === undefined) throw errBadField("consumer", "consumer: set it when subscribing, to save a position");
-        cursor = await moveCursor(context, name, consumer, revision, cursor!, options);
-      };
-      yield { kind: "event", revision, value: await this.#codec.decode(step.value), ack };
+    const from = after ?? opened.position;
+    for await (const step of subscribe(this.#context, this.#name, { signal, ...(from === undefined ? {} : { after: from }) })) {
+      yield step.kind === "reset" ? step : await opened.messageOf(step);
     }
   }
+
+  async #openConsumer(consumer: string | undefined, signal: AbortSignal | undefined): Promise<Consumer<T>> {
+    let cursor = consumer === undefined ? undefined : await readCursor(this.#context, this.#name, consumer, { signal });
+    return {
+      position: cursor?.after,
+      messageOf: async ({ revision, value }) => ({
+        kind: "event",
+        revision,
+        value: await this.#codec.decode(value),
+        ack: async (options = {}) => {
+          if (consumer === undefined) throw errBadField("consumer", "consumer: set it when subscribing, to save a position");
+          cursor = await moveCursor(this.#context, this.#name, consumer, revision, cursor!, options);
+        },
+      }),
+    };
+  }
+}
+
+interface Consumer<T> {
+  /** The saved position; undefined if the consumer has no name. */
+  readonly position: number | undefined;
+  /** Decodes an event. The messages of one consumer share its cursor. */
+  readonly messageOf: (event: TopicEvent) => Promise<TopicPage<T>["events"][number]>;
 }

@@ -39,7 +39,10 @@ type SchemaResult<T> = { value: T; issues?: undefined } | { issues: readonly { m
 /** Text, encoded as UTF-8. */
 export const text: SyncCodec<string> = {
   encode: (value) => {
-    if (typeof value !== "string") throw errBadValue("the value is not text");
+    if (typeof value !== "string")
+      throw errBadValue(
+        "the value is not text; to store JSON, pass the codec json(), as in q.keys(prefix, json()) or q.queue(name, json())",
+      );
     return utf8Encode(value);
   },
   decode: utf8Decode,

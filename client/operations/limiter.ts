@@ -2,7 +2,7 @@
 import type { CallOptions, ReadOptions, RecipeContext } from "../../core/recipes/client-port.ts";
 import { type Duration, milliseconds, timeoutOption } from "../../core/recipes/durations.ts";
 import { type Arrival, type Rule, rateOf, take } from "../../core/recipes/counters/gcra.ts";
-import { checkCount } from "../../core/recipes/counters/limit.ts";
+import { checkCount, setLimit } from "../../core/recipes/counters/limit.ts";
 import type { LimitState } from "../../core/recipes/counters/limit-subject.ts";
 import { isTransient } from "../../core/recipes/retry.ts";
 import { SharedRequests } from "../shared-requests.ts";
@@ -102,6 +102,11 @@ export class Limiter {
    */
   state(subject: string, options?: ReadOptions): Promise<LimitState> {
     return limitState(this.#context, this.#name, subject, { ...options, rule: this.#rule });
+  }
+
+  /** Stores the rule for all limiters of this name that have none of their own. */
+  async setRule(rule: Rule, options?: CallOptions): Promise<void> {
+    await setLimit(this.#context, this.#name, rule, options);
   }
 
   /** Makes the whole burst of a subject available again. A scoped token needs the verb `manage`. */

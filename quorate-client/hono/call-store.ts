@@ -1,7 +1,7 @@
 /** Shared by all middleware: resolves the client, and applies `timeout` and `onError` to calls to the store. */
 import type { Context } from "hono";
 import { HTTPException } from "hono/http-exception";
-import { type Client, type ConnectOptions, type Duration, fromEnv, isQuorateError } from "../../client/client.ts";
+import { type Client, type ConnectOptions, type Duration, type FullClient, fromEnv, isQuorateError } from "../../client/all.ts";
 import { hasOwnStore } from "../../client/env.ts";
 import { isReason } from "../../core/errors.ts";
 import { timeoutOption } from "../../core/recipes/durations.ts";
@@ -25,14 +25,14 @@ export interface ReachOptions {
 }
 
 /** The shared client, on hosts with a process-wide environment. */
-let processClient: Client | undefined;
+let processClient: FullClient | undefined;
 
 /**
  * Returns a client for `QUORATE_URL` and `QUORATE_TOKEN`, wherever they are: in the bindings of a Worker, or in the environment of the process.
- * Without them, a Worker that has its own store gets the default namespace, through its binding.
+ * Without them, a Worker that has its own store gets the default namespace, through its binding. The client has the recipes as methods.
  * @throws QuorateError `badField` if there is no address
  */
-export function fromContext(c: Context): Client {
+export function fromContext(c: Context): FullClient {
   const bindings = (c.env ?? {}) as { readonly QUORATE_URL?: unknown };
   if (bindings.QUORATE_URL === undefined && !hasOwnStore(bindings)) return (processClient ??= fromEnv());
   // In a Worker, a request must not use the connections of another one.

@@ -25,6 +25,18 @@ export interface ExclusiveOptions extends ReachOptions {
 export function exclusive(
   client: ClientOf,
   name: string | ((c: Context) => string),
+  options?: ExclusiveOptions & { onError?: "deny" | undefined },
+  // Hono infers `c.var` from the last type. The first keeps the result assignable where `hold` is declared as optional.
+): MiddlewareHandler<{ Variables: { hold?: Hold } }> & MiddlewareHandler<{ Variables: { hold: Hold } }>;
+/** With `onError: "allow"`, the handler runs without `c.var.hold` while the store is unavailable. */
+export function exclusive(
+  client: ClientOf,
+  name: string | ((c: Context) => string),
+  options?: ExclusiveOptions,
+): MiddlewareHandler<{ Variables: { hold?: Hold } }>;
+export function exclusive(
+  client: ClientOf,
+  name: string | ((c: Context) => string),
   options: ExclusiveOptions = {},
 ): MiddlewareHandler<{ Variables: { hold?: Hold } }> {
   const waitMs = milliseconds(options.wait ?? "10s", "wait");

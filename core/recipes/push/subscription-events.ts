@@ -25,29 +25,29 @@ interface EventOf<Type extends string> {
 }
 
 /** A key was created or changed. */
-export interface KeyPutEvent extends EventOf<"key.put"> {
+export interface KeyPutEvent<Value = EventBytes> extends EventOf<"key.put"> {
   /** The key that was written. */
-  key: EventBytes;
+  key: Value;
   /** Missing only if `truncated`. */
-  value?: EventBytes;
+  value?: Value;
   /** ID of the key's lease, if it has one. */
   lease?: string;
 }
 
 /** A key was deleted, or has expired. */
-export interface KeyDeleteEvent extends EventOf<"key.delete"> {
+export interface KeyDeleteEvent<Value = EventBytes> extends EventOf<"key.delete"> {
   /** The key that was deleted. */
-  key: EventBytes;
+  key: Value;
 }
 
 /** An event was published to a topic. */
-export interface TopicPublishedEvent extends EventOf<"topic.event"> {
+export interface TopicPublishedEvent<Value = EventBytes> extends EventOf<"topic.event"> {
   /** Name of the topic. */
   topic: string;
   /** Number of the event in its topic. */
   id: number;
   /** Missing only if `truncated`. */
-  value?: EventBytes;
+  value?: Value;
 }
 
 /** An instance became usable (`passing` or `warning`), or stopped being so: it is `critical` or `draining`, has left or has expired. */
@@ -59,23 +59,23 @@ export interface ServiceEvent extends EventOf<"service.up" | "service.down"> {
 }
 
 /** Values of a configuration were published or deleted together. */
-export interface ConfigChangedEvent extends EventOf<"config.changed"> {
+export interface ConfigChangedEvent<Value = EventBytes> extends EventOf<"config.changed"> {
   /** Name of the configuration namespace. */
   config: string;
   /** `value` is null if the key was deleted, and missing if `truncated`. */
-  changes: { key: string; value?: EventBytes | null }[];
+  changes: { key: string; value?: Value | null }[];
 }
 
 /** An election has another leader or none, or its leader has proclaimed another value. */
-export interface ElectionChangedEvent extends EventOf<"election.changed"> {
+export interface ElectionChangedEvent<Value = EventBytes> extends EventOf<"election.changed"> {
   /** Name of the election. */
   election: string;
   /** `term` is the leader's fencing token. `value` is missing only if `truncated`. */
-  leader: { lease: string; term: number; value?: EventBytes } | null;
+  leader: { lease: string; term: number; value?: Value } | null;
 }
 
 /** A message has become a dead letter. It stays in its queue until it is retried or deleted. */
-export interface MessageDeadEvent extends EventOf<"message.dead"> {
+export interface MessageDeadEvent<Value = EventBytes> extends EventOf<"message.dead"> {
   /** Name of the queue that has the dead letter. */
   queue: string;
   /** ID of the message in that queue. */
@@ -87,7 +87,7 @@ export interface MessageDeadEvent extends EventOf<"message.dead"> {
   /** Why it is no longer delivered. Missing if `truncated`. */
   reason?: string | undefined;
   /** Body of the message. Missing only if `truncated`. */
-  value?: EventBytes;
+  value?: Value;
 }
 
 /** Changes up to `revision` may be missing. Read the source again; the messages for all later changes follow. */
@@ -100,11 +100,11 @@ export interface ResetEvent extends EventOf<"reset"> {
 export type DeadLetterEvent = MessageDeadEvent | ResetEvent;
 
 /** A message of a subscription to any source but dead letters. */
-export type SubscriptionEvent =
-  | KeyPutEvent
-  | KeyDeleteEvent
-  | TopicPublishedEvent
+export type SubscriptionEvent<Value = EventBytes> =
+  | KeyPutEvent<Value>
+  | KeyDeleteEvent<Value>
+  | TopicPublishedEvent<Value>
   | ServiceEvent
-  | ConfigChangedEvent
-  | ElectionChangedEvent
+  | ConfigChangedEvent<Value>
+  | ElectionChangedEvent<Value>
   | ResetEvent;

@@ -1,0 +1,2 @@
+/** The entry `quorate-client/all`: the same as `quorate/client/all`. */
+export * from "../client/all.ts";
