@@ -6,6 +6,7 @@ import type { Bytes } from "../core/bytes/bytes.ts";
 import { errBadField } from "../core/errors.ts";
 import type { CallOptions } from "../core/recipes/client-port.ts";
 import type { Duration } from "../core/recipes/durations.ts";
+import type { FollowOptions } from "../core/recipes/follow.ts";
 import { closeBarrier, waitAtBarrier } from "./operations/barrier.ts";
 import { type BarrierWait, type CloseOptions, barrierState, openBarrier } from "../core/recipes/locks/barrier.ts";
 import { runAsLeader } from "./operations/election.ts";
@@ -164,7 +165,7 @@ export class FullClient extends Client {
       withdraw: (name: string, id: string, secret: string, options?: CallOptions) => withdrawService(this, name, id, secret, options),
       pick: (name: string, options?: PickInstanceOptions) => pickInstance(this, name, options),
       list: async (name: string, filter?: ServiceFilter) => (await listServices(this, name, filter)).instances,
-      watch: (name: string, filter?: ServiceFilter, options: AbortSignal | Parameters<typeof watchServices>[3] = {}) =>
+      watch: (name: string, filter?: ServiceFilter, options: AbortSignal | FollowOptions = {}) =>
         watchServices(this, name, filter, "aborted" in options ? { signal: options } : options),
     };
   }

@@ -10,7 +10,7 @@ export interface Entry {
 
 export const ENTRIES: readonly Entry[] = [
   { name: "quorate-client", source: "client/client.ts", summary: "The client, with each recipe as a function that takes the client." },
-  { name: "quorate-client/all", source: "client/all.ts", summary: "The same, plus a client that has the recipes as methods." },
+  { name: "quorate-client/all", source: "client/all.ts", summary: "The same, but its clients also have the recipes as methods." },
   { name: "quorate-client/hono", source: "quorate-client/hono/hono.ts", summary: "Middleware for Hono." },
   { name: "quorate-client/edge", source: "client/edge.ts", summary: "A read replica that runs in an edge function." },
   { name: "quorate-client/etcd", source: "client/etcd.ts", summary: "Lets the client connect to etcd." },
@@ -41,7 +41,7 @@ export const CONTENTS: readonly PageContents[] = [
     guides: ["guides/javascript-client", "guides/access-control", "guides/scaling"],
     sections: {
       Connecting: /^client\/(connect|env|host|http-store|binding)$/,
-      "Recipes as methods": /^client\/all$/,
+      "Recipes as methods": /^client\/(all|election|task)$/,
       Errors: /^(core\/(errors|error-reasons)|client\/outcome)$/,
       "Scoped tokens": /^(client\/tokens|core\/tokens\/.*)$/,
       Sharding: /^client\/shards$/,
@@ -56,7 +56,7 @@ export const CONTENTS: readonly PageContents[] = [
     sections: {
       "Reading and writing keys": /^client\/keys$/,
       Transactions: /^client\/txn$/,
-      Codecs: /^client\/values$/,
+      Codecs: /^client\/(values|text-events)$/,
       Caching: /^client\/near-cache$/,
     },
   },

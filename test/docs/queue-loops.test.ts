@@ -3,7 +3,6 @@ import { readFileSync } from "node:fs";
 import { stripTypeScriptTypes } from "node:module";
 import { runInNewContext } from "node:vm";
 import { expect, test } from "vitest";
-import { Queue, text } from "../../client/client.ts";
 import { TestStore } from "../../testing/test-store.ts";
 
 const read = (path: string): string => readFileSync(new URL(`../../docs/${path}`, import.meta.url), "utf8");
@@ -16,7 +15,7 @@ const LOOPS = {
 test.each(Object.entries(LOOPS))("in %s, only the failing message becomes dead", async (_, code) => {
   await using store = await TestStore.start();
   const { q } = store.client();
-  const mail = new Queue(q, "mail", text);
+  const mail = q.queue("mail");
   await store.run(mail.configure({ maxDeliveries: 2 }));
   await store.run(mail.putAll(["a", "b", "c", "bad", "d", "e", "f", "g", "h", "i"]));
   const sent: string[] = [];
@@ -25,7 +24,7 @@ test.each(Object.entries(LOOPS))("in %s, only the failing message becomes dead",
     sent.push(value);
   };
   const console = { log: (_text: string, value: string) => send(value) };
-  const globals = { Queue, text, Response, connect: () => q, fromEnv: () => q, send, console };
+  const globals = { Response, connect: () => q, fromEnv: () => q, send, console };
   for (let run = 0; run < 2; run++) {
     await store.run(runInNewContext(`(async () => { ${code.replace(/^import .*$/gm, "")} })()`, globals) as Promise<void>);
     await store.advance(2_000);

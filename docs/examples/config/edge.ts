@@ -1,9 +1,9 @@
 /** A page made of configuration: GET shows the banner, PUT publishes a new one, and GET /events streams each change. */
-import { Config, fromEnv, json } from "quorate-client";
+import { fromEnv, json } from "quorate-client/all";
 
 export default {
   async fetch(request: Request, env: { readonly QUORATE_URL: string }): Promise<Response> {
-    const shop = new Config(fromEnv(env), "shop", json<string>());
+    const shop = fromEnv(env).config("shop", json<string>());
     if (request.method === "PUT") return Response.json({ revision: await shop.set("banner", await request.text()) });
     if (new URL(request.url).pathname === "/events") {
       const gone = new AbortController();

@@ -1,9 +1,9 @@
 /** Forwards a request to a healthy instance of the service `api`. */
-import { fromEnv, instanceUrl, pickInstance } from "quorate-client";
+import { fromEnv, instanceUrl } from "quorate-client/all";
 
 export default {
   async fetch(request: Request, env: { readonly QUORATE_URL: string }): Promise<Response> {
-    const one = await pickInstance(fromEnv(env), "api");
+    const one = await fromEnv(env).services.pick("api");
     if (one === undefined) return new Response("no instance of api is alive\n", { status: 503 });
     const { pathname, search } = new URL(request.url);
     try {

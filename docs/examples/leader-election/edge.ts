@@ -1,15 +1,16 @@
 /** GET returns the leader and the live members. POST tries to become leader, and then does what only the leader may do. */
-import { type ConnectOptions, campaign, electionState, fromEnv, isQuorateError, readGroup, text } from "quorate-client";
+import { type ConnectOptions, fromEnv, isQuorateError, text } from "quorate-client/all";
 
 export default {
   async fetch(request: Request, env: { readonly QUORATE_URL: string }, context: ConnectOptions): Promise<Response> {
     const q = fromEnv(env, context);
+    const election = q.election("db", text);
     if (request.method !== "POST") {
-      const [{ leader }, { members }] = await Promise.all([electionState(q, "db"), readGroup(q, "db")]);
-      return Response.json({ leader: leader === null ? null : text.decode(leader.value), alive: members.map(({ id }) => id) });
+      const [leader, { members }] = await Promise.all([election.leader(), q.group("db").view()]);
+      return Response.json({ leader: leader?.value ?? null, alive: members.map(({ id }) => id) });
     }
     try {
-      await using leadership = await campaign(q, "db", text.encode("edge"), { wait: "1s", signal: request.signal });
+      await using leadership = await election.campaign("edge", { wait: "1s", signal: request.signal });
       await q.txn().ifHeld(leadership).put("compacted", `${leadership.term}`).commit();
       return Response.json({ term: `${leadership.term}` });
     } catch (error) {

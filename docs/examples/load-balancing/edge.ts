@@ -1,9 +1,9 @@
 /** Forwards a request to the less busy of two random nodes. */
-import { fromEnv, pickNode } from "quorate-client";
+import { fromEnv } from "quorate-client/all";
 
 export default {
   async fetch(request: Request, env: { readonly QUORATE_URL: string }): Promise<Response> {
-    const node = await pickNode(fromEnv(env), "web", { strategy: "p2c" });
+    const node = await fromEnv(env).pool("web").pick({ strategy: "p2c" });
     if (node === undefined) return new Response("no node of web is alive\n", { status: 503 });
     const { pathname, search } = new URL(request.url);
     try {

@@ -1,18 +1,17 @@
 /** POST increases a counter while it holds a lock; GET returns the count. */
-import { type ConnectOptions, checkFence, fromEnv, isQuorateError, withLock } from "quorate-client";
+import { type ConnectOptions, fromEnv, isQuorateError } from "quorate-client/all";
 
 export default {
   async fetch(request: Request, env: { readonly QUORATE_URL: string }, context: ConnectOptions): Promise<Response> {
     const q = fromEnv(env, context);
     if (request.method !== "POST") return Response.json({ count: (await q.kv.get("count"))?.value ?? "0" });
     try {
-      return await withLock(
-        q,
+      return await q.withLock(
         "count",
         async (hold) => {
           const count = Number((await q.kv.get("count"))?.value ?? 0) + 1;
           await q.txn().ifHeld(hold).put("count", `${count}`).commit(); // the store refuses this write if the lock is lost
-          await checkFence(q, "printer", hold.fence); // for systems that cannot compare fencing tokens themselves
+          await q.fence("printer", hold.fence); // for systems that cannot compare fencing tokens themselves
           return Response.json({ fence: `${hold.fence}` });
         },
         { wait: "10s", signal: request.signal },

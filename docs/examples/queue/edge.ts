@@ -1,5 +1,5 @@
 /** Processes the messages that are available, ten at a time. One that fails is retried later, without affecting the others. */
-import { Queue, fromEnv, text } from "quorate-client";
+import { fromEnv } from "quorate-client/all";
 
 async function send(recipient: string): Promise<void> {
   if (recipient === "") throw new Error("the message has no recipient");
@@ -8,7 +8,7 @@ async function send(recipient: string): Promise<void> {
 
 export default {
   async fetch(_request: Request, env: { readonly QUORATE_URL: string }): Promise<Response> {
-    const mail = new Queue(fromEnv(env), "mail", text, { visibility: "1m" });
+    const mail = fromEnv(env).queue("mail", { visibility: "1m" });
     const done: string[] = [];
     let batch = await mail.take({ max: 10 });
     while (batch.length > 0) {

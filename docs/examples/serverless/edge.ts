@@ -1,5 +1,5 @@
 /** Returns the stock and the price of an article. They come from two other services, which are looked up with one request. */
-import { type Instance, instanceUrl } from "quorate-client";
+import { type Instance, instanceUrl } from "quorate-client/all";
 
 export default {
   async fetch(request: Request, env: { readonly QUORATE_URL: string }): Promise<Response> {
