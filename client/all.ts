@@ -62,6 +62,8 @@ import { type Variables, fromEnv as basicFromEnv } from "./env.ts";
 import { Config, type ConfigOptions } from "./config.ts";
 import type { Keys } from "./keys.ts";
 import { NearCache, type NearCacheOptions } from "./near-cache.ts";
+import type { JobDefinition } from "./jobs/job.ts";
+import { type Jobs, type JobsOptions, createJobSet } from "./jobs/job-set.ts";
 import { Queue, type QueueOptions } from "./queue.ts";
 import { type Shards, type ShardsOptions, openShards } from "./shards.ts";
 import { type Task, taskOf } from "./task.ts";
@@ -71,6 +73,10 @@ import { type Codec, json, text } from "./values.ts";
 import { parseDurationOption } from "./warnings.ts";
 
 export * from "./client.ts"; // except `connect` and `fromEnv`, which this file replaces
+export type { JobsConfig } from "./jobs/connection.ts";
+export { type JobContext, type JobDefinition, type JobEvent, type JobOptions, type JobSchedule, job } from "./jobs/job.ts";
+export type { Job, JobSet, Jobs, JobsOptions } from "./jobs/job-set.ts";
+export type { SyncOptions, SyncResult } from "./jobs/sync.ts";
 export type { Election, ElectionCandidate } from "./election.ts";
 export type { Task } from "./task.ts";
 
@@ -374,4 +380,15 @@ export function connectAll(options: ConnectOptions | string): FullClient {
 /** Like `connectShards`, with clients that have the recipes as methods. */
 export function connectAllShards(options: ShardsOptions): Shards<FullClient> {
   return openShards(options, connectAll);
+}
+
+/**
+ * Combines the jobs of an application behind one route. It reads no variables and sends no request until the jobs are used.
+ * @throws QuorateError `badField` if a name is invalid
+ */
+export function defineJobs<Definitions extends Record<string, JobDefinition>>(
+  definitions: Definitions,
+  options: JobsOptions = {},
+): Jobs<Definitions> {
+  return createJobSet(definitions, options, fromEnv);
 }

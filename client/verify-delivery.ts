@@ -9,6 +9,7 @@ import { QuorateError, errBadField } from "../core/errors.ts";
 import { type Duration, milliseconds } from "../core/recipes/durations.ts";
 import { acknowledgedBy } from "../core/recipes/queues/queue-flight.ts";
 import type { TxnRequest } from "../core/store/command.ts";
+import { type HeaderReader, type NodeRequest, requestBody, requestHeaders } from "./request-parts.ts";
 import type { Guard } from "./txn.ts";
 import { type Codec, text } from "./values.ts";
 
@@ -53,17 +54,20 @@ export interface PushedMessage<T> extends Guard {
  * Verifies a request that the store has pushed, and returns its message as text. Reads the body of the request.
  * @throws QuorateError `unauthenticated` if the request is not a valid delivery; `badField` if an option is invalid
  */
-export function verifyDelivery(request: Request, options: VerifyOptions & { codec?: undefined }): Promise<PushedMessage<string>>;
+export function verifyDelivery(
+  request: Request | NodeRequest,
+  options: VerifyOptions & { codec?: undefined },
+): Promise<PushedMessage<string>>;
 /**
  * Verifies a request that the store has pushed, and returns its message with the type of the codec. Reads the body of the request.
  * @throws QuorateError `unauthenticated` if the request is not a valid delivery; `badValue` if the message has another type; `badField`
  */
 export function verifyDelivery<T>(
-  request: Request,
+  request: Request | NodeRequest,
   options: VerifyOptions & { codec: Pick<Codec<T>, "decode"> },
 ): Promise<PushedMessage<T>>;
-export function verifyDelivery(request: Request, options: VerifyOptions & CodecOption): Promise<PushedMessage<unknown>> {
-  return verifyParts(request.headers, () => request.arrayBuffer(), options);
+export function verifyDelivery(request: Request | NodeRequest, options: VerifyOptions & CodecOption): Promise<PushedMessage<unknown>> {
+  return verifyParts(requestHeaders(request), () => requestBody(request), options);
 }
 
 interface CodecOption {
@@ -72,7 +76,7 @@ interface CodecOption {
 
 /** Like `verifyDelivery`, for frameworks that keep the body themselves. @param readBody not called if the headers are invalid */
 export async function verifyParts(
-  headers: Headers,
+  headers: HeaderReader,
   readBody: () => Promise<ArrayBuffer>,
   { secret, tolerance = "5m", now = Date.now, codec = text }: VerifyOptions & CodecOption,
 ): Promise<PushedMessage<unknown>> {
@@ -135,13 +139,13 @@ async function isSigned(content: Uint8Array<ArrayBuffer>, keys: readonly Bytes[]
   return false;
 }
 
-function required(headers: Headers, name: string): string {
+function required(headers: HeaderReader, name: string): string {
   const value = headers.get(name);
   if (!value) throw errNotDelivery(`the header ${name} is missing`);
   return value;
 }
 
-function decoded(headers: Headers, name: string): string {
+function decoded(headers: HeaderReader, name: string): string {
   const value = required(headers, name);
   try {
     return decodeURIComponent(value);

@@ -1,4 +1,6 @@
 /** The receiving side of push delivery, against requests that the reference library has signed. */
+import { IncomingMessage } from "node:http";
+import { Socket } from "node:net";
 import { Hono } from "hono";
 import { HTTPException } from "hono/http-exception";
 import { Webhook } from "standardwebhooks";
@@ -13,6 +15,16 @@ const secret = secretOf("first");
 const other = secretOf("second");
 
 describe("verifyDelivery()", () => {
+  test("accepts Node's IncomingMessage, unless a body parser has discarded its bytes", async () => {
+    const body = Buffer.from("Zoë");
+    const headers = Object.fromEntries(signedDelivery(secret, "Zoë").headers);
+    const request: IncomingMessage = Object.assign(new IncomingMessage(new Socket()), { headers, complete: true });
+    for (const chunk of [body.subarray(0, 3), body.subarray(3), null]) request.push(chunk);
+    expect(await verifyDelivery(request, { secret })).toMatchObject({ value: "Zoë", group: null });
+    await expect(verifyDelivery(Object.assign(request, { body: {} }), { secret })).rejects.toThrow("before any body parser");
+    expect((await verifyDelivery(Object.assign(request, { body }), { secret })).value).toBe("Zoë");
+  });
+
   test("returns the typed message of a request that the standardwebhooks library has signed", async () => {
     const request = signedDelivery(secret, '{"to":"Zoë"}', { headers: { "quorate-group": "a%2Fb%20%C3%A9" } });
     const message = await verifyDelivery(request, { secret, codec: json(z.object({ to: z.string() })) });

@@ -1,0 +1,77 @@
+/** The client and the signing secret of a set of jobs. Both are resolved on use, because builds import the jobs without any variables. */
+import { encodeBase64 } from "../../core/bytes/base64.ts";
+import { fromUint8Array } from "../../core/bytes/bytes.ts";
+import { errBadField } from "../../core/errors.ts";
+import type { FullClient } from "../all.ts";
+import { hasOwnStore } from "../env.ts";
+
+const SECRET_CHARS_MIN = 24;
+
+/** How jobs reach the store, and report errors. */
+export interface JobsConfig {
+  /** The variables `QUORATE_URL`, `QUORATE_TOKEN` and `QUORATE_SIGNING_SECRET`, or the bindings of a Worker. Default: `process.env`. */
+  env?: object | undefined;
+  /** A client to use instead of one from `env`. */
+  client?: FullClient | undefined;
+  /** Random text of at least 24 characters, to use instead of `QUORATE_SIGNING_SECRET`. */
+  secret?: string | undefined;
+  /** Called when a handler throws, or its input is invalid. Default: prints to the console. */
+  onError?: ((error: unknown, queue: string) => void) | undefined;
+}
+
+interface Globals {
+  readonly process?: { readonly env?: object };
+  readonly navigator?: { readonly userAgent?: string };
+}
+
+export class JobsConnection {
+  readonly #connect: (env: object | undefined) => FullClient;
+  #config: JobsConfig;
+  #bindings: object | undefined;
+  #processClient: FullClient | undefined;
+
+  constructor(connect: (env: object | undefined) => FullClient, config: JobsConfig) {
+    this.#connect = connect;
+    this.#config = config;
+  }
+
+  configure(config: JobsConfig): void {
+    this.#config = { ...this.#config, ...config };
+  }
+
+  /** Keeps a Worker's bindings, so that handlers can enqueue jobs. Next.js and Deno pass other objects in their place. */
+  adoptBindings(env: unknown): void {
+    if (typeof env === "object" && env !== null && ("QUORATE_URL" in env || hasOwnStore(env))) this.#bindings = env;
+  }
+
+  client(): FullClient {
+    const { client, env = this.#bindings } = this.#config;
+    if (client !== undefined) return client;
+    // In a Worker, a request must not use the connections of another one.
+    if (env !== undefined || (globalThis as Globals).navigator?.userAgent === "Cloudflare-Workers") return this.#connect(env);
+    return (this.#processClient ??= this.#connect(undefined));
+  }
+
+  /**
+   * Derives the secret of one queue. The header that names the queue is unsigned, so this is what ties a request to its job.
+   * @throws QuorateError `badField` without a usable signing secret
+   */
+  async targetSecret(queue: string): Promise<string> {
+    const env: { QUORATE_SIGNING_SECRET?: unknown } = this.#config.env ?? this.#bindings ?? (globalThis as Globals).process?.env ?? {};
+    const given = this.#config.secret ?? env.QUORATE_SIGNING_SECRET;
+    const secret = typeof given === "string" ? given.trim() : "";
+    if (secret.length < SECRET_CHARS_MIN) {
+      const problem = secret === "" ? "is not set" : "is too short";
+      throw errBadField("secret", `QUORATE_SIGNING_SECRET ${problem}: it needs at least ${SECRET_CHARS_MIN} random characters`);
+    }
+    const encoder = new TextEncoder();
+    const key = await crypto.subtle.importKey("raw", encoder.encode(secret), { name: "HMAC", hash: "SHA-256" }, false, ["sign"]);
+    return `whsec_${encodeBase64(fromUint8Array(new Uint8Array(await crypto.subtle.sign("HMAC", key, encoder.encode(queue)))))}`;
+  }
+
+  report(error: unknown, queue: string): void {
+    if (this.#config.onError) this.#config.onError(error, queue);
+    // oxlint-disable-next-line no-console -- the response has only the message, and the stack belongs in the application's log
+    else console.error(`quorate: ${queue} failed:`, error);
+  }
+}

@@ -1,0 +1,78 @@
+/** A set of jobs behind one route. Each job is a queue with a push target, and may have a schedule or a subscription. */
+import { errBadField } from "../../core/errors.ts";
+import type { FullClient } from "../all.ts";
+import type { PutMessageOptions } from "../queue.ts";
+import type { TxnQueue } from "../txn.ts";
+import { type JobsConfig, JobsConnection } from "./connection.ts";
+import type { JobDefinition } from "./job.ts";
+import { receiveJob } from "./receive.ts";
+import { type SyncOptions, type SyncResult, syncJobs } from "./sync.ts";
+
+/** Options of `defineJobs`. */
+export interface JobsOptions extends JobsConfig {
+  /** Prefix of the queues, which are called `NAME.JOB`. Each set of jobs in a namespace needs its own. Default `jobs`. */
+  name?: string | undefined;
+}
+
+/** A job that can be enqueued, directly or with `txn.enqueue(job, input)`. */
+export interface Job<In> extends TxnQueue<In> {
+  /** Name of its queue, and of its schedule or subscription. */
+  readonly queue: string;
+  /**
+   * Adds a run of the job.
+   * @returns the ID of its message
+   * @throws QuorateError `badValue` if the input does not match the schema
+   */
+  enqueue(input: In, options?: PutMessageOptions): Promise<string>;
+}
+
+/** The functions that a set of jobs has besides its jobs. */
+export interface JobSet {
+  /** Verifies a request from the store, and runs its job. On Workers, pass the bindings as `env`. */
+  readonly fetch: (request: Request, env?: unknown) => Promise<Response>;
+  /** Declares the jobs in the store, removes those that are no longer defined, and prints the difference. It deletes no message. */
+  readonly sync: (options: SyncOptions) => Promise<SyncResult>;
+  /** Changes the given settings for all later calls, for example to use a test store. */
+  readonly configure: (config: JobsConfig) => void;
+}
+
+/** The result of `defineJobs`. */
+export type Jobs<Definitions> = JobSet & {
+  readonly [Name in keyof Definitions]: Definitions[Name] extends JobDefinition<infer In> ? Job<In> : never;
+};
+
+/** Implements `defineJobs`, which supplies `connect` so that this module need not load the entry point. */
+export function createJobSet<Definitions extends Record<string, JobDefinition>>(
+  definitions: Definitions,
+  { name = "jobs", ...config }: JobsOptions,
+  connect: (env: object | undefined) => FullClient,
+): Jobs<Definitions> {
+  const prefix = `${checkName(name)}.`;
+  const connection = new JobsConnection(connect, config);
+  const byQueue = new Map(Object.entries(definitions).map(([key, definition]) => [prefix + checkName(key), definition]));
+  const set: JobSet = {
+    fetch: (request, env) => {
+      connection.adoptBindings(env);
+      return receiveJob(connection, byQueue, request);
+    },
+    sync: (options) => syncJobs(connection, prefix, byQueue, { ...options }),
+    configure: (changes) => connection.configure(changes),
+  };
+  const jobs = Object.entries(definitions).map(([key, { codec }]): [string, Job<never>] => {
+    if (Object.hasOwn(set, key)) throw errBadField("name", `a job cannot be called ${key}, because jobs.${key} is a function`);
+    const queue = prefix + key;
+    const job: Job<never> = {
+      queue,
+      enqueue: async (input, options) => connection.client().queue(queue, codec).put(input, options),
+      enqueueOperation: async (input, options) => connection.client().queue(queue, codec).enqueueOperation(input, options),
+    };
+    return [key, job];
+  });
+  return { ...Object.fromEntries(jobs), ...set } as Jobs<Definitions>;
+}
+
+/** Names have no dots, so that the prefix of one set never covers another set. */
+function checkName(name: string): string {
+  if (/^[\w-]{1,100}$/.test(name)) return name;
+  throw errBadField("name", `the name ${JSON.stringify(name)} must have 1 to 100 ASCII letters, digits, hyphens or underscores`);
+}

@@ -1,0 +1,118 @@
+/** The definition of a job: what starts it, and its handler. */
+import { errBadField } from "../../core/errors.ts";
+import type * as events from "../../core/recipes/push/subscription-events.ts";
+import type { FullClient, ScheduleSpec } from "../all.ts";
+import type { Target } from "../operations/target.ts";
+import type { Txn } from "../txn.ts";
+import { type Codec, type StandardSchema, json, text } from "../values.ts";
+import type { PushedMessage } from "../verify-delivery.ts";
+
+/** How a job is delivered. */
+export interface JobOptions extends Pick<Target, "concurrency" | "rate" | "backoff"> {
+  /** Time after which an attempt has failed, with a unit: at most `1h`, or `15m` if the store runs on Workers. Default `15m`. */
+  timeout?: string | undefined;
+}
+
+/** When a job runs. Set either `cron` or `every`. */
+export interface JobSchedule extends Pick<ScheduleSpec, "cron" | "tz" | "catchUp" | "overlap"> {
+  /** Interval between runs, with a unit. At least `1s`. */
+  every?: string;
+}
+
+/** What every handler receives. */
+export interface JobContext {
+  /** The client of the application. */
+  readonly q: FullClient;
+  /** The delivery, with its `webhookId` and the number of `deliveries`. */
+  readonly message: PushedMessage<unknown>;
+  /** The signal of the request. On platforms that report disconnections, it fires when the attempt times out. */
+  readonly signal: AbortSignal;
+  /** Starts a transaction that also acknowledges the message, so its writes happen once. Commit it as the last step. */
+  readonly txn: () => Txn;
+}
+
+/** The events of each kind of source. */
+interface SourceEvents {
+  /** A key was written or deleted. */
+  prefix: events.KeyPutEvent | events.KeyDeleteEvent;
+  /** An event was published. */
+  topic: events.TopicPublishedEvent;
+  /** An instance became usable or unusable. */
+  service: events.ServiceEvent;
+  /** Values were published or deleted. */
+  config: events.ConfigChangedEvent;
+  /** The leader has changed. */
+  election: events.ElectionChangedEvent;
+  /** A message became a dead letter. */
+  dead: events.MessageDeadEvent;
+}
+
+/** What a job with the option `on` receives from its source. */
+export type JobEvent<Source> = Source extends unknown ? SourceEvents[keyof Source & keyof SourceEvents] | events.ResetEvent : never;
+
+/** The result of `job`, for `defineJobs`. `In` is what `enqueue` takes. */
+export interface JobDefinition<In = never> {
+  /** Settings of its push target. */
+  readonly target: JobOptions;
+  /** Its schedule, if it has one. */
+  readonly schedule: JobSchedule | undefined;
+  /** The source of its subscription, if it has one. */
+  readonly source: events.SubscriptionSource | undefined;
+  /** Encodes and validates its messages. */
+  readonly codec: Codec<unknown, In>;
+  /** Calls the handler. */
+  readonly run: (context: JobContext) => unknown;
+}
+
+/** Like the messages of a schedule, those of a job without input are empty. */
+const noInput: Codec<unknown> = {
+  encode: (value) => {
+    if (value !== undefined) throw errBadField("input", "the job takes no input: give it a schema as the option input");
+    return text.encode("");
+  },
+  decode: () => undefined,
+};
+
+/** Defines a job that runs for each `enqueue`. The schema validates the input then, and again before the handler runs. */
+export function job<In, Out>(
+  options: JobOptions & { input: StandardSchema<In, Out> },
+  handler: (context: JobContext & { input: Out }) => unknown,
+): JobDefinition<In>;
+/** Defines a job that runs for each change of a source. */
+export function job<Source extends events.SubscriptionSource>(
+  options: JobOptions & { on: Source },
+  handler: (context: JobContext & { event: JobEvent<Source> }) => unknown,
+): JobDefinition;
+/**
+ * Defines a job without input, which runs on its schedule, if it has one, and for each `enqueue`. `scheduledAt` is in ms since 1970.
+ * After `enqueue`, it is the time of the delivery.
+ */
+export function job(
+  options: JobOptions & JobSchedule,
+  handler: (context: JobContext & { scheduledAt: number }) => unknown,
+): JobDefinition<void>;
+export function job(
+  options: JobOptions & JobSchedule & { input?: StandardSchema; on?: events.SubscriptionSource },
+  handler: (context: never) => unknown,
+): JobDefinition<unknown> {
+  const { input, on, timeout = "15m", concurrency, rate, backoff, ...schedule } = options;
+  if (typeof handler !== "function") throw errBadField("handler", "a job needs options and a handler: job({}, handler)");
+  const unknown = Object.keys(schedule).find((name) => !["cron", "every", "tz", "catchUp", "overlap"].includes(name));
+  if (unknown !== undefined) throw errBadField(unknown, `a job has no option ${JSON.stringify(unknown)}`);
+  const { cron, every } = schedule;
+  if ([input, on, cron, every].filter((one) => one !== undefined).length > 1)
+    throw errBadField("options", "a job can have only one of input, on, cron and every");
+  for (const [name, value] of Object.entries({ timeout, every }))
+    if (Number.isFinite(Number(value))) throw errBadField(name, `${name} needs a unit, such as "${value}s"`);
+  return {
+    target: { timeout, concurrency, rate, backoff },
+    schedule: (cron ?? every) === undefined ? undefined : schedule,
+    source: on,
+    codec: input ? json(input) : on ? json() : noInput,
+    run: (context) => {
+      const { value, scheduledAt = Math.floor(context.q.host.clockMs()) } = context.message;
+      const trigger = input ? { input: value } : on ? { event: value } : { scheduledAt };
+      return handler({ ...context, ...trigger } as never); // the overloads pair each trigger with its handler
+    },
+  };
+}

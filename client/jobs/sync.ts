@@ -1,0 +1,122 @@
+/**
+ * Makes the store match a set of jobs. A job's queue, schedule and subscription have the same name, and its prefix marks them as part of
+ * the set. No other record is kept, so an interrupted run is completed by the next one.
+ */
+import { errBadField } from "../../core/errors.ts";
+import type { FullClient } from "../all.ts";
+import { listScheduleStatuses } from "../operations/schedule.ts";
+import { type Target, type TargetState, listTargets } from "../operations/target.ts";
+import type { JobsConnection } from "./connection.ts";
+import type { JobDefinition } from "./job.ts";
+
+/** Where `jobs.fetch` is served. Set exactly one of `url`, `service` and `binding`. */
+export interface SyncOptions extends Pick<Target, "url" | "service" | "binding" | "path" | "headers"> {
+  /** Allows the jobs to move to another origin. Default false, so that a preview cannot take over the jobs of production. */
+  move?: boolean | undefined;
+  /** Receives each line of the difference. Default: `console.log`. */
+  log?: ((line: string) => void) | undefined;
+}
+
+/** What `sync` has done, with entries such as `job welcome`, `schedule nightly` and `subscription prices`. */
+export interface SyncResult {
+  /** What did not exist before. */
+  added: string[];
+  /** What has other settings now. */
+  changed: string[];
+  /** What is no longer defined. */
+  removed: string[];
+}
+
+interface Declared {
+  readonly targets: readonly TargetState[];
+  readonly schedules: readonly { readonly name: string }[];
+  readonly subscriptions: readonly { readonly name: string }[];
+  /** For each entry of a `SyncResult`, a text that changes with its settings. */
+  readonly versions: ReadonlyMap<string, string>;
+}
+
+/** @param jobs by the name of their queue, which starts with `prefix` */
+export async function syncJobs(
+  connection: JobsConnection,
+  prefix: string,
+  jobs: ReadonlyMap<string, JobDefinition>,
+  // oxlint-disable-next-line no-console -- the difference belongs in the log of the deployment
+  { move = false, log = console.log, ...address }: SyncOptions,
+): Promise<SyncResult> {
+  const to = locate(address);
+  const q = connection.client();
+  const before = await readDeclared(q, prefix);
+  for (const target of move ? [] : before.targets) checkLocation(target, to, jobs.has(target.queue));
+
+  for (const [queue, { target: settings, schedule, source }] of jobs) {
+    const target = { ...settings, ...address, secret: await connection.targetSecret(queue) };
+    try {
+      if (schedule) await q.schedules.put(queue, { ...schedule, queue, target });
+      else if (source) await q.subscriptions.put(queue, { source, target });
+      else await q.queue(queue).pushTo(target);
+    } catch (error) {
+      log(`! job ${queue.slice(prefix.length)} could not be declared`);
+      throw error;
+    }
+  }
+  for (const { name } of before.schedules) if (!jobs.get(name)?.schedule) await q.schedules.delete(name);
+  for (const { name } of before.subscriptions) if (!jobs.get(name)?.source) await q.subscriptions.delete(name);
+  for (const { queue } of before.targets.filter((target) => !jobs.has(target.queue))) {
+    await q.queue(queue).target.remove();
+    const { visible, delayed, inFlight } = await q.queue(queue).state();
+    const waiting = visible + delayed + inFlight;
+    if (waiting > 0) log(`! the queue ${queue} keeps ${waiting} waiting ${waiting === 1 ? "message" : "messages"}`);
+  }
+
+  const result = compare(before.versions, (await readDeclared(q, prefix)).versions);
+  const lines = Object.entries({ "+": result.added, "~": result.changed, "-": result.removed }).flatMap(([sign, entries]) =>
+    entries.map((entry) => `${sign} ${entry}`),
+  );
+  for (const line of lines.length > 0 ? lines : ["Jobs are up to date."]) log(line);
+  return result;
+}
+
+async function readDeclared(q: FullClient, prefix: string): Promise<Declared> {
+  const isOwn = ({ queue, name = queue }: { queue: string; name?: string }): boolean => name === queue && queue.startsWith(prefix);
+  const targets = (await listTargets(q)).filter(isOwn);
+  const schedules = (await listScheduleStatuses(q)).filter(isOwn);
+  const subscriptions = (await q.subscriptions.list()).filter(isOwn);
+  const entry = (kind: string, queue: string, settings: unknown): [string, string] => [
+    `${kind} ${queue.slice(prefix.length)}`,
+    JSON.stringify(settings),
+  ];
+  const versions = new Map([
+    ...targets.map(({ queue, revision }) => entry("job", queue, revision)),
+    ...schedules.map(({ queue, cron, every, tz, catchUp, overlap }) => entry("schedule", queue, [cron, every, tz, catchUp, overlap])),
+    ...subscriptions.map(({ queue, source }) => entry("subscription", queue, source)),
+  ]);
+  return { targets, schedules, subscriptions, versions };
+}
+
+function compare(before: Declared["versions"], after: Declared["versions"]): SyncResult {
+  return {
+    added: [...after.keys()].filter((entry) => !before.has(entry)),
+    changed: [...after.keys()].filter((entry) => before.has(entry) && before.get(entry) !== after.get(entry)),
+    removed: [...before.keys()].filter((entry) => !after.has(entry)),
+  };
+}
+
+type Route = Pick<URL, "origin" | "pathname">;
+
+function locate({ url = "", service, binding, path = "/" }: Pick<Target, "url" | "service" | "binding" | "path">): Route {
+  if (service || binding) return { origin: service ? `service ${service}` : `binding ${binding}`, pathname: path.split("?")[0]! };
+  if (/^https?:/i.test(url) && URL.canParse(url)) return new URL(url);
+  throw errBadField("url", "url must be the full address of the route that serves the jobs, such as https://shop.example/api/jobs");
+}
+
+/** Refuses to change a target that probably belongs to another deployment, or to another set of jobs. */
+function checkLocation(target: TargetState, to: Route, isDefined: boolean): void {
+  const from = locate(target);
+  if (from.origin !== to.origin)
+    throw errBadField("url", `the jobs run at ${from.origin}. A preview needs its own app. To move them to ${to.origin}, pass move: true`);
+  if (!isDefined && from.pathname !== to.pathname)
+    throw errBadField(
+      "url",
+      `${target.queue} runs at ${from.pathname}. A second set of jobs needs its own name in defineJobs. To replace the first, pass move: true`,
+    );
+}

@@ -1,0 +1,148 @@
+/** Jobs in one file, against the test store with authentication on. */
+import { afterEach, beforeEach, expect, expectTypeOf, test, vi } from "vitest";
+import * as z from "zod";
+import { type FullClient, type JobDefinition, type Jobs, type SyncOptions, defineJobs, job } from "../../client/all.ts";
+import type { TestStore } from "../../testing/test-store.ts";
+import { startTestStore } from "../helpers/deployed-test-store.ts";
+import { signedDelivery } from "../helpers/signed-delivery.ts";
+
+const url = "https://app.test/jobs";
+const secret = "a signing secret for the tests";
+const input = z.object({ email: z.email() });
+const ann = { email: "ann@example.com" };
+const idle = (): void => undefined;
+
+let store: TestStore;
+let q: FullClient;
+let printed: string[];
+let errors: string[];
+beforeEach(async () => {
+  store = await startTestStore();
+  ({ q } = store.client());
+  errors = [];
+});
+afterEach(() => store[Symbol.asyncDispose]());
+
+async function deploy<D extends Record<string, JobDefinition>>(definitions: D, options: SyncOptions = {}, name?: string): Promise<Jobs<D>> {
+  const jobs = defineJobs(definitions, { name, onError: (_error, queue) => void errors.push(queue) });
+  jobs.configure({ client: q, secret });
+  printed = [];
+  await store.run(jobs.sync({ url, log: (line) => void printed.push(line), ...options }));
+  store.serve(options.url ?? url, jobs.fetch);
+  return jobs;
+}
+
+test("one route runs enqueued, scheduled and subscribed jobs", async () => {
+  const runs: unknown[] = [];
+  const jobs = await deploy({
+    welcome: job({ input }, (run) => runs.push(run.input.email)),
+    nightly: job({ cron: "0 3 * * *" }, ({ scheduledAt }) => runs.push(new Date(scheduledAt).toISOString().slice(11))),
+    orders: job({ on: { prefix: "orders/" } }, ({ event }) => runs.push(event.type)),
+    plain: job({}, () => runs.push("plain")),
+  });
+  expectTypeOf<Parameters<typeof jobs.welcome.enqueue>[0]>().toEqualTypeOf<{ email: string }>();
+  await store.run(jobs.plain.enqueue());
+  await store.advance(1_000);
+  await store.run(jobs.welcome.enqueue(ann, { delay: "10m" }));
+  await store.run(q.txn().put("orders/1", "paid").enqueue(jobs.welcome, { email: "bo@example.com" }, { delay: "1m" }).commit());
+  await store.advance(4 * 3_600_000);
+  expect(runs).toEqual(["plain", "key.put", "bo@example.com", ann.email, "03:00:00.000Z"]);
+});
+
+test("a job of ten minutes commits its writes and the next job once, although it fails afterwards", async () => {
+  const jobs = await deploy({
+    slow: job({}, async ({ txn }) => {
+      await store.time.sleep(600_000);
+      await txn().append("done/", "slow").enqueue(jobs.next, ann).commit();
+      throw new Error("too late");
+    }),
+    next: job({ input }, ({ txn }) => txn().append("done/", "next").commit()),
+  });
+  await store.run(jobs.slow.enqueue());
+  await store.advance(1_300_000);
+  expect(Object.values(store.keys("done/"))).toEqual(["slow", "next"]);
+});
+
+test("a handler's error is recorded and retried, even a validation error; an invalid input fails permanently", async () => {
+  const jobs = await deploy({
+    welcome: job({ input }, async ({ message }) => {
+      if (message.deliveries === 1) await jobs.welcome.enqueue({ email: "nobody" });
+    }),
+  });
+  const queue = q.queue(jobs.welcome.queue);
+  await store.run(jobs.welcome.enqueue(ann));
+  await store.advance(10_000);
+  await store.run(queue.put("{"));
+  await store.advance(10_000);
+  expect(await store.run(queue.target.attempts())).toMatchObject([
+    { outcome: "dead", deliveries: 1, status: 422, response: "the value is not valid JSON" },
+    { outcome: "delivered", deliveries: 2 },
+    { outcome: "retry", status: 500, response: expect.stringContaining("does not match its schema: email") },
+  ]);
+  expect(errors).toEqual(["jobs.welcome", "jobs.welcome"]);
+});
+
+test("a signature is valid only for its own job, and a deployment without that job asks for a retry", async () => {
+  const jobs = await deploy({ a: job({}, idle), b: job({}, idle) });
+  const secretOfA = await store.run(q.queue("jobs.a").target.secret());
+  const request = (queue: string): Request => signedDelivery(secretOfA, "", { headers: { "quorate-queue": queue } });
+  const responses = await Promise.all(["jobs.a", "jobs.b", "jobs.c", ""].map((queue) => jobs.fetch(request(queue), { params: {} })));
+  expect(responses.map(({ status }) => status)).toEqual([204, 401, 401, 401]);
+  const older = await defineJobs({}, { secret }).fetch(request("jobs.a"));
+  expect([older.status, older.headers.get("quorate-retry")]).toEqual([404, null]);
+});
+
+test("the variables are read on use, also from the bindings of a Worker", async () => {
+  await deploy({ a: job({}, idle) });
+  const signed = await store.run(q.queue("jobs.a").target.secret());
+  const request = (): Request => signedDelivery(signed, "", { headers: { "quorate-queue": "jobs.a" } });
+  const jobs = defineJobs({ a: job({}, idle) }, { onError: idle });
+  await expect(jobs.a.enqueue()).rejects.toThrow("QUORATE_URL");
+  expect(await (await jobs.fetch(request())).text()).toContain("QUORATE_SIGNING_SECRET is not set");
+  expect((await jobs.fetch(request(), { QUORATE_URL: "http://store.test", QUORATE_SIGNING_SECRET: `${secret}\n` })).status).toBe(204);
+});
+
+test("sync prints the difference, removes only its own declarations, and keeps waiting messages", async () => {
+  const welcome = vi.fn(idle);
+  const first = { a: job({ input }, welcome), b: job({ cron: "@daily" }, idle), c: job({ on: { config: "prices" } }, idle) };
+  await store.run(q.schedules.put("by-hand", { cron: "@daily", queue: "jobs.b" }));
+  const jobs = await deploy(first);
+  expect(printed).toEqual(["+ job a", "+ job b", "+ job c", "+ schedule b", "+ subscription c"]);
+  await deploy(first);
+  expect(printed).toEqual(["Jobs are up to date."]);
+  await deploy({ ...first, b: job({ every: "1h", concurrency: 1 }, idle) });
+  expect(printed).toEqual(["~ job b", "~ schedule b"]);
+
+  await store.run(jobs.a.enqueue(ann, { delay: "1m" }));
+  await deploy({ b: job({ concurrency: 1 }, idle) });
+  expect(printed).toEqual(["! the queue jobs.a keeps 1 waiting message", "- job a", "- job c", "- schedule b", "- subscription c"]);
+  expect(await store.run(q.schedules.status("by-hand"))).not.toBeNull();
+  await store.advance(120_000);
+  await deploy(first);
+  await store.advance(10_000);
+  expect(welcome).toHaveBeenCalledOnce();
+});
+
+test("sync changes nothing for another origin or another set of jobs, unless it is told to", async () => {
+  const definitions = { a: job({}, idle) };
+  await deploy(definitions);
+  const { revision } = store;
+  const preview = "https://preview.test/jobs";
+  await expect(deploy(definitions, { url: preview })).rejects.toThrow("the jobs run at https://app.test");
+  await expect(deploy({ b: job({}, idle) }, { url: `${url}2` })).rejects.toThrow("needs its own name");
+  await expect(deploy(definitions, { url: "app.test:3000/jobs" })).rejects.toThrow("full address");
+  expect(store.revision).toBe(revision);
+  await deploy({ b: job({}, idle) }, { url: `${url}2` }, "jobs2");
+  await deploy(definitions, { url: preview, move: true });
+  expect(printed).toEqual(["~ job a"]);
+});
+
+test.each([
+  ["only one of", () => job({ cron: "@daily", every: "1h" }, idle)],
+  ["timeout needs a unit", () => job({ timeout: "30" }, idle)],
+  ['no option "schedule"', () => job({ schedule: "@daily" } as never, idle)],
+  ["cannot be called sync", () => defineJobs({ sync: job({}, idle) })],
+  ["ASCII letters", () => defineJobs({ "a.b": job({}, idle) })],
+])("a definition is refused: %s", (message, define) => {
+  expect(define).toThrow(message);
+});
