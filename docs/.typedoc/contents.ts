@@ -88,10 +88,11 @@ export const CONTENTS: readonly PageContents[] = [
   {
     name: "push",
     title: "Push delivery and schedules",
-    guides: ["recipes/push", "recipes/schedules", "recipes/subscriptions"],
+    guides: ["guides/jobs", "recipes/push", "recipes/schedules", "recipes/subscriptions"],
     sections: {
+      "Background jobs": /^client\/jobs\//,
       Targets: recipe("target(-.*)?"),
-      "Verifying deliveries": /^client\/verify-delivery$/,
+      "Verifying deliveries": /^client\/(verify-delivery|request-parts)$/,
       Schedules: recipe("schedule|listings"),
       Subscriptions: recipe("subscription(-.*)?"),
     },
@@ -149,5 +150,6 @@ export const MOVED: Readonly<Record<string, string>> = {
   deleteLimit: "client/operations/limit",
   deleteSemaphore: "client/operations/semaphore",
   DeleteSemaphoreOptions: "client/operations/semaphore",
+  defineJobs: "client/jobs/job-set",
   isUnknown: "client/outcome",
 };
