@@ -42,7 +42,7 @@ const isOfSdk = ({ link }: Link): boolean => link.startsWith("/reference/sdk-");
 
 const sidebar = [
   { text: "Getting started", items: [...pagesIn("getting-started", GETTING_STARTED), { text: "Examples", link: "/examples/" }] },
-  { text: "Guides", collapsed: true, items: pagesIn("guides", ["choosing-an-api", "javascript-client", "hono-middleware"]) },
+  { text: "Guides", collapsed: true, items: pagesIn("guides", ["choosing-an-api", "javascript-client", "jobs", "hono-middleware"]) },
   { text: "Recipes", collapsed: true, items: pagesIn("recipes", ["README", "locks", "queues"]) },
   { text: "Operations", collapsed: true, items: pagesIn("operations", OPERATIONS) },
   {
