@@ -35,6 +35,7 @@ import { PoolMember } from "./operations/pool-member.ts";
 import { pickInstance, pickNode } from "./operations/pick.ts";
 import type { RegistrationOptions } from "./operations/registration.ts";
 import { type AnnounceOptions, type AnnouncedService, announceService, withdrawService } from "./operations/announcement.ts";
+import { type ServiceFetchOptions, serviceFetch } from "./service-fetch.ts";
 import { registerService } from "./operations/services.ts";
 import {
   type PickInstanceOptions,
@@ -169,6 +170,7 @@ export class FullClient extends Client {
       announce: (name: string, id: string, info: AnnouncedService, options?: AnnounceOptions) =>
         announceService(this, name, id, info, options),
       withdraw: (name: string, id: string, secret: string, options?: CallOptions) => withdrawService(this, name, id, secret, options),
+      fetch: (name: string, options?: ServiceFetchOptions) => serviceFetch(this, name, options),
       pick: (name: string, options?: PickInstanceOptions) => pickInstance(this, name, options),
       list: async (name: string, filter?: ServiceFilter) => (await listServices(this, name, filter)).instances,
       watch: (name: string, filter?: ServiceFilter, options: AbortSignal | FollowOptions = {}) =>

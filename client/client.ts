@@ -195,6 +195,7 @@ export {
   listServices,
   watchServices,
 } from "../core/recipes/registry/services.ts";
+export { type ServiceFetchOptions, serviceFetch } from "./service-fetch.ts";
 export { ServiceRegistration, registerService } from "./operations/services.ts";
 export {
   type AnnounceOptions,

@@ -1,0 +1,88 @@
+/**
+ * What a client remembers about a service between calls: its instances, and which of them have just failed.
+ *
+ * Calls refresh the list themselves and share no promise, because Workers cancel the work of a request that has ended.
+ */
+import { type ErrorCode, isQuorateError } from "../core/errors.ts";
+import type { RecipeContext } from "../core/recipes/client-port.ts";
+import { Picker } from "../core/recipes/registry/picker.ts";
+import { type Instance, candidateOf, listServices } from "../core/recipes/registry/services.ts";
+import { within } from "../core/recipes/scope.ts";
+
+/** How long a call waits for the store if it could use the previous list instead. */
+const REFRESH_TIMEOUT_MS = 1_000;
+const REFRESH_BACKOFF_MS = 5_000;
+const AVOID_MS = 10_000;
+/** The store has answered, so the previous list must not hide the error. */
+const REFUSALS: readonly ErrorCode[] = ["unauthenticated", "permissionDenied"];
+
+export interface Freshness {
+  readonly maxAgeMs: number;
+  readonly staleIfErrorMs: number;
+}
+
+export class ServiceCache {
+  readonly #context: RecipeContext;
+  readonly #name: string;
+  /** Until when each failed instance is avoided, by ID. */
+  readonly #avoided = new Map<string, number>();
+  #instances: readonly Instance[] = [];
+  #readAtMs = -Infinity;
+  #noRefreshUntilMs = -Infinity;
+  #isStoreFailing = false;
+
+  constructor(context: RecipeContext, name: string) {
+    this.#context = context;
+    this.#name = name;
+  }
+
+  /** Returns all instances, and reads them again if they are too old. */
+  async list({ maxAgeMs, staleIfErrorMs }: Freshness, signal: AbortSignal | undefined): Promise<readonly Instance[]> {
+    const { host } = this.#context;
+    const nowMs = host.monotonicMs();
+    const ageMs = nowMs - this.#readAtMs;
+    const hasFallback = ageMs < maxAgeMs + staleIfErrorMs;
+    if (ageMs < maxAgeMs || (hasFallback && nowMs < this.#noRefreshUntilMs)) return this.#instances;
+    // Under load, one call refreshes for all. After an idle period, the list is too old for the others to use meanwhile.
+    if (this.#isStoreFailing || ageMs < 2 * maxAgeMs) this.#noRefreshUntilMs = nowMs + REFRESH_TIMEOUT_MS;
+    try {
+      const { instances } = await within(host, [signal], hasFallback ? REFRESH_TIMEOUT_MS : undefined, (limited) =>
+        listServices(this.#context, this.#name, {}, { signal: limited }),
+      );
+      if (nowMs >= this.#readAtMs) [this.#instances, this.#readAtMs] = [instances, nowMs];
+      this.#noRefreshUntilMs = -Infinity;
+      this.#isStoreFailing = false;
+    } catch (error) {
+      const isRefused = isQuorateError(error) && REFUSALS.includes(error.code);
+      if (isRefused) this.#readAtMs = -Infinity;
+      if (isRefused || !hasFallback || signal?.aborted) throw error;
+      this.#noRefreshUntilMs = host.monotonicMs() + REFRESH_BACKOFF_MS;
+      this.#isStoreFailing = true;
+    }
+    return this.#instances;
+  }
+
+  /**
+   * Chooses by weight. Prefers instances that have not just failed, then passing ones, then those of the zone.
+   * @param instances at least one, all with a positive weight
+   */
+  pick(instances: readonly Instance[], zone: string | undefined): Instance {
+    const { host } = this.#context;
+    for (const [id, untilMs] of this.#avoided) if (untilMs <= host.monotonicMs()) this.#avoided.delete(id);
+    const working = prefer(instances, ({ id }) => !this.#avoided.has(id));
+    const passing = prefer(working, ({ status }) => status === "passing");
+    const near = zone === undefined ? passing : prefer(passing, (instance) => instance.zone === zone);
+    return new Picker(host, { strategy: "weighted" }).pick(near.map(candidateOf))!.instance;
+  }
+
+  /** Makes a failed instance the last choice for a while. */
+  avoid({ id }: Instance): void {
+    this.#avoided.set(id, this.#context.host.monotonicMs() + AVOID_MS);
+  }
+}
+
+/** The instances that match, or all if none does. */
+function prefer(instances: readonly Instance[], matches: (instance: Instance) => boolean): readonly Instance[] {
+  const matching = instances.filter(matches);
+  return matching.length > 0 ? matching : instances;
+}

@@ -1,0 +1,152 @@
+/** A `fetch` that balances requests across the instances of a service, and fails over when that cannot repeat a write. */
+import { errBadField, errNoSuch } from "../core/errors.ts";
+import type { Host, RecipeContext } from "../core/recipes/client-port.ts";
+import { parseDuration } from "../core/recipes/durations.ts";
+import { type Instance, matchesFilter, statusesToPick } from "../core/recipes/registry/services.ts";
+import { openScope } from "../core/recipes/scope.ts";
+import { neverSent } from "./http-store.ts";
+import { instanceUrl } from "./operations/pick.ts";
+import { ServiceCache } from "./service-cache.ts";
+
+/** Options of `serviceFetch`. Durations require a unit. */
+export interface ServiceFetchOptions {
+  /** Zone of the caller. Other zones are used only if this one has no healthy instance. */
+  zone?: string | undefined;
+  /** Only instances that have this tag. */
+  tag?: string | undefined;
+  /** How long the list of instances is cached. Default `2s`. */
+  maxAge?: string | undefined;
+  /** How much longer it is used while the store is unreachable. Default `5m`. */
+  staleIfError?: string | undefined;
+  /** How long a GET, HEAD or OPTIONS request waits for the response's headers, if another instance can be tried. Default `10s`. */
+  attemptTimeout?: string | undefined;
+  /** Sends the requests to the instances. Default: the global `fetch`. */
+  fetch?: ((url: string, init: RequestInit) => Response | Promise<Response>) | undefined;
+}
+
+const ATTEMPTS_MAX = 3;
+const SAFE_METHODS = ["GET", "HEAD", "OPTIONS"];
+const UNAVAILABLE_STATUSES = [502, 503, 504];
+
+/** By client and name, so that callers need not keep the function. */
+const caches = /* @__PURE__ */ new WeakMap<RecipeContext, Map<string, ServiceCache>>();
+
+/**
+ * Returns a `fetch` that sends each request to a healthy instance of a service. It uses only the path and query of the URL. A failed GET,
+ * HEAD or OPTIONS request is retried on another instance; other requests only if no connection was made. Nothing runs between calls.
+ * @returns a function that rejects with `nothingThere` if the service has no usable instance
+ * @throws QuorateError `badField`
+ */
+export function serviceFetch(
+  context: RecipeContext,
+  name: string,
+  options: ServiceFetchOptions = {},
+): (input: string | URL | Request, init?: RequestInit) => Promise<Response> {
+  const { zone, tag, maxAge = "2s", staleIfError = "5m", attemptTimeout = "10s", fetch: send = (url, init) => fetch(url, init) } = options;
+  const freshness = { maxAgeMs: parseOption("maxAge", maxAge), staleIfErrorMs: parseOption("staleIfError", staleIfError) };
+  const timeoutMs = parseOption("attemptTimeout", attemptTimeout);
+  if (timeoutMs < 1) throw errBadField("attemptTimeout", "attemptTimeout must be at least 1ms");
+  const cache = sharedCache(context, name);
+
+  return async (input, given) => {
+    const { url, init, signal, isSafe } = await prepareRequest(input, given);
+    let untried = (await cache.list(freshness, signal)).filter((instance) => isUsable(instance, tag));
+    if (untried.length === 0)
+      throw errNoSuch(
+        `the service ${JSON.stringify(name)} has no healthy HTTP instance${tag ? ` with the tag ${JSON.stringify(tag)}` : ""}`,
+      );
+    for (let attempt = 1; ; attempt++) {
+      signal?.throwIfAborted();
+      const instance = cache.pick(untried, zone);
+      untried = untried.filter((other) => other !== instance);
+      const isLast = attempt === ATTEMPTS_MAX || untried.length === 0;
+      const canRepeat = isSafe && !isLast;
+      const call = (limited: AbortSignal | undefined) => send(resolveUrl(instance, url), { ...init, signal: limited ?? null });
+      try {
+        const response = await (canRepeat ? withHeadersTimeout(context.host, timeoutMs, signal, call) : call(signal));
+        if (!UNAVAILABLE_STATUSES.includes(response.status)) return response;
+        cache.avoid(instance);
+        if (!canRepeat) return response;
+        await response.body?.cancel();
+      } catch (error) {
+        // The caller's timeout counts against the instance, but its cancellation does not.
+        if (!signal?.aborted || (signal.reason as Error | null)?.name === "TimeoutError") cache.avoid(instance);
+        if (isLast || !(isSafe || failedToConnect(error))) throw error;
+      }
+    }
+  };
+}
+
+function parseOption(field: string, text: string): number {
+  const ms = parseDuration(String(text));
+  if (ms === undefined) throw errBadField(field, `${field} must be a duration with a unit, such as "5s"; it is ${JSON.stringify(text)}`);
+  return ms;
+}
+
+function sharedCache(context: RecipeContext, name: string): ServiceCache {
+  const byName = caches.get(context) ?? new Map<string, ServiceCache>();
+  const cache = byName.get(name) ?? new ServiceCache(context, name);
+  caches.set(context, byName.set(name, cache));
+  return cache;
+}
+
+/** A request that can be sent more than once. */
+interface PreparedRequest {
+  readonly url: URL;
+  readonly init: RequestInit;
+  readonly signal: AbortSignal | undefined;
+  readonly isSafe: boolean;
+}
+
+async function prepareRequest(input: string | URL | Request, given: RequestInit = {}): Promise<PreparedRequest> {
+  const isUrl = typeof input === "string" || input instanceof URL;
+  const request = new Request(isUrl ? new URL(input, "http://service.invalid").href : input, given);
+  const { method } = request;
+  const isSafe = SAFE_METHODS.includes(method);
+  const headers = new Headers(request.headers);
+  // In a forwarded request, these describe the previous connection.
+  for (const name of ["host", "connection", "keep-alive", "transfer-encoding", "expect"]) headers.delete(name);
+  const body = await request.arrayBuffer();
+  // A connection refused after a redirect would look as if the write had not been sent.
+  const redirect = !isSafe && request.redirect === "follow" ? "manual" : request.redirect;
+  const init = { ...given, method, headers, redirect, body: body.byteLength === 0 ? null : body };
+  return { url: new URL(request.url), init, signal: given.signal ?? (isUrl ? undefined : input.signal), isSafe };
+}
+
+function isUsable(instance: Instance, tag: string | undefined): boolean {
+  const url = instanceUrl(instance);
+  const isHealthy = instance.weight > 0 && statusesToPick(undefined).includes(instance.status);
+  return isHealthy && matchesFilter({ tag }, instance) && /^https?:/i.test(url) && URL.canParse(url);
+}
+
+/** Appends the path and query to those of the instance. No path can change the host. */
+function resolveUrl(instance: Instance, { pathname, search }: URL): string {
+  const url = new URL(instanceUrl(instance));
+  url.pathname = url.pathname.replace(/\/$/, "") + pathname;
+  url.search = url.search === "" ? search : url.search + search.replace("?", "&");
+  return url.href;
+}
+
+/** A host can also become unreachable after the request was sent, which Node reports with the same code. */
+function failedToConnect(error: unknown): boolean {
+  return neverSent(error) && !/^(read|write)$/.test((error as { cause?: { syscall?: string } }).cause?.syscall ?? "");
+}
+
+/** Limits the wait for the headers. Only the caller's signal can abort the body. */
+async function withHeadersTimeout(
+  host: Host,
+  timeoutMs: number,
+  signal: AbortSignal | undefined,
+  call: (signal: AbortSignal) => Response | Promise<Response>,
+): Promise<Response> {
+  const late = new AbortController();
+  const timer = openScope(host, [], timeoutMs);
+  timer.signal.addEventListener("abort", () => {
+    if (timer.timedOut()) late.abort(timer.signal.reason);
+  });
+  try {
+    return await call(signal === undefined ? late.signal : AbortSignal.any([signal, late.signal]));
+  } finally {
+    timer.close();
+  }
+}
