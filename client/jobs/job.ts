@@ -3,6 +3,7 @@ import { errBadField } from "../../core/errors.ts";
 import type * as events from "../../core/recipes/push/subscription-events.ts";
 import type { FullClient, ScheduleSpec } from "../all.ts";
 import type { Target } from "../operations/target.ts";
+import { textEvents } from "../text-events.ts";
 import type { Txn } from "../txn.ts";
 import { type Codec, type StandardSchema, json, text } from "../values.ts";
 import type { PushedMessage } from "../verify-delivery.ts";
@@ -34,20 +35,20 @@ export interface JobContext {
 /** The events of each kind of source. */
 interface SourceEvents {
   /** A key was written or deleted. */
-  prefix: events.KeyPutEvent | events.KeyDeleteEvent;
+  prefix: events.KeyPutEvent<string> | events.KeyDeleteEvent<string>;
   /** An event was published. */
-  topic: events.TopicPublishedEvent;
+  topic: events.TopicPublishedEvent<string>;
   /** An instance became usable or unusable. */
   service: events.ServiceEvent;
   /** Values were published or deleted. */
-  config: events.ConfigChangedEvent;
+  config: events.ConfigChangedEvent<string>;
   /** The leader has changed. */
-  election: events.ElectionChangedEvent;
+  election: events.ElectionChangedEvent<string>;
   /** A message became a dead letter. */
-  dead: events.MessageDeadEvent;
+  dead: events.MessageDeadEvent<string>;
 }
 
-/** What a job with the option `on` receives from its source. */
+/** What a job with the option `on` receives from its source. Keys and values are text. */
 export type JobEvent<Source> = Source extends unknown ? SourceEvents[keyof Source & keyof SourceEvents] | events.ResetEvent : never;
 
 /** The result of `job`, for `defineJobs`. `In` is what `enqueue` takes. */
@@ -108,7 +109,7 @@ export function job(
     target: { timeout, concurrency, rate, backoff },
     schedule: (cron ?? every) === undefined ? undefined : schedule,
     source: on,
-    codec: input ? json(input) : on ? json() : noInput,
+    codec: input ? json(input) : on ? textEvents : noInput,
     run: (context) => {
       const { value, scheduledAt = Math.floor(context.q.host.clockMs()) } = context.message;
       const trigger = input ? { input: value } : on ? { event: value } : { scheduledAt };

@@ -17,7 +17,7 @@ let q: FullClient;
 let printed: string[];
 let errors: string[];
 beforeEach(async () => {
-  store = await startTestStore();
+  store = await startTestStore({ allow: ["queues:jobs.*:manage", "schedules:jobs.*:manage"] });
   ({ q } = store.client());
   errors = [];
 });
