@@ -1,6 +1,7 @@
 /** Roles in recipe terms, listings, new tokens and idempotency keys, over HTTP. Each verb is tested in core/api/auth/scoped-verbs.test.ts. */
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { listAllServices, listSchedules } from "../../client/operations/listings.ts";
+import { connectAll } from "../../client/all.ts";
 import { connect } from "../../client/client.ts";
 import { type Bytes, prefixEnd } from "../../core/bytes/bytes.ts";
 import { sha256 } from "../../core/bytes/digest.ts";
@@ -226,5 +227,45 @@ describe("idempotency keys", () => {
     const digest = (await sha256(JSON.stringify(["1", "undefined", "undefined", "1"]))).slice(0, 16);
     await done(root, `PUT /v1/kv//quorate/dedup/counters/old/${await sha256("same")}`, `${digest}41`);
     expect(await done(await tokenFor(root, "counters:old:add"), "POST /v1/counters/old", {}, "same")).toMatchObject({ value: 41 });
+  });
+});
+
+describe("a refusal names the missing grant", () => {
+  let users = 0;
+  const enqueue = { success: [{ op: "enqueue", queue: "named", value: "x" }] };
+
+  test.each<[string, string, (object | string)?]>([
+    ["POST /v1/queues/named", "queues:named:put", "job"],
+    ["POST /v1/queues/named/take", "queues:named:take"],
+    ["DELETE /v1/queues/named", "queues:named:manage"],
+    ["POST /v1/locks/a%2Fb*", "locks:a%2Fb%2A:acquire"],
+    ["POST /v1/topics/named", "topics:named:publish", "event"],
+    ["PUT /v1/config/named/a", "config:named:publish", "1"],
+    ["GET /v1/services/named", "services:named:read"],
+    ["PUT /v1/kv/named/a", "kv:named/a:write", "1"],
+    ["GET /v1/kv/named/?prefix", "kv:named/*:read"],
+    ["POST /v1/txn", "queues:named:put", enqueue],
+  ])("%s: %s, which is enough", async (request, grant, body) => {
+    const name = `named${users++}`;
+    const user = await userWith(name);
+    const refusal = (who: string) => ({ status: 403, grant, detail: `etcdserver: permission denied: ${who} the grant ${grant}` });
+    expect((await ask(user, request, body)).json).toMatchObject(refusal(`the roles of the user "${name}" lack`));
+    expect((await ask(await tokenFor(root, "kv:other:read"), request, body, name)).json).toMatchObject(refusal("the token lacks"));
+    await done(root, `POST /v1/roles/${name}/grant`, { allow: [grant] });
+    await done(user, request, body);
+  });
+
+  test("in the client's errors, also for an acknowledgement and in a batch, but not in etcd's API", async () => {
+    const token = await tokenFor(root, "kv:sent:read,write");
+    const [owner, q] = [connectAll({ url, token: root }), connectAll({ url, token })];
+    await owner.queue("letters").put("hello");
+    const [message] = await owner.queue("letters").take();
+    const calls = [q.kv.put("sent", "1", { ack: message! }), q.kv.get("a"), q.kv.put("b", "1"), q.services.fetch("api")("/")];
+    const grants = ["queues:letters:take", "kv:a:read", "kv:b:write", "services:api:read"];
+    expect(await Promise.allSettled(calls)).toMatchObject(grants.map((grant) => ({ reason: { details: { grant } } })));
+    const headers = { authorization: token, "quorate-ack": message!.receipt };
+    expect(await (await fetch(`${url}/v1/kv/sent`, { method: "PUT", headers })).json()).toMatchObject({ grant: grants[0] });
+    expect((await ask(token, "POST /v3/kv/range", { key: btoa("a") })).json["message"]).toBe("etcdserver: permission denied");
+    await message!.ack();
   });
 });

@@ -20,6 +20,7 @@ export const problemSchema = z.looseObject({
   code: z.string().describe("Identifies the error, in snake case."),
   field: z.string().optional().describe("Invalid field of the request."),
   outcome: z.enum(["none", "unknown"]).describe("`none`: nothing was changed. `unknown`: the write may have happened."),
+  grant: z.string().optional().describe("With status 403: a grant that the caller lacks, such as `queues:mail:take`."),
   retryAfterMs: z.int().optional().describe("Time in milliseconds after which the same request may succeed."),
 });
 

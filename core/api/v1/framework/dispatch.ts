@@ -24,6 +24,7 @@ import { FIELD_MESSAGES, badField } from "./field-messages.ts";
 import { isDense, parseJson, parseJsonInSteps } from "./json-body.ts";
 import { limitLists } from "./long-lists.ts";
 import { checkTxnsSize, limitFields } from "./long-txns.ts";
+import { withMissingGrant } from "./missing-grant.ts";
 import { decodeBytes } from "./percent.ts";
 import { GuardedStore } from "./guarded-store.ts";
 import { MemberStore, type MemberStoreOptions } from "../../member-store.ts";
@@ -158,7 +159,7 @@ export class Dispatcher {
       };
     } catch (error) {
       head.member.audit?.refused(error);
-      throw error;
+      throw withMissingGrant(error, { ...head, services: this.#services }, entry.operation);
     }
   }
 

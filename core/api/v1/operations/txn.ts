@@ -15,6 +15,7 @@ import { conditionHeaders, conditionsOf, idempotencyKey } from "../framework/con
 import { flagParam } from "../framework/fields.ts";
 import { InParts, longJson } from "../framework/long-json.ts";
 import { BATCH_MAX, batchInSteps, txnInSteps } from "../framework/long-txns.ts";
+import { withMissingGrant } from "../framework/missing-grant.ts";
 import { type Call, operation } from "../framework/operation.ts";
 import { withEitherFingerprint } from "../idempotency/idempotency-key.ts";
 import { problemOf, problemSchema } from "../../http/problem.ts";
@@ -109,15 +110,14 @@ const deletesRange = ({ success, failure }: TxnRequest): boolean =>
   [...success, ...failure].some((one) => one.op === "delete" && one.end !== EMPTY);
 
 /** @param lists the lists of keys in the result are added to these */
-async function run(
-  call: Parameters<typeof runTxn>[0],
-  request: TxnRequest,
-  options: RunOptions,
-  lists: KeyList[],
-): Promise<z.infer<typeof txnOut>> {
-  const result = await runTxn(call, request, options);
-  lists.push(...listsOf(result), replacedBy(result));
-  return { ...txnToJson(result, request), revision: result.revision };
+async function run(call: Call, request: TxnRequest, options: RunOptions, lists: KeyList[]): Promise<z.infer<typeof txnOut>> {
+  try {
+    const result = await runTxn(call, request, options);
+    lists.push(...listsOf(result), replacedBy(result));
+    return { ...txnToJson(result, request), revision: result.revision };
+  } catch (error) {
+    throw withMissingGrant(error, call, request);
+  }
 }
 
 /** @param lists the lists of keys in the value */
