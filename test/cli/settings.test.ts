@@ -30,6 +30,22 @@ test("a flag wins over a variable, and that over the context", () => {
   expect(readClientSettings({}, { QUORATE_ENDPOINTS: "" }).endpoints).toEqual(["127.0.0.1:2379"]);
 });
 
+test("QUORATE_URL is the fallback, with the ports that the SDK uses", () => {
+  const settings = readClientSettings({}, { QUORATE_URL: '"https://a/, http://b:1/ns/shop"\r', QUORATE_TOKEN: "t" });
+  expect(settings).toMatchObject({ endpoints: ["https://a:443", "http://b:1/ns/shop"], token: "t" });
+  expect(() => readClientSettings({}, { QUORATE_URL: "a:1" })).toThrow("QUORATE_URL must be");
+});
+
+test("QUORATE_URL never redirects an address, a context or other credentials", () => {
+  const app = { QUORATE_URL: "https://a" };
+  expect(readClientSettings({}, { ...app, QUORATE_ENDPOINTS: "v:1" }).endpoints).toEqual(["v:1"]);
+  for (const given of [{ user: "root:pw" }, { token: "t" }, { cert: "c", key: "k" }]) {
+    expect(readClientSettings(given, app).endpoints).toEqual(["127.0.0.1:2379"]);
+    expect(readClientSettings({}, app, given).endpoints).toEqual(["127.0.0.1:2379"]);
+  }
+  expect(readClientSettings({}, app, {}).endpoints).toEqual(["127.0.0.1:2379"]);
+});
+
 test.each([
   ["db1", "http://db1:2379"],
   ["db1:80", "http://db1:80"],

@@ -9,7 +9,7 @@ import { parseDuration } from "../../../core/recipes/durations.ts";
 import type { ClientVariable } from "./client-variables.ts";
 import { withoutQuotes } from "../../config/quotes.ts";
 import { decodeText } from "../../config/saved-text.ts";
-import type { ContextValues } from "./contexts.ts";
+import { type ContextValues, NO_CONTEXT } from "./contexts.ts";
 import { type Login, type SettingValue, chooseCredentials } from "./credentials.ts";
 import { CommandError, EXIT } from "../exit-codes.ts";
 import { isSocketEndpoint, urlOfSocket } from "./socket-endpoint.ts";
@@ -34,7 +34,8 @@ const ROWS = {
   endpoints: {
     flags: "--endpoints <URLS>",
     variable: "QUORATE_ENDPOINTS",
-    description: "addresses of the members, separated by commas: HOST, HOST:PORT, URLs or unix://PATH (default: 127.0.0.1:2379)",
+    description:
+      "addresses of the members, separated by commas: HOST, HOST:PORT, URLs or unix://PATH; QUORATE_URL is the fallback unless a context or credentials other than QUORATE_TOKEN are given (default: 127.0.0.1:2379)",
   },
   user: {
     flags: "--user <NAME[:PASSWORD]>",
@@ -109,7 +110,7 @@ export function globalOptions(): Option[] {
 export function readClientSettings(
   flags: GivenSettings,
   environment: Readonly<Record<string, string | undefined>>,
-  context: ContextValues = {},
+  context: ContextValues = NO_CONTEXT,
 ): ClientSettings {
   /** The values of a setting, by precedence. */
   const valuesOf = (name: Name): SettingValue[] => {
@@ -147,7 +148,9 @@ export function readClientSettings(
   const [cacert, cert] = [text("cacert"), text("cert")];
   const insecureSkipTlsVerify = (flags.insecureSkipTlsVerify ?? context["insecureSkipTlsVerify"]) === true;
   const secure = isSecure({ cacert, cert, insecureSkipTlsVerify });
-  const endpoints = (text("endpoints") ?? DEFAULT_ENDPOINT)
+  // QUORATE_URL belongs with QUORATE_TOKEN. A context or other credentials were meant for the default endpoint, and must not go elsewhere.
+  const hasOwnSettings = context !== NO_CONTEXT || [text("user"), text("tokenFile"), flags.token, cert].some((one) => one !== undefined);
+  const endpoints = (text("endpoints") ?? (hasOwnSettings ? undefined : readAppUrls(environment)) ?? DEFAULT_ENDPOINT)
     .split(",")
     .map((one) => one.trim())
     .filter((one) => one !== "");
@@ -175,6 +178,22 @@ export function readClientSettings(
     writeOut: writeOut as Format,
     hex: flags.hex === true,
   };
+}
+
+/**
+ * Converts `QUORATE_URL` to endpoints. As in the SDK, a URL without a port has that of its scheme, not 2379.
+ * @throws CommandError
+ */
+function readAppUrls(environment: Readonly<Record<string, string | undefined>>): string | undefined {
+  const urls = withoutQuotes(environment["QUORATE_URL"]?.trim() ?? "");
+  if (urls === "") return undefined;
+  const endpoints = urls.split(",").map((text) => {
+    if (!/^https?:\/\/[^@?#]+$/i.test(text.trim()) || !URL.canParse(text))
+      throw new CommandError("QUORATE_URL must be http:// or https:// URLs without a user or query, separated by commas", EXIT.usage);
+    const { protocol, hostname, port, pathname } = new URL(text);
+    return `${protocol}//${hostname}:${port || (protocol === "https:" ? 443 : 80)}${pathname.replace(/\/+$/, "")}`;
+  });
+  return endpoints.join(",");
 }
 
 /**

@@ -1,6 +1,7 @@
 /** Variables of the client commands. `serve` does not report them as misspelled settings. */
 export const CLIENT_VARIABLES = [
   "QUORATE_ENDPOINTS",
+  "QUORATE_URL",
   "QUORATE_USER",
   "QUORATE_PASSWORD",
   "QUORATE_TOKEN",

@@ -61,7 +61,7 @@ export function writeContexts(environment: Environment, contexts: Contexts): voi
 export function contextValues(named: string | undefined, environment: Environment): ContextValues {
   const { current, contexts } = readContexts(environment);
   const name = named ?? withoutQuotes(environment["QUORATE_CONTEXT"] ?? current ?? "");
-  if (name === "") return {};
+  if (name === "") return NO_CONTEXT;
   const found = contexts[name];
   if (found === undefined) throw new CommandError(unknownContext(name, contexts), EXIT.usage);
   return found;
@@ -71,3 +71,6 @@ export function unknownContext(name: string, contexts: Contexts["contexts"]): st
   const names = Object.keys(contexts);
   return `unknown context ${JSON.stringify(name)}; existing contexts: ${names.length === 0 ? "none" : names.join(", ")}`;
 }
+
+/** The values if no context is in use. Compared by identity, because a context may be empty too. */
+export const NO_CONTEXT: ContextValues = {};

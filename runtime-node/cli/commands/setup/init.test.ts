@@ -24,3 +24,13 @@ test("init worker does not make npm look for quorate in the registry", async () 
   expect(await init(project)).toMatch(/ && npm install \/path\/to\/quorate-[\d.]+tgz hono && /);
   expect(await init(installed)).toContain(" && npm install hono && ");
 });
+
+test.each([
+  [undefined, ".dev.vars*\n.wrangler\nnode_modules\n"],
+  ["/node_modules/\r\ndist", "/node_modules/\r\ndist\n.dev.vars*\n.wrangler\n"],
+])("init worker keeps secrets out of Git, given the .gitignore %j", async (before, after) => {
+  const directory = tempDir("init");
+  if (before !== undefined) writeFileSync(join(directory, ".gitignore"), before);
+  await runCommand(process.execPath, [QUORATE_SCRIPT, "init", "worker", directory]);
+  expect(readFileSync(join(directory, ".gitignore"), "utf8")).toBe(after);
+});

@@ -1,5 +1,5 @@
 /** `quorate init`: scaffolds a project. */
-import { existsSync, writeFileSync } from "node:fs";
+import { appendFileSync, existsSync, readFileSync, writeFileSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
 import type { Command } from "commander";
 import { makeFolder } from "../../../make-folder.ts";
@@ -36,6 +36,7 @@ function initWorker(directory: string): void {
     writeFileSync(join(directory, path), text);
     console.log(`wrote ${join(directory, path)}`);
   }
+  extendGitignore(join(directory, ".gitignore"));
   const enter = resolve(directory) === process.cwd() ? "" : `cd ${quoted(directory)} && `;
   // Quorate is not on npm, so neither this command nor package.json may ask the registry for it by name.
   const isInstalled = existsSync(join(directory, "node_modules", "quorate"));
@@ -44,6 +45,19 @@ function initWorker(directory: string): void {
   console.log(`\nNext, run it on this machine:\n\n  ${enter}${install} && npx wrangler dev`);
   if (!isInstalled)
     console.log("\nUse the path of the file that npm pack creates in a clone of Quorate, or the Git URL of the repository.");
+}
+
+/** Wrangler reads secrets from `.dev.vars` or `.dev.vars.ENVIRONMENT`, and keeps the local store in `.wrangler`. */
+const IGNORED = [".dev.vars*", ".wrangler", "node_modules"];
+
+/** Adds the patterns that the file lacks, and creates it if necessary. */
+function extendGitignore(path: string): void {
+  const text = existsSync(path) ? readFileSync(path, "utf8") : "";
+  const lines = text.split("\n").map((line) => line.trim().replace(/^\/|\/$/g, ""));
+  const missing = IGNORED.filter((pattern) => !lines.includes(pattern));
+  if (missing.length === 0) return;
+  appendFileSync(path, `${text === "" || text.endsWith("\n") ? "" : "\n"}${missing.join("\n")}\n`);
+  console.log(`${text === "" ? "wrote" : "extended"} ${path}`);
 }
 
 /** For a shell. */
