@@ -55,7 +55,7 @@ export class ServiceCache {
     } catch (error) {
       const isRefused = isQuorateError(error) && REFUSALS.includes(error.code);
       if (isRefused) this.#readAtMs = -Infinity;
-      if (isRefused || !hasFallback || signal?.aborted) throw error;
+      if (isRefused || !hasFallback || isCanceled(signal)) throw error;
       this.#noRefreshUntilMs = host.monotonicMs() + REFRESH_BACKOFF_MS;
       this.#isStoreFailing = true;
     }
@@ -79,6 +79,11 @@ export class ServiceCache {
   avoid({ id }: Instance): void {
     this.#avoided.set(id, this.#context.host.monotonicMs() + AVOID_MS);
   }
+}
+
+/** Whether the caller has lost interest. Unlike its timeout, that says nothing about the other side. */
+export function isCanceled(signal: AbortSignal | undefined): boolean {
+  return signal?.aborted === true && (signal.reason as Error | null)?.name !== "TimeoutError";
 }
 
 /** The instances that match, or all if none does. */

@@ -6,7 +6,7 @@ import { type Instance, matchesFilter, statusesToPick } from "../core/recipes/re
 import { openScope } from "../core/recipes/scope.ts";
 import { neverSent } from "./http-store.ts";
 import { instanceUrl } from "./operations/pick.ts";
-import { ServiceCache } from "./service-cache.ts";
+import { ServiceCache, isCanceled } from "./service-cache.ts";
 
 /** Options of `serviceFetch`. Durations require a unit. */
 export interface ServiceFetchOptions {
@@ -69,8 +69,7 @@ export function serviceFetch(
         if (!canRepeat) return response;
         await response.body?.cancel();
       } catch (error) {
-        // The caller's timeout counts against the instance, but its cancellation does not.
-        if (!signal?.aborted || (signal.reason as Error | null)?.name === "TimeoutError") cache.avoid(instance);
+        if (!isCanceled(signal)) cache.avoid(instance);
         if (isLast || !(isSafe || failedToConnect(error))) throw error;
       }
     }

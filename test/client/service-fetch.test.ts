@@ -22,7 +22,7 @@ test("with one of three instances killed and then the store stopped, no GET fail
   const posts: string[] = [];
   let killedUrl = "";
   for (const zone of ["a", "b", "c"]) {
-    const server = createServer((request, response) => {
+    const server = createServer({ keepAliveTimeout: 0 }, (request, response) => {
       void text(request).then((body) => {
         if (request.method === "POST") posts.push(body);
         if (body === "crash") kill(server);
