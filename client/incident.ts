@@ -44,6 +44,8 @@ export interface Incident {
   readonly jobs?: Listed<IncidentJob>;
   /** Their number in each namespace. Only administrators of the default store get it. */
   readonly namespaceJobs?: readonly { readonly namespace: string; readonly count: number }[];
+  /** Apps with a token that has expired or expires within 30 days. */
+  readonly expiringApps?: readonly { readonly name?: string; readonly expiresAt: number }[];
   readonly seenBy: string;
   readonly time?: number;
   readonly version: string;
@@ -90,6 +92,15 @@ const KINDS = { locks: "lock", elections: "election", rw: "read-write lock", sem
 const JOBS = { target: "push target", schedule: "schedule", subscription: "subscription", check: "health check" } as const;
 const CONSUMED = { queues: "queue", topics: "topic", config: "configuration" } as const;
 
+/** A warning for each app whose token needs to be rotated. */
+export function expiringAppLines({ expiringApps = [], time = 0 }: Partial<Incident>): readonly IncidentLine[] {
+  return expiringApps.map(({ name, expiresAt }) => ({
+    what: name === undefined ? "app" : `app ${name}`,
+    state: "warning",
+    found: `its token ${expiresAt <= time ? "expired" : "expires"} on ${new Date(expiresAt).toISOString().slice(0, 10)}. Run quorate app rotate ${name ?? "NAME"}`,
+  }));
+}
+
 /** All lines of the report: problems first, then general information. */
 export function incidentLines(incident: Incident): readonly IncidentLine[] {
   const { members, alarms = [], namespaceAlarms = [], failing, held, still, jobs, namespaceJobs = [] } = incident;
@@ -131,6 +142,7 @@ export function incidentLines(incident: Incident): readonly IncidentLine[] {
     ...more(still, "consumers stand still"),
     ...(jobs?.first ?? []).map((job) => ({ what: jobTitle(job), state: "warning" as const, found: job.problem })),
     ...more(jobs, "jobs have stopped or keep failing"),
+    ...expiringAppLines(incident),
     ...namespaceJobs.map(({ namespace, count }) => ({
       what: `namespace ${namespace}`,
       state: "warning" as const,

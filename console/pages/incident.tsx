@@ -7,6 +7,7 @@ import {
   type Incident as Report,
   type IncidentMember,
   clockSkewText,
+  expiringAppLines,
   failingJobsText,
   incidentText,
   jobTitle,
@@ -57,10 +58,10 @@ function reader(): (signal: AbortSignal) => Promise<Report> {
 }
 
 /** The fields that a brief report omits. */
-function workIn(report: Report | undefined): Pick<Report, "failing" | "held" | "still" | "jobs" | "namespaceJobs"> {
+function workIn(report: Report | undefined): Pick<Report, "failing" | "held" | "still" | "jobs" | "namespaceJobs" | "expiringApps"> {
   if (report?.failing === undefined || report.held === undefined || report.still === undefined) return {};
-  const { failing, held, still, jobs, namespaceJobs = [] } = report;
-  return { failing, held, still, namespaceJobs, ...(jobs && { jobs }) };
+  const { failing, held, still, jobs, namespaceJobs = [], expiringApps = [] } = report;
+  return { failing, held, still, expiringApps, namespaceJobs, ...(jobs && { jobs }) };
 }
 
 export function Incident() {
@@ -140,6 +141,7 @@ function applicationProblems(report: Report): readonly string[] {
     ...(deadlocked === 0 ? [] : [`${counted(deadlocked, "lock")} ${deadlocked === 1 ? "is" : "are"} in a deadlock`]),
     ...(still === undefined || still.count === 0 ? [] : [standingText(still.count)]),
     ...(countJobs(report) === 0 ? [] : [failingJobsText(countJobs(report))]),
+    ...expiringAppLines(report).map(({ what }) => `${what} needs a new token`),
   ];
 }
 

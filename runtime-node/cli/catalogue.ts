@@ -66,6 +66,7 @@ export const CATALOGUE: Readonly<Record<string, CatalogueEntry>> = {
     load: () => import("./commands/cluster/namespace.ts"),
   },
   defrag: { onCluster: true, summary: "free the disk space of compacted history", load: () => import("./commands/cluster/defrag.ts") },
+  app: { onCluster: true, summary: "give an application its own namespace and credentials", load: () => import("./commands/auth/app.ts") },
   auth: { onCluster: true, summary: "turn authentication on and off", load: () => import("./commands/auth/auth.ts") },
   user: { onCluster: true, summary: "manage users, their passwords and roles", load: () => import("./commands/auth/user.ts") },
   role: { onCluster: true, summary: "manage roles and their permissions on keys", load: () => import("./commands/auth/role.ts") },

@@ -1,7 +1,7 @@
 /** Problems that need attention, the worst first, each with a link to its page. */
 import { isQuorateError } from "../../../client/client.ts";
 import type { Diagnosis } from "../../../client/diagnosis.ts";
-import { type Incident, type IncidentJob, failingJobsText, jobTitle } from "../../../client/incident.ts";
+import { type Incident, type IncidentJob, expiringAppLines, failingJobsText, jobTitle } from "../../../client/incident.ts";
 import { useMemo } from "preact/hooks";
 import { waitQueuesOf, waitsIn, displayName } from "../../../core/recipes/locks/holders.ts";
 import { kindPrefix } from "../../../core/recipes/names.ts";
@@ -118,6 +118,12 @@ function useWork(): { readonly problems: readonly Problem[]; readonly isKnown: b
     problems: [
       ...ofKeys,
       ...jobsProblems(report.value ?? {}),
+      ...expiringAppLines(report.value ?? {}).map(({ what, found }): Problem => ({
+        tone: "warn",
+        name: what,
+        text: found,
+        page: "incident",
+      })),
       ...queuesProblems(queues.value?.queues ?? []),
       ...rolloutsProblems(rollouts.value?.rollouts ?? []),
     ],

@@ -101,7 +101,7 @@ export class Authenticator {
     const revocations = new RevocationMonitor(() => options.member.store);
     this.#scoped = new ScopedTokenReader({
       key: () => options.member.store.auth.tokenKey,
-      prepareRevocationCheck: (id) => prepareRevocationCheck(options.member, id),
+      prepareRevocationCheck: (id, user) => prepareRevocationCheck(options.member, id, user),
       revocations,
       wallMs: options.wallMs,
       caughtUp: () => this.#caughtUp(),

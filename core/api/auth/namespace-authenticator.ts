@@ -1,15 +1,19 @@
 /**
  * Authenticates requests to a namespace, which has its own users. A new namespace has none and would be open to all. So while
- * authentication is on in the default store and off in the namespace, only administrators of the default store have access.
+ * authentication is on in the default store and off in the namespace, only administrators of the default store have access. The namespace of an
+ * app stays that way with authentication on, except that it also accepts its own scoped tokens. So it needs no password of its own.
  */
 import type { Member } from "../../replica/member.ts";
+import { ROOT } from "../../store/auth/auth-store.ts";
 import type { KeyRange } from "../../store/command.ts";
 import type { Credentials } from "../http/exchange.ts";
 import type { Requester } from "../requester.ts";
+import { isAppNamespace } from "./app-namespace.ts";
 import { Authenticator, type AuthenticatorOptions, hasPassword } from "./authenticator.ts";
 import { AuthorisedMember, checkAdmin, checkRead } from "./authorised-member.ts";
 import { isAdministrator } from "./before-proposing.ts";
 import { type Caller, type ResolvedCaller, formatPermissionsKey } from "./caller.ts";
+import { scopedTokenIn } from "./scoped-tokens.ts";
 
 export interface NamespaceAuthenticatorOptions extends AuthenticatorOptions {
   /** The default store and its authenticator. */
@@ -29,7 +33,15 @@ export class NamespaceAuthenticator extends Authenticator {
   }
 
   get #isGuarded(): boolean {
-    return !this.#member.store.auth.enabled && this.#main.member.store.auth.enabled;
+    const { auth } = this.#member.store;
+    return this.#main.member.store.auth.enabled && (!auth.enabled || isAppNamespace(auth));
+  }
+
+  /** Whether the default store authenticates a request. */
+  #usesMain(request: Credentials): boolean {
+    if (!this.#isGuarded) return false;
+    if (!this.#member.store.auth.enabled) return true;
+    return request.header("authorization") === undefined ? Boolean(request.certificateName) : scopedTokenIn(request) === undefined;
   }
 
   #admit(caller: Caller): Caller {
@@ -38,8 +50,11 @@ export class NamespaceAuthenticator extends Authenticator {
     } catch {
       return REFUSED;
     }
-    // An anonymous caller, with the access that the namespace grants while its authentication is off, for as long as it is an administrator.
     const { auth } = this.#main.member.store;
+    const own = this.#member.store.auth;
+    if (own.enabled && isAppNamespace(own))
+      return { user: ROOT, isCurrent: () => auth.enabled && isAppNamespace(own) && isAdministrator(auth, caller.user!) };
+    // An anonymous caller, with the access that the namespace grants while its authentication is off, for as long as it is an administrator.
     return { user: "", isCurrent: () => isAdministrator(auth, caller.user!) };
   }
 
@@ -52,7 +67,7 @@ export class NamespaceAuthenticator extends Authenticator {
   }
 
   override prepare(request: Credentials): Promise<void> | undefined {
-    return this.#isGuarded ? this.#main.authenticator.prepare(request) : super.prepare(request);
+    return this.#usesMain(request) ? this.#main.authenticator.prepare(request) : super.prepare(request);
   }
 
   /**
@@ -68,42 +83,42 @@ export class NamespaceAuthenticator extends Authenticator {
   }
 
   override acceptPassword(request: Credentials): Promise<void> {
-    return this.#isGuarded ? this.#main.authenticator.acceptPassword(request) : super.acceptPassword(request);
+    return this.#usesMain(request) ? this.#main.authenticator.acceptPassword(request) : super.acceptPassword(request);
   }
 
   override hasUserCertificate(request: Credentials): boolean {
-    return this.#isGuarded ? this.#main.authenticator.hasUserCertificate(request) : super.hasUserCertificate(request);
+    return this.#usesMain(request) ? this.#main.authenticator.hasUserCertificate(request) : super.hasUserCertificate(request);
   }
 
   override callerOf(request: Credentials): Caller {
-    return this.#isGuarded ? this.#admit(this.#main.authenticator.callerOf(request)) : super.callerOf(request);
+    return this.#usesMain(request) ? this.#admit(this.#main.authenticator.callerOf(request)) : super.callerOf(request);
   }
 
   override async basicCaller(request: Credentials): Promise<Caller> {
-    return this.#isGuarded ? this.#admit(await this.#main.authenticator.basicCaller(request)) : super.basicCaller(request);
+    return this.#usesMain(request) ? this.#admit(await this.#main.authenticator.basicCaller(request)) : super.basicCaller(request);
   }
 
   override memberFor(request: Credentials): Member {
-    return this.#isGuarded ? this.#memberAs(this.#main.authenticator.callerOf(request), request) : super.memberFor(request);
+    return this.#usesMain(request) ? this.#memberAs(this.#main.authenticator.callerOf(request), request) : super.memberFor(request);
   }
 
   override basicMemberFor(request: Credentials): Member | Promise<Member> {
-    if (!this.#isGuarded) return super.basicMemberFor(request);
+    if (!this.#usesMain(request)) return super.basicMemberFor(request);
     return this.#main.authenticator.basicCaller(request).then((caller) => this.#memberAs(caller, request));
   }
 
   override async resolveCaller(request: Credentials): Promise<ResolvedCaller> {
-    if (!this.#isGuarded) return super.resolveCaller(request);
+    if (!this.#usesMain(request)) return super.resolveCaller(request);
     const { authenticator } = this.#main;
     const mainCaller = hasPassword(request) ? await authenticator.basicCaller(request) : authenticator.callerOf(request);
     const caller = this.#admit(mainCaller);
-    // All administrators are anonymous here, but each can lose the role. The namespace may also have a user of the same name.
-    const permissionsKey = formatPermissionsKey(caller) || `main ${formatPermissionsKey(mainCaller)}`;
+    // All administrators are one user here, but each can lose the role. The namespace may also have a user of the same name.
+    const permissionsKey = caller === REFUSED ? formatPermissionsKey(caller) : `main ${caller.user} ${formatPermissionsKey(mainCaller)}`;
     return { caller, member: this.#memberAs(mainCaller, request), permissionsKey };
   }
 
   override checkRead(request: Credentials, range: KeyRange): void {
-    if (this.#isGuarded) checkRead(this.#member.store.auth, this.callerOf(request), range);
+    if (this.#usesMain(request)) checkRead(this.#member.store.auth, this.callerOf(request), range);
     else super.checkRead(request, range);
   }
 }

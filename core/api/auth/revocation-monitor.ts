@@ -4,10 +4,12 @@ import { REVOCATION_LIST } from "../../store/revocation-list.ts";
 import type { StoreView } from "../../store/store-view.ts";
 import type { Watcher } from "../../store/watch/watcher.ts";
 import { isTokenRevoked } from "./revoked-tokens.ts";
+import { GENERATIONS_PREFIX } from "./token-generations.ts";
 
 interface Subscribers {
   /** ID of the key that signed the token. */
   readonly kid: string;
+  readonly user: string;
   readonly listeners: Set<() => void>;
 }
 
@@ -28,10 +30,10 @@ export class RevocationMonitor {
   }
 
   /** Returns the function that adds listeners for a token. */
-  of(id: string, kid: string): OnRevoked {
+  of(id: string, kid: string, user: string): OnRevoked {
     return (given) => {
       const listener = (): void => given(); // the same function may be added twice
-      const subscribers = this.#tokens.get(id) ?? { kid, listeners: new Set() };
+      const subscribers = this.#tokens.get(id) ?? { kid, user, listeners: new Set() };
       this.#tokens.set(id, subscribers);
       subscribers.listeners.add(listener);
       this.#watcher ??= this.#watch();
@@ -80,7 +82,7 @@ export class RevocationMonitor {
     [this.#suspects, this.#isScheduled] = [new Set(), false];
     for (const id of ids) {
       const subscribers = this.#tokens.get(id);
-      if (subscribers === undefined || !isTokenRevoked(this.#store(), id, subscribers.kid)) continue;
+      if (subscribers === undefined || !isTokenRevoked(this.#store(), id, subscribers.kid, subscribers.user)) continue;
       this.#forget(id);
       for (const listener of subscribers.listeners) listener();
     }
@@ -89,6 +91,7 @@ export class RevocationMonitor {
   #readChanges(): void {
     for (let taken; (taken = this.#watcher?.take(TAKE_BYTES_MAX)) !== undefined;) {
       if (taken.kind === "compacted") [this.#suspects, this.#watcher] = ["all", this.#watch()];
+      else if (taken.events.some(({ kv }) => kv.key.startsWith(GENERATIONS_PREFIX))) this.#suspects = "all";
       else for (const { kv } of taken.events) this.#suspect(kv.key.slice(REVOCATION_LIST.key.length));
     }
   }

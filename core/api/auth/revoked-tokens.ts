@@ -11,17 +11,21 @@ import { REVOCATION_LIST, checkKeepsRevocations, countRevocations } from "../../
 import type { StoreView } from "../../store/store-view.ts";
 import { isAdministrator } from "./before-proposing.ts";
 import type { Caller } from "./caller.ts";
+import { generationEndMs, readGenerations } from "./token-generations.ts";
 
 /** Tolerated clock skew between members. */
 const MARGIN_SECONDS = 300;
 /** The name in an entry is cut to this length, so that a full store accepts the entry. */
 const NAME_CHARS_MAX = 100;
-const ID = /^[0-9a-f]{16}(?:-([0-9a-z]{1,9}))?$/;
+const ID = /^[0-9a-f]{16}(?:-([0-9a-z]{1,9})(?:-(\d+))?)?$/;
 
 /** Creates the ID of a token. It contains the time of expiry, so that the ID alone is enough to revoke the token. */
-export function tokenId(random: string, expSeconds: number): string {
-  return `${random}-${expSeconds.toString(36)}`;
+export function tokenId(random: string, expSeconds: number, generation: number): string {
+  return `${random}-${expSeconds.toString(36)}${generation === 0 ? "" : `-${generation}`}`;
 }
+
+/** See token-generations.ts. */
+const parseGeneration = (id: string): number => Number(ID.exec(id)?.[2] ?? 0);
 
 /** Returns when a token expires, in seconds since 1970. @throws QuorateError badField if the ID contains no expiry */
 export function expiryIn(id: string): number {
@@ -34,15 +38,24 @@ export function isRevoked(store: StoreView, id: string): boolean {
   return countRevocations(store, oneKey(keyOf(id))) > 0;
 }
 
-/** Like `isRevoked`, for a token that is checked several times in every request. Each call reads the current list. */
-export function prepareRevocationCheck(member: { readonly store: StoreView }, id: string): () => boolean {
+/** Returns a check whether a token was revoked or has ended by rotation. It runs several times in every request. */
+export function prepareRevocationCheck(member: { readonly store: StoreView }, id: string, user: string): (wallMs: number) => boolean {
   const request = readOf(oneKey(keyOf(id)), { countOnly: true });
-  return () => member.store.range(request).count > 0;
+  const generation = parseGeneration(id);
+  let [readAt, endMs] = [-1, Infinity];
+  return (wallMs) => {
+    const { store } = member;
+    if (readAt !== store.revision) [readAt, endMs] = [store.revision, generationEndMs(readGenerations(store, user), generation)];
+    return wallMs >= endMs || store.range(request).count > 0;
+  };
 }
 
-/** Whether a token was revoked, by itself or together with all others. @param kid ID of the key that signed it */
-export function isTokenRevoked(store: StoreView, id: string, kid: string | undefined): boolean {
-  return kid !== store.auth.tokenKey?.id || isRevoked(store, id);
+/**
+ * Whether a token was revoked: by itself, with all of its user, or with all others.
+ * @param kid ID of the key that signed it
+ */
+export function isTokenRevoked(store: StoreView, id: string, kid: string | undefined, user = ""): boolean {
+  return kid !== store.auth.tokenKey?.id || isRevoked(store, id) || parseGeneration(id) < readGenerations(store, user).revokedBelow;
 }
 
 /**

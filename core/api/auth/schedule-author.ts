@@ -104,7 +104,9 @@ function signed({ key, value }: { readonly key: Bytes; readonly value: Bytes }, 
   const { user, scope, tokenId } = caller;
   const token = tokenId === undefined ? undefined : { id: tokenId, kid: auth.tokenKey?.id };
   if (!auth.enabled) return utf8Encode(JSON.stringify({ ...fields, token }));
-  const authored = keepsAuthor ? { ...fields, token: token ?? fields["token"] } : { ...fields, by: user, token };
+  const authored = keepsAuthor
+    ? { ...fields, token: token === undefined ? fields["token"] : { ...token, user } }
+    : { ...fields, by: user, token };
   const mayPut = scope === undefined || (typeof queue === "string" && scope.permits("append", messagesOf(queue)));
   return utf8Encode(
     JSON.stringify(mayPut ? authored : { ...authored, problem: "the token with which it was written does not allow its queue" }),

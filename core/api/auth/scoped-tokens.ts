@@ -16,7 +16,7 @@ interface VerifiedToken {
   readonly scope: Scope;
   /** The signing key. If the cluster has a new one, the token is invalid. */
   readonly key: TokenKey;
-  readonly isRevoked: () => boolean;
+  readonly isRevoked: (wallMs: number) => boolean;
 }
 
 /** For about 4,000 valid tokens with two entries each. */
@@ -40,7 +40,7 @@ export interface ScopedTokenReaderOptions {
   /** Returns the current signing key. */
   readonly key: () => TokenKey | null;
   /** Returns a function that tells whether the token with this ID was revoked. */
-  readonly prepareRevocationCheck: (id: string) => () => boolean;
+  readonly prepareRevocationCheck: (id: string, user: string) => (wallMs: number) => boolean;
   readonly revocations: RevocationMonitor;
   readonly wallMs: () => number;
   /** Resolves when this member has applied everything committed so far, which may include a new key from another member. */
@@ -73,9 +73,9 @@ export class ScopedTokenReader {
     const { user, scope, id, key, isRevoked } = known;
     const { wallMs, revocations } = this.#options;
     // By ID, because restoring a snapshot replaces the object.
-    const isCurrent = (): boolean => key.id === this.#key()?.id && scope.isInTime(wallMs()) && !isRevoked();
+    const isCurrent = (): boolean => key.id === this.#key()?.id && scope.isInTime(wallMs()) && !isRevoked(wallMs());
     if (!isCurrent() || (scope.isForOneRequest && !scope.allowsAct(request.act))) return { user: null, tokenId: id };
-    return { user, scope, isCurrent, tokenId: id, onRevoked: revocations.of(id, key.id) };
+    return { user, scope, isCurrent, tokenId: id, onRevoked: revocations.of(id, key.id, user) };
   }
 
   async #verify(request: Credentials, token: string): Promise<void> {
@@ -91,7 +91,7 @@ export class ScopedTokenReader {
       return; // an unknown entry could be a restriction
     }
     const { sub: user, jti: id } = verified.root;
-    const known = { user, id, scope, key, isRevoked: this.#options.prepareRevocationCheck(id) };
+    const known = { user, id, scope, key, isRevoked: this.#options.prepareRevocationCheck(id, user) };
     this.#cache.set(token, known, token.length + scope.bytes + CHECK_BYTES);
     this.#byRequest.set(request, known);
   }

@@ -22,6 +22,7 @@ import type { Authenticator } from "./authenticator.ts";
 import { type Caller, nameOf } from "./caller.ts";
 import { checkAccepted, checkAct, checkHeld, checkTtl } from "./token-checks.ts";
 import { tokenId } from "./revoked-tokens.ts";
+import { readGenerations } from "./token-generations.ts";
 
 export interface TokenIssuerOptions {
   readonly member: Member;
@@ -39,6 +40,8 @@ export interface TokenRequest {
   /** Time to live, counted from now. */
   readonly ttlMs: number;
   readonly act?: AllowedRequest | undefined;
+  /** Called once the request has passed all checks. Returns the generation of the token. Default: the current one of its user. */
+  readonly register?: ((expiresAtMs: number) => Promise<number>) | undefined;
 }
 
 export interface GivenToken {
@@ -66,7 +69,7 @@ export class TokenIssuer {
    * Issues a token for permissions that the caller has.
    * @throws QuorateError badField, permissionDenied, userEmpty, invalidAuthToken
    */
-  async issue(caller: Caller, { allow, ttlMs, act }: TokenRequest): Promise<GivenToken> {
+  async issue(caller: Caller, { allow, ttlMs, act, register }: TokenRequest): Promise<GivenToken> {
     const { wallMs, randomBytes, member, authenticator } = this.#options;
     const user = nameOf(caller);
     const { identity } = caller;
@@ -84,8 +87,13 @@ export class TokenIssuer {
     for (const [at, entry] of entries.entries()) checkHeld(member.store.auth, caller, entry, allow[at]!);
     const now = Math.floor(wallMs() / 1000);
     const exp = now + Math.ceil(ttlMs / 1000);
-    const jti = tokenId(hexOf(randomBytes(8)), exp);
-    const whole = await mintToken(key, { sub: user, jti, iat: now, exp, allow, ...(act === undefined ? {} : { act }) });
+    const random = hexOf(randomBytes(8));
+    const mint = (jti: string): Promise<string> =>
+      mintToken(key, { sub: user, jti, iat: now, exp, allow, ...(act === undefined ? {} : { act }) });
+    // A token that turns out to be too long must not end its predecessors.
+    if (register !== undefined) await mint(tokenId(random, exp, Number.MAX_SAFE_INTEGER));
+    const jti = tokenId(random, exp, register === undefined ? readGenerations(member.store, user).current : await register(exp * 1000));
+    const whole = await mint(jti);
     const token = identity?.allow === undefined ? whole : await attenuate(whole, { allow: identity.allow });
     return { id: jti, token, expiresAtMs: exp * 1000 };
   }

@@ -86,6 +86,8 @@ export interface ScheduleState extends Schedule {
 export interface ScheduleToken {
   readonly id: string;
   readonly kid?: string | undefined;
+  /** Set if an administrator has named another user as the author. */
+  readonly user?: string | undefined;
 }
 
 interface StoredSchedule extends Schedule {

@@ -6,6 +6,7 @@ import { type Caller, nameOf } from "../../auth/caller.ts";
 import { alarmedSince } from "./cluster-event-log.ts";
 import { flagParam } from "../framework/fields.ts";
 import { type IncidentInput, incidentReport, memberOut } from "./incident-report.ts";
+import { expiringAppOut, reportApps } from "./incident-apps.ts";
 import { jobOut, namespaceJobsOut, reportJobs } from "./incident-jobs.ts";
 import { LISTED_MAX, workOf } from "./incident-work.ts";
 import { operation } from "../framework/operation.ts";
@@ -74,7 +75,7 @@ const incident = operation("GET", "/v1/incident", () => ({
   description:
     "Any member responds from its local state, even without a leader. The report contains no values, and only names that you may read. " +
     "In a namespace, it covers that namespace and the members of the cluster.",
-  query: z.object({ brief: flagParam.describe("Leave out `failing`, `held`, `still`, `jobs` and `namespaceJobs`.") }),
+  query: z.object({ brief: flagParam.describe("Leave out `failing`, `held`, `still`, `jobs`, `namespaceJobs` and `expiringApps`.") }),
   replies: {
     200: {
       description: "The state of the cluster, as this member sees it.",
@@ -99,6 +100,7 @@ const incident = operation("GET", "/v1/incident", () => ({
           .array(namespaceJobsOut)
           .optional()
           .describe("For administrators of the default store: the number of such jobs in each namespace that has any."),
+        expiringApps: z.array(expiringAppOut).optional().describe("Apps with a token that has expired or expires within 30 days."),
         seenBy: z.string().describe("ID of this member."),
         time: z.int().describe("Time of the report, in milliseconds since 1970."),
         version: z.string(),
@@ -131,7 +133,13 @@ const incident = operation("GET", "/v1/incident", () => ({
       namespace,
       alarms: member.store.effectiveAlarms().map(({ memberId, alarm }) => ({ member: memberId, alarm })),
       ...(others.length === 0 ? {} : { namespaceAlarms: others.map(({ memberId, ...rest }) => ({ member: memberId, ...rest })) }),
-      ...(brief ? {} : { ...(await workOf(services, caller, signal)), ...(await reportJobs(services, caller, leader)) }),
+      ...(brief
+        ? {}
+        : {
+            ...(await workOf(services, caller, signal)),
+            ...(await reportJobs(services, caller, leader)),
+            ...reportApps(services, caller),
+          }),
       seenBy: member.memberId,
       time: Math.floor(services.wallMs()),
       version: services.version,

@@ -149,18 +149,18 @@ class AuthorUpdater {
     const fields = kv && objectIn(kv.value);
     // Writing a declaration without a user would make root its author.
     if (kv === undefined || !fields?.["token"] || (store.auth.enabled && typeof fields["by"] !== "string")) return undefined;
-    const token = this.#updatedToken(fields["token"] as AuthorScope);
+    const token = this.#updatedToken(fields["token"] as AuthorScope, fields["by"] as string | undefined);
     if (token === undefined) return undefined;
     // Without `since`, a subscription begins at its last write.
     const since = this.#list === SUBSCRIPTIONS ? subscriptionIn(kv)?.since : undefined;
     return txnOf([modifiedAt(kv.key, kv.modRevision)], [putOp(kv.key, jsonValue({ ...fields, since, token }), kv.lease)]);
   }
 
-  #updatedToken(token: AuthorScope): AuthorScope | undefined {
+  #updatedToken(token: AuthorScope, by: string | undefined): AuthorScope | undefined {
     const { member, wallMs } = this.#services;
     const { id, kid, exp, revoked } = token;
     if (revoked === true) return undefined;
-    if (typeof id === "string" && (this.#revoked.has(id) || isTokenRevoked(member.store, id, kid))) {
+    if (typeof id === "string" && (this.#revoked.has(id) || isTokenRevoked(member.store, id, kid, by))) {
       this.#revoked.add(id);
       return { ...token, revoked: true, exp: 0 }; // earlier releases only know `exp`
     }

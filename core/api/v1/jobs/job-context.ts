@@ -45,7 +45,7 @@ export function problemOfAuthor({ member: { store }, wallMs }: V1Services, { by,
   const { id, kid, exp, revoked } = token;
   if (revoked === true) return TOKEN_REVOKED;
   if (exp !== undefined && wallMs() >= exp * 1_000) return "the token with which it was declared has expired: declare it again";
-  return id !== undefined && isTokenRevoked(store, id, kid) ? TOKEN_REVOKED : undefined;
+  return id !== undefined && isTokenRevoked(store, id, kid, by) ? TOKEN_REVOKED : undefined;
 }
 
 const scopes = new WeakMap<AuthorScope, Scope>();

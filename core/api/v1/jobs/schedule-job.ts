@@ -236,8 +236,8 @@ export function stopRevokedSchedules(services: V1Services): Promise<void> {
 
 const isDeadRun = (key: Bytes): boolean => isInRange(key, QUEUES) && isScheduledMessage(key) && segmentBefore(key) === "x";
 
-function hasRevokedToken({ member }: V1Services, { token }: ScheduleState): boolean {
-  return token !== undefined && isTokenRevoked(member.store, token.id, token.kid);
+function hasRevokedToken({ member }: V1Services, { token, by }: ScheduleState): boolean {
+  return token !== undefined && isTokenRevoked(member.store, token.id, token.kid, token.user ?? by);
 }
 
 const errTokenRevoked = (): QuorateError => new QuorateError("unauthenticated", "invalidAuthToken", TOKEN_REVOKED);

@@ -1,6 +1,6 @@
 /** Operations for scoped tokens: see core/tokens. */
 import * as z from "zod";
-import { QuorateError, errBadField } from "../../../errors.ts";
+import { QuorateError, errBadField, errUnsupported, errUserNotFound } from "../../../errors.ts";
 import { afterWrite } from "../../../recipes/retry.ts";
 import { must } from "../../../invariant.ts";
 import { ROOT } from "../../../store/auth/auth-store.ts";
@@ -10,6 +10,7 @@ import { checkAdmin } from "../../auth/authorised-member.ts";
 import { checkUser, isAdministrator } from "../../auth/before-proposing.ts";
 import { type Caller, nameOf } from "../../auth/caller.ts";
 import { expiryIn, isRevoked, revokeToken } from "../../auth/revoked-tokens.ts";
+import { revokeGenerations, rotateGenerations, updateGenerations } from "../../auth/token-generations.ts";
 import { TokenIssuer } from "../../auth/token-issuer.ts";
 import { identifyCaller } from "../framework/callers.ts";
 import type { V1Services } from "../framework/services.ts";
@@ -29,6 +30,13 @@ const create = operation("POST", "/v1/tokens", () => ({
   body: z.strictObject({
     allow: z.array(z.string()).min(1),
     ttl: durationField,
+    user: z.string().min(1).optional().describe("Create the token for this user. Requires the role `root`."),
+    overlap: z
+      .string()
+      .regex(/[a-z]$/, "must have a unit, as in 24h")
+      .pipe(durationField)
+      .optional()
+      .describe("With `user`: all earlier tokens of that user expire after this time, such as `24h`. Their jobs keep running."),
     act: z
       .strictObject({
         method: z.enum(["GET", "PUT", "POST", "PATCH", "DELETE"]),
@@ -49,30 +57,76 @@ const create = operation("POST", "/v1/tokens", () => ({
   },
   handle: async (call) => {
     const { member, services } = call;
-    const { allow, ttl, act } = call.body;
+    const { allow, ttl, act, user, overlap } = call.body;
     if (ttl === 0) throw errBadField("ttl", "ttl: must be above 0, or the token has expired before you get it");
     const caller = await identifyCaller(call);
-    const given = await new TokenIssuer(services).issue(caller, { allow, ttlMs: ttl, act });
+    if (user !== undefined) {
+      await checkManagesTokens(services, caller, user);
+      // The limit on the lifetime of an identity's tokens would be lost.
+      if (caller.identity !== undefined) throw errBadField("user", "user: cannot be used with the identity of a platform");
+    } else if (overlap !== undefined) throw errBadField("overlap", "overlap: requires user");
+    const register = user === undefined ? undefined : (expiresAtMs: number) => registerToken(services, user, { expiresAtMs, overlap });
+    const given = await new TokenIssuer(services).issue(user === undefined ? caller : { user }, { allow, ttlMs: ttl, act, register });
+    if (overlap !== undefined) member.audit?.record({ operation: "tokenRotate", subject: user! });
     member.audit?.record({ operation: "tokenCreate", subject: given.id, allow, expiresAt: given.expiresAtMs });
     return json(201, { token: given.token, id: given.id, expiresAt: given.expiresAtMs });
   },
 }));
 
+/**
+ * Checks a request that concerns the tokens of a named user.
+ * @throws QuorateError permissionDenied, userNotFound; unsupported if a member would keep accepting the tokens that it ends
+ */
+async function checkManagesTokens({ member, factsOf }: V1Services, caller: Caller, user: string): Promise<void> {
+  await member.readBarrier();
+  checkAdmin(member, caller);
+  if (member.store.auth.user(user) === undefined) throw errUserNotFound();
+  // Token generations and this fact came with the same release. A member that is down must not prevent a revocation.
+  const facts = await Promise.all(member.members().map(async ({ id }) => factsOf?.(id)));
+  if (facts.some((one) => one !== undefined && one.jobProblems === undefined))
+    throw errUnsupported("a member runs an earlier release, which cannot end the tokens of a user: upgrade all members first");
+}
+
+/** Records the expiry of a token for the incident report, after a rotation if there is an overlap. Returns the token's generation. */
+async function registerToken(
+  services: V1Services,
+  user: string,
+  { expiresAtMs, overlap }: { readonly expiresAtMs: number; readonly overlap: number | undefined },
+): Promise<number> {
+  const { current } = await updateGenerations(contextAs(services, ROOT), user, (before) => {
+    const after = overlap === undefined ? before : rotateGenerations(before, services.wallMs(), overlap);
+    return { ...after, expiresAtMs: Math.min(expiresAtMs, after.expiresAtMs ?? Infinity) };
+  });
+  return current;
+}
+
 const revoke = operation("POST", "/v1/tokens/revoke", () => ({
   tag: "tokens",
-  repeat: "none", // a repeat changes nothing, and a full disk would refuse the record of the request
+  repeat: "none", // a repeat is harmless, and a full disk would refuse the record of the request
   summary: "Revokes a scoped token, and all derived from it.",
   description:
     "Send the token itself, which anyone who has it may do, or its ID, which requires the role `root`. Its streams and waiting calls end, and its schedules, targets and subscriptions stop. A token belongs to one namespace, and must be revoked there.",
-  body: z.strictObject({ token: z.string().optional(), id: z.string().optional() }),
+  body: z.strictObject({
+    token: z.string().optional(),
+    id: z.string().optional(),
+    user: z.string().min(1).optional().describe("Instead of one token, revoke all that this user has now. Requires the role `root`."),
+  }),
   replies: { 204: { description: "The token is invalid." } },
   handle: async (call) => {
     const { member, services } = call;
-    const { token, id } = call.body;
+    const { token, id, user: owner } = call.body;
     const caller = await identifyCaller(call);
     const { store } = services.member;
     const user = nameOf(caller);
     checkUser(store.auth, user);
+    if (owner !== undefined) {
+      if ((token ?? id) !== undefined) throw errBadField("user", "user: cannot be combined with token or id");
+      await checkManagesTokens(services, caller, owner);
+      await updateGenerations(contextAs(services, ROOT), owner, revokeGenerations);
+      member.audit?.record({ operation: "tokenRevokeUser", subject: owner });
+      await afterWrite(() => stopRevokedJobs(services));
+      return empty(204);
+    }
     if ((token === undefined) === (id === undefined)) throw errBadField("token", "token: send either the token or its id, but not both");
     if (id !== undefined) checkAdmin(services.member, caller);
     const root = token === undefined ? { jti: id!, exp: expiryIn(id!) } : await new TokenIssuer(services).rootOf(token);

@@ -62,16 +62,25 @@ function revoke(): Command {
     "the token, or its ID, which `token create --write-out json` prints",
   );
   command.option("--all", "revoke all tokens of the cluster");
+  command.option("--all-of <USER>", "revoke all tokens of one user, only in the namespace of the endpoint");
   command.withNotes(`
 Each namespace has its own tokens. With the endpoint of the default store, the command covers all namespaces, and fails with the names of
 those that refuse it. With the endpoint of a namespace, it covers only that one.`);
-  return onCluster<{ readonly all?: boolean }>(command, async ({ cluster, print }, [token], { all = false }) => {
-    if ((token === undefined) !== all) throw new CommandError("name either the token or --all", EXIT.usage);
-    if (token === undefined) await revokeEverywhere(cluster, (store) => store.v1("POST", "/v1/tokens/void"));
-    else if (isScopedToken(token)) await revokeAtIssuer(cluster, token);
-    else await revokeEverywhere(cluster, (store) => store.v1("POST", REVOKE, { id: token }));
-    print.write(all ? "All tokens revoked\n" : "Token revoked\n");
-  });
+  return onCluster<{ readonly all?: boolean; readonly allOf?: string }>(
+    command,
+    async ({ cluster, print }, [token], { all = false, allOf }) => {
+      if (allOf !== undefined) {
+        if (token !== undefined || all) throw new CommandError("--all-of cannot be combined with a token or --all", EXIT.usage);
+        await cluster.v1("POST", REVOKE, { user: allOf });
+        return print.write("All tokens of the user revoked\n");
+      }
+      if ((token === undefined) !== all) throw new CommandError("name either the token or --all", EXIT.usage);
+      if (token === undefined) await revokeEverywhere(cluster, (store) => store.v1("POST", "/v1/tokens/void"));
+      else if (isScopedToken(token)) await revokeAtIssuer(cluster, token);
+      else await revokeEverywhere(cluster, (store) => store.v1("POST", REVOKE, { id: token }));
+      print.write(all ? "All tokens revoked\n" : "Token revoked\n");
+    },
+  );
 }
 
 const REVOKE = "/v1/tokens/revoke";

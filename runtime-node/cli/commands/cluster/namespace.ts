@@ -105,7 +105,8 @@ function limitOf(limit: LimitName, text: string): number | null {
 }
 
 /** Checks the name and the endpoints. @returns the path of the namespace in the admin API */
-async function pathOf(cluster: Cluster, name: string): Promise<string> {
+/** The path of a namespace in the admin API, after checking its name and the endpoints. */
+export async function pathOf(cluster: Cluster, name: string): Promise<string> {
   if (!isNamespaceName(name)) {
     const rule = 'must have 1 to 63 characters of a-z, 0-9 and "-", not beginning or ending with "-"';
     throw new CommandError(`namespace ${JSON.stringify(name)} ${rule}`, EXIT.usage);

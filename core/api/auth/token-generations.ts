@@ -1,0 +1,73 @@
+/**
+ * Ends all scoped tokens of a user, although the store keeps no list of them. The ID of a token contains its user's generation at the time
+ * of issue, so no clock decides which tokens are the earlier ones. Each revocation or rotation begins a new generation.
+ *
+ *     /quorate/tokens/revoked/users/<name>    `Generations` as JSON
+ *
+ * The key is in the revocation list, which only administrators can change and which streams and jobs already watch.
+ */
+import type { Bytes } from "../../bytes/bytes.ts";
+import { utf8Encode } from "../../bytes/utf8.ts";
+import type { RecipeContext } from "../../recipes/client-port.ts";
+import { modifiedAt, oneKey, putOp, readOf, txnOf } from "../../recipes/requests.ts";
+import { objectIn } from "../../recipes/stored.ts";
+import type { KeyValue } from "../../store/command.ts";
+import { REVOCATION_LIST } from "../../store/revocation-list.ts";
+import type { StoreView } from "../../store/store-view.ts";
+
+export const GENERATIONS_PREFIX = `${REVOCATION_LIST.key}users/`;
+
+export interface Generations {
+  /** The generation of new tokens. */
+  readonly current: number;
+  /** Tokens of lower generations are revoked, which also stops their jobs. */
+  readonly revokedBelow: number;
+  /** Tokens of lower generations expire at these times. Their jobs keep running. */
+  readonly deadlines: readonly { readonly below: number; readonly atMs: number }[];
+  /** The earliest expiry among the current tokens that an administrator has issued for the user. Any of them may be in use. */
+  readonly expiresAtMs?: number;
+}
+
+const INITIAL: Generations = { current: 0, revokedBelow: 0, deadlines: [] };
+
+const userKey = (user: string): Bytes => utf8Encode(GENERATIONS_PREFIX + user);
+const parse = (kv: KeyValue | undefined): Generations => (kv === undefined ? INITIAL : { ...INITIAL, ...objectIn(kv.value) });
+
+/** Reads this member's copy. */
+export function readGenerations(store: StoreView, user: string): Generations {
+  return parse(store.range(readOf(oneKey(userKey(user)))).kvs[0]);
+}
+
+/** Changes a user's generations by compare-and-swap, and returns the new value. */
+export async function updateGenerations(
+  { store }: RecipeContext,
+  user: string,
+  change: (before: Generations) => Generations,
+): Promise<Generations> {
+  const key = userKey(user);
+  for (;;) {
+    const [kv] = (await store.range(readOf(oneKey(key)))).kvs;
+    const after = change(parse(kv));
+    const request = txnOf([modifiedAt(key, kv?.modRevision ?? 0)], [putOp(key, utf8Encode(JSON.stringify(after)))]);
+    if ((await store.txn(request)).succeeded) return after;
+  }
+}
+
+/** Revokes all tokens issued so far. */
+export function revokeGenerations({ current }: Generations): Generations {
+  return { current: current + 1, revokedBelow: current + 1, deadlines: [] };
+}
+
+/** Lets all tokens issued so far expire after the overlap, unless an earlier rotation ends them sooner. */
+export function rotateGenerations({ current, revokedBelow, deadlines }: Generations, nowMs: number, overlapMs: number): Generations {
+  // The last deadline that has passed covers all before it.
+  const passed = deadlines.findLastIndex(({ atMs }) => atMs <= nowMs);
+  const added = { below: current + 1, atMs: Math.floor(nowMs + overlapMs) };
+  return { current: current + 1, revokedBelow, deadlines: [...deadlines.slice(Math.max(0, passed)), added] };
+}
+
+/** When the tokens of a generation become invalid, in milliseconds since 1970; Infinity if only their own expiry ends them. */
+export function generationEndMs({ revokedBelow, deadlines }: Generations, generation: number): number {
+  if (generation < revokedBelow) return -Infinity;
+  return deadlines.reduce((endMs, { below, atMs }) => (generation < below ? Math.min(endMs, atMs) : endMs), Infinity);
+}

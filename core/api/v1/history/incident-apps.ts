@@ -1,0 +1,26 @@
+/** The part of the incident report that warns before the token of an app expires. */
+import * as z from "zod";
+import { APP_USER, isAppNamespace } from "../../auth/app-namespace.ts";
+import { isAdministrator } from "../../auth/before-proposing.ts";
+import { type Caller, nameOf } from "../../auth/caller.ts";
+import { readGenerations } from "../../auth/token-generations.ts";
+import type { V1Services } from "../framework/services.ts";
+
+const WARNING_MS = 30 * 86_400_000;
+
+export const expiringAppOut = z.object({
+  name: z.string().optional().describe("Missing on Workers, where a report covers only its own namespace."),
+  expiresAt: z.int().describe("In milliseconds since 1970."),
+});
+
+/** Only administrators of the default store learn of other namespaces. */
+export function reportApps(services: V1Services, caller: Caller): { readonly expiringApps?: z.infer<typeof expiringAppOut>[] } {
+  const isAdmin = caller.scope === undefined && isAdministrator(services.member.store.auth, nameOf(caller));
+  const others = isAdmin ? (services.namespaceServices?.() ?? []) : [];
+  const expiringApps = [services, ...others].flatMap(({ namespace: name, member: { store } }) => {
+    if (!isAppNamespace(store.auth)) return [];
+    const expiresAt = readGenerations(store, APP_USER).expiresAtMs ?? Infinity;
+    return expiresAt - services.wallMs() < WARNING_MS ? [{ name, expiresAt }] : [];
+  });
+  return expiringApps.length === 0 ? {} : { expiringApps };
+}

@@ -1,0 +1,65 @@
+/** Sets up the namespace of an app. Each step can be repeated, so the next run completes one that was interrupted. */
+import { randomBytes } from "node:crypto";
+import type { NamespaceStatus } from "../../../../core/api/admin/namespace-admin.ts";
+import { APP_OWNER_ROLE, APP_USER } from "../../../../core/api/auth/app-namespace.ts";
+import { isQuorateError } from "../../../../core/errors.ts";
+import { ROOT } from "../../../../core/store/auth/auth-store.ts";
+import { CommandError } from "../../exit-codes.ts";
+import type { Cluster } from "../cluster/cluster.ts";
+
+const REPEATABLE = { repeatable: true };
+const ALL_KEYS = { permType: "READWRITE", key: btoa("\0"), range_end: btoa("\0") };
+const SECRET_KEY = btoa("/quorate/app/signing-secret");
+/** The app can write the key, so its value must be checked before it goes into a file or a shell. */
+const SECRET = /^whsec_[A-Za-z0-9+/]{44}$/;
+
+/** In an open store, anybody could back up, delete or prepare an app's namespace. */
+export async function checkSecured(cluster: Cluster): Promise<void> {
+  const replies = await Promise.allSettled(cluster.settings.endpoints.map((endpoint) => cluster.getAt(endpoint, "/v1/locks?limit=1")));
+  if (!replies.some((reply) => reply.status === "fulfilled" && reply.value.ok)) return;
+  // A client certificate may have authenticated those requests.
+  if ((await cluster.call<{ enabled?: boolean }>("auth/status", {}, REPEATABLE)).enabled === true) return;
+  throw new CommandError(
+    'the store is open to everybody. Turn on authentication with "quorate user add root && quorate auth enable", and repeat this command with --user root. On Workers, set ADMIN_TOKEN instead of OPEN, and pass it with --token',
+  );
+}
+
+/** Refuses a namespace that is in use by something else, whose clients would be locked out. */
+export async function checkIsApp(namespace: Cluster, { name, authEnabled, keys }: NamespaceStatus): Promise<void> {
+  if (!authEnabled && keys === 0) return;
+  const refusal = `the namespace ${name} has data or users, and is not an app: choose another name`;
+  const { roles } = await namespace.call<{ roles?: string[] }>("auth/user/get", { name: ROOT }, REPEATABLE).catch((error: unknown) => {
+    if (!isQuorateError(error) || error.code === "unavailable" || error.code === "deadlineExceeded") throw error;
+    throw new CommandError(`${refusal} (${error.message})`);
+  });
+  if (roles?.includes(APP_OWNER_ROLE) !== true) throw new CommandError(refusal);
+}
+
+/** Adds the users, which have no passwords, and turns on authentication. */
+export async function secureNamespace(namespace: Cluster): Promise<void> {
+  const ensure = (path: string, message: object): Promise<unknown> =>
+    namespace.call(`auth/${path}`, message, REPEATABLE).catch((error: unknown) => {
+      if (!isQuorateError(error) || !error.message.endsWith("name already exists")) throw error;
+    });
+  for (const [user, roles] of Object.entries({ [ROOT]: [ROOT, APP_OWNER_ROLE], [APP_USER]: [APP_USER] })) {
+    await ensure("user/add", { name: user, options: { no_password: true } });
+    for (const role of roles) {
+      await ensure("role/add", { name: role });
+      await ensure("user/grant", { user, role });
+    }
+  }
+  await ensure("role/grant", { name: APP_USER, perm: ALL_KEYS });
+  await ensure("enable", {});
+}
+
+/** Returns the secret that signs the app's jobs. The namespace keeps it, so that every machine gets the same one. */
+export async function signingSecret(namespace: Cluster, { renew }: { readonly renew: boolean }): Promise<string> {
+  const key = SECRET_KEY;
+  const put = { key, value: btoa(`whsec_${randomBytes(33).toString("base64")}`) };
+  const compare = renew ? [] : [{ key, target: "CREATE", create_revision: 0 }];
+  await namespace.call("kv/txn", { compare, success: [{ request_put: put }] }, REPEATABLE);
+  const { kvs } = await namespace.call<{ kvs?: { value?: string }[] }>("kv/range", { key }, REPEATABLE);
+  const secret = atob(kvs?.[0]?.value ?? "");
+  if (!SECRET.test(secret)) throw new CommandError(`${atob(key)} was overwritten: delete that key to get a new signing secret`);
+  return secret;
+}

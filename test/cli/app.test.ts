@@ -1,0 +1,133 @@
+/** `quorate app`, on a member and on a Worker. */
+import { execFileSync } from "node:child_process";
+import { readFileSync, statSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { parseEnv } from "node:util";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { runCommand } from "../helpers/run-command.ts";
+import { QUORATE_SCRIPT, startQuorate } from "../helpers/start-quorate.ts";
+import { startQuorateWorker, workerd } from "../helpers/start-quorate-worker.ts";
+import type { ServerProcess } from "../helpers/start-server.ts";
+import { tempDir } from "../helpers/temp-dir.ts";
+
+type Env = Partial<Record<string, string>>;
+
+const JOBS = {
+  "queues/mail/target": { url: "http://127.0.0.1/jobs" },
+  "schedules/nightly": { queue: "unread", cron: "0 3 * * *", body: "" },
+};
+
+const run = (url: string, line: string) => runCommand(process.execPath, [QUORATE_SCRIPT, ...line.split(" "), "--endpoints", url]);
+
+function send(env: Env, path: string, method = "GET", body?: object): Promise<Response> {
+  const headers = env["QUORATE_TOKEN"] === undefined ? {} : { authorization: `Bearer ${env["QUORATE_TOKEN"]}` };
+  return fetch(`${env["QUORATE_URL"]}/v1/${path}`, { method, headers, ...(body && { body: JSON.stringify(body) }) });
+}
+
+const statuses = (...envs: Env[]) => Promise.all(envs.map(async (env) => (await send(env, "locks")).status));
+const problems = (env: Env) =>
+  Promise.all(Object.keys(JOBS).map(async (path) => ((await (await send(env, path)).json()) as { problem?: string }).problem ?? "none"));
+
+async function declareJobs(env: Env): Promise<void> {
+  for (const [path, body] of Object.entries(JOBS)) {
+    const reply = await send(env, path, "PUT", body);
+    expect(reply.ok, await reply.text()).toBe(true);
+  }
+}
+
+async function secure({ url }: ServerProcess): Promise<void> {
+  for (const line of ["user add root:pw", "auth enable"]) expect((await run(url, line)).code).toBe(0);
+}
+
+describe.each(["a member", ...(workerd === undefined ? [] : ["a Worker"])])("on %s", (place) => {
+  const isNode = place === "a member";
+  let server: ServerProcess;
+  const admin = (line: string, path = "") => run(server.url + path, `${line} ${isNode ? "--user root:pw" : "--token owner"}`);
+
+  async function app(line: string): Promise<Env> {
+    const { code, stdout, stderr } = await admin(`app ${line}`);
+    expect(code, stderr).toBe(0);
+    return parseEnv(stdout);
+  }
+
+  beforeAll(async () => {
+    if (isNode) await secure((server = await startQuorate({ flags: ["--namespaces", "*", "--push-hosts", "127.0.0.1"] })));
+    else server = await startQuorateWorker({ vars: { ADMIN_TOKEN: "owner", OPEN: "false", PUSH_HOSTS: "127.0.0.1" } });
+  });
+  afterAll(() => server?.stop());
+
+  test("a token works only in its own app, and administers nothing", async () => {
+    const [shop, preview] = [await app("create shop"), await app("create shop-preview")];
+    const { QUORATE_URL } = shop;
+    expect(await statuses(shop, preview, { ...preview, QUORATE_URL }, { QUORATE_URL }, { ...shop, QUORATE_URL: server.url })).toEqual([
+      200, 200, 401, 401, 401,
+    ]);
+    expect((await send(shop, "tokens", "POST", { user: "root", allow: ["kv:*:read"], ttl: "1h" })).status).toBe(403);
+    expect((await send(shop, "tokens/revoke", "POST", { user: "app" })).status).toBe(403);
+    expect((await admin("token revoke --all-of ap", "/ns/shop")).stderr).toContain("not found");
+    await admin("token revoke --all-of app", "/ns/shop");
+    expect(await statuses(shop, preview)).toEqual([401, 200]);
+  });
+
+  test("a rotation ends earlier tokens after the overlap, and only a revocation stops their jobs and streams", async () => {
+    const first = await app("create mail --ttl 10d");
+    await declareJobs(first);
+    const doctor = async () => (await admin("doctor", isNode ? "" : "/ns/mail")).stdout;
+    expect(await doctor()).toContain(`warning ${isNode ? "app mail" : "app"}: its token expires on `);
+    const second = await app("rotate mail");
+    expect(await statuses(first, second)).toEqual([200, 200]);
+    expect(await doctor()).not.toContain("its token");
+    const [third, fourth] = [await app("rotate mail --overlap 0s"), await app("rotate mail")];
+    expect(await statuses(first, second, third, fourth)).toEqual([401, 401, 200, 200]);
+    expect(await problems(fourth)).toEqual(["none", "none"]);
+    expect(fourth["QUORATE_SIGNING_SECRET"]).toBe(first["QUORATE_SIGNING_SECRET"]);
+
+    const waiting = send(fourth, "watch?key=a&wait=50s");
+    const last = await app("rotate mail --revoke");
+    expect([(await waiting).status, ...(await statuses(third, fourth, last))]).toEqual([401, 401, 401, 200]);
+    expect(last["QUORATE_SIGNING_SECRET"]).not.toBe(first["QUORATE_SIGNING_SECRET"]);
+    expect(await problems(last)).toEqual([expect.stringContaining("revoked"), expect.stringContaining("revoked")]);
+    await declareJobs(last);
+    expect(await problems(last)).toEqual(["none", "none"]);
+  });
+
+  test("a namespace that is in use is not taken over", async () => {
+    await admin("put a 1", "/ns/used");
+    expect((await admin("app create used")).stderr).toContain("is not an app");
+  });
+
+  if (!isNode) return;
+
+  test("a file keeps its other lines, stays out of Git, and is unchanged by a second run", async () => {
+    const folder = tempDir("app");
+    const file = join(folder, ".env.local");
+    writeFileSync(file, "QUORATE_TOKEN=old\nOTHER=1");
+    await app(`create saved --out ${file}`);
+    const text = readFileSync(file, "utf8");
+    expect(text).toMatch(/^QUORATE_TOKEN=q1\..*\nOTHER=1\nQUORATE_URL=.*\/ns\/saved\nQUORATE_SIGNING_SECRET=whsec_.*\n$/);
+    await app(`create saved --out ${file}`);
+    expect([readFileSync(file, "utf8"), readFileSync(join(folder, ".gitignore"), "utf8")]).toEqual([text, "/.env.local\n"]);
+    expect(statSync(file).mode & 0o777).toBe(0o600);
+    for (const args of [
+      ["init", "-q"],
+      ["add", "-f", file],
+    ])
+      execFileSync("git", args, { cwd: folder });
+    expect((await admin(`app rotate saved --out ${file}`)).stderr).toContain("tracked by Git");
+  });
+
+  test("of the default store's users, only administrators have access", async () => {
+    const { QUORATE_URL: url } = await app("create closed");
+    await admin("user add app:pw");
+    const status = async (login: string) => (await fetch(`${url}/v1/locks`, { headers: { authorization: `Basic ${btoa(login)}` } })).status;
+    expect([await status("root:pw"), await status("root:"), await status("app:pw")]).toEqual([200, 401, 401]);
+  });
+});
+
+test("the missing step is named", async () => {
+  const server = await startQuorate();
+  onTestFinished(async () => void (await server.stop()));
+  expect((await run(server.url, "app create shop")).stderr).toContain("quorate auth enable");
+  await secure(server);
+  expect((await run(server.url, "app create shop --user root:pw")).stderr).toContain("start it with --namespaces");
+});
