@@ -8,25 +8,28 @@ import { randomBytes } from "node:crypto";
 import { existsSync, readFileSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { scriptArguments } from "../../scripts/script-arguments.ts";
+import { createApp } from "../../test/helpers/create-app.ts";
 import { startQuorate } from "../../test/helpers/start-quorate.ts";
 import { type WorkerProcess, startWorker } from "../../test/helpers/start-worker.ts";
 import { blocksOf, playSession } from "./session.ts";
 
 const FOLDER = import.meta.dirname;
 const names = readdirSync(FOLDER).filter((name) => existsSync(join(FOLDER, name, "edge.ts")));
-/** For the example `shop`. */
-const SECRETS = { PUSH_SECRET: `whsec_${randomBytes(24).toString("base64")}`, ADMIN_TOKEN: "example" };
+/** For the example `shop`. In a new server it runs as an app, which has its own signing secret. */
+const SECRETS = { QUORATE_SIGNING_SECRET: `whsec_${randomBytes(24).toString("base64")}`, ADMIN_TOKEN: "example" };
 
 /** @throws Error if a command fails, or its output differs from the page */
 async function play(name: string): Promise<void> {
   const given = process.env["QUORATE_URL"]?.replace(/\/$/, "");
   await using started = new AsyncDisposableStack();
-  const flags = ["--service-check-hosts", "127.0.0.1", "--push-hosts", "127.0.0.1"];
+  const isApp = name === "shop" && given === undefined;
+  const flags = ["--service-check-hosts", "127.0.0.1", "--push-hosts", "127.0.0.1", ...(isApp ? ["--namespaces", "*"] : [])];
   const store = given ?? started.adopt(await startQuorate({ flags }), (server) => server.stop()).url;
+  const variables = { QUORATE_URL: store, ...SECRETS, ...(isApp && (await createApp(name, [store]))) };
   const env: Record<string, string> = { Q: store };
   const workers: WorkerProcess[] = [];
   for (const file of readdirSync(join(FOLDER, name)).filter((one) => /^edge.*\.ts$/.test(one))) {
-    const worker = started.adopt(await startWorker(join(FOLDER, name, file), { QUORATE_URL: store, ...SECRETS }), (edge) => edge.stop());
+    const worker = started.adopt(await startWorker(join(FOLDER, name, file), variables), (edge) => edge.stop());
     env[file.slice(0, -".ts".length).replace("-", "_").toUpperCase()] = worker.url;
     workers.push(worker);
   }

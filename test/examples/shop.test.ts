@@ -1,11 +1,12 @@
 /**
  * The example `shop` needs no long-lived process: it is frozen or restarted between requests, and each effect still happens once. It runs
- * on Deno against three members, and in miniflare against the hosted store.
+ * on Deno against three members, and in miniflare against the hosted store, both with authentication.
  */
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { type FullClient, connectAll, getTarget } from "../../client/all.ts";
+import { type FullClient, fromEnv } from "../../client/all.ts";
 import { workerdBinary } from "../../runtime-worker/local/workerd.ts";
+import { type AppVariables, createApp } from "../helpers/create-app.ts";
 import { freePort } from "../helpers/free-port.ts";
 import { runtime } from "../helpers/runtimes.ts";
 import { Cluster } from "../helpers/start-cluster.ts";
@@ -15,7 +16,6 @@ import { startServer } from "../helpers/start-server.ts";
 import { untilTrue } from "../helpers/until-ready.ts";
 
 const APP = join(PROJECT_ROOT, "docs", "examples", "shop", "edge.ts");
-const SECRETS = { PUSH_SECRET: `whsec_${Buffer.alloc(24, "s").toString("base64")}`, ADMIN_TOKEN: "admin" };
 const TIMEOUT_MS = 110_000;
 
 /** A deployment of the app. */
@@ -28,12 +28,12 @@ interface Shop {
 }
 
 /** Suspending it stops the process, so the requests that have timed out meanwhile are still handled afterwards. */
-async function onDeno(stores: readonly string[]): Promise<Shop> {
+async function onDeno(variables: AppVariables): Promise<Shop> {
   const port = await freePort();
   const url = `http://127.0.0.1:${port}`;
   const start = async () => {
     const args = ["serve", "--allow-net", "--allow-env", "--conditions=quorate-source", "--host=127.0.0.1", `--port=${port}`, APP];
-    const env = { QUORATE_URL: stores.join(","), ...SECRETS };
+    const env = { ...variables, ADMIN_TOKEN: "admin" };
     const started = await startServer({ name: "shop", command: runtime("deno")!.command, args, port, dataDir: "", env, waitReady: false });
     onTestFinished(() => started.stop());
     const responds = () => fetch(url).then(Boolean, () => false);
@@ -57,9 +57,10 @@ async function onDeno(stores: readonly string[]): Promise<Shop> {
 }
 
 /** Suspending it discards the Worker, as the platform does with one that is idle. */
-async function inMiniflare(store: string): Promise<Shop> {
+async function inMiniflare(variables: AppVariables): Promise<Shop> {
   const port = await freePort();
-  const start = () => startMiniflare({ entry: APP, port, fromSource: true, vars: { QUORATE_URL: store, ...SECRETS }, onOutput: () => {} });
+  const start = () =>
+    startMiniflare({ entry: APP, port, fromSource: true, vars: { ...variables, ADMIN_TOKEN: "admin" }, onOutput: () => {} });
   let app = await start();
   onTestFinished(() => app.dispose());
   const restart: Shop["restart"] = async (meanwhile) => {
@@ -88,11 +89,13 @@ async function runScenarios(shop: Shop, q: FullClient): Promise<void> {
       },
       { what: () => `${count} lines match ${pattern}:\n${journal.join("\n")}` },
     );
-  const untilFailed = (queue: string): Promise<void> =>
-    untilTrue(async () => (await getTarget(q, queue))!.lastError !== null, { what: () => `a delivery of ${queue} has failed` });
+  const untilFailed = (job: string): Promise<void> =>
+    untilTrue(async () => (await q.queue(`jobs.${job}`).target.get())!.lastError !== null, {
+      what: () => `a delivery of ${job} has failed`,
+    });
 
   expect((await fetch(`${shop.url}/admin/setup`, { method: "POST" })).status).toBe(401);
-  expect((await fetch(`${shop.url}/hooks/report`, { method: "POST" })).status).toBe(401);
+  expect((await fetch(`${shop.url}/jobs`, { method: "POST" })).status).toBe(401);
   await send("POST", "/admin/setup");
 
   // Service discovery, the election and the line of visitors: three TTLs expire while the app does not run.
@@ -126,21 +129,21 @@ async function runScenarios(shop: Shop, q: FullClient): Promise<void> {
   await untilLines(/packed by/, 2);
   await shop.restart();
   await send("POST", "/admin/setup");
-  expect(await q.queue("parcels").state()).toMatchObject({ visible: 2, inFlight: 0 });
+  expect(await q.queue("jobs.parcels").state()).toMatchObject({ visible: 2, inFlight: 0 });
   orders.push(...(await order(1)));
   await untilLines(/^customer notified/, 3);
   expect(orders.toSorted()).toEqual(["tea-1", "tea-2", "tea-3"]);
 
   // With the packers picked at random, one of them gets all of 24 orders once in eight million runs.
-  await q.queue("parcels").condition.remove(); // otherwise the last two parcels might wait
+  await q.queue("jobs.parcels").condition.remove(); // otherwise the last two parcels might wait
   for (let round = 0; round < 7; round++) orders.push(...(await order(3)));
   await untilLines(/^customer notified/, 24);
   await untilLines(/shipped$/, 24);
   expect(new Set(lines(/packed by/).map((line) => line.at(-1)))).toEqual(new Set(["a", "b"]));
 
   // The schedule, whose first message finds no app.
-  await send("POST", `/admin/setup?report=${encodeURIComponent("*/3 * * * * *")}`);
-  await shop.suspend(() => untilFailed("reports"));
+  await q.schedules.put("jobs.report", { every: "3s", queue: "jobs.report" });
+  await shop.suspend(() => untilFailed("report"));
   await untilLines(/^report: 24 sold$/);
 
   // Each effect has happened once.
@@ -158,14 +161,16 @@ async function runScenarios(shop: Shop, q: FullClient): Promise<void> {
 
 describe("the shop runs all eight scenarios and a schedule", () => {
   test.skipIf(runtime("deno") === undefined)("on Deno, against three members", { timeout: TIMEOUT_MS }, async () => {
-    const cluster = await Cluster.start({ size: 3, flags: ["--push-hosts", "127.0.0.1"] });
+    const cluster = await Cluster.start({ size: 3, flags: ["--namespaces", "*", "--push-hosts", "127.0.0.1"] });
     onTestFinished(() => cluster.stop());
-    await runScenarios(await onDeno(cluster.urls), connectAll({ endpoints: cluster.urls }));
+    const variables = await createApp("shop", cluster.urls);
+    await runScenarios(await onDeno(variables), fromEnv(variables));
   });
 
   test.skipIf(workerdBinary() === undefined)("in miniflare, against the hosted store", { timeout: TIMEOUT_MS }, async () => {
-    const store = await serveMiniflare({ PUSH_HOSTS: "127.0.0.1" });
+    const store = await serveMiniflare({ OPEN: "false", ADMIN_TOKEN: "owner", PUSH_HOSTS: "127.0.0.1" });
     onTestFinished(() => store.stop());
-    await runScenarios(await inMiniflare(store.url), connectAll(store.url));
+    const variables = await createApp("shop", [store.url], "owner");
+    await runScenarios(await inMiniflare(variables), fromEnv(variables));
   });
 });
