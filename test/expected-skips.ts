@@ -9,6 +9,7 @@ interface ExpectedSkip {
 const EXPECTED_SKIPS: readonly ExpectedSkip[] = [
   { test: /test\/conformance\/.* > conformance v[23], .*\)$/, reason: "the recorded case needs a single member, a leader or JSON" },
   { test: /test\/simulation\/sdk\/on-release\.test\.ts/, reason: "runs only at full depth" },
+  { test: /test\/pack\/.*(cloudflare-workers|nextjs-vercel)\.md works as written$/, reason: "runs only at full depth" },
   { test: /test\/client\/store\.test\.ts > .*\(etcd's API has no append\)$/, reason: "the wire has no append" },
   {
     test: /test\/client\/store\.test\.ts > .*(not supported|refuses a queue, of which no key remains)$/,

@@ -15,6 +15,7 @@ const blank = (text: string): string => text.replace(/[^\n]/g, "");
 function nestable(code: string, imports: Set<string>): string {
   return code
     .replace(/^(?:import|export) (type )?(?:(\w+), )?\{([^}]*)\} from ("[^"]+");/gm, (text, type = "", first, names: string, from) => {
+      if (from.startsWith('".')) return blank(text); // a file from an earlier block, whose names are in scope
       if (first !== undefined) imports.add(`import ${first} from ${from};`);
       for (const name of names.split(",")) if (name.trim() !== "") imports.add(`import { ${type}${name.trim()} } from ${from};`);
       return blank(text);

@@ -79,15 +79,27 @@ quorate() {
 npx() {
   case "$*" in
     quorate*) "$@" ;;
-    wrangler\ dev) server "$WORKER_PORT" 'Ready on' node_modules/.bin/wrangler dev --port "$WORKER_PORT" --inspector-port 0 ;;
-    next\ dev)
+    wrangler\ dev) npx "$@" --port "$WORKER_PORT" ;;
+    wrangler\ dev*--port*) server "${*: -1}" 'Ready on' node_modules/.bin/wrangler "${@:2}" --inspector-port 0 ;;
+    next\ start) npx "$@" --port "$NEXT_PORT" ;;
+    next\ start\ --port*) server "${*: -1}" 'Ready in' node_modules/.bin/next "${@:2}" --hostname 127.0.0.1 ;;
+    next\ build)
       # Its check for updates has no environment variable.
       echo 'export default { experimental: { agentUpgrade: false } };' >next.config.mjs
-      server "$NEXT_PORT" 'Ready in' node_modules/.bin/next dev --hostname 127.0.0.1 --port "$NEXT_PORT"
+      stop_server "$NEXT_PORT" && command npx "$@"
       ;;
-    next\ build) stop_server "$NEXT_PORT" && command npx "$@" ;;
     *) command npx "$@" ;;
   esac
+}
+
+# The real env would bypass the function above.
+env() {
+  if [[ "$*" == *\ npx\ * ]]; then
+    while [[ $1 == *=* ]]; do local -x "$1" && shift; done
+    "$@"
+  else
+    command env "$@"
+  fi
 }
 
 deno() {

@@ -2,7 +2,7 @@
  * Follows a page of docs/getting-started in an empty folder, with the packed packages. Its shell blocks are typed, and each TypeScript block
  * is saved in the file that its first line names.
  */
-import { mkdirSync, readFileSync, readdirSync, symlinkSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, readdirSync, symlinkSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { type Block, blocksOf, playSession } from "../../docs/examples/session.ts";
 import { freePorts } from "../helpers/free-port.ts";
@@ -17,11 +17,13 @@ export interface Setup {
   readonly command?: string;
   /** Paths of other programs that the page needs. */
   readonly programs?: readonly string[];
+  /** URLs of a running cluster, to use instead of a single server. */
+  readonly members?: readonly string[];
   readonly show?: (text: string) => void;
 }
 
-/** These need an account, or a whole clone: install.ts, prepare.test.ts and test/cluster/dev.test.ts cover the latter. */
-const NOT_TYPED = /^(npx wrangler (deploy|secret)|npm ci|npm run dev|npm install "git\+)/m;
+/** These need a whole clone: install.ts, prepare.test.ts and test/cluster/dev.test.ts cover them. */
+const NOT_TYPED = /^(npm ci|npm run dev|npm install "git\+)/m;
 
 const PORT = /(?<=127\.0\.0\.1:|localhost:|--port )\d+/g;
 
@@ -40,37 +42,33 @@ const QUIET = {
   npm_config_update_notifier: "false",
 };
 
+export const readPage = (name: string): string => readFileSync(join(PROJECT_ROOT, "docs", "getting-started", name), "utf8");
+
 /** @throws Error if a command fails, or prints something other than the page says */
-export async function followPage(name: string, { tarballs, command, programs = [], show }: Setup): Promise<void> {
-  const text = readFileSync(join(PROJECT_ROOT, "docs", "getting-started", name), "utf8");
+export async function followPage(name: string, { tarballs, command, programs = [], members, show }: Setup): Promise<void> {
+  const text = readPage(name);
   const home = tempDir("getting-started");
   const [clone, bin, terminals] = [join(home, "quorate"), join(home, "bin"), join(home, "terminals")];
   for (const folder of [clone, bin, terminals]) mkdirSync(folder);
   for (const tarball of tarballs) symlinkSync(tarball, join(clone, basename(tarball)));
   for (const program of programs) symlinkSync(program, join(bin, basename(program)));
-  // Once authentication is enabled, the reader is root, and only the page's program has the token.
-  const asReader = `#!/bin/sh\nunset QUORATE_TOKEN\nexec "${command}" "$@"\n`;
-  if (command !== undefined) writeFileSync(join(bin, "quorate"), asReader, { mode: 0o755 });
+  if (command !== undefined) symlinkSync(command, join(bin, "quorate"));
 
   const named = [...new Set(["2379", "3000", "8787", ...(text.match(PORT) ?? [])])];
   const free = (await freePorts(named.length)).map(String);
+  if (members !== undefined) free[0] = new URL(members[0]!).port;
   const portOf = (port: string): string => free[named.indexOf(port)]!;
-  const [, grant] = /`quorate token create --user app ([^`]+)`/.exec(text) ?? [];
-  const here = (code: string): string => {
-    const local = code.replace(PORT, portOf).replaceAll("~/quorate", clone);
-    return grant === undefined ? local : withAuthentication(local, grant);
-  };
-  const blocks = [...blocksOf(text), ...filesOf(text)]
-    .filter(({ code }) => !NOT_TYPED.test(code))
-    .toSorted((a, b) => a.line - b.line)
-    .map((block) => ({ ...block, code: here(block.code) }));
+  const here = (code: string): string => code.replace(PORT, portOf).replaceAll("~/quorate", clone);
+  const setup = storeSetupOf(text).filter(({ code }) => members === undefined || !code.startsWith("quorate serve"));
+  const steps = [...blocksOf(text), ...filesOf(text)].filter(({ code }) => !NOT_TYPED.test(code)).toSorted((a, b) => a.line - b.line);
+  const blocks = [...setup, ...steps].map(({ code, prints, line }) => ({ code: here(code), prints: prints && here(prints), line }));
 
   const env = {
     ...QUIET,
     PATH: `${bin}:${dirname(process.execPath)}:${process.env["PATH"]}`,
     npm_config_prefix: home,
     XDG_CONFIG_HOME: home,
-    QUORATE_ENDPOINTS: `http://127.0.0.1:${portOf("2379")}`,
+    QUORATE_ENDPOINTS: members?.join(",") ?? `http://127.0.0.1:${portOf("2379")}`,
     STORE_PORT: portOf("2379"),
     NEXT_PORT: portOf("3000"),
     WORKER_PORT: portOf("8787"),
@@ -99,32 +97,18 @@ export async function followPage(name: string, { tarballs, command, programs = [
   }
 }
 
-/** The TypeScript blocks of a page, as commands that save them. */
+/** The TypeScript and TOML blocks of a page, as commands that save them. */
 function filesOf(page: string): Block[] {
-  return [...page.matchAll(/^```ts\n\/\/ (\S+)\n([^]*?)^```$/gm)].map(({ index, 1: path, 2: source }) => ({
+  return [...page.matchAll(/^```(?:ts\n\/\/|toml\n#) (\S+)\n([^]*?)^```$/gm)].map(({ index, 1: path, 2: source }) => ({
     code: `mkdir -p ${dirname(path!)}\ncat > ${path} <<'END_OF_FILE'\n${source}END_OF_FILE`,
     prints: undefined,
     line: page.slice(0, index).split("\n").length,
   }));
 }
 
-/**
- * Makes the page's store require authentication, to show that the token which the page recommends for production is sufficient.
- * @param grant the flags of `quorate token create`
- */
-function withAuthentication(code: string, grant: string): string {
-  const enable = [
-    "quorate user add root:secret",
-    "quorate user add app:secret",
-    "quorate role add app",
-    "quorate role grant-permission app readwrite --prefix ''",
-    "quorate user grant-role app app",
-    "quorate auth enable",
-    `QUORATE_TOKEN=$(quorate token create --user app:secret ${grant})`,
-    "export QUORATE_TOKEN QUORATE_USER=root:secret",
-  ];
-  return code
-    .replace(/^quorate serve.*/m, (serve) => [serve, ...enable].join("\n"))
-    .replace(/^curl (?=.*\$QUORATE_URL)/m, "curl -u app:secret ")
-    .replace(/> \.dev\.vars$/m, (save) => `${save}\necho QUORATE_TOKEN=$QUORATE_TOKEN >> .dev.vars`);
+/** The commands that start and secure a store, if the page refers to them. */
+function storeSetupOf(page: string): Block[] {
+  if (!page.includes("(installation.md#start-a-store)")) return [];
+  const [section] = /^## Start a store$[^]*?^## /m.exec(readPage("installation.md"))!;
+  return blocksOf(section);
 }

@@ -1,14 +1,22 @@
 /** The pages of docs/getting-started that begin in an empty folder. Runs as part of pack.test.ts, so that each package is built once. */
 import { isAbsolute, join } from "node:path";
-import { describe, test } from "vitest";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { blocksOf, commandsOf } from "../../docs/examples/session.ts";
 import { FROM_EMPTY_FOLDER } from "../docs/empty-folder-pages.ts";
 import { DEPTH } from "../helpers/depth.ts";
 import { runtime } from "../helpers/runtimes.ts";
-import { followPage } from "./follow-page.ts";
+import { Cluster } from "../helpers/start-cluster.ts";
+import { followPage, readPage } from "./follow-page.ts";
 import { INSTALL_MS, newProject, packedClient, packedServer } from "./install.ts";
 
 /** These install Wrangler or Next.js, which are hundreds of megabytes. */
 const LARGE = ["cloudflare-workers.md", "nextjs-vercel.md"];
+
+async function startMembers(): Promise<readonly string[]> {
+  const cluster = await Cluster.start({ size: 3, flags: ["--namespaces", "*", "--push-hosts", "127.0.0.1"] });
+  onTestFinished(() => cluster.stop());
+  return cluster.urls;
+}
 
 describe("getting started", () => {
   test.for(FROM_EMPTY_FOLDER)("%s works as written", { timeout: 4 * INSTALL_MS }, async (page, { skip }) => {
@@ -17,7 +25,16 @@ describe("getting started", () => {
     await followPage(page, {
       tarballs: [packedServer().tarball, packedClient().tarball],
       ...(page !== "installation.md" && { command: join(newProject(), "node_modules", ".bin", "quorate") }),
+      ...(page === "nextjs-vercel.md" && { members: await startMembers() }),
       programs: deno !== undefined && isAbsolute(deno) ? [deno] : [],
     });
+  });
+
+  test.each(LARGE)("%s builds its app with five commands and 30 lines of TypeScript", (page) => {
+    const [section] = /^## Create the app$[^]*?^## /m.exec(readPage(page))!;
+    expect(blocksOf(section).flatMap(({ code }) => commandsOf(code))).toHaveLength(5);
+    const lines = [...section.matchAll(/^```ts\n.*\n([^]*?)^```$/gm)].flatMap(([, code]) => code!.split("\n").filter(Boolean));
+    expect(lines.length).toBeGreaterThan(0);
+    expect(lines.length).toBeLessThanOrEqual(30);
   });
 });
