@@ -82,7 +82,8 @@ async function checkManagesTokens({ member, factsOf }: V1Services, caller: Calle
   checkAdmin(member, caller);
   if (member.store.auth.user(user) === undefined) throw errUserNotFound();
   // Token generations and this fact came with the same release. A member that is down must not prevent a revocation.
-  const facts = await Promise.all(member.members().map(async ({ id }) => factsOf?.(id)));
+  const peers = member.members().filter(({ id }) => id !== member.memberId);
+  const facts = await Promise.all(peers.map(async ({ id }) => factsOf?.(id)));
   if (facts.some((one) => one !== undefined && one.jobProblems === undefined))
     throw errUnsupported("a member runs an earlier release, which cannot end the tokens of a user: upgrade all members first");
 }
