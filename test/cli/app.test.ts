@@ -9,6 +9,7 @@ import { QUORATE_SCRIPT, startQuorate } from "../helpers/start-quorate.ts";
 import { startQuorateWorker, workerd } from "../helpers/start-quorate-worker.ts";
 import type { ServerProcess } from "../helpers/start-server.ts";
 import { tempDir } from "../helpers/temp-dir.ts";
+import { untilTrue } from "../helpers/until-ready.ts";
 
 type Env = Partial<Record<string, string>>;
 
@@ -51,8 +52,17 @@ describe.each(["a member", ...(workerd === undefined ? [] : ["a Worker"])])("on 
   }
 
   beforeAll(async () => {
-    if (isNode) await secure((server = await startQuorate({ flags: ["--namespaces", "*", "--push-hosts", "127.0.0.1"] })));
-    else server = await startQuorateWorker({ vars: { ADMIN_TOKEN: "owner", OPEN: "false", PUSH_HOSTS: "127.0.0.1" } });
+    if (isNode) return secure((server = await startQuorate({ flags: ["--namespaces", "*", "--push-hosts", "127.0.0.1"] })));
+    server = await startQuorateWorker({ waitReady: false, vars: { ADMIN_TOKEN: "owner", OPEN: "false", PUSH_HOSTS: "127.0.0.1" } });
+    // A closed store also refuses the usual health check.
+    await untilTrue(
+      () =>
+        fetch(`${server.url}/health`).then(
+          () => true,
+          () => false,
+        ),
+      { what: "the Worker responds" },
+    );
   });
   afterAll(() => server?.stop());
 
