@@ -698,13 +698,15 @@ describe("Replica on RaftConsensus", () => {
   });
 
   test.each([
-    ["every member of a new cluster stores when it was founded", false],
-    ["a member that first starts after one of an earlier release does not make the cluster a new one", true],
-  ])("%s", async (_, isOld) => {
+    ["every member of a new cluster stores when it was founded", undefined],
+    ["a member that first starts after one of an earlier release does not make the cluster a new one", { boot: 1 }],
+    ["a cluster that was recovered from one without a history budget does not count as newly founded", { predatesBudget: true }],
+  ])("%s", async (_, earlier) => {
+    const isOld = earlier !== undefined;
     const leader = await three();
     const { consensus } = cluster.members.get(leader)!;
     const { meta } = consensus.members().find(({ id }) => id === leader)!;
-    const started = formatMemberMeta({ ...meta, boot: 1, diskId: consensus.identity.diskId });
+    const started = formatMemberMeta({ ...meta, ...earlier, diskId: consensus.identity.diskId });
     await cluster.run(1_000);
     if (isOld) await cluster.during(Promise.resolve(consensus.changeMembership({ add: [{ id: leader, meta: started, as: "voter" }] })));
     cluster.publish = true;

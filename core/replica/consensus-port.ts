@@ -92,6 +92,8 @@ export interface MemberMeta {
   readonly rulesSince?: number | undefined;
   /** When the cluster first started, by the store's clock. Undefined if a release without the history budget founded it. */
   readonly foundedAt?: number | undefined;
+  /** Set by `--force-new-cluster` if the old cluster had no `foundedAt`, so that the new one gets none. Removed at the first start. */
+  readonly predatesBudget?: boolean | undefined;
 }
 
 /** Value of `MemberMeta.rulesSince` if the member never ran an earlier release. */
@@ -104,9 +106,10 @@ export function parseMemberMeta(text: string | undefined): MemberMeta {
 }
 
 /** Encodes the metadata of a member for a configuration. */
-export function formatMemberMeta({ name, peerUrls, clientUrls, boot, diskId, start, rules, rulesSince, foundedAt }: MemberMeta): string {
-  const started = boot === undefined ? {} : { boot, diskId: diskId ?? "0", start, rules, rulesSince, foundedAt };
-  return JSON.stringify({ name, peerUrls, clientUrls, ...started });
+export function formatMemberMeta(meta: MemberMeta): string {
+  const { name, peerUrls, clientUrls, boot, diskId, start, rules, rulesSince, foundedAt, predatesBudget } = meta;
+  const state = boot === undefined ? { predatesBudget } : { boot, diskId: diskId ?? "0", start, rules, rulesSince, foundedAt };
+  return JSON.stringify({ name, peerUrls, clientUrls, ...state });
 }
 
 /** Orders commands, and gives them to its host to apply. */

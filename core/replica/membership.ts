@@ -265,8 +265,8 @@ export class Membership {
         const since = meta.rules === rules ? meta.rulesSince : undefined;
         const now = meta.boot === undefined ? ALWAYS : this.#options.storeMs(); // at its first start, there is no earlier release to return to
         const rulesSince = rules === undefined ? undefined : (since ?? now);
-        const isFirst = this.#options.consensus.members().every((one) => one.meta.boot === undefined);
-        const foundedAt = isFirst ? this.#options.storeMs() : this.foundedAt;
+        const isNew = this.#options.consensus.members().every((one) => one.meta.boot === undefined && one.meta.predatesBudget !== true);
+        const foundedAt = isNew ? this.#options.storeMs() : this.foundedAt;
         return changeOf(member, { name, clientUrls, boot, diskId, start, rules, rulesSince, foundedAt, peerUrls }, status);
       }
     }

@@ -5,6 +5,7 @@ import { FileLogStorage } from "../../adapters/file-storage/file-log-storage.ts"
 import { NodeFileSystem } from "../../adapters/file-storage/node-file-system.ts";
 import { applyChange, encodeConfig } from "../../core/raft/config-change.ts";
 import type { Config, Entry } from "../../core/raft/types.ts";
+import { type MemberMeta, parseMemberMeta } from "../../core/replica/consensus-port.ts";
 import type { Recovered } from "../../core/replica/log-storage-port.ts";
 import { encodeCommand } from "../../core/store/command-codec.ts";
 import { StateMachine } from "../../core/store/state-machine.ts";
@@ -28,14 +29,19 @@ beforeEach(() => {
 });
 
 /** Member 1 of three: a snapshot at index 1 with the sample state, then puts of x0, x1 …, committed up to `commit`. */
-async function survivor(puts: number, commit: number, members = ["1", "2", "3"]): Promise<void> {
+async function survivor(
+  puts: number,
+  commit: number,
+  members = ["1", "2", "3"],
+  started: Partial<MemberMeta> = { boot: 1, foundedAt: 1000 },
+): Promise<void> {
   const state = sampleState();
   const [alarm] = state.alarms();
   state.apply({ kind: "alarm", action: "deactivate", alarm: alarm!, time: 2000 }, { index: 8, term: 2 }); // it would refuse the puts
   await writeNewMember({
     directory: dataPath,
     identity: { clusterId: OLD_CLUSTER, memberId: MEMBER, diskId: "9" },
-    members: members.map((id) => ({ id, meta: { name: `m${id}`, peerUrls: [`http://10.0.0.${id}:2380`], clientUrls: [] } })),
+    members: members.map((id) => ({ id, meta: { name: `m${id}`, peerUrls: [`http://10.0.0.${id}:2380`], clientUrls: [], ...started } })),
     snapshot: (dataPath) => snapshotOf(state, dataPath),
     fileSystem,
   });
@@ -94,6 +100,13 @@ test("all data on the disk becomes a cluster with one member, including uncommit
   expect([state.revision, state.compactedRevision, state.alarms(), state.lease("7")?.keys]).toEqual([511, 511, [], ["c"]]);
   // The old directory is still complete.
   expect((await open(done.keptDirectory)).recovered.entries.length).toBe(5);
+});
+
+test("the new member records that the old cluster had no history budget", async () => {
+  await survivor(1, 2, ["1", "2", "3"], { boot: 1 });
+  await force();
+  const { recovered } = await open(dataPath);
+  expect(parseMemberMeta(recovered.snapshot!.config.meta[MEMBER]).predatesBudget).toBe(true);
 });
 
 test("a second run does nothing, since the member is the only one", async () => {

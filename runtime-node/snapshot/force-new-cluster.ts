@@ -25,6 +25,7 @@ import { QuorateError } from "../../core/errors.ts";
 import { must } from "../../core/invariant.ts";
 import { decodeConfig } from "../../core/raft/config-change.ts";
 import type { Config } from "../../core/raft/types.ts";
+import { parseMemberMeta } from "../../core/replica/consensus-port.ts";
 import type { Identity, Recovered } from "../../core/replica/log-storage-port.ts";
 import { decodeCommand } from "../../core/store/command-codec.ts";
 import { StateMachine } from "../../core/store/state-machine.ts";
@@ -123,13 +124,14 @@ export async function forceNewCluster(options: ForceNewClusterOptions): Promise<
   await refuseSecondTime(dataPath);
   const revision = resetForNewCluster(state, options.bumpRevision ?? BUMP_REVISION_DEFAULT);
   const clusterId = clusterIdOf([memberId, clusterIdBefore, randomId()]);
+  const hadBudget = Object.values(config.meta).some((meta) => parseMemberMeta(meta).foundedAt !== undefined);
   const kept = await whileLocked(fileSystem, dataPath, async () => {
     await removeTree(part);
     try {
       await writeNewMember({
         directory: part,
         identity: { clusterId, memberId, diskId: randomId() },
-        members: [{ id: memberId, meta: { name, peerUrls, clientUrls: [] } }],
+        members: [{ id: memberId, meta: { name, peerUrls, clientUrls: [], predatesBudget: hadBudget ? undefined : true } }],
         snapshot: (position) => snapshotOf(state, position),
         fileSystem,
       });
