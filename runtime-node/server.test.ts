@@ -4,6 +4,7 @@ import { monitorEventLoopDelay } from "node:perf_hooks";
 import { serve } from "@hono/node-server";
 import { Hono, type MiddlewareHandler } from "hono";
 import { compress } from "hono/compress";
+import { etag } from "hono/etag";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { connect, registerService } from "../client/client.ts";
 import { EMPTY } from "../core/bytes/bytes.ts";
@@ -65,6 +66,14 @@ test("middleware that is added later covers the client and metrics ports, but no
   app.use(forbid);
   expect(await statuses()).toEqual([403, 403, 403]);
   expect(await servesGrpc(urls[0]!)).toBe(true);
+});
+
+test("etag middleware does not wait for the end of an event stream", async () => {
+  const { urls } = await start({ "listen-client-urls": ANY_PORT }, { middleware: [etag()] });
+  const reply = await fetch(`${urls[0]}/v1/watch?key=a`, { headers: { accept: "text/event-stream" } });
+  const reader = reply.body!.getReader();
+  expect(new TextDecoder().decode((await reader.read()).value)).toContain("event: open");
+  await reader.cancel();
 });
 
 test("with only listen-client-http-urls, nothing bypasses the middleware", async () => {

@@ -93,7 +93,8 @@ type EventProducer = (signal: AbortSignal) => AsyncIterable<ServerEvent>;
  * client receives events only as fast as it reads them.
  */
 export function eventStream(services: V1Services, source: EventProducer, { pingMs = PING_MS }: StreamOptions = {}): ApiReply {
-  const headers = { "content-type": "text/event-stream", "cache-control": "no-store", "x-accel-buffering": "no" };
+  // Without an ETag, middleware that computes one would wait for the end of the stream. No cache sends it back, because of `no-store`.
+  const headers = { "content-type": "text/event-stream", "cache-control": "no-store", "x-accel-buffering": "no", etag: 'W/"stream"' };
   return { status: 200, headers, body: (sink) => void send(services, sink, source, pingMs) };
 }
 
