@@ -113,7 +113,7 @@ export function job(
     run: (context) => {
       const { value, scheduledAt = Math.floor(context.q.host.clockMs()) } = context.message;
       const trigger = input ? { input: value } : on ? { event: value } : { scheduledAt };
-      return handler({ ...context, ...trigger } as never); // the overloads pair each trigger with its handler
+      return handler(Object.assign(context, trigger) as never); // the overloads pair each trigger with its handler
     },
   };
 }

@@ -22,7 +22,15 @@ export async function receiveJob(
     // It is retried, because the next attempt may reach a newer deployment.
     if (definition === undefined) return new Response(`this deployment does not define ${queue}`, { status: 404 });
     const q = connection.client();
-    await definition.run({ q, message, signal: request.signal, txn: () => q.txn().acknowledge(message) });
+    await definition.run({
+      q,
+      message,
+      txn: () => q.txn().acknowledge(message),
+      // Deno prints a warning if the signal of a request is read.
+      get signal() {
+        return request.signal;
+      },
+    });
     return new Response(null, { status: 204 });
   } catch (error) {
     // A handler's own calls can fail for the same reasons, and those failures must be retried.
