@@ -103,6 +103,7 @@ export const CONTENTS: readonly PageContents[] = [
     guides: ["recipes/services", "recipes/groups", "recipes/pools"],
     sections: {
       Services: recipe("services|service-check|announcement|registration|registry"),
+      "Calling a service": /^client\/service-fetch$/,
       Groups: recipe("groups|membership"),
       "Pools and load balancing": recipe("pools|pool-member|pick|picker"),
     },
