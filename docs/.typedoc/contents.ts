@@ -104,7 +104,6 @@ export const CONTENTS: readonly PageContents[] = [
     sections: {
       Services: recipe("services|service-check|announcement|registration|registry"),
       "Calling a service": /^client\/service-fetch$/,
-      "Calling a service": /^client\/service-fetch$/,
       Groups: recipe("groups|membership"),
       "Pools and load balancing": recipe("pools|pool-member|pick|picker"),
     },
