@@ -61,7 +61,7 @@ describe.each(["a member", ...(workerd === undefined ? [] : ["a Worker"])])("on 
           () => true,
           () => false,
         ),
-      { what: "the Worker responds" },
+      { what: () => "the Worker responds" },
     );
   });
   afterAll(() => server?.stop());

@@ -34,7 +34,7 @@ const create = operation("POST", "/v1/tokens", () => ({
     overlap: z
       .string()
       .regex(/[a-z]$/, "must have a unit, as in 24h")
-      .pipe(durationField)
+      .pipe(durationField.out as z.ZodType<number, string>)
       .optional()
       .describe("With `user`: all earlier tokens of that user expire after this time, such as `24h`. Their jobs keep running."),
     act: z

@@ -108,7 +108,8 @@ async function issueToken(namespace: Cluster, { ttl, overlap }: AppFlags): Promi
 
 async function isValid({ settings }: Cluster, token: string): Promise<boolean> {
   if (!isScopedToken(token)) return false;
-  const asApp = await Cluster.open({ ...settings, login: undefined, token });
+  const { login: _, ...connection } = settings;
+  const asApp = await Cluster.open({ ...connection, token });
   try {
     await asApp.v1("GET", "/v1/locks?limit=1");
     return true;
