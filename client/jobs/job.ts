@@ -32,6 +32,10 @@ export interface JobContext {
   readonly txn: () => Txn;
 }
 
+/** Runs a job. Its result is awaited, and then ignored. */
+// oxlint-disable-next-line typescript/no-explicit-any -- with `unknown`, returning `jobs.other.enqueue()` makes the type of `jobs` circular
+type JobHandler<Trigger> = (context: JobContext & Trigger) => any;
+
 /** The events of each kind of source. */
 interface SourceEvents {
   /** A key was written or deleted. */
@@ -77,21 +81,18 @@ const noInput: Codec<unknown> = {
 /** Defines a job that runs for each `enqueue`. The schema validates the input then, and again before the handler runs. */
 export function job<In, Out>(
   options: JobOptions & { input: StandardSchema<In, Out> },
-  handler: (context: JobContext & { input: Out }) => unknown,
+  handler: JobHandler<{ input: Out }>,
 ): JobDefinition<In>;
 /** Defines a job that runs for each change of a source. */
 export function job<Source extends events.SubscriptionSource>(
   options: JobOptions & { on: Source },
-  handler: (context: JobContext & { event: JobEvent<Source> }) => unknown,
+  handler: JobHandler<{ event: JobEvent<Source> }>,
 ): JobDefinition;
 /**
  * Defines a job without input, which runs on its schedule, if it has one, and for each `enqueue`. `scheduledAt` is in ms since 1970.
  * After `enqueue`, it is the time of the delivery.
  */
-export function job(
-  options: JobOptions & JobSchedule,
-  handler: (context: JobContext & { scheduledAt: number }) => unknown,
-): JobDefinition<void>;
+export function job(options: JobOptions & JobSchedule, handler: JobHandler<{ scheduledAt: number }>): JobDefinition<void>;
 export function job(
   options: JobOptions & JobSchedule & { input?: StandardSchema; on?: events.SubscriptionSource },
   handler: (context: never) => unknown,

@@ -96,7 +96,7 @@ test("the variables are read on use, also from the bindings of a Worker", async 
   await deploy({ a: job({}, idle) });
   const signed = await store.run(q.queue("jobs.a").target.secret());
   const request = (): Request => signedDelivery(signed, "", { headers: { "quorate-queue": "jobs.a" } });
-  const jobs = defineJobs({ a: job({}, idle) }, { onError: idle });
+  const jobs = defineJobs({ a: job({}, idle), chained: job({}, () => jobs.a.enqueue()) }, { onError: idle });
   await expect(jobs.a.enqueue()).rejects.toThrow("QUORATE_URL");
   expect(await (await jobs.fetch(request())).text()).toContain("QUORATE_SIGNING_SECRET is not set");
   expect((await jobs.fetch(request(), { QUORATE_URL: "http://store.test", QUORATE_SIGNING_SECRET: `${secret}\n` })).status).toBe(204);
