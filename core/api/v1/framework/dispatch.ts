@@ -345,13 +345,14 @@ function shortBytesOf({ body, inSteps }: Operation, maxRequestBytes: number): nu
   return body === undefined || body === BYTES ? Infinity : SHORT_BODY_BYTES;
 }
 
-function bodyOf({ body }: Operation, request: ApiRequest): unknown {
+function bodyOf({ body, fastParse }: Operation, request: ApiRequest): unknown {
   if (body === BYTES) return request.body;
   if (body === undefined) {
     if (request.body !== EMPTY) throw errBadField("body", "body: must be empty for this request");
     return undefined;
   }
-  return checkedBody(body, parseJson(request.body, "body"), request.body.length);
+  const json = parseJson(request.body, "body");
+  return fastParse?.(json) ?? checkedBody(body, json, request.body.length);
 }
 
 function checkedBody(schema: z.ZodType, json: unknown, bytes: number): unknown {

@@ -101,6 +101,8 @@ export interface OperationSpec<P extends z.ZodObject, Q extends z.ZodObject, H e
    * overhead of base64 and escapes. Default: the body is validated in one step, within the limits of long-lists.ts.
    */
   readonly inSteps?: (json: unknown) => Steps<BodyOf<B>>;
+  /** Parses the most common bodies faster than `body`, with the same result. Returns undefined for all others. */
+  readonly fastParse?: (json: unknown) => BodyOf<B> | undefined;
   readonly replies: Readonly<Record<number, ReplyDoc>>;
   readonly handle: (call: Call<z.output<P>, z.output<Q>, z.output<H>, BodyOf<B>>) => Promise<ApiReply> | ApiReply;
 }

@@ -25,6 +25,8 @@ export interface RunOptions {
   readonly session?: Call["once"];
   /** Those of the headers, if there are any. */
   readonly conditions?: Conditions | undefined;
+  /** Lets the transaction complete if its client disconnects, which saves the cost of an `AbortSignal`. */
+  readonly ignoresHangUp?: boolean;
 }
 
 /** Whether `runTxn` makes other requests to the store before it proposes the transaction. */
@@ -47,9 +49,10 @@ export function runTxn(call: TxnCall, request: TxnRequest, options: RunOptions):
 async function submit(
   call: TxnCall,
   given: TxnRequest,
-  { conditions, serializable = false, session }: RunOptions,
+  { conditions, serializable = false, session, ignoresHangUp = false }: RunOptions,
 ): Promise<TxnResult & AsOf> {
-  const { store, signal } = call;
+  const { store } = call;
+  const signal = ignoresHangUp ? undefined : call.signal;
   const { request, grantFirst } = hasTtl(given) ? withLeases(call, given) : { request: given, grantFirst: [] };
   for (const { id, ttlSeconds } of grantFirst) await store.grant(id, ttlSeconds, { signal });
   const options = { signal, serializable, session, leavesLazy: true };

@@ -17,6 +17,7 @@ import { InParts, longJson } from "../framework/long-json.ts";
 import { BATCH_MAX, batchInSteps, txnInSteps } from "../framework/long-txns.ts";
 import { withMissingGrant } from "../framework/missing-grant.ts";
 import { type Call, operation } from "../framework/operation.ts";
+import { parsePlainTxn } from "../framework/plain-txn.ts";
 import { withEitherFingerprint } from "../idempotency/idempotency-key.ts";
 import { problemOf, problemSchema } from "../../http/problem.ts";
 import { json } from "../framework/reply.ts";
@@ -43,13 +44,19 @@ const txn = operation("POST", "/v1/txn", () => ({
   headers: conditionHeaders.omit({ "if-match": true, "if-none-match": true }),
   body: txnIn,
   inSteps: txnInSteps,
+  fastParse: parsePlainTxn,
   replies: { 200: { description: "The results.", schema: txnOut } },
   handle: async (call) => {
     const { serializable } = call.query;
     if (serializable && !isReadOnly(call.body))
       throw errBadField("serializable", "serializable: is only supported for transactions that only read");
     const conditions = conditionsOf(call.headers, EMPTY, call.context.host.clockMs);
-    const options = { serializable, session: call.once, conditions: conditions.compares.length === 0 ? undefined : conditions };
+    const options = {
+      serializable,
+      session: call.once,
+      conditions: conditions.compares.length === 0 ? undefined : conditions,
+      ignoresHangUp: isBrief(call.services.member, call.body),
+    };
     const lists: KeyList[] = [];
     const done = await run(call, call.body, options, lists);
     return replyWith(call, done, lists, done.revision);
@@ -96,6 +103,14 @@ const batch = operation("POST", "/v1/batch", () => ({
     return replyWith(call, { results: new InParts(await Promise.all(results)) }, lists);
   },
 }));
+
+/** Whether a transaction is one small read or one put, so that cancelling it would save no work. */
+function isBrief({ store }: Member, request: TxnRequest): boolean {
+  const { compare, success } = request;
+  if (compare.length > 0 || success.length !== 1) return false;
+  const only = success[0]!;
+  return only.op === "put" ? !only.prevKv : only.op === "range" && only.end === EMPTY && store.isLight?.(request) !== false;
+}
 
 /** Whether a transaction may be queued. Only the leader knows how many keys the ranges of a write have. */
 function mayWait(member: Member, one: TxnRequest): boolean {
