@@ -248,14 +248,13 @@ export function isLeaderCommand(command: CommandBody): boolean {
 }
 
 /** Unwraps a namespace command, retaining its time and attributes. */
-export function commandWithin({
-  kind: _,
-  name: _name,
-  generation: _generation,
-  command,
-  ...attributes
-}: Extract<Command, { readonly kind: "namespace" }>): OwnCommand {
-  return { ...command, ...attributes };
+export function commandWithin({ command, time, session, auth, author }: Extract<Command, { readonly kind: "namespace" }>): OwnCommand {
+  // Without a rest pattern, which V8 runs slowly: every write in a namespace passes here twice.
+  const own: StoreCommand & { time: number; session?: CommandSession; auth?: CommandAuth; author?: Bytes } = { ...command, time };
+  if (session !== undefined) own.session = session;
+  if (auth !== undefined) own.auth = auth;
+  if (author !== undefined) own.author = author;
+  return own;
 }
 
 /** Keys to be read one after the other. An array is such a list. */

@@ -200,7 +200,7 @@ export class Authenticator {
     let caller = ANONYMOUS;
     if (!hasPassword(request) || this.#isLocked) caller = this.callerOf(request);
     else if (member.store.auth.enabled) caller = await this.basicCaller(request);
-    const permissionsKey = formatPermissionsKey(caller);
+    const permissionsKey = caller.permissionsKey ?? formatPermissionsKey(caller);
     const restricted = permissionsKey === "" ? this.#anonymous : new AuthorisedMember(member, caller);
     return { caller, member: this.signedBy(caller, request, restricted), permissionsKey };
   }

@@ -32,21 +32,20 @@ export class AuthoredMember extends ForwardingMember {
   }
 }
 
-/** Cache of anonymous authors, by address and port. Each connection usually sends many commands. */
-const anonymousAuthors = new Map<string, Bytes>();
-const ANONYMOUS_AUTHORS_MAX = 1_000;
+/** The last author of each connection, by address and port. A connection usually sends many commands with the same credentials. */
+const lastAuthors = new Map<string, { readonly user: string | null; readonly token: string; readonly author: Bytes }>();
+const LAST_AUTHORS_MAX = 1_000;
 
 function authorOf({ source }: Pick<Credentials, "source">, { user, tokenId, identity }: Caller): Bytes {
   const { from = "", requestId: request = "" } = source ?? {};
   const token = identity?.subject ?? tokenId ?? "";
-  const isAnonymous = !user && token === "" && request === "";
-  const known = isAnonymous ? anonymousAuthors.get(from) : undefined;
-  if (known !== undefined) return known;
+  const last = request === "" ? lastAuthors.get(from) : undefined;
+  if (last !== undefined && last.user === user && last.token === token) return last.author;
   const address = from.replace(/:\d+$/, "").replace(/^\[(.*)\]$/, "$1");
   const author = formatAuthor({ user: user ?? "", token, address, request });
-  if (isAnonymous) {
-    if (anonymousAuthors.size >= ANONYMOUS_AUTHORS_MAX) anonymousAuthors.clear();
-    anonymousAuthors.set(from, author);
+  if (request === "") {
+    if (lastAuthors.size >= LAST_AUTHORS_MAX) lastAuthors.clear();
+    lastAuthors.set(from, { user, token, author });
   }
   return author;
 }

@@ -20,6 +20,8 @@ export interface Caller {
   readonly identity?: PlatformIdentity;
   /** Whether the scoped token is still valid. It can expire or be revoked during a long request. */
   readonly isCurrent?: () => boolean;
+  /** `formatPermissionsKey` of this caller, if it was computed in advance. */
+  readonly permissionsKey?: string;
   /** Set for a scoped token. */
   readonly onRevoked?: OnRevoked;
   /**

@@ -45,8 +45,11 @@ export function prepareRevocationCheck(member: { readonly store: StoreView }, id
   let [readAt, endMs] = [-1, Infinity];
   return (wallMs) => {
     const { store } = member;
-    if (readAt !== store.revision) [readAt, endMs] = [store.revision, generationEndMs(readGenerations(store, user), generation)];
-    return wallMs >= endMs || store.range(request).count > 0;
+    if (readAt !== store.revision) {
+      endMs = store.range(request).count > 0 ? -Infinity : generationEndMs(readGenerations(store, user), generation);
+      readAt = store.revision;
+    }
+    return wallMs >= endMs;
   };
 }
 

@@ -7,13 +7,14 @@ import { Scope } from "../../tokens/scope.ts";
 import { isScopedToken, readToken, verifyToken } from "../../tokens/scoped-token.ts";
 import type { Credentials } from "../http/exchange.ts";
 import { CacheBudget, TextCache } from "../text-cache.ts";
-import type { Caller } from "./caller.ts";
+import { type Caller, formatPermissionsKey } from "./caller.ts";
 import type { RevocationMonitor } from "./revocation-monitor.ts";
 
 interface VerifiedToken {
   readonly user: string;
   readonly id: string;
   readonly scope: Scope;
+  readonly permissionsKey: string;
   /** The signing key. If the cluster has a new one, the token is invalid. */
   readonly key: TokenKey;
   readonly isRevoked: (wallMs: number) => boolean;
@@ -70,12 +71,15 @@ export class ScopedTokenReader {
   callerOf(request: Credentials): Caller {
     const known = this.#byRequest.get(request);
     if (known === undefined) return INVALID;
-    const { user, scope, id, key, isRevoked } = known;
+    const { user, scope, id, key, isRevoked, permissionsKey } = known;
     const { wallMs, revocations } = this.#options;
     // By ID, because restoring a snapshot replaces the object.
-    const isCurrent = (): boolean => key.id === this.#key()?.id && scope.isInTime(wallMs()) && !isRevoked(wallMs());
+    const isCurrent = (): boolean => {
+      const nowMs = wallMs();
+      return key.id === this.#key()?.id && scope.isInTime(nowMs) && !isRevoked(nowMs);
+    };
     if (!isCurrent() || (scope.isForOneRequest && !scope.allowsAct(request.act))) return { user: null, tokenId: id };
-    return { user, scope, isCurrent, tokenId: id, onRevoked: revocations.of(id, key.id, user) };
+    return { user, scope, isCurrent, tokenId: id, permissionsKey, onRevoked: revocations.of(id, key.id, user) };
   }
 
   async #verify(request: Credentials, token: string): Promise<void> {
@@ -91,8 +95,9 @@ export class ScopedTokenReader {
       return; // an unknown entry could be a restriction
     }
     const { sub: user, jti: id } = verified.root;
-    const known = { user, id, scope, key, isRevoked: this.#options.prepareRevocationCheck(id, user) };
-    this.#cache.set(token, known, token.length + scope.bytes + CHECK_BYTES);
+    const permissionsKey = formatPermissionsKey({ user, tokenId: id, scope });
+    const known = { user, id, scope, key, permissionsKey, isRevoked: this.#options.prepareRevocationCheck(id, user) };
+    this.#cache.set(token, known, token.length + permissionsKey.length + scope.bytes + CHECK_BYTES);
     this.#byRequest.set(request, known);
   }
 }

@@ -5,6 +5,7 @@
 
 export const NAMESPACE_HEADER = "quorate-namespace";
 export const DEFAULT_NAMESPACE = "default";
+const PATH_PREFIX = "/ns/";
 /** The format of a host name label, so that every namespace can be addressed in all three ways. */
 const NAME = /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/;
 
@@ -36,7 +37,23 @@ export interface NotChosen {
 }
 
 /** Removes the prefix `/ns/NAME` from a path, if it has one. */
-export const withoutNamespace = (path: string): string => (path.startsWith("/ns/") ? path.replace(/^\/ns\/[^/]*\/?/, "/") : path);
+export function withoutNamespace(path: string): string {
+  const { length } = baseOf(path);
+  return length === 0 ? path : path.slice(length) || "/";
+}
+
+/** See `Chosen.base`. */
+function baseOf(path: string): string {
+  if (!path.startsWith(PATH_PREFIX)) return "";
+  const end = path.indexOf("/", PATH_PREFIX.length);
+  return end < 0 ? path : path.slice(0, end);
+}
+
+function nameInHost(host: string, suffix: string | null): string | undefined {
+  if (suffix === null) return undefined;
+  const bare = host.toLowerCase().replace(/:\d+$/, "");
+  return bare.endsWith(suffix) ? bare.slice(0, -suffix.length) : undefined;
+}
 
 /** @param path encoded path as sent @param host host name from the URL or header */
 export function chooseNamespace(
@@ -44,10 +61,8 @@ export function chooseNamespace(
   { header, host }: { readonly header: string | null; readonly host: string },
   { hostSuffix, names, namesSetting }: NamespaceRules,
 ): Chosen | NotChosen {
-  const [, inPath, rest] = /^\/ns\/([^/]*)(\/.*)?$/.exec(path) ?? [];
-  const bare = host.toLowerCase().replace(/:\d+$/, "");
-  const inHost = hostSuffix !== null && bare.endsWith(hostSuffix) ? bare.slice(0, -hostSuffix.length) : undefined;
-  const name = inPath ?? header ?? inHost ?? DEFAULT_NAMESPACE;
+  const base = baseOf(path);
+  const name = base === "" ? (header ?? nameInHost(host, hostSuffix) ?? DEFAULT_NAMESPACE) : base.slice(PATH_PREFIX.length);
   if (!NAME.test(name)) {
     return {
       status: 400,
@@ -57,5 +72,5 @@ export function chooseNamespace(
   if (names !== null && !names.has(name)) {
     return { status: 404, why: `namespace ${JSON.stringify(name)} does not exist here (see ${namesSetting})` };
   }
-  return inPath === undefined ? { name, path, base: "" } : { name, path: rest ?? "/", base: `/ns/${inPath}` };
+  return { name, path: withoutNamespace(path), base };
 }

@@ -12,10 +12,12 @@ type End = (why: QuorateError) => void;
 
 export class OpenRequests {
   readonly #open = new Set<End>();
+  /** Number of handlers that are running. Only those that wait are also in `#open`. */
+  #running = 0;
   #why: QuorateError | undefined;
 
   get isIdle(): boolean {
-    return this.#open.size === 0;
+    return this.#running === 0 && this.#open.size === 0;
   }
 
   /**
@@ -39,21 +41,33 @@ export class OpenRequests {
   /** Runs a handler, and registers the request until its reply is complete. */
   async run(request: ApiRequest, handle: Handler): Promise<ApiReply> {
     if (this.#why !== undefined) return errorReply(request.path, this.#why);
-    const waits = new Set<End>();
+    const waits: End[] = [];
+    let isRunning = true;
     const onHangUp = request.onHangUp?.bind(request);
     request.onHangUp = (listener) => {
       if (this.#why !== undefined) return listener(this.#why);
-      waits.add(listener);
-      onHangUp?.((why) => void (waits.delete(listener) && listener(why)));
+      let hasEnded = false;
+      const end = (why?: QuorateError): void => {
+        if (hasEnded) return;
+        hasEnded = true;
+        listener(why);
+      };
+      if (isRunning) {
+        waits.push(end);
+        this.#open.add(end);
+      }
+      onHangUp?.(end);
     };
-    const over = this.add((why) => waits.forEach((listener) => waits.delete(listener) && listener(why)));
+    this.#running++;
     try {
       const reply = await handle(request);
       const { body, onSocket } = reply;
       if (onSocket !== undefined) return { ...reply, onSocket: (socket) => onSocket(this.#socket(socket)) };
       return typeof body === "function" ? { ...reply, body: (sink) => body(this.#sink(sink)) } : reply;
     } finally {
-      over();
+      isRunning = false;
+      this.#running--;
+      for (const end of waits) this.#open.delete(end);
     }
   }
 
