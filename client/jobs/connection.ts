@@ -2,7 +2,7 @@
 import { encodeBase64 } from "../../core/bytes/base64.ts";
 import { fromUint8Array } from "../../core/bytes/bytes.ts";
 import { errBadField } from "../../core/errors.ts";
-import type { FullClient } from "../all.ts";
+import type { FullClient } from "../full-client.ts";
 import { hasOwnStore } from "../env.ts";
 
 const SECRET_CHARS_MIN = 24;

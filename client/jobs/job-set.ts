@@ -1,6 +1,6 @@
 /** A set of jobs behind one route. Each job is a queue with a push target, and may have a schedule or a subscription. */
 import { errBadField } from "../../core/errors.ts";
-import type { FullClient } from "../all.ts";
+import type { FullClient } from "../full-client.ts";
 import type { PutMessageOptions } from "../queue.ts";
 import type { TxnQueue } from "../txn.ts";
 import { type JobsConfig, JobsConnection } from "./connection.ts";

@@ -1,7 +1,7 @@
 /** The definition of a job: what starts it, and its handler. */
 import { errBadField } from "../../core/errors.ts";
 import type * as events from "../../core/recipes/push/subscription-events.ts";
-import type { FullClient, ScheduleSpec } from "../all.ts";
+import type { FullClient, ScheduleSpec } from "../full-client.ts";
 import type { Target } from "../operations/target.ts";
 import { textEvents } from "../text-events.ts";
 import type { Txn } from "../txn.ts";

@@ -3,7 +3,7 @@
  * the set. No other record is kept, so an interrupted run is completed by the next one.
  */
 import { errBadField } from "../../core/errors.ts";
-import type { FullClient } from "../all.ts";
+import type { FullClient } from "../full-client.ts";
 import { listScheduleStatuses } from "../operations/schedule.ts";
 import { type Target, type TargetState, listTargets } from "../operations/target.ts";
 import type { JobsConnection } from "./connection.ts";

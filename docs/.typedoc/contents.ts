@@ -41,7 +41,7 @@ export const CONTENTS: readonly PageContents[] = [
     guides: ["guides/javascript-client", "guides/access-control", "guides/scaling"],
     sections: {
       Connecting: /^client\/(connect|env|host|http-store|binding)$/,
-      "Recipes as methods": /^client\/(all|election|task)$/,
+      "Recipes as methods": /^client\/(all|full-client|election|task)$/,
       Errors: /^(core\/(errors|error-reasons)|client\/outcome)$/,
       "Scoped tokens": /^(client\/tokens|core\/tokens\/.*)$/,
       Sharding: /^client\/shards$/,

@@ -1,0 +1,340 @@
+/** The client of `quorate/client/all`, which has every recipe as a method. */
+import type { Bytes } from "../core/bytes/bytes.ts";
+import { errBadField } from "../core/errors.ts";
+import type { CallOptions } from "../core/recipes/client-port.ts";
+import type { Duration } from "../core/recipes/durations.ts";
+import type { FollowOptions } from "../core/recipes/follow.ts";
+import { closeBarrier, waitAtBarrier } from "./operations/barrier.ts";
+import { type BarrierWait, type CloseOptions, barrierState, openBarrier } from "../core/recipes/locks/barrier.ts";
+import { runAsLeader } from "./operations/election.ts";
+import type { Leadership } from "../core/recipes/locks/election.ts";
+import { Sequence, addToCounter, setCounter } from "./operations/counter.ts";
+import { type AddOptions, deleteCounter, readCounter } from "../core/recipes/counters/counter.ts";
+import type { DeleteSemaphoreOptions } from "../core/recipes/deletion.ts";
+import { deleteSemaphore } from "./operations/deletion.ts";
+import { checkFence } from "./operations/fence.ts";
+import { type WatchGroupOptions, readGroup, watchGroup, whenEmpty, whenGone, whenSize } from "../core/recipes/registry/groups.ts";
+import { type JoinOptions, Membership } from "./operations/membership.ts";
+import type { Hold, HoldJson } from "../core/recipes/session/hold.ts";
+import { resumeHold } from "./operations/hold.ts";
+import { Limiter, type LimiterOptions } from "./operations/limiter.ts";
+import { acquireLock, breakLock, queueForLock, releaseLock, resumeLock, tryLock, withLock } from "./operations/lock.ts";
+import { acquireLocks } from "./operations/locks.ts";
+import { type LockOptions, lockState } from "../core/recipes/locks/lock.ts";
+import { enterRendezvous, queueForRendezvous } from "./operations/rendezvous.ts";
+import { acquireRead, acquireWrite, resumeRw } from "./operations/rwlock.ts";
+import { type RwOptions, rwState } from "../core/recipes/locks/rwlock.ts";
+import { acquirePermits, resumePermits, tryPermits } from "./operations/semaphore.ts";
+import { type SemaphoreOptions, semaphoreState, setSemaphoreLimit } from "../core/recipes/locks/semaphore.ts";
+import type { PickOptions } from "../core/recipes/registry/picker.ts";
+import { type NodeStatus, type PickNodeOptions, Pool } from "../core/recipes/registry/pools.ts";
+import { PoolMember } from "./operations/pool-member.ts";
+import { pickInstance, pickNode } from "./operations/pick.ts";
+import type { RegistrationOptions } from "./operations/registration.ts";
+import { type AnnounceOptions, type AnnouncedService, announceService, withdrawService } from "./operations/announcement.ts";
+import { type ServiceFetchOptions, serviceFetch } from "./service-fetch.ts";
+import { registerService } from "./operations/services.ts";
+import {
+  type PickInstanceOptions,
+  type ServiceFilter,
+  type ServiceInfo,
+  listServices,
+  watchServices,
+} from "../core/recipes/registry/services.ts";
+import { type RunScheduleOptions, type Schedule, deleteSchedule, readSchedule } from "../core/recipes/queues/schedule.ts";
+import { listSchedules } from "./operations/listings.ts";
+import { pauseSchedule, putSchedule, resumeSchedule, runSchedule, scheduleStatus } from "./operations/schedule.ts";
+import {
+  type SubscriptionSpec,
+  deleteSubscription,
+  getSubscription,
+  listSubscriptions,
+  setSubscription,
+} from "./operations/subscription.ts";
+import type { Target } from "./operations/target.ts";
+import { Session, type SessionOptions } from "../core/recipes/session/session.ts";
+import type { AcquireOptions, WaitOptions } from "../core/recipes/locks/acquisition.ts";
+import { Client } from "./connect.ts";
+import { type Election, electionOf } from "./election.ts";
+import { Config, type ConfigOptions } from "./config.ts";
+import type { Keys } from "./keys.ts";
+import { NearCache, type NearCacheOptions } from "./near-cache.ts";
+import { Queue, type QueueOptions } from "./queue.ts";
+import { type Task, taskOf } from "./task.ts";
+import { Topic } from "./topic.ts";
+import { type Data, dataOf } from "./txn.ts";
+import { type Codec, json, text } from "./values.ts";
+import { parseDurationOption } from "./warnings.ts";
+
+/** The default of tasks and elections, whose callers decode the values themselves. */
+const undecoded: Codec<Bytes, Data> = { encode: dataOf, decode: (value) => value };
+
+/** A schedule that adds messages to a queue, by a cron expression or at a fixed interval. */
+export interface ScheduleSpec extends Pick<Schedule, "cron" | "tz" | "queue" | "overlap"> {
+  /** Interval between messages, instead of `cron`. At least 1 s. */
+  every?: Duration;
+  /** Body of each message. Default: empty. */
+  body?: string;
+  /** How many of the runs missed during an outage to send afterwards: none, one or all. Default `one`. */
+  catchUp?: Schedule["catchUp"];
+  /** Also declares where the messages of the queue are pushed. */
+  target?: Target | undefined;
+}
+
+function scheduleOf({ every, body = "", catchUp = "one", ...rest }: ScheduleSpec): Schedule & Pick<ScheduleSpec, "target"> {
+  return { ...rest, body, catchUp, everyMs: every === undefined ? undefined : parseDurationOption(every, "every") };
+}
+
+/** A client that has every recipe as a method. */
+export class FullClient extends Client {
+  /** Opens a session: a lease that the client keeps alive. Locks and keys can share it. */
+  session(options?: SessionOptions): Promise<Session> {
+    return Session.open(this, options);
+  }
+
+  /** Continues a session of another process, and renews it. */
+  resumeSession(lease: string, signal?: AbortSignal): Promise<Session> {
+    return Session.resume(this, lease, signal);
+  }
+
+  /** Takes over a hold from another process and renews it. `hold` is what `toJSON()` returned there. */
+  resume(hold: HoldJson, signal?: AbortSignal): Promise<Hold> {
+    return resumeHold(this, hold, signal);
+  }
+
+  /** Waits for a lock and acquires it. See `acquireLock`. */
+  lock(name: string, options?: LockOptions): Promise<Hold> {
+    return acquireLock(this, name, options);
+  }
+
+  /** Acquires a lock without waiting. Returns null if it is held or has waiters. */
+  tryLock(name: string, options?: LockOptions): Promise<Hold | null> {
+    return tryLock(this, name, options);
+  }
+
+  /** Runs `work` with a lock, and releases it afterwards. */
+  withLock<T>(name: string, work: (hold: Hold) => Promise<T>, options?: LockOptions): Promise<T> {
+    return withLock(this, name, work, options);
+  }
+
+  /** Acquires several locks, all or none. */
+  locks(names: readonly string[], options?: LockOptions) {
+    return acquireLocks(this, names, options);
+  }
+
+  /** Like `lock`, but returns a ticket on timeout, which keeps its position in the wait queue. */
+  queueForLock(name: string, options?: LockOptions) {
+    return queueForLock(this, name, options);
+  }
+
+  /** Continues to hold a lock or to wait for it, given only the lease. */
+  resumeLock(name: string, lease: string, options?: WaitOptions) {
+    return resumeLock(this, name, lease, options);
+  }
+
+  /** Releases a lock or leaves its wait queue, given only the lease. */
+  releaseLock(name: string, lease: string): Promise<void> {
+    return releaseLock(this, name, lease);
+  }
+
+  /** Releases a lock by force, and returns its former holder. */
+  breakLock(name: string) {
+    return breakLock(this, name);
+  }
+
+  /** Returns the holder of a lock and the clients that wait for it. */
+  lockState(name: string) {
+    return lockState(this, name);
+  }
+
+  /** Service discovery: registers, lists and watches the instances of services. */
+  get services() {
+    return {
+      register: (name: string, id: string, info: ServiceInfo, options?: RegistrationOptions) =>
+        registerService(this, name, id, info, options),
+      announce: (name: string, id: string, info: AnnouncedService, options?: AnnounceOptions) =>
+        announceService(this, name, id, info, options),
+      withdraw: (name: string, id: string, secret: string, options?: CallOptions) => withdrawService(this, name, id, secret, options),
+      fetch: (name: string, options?: ServiceFetchOptions) => serviceFetch(this, name, options),
+      pick: (name: string, options?: PickInstanceOptions) => pickInstance(this, name, options),
+      list: async (name: string, filter?: ServiceFilter) => (await listServices(this, name, filter)).instances,
+      watch: (name: string, filter?: ServiceFilter, options: AbortSignal | FollowOptions = {}) =>
+        watchServices(this, name, filter, "aborted" in options ? { signal: options } : options),
+    };
+  }
+
+  /** A group, whose members can see which others are alive. */
+  group(name: string) {
+    return {
+      join: (data: unknown, options?: JoinOptions) => Membership.join(this, name, data, options),
+      view: () => readGroup(this, name),
+      watch: (options?: WatchGroupOptions) => watchGroup(this, name, options),
+      whenSize: (size: number, options?: WaitOptions) => whenSize(this, name, size, options),
+      whenEmpty: (options?: WaitOptions) => whenEmpty(this, name, options),
+      whenGone: (id: string, options?: WaitOptions) => whenGone(this, name, id, options),
+    };
+  }
+
+  /** A configuration namespace. Without a codec, its values are any JSON. */
+  config(namespace: string, options?: ConfigOptions): Config<unknown>;
+  /** A configuration namespace whose values have the type of the codec. */
+  config<T, In>(namespace: string, codec: Codec<T, In>, options?: ConfigOptions): Config<T, In>;
+  config(namespace: string, codec: Codec<unknown> | ConfigOptions = {}, options: ConfigOptions = {}): Config<unknown> {
+    if ("decode" in codec) return new Config(this, namespace, codec, options);
+    return new Config(this, namespace, json(), codec);
+  }
+
+  /** A local copy of keys, which a watch keeps up to date. */
+  nearCache<T, In>(keys: Keys<T, In>, options?: NearCacheOptions) {
+    return new NearCache(this, keys, options);
+  }
+
+  /** A pool of nodes for load balancing. */
+  pool(name: string) {
+    return {
+      open: (options?: PickOptions) => Pool.open(this, name, options),
+      pick: (options?: PickNodeOptions) => pickNode(this, name, options),
+      join: (id: string, status: NodeStatus, options?: RegistrationOptions) => PoolMember.join(this, name, id, status, options),
+    };
+  }
+
+  /** A rate limiter. Without a rule in `options`, it uses the one set for this name. */
+  limiter(name: string, options?: LimiterOptions): Limiter {
+    return new Limiter(this, name, options);
+  }
+
+  /** A read-write lock: many readers or one writer. */
+  rwlock(name: string) {
+    return {
+      read: (options?: RwOptions) => acquireRead(this, name, options),
+      write: (options?: RwOptions) => acquireWrite(this, name, options),
+      resume: (lease: string, options?: WaitOptions) => resumeRw(this, name, lease, options),
+      state: () => rwState(this, name),
+    };
+  }
+
+  /** A counter that any number of clients can add to. */
+  counter(name: string) {
+    return {
+      add: async (n: bigint | number = 1n, options?: AddOptions) => {
+        if (typeof n !== "bigint" && !Number.isSafeInteger(n)) throw errBadField("n", `n must be a whole number; it is ${n}`);
+        return (await addToCounter(this, name, BigInt(n), options)).value;
+      },
+      get: async () => (await readCounter(this, name)).value,
+      set: (value: bigint, ifRevision?: number) => setCounter(this, name, value, ifRevision),
+      delete: () => deleteCounter(this, name),
+    };
+  }
+
+  /** A sequence of unique, increasing numbers. `block` is how many the client reserves at once; default 100. */
+  sequence(name: string, options?: { readonly block?: number }): Sequence {
+    return new Sequence(this, name, options);
+  }
+
+  /** A semaphore. The first client that specifies `limit` sets it. */
+  semaphore(name: string, limit?: number) {
+    type Options = Omit<SemaphoreOptions, "permits" | "limit">;
+    return {
+      acquire: (permits = 1, options?: Options) => acquirePermits(this, name, { ...options, permits, limit }),
+      tryAcquire: (permits = 1, options?: Options) => tryPermits(this, name, { ...options, permits, limit }),
+      resume: (lease: string, options?: WaitOptions) => resumePermits(this, name, lease, options),
+      setLimit: (permits: number) => setSemaphoreLimit(this, name, permits),
+      available: async () => (await semaphoreState(this, name)).available,
+      delete: (options?: DeleteSemaphoreOptions) => deleteSemaphore(this, name, options),
+    };
+  }
+
+  /** A barrier: while it is closed, clients wait at it. */
+  barrier(name: string) {
+    return {
+      close: (options?: CloseOptions) => closeBarrier(this, name, options),
+      open: () => openBarrier(this, name),
+      wait: (options?: BarrierWait) => waitAtBarrier(this, name, options),
+      state: () => barrierState(this, name),
+    };
+  }
+
+  /** A rendezvous: clients wait until `parties` of them have entered, and then continue together. */
+  rendezvous(name: string, parties: number) {
+    return {
+      enter: (options?: AcquireOptions) => enterRendezvous(this, name, parties, options),
+      /** Like `enter`, but returns a ticket on timeout, and stays in the round. */
+      join: (options?: AcquireOptions) => queueForRendezvous(this, name, parties, options),
+    };
+  }
+
+  /** A topic. Without a codec, its events are text. */
+  topic(name: string): Topic<string>;
+  /** A topic whose events have the type of the codec. */
+  topic<T, In>(name: string, codec: Codec<T, In>): Topic<T, In>;
+  topic(name: string, codec: Codec<unknown> = text as Codec<unknown>): Topic<unknown> {
+    return new Topic(this, name, codec);
+  }
+
+  /** A queue. Without a codec, its messages are text. */
+  queue(name: string, options?: QueueOptions): Queue<string>;
+  /** A queue whose messages have the type of the codec. */
+  queue<T, In>(name: string, codec: Codec<T, In>, options?: QueueOptions): Queue<T, In>;
+  queue(name: string, codec: Codec<unknown> | QueueOptions = {}, options: QueueOptions = {}): Queue<unknown> {
+    if ("decode" in codec) return new Queue(this, name, codec, options);
+    return new Queue(this, name, text as Codec<unknown>, codec);
+  }
+
+  /** Schedules, which add messages to queues at given times. */
+  get schedules() {
+    return {
+      put: (name: string, schedule: ScheduleSpec, options?: CallOptions) => putSchedule(this, name, scheduleOf(schedule), options),
+      get: (name: string) => readSchedule(this, name),
+      /** Returns the recent runs with their outcomes, and any problem of the schedule or its target. */
+      status: (name: string, options?: CallOptions) => scheduleStatus(this, name, options),
+      pause: (name: string, options?: CallOptions) => pauseSchedule(this, name, options),
+      resume: (name: string, options?: CallOptions) => resumeSchedule(this, name, options),
+      list: () => listSchedules(this),
+      delete: (name: string) => deleteSchedule(this, name),
+      /** Sends the message now, in addition to its scheduled times. */
+      run: (name: string, options?: RunScheduleOptions) => runSchedule(this, name, options),
+    };
+  }
+
+  /** Subscriptions, which add a message to a queue for each change of their source. */
+  get subscriptions() {
+    return {
+      put: (name: string, spec: SubscriptionSpec, options?: CallOptions) => setSubscription(this, name, spec, options),
+      get: (name: string, options?: CallOptions) => getSubscription(this, name, options),
+      list: (options?: CallOptions) => listSubscriptions(this, options),
+      delete: (name: string, options?: CallOptions) => deleteSubscription(this, name, options),
+    };
+  }
+
+  /** A task: a specification for workers, which has the type of the codec, and their progress reports. */
+  task<T, In>(name: string, codec: Codec<T, In>): Task<T, In>;
+  /** @deprecated Pass a codec, such as `text`. Without one, the specification is read as a byte string. */
+  task(name: string): Task<Bytes, Data>;
+  task(name: string, codec: Codec<unknown, never> = undecoded): Task<unknown, never> {
+    return taskOf(this, name, codec);
+  }
+
+  /**
+   * Checks a fencing token just before an action outside the store. It is accepted unless a higher one has been checked under this name.
+   */
+  fence(name: string, fence: bigint) {
+    return checkFence(this, name, fence);
+  }
+
+  /** A leader election whose candidates publish values of the codec. */
+  election<T, In>(name: string, codec: Codec<T, In>): Election<T, In>;
+  /** @deprecated Pass a codec, such as `text`. Without one, the values are read as byte strings. */
+  election(name: string): Election<Bytes, Data>;
+  election(name: string, codec: Codec<unknown, never> = undecoded): Election<unknown, never> {
+    return electionOf(this, name, codec);
+  }
+
+  /** Runs `work` while this client is the leader. If leadership is lost, it campaigns again. */
+  runAsLeader(
+    name: string,
+    work: (leadership: Leadership) => Promise<void>,
+    options?: AcquireOptions & { readonly data?: Data },
+  ): Promise<void> {
+    return runAsLeader(this, name, dataOf(options?.data ?? ""), work, options);
+  }
+}
