@@ -32,6 +32,7 @@ export const LATER_FORMATS: Readonly<Record<string, string>> = {
   d6d76727: "conditions in the fingerprints of idempotency keys, and the peer fact that announces them",
   ca2c2ea5: "attempts and health of targets, runs of schedules, revoked authors, and dead letters as a source",
   b3af6ee9: "the founding time of the cluster in the metadata of members",
+  f92c07ba: "generations of tokens",
 };
 
 /** For the names of tests that need an earlier release. */
