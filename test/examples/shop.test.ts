@@ -16,7 +16,6 @@ import { startServer } from "../helpers/start-server.ts";
 import { untilTrue } from "../helpers/until-ready.ts";
 
 const APP = join(PROJECT_ROOT, "docs", "examples", "shop", "edge.ts");
-const TIMEOUT_MS = 110_000;
 
 /** A deployment of the app. */
 interface Shop {
@@ -160,14 +159,14 @@ async function runScenarios(shop: Shop, q: FullClient): Promise<void> {
 }
 
 describe("the shop runs all eight scenarios and a schedule", () => {
-  test.skipIf(runtime("deno") === undefined)("on Deno, against three members", { timeout: TIMEOUT_MS }, async () => {
+  test.skipIf(runtime("deno") === undefined)("on Deno, against three members", async () => {
     const cluster = await Cluster.start({ size: 3, flags: ["--namespaces", "*", "--push-hosts", "127.0.0.1"] });
     onTestFinished(() => cluster.stop());
     const variables = await createApp("shop", cluster.urls);
     await runScenarios(await onDeno(variables), fromEnv(variables));
   });
 
-  test.skipIf(workerdBinary() === undefined)("in miniflare, against the hosted store", { timeout: TIMEOUT_MS }, async () => {
+  test.skipIf(workerdBinary() === undefined)("in miniflare, against the hosted store", async () => {
     const store = await serveMiniflare({ OPEN: "false", ADMIN_TOKEN: "owner", PUSH_HOSTS: "127.0.0.1" });
     onTestFinished(() => store.stop());
     const variables = await createApp("shop", [store.url], "owner");
