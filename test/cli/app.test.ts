@@ -101,6 +101,22 @@ describe.each(["a member", ...(workerd === undefined ? [] : ["a Worker"])])("on 
     expect(await problems(last)).toEqual(["none", "none"]);
   });
 
+  test("a file's token is replaced if a rotation is about to end it", async () => {
+    const file = join(tempDir("app"), ".env");
+    async function create(): Promise<Env> {
+      await app(`create blog --out ${file}`);
+      return parseEnv(readFileSync(file, "utf8"));
+    }
+    const first = await create();
+    await app("rotate blog");
+    const { stderr } = await admin(`app create blog --out ${file}`);
+    const second = parseEnv(readFileSync(file, "utf8"));
+    expect(second["QUORATE_TOKEN"]).not.toBe(first["QUORATE_TOKEN"]);
+    expect(stderr).toContain("Deploy the new one");
+    expect(await statuses(first, second)).toEqual([200, 200]);
+    expect(await create()).toEqual(second);
+  });
+
   test("a namespace that is in use is not taken over", async () => {
     await admin("put a 1", "/ns/used");
     expect((await admin("app create used")).stderr).toContain("is not an app");
@@ -124,6 +140,13 @@ describe.each(["a member", ...(workerd === undefined ? [] : ["a Worker"])])("on 
     ])
       execFileSync("git", args, { cwd: folder });
     expect((await admin(`app rotate saved --out ${file}`)).stderr).toContain("tracked by Git");
+  });
+
+  test("a file that was saved on Windows keeps its line endings", async () => {
+    const file = join(tempDir("app"), ".env");
+    writeFileSync(file, "\uFEFFQUORATE_URL=old\r\nOTHER=Grüße");
+    await app(`create windows --out ${file}`);
+    expect(readFileSync(file, "utf8")).toMatch(/^QUORATE_URL=http.*\r\nOTHER=Grüße\r\n(QUORATE_.*\r\n){2}$/);
   });
 
   test("of the default store's users, only administrators have access", async () => {

@@ -24,8 +24,8 @@ export function tokenId(random: string, expSeconds: number, generation: number):
   return `${random}-${expSeconds.toString(36)}${generation === 0 ? "" : `-${generation}`}`;
 }
 
-/** See token-generations.ts. */
-const parseGeneration = (id: string): number => Number(ID.exec(id)?.[2] ?? 0);
+/** Returns the generation in the ID of a token. See token-generations.ts. */
+export const parseGeneration = (id: string): number => Number(ID.exec(id)?.[2] ?? 0);
 
 /** Returns when a token expires, in seconds since 1970. @throws QuorateError badField if the ID contains no expiry */
 export function expiryIn(id: string): number {

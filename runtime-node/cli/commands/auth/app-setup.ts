@@ -2,6 +2,7 @@
 import { randomBytes } from "node:crypto";
 import type { NamespaceStatus } from "../../../../core/api/admin/namespace-admin.ts";
 import { APP_OWNER_ROLE, APP_USER } from "../../../../core/api/auth/app-namespace.ts";
+import { GENERATIONS_PREFIX, type Generations } from "../../../../core/api/auth/token-generations.ts";
 import { isQuorateError } from "../../../../core/errors.ts";
 import { ROOT } from "../../../../core/store/auth/auth-store.ts";
 import { CommandError } from "../../exit-codes.ts";
@@ -58,8 +59,19 @@ export async function signingSecret(namespace: Cluster, { renew }: { readonly re
   const put = { key, value: btoa(`whsec_${randomBytes(33).toString("base64")}`) };
   const compare = renew ? [] : [{ key, target: "CREATE", create_revision: 0 }];
   await namespace.call("kv/txn", { compare, success: [{ request_put: put }] }, REPEATABLE);
-  const { kvs } = await namespace.call<{ kvs?: { value?: string }[] }>("kv/range", { key }, REPEATABLE);
-  const secret = atob(kvs?.[0]?.value ?? "");
+  const secret = await readValue(namespace, key);
   if (!SECRET.test(secret)) throw new CommandError(`${atob(key)} was overwritten: delete that key to get a new signing secret`);
   return secret;
+}
+
+/** Returns the generation of the app's tokens that were issued since the last rotation. */
+export async function currentGeneration(namespace: Cluster): Promise<number> {
+  const stored = await readValue(namespace, btoa(GENERATIONS_PREFIX + APP_USER));
+  return stored === "" ? 0 : (JSON.parse(stored) as Generations).current;
+}
+
+/** Reads a key given in base64. The value of a missing key is empty. */
+async function readValue(namespace: Cluster, key: string): Promise<string> {
+  const { kvs } = await namespace.call<{ kvs?: { value?: string }[] }>("kv/range", { key }, REPEATABLE);
+  return atob(kvs?.[0]?.value ?? "");
 }

@@ -2,19 +2,20 @@
 import type { Command } from "commander";
 import type { NamespaceStatus } from "../../../../core/api/admin/namespace-admin.ts";
 import { APP_USER } from "../../../../core/api/auth/app-namespace.ts";
+import { parseGeneration } from "../../../../core/api/auth/revoked-tokens.ts";
 import { checkTtl } from "../../../../core/api/auth/token-checks.ts";
 import { DEFAULT_NAMESPACE } from "../../../../core/api/http/choose-namespace.ts";
 import { utf8Encode } from "../../../../core/bytes/utf8.ts";
 import { isQuorateError } from "../../../../core/errors.ts";
 import { parseDuration } from "../../../../core/recipes/durations.ts";
-import { isScopedToken } from "../../../../core/tokens/scoped-token.ts";
+import { isScopedToken, readToken } from "../../../../core/tokens/scoped-token.ts";
 import { printError } from "../../../visible-text.ts";
 import { type Run, newCommand, onCluster } from "../../client-command.ts";
 import { namespaceSettings } from "../../connection/namespaces.ts";
 import { CommandError, EXIT } from "../../exit-codes.ts";
 import { Cluster } from "../cluster/cluster.ts";
 import { pathOf } from "../cluster/namespace.ts";
-import { checkIsApp, checkSecured, secureNamespace, signingSecret } from "./app-setup.ts";
+import { checkIsApp, checkSecured, currentGeneration, secureNamespace, signingSecret } from "./app-setup.ts";
 import { formatVariables, prepareEnvFile, updateEnvFile } from "./env-file.ts";
 
 /** All keys of the namespace, and therefore all recipes. */
@@ -71,12 +72,13 @@ async function provide({ cluster, print }: Run, name: string, flags: AppFlags): 
     const secret = await signingSecret(namespace, { renew: revoke });
     const url = namespace.settings.endpoints.join(",");
     const kept = overlap === undefined && saved["QUORATE_URL"] === url ? saved["QUORATE_TOKEN"] : undefined;
-    const token = kept !== undefined && (await isValid(namespace, kept)) ? kept : await issueToken(namespace, flags);
+    const token = kept !== undefined && (await isCurrent(namespace, kept)) ? kept : await issueToken(namespace, flags);
     const variables = { QUORATE_URL: url, QUORATE_TOKEN: token, QUORATE_SIGNING_SECRET: secret };
     if (out === undefined) print.show({ simple: () => formatVariables(variables), json: () => variables });
     else {
       updateEnvFile(out, variables);
       print.show({ simple: () => utf8Encode(`Wrote the credentials of ${name} to ${out}\n`), json: () => ({ name, file: out }) });
+      if (kept !== undefined && kept !== token) printError("Note: the file's token was invalid or had been rotated. Deploy the new one.");
     }
   } finally {
     namespace.close();
@@ -104,6 +106,11 @@ function durationMs(flag: string, text: string): number {
 
 async function issueToken(namespace: Cluster, { ttl, overlap }: AppFlags): Promise<string> {
   return (await namespace.v1<{ token: string }>("POST", "/v1/tokens", { user: APP_USER, allow: ALLOW, ttl, overlap })).token;
+}
+
+/** Whether a token is valid, and no rotation is about to end it. */
+async function isCurrent(namespace: Cluster, token: string): Promise<boolean> {
+  return (await isValid(namespace, token)) && parseGeneration(readToken(token).root.jti) === (await currentGeneration(namespace));
 }
 
 async function isValid({ settings }: Cluster, token: string): Promise<boolean> {

@@ -33,7 +33,7 @@ export function prepareEnvFile(path: string): Partial<Variables> {
     // Also outside a repository, because the folder may become one.
     const [list, pattern] = [join(folder, ".gitignore"), `/${name.replace(/[\\*?[ ]/g, "\\$&")}`];
     const text = readLines(list);
-    if (!text.split(/\r?\n/).some((line) => line === pattern || line === name)) writeFileSync(list, `${text}${pattern}\n`);
+    if (!text.split(/\r?\n/).some((line) => line === pattern || line === name)) writeFileSync(list, `${text}${pattern}${lineEnding(text)}`);
   }
   appendFileSync(path, "", { mode: OWNER_ONLY });
   chmodSync(path, OWNER_ONLY);
@@ -45,7 +45,9 @@ export function updateEnvFile(path: string, variables: Variables): void {
   let text = readLines(path);
   for (const [name, value] of Object.entries(variables)) {
     const line = new RegExp(`^([ \\t]*(?:export +)?)${name}[ \\t]*=.*`, "gm");
-    text = line.test(text) ? text.replace(line, (_, start: string) => `${start}${name}=${value}`) : `${text}${name}=${value}\n`;
+    text = line.test(text)
+      ? text.replace(line, (_, start: string) => `${start}${name}=${value}`)
+      : `${text}${name}=${value}${lineEnding(text)}`;
   }
   writeFileSync(path, text);
 }
@@ -54,5 +56,9 @@ export function updateEnvFile(path: string, variables: Variables): void {
 function readLines(path: string): string {
   const text = existsSync(path) ? readFileSync(path, "utf8").replace(/^\uFEFF/, "") : "";
   if (text.includes("\0") || text.includes("\uFFFD")) throw new CommandError(`${path} must be saved as UTF-8`, EXIT.usage);
-  return text === "" || text.endsWith("\n") ? text : `${text}\n`;
+  return text === "" || text.endsWith("\n") ? text : text + lineEnding(text);
+}
+
+function lineEnding(text: string): string {
+  return text.includes("\r\n") ? "\r\n" : "\n";
 }
