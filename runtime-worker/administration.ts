@@ -2,6 +2,7 @@
 import { createHash } from "node:crypto";
 import { readChunks } from "../core/api/http/exchange-fetch.ts";
 import { type DeletedNamespace, auditedChange, namespaceStatus } from "../core/api/admin/namespace-admin.ts";
+import { describeJobs } from "../core/api/v1/jobs/restored-jobs.ts";
 import type { NamespaceChange } from "../core/store/namespace-change.ts";
 import { checkChange } from "../core/store/namespace-registry.ts";
 import { errUnsupported, isQuorateError } from "../core/errors.ts";
@@ -31,9 +32,9 @@ export async function administerBackups(request: Request, { member, audit }: Adm
 
 /**
  * `GET …/snapshot` returns the whole state as a file. `PUT …/snapshot?bump=N` replaces the state and raises the revision. The new state is in
- * the body, or in the backup that `?backup=NAME` names: see `Backups.read`.
+ * the body, or in the backup that `?backup=NAME` names: see `Backups.read`. `?drill=` says whether to pause its jobs.
  */
-export async function administerSnapshot(request: Request, administered: Administered): Promise<Response> {
+export async function administerSnapshot(request: Request, name: string, administered: Administered): Promise<Response> {
   const { member, audit } = administered;
   if (request.method === "GET") {
     audit({ operation: "snapshot" });
@@ -46,14 +47,18 @@ export async function administerSnapshot(request: Request, administered: Adminis
   const { searchParams } = new URL(request.url);
   const bump = searchParams.get("bump") ?? String(BUMP_DEFAULT);
   if (!/^\d{1,15}$/.test(bump)) return refusal(400, "bad_field", "bump: must be a whole number to add to the revision");
+  const drill = searchParams.get("drill");
+  if (drill !== null && drill !== "true" && drill !== "false") return refusal(400, "bad_field", "drill: must be true or false");
   const backup = searchParams.get("backup");
+  const isOfAnother = backup === null ? undefined : backup.split("/")[0] !== name;
+  const isCopy = drill === null ? isOfAnother : drill === "true";
   if (backup !== null && member.backups === undefined) return refusal(404, "nothing_there", NO_BACKUPS);
   const source = backup === null ? request : await member.backups!.read(backup);
   if (source === undefined) return refusal(404, "nothing_there", `there is no backup ${JSON.stringify(backup)}`);
   try {
-    const replaced = await replaceState(chunksOf(source), Number(bump), administered);
+    const { jobs, ...replaced } = await replaceState(chunksOf(source), Number(bump), administered, isCopy);
     audit({ operation: "restore", revision: replaced.revision });
-    return Response.json(replaced);
+    return Response.json({ ...replaced, paused: jobs.isPaused, destinations: jobs.destinations, notice: describeJobs(name, jobs) });
   } catch (error) {
     audit({ operation: "restore", error: isQuorateError(error) ? error.reason : "internal" });
     if (!isQuorateError(error) || error.reason === "notStored") throw error;

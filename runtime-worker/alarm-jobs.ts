@@ -3,6 +3,7 @@
  * alarm's time or subrequests, the alarm ends and the next one takes the running work over, so no job waits for a slow request.
  */
 import type { LeaderJob } from "../core/api/v1/jobs/leader-job.ts";
+import { PAUSED_KEY } from "../core/api/v1/jobs/restore-keys.ts";
 import type { RevisionRecord } from "../core/store/version-store-port.ts";
 import { after, clock } from "./host.ts";
 import type { Subrequests } from "./subrequests.ts";
@@ -43,6 +44,7 @@ export class AlarmJobs {
 
   /** Call this with each revision. @returns whether it needs an alarm. A running one serves it, and the platform repeats one that fails */
   committed(record: RevisionRecord): boolean {
+    if (record.kvs.some(({ key }) => key === PAUSED_KEY)) return this.#makeDue(this.#all);
     return this.#makeDue(this.#all.filter(({ job }) => job.isConcernedBy(record)));
   }
 

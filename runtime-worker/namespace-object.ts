@@ -168,7 +168,7 @@ export class QuorateNamespace {
       const onReplacing = (): void => void (this.#isReplaced = true);
       const target = { member: open.member, storage: this.#state.storage, onReplacing, onReplaced: () => this.#restart(), audit };
       if (part === "/backups") return administerBackups(request, target);
-      if (part === "/snapshot") return administerSnapshot(request, target);
+      if (part === "/snapshot") return administerSnapshot(request, name, target);
       if (change?.op === "delete") await this.#listing; // which must reach the directory first
       return this.#isReplaced ? replaced() : administer(change, { ...target, name, remove: () => this.#remove(open) });
     });

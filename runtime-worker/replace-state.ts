@@ -9,7 +9,17 @@ import { createHash } from "node:crypto";
 import { RestoredVersions, adoptRestored, dropRestored } from "../adapters/durable-object-storage/restored-versions.ts";
 import { SqlLeaseDeadlines } from "../adapters/durable-object-storage/sql-lease-deadlines.ts";
 import { SqlStateStorage } from "../adapters/durable-object-storage/sql-state-storage.ts";
+import {
+  RECIPE_KEYS,
+  type RestoredJobs,
+  type RestoredJobsOptions,
+  planRestoredJobs,
+  restoreCommandOf,
+} from "../core/api/v1/jobs/restored-jobs.ts";
+import { successor } from "../core/bytes/bytes.ts";
 import { errTooManyRequests, errUnsupported } from "../core/errors.ts";
+import { readOf } from "../core/recipes/requests.ts";
+import type { KeyValue } from "../core/store/command.ts";
 import { type SinkFactory, readSnapshotInto } from "../core/store/snapshot/snapshot-reader.ts";
 import { unsealing } from "../core/store/snapshot/snapshot-seal.ts";
 import { StateMachine } from "../core/store/state-machine.ts";
@@ -24,7 +34,11 @@ export interface Replaced {
   readonly revision: number;
   readonly keys: number;
   readonly hash: number;
+  readonly jobs: RestoredJobs;
 }
+
+/** Keys in one read. Few, because each value may have a megabyte. */
+const PAGE_KEYS = 16;
 
 /** Storages into which a snapshot is being read. */
 const busy = new WeakSet<DurableObjectStorage>();
@@ -34,21 +48,32 @@ export const isBeingReplaced = (storage: DurableObjectStorage): boolean => busy.
 
 /**
  * @param bump minimum increase of the revision. 0 keeps the history, unless the namespace already has a higher revision
+ * @param isCopy whether to pause the jobs. Default: if the snapshot is from another store
  * @throws QuorateError malformed, unknownSnapshot, unsupported or tooManyRequests. Nothing has changed then
  */
-export async function replaceState(file: AsyncIterable<Uint8Array>, bump: number, administered: Administered): Promise<Replaced> {
+export async function replaceState(
+  file: AsyncIterable<Uint8Array>,
+  bump: number,
+  administered: Administered,
+  isCopy?: boolean,
+): Promise<Replaced> {
   const { storage } = administered;
   if (busy.has(storage)) throw errTooManyRequests();
   busy.add(storage);
   try {
-    return await replace(file, bump, administered);
+    return await replace(file, bump, administered, isCopy);
   } finally {
     busy.delete(storage);
     dropRestored(storage.sql);
   }
 }
 
-async function replace(file: AsyncIterable<Uint8Array>, bump: number, administered: Administered): Promise<Replaced> {
+async function replace(
+  file: AsyncIterable<Uint8Array>,
+  bump: number,
+  administered: Administered,
+  isCopy: boolean | undefined,
+): Promise<Replaced> {
   const { member, storage, onReplacing, onReplaced } = administered;
   const { replica } = member;
   let stores = 0;
@@ -62,7 +87,7 @@ async function replace(file: AsyncIterable<Uint8Array>, bump: number, administer
   member.halt();
   onReplacing();
   try {
-    storage.transactionSync(() => {
+    const jobs = storage.transactionSync(() => {
       adoptRestored(storage);
       const state = new SqlStateStorage(storage);
       state.load();
@@ -77,12 +102,36 @@ async function replace(file: AsyncIterable<Uint8Array>, bump: number, administer
       forgetLastBackup(storage.sql);
       markCreated(storage.sql);
       void storage.setAlarm(clock.wallMs());
+      return prepareJobs(openState(storage), { revision: revisionBefore, isCopy: isCopy ?? header.clusterId !== replica.clusterId });
     });
     await storage.sync();
-    const after = new StateMachine({ quotaBytes: Number.MAX_SAFE_INTEGER, storage: new SqlStateStorage(storage) });
-    return { revisionBefore, revision: after.revision, keys: after.keyCount(), hash: after.hash() };
+    const after = openState(storage);
+    return { revisionBefore, revision: after.revision, keys: after.keyCount(), hash: after.hash(), jobs };
   } finally {
     onReplaced();
+  }
+}
+
+const openState = (storage: DurableObjectStorage): StateMachine =>
+  new StateMachine({ quotaBytes: Number.MAX_SAFE_INTEGER, storage: new SqlStateStorage(storage) });
+
+/** Call it in the transaction that swaps the state in, so that no alarm finds the jobs of a copy running. */
+function prepareJobs(state: StateMachine, options: RestoredJobsOptions): RestoredJobs {
+  const jobs = planRestoredJobs(recipeKeys(state), options);
+  const write = (): void => {
+    const outcome = state.apply(restoreCommandOf(jobs, state.auth), { index: state.appliedIndex + 1, term: 1 });
+    if (!outcome.ok) throw outcome.error;
+  };
+  if (jobs.writes.length > 0) state.within((work) => work(), write);
+  return jobs;
+}
+
+function* recipeKeys(state: StateMachine): Generator<KeyValue, void, void> {
+  for (let rest = RECIPE_KEYS; ;) {
+    const { kvs, more } = state.range(readOf(rest, { limit: PAGE_KEYS, skipCount: true }));
+    yield* kvs;
+    if (!more) return;
+    rest = { ...rest, key: successor(kvs.at(-1)!.key) };
   }
 }
 

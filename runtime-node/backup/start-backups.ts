@@ -1,6 +1,7 @@
 /** Connects scheduled backups to a member. Loaded only if `--backup-to` is set, and loads libraries only if the settings need them. */
+import { existsSync } from "node:fs";
 import { access, constants } from "node:fs/promises";
-import { resolve, sep } from "node:path";
+import { join, resolve, sep } from "node:path";
 import { NodeFileSystem } from "../../adapters/file-storage/node-file-system.ts";
 import { parseDuration } from "../../core/recipes/durations.ts";
 import type { CleanupStack } from "../cleanup-stack.ts";
@@ -8,6 +9,7 @@ import { ConfigError } from "../config/config-error.ts";
 import type { Settings } from "../config/settings.ts";
 import type { LocalMember } from "../open-member.ts";
 import { onTick } from "../process/ticker.ts";
+import { DRILL_FILE } from "../snapshot/directory-swap.ts";
 import { clock } from "../timing.ts";
 import { type BackupRecord, readRecord, recordIn, writeRecord } from "./backup-record.ts";
 import { BackupSchedule } from "./backup-schedule.ts";
@@ -22,13 +24,18 @@ type Environment = Readonly<Record<string, string | undefined>>;
 
 /**
  * Checks keys, credentials and the directory. Call it before the data directory is opened, so that a mistake changes nothing there.
- * @returns a function that starts the schedule
+ * @returns a function that starts the schedule, unless the member was restored for a drill
  * @throws ConfigError
  */
 export async function prepareBackups(
   settings: Settings,
   environment: Environment,
-): Promise<(local: LocalMember, cleanup: CleanupStack) => BackupSchedule> {
+): Promise<(local: LocalMember, cleanup: CleanupStack) => BackupSchedule | undefined> {
+  const file = join(settings["data-dir"], DRILL_FILE);
+  if (existsSync(file)) {
+    return ({ onNotice }) =>
+      void onNotice("warn", "backups are off after a restore with --drill: to turn them on, delete this file and restart", { file });
+  }
   const recipients = settings["backup-recipient"];
   const newCipher = recipients === undefined ? undefined : await (await import("./encryption.ts")).cipherFor(recipients);
   const storage = await openStorage(settings, environment);

@@ -2,10 +2,12 @@
  * Makes the keys of a running store equal to those of a saved state, with ordinary writes. Unlike `quorate snapshot restore`, this keeps
  * the store's revisions and history: watchers see every change, and earlier values stay readable. It is not atomic, but safe to repeat.
  */
+import { PAUSED_KEY, RESTORE_PREFIX } from "../../core/api/v1/jobs/restore-keys.ts";
+import type { RestoredJobs } from "../../core/api/v1/jobs/restored-jobs.ts";
 import { encodeBase64 } from "../../core/bytes/base64.ts";
 import { type Bytes, ZERO, fromUint8Array } from "../../core/bytes/bytes.ts";
 import { isReason } from "../../core/errors.ts";
-import { deleteOp, oneKey, readOf, txnOf } from "../../core/recipes/requests.ts";
+import { deleteOp, foundAt, oneKey, rangeOp, readOf, txnOf } from "../../core/recipes/requests.ts";
 import { withRetries } from "../../core/recipes/retry.ts";
 import { type KeyValue, NO_LEASE } from "../../core/store/command.ts";
 import { type ReadVersion, VERSION_OVERHEAD_BYTES, versionBytes } from "../../core/store/mvcc/version.ts";
@@ -47,8 +49,8 @@ export interface RestorePlan {
 const PAGE = 200;
 /** Below the default limit of 128 operations in a transaction. */
 const DELETES_MAX = 100;
-/** The list of revoked tokens. Deleting the newer entries would make their tokens valid again. */
-const KEPT = REVOCATION_LIST.key;
+/** Deleting newer entries of the revocation list would make their tokens valid again, and deleting the keys of a restore would resume jobs. */
+const isKept = (key: Bytes): boolean => key.startsWith(REVOCATION_LIST.key) || key.startsWith(RESTORE_PREFIX);
 
 /**
  * Compares all keys. Both sides are in byte order, so only the ordered keys and the names of differing keys are held in memory.
@@ -59,7 +61,7 @@ export async function planRestore(cluster: Cluster, saved: SavedState): Promise<
   const { revision } = await retried(client, () => client.store.range(readOf(oneKey(ZERO), { keysOnly: true })));
   const [missing, changed, added]: [Bytes[], Bytes[], Bytes[]] = [[], [], []];
   const [savedOrdered, currentOrdered]: [KeyValue[], KeyValue[]] = [[], []];
-  const needsOrder = ({ key, lease }: ReadVersion): boolean => isOrdered(key, lease) && !key.startsWith(KEPT);
+  const needsOrder = ({ key, lease }: ReadVersion): boolean => isOrdered(key, lease) && !isKept(key);
   function* plainVersions(): Generator<ReadVersion, void, void> {
     for (const version of saved.newest()) {
       if (needsOrder(version)) savedOrdered.push({ ...version, value: valueOf(version) });
@@ -77,9 +79,9 @@ export async function planRestore(cluster: Cluster, saved: SavedState): Promise<
     }
     for (; next.done !== true && next.value.key < kv.key; next = versions.next()) missing.push(next.value.key);
     if (next.done !== true && next.value.key === kv.key) {
-      if (!isSame(next.value, kv) && !kv.key.startsWith(KEPT)) changed.push(kv.key);
+      if (!isSame(next.value, kv) && !isKept(kv.key)) changed.push(kv.key);
       next = versions.next();
-    } else if (!kv.key.startsWith(KEPT)) added.push(kv.key);
+    } else if (!isKept(kv.key)) added.push(kv.key);
   }
   for (; next.done !== true; next = versions.next()) missing.push(next.value.key);
   const order = planOrder(savedOrdered, currentOrdered);
@@ -168,6 +170,16 @@ export async function grantLeases(cluster: Cluster, { newLeases }: RestorePlan):
     `the ${newLeases.length} missing leases of the backup exceed the limit of the namespace or the member. ` +
       "Have it raised, as with quorate namespace limit --max-leases. No key was written",
   );
+}
+
+/**
+ * Prepares the store for the jobs of a backup. Call it before their keys are written, because they start at once.
+ * @returns `jobs`, which are also paused if the store already was
+ */
+export async function prepareJobs(cluster: Cluster, jobs: RestoredJobs): Promise<RestoredJobs> {
+  const client = cluster.client();
+  const result = await retried(client, () => client.store.txn(txnOf([], [rangeOp(oneKey(PAUSED_KEY)), ...jobs.writes])));
+  return { ...jobs, isPaused: jobs.isPaused || foundAt(result, 0).length > 0 };
 }
 
 /**

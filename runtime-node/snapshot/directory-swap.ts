@@ -13,8 +13,10 @@ import { IDENTITY_NAME } from "../../adapters/file-storage/identity-file.ts";
 import { errStorageLocked, QuorateError } from "../../core/errors.ts";
 import { ConfigError } from "../config/config-error.ts";
 
+/** An empty file. A member that has it was restored for a drill, and writes no scheduled backups. */
+export const DRILL_FILE = "restored-for-drill";
 /** The files of a member in the order in which they are moved; see file-log-storage.ts. */
-export const MEMBER_FILES: readonly string[] = ["log", "snapshots", "origin", "origin.tmp", "identity.tmp", IDENTITY_NAME];
+export const MEMBER_FILES: readonly string[] = ["log", "snapshots", "origin", "origin.tmp", DRILL_FILE, "identity.tmp", IDENTITY_NAME];
 /** These stay where they are, so that the lock holds throughout. */
 export const LOCK_FILES: readonly string[] = ["lock", "lock-journal"];
 /** The folder in which a restore works. */

@@ -15,6 +15,8 @@ import { must } from "../../core/invariant.ts";
 import { decodeConfig, foundingLog } from "../../core/raft/config-change.ts";
 import { type MemberMeta, formatMemberMeta } from "../../core/replica/consensus-port.ts";
 import type { Identity } from "../../core/replica/log-storage-port.ts";
+import { encodeCommand } from "../../core/store/command-codec.ts";
+import type { Command } from "../../core/store/command.ts";
 import type { SnapshotPosition, StateWriter } from "../../core/store/snapshot/snapshot.ts";
 import type { StateMachine } from "../../core/store/state-machine.ts";
 
@@ -70,11 +72,13 @@ export interface NewMember {
   readonly members: readonly { readonly id: string; readonly meta: MemberMeta }[];
   /** Returns the chunks of the snapshot with which the log begins. */
   readonly snapshot: (position: SnapshotPosition) => Iterable<Uint8Array>;
+  /** Follow the snapshot as committed entries, so they must be the same for all members. */
+  readonly commands?: readonly Command[];
   readonly fileSystem: FileSystem;
 }
 
 /** Writes the data directory of one member of the new cluster. @throws QuorateError of the storage; incomplete files are left there */
-export async function writeNewMember({ directory, identity, members, snapshot, fileSystem }: NewMember): Promise<void> {
+export async function writeNewMember({ directory, identity, members, snapshot, commands = [], fileSystem }: NewMember): Promise<void> {
   const { hard, entries } = foundingLog(members.map(({ id, meta }) => ({ id, meta: formatMemberMeta(meta) })));
   const config = must(decodeConfig(entries[0]!.data), () => "a new configuration is invalid");
   const storage = new FileLogStorage({ directory, fileSystem, snapshotPace: PACE });
@@ -86,7 +90,10 @@ export async function writeNewMember({ directory, identity, members, snapshot, f
     const writer = await storage.createSnapshot({ ...POSITION, config, configIndex: POSITION.index, size: 0, id });
     for (const chunk of snapshot({ clusterId: identity.clusterId, ...POSITION })) if (chunk.length > 0) await writer.write(chunk);
     await writer.commit();
-    await storage.append({ hard, entries: [] }, true);
+    const first = commands.map(
+      (command, at) => ({ term: POSITION.term, index: POSITION.index + 1 + at, kind: "data", data: encodeCommand(command) }) as const,
+    );
+    await storage.append({ hard: { ...hard, commit: POSITION.index + first.length }, entries: first }, true);
   } finally {
     await storage.close();
   }

@@ -8,7 +8,7 @@
  * the same way gives the same IDs; use another token to separate a second attempt from a first one that has already run.
  */
 import { existsSync } from "node:fs";
-import { readdir, rmdir } from "node:fs/promises";
+import { readdir, rmdir, writeFile } from "node:fs/promises";
 import { join, resolve, sep } from "node:path";
 import type { FileSystem } from "../../adapters/file-storage/file-system.ts";
 import { IDENTITY_NAME } from "../../adapters/file-storage/identity-file.ts";
@@ -16,7 +16,17 @@ import { QuorateError } from "../../core/errors.ts";
 import { type SourceOptions, withPlainBackup } from "../backup/backup-source.ts";
 import { clusterIdOf, memberIdOf } from "../cluster/ids.ts";
 import { type NamedMember, sameUrls } from "../cluster/initial-cluster.ts";
-import { LOCK_FILES, MEMBER_FILES, RESTORE_FOLDER, moveMemberFiles, removeFormerPart, removeTree, whileLocked } from "./directory-swap.ts";
+import { planClusterJobs } from "./cluster-jobs.ts";
+import {
+  DRILL_FILE,
+  LOCK_FILES,
+  MEMBER_FILES,
+  RESTORE_FOLDER,
+  moveMemberFiles,
+  removeFormerPart,
+  removeTree,
+  whileLocked,
+} from "./directory-swap.ts";
 import { BUMP_REVISION_DEFAULT } from "./limits.ts";
 import { type RevisionChange, raisedRevision, writeNewMember } from "./new-cluster.ts";
 import { withSavedState } from "./open-saved.ts";
@@ -45,6 +55,8 @@ export interface RestoreOptions extends Omit<SourceOptions, "scratch"> {
   readonly bumpRevision: number | undefined;
   /** Accept an etcd snapshot whose trailing hash is missing or wrong. */
   readonly skipHashCheck?: boolean | undefined;
+  /** Pause the jobs of all stores, and write no scheduled backups. */
+  readonly drill?: boolean | undefined;
   readonly fileSystem: FileSystem;
 }
 
@@ -113,7 +125,9 @@ async function restoreInto(directory: string, saved: SavedState, self: NamedMemb
   const bumpRevision = options.bumpRevision ?? (isOfEtcd ? 0 : BUMP_REVISION_DEFAULT);
   const change = raisedRevision(header.revision, bumpRevision);
 
-  const token = [options.token, contentHash, bumpRevision, textOf(initialCluster)].join("\n");
+  const { commands, notices } = planClusterJobs(saved, options.drill === true);
+  const additions = [...(options.drill === true ? ["drill"] : []), ...commands.map((command) => JSON.stringify(command))];
+  const token = [options.token, contentHash, bumpRevision, textOf(initialCluster), ...additions].join("\n");
   const members = initialCluster.map(({ name: called, peerUrls }) => ({
     id: memberIdOf(peerUrls, token),
     meta: { name: called, peerUrls, clientUrls: [] },
@@ -127,9 +141,12 @@ async function restoreInto(directory: string, saved: SavedState, self: NamedMemb
     identity: { clusterId, memberId, diskId: randomId() },
     members,
     snapshot: (position) => saved.renewed(position, bumpRevision),
+    commands,
     fileSystem,
   });
+  if (options.drill === true) await writeFile(join(from, DRILL_FILE), "", { flush: true });
   await moveMemberFiles(fileSystem, { from, directory });
+  for (const notice of notices) options.onNotice?.(notice);
   return { directory, clusterId, memberId, clusterIdBefore: header.clusterId, namespaces: [...saved.namespaces.keys()], ...change };
 }
 

@@ -18,10 +18,17 @@ export interface SavedFile {
   readonly isOfEtcd: boolean;
 }
 
+export interface NamespaceKeys {
+  readonly name: string;
+  /** See `NamespaceRecord.generation`. */
+  readonly generation: number;
+  readonly keys: Iterable<ReadVersion>;
+}
+
 export interface SavedState extends SavedFile {
   readonly header: SnapshotHeader;
   readonly keyCount: number;
-  readonly auth: Pick<AuthView, "enabled" | "user" | "userNames" | "role" | "roleNames">;
+  readonly auth: Pick<AuthView, "enabled" | "revision" | "user" | "userNames" | "role" | "roleNames">;
   readonly leases: Pick<LeaseTable, "get">;
   /** The state of each namespace, in the order of their names. The other fields describe only the default store. */
   readonly namespaces: ReadonlyMap<string, SavedState>;
@@ -29,6 +36,8 @@ export interface SavedState extends SavedFile {
   readonly limits?: NamespaceLimits | undefined;
   /** The newest version of each key that exists, in byte order. Each is only valid until the next one. The file must still be open. */
   newest(): Iterable<ReadVersion>;
+  /** `newest` of all namespaces, in one pass over the file. Read them in this order. */
+  newestOfNamespaces(): readonly NamespaceKeys[];
   /**
    * The first snapshot of a new cluster with this state. Key versions are copied regardless of the state-machine version, because a new
    * cluster adopts the latest one immediately. Call it once; the file must still be open.
@@ -57,6 +66,15 @@ export function savedState(file: SavedFile, totals: SavedTotals, rows: () => Sav
       ]),
     ),
     newest: () => unpacked(newestOf(rows().versions())),
+    newestOfNamespaces() {
+      const all = rows();
+      const generations = new Map(totals.registry?.map(({ name, generation }) => [name, generation]));
+      return [...totals.namespaces.keys()].map((name) => ({
+        name,
+        generation: generations.get(name) ?? 0,
+        keys: unpacked(newestOf(all.within(name).versions())),
+      }));
+    },
     snapshot: () => writeSnapshot(renewedSnapshot(totals, rows(), totals.header, 0)),
     renewed: (position, bump) => writeSnapshot(renewedSnapshot(totals, rows(), position, bump), true),
   };

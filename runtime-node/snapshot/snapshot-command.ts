@@ -31,6 +31,7 @@ interface RestoreFlags extends SourceOptions {
   readonly initialClusterToken: string;
   readonly initialAdvertisePeerUrls: string;
   readonly bumpRevision?: number;
+  readonly drill?: boolean;
   readonly markCompacted?: boolean;
   readonly skipHashCheck?: boolean;
 }
@@ -170,6 +171,10 @@ function restoreCommand(): Command {
       `amount to add to the revision, more than the writes since the backup; 0 keeps the history (default: ${BUMP_REVISION_DEFAULT}; 0 for the data of an etcd)`,
     ).argParser(parseWhole),
   );
+  command.option(
+    "--drill",
+    "restore a copy that writes no backups, with its schedules, subscriptions, push targets and health checks paused",
+  );
   command.option("--skip-hash-check", "accept a snapshot of etcd without a correct checksum, such as a copied member/snap/db");
   command.option("--mark-compacted", "no effect: a changed revision always compacts the history");
   return addSourceFlags(command).action((file: string) =>
@@ -192,6 +197,7 @@ function restoreCommand(): Command {
         initialCluster: initialCluster === undefined ? own : membersOf("--initial-cluster", initialCluster, ""),
         token: flags.initialClusterToken,
         bumpRevision: flags.bumpRevision,
+        drill: flags.drill,
         skipHashCheck: flags.skipHashCheck,
         fileSystem: await fileSystem(),
       }).catch((error: unknown) => {
@@ -267,6 +273,7 @@ function report(restored: Restored, flags: RestoreFlags): string {
     ...(restored.namespaces.length === 0
       ? []
       : [`Namespaces: ${restored.namespaces.join(", ")}. Members serve them if --namespaces is set`]),
+    ...(flags.drill === true ? ["This is a drill: the member writes no scheduled backups"] : []),
     ...startAdvice(restored.directory, flags),
   ].join("\n");
 }

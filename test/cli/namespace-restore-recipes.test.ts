@@ -126,6 +126,7 @@ test("names the jobs whose tokens no longer work, and the counters that went bac
   expect([code, stderr]).toEqual([0, expect.stringMatching(/Warning: these do not run until .*: schedule "scoped"\n/)]);
   expect(stderr).toMatch(/a sequence repeats .*: "ids"\n/);
   const copy = await main.in("jobs-copy").as("root", "tenant");
+  await copy.json("DELETE", "/v1/kv//quorate/restore/paused");
   const problem = async () => (await copy.json("GET", "/v1/schedules/scoped"))["problem"];
   await expect.poll(problem, { timeout: 20_000 }).toEqual(expect.stringContaining("before a restore"));
 }, 60_000);

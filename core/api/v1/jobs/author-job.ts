@@ -52,6 +52,11 @@ export class AuthorJob extends LeaderJob {
     return kvs.some(({ key, version }) => version > 0 && (isInRange(key, REVOCATION_LIST) || isInRange(key, this.#list))) && this.hasAny;
   }
 
+  /** It has no effect outside the store, and must see a revocation before that expires. */
+  protected override get isPaused(): boolean {
+    return false;
+  }
+
   protected override isIdle({ key }: KeyValue): boolean {
     return !this.#updater.isOutdated(key);
   }

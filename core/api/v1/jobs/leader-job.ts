@@ -8,6 +8,7 @@ import type { KeyRange, KeyValue } from "../../../store/command.ts";
 import type { RevisionRecord } from "../../../store/version-store-port.ts";
 import type { V1Services } from "../framework/services.ts";
 import { type JobKind, JobProblems } from "./job-problems.ts";
+import { areJobsPaused } from "./restore-keys.ts";
 
 /** The delay after an error doubles up to a maximum, which is higher where each retry costs an alarm. */
 const RETRY_MS = { first: 250, timer: 2_000, alarm: 60_000 };
@@ -28,6 +29,8 @@ export abstract class LeaderJob {
   #running: AbortSignal | undefined;
   /** Set while the whole job backs off. */
   #retryAtMs: number | null = null;
+  /** Whether the job was reset because it is paused. */
+  #isSuspended = false;
   /** Ends the current wait of `runDue`. */
   #endWait: (() => void) | undefined;
 
@@ -59,7 +62,12 @@ export abstract class LeaderJob {
     const { kvs, more } = this.#services.member.store.range(
       readOf(this.#declarations, { limit: INSPECTED_MAX, keysOnly: true, skipCount: true }),
     );
-    return more || !kvs.every((kv) => this.isIdle(kv));
+    return (more || !kvs.every((kv) => this.isIdle(kv))) && !this.isPaused;
+  }
+
+  /** Whether the job must not run, because the store is a restored copy. */
+  protected get isPaused(): boolean {
+    return areJobsPaused(this.#services.member.store);
   }
 
   /** Whether the store shows that a declaration needs no work, now or later. Its value is not loaded. */
@@ -69,7 +77,7 @@ export abstract class LeaderJob {
 
   /** When the job has to run next, by the store's clock; null if it has no deadline. */
   get dueAtMs(): number | null {
-    return this.#retryAtMs ?? this.nextAtMs;
+    return this.#retryAtMs ?? (this.#isSuspended ? null : this.nextAtMs);
   }
 
   /** Whether work is in progress. */
@@ -101,7 +109,7 @@ export abstract class LeaderJob {
         if (!this.isBusy) break;
         await this.#waitForWork();
       }
-      if (!this.stopped.aborted) this.beforeSleep();
+      if (!this.stopped.aborted && !this.#isSuspended) this.beforeSleep();
     } catch (error) {
       this.restartAfter(error);
     }
@@ -127,15 +135,22 @@ export abstract class LeaderJob {
 
   /** Whether new work may begin. */
   protected get mayBegin(): boolean {
+    return this.#isRunning && !this.isPaused;
+  }
+
+  get #isRunning(): boolean {
     return this.#running?.aborted === false && !this.stopped.aborted;
   }
 
   /** Calls `begin`, if work may begin and the job is not backing off. Never throws. */
   protected beginDue(): void {
-    if (!this.mayBegin || (this.#retryAtMs !== null && this.#retryAtMs > this.#services.host.clockMs())) return;
+    if (!this.#isRunning || (this.#retryAtMs !== null && this.#retryAtMs > this.#services.host.clockMs())) return;
     this.#retryAtMs = null;
     try {
-      this.begin();
+      const wasSuspended = this.#isSuspended;
+      this.#isSuspended = this.isPaused;
+      if (!this.#isSuspended) this.begin();
+      else if (!wasSuspended) this.reset();
       if (!this.isBusy) this.problems.recordSuccess(null);
     } catch (error) {
       this.restartAfter(error);

@@ -1,5 +1,6 @@
 /** One attempt to push a message: its destination, its signed request, and what the response means. */
 import { type Bytes, toUint8Array } from "../../../bytes/bytes.ts";
+import { crc32 } from "../../../bytes/crc32.ts";
 import { utf8Encode } from "../../../bytes/utf8.ts";
 import type { Host } from "../../../recipes/client-port.ts";
 import { segmentOf } from "../../../recipes/names.ts";
@@ -10,9 +11,13 @@ import type { Signer } from "../../../recipes/push/signature.ts";
 import { type TargetAccess, withQuery } from "../../../recipes/push/target-access.ts";
 import type { TargetState } from "../../../recipes/push/target.ts";
 import { type TargetSettings, fixedDestination } from "../../../recipes/push/target-settings.ts";
+import { receiptIn } from "../../../recipes/queues/queue-flight.ts";
+import { itemIn } from "../../../recipes/queues/queue-keys.ts";
 import type { Message } from "../../../recipes/queues/queue-take.ts";
 import { type Instance, type ServiceList, pickFrom } from "../../../recipes/registry/services.ts";
+import type { StoreView } from "../../../store/store-view.ts";
 import type { V1Services } from "../framework/services.ts";
+import { isAddedAfterRestore } from "./restore-keys.ts";
 
 export interface Attempt {
   readonly target: TargetState;
@@ -59,14 +64,13 @@ const GATEWAY_ERRORS: Readonly<Record<number, Failure["kind"]>> = {
 const NO_CONNECTION = new Set(["ECONNREFUSED", "ENOTFOUND", "EAI_AGAIN", "EHOSTUNREACH", "ENETUNREACH", "ETIMEDOUT"]);
 
 /** Sends a message. */
-export async function attempt({ outbound, host, wallMs }: V1Services, options: Attempt): Promise<AttemptResult> {
+export async function attempt({ member, outbound, host, wallMs }: V1Services, options: Attempt): Promise<AttemptResult> {
   const { target, signer, access, message, instances, timeoutMs, signal } = options;
   const { body, group } = message;
   const settings = withQuery(target.settings, access?.query);
   const destination = fixedDestination(settings) ?? instanceDestination(host, settings, instances!);
   if (typeof destination === "string") return { status: null, failure: { kind: "unreachable", error: destination } };
-  // The signed content is delimited by full stops, so the specification allows none in the ID.
-  const id = `msg_${target.nonce}_${message.id.replace(".", "_")}`;
+  const id = webhookId(member.store, target, message);
   const timestamp = String(Math.floor(wallMs() / 1_000));
   const headers = {
     ...access?.headers,
@@ -83,6 +87,18 @@ export async function attempt({ outbound, host, wallMs }: V1Services, options: A
   };
   const result = await outbound!.send({ ...destination, headers, body, timeoutMs, signal });
   return { status: result.status, failure: classify(result, wallMs()) };
+}
+
+/**
+ * After a restore, a message can have the number of another one in the original, or in a second restore of the same backup. The time at
+ * which it was added tells them apart, and its body does so for two schedules that are due together.
+ */
+function webhookId(store: StoreView, { queue, nonce }: TargetState, message: Message): string {
+  // The signed content is delimited by full stops, so the specification allows none in the ID.
+  const id = `msg_${nonce}_${message.id.replace(".", "_")}`;
+  if (!isAddedAfterRestore(store, message.id)) return id;
+  const putAt = itemIn(receiptIn(queue, message.receipt!).key)!.putAt ?? 0;
+  return `${id}_${putAt.toString(36)}_${crc32(toUint8Array(message.body)).toString(36)}`;
 }
 
 function classify(result: OutboundResult, wallMs: number): Failure | undefined {

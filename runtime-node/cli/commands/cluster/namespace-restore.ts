@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import type { Command } from "commander";
 import { NAMESPACES_PATH, type NamespaceStatus } from "../../../../core/api/admin/namespace-admin.ts";
 import { DEFAULT_NAMESPACE, isNamespaceName } from "../../../../core/api/http/choose-namespace.ts";
+import { type RestoredJobs, describeJobs, planRestoredJobs } from "../../../../core/api/v1/jobs/restored-jobs.ts";
 import { isQuorateError } from "../../../../core/errors.ts";
 import { isTransient } from "../../../../core/recipes/retry.ts";
 import { versionBytes } from "../../../../core/store/mvcc/version.ts";
@@ -16,7 +17,15 @@ import { patiently } from "../../../import/patiently.ts";
 import { putUsers, takesHashes } from "../../../import/put-users.ts";
 import { RecipeNotices } from "../../../import/recipe-notices.ts";
 import { lackOfLeases, lackOfSpace } from "../../../import/restore-room.ts";
-import { type RestorePlan, applyRestore, grantLeases, hasHistory, planRestore, writtenBy } from "../../../import/restore-store.ts";
+import {
+  type RestorePlan,
+  applyRestore,
+  grantLeases,
+  hasHistory,
+  planRestore,
+  prepareJobs,
+  writtenBy,
+} from "../../../import/restore-store.ts";
 import type { SavedState } from "../../../snapshot/saved-state.ts";
 import { printError } from "../../../visible-text.ts";
 import { newCommand, onCluster } from "../../client-command.ts";
@@ -30,6 +39,7 @@ import type { Cluster } from "./cluster.ts";
 interface RestoreFlags extends SourceOptions {
   readonly from?: string;
   readonly overwrite?: boolean;
+  readonly drill?: boolean;
   readonly dryRun?: boolean;
   readonly allowLowerRevision?: boolean;
   readonly toFile?: string;
@@ -49,6 +59,7 @@ export function restoreCommand(): Command {
   command.argument("<backup>", "backup file, directory of scheduled backups, or s3://BUCKET/PREFIX[/NAME]");
   command.option("--from <NAME>", "namespace of the backup to read (default: the same name)");
   command.option("--overwrite", "change and delete the keys that were written since the backup");
+  command.option("--drill", "pause its schedules, subscriptions, push targets and health checks, as under another name");
   command.option("--dry-run", "print how many keys would change");
   command.option("--allow-lower-revision", "also restore into a namespace with a lower revision than the backup");
   command.option("--to-file <FILE>", "write a backup of only this namespace, and change no store");
@@ -96,6 +107,9 @@ async function restore(restoring: Restore): Promise<void> {
   const { target, name, saved, flags, print } = restoring;
   const backup = `revision ${saved.header.revision} of the backup`;
   const before = await statusOf(restoring);
+  const isCopy = flags.drill === true || (flags.from ?? name) !== name;
+  const jobs = planRestoredJobs(saved.newest(), { revision: saved.header.revision, isCopy });
+  if (flags.dryRun === true && !jobs.isPaused) printJobs(name, jobs);
   if (before === "absent" && flags.dryRun === true) {
     return print.write(`${name} would be created from ${backup}, with ${saved.keyCount} keys\n`);
   }
@@ -118,6 +132,7 @@ async function restore(restoring: Restore): Promise<void> {
   const isCreated = before === "absent" || known?.limits.requestsPerSecond === RATE_WHILE_RESTORING;
   const progress = new Progress(`of ${missing.length + changed.length + plan.deletions.length + plan.lastDeletions.length} keys restored`);
   try {
+    printJobs(name, await prepareJobs(target, jobs));
     await applyRestore(target, saved, plan, leases, (count) => progress.add(count)).finally(() => progress.end());
     printNotices(saved, plan, isCreated);
     if (changed.length + added.length > 0) await printHistory(target, plan);
@@ -129,6 +144,11 @@ async function restore(restoring: Restore): Promise<void> {
     throw error;
   }
   print.write(`${name} is restored to ${backup}: ${counts}\n`);
+}
+
+function printJobs(name: string, jobs: RestoredJobs): void {
+  const text = describeJobs(name, jobs);
+  if (text !== undefined) printError(text);
 }
 
 function printNotices(saved: SavedState, plan: RestorePlan, isCreated: boolean): void {

@@ -1,0 +1,33 @@
+/**
+ * The keys that a restore leaves for the jobs of a store.
+ *
+ *     /quorate/restore/paused     exists while the store is a copy, whose jobs must not repeat the work of the original
+ *     /quorate/restore/revision   the revision after which the original may have used the same message numbers
+ */
+import { ascii } from "../../../bytes/bytes.ts";
+import { oneKey, readOf } from "../../../recipes/requests.ts";
+import type { StoreView } from "../../../store/store-view.ts";
+
+export const RESTORE_PREFIX = ascii("/quorate/restore/");
+export const PAUSED_KEY = ascii(`${RESTORE_PREFIX}paused`);
+export const RESTORED_REVISION_KEY = ascii(`${RESTORE_PREFIX}revision`);
+
+export const RESUME_COMMAND = `quorate del ${PAUSED_KEY}`;
+
+/** Every job asks before each piece of work, so the key is read once per revision. */
+const lastRead = new WeakMap<StoreView, { readonly revision: number; readonly isPaused: boolean }>();
+
+/** Whether the schedules, subscriptions, push targets and health checks of a store are all paused. */
+export function areJobsPaused(store: StoreView): boolean {
+  const last = lastRead.get(store);
+  if (last?.revision === store.revision) return last.isPaused;
+  const isPaused = store.range(readOf(oneKey(PAUSED_KEY))).kvs.length > 0;
+  lastRead.set(store, { revision: store.revision, isPaused });
+  return isPaused;
+}
+
+/** Whether a message was added after the store was restored. Its ID begins with the revision that added it. */
+export function isAddedAfterRestore(store: StoreView, messageId: string): boolean {
+  const [restored] = store.range(readOf(oneKey(RESTORED_REVISION_KEY))).kvs;
+  return restored !== undefined && Number.parseInt(messageId, 10) > Number(restored.value);
+}
