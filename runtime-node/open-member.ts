@@ -48,7 +48,7 @@ const DAY_MS = 86_400_000;
 export type LocalMember = Readonly<Awaited<ReturnType<typeof openMember>>>;
 
 /** Opens the data directory and starts the replica. Nothing listens yet. */
-export async function openMember(settings: Settings, limits: MemberLimits, logger: Logger, cleanup: CleanupStack) {
+export async function openMember(settings: Settings, limits: MemberLimits, logger: Logger, cleanup: CleanupStack, rootPassword?: string) {
   const directory = resolve(settings["data-dir"]);
   refuseEtcdDirectory(settings);
   const measures = new Measures();
@@ -67,11 +67,8 @@ export async function openMember(settings: Settings, limits: MemberLimits, logge
   const failed = new Promise<Error>((settle) => (onFailed = settle));
   let onRemoved: () => void = () => {};
   const removed = new Promise<void>((settle) => (onRemoved = settle));
-  const { consensus, transport, checkFounders } = consensusOf(settings, tracing.storage(storage), logger, {
-    tls: security.peerTls,
-    connectionsMax: limits.descriptors.peers,
-    logBytes: limits.shares.logBytes,
-  });
+  const peers = { tls: security.peerTls, connectionsMax: limits.descriptors.peers, logBytes: limits.shares.logBytes };
+  const { consensus, transport, checkFounders } = consensusOf(settings, tracing.storage(storage), logger, peers, rootPassword);
   const version = packageVersion();
   const facts = (): Promise<MemberFacts> =>
     ownFacts({
@@ -104,7 +101,12 @@ export async function openMember(settings: Settings, limits: MemberLimits, logge
     facts: async () => withRecord({ ...(await facts()), jobProblems: jobProblems() }, backupRecord()),
     logReserve: () => storage.reserve(),
   });
-  await replica.start();
+  try {
+    await replica.start();
+  } catch (error) {
+    await storage.close(); // releases the directory, so that a program can start the member again
+    throw error;
+  }
   cleanup.defer(() => replica.stop());
   await removeRestoreFolder(directory);
   refuseOtherDirectory(directory, consensus.members(), consensus.identity.memberId, {

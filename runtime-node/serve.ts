@@ -52,6 +52,9 @@ export async function serve(settings: Settings, reread: () => Settings, warnings
   const { taken, ignored } = etcdVariables(process.env);
   if (taken.length > 0) logger.info(`settings are taken from ${taken.join(", ")}; flags and variables with QUORATE_ take precedence`);
   for (const one of ignored) logger.warn(`${one}; the variable is ignored`);
+  // Joining can wait indefinitely, and the first process of a container ignores signals that have no handler.
+  const abandonStart = (): never => process.exit(0);
+  if (settings.join !== undefined) process.on("SIGTERM", abandonStart).on("SIGINT", abandonStart);
   let server: RunningServer;
   try {
     server = await startServer(settings, { logger, rootPassword: rootPasswordIn(process.env, (warning) => logger.warn(warning)) });
@@ -82,6 +85,7 @@ export async function serve(settings: Settings, reread: () => Settings, warnings
     process.exit(0);
   });
   endOnSignals(server, logger);
+  process.off("SIGTERM", abandonStart).off("SIGINT", abandonStart);
   const { urls, dataDirectory, serving } = server;
   await Promise.resolve(); // lets the handler above run first, if the member's own log already has its removal
   if (removed) return;

@@ -58,7 +58,7 @@ export interface RunningServer {
 }
 
 /**
- * Starts a member.
+ * Starts a member. With the setting `join` and no data, it first waits until the cluster has added it.
  * @param given omitted settings have their defaults. With `"listen-client-urls": []`, no client port is opened
  * @param options or just a logger
  * @throws ConfigError for invalid settings or options, unusable certificates or the data directory of an etcd, QuorateError `damaged`,
@@ -84,7 +84,7 @@ export async function startServer(given: Partial<Settings>, options: ServerOptio
       : await (await import("./backup/start-backups.ts")).prepareBackups(settings, process.env);
   const cleanup = new CleanupStack();
   try {
-    const local = await openMember(settings, resolveLimits(settings, logger), logger, cleanup);
+    const local = await openMember(settings, resolveLimits(settings, logger), logger, cleanup, rootPassword);
     const backups = startBackups?.(local, cleanup);
     const metrics = lazyMetrics(local.scheduler, cleanup, async () => ({ ...metricsSources(local, apis, await listening), backups }));
     const securing = rootPassword === undefined ? undefined : enableAuthentication(local.replica, rootPassword, logger);

@@ -25,6 +25,9 @@ export interface BootstrapOptions {
   readonly onNotice: (message: string, details: Record<string, unknown>) => void;
 }
 
+/** The cluster ID that a member reports while it has no data and waits to join. */
+export const NO_CLUSTER = "0";
+
 /** How many times a joining member tries to reach the cluster, and the pause between attempts. */
 const JOIN_ATTEMPTS = 30;
 const JOIN_RETRY_MS = 1_000;
@@ -87,7 +90,7 @@ async function askFounders(
 ): Promise<JoinResponse[]> {
   const results = await Promise.allSettled(urls.map((url) => fetchMembers(url)));
   return results.flatMap((result, at) => {
-    if (result.status === "rejected") return [];
+    if (result.status === "rejected" || result.value.clusterId === NO_CLUSTER) return [];
     if (result.value.clusterId !== clusterId) throw errSecondCluster(urls[at]!, result.value.clusterId);
     return [result.value];
   });
@@ -98,8 +101,8 @@ function errSecondCluster(url: string, clusterId: string): QuorateError {
     "failedPrecondition",
     "otherCluster",
     `the peer at ${url} belongs to cluster ${hexId(clusterId)}, and this member would found a second cluster beside it. ` +
-      "To join that cluster, add this member to it (quorate member add), then start it with an empty data directory and " +
-      "--initial-cluster-state existing (Helm: clusterState=existing). To replace that cluster, stop its members first. " +
+      "To join that cluster, start this member with an empty data directory and --join, or run quorate member add and use " +
+      "--initial-cluster-state existing. To replace that cluster, stop its members first. " +
       "All founders of a cluster need the same --initial-cluster and --initial-cluster-token, and the same backup if they restore one",
     { url, clusterId },
   );
@@ -123,7 +126,14 @@ function refuseSecondBootstrap(responses: readonly JoinResponse[], memberId: str
 }
 
 async function join(options: BootstrapOptions, known: Identity | null): Promise<Beginning> {
-  const response = await fetchFromAnyPeer(options);
+  return beginAsAdded(options, await fetchFromAnyPeer(options), known);
+}
+
+/**
+ * Finds this member in a peer's member list.
+ * @throws QuorateError notAdded, alreadyStarted
+ */
+export function beginAsAdded(options: BootstrapOptions, response: JoinResponse, known: Identity | null): Beginning {
   const members = membersIn(response);
   const self =
     known === null
@@ -166,7 +176,9 @@ async function fetchFromAnyPeer(options: BootstrapOptions): Promise<JoinResponse
     problems.length = 0;
     for (const url of urls) {
       try {
-        return await options.fetchMembers(url);
+        const response = await options.fetchMembers(url);
+        if (response.clusterId !== NO_CLUSTER) return response;
+        problems.push(`${url}: it is waiting to join`);
       } catch (error) {
         problems.push(`${url}: ${error instanceof Error ? error.message : String(error)}`);
       }

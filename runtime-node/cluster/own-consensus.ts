@@ -2,7 +2,7 @@
 import { DEFAULT_LIMITS, type Limits } from "../../core/raft/limits.ts";
 import type { LogStorage } from "../../core/replica/log-storage-port.ts";
 import { RaftConsensus } from "../../core/replica/raft-consensus.ts";
-import { bootstrapMember, refuseSecondCluster } from "./bootstrap.ts";
+import { type BootstrapOptions, bootstrapMember, refuseSecondCluster } from "./bootstrap.ts";
 import { peerLog } from "./peer-log.ts";
 import { peerTransport } from "./peer-transport.ts";
 import { initialCluster } from "../config/config.ts";
@@ -27,6 +27,7 @@ export function consensusOf(
   storage: LogStorage,
   logger: Logger,
   peers: { readonly tls: MemberTls | undefined; readonly connectionsMax: number; readonly logBytes: number },
+  rootPassword: string | undefined,
 ): { consensus: RaftConsensus; transport: ReturnType<typeof peerTransport>; checkFounders: () => Promise<void> } {
   const identity = {
     clusterId: () => consensus.identity.clusterId,
@@ -51,22 +52,22 @@ export function consensusOf(
     defer: setImmediate,
     seed: randomSeed(),
     limits: { electionTicks, diskStallTicks: 2 * electionTicks, ...logLimitsOf(peers.logBytes) },
-    begin: (known) => {
+    begin: async (known) => {
       wasEmpty = true;
-      return bootstrapMember(
-        {
-          state: settings["initial-cluster-state"],
-          initialCluster: initialCluster(settings),
-          name: settings.name,
-          token: settings["initial-cluster-token"],
-          peerUrls: settings["initial-advertise-peer-urls"],
-          fetchMembers: (url) => transport.fetchMembers(url),
-          newDiskId: randomId,
-          sleep: sleepMs,
-          onNotice: (message, details) => logger.info(details, message),
-        },
-        known,
-      );
+      const bootstrap: BootstrapOptions = {
+        state: settings["initial-cluster-state"],
+        initialCluster: initialCluster(settings),
+        name: settings.name,
+        token: settings["initial-cluster-token"],
+        peerUrls: settings["initial-advertise-peer-urls"],
+        fetchMembers: (url) => transport.fetchMembers(url),
+        newDiskId: randomId,
+        sleep: sleepMs,
+        onNotice: (message, details) => logger.info(details, message),
+      };
+      if (settings.join === undefined) return bootstrapMember(bootstrap, known);
+      const { joinCluster } = await import("./join.ts"); // it loads the client, which other starts do not need
+      return joinCluster({ settings, bootstrap, peers, rootPassword, logger }, known);
     },
     onRepairs: (repairs) => repairs.forEach((repair) => logger.warn(repair)),
     onNotice,

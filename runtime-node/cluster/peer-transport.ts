@@ -2,8 +2,10 @@
 import type { PeerTls } from "../../adapters/tcp-transport/peer-tls.ts";
 import { TcpTransport } from "../../adapters/tcp-transport/tcp-transport.ts";
 import { parseClientUrl } from "../config/client-url.ts";
+import { errNoLeader } from "../../core/errors.ts";
 import type { Start } from "../../core/replica/log-storage-port.ts";
 import type { Settings } from "../config/settings.ts";
+import { NO_CLUSTER } from "./bootstrap.ts";
 import type { PeerLog } from "./peer-log.ts";
 
 /** Bandwidth limit for sending one snapshot to a peer, so that heartbeats and log entries are not delayed. */
@@ -40,4 +42,30 @@ export function peerTransport(settings: Settings, identity: PeerIdentity, log: P
     onPeer: (peer, problem) => log.onPeer(peer, problem),
     ...(tls === undefined ? {} : { tls }),
   });
+}
+
+/**
+ * Opens the peer port of a member that waits to join. It reports that the member has no data, and refuses everything else.
+ * @returns a function that closes the port
+ */
+export async function listenAsEmpty(settings: Settings, connections: PeerConnections): Promise<() => Promise<void>> {
+  const nobody = { clusterId: () => NO_CLUSTER, id: () => "0", boot: () => 0, diskId: () => "0", starts: () => [], amnesiac: () => false };
+  // Refusals are expected: the cluster keeps dialling the member's former self.
+  const ignore = (): void => {};
+  const refuse = (): never => {
+    throw errNoLeader();
+  };
+  const transport = peerTransport(settings, nobody, { onRefused: ignore, onPeer: ignore }, connections);
+  await transport.start({
+    greet: () => ({ clusterId: NO_CLUSTER, members: [], configIndex: 0 }),
+    admit: () => ({ kind: "stranger", message: "this member is waiting to join" }),
+    message: () => false,
+    call: refuse,
+    readSnapshot: refuse,
+    refusedByPeer: ignore,
+    unreachable: ignore,
+    gone: ignore,
+  });
+  await transport.listen();
+  return () => transport.stop();
 }

@@ -53,6 +53,12 @@ const SETTINGS = {
     "initial-advertise-peer-urls": httpUrls()
       .default(["http://localhost:2380"])
       .describe("Addresses at which other members reach this one."),
+    join: httpUrls()
+      .optional()
+      .describe(
+        "Client URLs of a cluster to which this member adds itself while it has no data, replacing its former self after a lost disk. " +
+          "Credentials and certificates come from the variables of the client commands, or from ETCD_ROOT_PASSWORD.",
+      ),
     "initial-cluster": text("MEMBERS", "NAME=URL,NAME=URL… with this member's --name and --initial-advertise-peer-urls among them")
       .optional()
       .describe(
@@ -307,6 +313,7 @@ const SETTINGS = {
 
 /** Settings that etcd does not have. */
 const OURS: ReadonlySet<string> = new Set([
+  "join",
   "upgrade-hold",
   "trust-copied-data",
   "service-check-hosts",
