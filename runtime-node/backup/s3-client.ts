@@ -7,13 +7,13 @@ import { setTimeout as pause } from "node:timers/promises";
 import { AwsV4Signer } from "aws4fetch";
 import { QuorateError } from "../../core/errors.ts";
 import { ConfigError } from "../config/config-error.ts";
+import { causeOf, describeRefusal, textOf } from "./aws-responses.ts";
+import { type Credentials, findCredentials } from "./s3-credentials.ts";
 
 /** Time for sending a request, and for each chunk of a response. A part of 8 MiB needs 0.6 Mbit/s. */
 const IDLE_MS = 120_000;
 /** Pauses before a request is repeated after a lost connection or an error of the service. */
 const RETRY_MS: readonly number[] = [200, 1_000, 3_000];
-/** A page of 1,000 keys of 1,024 bytes fits. */
-const TEXT_BYTES_MAX = 8 << 20;
 
 export interface S3Options {
   readonly bucket: string;
@@ -45,30 +45,23 @@ export class S3Client {
   /** The URL of the bucket, without a slash at the end. */
   readonly url: string;
   readonly #bucket: string;
-  readonly #signing: { accessKeyId: string; secretAccessKey: string; sessionToken?: string; region: string; service: "s3" };
+  readonly #region: string;
+  readonly #credentials: Credentials;
   readonly #retryMs: readonly number[];
 
   /** @throws ConfigError for missing credentials, or an invalid endpoint or region */
   constructor({ bucket, environment, retryMs = RETRY_MS, ...given }: S3Options) {
     // Secrets that were made from files often end with a line break.
     const variable = (name: string): string | undefined => environment[name]?.trim() || undefined;
-    const required = (name: string): string => {
-      const value = variable(name);
-      if (value !== undefined) return value;
-      throw new ConfigError(`s3://${bucket} needs credentials in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, but ${name} is not set`);
-    };
     const region = given.region ?? variable("AWS_REGION") ?? "us-east-1";
     if (!/^[\w-]+$/.test(region)) throw new ConfigError(`the S3 region is ${JSON.stringify(region)}; expected a name such as eu-west-1`);
-    const sessionToken = variable("AWS_SESSION_TOKEN");
-    this.url = bucketUrl(bucket, region, given.endpoint ?? variable("AWS_ENDPOINT_URL"));
+    const endpoint = given.endpoint ?? variable("AWS_ENDPOINT_URL");
+    this.url = bucketUrl(bucket, region, endpoint);
     this.#bucket = bucket;
-    this.#signing = {
-      accessKeyId: required("AWS_ACCESS_KEY_ID"),
-      secretAccessKey: required("AWS_SECRET_ACCESS_KEY"),
-      ...(sessionToken === undefined ? {} : { sessionToken }),
-      region,
-      service: "s3",
-    };
+    this.#region = region;
+    // A token that is meant for another service must not be sent to Amazon.
+    const isAmazon = endpoint === undefined || /\.amazonaws\.com(\.cn)?$/.test(new URL(endpoint).hostname);
+    this.#credentials = findCredentials({ bucket, variable, stsUrl: isAmazon ? `https://${amazonHost("sts", region)}` : endpoint });
     this.#retryMs = retryMs;
   }
 
@@ -93,6 +86,7 @@ export class S3Client {
         const reply = await this.#sendOnce(request);
         if (reply.status < 300) return reply;
         isTemporary = reply.status >= 500 || reply.status === 429;
+        if (reply.status === 400 || reply.status === 403) this.#credentials.invalidate?.();
         throw this.#refusal(request, reply.status, await textOf(reply.chunks));
       } catch (error) {
         const delayMs = this.#retryMs[attempt];
@@ -108,7 +102,8 @@ export class S3Client {
     const url = `${this.url}/${key.split("/").map(encode).join("/")}${search.length === 0 ? "" : "?"}${search.join("&")}`;
     // The service then refuses a damaged body. Buckets with Object Lock require this header.
     const checksum = body === undefined ? {} : { "content-md5": await md5Of(body) };
-    const { headers } = await new AwsV4Signer({ ...this.#signing, method, url, headers: checksum }).sign();
+    const signing = { ...(await this.#credentials.key(signal)), region: this.#region, service: "s3" };
+    const { headers } = await new AwsV4Signer({ ...signing, method, url, headers: checksum }).sign();
     const ended = new AbortController();
     const idle = setTimeout(() => ended.abort(new Error(`no response for ${IDLE_MS / 1_000} s`)), IDLE_MS).unref();
     const fail = (error: unknown): never => {
@@ -138,14 +133,13 @@ export class S3Client {
   }
 
   #refusal(request: S3Request, status: number, text: string): QuorateError {
-    const said = [status, ...elementsIn(text, "Code"), ...elementsIn(text, "Message")].join(" ").slice(0, 500);
     const advice =
       status === 403
-        ? " (check AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and their permissions)"
+        ? ` (check ${this.#credentials.advice})`
         : status >= 300 && status < 400
           ? " (check --backup-s3-region and --backup-s3-endpoint)"
           : "";
-    return this.#failure(request, `the service replied ${said}${advice}`, status === 404 ? "notFound" : "unavailable");
+    return this.#failure(request, describeRefusal(status, text) + advice, status === 404 ? "notFound" : "unavailable");
   }
 
   #failure({ method, key }: S3Request, why: string, reason: "notFound" | "unavailable" = "unavailable"): QuorateError {
@@ -154,9 +148,12 @@ export class S3Client {
   }
 }
 
+const amazonHost = (service: "s3" | "sts", region: string): string =>
+  `${service}.${region}.amazonaws.com${region.startsWith("cn-") ? ".cn" : ""}`;
+
 function bucketUrl(bucket: string, region: string, endpoint: string | undefined): string {
   if (endpoint === undefined) {
-    const host = `s3.${region}.amazonaws.com${region.startsWith("cn-") ? ".cn" : ""}`;
+    const host = amazonHost("s3", region);
     // Amazon's certificate does not cover host names with further dots.
     return /^[a-z0-9-]+$/.test(bucket) ? `https://${bucket}.${host}` : `https://${host}/${bucket}`;
   }
@@ -178,32 +175,4 @@ async function md5Of(body: Uint8Array): Promise<string> {
     hash.update(body.subarray(at, at + sliceBytes));
   }
   return hash.digest("base64");
-}
-
-async function textOf(chunks: AsyncIterable<Uint8Array>): Promise<string> {
-  const all: Uint8Array[] = [];
-  let bytes = 0;
-  for await (const chunk of chunks) {
-    all.push(chunk);
-    if ((bytes += chunk.length) > TEXT_BYTES_MAX) break;
-  }
-  return Buffer.concat(all).toString();
-}
-
-/** The error of `fetch` only says "fetch failed". */
-function causeOf(error: unknown): string {
-  if (error instanceof AggregateError) return error.errors.map(causeOf).join("; ");
-  if (!(error instanceof Error)) return String(error);
-  return error.cause === undefined ? error.message : causeOf(error.cause);
-}
-
-const ENTITIES: Readonly<Record<string, string>> = { amp: "&", lt: "<", gt: ">", quot: '"', apos: "'" };
-
-/** The texts of the XML elements of a name that have no children. The responses of S3 need no more of a parser. */
-export function elementsIn(xml: string, name: string): string[] {
-  return [...xml.matchAll(new RegExp(`<${name}>([^<]*)</${name}>`, "g"))].map(([, text]) =>
-    text!.replaceAll(/&(?:#(\d{1,5}|x[0-9a-fA-F]{1,4})|(\w+));/g, (whole, code?: string, entity?: string) =>
-      code === undefined ? (ENTITIES[entity!] ?? whole) : String.fromCodePoint(Number(`0${code}`)),
-    ),
-  );
 }

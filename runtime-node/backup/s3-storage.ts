@@ -1,8 +1,9 @@
 /** Backups under a prefix in a bucket. A file larger than one part is a multipart upload, so that only one part is in memory. */
 import { QuorateError, isQuorateError } from "../../core/errors.ts";
+import { elementsIn } from "./aws-responses.ts";
 import type { BackupStorage, StoredFile } from "./backup-storage.ts";
 import type { BucketUrl } from "./bucket-url.ts";
-import { S3Client, type S3Options, elementsIn } from "./s3-client.ts";
+import { S3Client, type S3Options } from "./s3-client.ts";
 
 /** S3 needs at least 5 MiB, and R2 needs parts of equal size. */
 export const PART_BYTES = 8 << 20;
