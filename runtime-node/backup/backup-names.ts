@@ -56,23 +56,33 @@ export function seriesOf(backups: readonly StoredBackup[], series: Series): Stor
   return backups.filter((one) => isSameSeries(one, series)).toSorted((a, b) => b.revision - a.revision || b.timeMs - a.timeMs);
 }
 
+/** Whether a backup is of a restored cluster, and its revision shows that this cluster was not restored from `other` or a later state. */
+export const hasDiverged = (backup: BackupName, other: BackupName): boolean =>
+  backup.cluster !== other.cluster && backup.revision > BUMP_REVISION_DEFAULT && backup.revision < other.revision + BUMP_REVISION_DEFAULT;
+
+/** Whether a series began after an earlier one had ended, and from its last state. Both are sorted newest first. */
+function continues(later: readonly StoredBackup[], earlier: readonly StoredBackup[]): boolean {
+  const [first, last] = [later.at(-1)!, earlier[0]!];
+  // Writes to namespaces do not change the revision in a name, so it may fit several states.
+  const isAmbiguous = earlier.some(({ revision, bytes }) => revision === last.revision && bytes !== last.bytes);
+  const isLater = earlier.every(({ timeMs }) => timeMs <= first.timeMs);
+  return first.cluster !== last.cluster && first.revision >= last.revision + BUMP_REVISION_DEFAULT && isLater && !isAmbiguous;
+}
+
 /**
- * Chooses the series to restore: the latest one, if its cluster evidently was restored after all others had ended.
+ * Chooses the series to restore: the latest one, if each series continues the one before it.
  * @param backups at least one, oldest first
  * @param locate returns the path or URL of a file
  * @returns its backups, newest first
- * @throws QuorateError `conflict` if the latest series may be that of an unrelated cluster, or of one that was started empty by accident
+ * @throws QuorateError `conflict` if the latest series may lack writes of another
  */
 export function latestSeries(backups: readonly StoredBackup[], locate: (name: string) => string): StoredBackup[] {
-  const latest = seriesOf(backups, backups.at(-1)!);
-  const [newest, oldest] = [latest[0]!, latest.at(-1)!];
-  const isPredecessor = ({ cluster, timeMs, revision }: StoredBackup): boolean =>
-    cluster !== newest.cluster && timeMs <= oldest.timeMs && newest.revision > Math.max(revision, BUMP_REVISION_DEFAULT);
-  if (backups.every((one) => isSameSeries(one, newest) || isPredecessor(one))) return latest;
-  const lastOfEach = new Map(backups.map((one) => [`${one.cluster}-${one.series}`, one]));
-  const choices = [...lastOfEach.values()].map((one) => `\n  ${locate(seriesOf(backups, one)[0]!.name)}`);
+  const oneOfEach = new Map(backups.map((one) => [`${one.cluster}-${one.series}`, one]));
+  const all = [...oneOfEach.values()].map((one) => seriesOf(backups, one));
+  if (all.every((series, at) => at === 0 || continues(series, all[at - 1]!))) return all.at(-1)!;
+  const choices = all.map(([newest]) => `\n  ${locate(newest!.name)}`);
   const message =
-    "these backups are from different clusters, or from one that was started again without its data. " +
+    "these backups are from different clusters, or from one that was started again without its data or from an earlier backup. " +
     `Name the one that you want; the number after "r" is its revision. The newest of each are:${choices.join("")}`;
   throw new QuorateError("failedPrecondition", "conflict", message);
 }

@@ -226,6 +226,18 @@ test("a recovered cluster begins a series of its own at once, which a restore th
   expect(await withPlainBackup(dir, {}, (path) => readFileSync(path))).toEqual(readFileSync(join(dir, files()[5]!)));
 });
 
+test("a cluster that was restored from an earlier backup keeps its first one, so that a restore still sees the divergence", async () => {
+  const members = new Members();
+  await members.hours(3);
+  members.clusterId = "22136";
+  members.state.raiseRevision(1_000_002);
+  for (const id of members.running.keys()) members.start(id);
+  await members.after(1_000);
+  await members.hours(6);
+  expect(revisions()).toEqual([2, 3, 4, 1_000_002, 1_000_006, 1_000_007, 1_000_008]);
+  await expect(withPlainBackup(dir, {}, (path) => path)).rejects.toMatchObject({ reason: "conflict" });
+});
+
 test("retention removes what a crash left of this series, but no other file, and nothing if all are kept", async () => {
   const members = new Members({ kept: 0 });
   await members.hours(1);

@@ -10,7 +10,7 @@ import { hexId } from "../../core/bytes/hex-id.ts";
 import { QuorateError } from "../../core/errors.ts";
 import type { Clock } from "../../core/replica/clock-port.ts";
 import type { Replica } from "../../core/replica/replica.ts";
-import { type StoredBackup, backupsAmong, formatName, isSameSeries, parseName, seriesOf } from "./backup-names.ts";
+import { type StoredBackup, backupsAmong, formatName, hasDiverged, isSameSeries, parseName, seriesOf } from "./backup-names.ts";
 import type { BackupRecord } from "./backup-record.ts";
 import { type BackupStorage, PART_SUFFIX } from "./backup-storage.ts";
 import type { FileCipher } from "./encryption.ts";
@@ -207,8 +207,11 @@ export class BackupSchedule implements BackupStats {
       const unfinished = name.endsWith(PART_SUFFIX) ? parseName(name.slice(0, -PART_SUFFIX.length)) : undefined;
       return this.#unverified.has(name) || (unfinished !== undefined && isSameSeries(unfinished, record));
     };
-    const others = seriesOf(backupsAmong(files), record).filter(({ name }) => name !== verified && !isLeftover(name));
+    const backups = backupsAmong(files);
+    const others = seriesOf(backups, record).filter(({ name }) => name !== verified && !isLeftover(name));
     const old = kept === 0 ? [] : others.slice(kept - 1);
+    // Later revisions would hide from `latestSeries` that the histories have diverged, so the first backup stays as evidence.
+    if (old.length > 0 && backups.some((other) => hasDiverged(old.at(-1)!, other))) old.pop();
     for (const { name } of [...files.filter((file) => isLeftover(file.name)), ...old.toReversed()]) await storage.remove(name, signal);
     this.#unverified.clear();
   }

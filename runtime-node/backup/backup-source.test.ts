@@ -95,6 +95,7 @@ test.each([
   ["is empty", { cluster: "b", revision: 1 }, 30],
   ["has overtaken the old one without a restore", { cluster: "b", revision: 900 }, 30],
   ["has the same ID", { revision: 2_000_000 }, 30],
+  ["was restored from an earlier backup", { cluster: "b", revision: 1_000_010 }, 30],
   ["ran at the same time", { cluster: "b", revision: 2_000_000 }, 15],
 ])("no backup is chosen if the latest cluster %s", async (_, name, firstHour) => {
   add(10, plain);
@@ -102,6 +103,22 @@ test.each([
   for (const hour of [firstHour, 40]) add(hour, plain, { series: "00000002", ...name });
   await expect(read(store)).rejects.toMatchObject({ reason: "conflict", message: expect.stringContaining(old) as string });
   expect((await read(old)).isPlain).toBe(true);
+});
+
+test("a chain of restores is followed, but not two restores of one backup", async () => {
+  add(10, plain);
+  add(20, plain, { cluster: "b", revision: 1_000_010 });
+  const last = add(30, plain, { cluster: "c", revision: 2_000_010 });
+  expect((await read(store)).notices).toEqual([expect.stringContaining("skipping the backups of earlier clusters"), `using ${last}`]);
+  add(40, plain, { cluster: "d", revision: 2_000_015 });
+  await expect(read(store)).rejects.toMatchObject({ reason: "conflict", message: expect.stringContaining(last) as string });
+});
+
+test("no backup is chosen if a cluster may come from either of two that differ only in their namespaces", async () => {
+  add(10, plain, { revision: 1 });
+  add(20, Buffer.concat([plain, plain]), { revision: 1 });
+  add(30, plain, { cluster: "b", revision: 1_000_001 });
+  await expect(read(store)).rejects.toMatchObject({ reason: "conflict" });
 });
 
 test("the program age reads our files, and we read its files", async ({ skip }) => {

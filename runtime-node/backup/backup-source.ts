@@ -115,6 +115,8 @@ async function copyNewest(storage: BackupStorage, path: string, options: SourceO
   const backups = backupsAmong(await storage.list());
   if (backups.length === 0) throw errNoBackups(storage);
   const series = latestSeries(backups, (name) => storage.locate(name));
+  if (series.length < backups.length)
+    options.onNotice?.("skipping the backups of earlier clusters, from which this one appears to be restored: see quorate snapshot list");
   for (const backup of series) {
     try {
       await copy(storage, backup.name, path, options);
