@@ -46,7 +46,7 @@ test("each finding stays on one line, whatever characters names contain", () => 
   expect(incidentLines(REPORT).map(({ what, state, found }) => `${state} ${what}: ${found}`)).toEqual([
     `warning cluster: b cannot be reached from a. This began at ${AT}. Everything works. Start b.`,
     "bad alarm of member b: NOSPACE",
-    "warning member a: leader, version 0.1.0, 3 log entries behind, 1 MiB of data, 2,048 MiB free, writes took up to 12 ms, clock 5.0 s behind; the disk hangs",
+    "warning member a: leader, version 0.1.0, 3 log entries behind, 1 MiB allocated on disk, 2,048 MiB free, writes took up to 12 ms, clock 5.0 s behind; the disk hangs",
     `warning member b: not reachable since ${AT}: refused`,
     "ok member c: follower",
     `warning service api/1\ufffd2: critical: timeout since ${AT}`,
@@ -61,4 +61,11 @@ test("each finding stays on one line, whatever characters names contain", () => 
 test("the file names the reporting member and the time, also for an earlier release", () => {
   const { time: _, alarms: __, failing: ___, held: ____, still: _____, ...earlier } = REPORT;
   expect(incidentText(earlier, SINCE)).toMatch(new RegExp(`^Quorate, as seen by member a at ${AT}\\n\\nwarning cluster: `));
+});
+
+test("the upgrade hold is reported with its end, and with a warning if the upgrade is overdue", () => {
+  const lineAt = (time: number) =>
+    incidentLines({ ...REPORT, time, upgradeHoldEndsAt: 3_600_000 }).find(({ what }) => what === "upgrade hold");
+  expect(lineAt(0)).toMatchObject({ state: "ok", found: expect.stringContaining("ends at 1970-01-01T01:00:00.000Z") as string });
+  expect(lineAt(4_000_000)).toMatchObject({ state: "warning", found: expect.stringContaining("not complete") as string });
 });

@@ -46,6 +46,8 @@ export interface Incident {
   readonly namespaceJobs?: readonly { readonly namespace: string; readonly count: number }[];
   /** Apps with a token that has expired or expires within 30 days. */
   readonly expiringApps?: readonly { readonly name?: string; readonly expiresAt: number }[];
+  /** When the upgrade hold ends, in milliseconds since 1970. Absent once the upgrade is complete. */
+  readonly upgradeHoldEndsAt?: number;
   readonly seenBy: string;
   readonly time?: number;
   readonly version: string;
@@ -101,6 +103,16 @@ export function expiringAppLines({ expiringApps = [], time = 0 }: Partial<Incide
   }));
 }
 
+/** A line on the upgrade hold, if there is one. */
+export function upgradeHoldLines({ upgradeHoldEndsAt: endsAt, time = 0 }: Partial<Incident>): readonly IncidentLine[] {
+  if (endsAt === undefined) return [];
+  const isOverdue = endsAt <= time;
+  const found = isOverdue
+    ? `ended at ${exact(endsAt)}, but the upgrade is not complete yet. All members must be running the new release`
+    : `ends at ${exact(endsAt)}. Until then you can return to the earlier release, and some new features are unavailable`;
+  return [{ what: "upgrade hold", state: isOverdue ? "warning" : "ok", found }];
+}
+
 /** All lines of the report: problems first, then general information. */
 export function incidentLines(incident: Incident): readonly IncidentLine[] {
   const { members, alarms = [], namespaceAlarms = [], failing, held, still, jobs, namespaceJobs = [] } = incident;
@@ -143,6 +155,7 @@ export function incidentLines(incident: Incident): readonly IncidentLine[] {
     ...(jobs?.first ?? []).map((job) => ({ what: jobTitle(job), state: "warning" as const, found: job.problem })),
     ...more(jobs, "jobs have stopped or keep failing"),
     ...expiringAppLines(incident),
+    ...upgradeHoldLines(incident),
     ...namespaceJobs.map(({ namespace, count }) => ({
       what: `namespace ${namespace}`,
       state: "warning" as const,
@@ -193,7 +206,7 @@ function memberText(member: IncidentMember): string {
     role,
     `version ${version}`,
     `${lag.toLocaleString("en")} log entries behind`,
-    `${mebibytes(diskBytes)} of data`,
+    `${mebibytes(diskBytes)} allocated on disk`,
     ...(freeBytes === undefined ? [] : [`${mebibytes(freeBytes)} free`]),
     `writes took up to ${slowestWriteMs} ms`,
     `clock ${clockSkewText(aheadMs)}`,

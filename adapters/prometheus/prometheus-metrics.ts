@@ -78,6 +78,11 @@ function addServer(page: Page, { replica, health, version, etcdVersion, certific
     etcdVersion.cluster.replace(/\.0$/, ""),
   );
   page.info("quorate_build_info", "Version of Quorate.", "version", () => version);
+  page.gauge(
+    "quorate_upgrade_hold_end_timestamp_seconds",
+    "When the upgrade hold ends, in seconds since 1970; 0 if there is none.",
+    () => (replica.status().upgradeHoldEndsAt ?? 0) / 1_000,
+  );
   page.gauge("quorate_raft_term", "Current Raft term.", () => replica.status().term);
   page.labelled(
     "gauge",

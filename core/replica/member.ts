@@ -35,6 +35,8 @@ export interface MemberStatus {
   readonly startedAt: number;
   /** When the current leader was elected, in milliseconds since 1970. */
   readonly leaderSince: number;
+  /** When the upgrade hold ends, in milliseconds since 1970. Set from the upgrade of the last member until the upgrade is complete. */
+  readonly upgradeHoldEndsAt?: number | undefined;
 }
 
 /** Attributes of a command besides its body. */

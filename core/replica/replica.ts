@@ -570,6 +570,7 @@ export class Replica implements Member {
       problems,
       startedAt: this.#startedAt,
       leaderSince: this.#leadership.since,
+      upgradeHoldEndsAt: this.#versionMonitor.holdEndsAt(),
     };
   }
 

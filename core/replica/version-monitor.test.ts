@@ -70,8 +70,19 @@ test("a newer version takes effect when every member has supported it for the ho
 
 test("a new cluster cannot be downgraded, so it neither waits nor logs an upgrade", () => {
   for (const member of Object.values(members)) member.meta = { ...member.meta, rulesSince: ALWAYS };
+  expect(monitor.holdEndsAt()).toBeUndefined();
   run(2_000);
   expect([store.rules, logs]).toEqual([LATEST_STATE_VERSION, []]);
+});
+
+test("the end of the hold is known from the upgrade of the last member until the upgrade is complete", () => {
+  const upgraded = members[2]!.meta;
+  members[2]!.meta = { boot: 1 };
+  expect(monitor.holdEndsAt()).toBeUndefined();
+  members[2]!.meta = { ...upgraded, rulesSince: BEGIN_MS + 1_000 };
+  expect(monitor.holdEndsAt()).toBe(BEGIN_MS + 1_000 + HOLD_MS);
+  run(HOLD_MS + 2_000);
+  expect(monitor.holdEndsAt()).toBeUndefined();
 });
 
 test("a joining member does not restart the hold time", () => {

@@ -53,17 +53,32 @@ export class VersionMonitor {
     if (!mayBeNew && now - this.#checkedAt < CHECK_INTERVAL_MS) return;
     this.#checkedAt = now;
     this.#logRaised();
-    const { consensus, store, storeMs, newest, atOnce, holdMs, raise } = this.#options;
+    const { consensus, store, storeMs, atOnce, holdMs, raise } = this.#options;
     const members = consensus.members();
-    const since = Math.max(...members.map(({ meta }) => meta.rulesSince ?? Infinity));
+    const { known, since } = this.#supportedBy(members);
     const leftMs = since + holdMs - storeMs();
-    const known = Math.min(newest, ...members.map(({ meta }) => meta.rules ?? FIRST_STATE_VERSION));
     const isUrgent = leftMs > 0 && store.rules < Math.min(known, atOnce);
     const next = isUrgent ? Math.min(known, atOnce) : known;
     if (!leading || next <= store.rules || now - this.#raisedAt < RETRY_MS || !this.#areRunning(members)) return;
     if (leftMs > 0 && !(isUrgent && Number.isFinite(since))) return this.#announce(next, leftMs);
     this.#raisedAt = now;
     raise(next);
+  }
+
+  /** See `MemberStatus.upgradeHoldEndsAt`. */
+  holdEndsAt(): number | undefined {
+    const { consensus, store, newest, holdMs } = this.#options;
+    if (store.rules >= newest || holdMs === Infinity) return undefined;
+    const { known, since } = this.#supportedBy(consensus.members());
+    return known > store.rules && since !== ALWAYS && Number.isFinite(since) ? Math.ceil(since + holdMs) : undefined;
+  }
+
+  /** The newest version that all members support, and the time since which they do. */
+  #supportedBy(members: readonly ConsensusMember[]): { readonly known: number; readonly since: number } {
+    return {
+      known: Math.min(this.#options.newest, ...members.map(({ meta }) => meta.rules ?? FIRST_STATE_VERSION)),
+      since: Math.max(...members.map(({ meta }) => meta.rulesSince ?? Infinity)),
+    };
   }
 
   /** Whether the start that each member has published is the one that responds. It may have been restarted with an earlier release. */

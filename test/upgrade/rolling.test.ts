@@ -9,6 +9,7 @@ import { ask, base64, callV3, callV3Until, changeMembers } from "../cluster/http
 import { WAIT_TIMEOUT_MS } from "../helpers/wait-timeout.ts";
 import { FIRST_RELEASE, NEEDS_HISTORY, hasRelease, unpackRelease } from "../helpers/release.ts";
 import { Cluster } from "../helpers/start-cluster.ts";
+import { runCommand } from "../helpers/run-command.ts";
 import { QUORATE_SCRIPT } from "../helpers/start-quorate.ts";
 import { untilTrue } from "../helpers/until-ready.ts";
 
@@ -101,6 +102,19 @@ async function expectSameState(cluster: Cluster): Promise<void> {
   expect(new Set(hashes).size, `the hashes ${hashes.join()}`).toBe(1);
 }
 
+/** The metric and `quorate doctor` agree that the hold ends in about 72 hours. */
+async function expectHoldReported(url: string): Promise<void> {
+  const readEndMs = async (): Promise<number> => {
+    const page = await (await fetch(`${url}/metrics`)).text();
+    return Math.round(1_000 * Number(/^quorate_upgrade_hold_end_timestamp_seconds (\S+)$/m.exec(page)![1]));
+  };
+  await untilTrue(async () => (await readEndMs()) > 0, { what: () => "the hold has begun" });
+  const endMs = await readEndMs();
+  expect(Math.round((endMs - Date.now()) / 3_600_000)).toBe(72);
+  const { stdout } = await runCommand(process.execPath, [QUORATE_SCRIPT, "doctor", "--endpoints", url]);
+  expect(stdout).toContain(`upgrade hold: ends at ${new Date(endMs).toISOString()}`);
+}
+
 describe.skipIf(!hasRelease(FIRST_RELEASE))(`a cluster of the first release (${NEEDS_HISTORY})`, () => {
   test(
     "is upgraded one member at a time under load, and back until the upgrade is complete",
@@ -130,6 +144,7 @@ describe.skipIf(!hasRelease(FIRST_RELEASE))(`a cluster of the first release (${N
       };
       try {
         await replaceAll("this");
+        await expectHoldReported(cluster.urls[0]!);
         await replaceAll("first");
         hold = "0s";
         await replaceAll("this");

@@ -1,7 +1,14 @@
 /** Problems that need attention, the worst first, each with a link to its page. */
 import { isQuorateError } from "../../../client/client.ts";
 import type { Diagnosis } from "../../../client/diagnosis.ts";
-import { type Incident, type IncidentJob, expiringAppLines, failingJobsText, jobTitle } from "../../../client/incident.ts";
+import {
+  type Incident,
+  type IncidentJob,
+  expiringAppLines,
+  failingJobsText,
+  jobTitle,
+  upgradeHoldLines,
+} from "../../../client/incident.ts";
 import { useMemo } from "preact/hooks";
 import { waitQueuesOf, waitsIn, displayName } from "../../../core/recipes/locks/holders.ts";
 import { kindPrefix } from "../../../core/recipes/names.ts";
@@ -108,7 +115,12 @@ const notAll = (count: number, page: "queues" | "config"): readonly Problem[] =>
       ];
 
 /** Known problems of the applications that use the store. */
-function useWork(): { readonly problems: readonly Problem[]; readonly isKnown: boolean; readonly error: unknown } {
+function useWork(): {
+  readonly problems: readonly Problem[];
+  readonly report: Partial<Incident>;
+  readonly isKnown: boolean;
+  readonly error: unknown;
+} {
   const keys = useKeys(PREFIXES);
   const queues = useLive({ prefix: kindPrefix("queues") }, queueStates, { paceMs: PACE_MS });
   const rollouts = useLive({ prefix: CONFIG }, rolloutsNow, { paceMs: PACE_MS });
@@ -127,6 +139,7 @@ function useWork(): { readonly problems: readonly Problem[]; readonly isKnown: b
       ...queuesProblems(queues.value?.queues ?? []),
       ...rolloutsProblems(rollouts.value?.rollouts ?? []),
     ],
+    report: report.value ?? {},
     isKnown: [keys, queues, rollouts, report].every(({ value, error }) => value !== undefined && error === undefined),
     error: keys.error ?? queues.error ?? rollouts.error ?? report.error,
   };
@@ -158,7 +171,7 @@ function clusterProblems({ members }: ClusterState, found: Diagnosis | undefined
 }
 
 export function Attention({ cluster }: { readonly cluster: ClusterState }) {
-  const { problems, isKnown, error } = useWork();
+  const { problems, report, isKnown, error } = useWork();
   const all = [...clusterProblems(cluster, diagnosis.value), ...problems].toSorted((a, b) => a.tone.localeCompare(b.tone));
   const isHealthy = all.length === 0 && cluster.alarms.length === 0 && isKnown && diagnosis.value !== undefined;
   return (
@@ -189,6 +202,11 @@ export function Attention({ cluster }: { readonly cluster: ClusterState }) {
         </ul>
       )}
       {all.length > SHOWN_MAX && <Nothing>and {counted(all.length - SHOWN_MAX, "more", "more")}</Nothing>}
+      {upgradeHoldLines(report).map(({ what, found }) => (
+        <Nothing key={what}>
+          The {what} {found}.
+        </Nothing>
+      ))}
     </section>
   );
 }

@@ -61,7 +61,7 @@ export const memberOut = z.object({
   since: z.int().optional().describe("When it was connected or lost, in milliseconds since 1970."),
   version: z.string().optional().describe("This and the following fields are missing if it does not respond."),
   lag: figure("Number of log entries that it has yet to apply."),
-  diskBytes: figure("Size of its data on disk."),
+  diskBytes: figure("Disk space of its log and snapshots, including preallocated space."),
   freeBytes: figure("Free space on that disk."),
   slowestWriteMs: figure("The longest time that a write to the log took in the last minute."),
   aheadMs: figure("How far its clock is ahead of this member's."),

@@ -101,6 +101,10 @@ const incident = operation("GET", "/v1/incident", () => ({
           .optional()
           .describe("For administrators of the default store: the number of such jobs in each namespace that has any."),
         expiringApps: z.array(expiringAppOut).optional().describe("Apps with a token that has expired or expires within 30 days."),
+        upgradeHoldEndsAt: z
+          .int()
+          .optional()
+          .describe("Until an upgrade of all members is complete: when its hold ends, in milliseconds since 1970."),
         seenBy: z.string().describe("ID of this member."),
         time: z.int().describe("Time of the report, in milliseconds since 1970."),
         version: z.string(),
@@ -140,6 +144,7 @@ const incident = operation("GET", "/v1/incident", () => ({
             ...(await reportJobs(services, caller, leader)),
             ...reportApps(services, caller),
           }),
+      upgradeHoldEndsAt: member.status().upgradeHoldEndsAt,
       seenBy: member.memberId,
       time: Math.floor(services.wallMs()),
       version: services.version,
