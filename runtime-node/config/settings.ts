@@ -264,7 +264,7 @@ const SETTINGS = {
     "backup-to": text("TARGET", "a directory, or s3://BUCKET/PREFIX")
       .optional()
       .describe(
-        "Directory or s3://BUCKET/PREFIX to which the leader writes scheduled backups. The credentials for S3 come from AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN. Use the same values for this group on each member.",
+        "Directory or s3://BUCKET/PREFIX to which the leader writes scheduled backups. The credentials for S3 come from AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN, or else from AWS_WEB_IDENTITY_TOKEN_FILE and AWS_ROLE_ARN. Use the same values for this group on each member.",
       ),
     "backup-every": duration().default("1h").describe("Time between two backups, at least 1s."),
     "backups-kept": whole(0, 1_000_000)

@@ -270,6 +270,7 @@ function report(restored: Restored, flags: RestoreFlags): string {
     `Restored into ${restored.directory}`,
     `Member ${hexId(restored.memberId)} of the new cluster ${hexId(restored.clusterId)}${before}`,
     `Revision ${revisionAfter}, ${history}`,
+    `Fencing tokens can repeat if more than ${revisionAfter - revisionBefore} writes followed this backup, or if an earlier restore has served clients since it was made. In that case, restore with a larger --bump-revision`,
     ...(restored.namespaces.length === 0
       ? []
       : [`Namespaces: ${restored.namespaces.join(", ")}. Members serve them if --namespaces is set`]),

@@ -124,6 +124,13 @@ class_name = "QuorateDirectory"
 tag = "v1"
 new_sqlite_classes = ["QuorateNamespace", "QuorateDirectory"]
 
+# To back up each changed namespace once a day, create a bucket and uncomment the binding:
+#   npx wrangler r2 bucket create quorate-backups
+# Give each deployment a bucket of its own.
+# [[r2_buckets]]
+# binding = "BACKUPS"
+# bucket_name = "quorate-backups"
+
 # The files of its web console, which is at /store/console. All other paths are those of your app.
 [assets]
 binding = "CONSOLE"
