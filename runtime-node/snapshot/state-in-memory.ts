@@ -17,7 +17,9 @@ export function savedInMemory(file: SavedFile, state: StateMachine): SavedState 
     namespaces: new Map(state.namespaces().map(([name, within]) => [name, savedInMemory(file, within)])),
     newest: () => state.range(readOf({ key: ZERO, end: ZERO })).kvs,
     newestOfNamespaces: () =>
-      state.namespaces().map(([name, within]) => ({ name, generation: within.generation, keys: savedInMemory(file, within).newest() })),
+      state
+        .namespaces()
+        .map(([name, within]) => ({ name, generation: within.state.parent!.generation, keys: savedInMemory(file, within).newest() })),
     snapshot: () => snapshotOf(state, { clusterId: "0", index: 0, term: 0 }, (source) => writeSnapshot(source)),
     renewed(position, bump) {
       resetForNewCluster(state, bump);
