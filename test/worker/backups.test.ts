@@ -30,6 +30,24 @@ describe.skipIf(workerd === undefined)("backups in a bucket (skipped where worke
     expect([await ask("GET", "/ns/copy/v1/kv/a"), await ask("GET", "/ns/orders/v1/kv/a")]).toMatchObject([{ text: "1" }, { text: "2" }]);
   });
 
+  test("run no schedules under another name until they are resumed", async () => {
+    const restore = async (name: string, query = "") =>
+      JSON.parse((await ask("PUT", `/admin/namespaces/${name}/snapshot?backup=jobs${query}`)).text) as object;
+    const schedule = async (name: string) => (await ask("GET", `/ns/${name}/v1/kv//quorate/schedules/tick`)).text;
+    const untilChanged = (name: string, before: string) =>
+      untilTrue(async () => (await schedule(name)) !== before, { what: () => `the schedule of ${name} runs` });
+    await ask("PUT", "/ns/jobs/v1/schedules/tick", JSON.stringify({ every: "1s", queue: "ticks", body: "" }));
+    await ask("POST", "/admin/namespaces/jobs/backups");
+    expect(await restore("paused")).toMatchObject({ paused: true, notice: expect.stringContaining("To resume") });
+    const saved = await schedule("paused");
+    expect(await restore("moved", "&drill=false")).toMatchObject({ paused: false });
+    expect(await restore("jobs")).toMatchObject({ paused: false });
+    for (const name of ["moved", "jobs", "jobs"]) await untilChanged(name, await schedule(name));
+    expect(await schedule("paused")).toBe(saved);
+    await ask("DELETE", "/ns/paused/v1/kv//quorate/restore/paused");
+    await untilChanged("paused", saved);
+  }, 60_000);
+
   test("are made on request, and unknown ones are refused by name", async () => {
     await ask("PUT", "/ns/now/v1/kv/a", "1");
     const made = await ask("POST", "/admin/namespaces/now/backups");

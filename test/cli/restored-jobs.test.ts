@@ -1,0 +1,103 @@
+/** What restored jobs send to the receivers of the original. Authentication is on. */
+import { once } from "node:events";
+import { existsSync } from "node:fs";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { join } from "node:path";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { StoreAt, quorate } from "../helpers/namespace-lab.ts";
+import { startQuorate } from "../helpers/start-quorate.ts";
+import { tempDir } from "../helpers/temp-dir.ts";
+
+const FLAGS = ["--namespaces", "*", "--push-hosts", "127.0.0.1"];
+const QUEUE = "/v1/queues/bills";
+const file = join(tempDir("backup"), "backup.snap");
+const received: string[] = [];
+const receiver = createServer((request, reply) => {
+  received.push(String(request.headers["webhook-id"]));
+  reply.end();
+});
+let origin: string;
+let original: Awaited<ReturnType<typeof startQuorate>>;
+/** The IDs with which the original has pushed the message in the backup, and all later ones. */
+let savedId: string;
+const laterIds = new Set<string>();
+
+const signIn = (url: string, name: string) => new StoreAt(url).in(name).as("root", "tenant");
+
+async function nextId(): Promise<string> {
+  if (received.length === 0) await once(receiver, "request");
+  return received.shift()!;
+}
+
+beforeAll(async () => {
+  await once(receiver.listen(0, "127.0.0.1"), "listening");
+  origin = `http://127.0.0.1:${(receiver.address() as AddressInfo).port}`;
+  original = await startQuorate({ flags: FLAGS });
+  const main = new StoreAt(original.url);
+  await main.in("earlier").put("a", "1");
+  // A name that was deleted once has another generation.
+  for (const method of ["PUT", "DELETE", "PUT"]) await main.json(method, "/admin/namespaces/orders", method === "PUT" ? {} : undefined);
+  const orders = await main.in("orders").secure("tenant");
+  await orders.json("PUT", `${QUEUE}/target`, { url: `${origin}/secret-path` });
+  await orders.json("POST", `${QUEUE}/target/pause`);
+  await orders.json("POST", QUEUE, {});
+  expect(await quorate("snapshot", "save", file, "--endpoints", main.url)).toMatchObject({ code: 0 });
+  await orders.json("POST", `${QUEUE}/target/resume`);
+  savedId = await nextId();
+  await expectNewId(orders);
+}, 60_000);
+afterAll(async () => {
+  await original.stop();
+  receiver.close();
+});
+
+async function expectNewId(store: StoreAt): Promise<void> {
+  await store.json("POST", QUEUE, {});
+  const id = await nextId();
+  expect([savedId, ...laterIds]).not.toContain(id);
+  laterIds.add(id);
+}
+
+async function expectPausedUntilResumed(copy: StoreAt): Promise<void> {
+  await copy.json("POST", `${QUEUE}/target/resume`);
+  const flags = ["--endpoints", copy.url, "--user", "root:tenant"];
+  expect((await quorate("doctor", ...flags)).stdout).toMatch(/restored\s+copy/);
+  expect(received).toEqual([]);
+  expect(await quorate("del", "/quorate/restore/paused", ...flags)).toMatchObject({ code: 0 });
+  expect(await nextId()).toBe(savedId);
+  await expectNewId(copy);
+}
+
+async function restoreCluster(...flags: readonly string[]) {
+  const [dataDir, backups] = [tempDir("restored"), join(tempDir("place"), "backups")];
+  const { code, stderr } = await quorate("snapshot", "restore", file, "--data-dir", dataDir, ...flags);
+  expect(code, stderr).toBe(0);
+  const server = await startQuorate({ dataDir, flags: [...FLAGS, "--backup-to", backups] });
+  onTestFinished(async () => void (await server.stop()));
+  return { stderr, backups, orders: await signIn(server.url, "orders") };
+}
+
+test("a namespace under another name is paused", async () => {
+  const { code, stderr } = await quorate("namespace", "restore", "copy", file, "--from", "orders", "--endpoints", original.url);
+  expect([code, stderr]).toEqual([0, expect.stringContaining("quorate del /quorate/restore/paused --endpoints URL/ns/copy")]);
+  await expectPausedUntilResumed(await signIn(original.url, "copy"));
+}, 60_000);
+
+test("a drill is paused, and writes no backups even after it is resumed", async () => {
+  const { stderr, backups, orders } = await restoreCluster("--drill");
+  expect(stderr).toContain("of orders are paused");
+  await expectPausedUntilResumed(orders);
+  expect(existsSync(backups)).toBe(false);
+}, 60_000);
+
+test("an ordinary restore lists its destinations and runs, with new IDs each time", async () => {
+  for (let run = 0; run < 2; run++) {
+    const { stderr, backups, orders } = await restoreCluster();
+    expect(stderr).toContain(`of orders will call: ${origin}\n`);
+    await orders.json("POST", `${QUEUE}/target/resume`);
+    expect(await nextId()).toBe(savedId);
+    await expectNewId(orders);
+    expect(existsSync(backups)).toBe(true);
+  }
+}, 90_000);
