@@ -338,7 +338,7 @@ function Members({ members }: Pick<Report, "members">) {
         "State",
         "Last seen",
         { number: "Lag" },
-        { number: "Data" },
+        { number: "Used disk" },
         { number: "Free disk" },
         { number: "Slowest write" },
         "Clock",
