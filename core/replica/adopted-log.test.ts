@@ -2,7 +2,7 @@
  * How a member starts with an existing log. A log written without Raft becomes that of a cluster with one member. The incomplete log of
  * a joining member never does, and does not make it campaign.
  */
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { MemoryLogDisk, MemoryLogStorage } from "../../adapters/memory/log-storage.ts";
 import { MemoryNetwork } from "../../adapters/memory/transport.ts";
 import { encodeConfig } from "../raft/config-change.ts";
@@ -28,7 +28,12 @@ function dataAt(index: number): Entry {
 }
 
 /** Starts a member with this content on its disk and without a connection to others. */
-async function started(hard: HardState, entries: readonly Entry[], snapshot: Config | null): Promise<RaftConsensus> {
+async function started(
+  hard: HardState,
+  entries: readonly Entry[],
+  snapshot: Config | null,
+  transport = new MemoryNetwork().transport(ID),
+): Promise<RaftConsensus> {
   const disk = new MemoryLogDisk();
   const before = new MemoryLogStorage(disk);
   await before.open();
@@ -41,7 +46,7 @@ async function started(hard: HardState, entries: readonly Entry[], snapshot: Con
   await before.close();
   const consensus = new RaftConsensus({
     storage: new MemoryLogStorage(disk),
-    transport: new MemoryNetwork().transport(ID),
+    transport,
     begin: () => Promise.reject(new Error("the log is not empty")),
     seed: 1,
     onNotice: () => {},
@@ -88,4 +93,11 @@ test("a joining member that restarts early campaigns only once its log names it 
   expect((await started({ term: 2, vote: null, commit: 3 }, [...past, learner], null)).raftStatus()?.role).toBe("follower");
   const voter = naming(5, { voters: ["1", "2", ID], outgoing: ["1", "2"] });
   expect((await started({ term: 2, vote: null, commit: 4 }, [...past, learner, voter], null)).raftStatus()?.role).toBe("preCandidate");
+});
+
+test("a joining member whose log names only the founder listens for peers, because another one may lead by now", async () => {
+  const transport = new MemoryNetwork().transport(ID);
+  const listen = vi.spyOn(transport, "listen");
+  await started({ term: 3, vote: null, commit: 51 }, [dataAt(51)], { ...EMPTY, voters: ["1"], meta: { "1": "{}" } }, transport);
+  expect(listen).toHaveBeenCalled();
 });

@@ -248,7 +248,9 @@ export class RaftConsensus implements Consensus {
     const isAlone = membersOf(status.config).length === 1;
     // The copy may predate the addition of other members. That only shows when they connect.
     if (isAlone && this.isAmnesiac) this.#starts.disown();
-    if (!isAlone || this.isAmnesiac) await this.#transport.listen();
+    // A member that restarts while it joins may only have the part of the log in which the founder was alone.
+    const isListed = membersOf(status.config).includes(this.identity.memberId);
+    if (!isAlone || !isListed || this.isAmnesiac) await this.#transport.listen();
     if (status.config.voters.length === 0) this.#transport.setPeers(beginning?.bootstrapPeers ?? []);
     this.#pump();
     // A sole voter need not wait for the election timeout.
