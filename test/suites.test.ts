@@ -1,8 +1,10 @@
 /** Every test belongs to one suite, every suite has a documented command, and `.ci/run` calls the commands that users do. */
-import { globSync, readFileSync } from "node:fs";
+import { execFileSync } from "node:child_process";
+import { globSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { PROJECT_ROOT } from "./helpers/start-quorate.ts";
+import { tempDir } from "./helpers/temp-dir.ts";
 import { RULES, SUITES, filesOf, findTests } from "./suites.ts";
 
 const read = (path: string): string => readFileSync(join(PROJECT_ROOT, path), "utf8");
@@ -24,9 +26,28 @@ test.each([...SUITES.filter((suite) => suite !== "quick"), "all"])("npm run test
   expect(read("docs/internals/contributing.md")).toContain(`\`npm run test:${suite}\``);
 });
 
+/** Runs `.ci/run` with mocks of the programs that install and test, and returns its npm commands before the closing report. */
+function traceCi(...args: string[]): string[] {
+  const bin = tempDir("ci");
+  const mocks = { npm: 'echo npm "$@"', "dpkg-query": "echo ok installed", micromamba: "", timeout: 'shift; "$@"' };
+  for (const [name, body] of Object.entries(mocks)) writeFileSync(join(bin, name), `#!/bin/sh\n${body}\n`, { mode: 0o755 });
+  const env = { PATH: `${bin}:/usr/bin:/bin`, TMPDIR: bin };
+  const lines = execFileSync(join(PROJECT_ROOT, ".ci/run"), args, { env, encoding: "utf8", stdio: "pipe" }).trim().split("\n");
+  expect(lines.pop()).toContain("closing-report.ts");
+  return lines;
+}
+
 test(".ci/run runs the second command of README.md, the format check and the integration tests, once each", () => {
   const second = [...read("README.md").matchAll(/^```sh\n(.*?)\n```$/gms)][1]![1]!;
   expect(second).toBe("npm ci && npm test");
-  const runs = [...read(".ci/run").matchAll(/\brun ".*?" "(.*)"/g)].map(([, command]) => command);
-  expect(runs).toEqual([second, "npm run format:check", expect.stringMatching(/ npm run test:integration$/)]);
+  expect(traceCi()).toEqual([...second.split(" && "), "npm run format:check", "npm run test:integration"]);
+});
+
+test("the workflows run each part of .ci/run for a change, and every suite at night", () => {
+  const readMatrix = (name: string): string[] => /suite: \[(.*)\]/.exec(read(`.github/workflows/${name}.yml`))![1]!.split(", ");
+  const [install, ...commands] = traceCi();
+  expect(readMatrix("ci").map((part) => traceCi(part))).toEqual(commands.map((command) => [install, command]));
+  expect(readMatrix("nightly")).toEqual(SUITES);
+  for (const suite of SUITES.slice(1)) expect(traceCi(suite)).toEqual([install, `npm run test:${suite}`]);
+  expect(() => traceCi("unknown")).toThrow("usage:");
 });

@@ -1,0 +1,30 @@
+name: Nightly
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+permissions:
+  contents: read
+jobs:
+  test:
+    strategy:
+      fail-fast: false
+      matrix:
+        suite: [quick, integration, clients, kubernetes, overload, mutation]
+    uses: ./.github/workflows/suite.yml
+    with:
+      suite: ${{ matrix.suite }}
+      nightly: true
+
+  simulation:
+    runs-on: ubuntu-latest
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 24
+      - run: npm ci && npm run sim -- --level all --minutes 60
