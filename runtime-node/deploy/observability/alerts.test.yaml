@@ -298,3 +298,30 @@ tests:
               summary: No backup has succeeded for two intervals
               description: Search the log of the leader for "backup failed".
               runbook: Monitor backups
+  - name: a healthy release hides neither the overdue backup nor the lost quorum of another
+    interval: 5m
+    input_series:
+      - { series: 'quorate_backup_interval_seconds{job="quorate",release="production"}', values: "3600x40" }
+      - { series: 'quorate_backup_interval_seconds{job="quorate",release="staging"}', values: "3600x40" }
+      - { series: 'quorate_backup_last_success_timestamp_seconds{job="quorate",release="production"}', values: "60x40" }
+      - { series: 'quorate_backup_last_success_timestamp_seconds{job="quorate",release="staging"}', values: "0+300x40" }
+      - { series: 'up{job="quorate",release="production",instance="a"}', values: "0x40" }
+      - { series: 'up{job="quorate",release="staging",instance="b"}', values: "1x40" }
+      - { series: 'up{job="quorate",release="staging",instance="c"}', values: "1x40" }
+    alert_rule_test:
+      - eval_time: 140m
+        alertname: QuorateBackupTooOld
+        exp_alerts:
+          - exp_labels: { severity: critical, job: quorate, release: production }
+            exp_annotations:
+              summary: No backup has succeeded for two intervals
+              description: Search the log of the leader for "backup failed".
+              runbook: Monitor backups
+      - eval_time: 10m
+        alertname: QuorateMajorityDown
+        exp_alerts:
+          - exp_labels: { severity: critical, job: quorate, release: production }
+            exp_annotations:
+              summary: "Quorum lost: nothing can be written"
+              description: "1 members do not answer, and the others are not a majority."
+              runbook: Quorum lost

@@ -1,4 +1,5 @@
 # Alert rules for Prometheus. The members are scraped as job="quorate", each at /metrics (of --listen-metrics-urls where that is set).
+# The label `release` keeps clusters apart. The Helm chart sets it; otherwise add it to the targets if you have more than one cluster.
 # What to do about each is in a page of docs/operations, under the heading that `runbook` names. Most are in troubleshooting.md.
 groups:
   - name: quorate
@@ -20,7 +21,7 @@ groups:
           description: The others keep working as long as they are a majority.
           runbook: A member is lost
       - alert: QuorateMajorityDown
-        expr: count by (job) (up{job="quorate"} == 0) >= on (job) count by (job) (up{job="quorate"}) / 2
+        expr: count by (job, release) (up{job="quorate"} == 0) >= on (job, release) count by (job, release) (up{job="quorate"}) / 2
         for: 1m
         labels: { severity: critical }
         annotations:
@@ -29,9 +30,9 @@ groups:
           runbook: Quorum lost
       - alert: QuorateMajorityAtRisk
         expr: |
-          sum by (job) (up{job="quorate"})
-            == on (job) floor(max by (job) (quorate_members{job="quorate", kind="voter"}) / 2) + 1
-          and on (job) max by (job) (quorate_members{job="quorate", kind="voter"}) >= 3
+          sum by (job, release) (up{job="quorate"})
+            == on (job, release) floor(max by (job, release) (quorate_members{job="quorate", kind="voter"}) / 2) + 1
+          and on (job, release) max by (job, release) (quorate_members{job="quorate", kind="voter"}) >= 3
         for: 2m
         labels: { severity: critical }
         annotations:
@@ -47,11 +48,11 @@ groups:
           runbook: Frequent leader elections
       - alert: QuorateRequestsFail
         expr: |
-          sum by (job, instance) (rate(quorate_http_replies_total{job="quorate", status=~"5..", route!~"/health|/livez|/readyz"}[5m]))
-            / sum by (job, instance) (rate(quorate_http_replies_total{job="quorate", route!~"/health|/livez|/readyz"}[5m])) > 0.05
+          sum by (job, release, instance) (rate(quorate_http_replies_total{job="quorate", status=~"5..", route!~"/health|/livez|/readyz"}[5m]))
+            / sum by (job, release, instance) (rate(quorate_http_replies_total{job="quorate", route!~"/health|/livez|/readyz"}[5m])) > 0.05
           or
-          sum by (job, instance) (rate(grpc_server_handled_total{job="quorate", grpc_type="unary", grpc_code=~"Unavailable|Internal|DataLoss"}[5m]))
-            / sum by (job, instance) (rate(grpc_server_handled_total{job="quorate", grpc_type="unary"}[5m])) > 0.05
+          sum by (job, release, instance) (rate(grpc_server_handled_total{job="quorate", grpc_type="unary", grpc_code=~"Unavailable|Internal|DataLoss"}[5m]))
+            / sum by (job, release, instance) (rate(grpc_server_handled_total{job="quorate", grpc_type="unary"}[5m])) > 0.05
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -60,9 +61,9 @@ groups:
           runbook: Requests are slow or fail
       - alert: QuorateSlowRequests
         expr: |
-          histogram_quantile(0.99, sum by (job, instance, le) (rate(quorate_http_request_duration_seconds_bucket{job="quorate", route!="/metrics"}[5m]))) > 1
+          histogram_quantile(0.99, sum by (job, release, instance, le) (rate(quorate_http_request_duration_seconds_bucket{job="quorate", route!="/metrics"}[5m]))) > 1
           or
-          histogram_quantile(0.99, sum by (job, instance, le) (rate(grpc_server_handling_seconds_bucket{job="quorate"}[5m]))) > 1
+          histogram_quantile(0.99, sum by (job, release, instance, le) (rate(grpc_server_handling_seconds_bucket{job="quorate"}[5m]))) > 1
         for: 10m
         labels: { severity: warning }
         annotations:
@@ -89,7 +90,7 @@ groups:
       - alert: QuorateNetworkPartition
         expr: |
           quorate_peer_connected{job="quorate"} == 0
-            and on (job, To) label_replace(etcd_server_id{job="quorate"}, "To", "$1", "server_id", "(.+)")
+            and on (job, release, To) label_replace(etcd_server_id{job="quorate"}, "To", "$1", "server_id", "(.+)")
         for: 1m
         labels: { severity: critical }
         annotations:
@@ -106,7 +107,7 @@ groups:
           runbook: Requests are slow or fail
       - alert: QuorateSlowDisk
         expr: |
-          histogram_quantile(0.99, sum by (job, instance, le) (rate(etcd_disk_wal_fsync_duration_seconds_bucket{job="quorate"}[5m]))) > 0.5
+          histogram_quantile(0.99, sum by (job, release, instance, le) (rate(etcd_disk_wal_fsync_duration_seconds_bucket{job="quorate"}[5m]))) > 0.5
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -122,7 +123,7 @@ groups:
           description: When the quota is reached, writes are refused. Compact the history, delete keys, or raise --quota-backend-bytes.
           runbook: The store is full
       - alert: QuorateAlarm
-        expr: max by (job, alarm, member) (quorate_alarm{job="quorate"}) > 0
+        expr: max by (job, release, alarm, member) (quorate_alarm{job="quorate"}) > 0
         labels: { severity: critical }
         annotations:
           summary: "Alarm {{ $labels.alarm }} of member {{ $labels.member }}"
@@ -138,7 +139,7 @@ groups:
           description: Compact its history, delete keys, or raise --namespace-quota-bytes.
           runbook: The store is full
       - alert: QuorateNamespaceAlarm
-        expr: max by (job, namespace, exported_namespace, alarm) (quorate_namespace_alarm{job="quorate"}) > 0
+        expr: max by (job, release, namespace, exported_namespace, alarm) (quorate_namespace_alarm{job="quorate"}) > 0
         labels: { severity: critical }
         annotations:
           summary: "Alarm {{ $labels.alarm }} in namespace {{ or $labels.exported_namespace $labels.namespace }}"
@@ -168,7 +169,7 @@ groups:
           description: Beyond it, clients are refused. Find the client that uses so much, or give the member more memory.
           runbook: Requests are slow or fail
       - alert: QuoratePushFailing
-        expr: sum by (job) (rate(quorate_push_attempts_total{job="quorate", outcome!="delivered"}[10m])) / sum by (job) (rate(quorate_push_attempts_total{job="quorate"}[10m])) > 0.5
+        expr: sum by (job, release) (rate(quorate_push_attempts_total{job="quorate", outcome!="delivered"}[10m])) / sum by (job, release) (rate(quorate_push_attempts_total{job="quorate"}[10m])) > 0.5
         for: 15m
         labels: { severity: warning }
         annotations:
@@ -176,7 +177,7 @@ groups:
           description: Messages wait for their retries. GET /v1/targets shows the last error of each target.
           runbook: A job has stopped or keeps failing
       - alert: QuorateJobProblem
-        expr: max by (job, namespace, exported_namespace, kind) (quorate_job_problems{job="quorate"}) > 0
+        expr: max by (job, release, namespace, exported_namespace, kind) (quorate_job_problems{job="quorate"}) > 0
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -200,8 +201,8 @@ groups:
       # The timestamp is 0 if no backup has ever succeeded, which fires too.
       - alert: QuorateBackupTooOld
         expr: |
-          time() - max by (job) (quorate_backup_last_success_timestamp_seconds{job="quorate"})
-            > 2 * max by (job) (quorate_backup_interval_seconds{job="quorate"})
+          time() - max by (job, release) (quorate_backup_last_success_timestamp_seconds{job="quorate"})
+            > 2 * max by (job, release) (quorate_backup_interval_seconds{job="quorate"})
         for: 15m
         labels: { severity: critical }
         annotations:
@@ -209,7 +210,7 @@ groups:
           description: Search the log of the leader for "backup failed".
           runbook: Monitor backups
       - alert: QuorateBackupFailing
-        expr: sum by (job) (increase(quorate_backup_failures_total{job="quorate"}[30m])) >= 3
+        expr: sum by (job, release) (increase(quorate_backup_failures_total{job="quorate"}[30m])) >= 3
         labels: { severity: warning }
         annotations:
           summary: Backups fail repeatedly
