@@ -41,7 +41,7 @@ export type Purpose = Pick<Hello, "purpose" | "snapshot" | "offset">;
 export const ANY_MEMBER: NodeId = "0";
 
 /** Identity of a process that does not belong to a cluster yet. */
-const NON_MEMBER: Self = { clusterId: "0", from: "0", boot: 0, diskId: "0", rules: LATEST_STATE_VERSION };
+export const NON_MEMBER: Self = { clusterId: "0", from: "0", boot: 0, diskId: "0", rules: LATEST_STATE_VERSION };
 
 /** All addresses of a member refuse connections: its host is up, but the process is not running. */
 export class ConnectionRefusedError extends Error {

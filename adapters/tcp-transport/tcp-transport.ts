@@ -25,7 +25,7 @@ import type {
 } from "../../core/replica/transport-port.ts";
 import { LATEST_STATE_VERSION } from "../../core/store/state-machine-version.ts";
 import { type CallResponse, Calls, encodeError, errNotSent } from "./calls.ts";
-import { ANY_MEMBER, Dialler, ConnectionRefusedError, type Self } from "./dialler.ts";
+import { ANY_MEMBER, Dialler, ConnectionRefusedError, type Self, NON_MEMBER } from "./dialler.ts";
 import { FrameError } from "./frame.ts";
 import { HANDSHAKE_MS_MAX, HELLO_BYTES_MAX, Hello, type Welcome } from "./handshake.ts";
 import { Link, type LinkEvents, type PeerTraffic, noTraffic, SILENT_MS_MAX } from "./link.ts";
@@ -405,6 +405,7 @@ export class TcpTransport implements Transport {
   /** @returns why a connecting member is rejected. null: it is accepted */
   #check(hello: Hello): PeerRefusal | null {
     if (hello.purpose === "greeting") return null;
+    if (this.#options.clusterId() === NON_MEMBER.clusterId) return { kind: "stranger", message: "it has no data and is waiting to join" };
     if (hello.clusterId !== this.#options.clusterId()) return { kind: "stranger", message: "the cluster ID does not match" };
     if (hello.to !== this.#options.id()) return { kind: "stranger", message: "the member ID does not match" };
     return this.#admit(claimOf({ ...hello, id: hello.from }));
