@@ -39,6 +39,8 @@ export type ErrorReason =
   | "invalidAuthToken"
   | "invalidSortOption"
   | "issuerAway"
+  | "joinDelayed"
+  | "joinRefused"
   | "keyAbsent"
   | "keyNotFound"
   | "keyReused"
