@@ -33,8 +33,10 @@ export async function prepareBackups(
 ): Promise<(local: LocalMember, cleanup: CleanupStack) => BackupSchedule | undefined> {
   const file = join(settings["data-dir"], DRILL_FILE);
   if (existsSync(file)) {
-    return ({ onNotice }) =>
-      void onNotice("warn", "backups are off after a restore with --drill: to turn them on, delete this file and restart", { file });
+    return ({ onNotice }) => {
+      onNotice("warn", "backups are off after a restore with --drill: to turn them on, delete this file and restart", { file });
+      return undefined;
+    };
   }
   const recipients = settings["backup-recipient"];
   const newCipher = recipients === undefined ? undefined : await (await import("./encryption.ts")).cipherFor(recipients);
