@@ -92,6 +92,17 @@ describe.skipIf(!hasOpenssl() || etcdVersion() === undefined).each(SIDES)("certi
     );
   });
 
+  test("the JSON gateway ignores a certificate on request, and takes no rights from it", async () => {
+    const post = (path: string, body: object, ...flags: string[]) =>
+      curl("root", `/v3/${path}`, "-H", "Quorate-Ignore-Certificate: true", "-d", JSON.stringify(body), ...flags);
+    const put = { key: btoa("/other") };
+    expect(await post("kv/put", put)).toContain("CommonName of client");
+    if (side === "etcd") return; // the header is an extension
+    expect(await post("kv/put", put, "-H", "Authorization: wrong")).toContain("invalid auth token");
+    const [, token] = /"token":"(.+?)"/.exec(await post("auth/authenticate", { name: "bob", password: "pw" }))!;
+    expect(await post("kv/put", put, "-H", `Authorization: ${token}`)).toContain("permission denied");
+  });
+
   // etcd has separate users for v2, so this cannot be compared.
   test.skipIf(side === "etcd")("v2 uses the certificate if the request has no name and password", async () => {
     for (const version of ["--http1.1", "--http2"]) {

@@ -79,7 +79,7 @@ export function v3Routes({ services, watch, every, scheduler, ...options }: V3De
 /** Authenticates a request before its handler runs. */
 function authenticated(handle: Handler, { authenticator, onInternalError }: JsonOptions, acceptsPassword: boolean): Handler {
   return (request) => {
-    if (authenticator.hasUserCertificate(request)) return CERTIFICATE_IGNORED;
+    if (authenticator.hasUserCertificate(request) && !usesOtherCredentials(request)) return CERTIFICATE_IGNORED;
     const hasPassword = acceptsPassword && isLocalRead(request) && /^basic /i.test(request.header("authorization") ?? "");
     const preparing = hasPassword ? authenticator.acceptPassword(request) : authenticator.prepare(request);
     if (preparing === undefined) return handle(request);
@@ -88,6 +88,15 @@ function authenticated(handle: Handler, { authenticator, onInternalError }: Json
       (error: unknown) => v3Error(error, onInternalError, request),
     );
   };
+}
+
+/**
+ * Whether a client declares that its certificate is only for TLS, and logs in or sends a token. A joining member does so, because its only
+ * certificate usually has a common name. Clients of etcd do not send this header, and get etcd's refusal.
+ */
+function usesOtherCredentials(request: ApiRequest): boolean {
+  if (request.header("quorate-ignore-certificate") !== "true") return false;
+  return Boolean(request.header("authorization")) || request.path === "/v3/auth/authenticate";
 }
 
 function handlerOf(method: Method, { watch, scheduler }: Pick<V3Deps, "watch" | "scheduler">, options: JsonOptions): Handler {

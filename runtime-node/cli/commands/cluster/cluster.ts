@@ -45,7 +45,10 @@ export class Cluster {
 
   /** @throws ConfigError for unusable TLS files, CommandError without a password */
   static async open(settings: ClientSettings): Promise<Cluster> {
-    return new Cluster(await withPassword(settings), nodeFetch(await tlsOf(settings)));
+    const complete = await withPassword(settings);
+    const tls = await tlsOf(settings);
+    const net = nodeFetch(tls);
+    return new Cluster(complete, tls.cert === undefined ? net : ignoringCertificate(net));
   }
 
   private constructor(settings: ClientSettings, net: NodeFetch) {
@@ -236,6 +239,13 @@ export class Cluster {
       throw error;
     }
   }
+}
+
+/** Lets a password or token work at the JSON gateway, which otherwise refuses a client certificate that has a common name. */
+function ignoringCertificate(net: NodeFetch): NodeFetch {
+  const fetch: Fetch = (url, init) =>
+    net.fetch(url, { ...init, headers: { ...(init.headers as Record<string, string>), "quorate-ignore-certificate": "true" } });
+  return { ...net, fetch };
 }
 
 const basicOf = ({ name, password }: NonNullable<ClientSettings["login"]>): string =>
