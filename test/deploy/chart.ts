@@ -3,6 +3,8 @@ import { spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { IStatefulSet } from "kubernetes-models/apps/v1";
+import type { IJob } from "kubernetes-models/batch/v1";
+import type { IEnvVar } from "kubernetes-models/v1";
 import { parseAllDocuments } from "yaml";
 import { PAGES, codeBlocks } from "../docs/pages.ts";
 import { type CommandResult, runCommand } from "../helpers/run-command.ts";
@@ -42,6 +44,14 @@ export async function render(values: object = {}, release = "quorate"): Promise<
   if (code !== 0) throw new Error(stderr);
   return parseAllDocuments(stdout).map((document) => document.toJS() as Manifest);
 }
+
+export const hookIn = (manifests: readonly Manifest[]): IJob => manifests.find(({ kind }) => kind === "Job") as unknown as IJob;
+
+/** The value of a variable that refers to the ConfigMap. */
+export const configValueIn = (manifests: readonly Manifest[], { valueFrom }: IEnvVar): string | undefined =>
+  manifests.find(({ kind, metadata }) => kind === "ConfigMap" && metadata.name === valueFrom?.configMapKeyRef?.name)?.data![
+    valueFrom!.configMapKeyRef!.key
+  ];
 
 export const statefulSetIn = (manifests: readonly Manifest[]): IStatefulSet =>
   manifests.find(({ kind }) => kind === "StatefulSet") as unknown as IStatefulSet;

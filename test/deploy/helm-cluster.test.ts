@@ -2,6 +2,8 @@
 import { mkdirSync, readFileSync, readdirSync } from "node:fs";
 import { request } from "node:https";
 import { join } from "node:path";
+import { json } from "node:stream/consumers";
+import { setTimeout as sleep } from "node:timers/promises";
 import { connect } from "node:tls";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { Program } from "../clients/program.ts";
@@ -15,7 +17,15 @@ import { CLUSTER_DNS, LocalPods } from "./local-pods.ts";
 
 const CREDENTIALS = { AWS_ACCESS_KEY_ID: "key", AWS_SECRET_ACCESS_KEY: "secret" };
 const ALL = [0, 1, 2];
+const WRITE_INTERVAL_MS = 200;
 const hostOf = (pod: number): string => `quorate-${pod}.quorate-members.quorate.svc.cluster.local`;
+
+/** The parts of etcd's responses that the tests read. An error has none of them. */
+interface Reply {
+  readonly header?: { readonly cluster_id: string };
+  readonly token?: string;
+  readonly members?: readonly { readonly ID: string; readonly name?: string; readonly isLearner?: boolean }[];
+}
 
 /** Runs the page's commands that create Secrets, with a kubectl that only prints its arguments, and provides ways to use the members. */
 async function prepare() {
@@ -31,12 +41,13 @@ async function prepare() {
     pods.secrets.set(name!, Object.fromEntries(entries.map(([, kind, key, value]) => [key!, kind === "file" ? read(value!) : value!])));
   }
   const root = ["--user", `root:${read("root-password").trim()}`];
+  const certificate = ["--cert", join(home, "client.crt"), "--key", join(home, "client.key")];
   const quorate = (pod: number, ...args: readonly string[]): Promise<CommandResult> => {
     const address = ["--endpoints", `https://${hostOf(pod)}:${pods.port(pod, 2379)}`, "--cacert", join(home, "client-ca.crt")];
     return new Program(process.execPath, [QUORATE_SCRIPT, ...args, ...address], CLUSTER_DNS).ended;
   };
   const asRoot = async (pod: number, line: string): Promise<string> => {
-    const { code, stdout, stderr } = await quorate(pod, ...line.split(" "), ...root);
+    const { code, stdout, stderr } = await quorate(pod, ...line.split(" "), ...root, ...certificate);
     expect(code, `${line}: ${stderr}\n${pods.output()}`).toBe(0);
     return stdout;
   };
@@ -47,10 +58,20 @@ async function prepare() {
     const { readinessProbe } = statefulSetIn(manifests).spec!.template.spec!.containers[0]!;
     const outputs = await Promise.all(which.map((pod) => pods.start(manifests, pod)));
     for (const pod of which) await until(async () => (await probe(pod, readinessProbe!.httpGet!.path!))?.ok === true);
+    for (const pod of which) await pods.member(pod).until(/ready to serve/);
     return outputs;
   };
+  /** Calls etcd's JSON API. */
+  const post = (pod: number, path: string, body: object, token?: string): Promise<Reply> =>
+    new Promise((resolve, reject) => {
+      const address = { host: "127.0.0.1", port: pods.port(pod, 2379), servername: hostOf(pod), ca: read("client-ca.crt") };
+      const options = { ...address, agent: false, method: "POST", path: `/v3/${path}`, headers: token ? { authorization: token } : {} };
+      request(options, (reply) => resolve(json(reply) as Promise<Reply>))
+        .on("error", reject)
+        .end(JSON.stringify(body));
+    });
   const recipient = /age1\w+/.exec(read("backup.key"))![0];
-  return { pods, read, quorate, asRoot, until, probe, start, recipient };
+  return { pods, read, quorate, asRoot, until, probe, post, start, recipient };
 }
 
 /** Starts an S3 server with the bucket `backups`. */
@@ -71,11 +92,103 @@ async function backupWith(revision: number, directory: string, until: (condition
   return recent().sort().at(-2)!;
 }
 
-const revisionIn = (json: string): number => Number((JSON.parse(json) as { header: { revision: number } }).header.revision);
+const revisionIn = (text: string): number => Number((JSON.parse(text) as { header: { revision: number } }).header.revision);
 const missing = skipped("helm", "openssl", "age-keygen", "rclone");
 
 describe.skipIf(missing)(`members from the Helm chart${missing}`, () => {
-  test("use TLS and authentication, back up to S3, replace a member, and restore onto empty volumes", async () => {
+  test("grow from one to five under writes, lose a volume and shrink to three, as one cluster that loses no write", async () => {
+    const { pods, read, asRoot, until, probe, post, start } = await prepare();
+    const withReplicas = (replicas: number) => render({ replicas, backup: { to: "" } });
+    const [one, three, five] = [await withReplicas(1), await withReplicas(3), await withReplicas(5)];
+    const allowed = { code: 0 };
+    expect(await pods.runHook(one)).toMatchObject(allowed);
+    await start(one, [0]);
+    const logIn = (pod: number) => post(pod, "auth/authenticate", { name: "root", password: read("root-password").trim() });
+    const { header } = await logIn(0);
+    const tokens = new Map<number, string | undefined>();
+    /** Logs in again after an error, because a restart can end a token. */
+    const call = async (pod: number, path: string, body: object): Promise<Reply> => {
+      const token = tokens.get(pod) ?? (await logIn(pod)).token;
+      const reply = await post(pod, path, body, token);
+      tokens.set(pod, reply.header === undefined ? undefined : token);
+      return reply;
+    };
+
+    const [acknowledged, clusterIds, writtenTo] = [[] as string[], new Set<string>(), new Set<number>()];
+    const stopped = new AbortController();
+    onTestFinished(() => stopped.abort());
+    const writers = [0, 1, 2, 3, 4].map(async (pod) => {
+      for (let count = 0; !stopped.signal.aborted; count++) {
+        const key = `key-${pod}-${count}`;
+        // A pod that is down acknowledges nothing.
+        const reply = await call(pod, "kv/put", { key: btoa(key) }).catch(() => undefined);
+        if (reply?.header !== undefined) {
+          acknowledged.push(key);
+          clusterIds.add(reply.header.cluster_id);
+          writtenTo.add(pod);
+        }
+        await sleep(WRITE_INTERVAL_MS);
+      }
+    });
+    /** Waits until so many pods accept writes and vote. Returns the IDs of the members by name. */
+    const settled = async (count: number): Promise<Map<string | undefined, string>> => {
+      let members: NonNullable<Reply["members"]> = [];
+      writtenTo.clear();
+      await until(() => writtenTo.size >= count);
+      await until(async () => {
+        members = (await call(0, "cluster/member/list", {})).members ?? [];
+        return members.length === count && !members.some(({ isLearner }) => isLearner);
+      });
+      return new Map(members.map(({ name, ID }) => [name, ID]));
+    };
+    const startWaiting = async (manifests: readonly Manifest[], which: readonly number[]): Promise<void> => {
+      for (const pod of which) await pods.start(manifests, pod);
+      for (const pod of which) await pods.member(pod).until(/waiting to join/);
+    };
+    await settled(1);
+
+    // Two empty pods are a majority of three, and the only member with data is down.
+    await pods.stop([0]);
+    await startWaiting(three, [1, 2]);
+    await start(three, [0]);
+    await settled(3);
+
+    expect(await pods.runHook(five)).toMatchObject(allowed);
+    await start(five, [3, 4]);
+    const before = await settled(5);
+
+    await pods.stop([0]);
+    pods.deleteClaim("data-quorate-0");
+    writtenTo.clear();
+    await until(() => writtenTo.size >= 4);
+    for (const pod of [1, 2, 3, 4]) await until(async () => (await probe(pod, "/readyz"))?.ok === true);
+    expect(await pods.runHook(five)).toMatchObject({ code: 1, stdout: expect.stringContaining("quorate-0 is not ready") });
+    // The pod that founded the cluster is empty again, and reaches nobody who has data.
+    await pods.stop();
+    await startWaiting(five, [0]);
+    await start(five, [1, 2, 3, 4]);
+    expect((await settled(5)).get("quorate-0")).not.toBe(before.get("quorate-0"));
+
+    const refusal = await pods.runHook(three);
+    const removals = refusal.stdout.match(/member remove .*/g)!;
+    expect([refusal.code, removals]).toEqual([1, ["member remove quorate-4", "member remove quorate-3"]]);
+    for (const [at, line] of removals.entries()) {
+      await asRoot(0, line);
+      await pods.member(4 - at).ended;
+      await settled(4 - at);
+    }
+    expect(await pods.runHook(three)).toMatchObject(allowed);
+
+    stopped.abort();
+    await Promise.all(writers);
+    expect([...clusterIds]).toEqual([header!.cluster_id]);
+    for (const pod of ALL) {
+      const stored = new Set((await asRoot(pod, "get key- --prefix --keys-only")).split("\n"));
+      expect(acknowledged.filter((key) => !stored.has(key))).toEqual([]);
+    }
+  });
+
+  test("use TLS and authentication, back up to S3, and restore onto empty volumes", async () => {
     const { pods, read, quorate, asRoot, until, probe, start, recipient } = await prepare();
     const { endpoint, bucket } = await startS3();
     const values = { backup: { every: "2s", kept: 0, recipients: [recipient], s3: { endpoint } } };
@@ -96,14 +209,6 @@ describe.skipIf(missing)(`members from the Helm chart${missing}`, () => {
     const name = await backupWith(revision, join(bucket, "quorate"), until);
     expect(readFileSync(join(bucket, "quorate", name), "latin1")).toMatch(/^age-encryption\.org\/v1\n/);
 
-    await pods.stop([2]);
-    pods.deleteClaim("data-quorate-2");
-    await until(async () => (await Promise.all([0, 1].map((pod) => probe(pod, "/readyz")))).every((reply) => reply?.ok));
-    const replacement = PAGE_BLOCKS.find(({ code }) => code.includes("quorate member remove"))!.code.match(/(?<=^quorate ).*/gm)!;
-    for (const line of replacement) await asRoot(0, pods.withLocalPorts(line));
-    await start(await render({ ...values, clusterState: "existing" }), [2]);
-    expect(await asRoot(2, "get greeting")).toBe("greeting\nhello\n");
-
     await pods.stop();
     for (const pod of ALL) pods.deleteClaim(`data-quorate-${pod}`);
     const restore = { from: `s3://backups/quorate/${name}`, identitySecretName: "quorate-backup-key" };
@@ -120,23 +225,27 @@ describe.skipIf(missing)(`members from the Helm chart${missing}`, () => {
     expect(await asRoot(1, "get greeting")).toBe("greeting\nlater\n");
   });
 
-  test("back up to a shared volume and restore from it, and a second member can join", async () => {
+  test("back up to a shared volume and restore from it, and a second member can join where clients need a certificate", async () => {
     const { pods, asRoot, until, start } = await prepare();
-    const values = { replicas: 1, backup: { to: "", existingClaim: "shared", every: "1s", kept: 0, recipients: [] } };
+    const values = {
+      replicas: 1,
+      tls: { client: { requireCertificate: true } },
+      backup: { to: "", existingClaim: "shared", every: "1s", kept: 0, recipients: [] },
+    };
     await start(await render(values), [0]);
     const name = await backupWith(revisionIn(await asRoot(0, "put greeting hello -w json")), pods.claim("shared"), until);
     await pods.stop();
     pods.deleteClaim("data-quorate-0");
     await start(await render({ ...values, restore: { from: `/backups/${name}` } }), [0]);
-    await asRoot(0, pods.withLocalPorts(`member add quorate-1 --peer-urls https://${hostOf(1)}:2380`));
-    await start(await render({ ...values, replicas: 2, clusterState: "existing" }), [1]);
+    await start(await render({ ...values, replicas: 2 }), [1]);
     expect(await asRoot(1, "get greeting")).toBe("greeting\nhello\n");
   });
 
   test("refuse even local reads before a quorum has turned authentication on", async () => {
     const { pods, read } = await prepare();
     const statusWith = async (values: object): Promise<number | undefined> => {
-      await pods.start(await render({ backup: { to: "" }, ...values }), 0);
+      // Without --join, the member opens its client port before it has heard from the others.
+      await pods.start(await render({ backup: { to: "" }, extraEnv: [{ name: "QUORATE_JOIN", value: "" }], ...values }), 0);
       await pods.member(0).until(/"listening"/);
       const address = { host: "127.0.0.1", port: pods.port(0, 2379), servername: "quorate.quorate.svc", ca: read("client-ca.crt") };
       const status = await new Promise<number | undefined>((resolve, reject) => {

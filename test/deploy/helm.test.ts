@@ -3,17 +3,18 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { ServiceMonitor } from "@kubernetes-models/prometheus-operator/monitoring.coreos.com/v1";
 import { StatefulSet } from "kubernetes-models/apps/v1";
+import { Job } from "kubernetes-models/batch/v1";
 import { PodDisruptionBudget } from "kubernetes-models/policy/v1";
-import { ConfigMap, Service } from "kubernetes-models/v1";
+import { ConfigMap, Service, ServiceAccount } from "kubernetes-models/v1";
 import { describe, expect, test } from "vitest";
 import { parse as parseYaml } from "yaml";
 import { parseConfig } from "../../runtime-node/config/config-file.ts";
 import { readSettings, unknownVariables } from "../../runtime-node/config/config.ts";
 import { PROJECT_ROOT } from "../helpers/start-quorate.ts";
-import { CHART, type Manifest, helm, render, skipped, statefulSetIn } from "./chart.ts";
+import { CHART, type Manifest, configValueIn, helm, hookIn, render, skipped, statefulSetIn } from "./chart.ts";
 import { imageEnvironment } from "./local-pods.ts";
 
-const MODELS = { ConfigMap, PodDisruptionBudget, Service, ServiceMonitor, StatefulSet };
+const MODELS = { ConfigMap, Job, PodDisruptionBudget, Service, ServiceAccount, ServiceMonitor, StatefulSet };
 const OFF = { enabled: false };
 
 const VARIANTS: Readonly<Record<string, object>> = {
@@ -25,13 +26,14 @@ const VARIANTS: Readonly<Record<string, object>> = {
     backup: { to: "", kept: 3 },
     serviceMonitor: OFF,
     podDisruptionBudget: OFF,
+    upgradeCheck: OFF,
   },
   "everything optional": {
     replicas: 5,
     image: { tag: "1", pullSecrets: ["123"] },
     tls: { client: { requireCertificate: true }, peer: { allowedCommonName: "a: b" } },
     backup: { to: "", existingClaim: "shared", kept: 1_000_000, every: "1h30m" },
-    restore: { from: "/backups/a.snap.age", identitySecretName: "key" },
+    restore: { from: "/backups/a.snap.age", identitySecretName: "key", drill: true },
     settings: { "quota-backend-bytes": 8_589_934_592, namespaces: ["shop", "blog"] },
     persistence: { storageClass: "encrypted" },
     serviceMonitor: { labels: { release: "prometheus" } },
@@ -40,6 +42,13 @@ const VARIANTS: Readonly<Record<string, object>> = {
     tolerations: [{ key: "dedicated", operator: "Exists" }],
     priorityClassName: "high",
     podAnnotations: { a: "1" },
+    podLabels: { team: "a", "app.kubernetes.io/name": "other" },
+    podSecurityContext: { runAsUser: null, fsGroup: 2000 },
+    securityContext: { readOnlyRootFilesystem: false },
+    serviceAccount: { create: true, annotations: { "eks.amazonaws.com/role-arn": "role" } },
+    extraVolumes: [{ name: "extra", emptyDir: {} }],
+    extraVolumeMounts: [{ name: "extra", mountPath: "/extra" }],
+    updateStrategy: "OnDelete",
     extraEnv: [{ name: "QUORATE_LOG_LEVEL", value: "debug" }],
   },
 };
@@ -49,7 +58,7 @@ function settingsIn(manifests: readonly Manifest[]) {
   const { metadata, spec } = statefulSetIn(manifests);
   const { env, args } = spec!.template.spec!.containers[0]!;
   const name = `${metadata!.name}-0`;
-  const own = env!.map((one) => [one.name, (one.value ?? name).replace("$(QUORATE_NAME)", name)] as const);
+  const own = env!.map((one) => [one.name, (one.value ?? configValueIn(manifests, one) ?? name).replace("$(QUORATE_NAME)", name)] as const);
   const environment = { ...imageEnvironment(), ...Object.fromEntries(own) };
   expect(unknownVariables(environment)).toEqual([]);
   const file = parseConfig(manifests.find(({ kind }) => kind === "ConfigMap")!.data!["quorate.yaml"]!, "the ConfigMap");
@@ -101,6 +110,46 @@ describe.skipIf(skipped("helm"))(`the Helm chart${skipped("helm")}`, () => {
     );
     expect(scraped.map(({ metadata }) => [metadata.name, metadata.labels[jobLabel!]])).toEqual([[serviceName, "quorate"]]);
     expect(scraped[0]!.spec.ports!.map(({ name }) => name)).toContain(endpoints[0]!.port);
+    expect(endpoints[0]!.relabelings).toMatchObject([{ targetLabel: "release", replacement: "quorate/quorate" }]);
+    expect(hookIn(manifests).spec!.template.metadata!.labels).not.toMatchObject(template.metadata!.labels!);
+  });
+
+  test("customizes the pods, and keeps the fields that Kubernetes cannot change in an installed release", async () => {
+    const { template, replicas: _, updateStrategy, ...immutable } = statefulSetIn(await render(VARIANTS["everything optional"])).spec!;
+    const matchLabels = { "app.kubernetes.io/name": "quorate", "app.kubernetes.io/instance": "quorate" };
+    const claim = { accessModes: ["ReadWriteOnce"], storageClassName: "encrypted", resources: { requests: { storage: "10Gi" } } };
+    expect(immutable).toEqual({
+      serviceName: "quorate-members",
+      podManagementPolicy: "Parallel",
+      selector: { matchLabels },
+      volumeClaimTemplates: [{ metadata: { name: "data" }, spec: claim }],
+    });
+    expect(updateStrategy!.type).toBe("OnDelete");
+    expect(template.metadata!.labels).toEqual({ ...matchLabels, team: "a" });
+    expect(template.spec!.securityContext).not.toHaveProperty("runAsUser");
+    expect(template.spec).toMatchObject({
+      serviceAccountName: "quorate",
+      securityContext: { runAsNonRoot: true, fsGroup: 2000 },
+      containers: [{ securityContext: { readOnlyRootFilesystem: false, allowPrivilegeEscalation: false } }],
+    });
+    expect(template.spec!.volumes).toContainEqual({ name: "extra", emptyDir: {} });
+    expect(template.spec!.containers[0]!.volumeMounts).toContainEqual({ name: "extra", mountPath: "/extra" });
+    expect(template.spec!.initContainers![0]!.args).toContain("--drill");
+  });
+
+  test("keeps its defaults if --reuse-values leaves out the values that an earlier release did not have", async () => {
+    const added =
+      "enabled upgradeCheck updateStrategy serviceAccount podSecurityContext securityContext podLabels extraVolumes extraVolumeMounts";
+    expect(await render(Object.fromEntries(added.split(" ").map((name) => [name, null])))).toEqual(await render());
+  });
+
+  test("installs nothing when it is disabled", async () => {
+    expect(await render({ enabled: false, image: { repository: "" }, serviceAccount: { create: true } })).toEqual([]);
+  });
+
+  test("needs no Secret for a bucket if the pods have a service account", async () => {
+    const manifests = await render({ backup: { s3: { secretName: "" } }, serviceAccount: { name: "backups" } });
+    expect(statefulSetIn(manifests).spec!.template.spec!.serviceAccountName).toBe("backups");
   });
 
   test("restarts members for a new setting, but not for a change of membership", async () => {
@@ -130,6 +179,7 @@ describe.skipIf(skipped("helm"))(`the Helm chart${skipped("helm")}`, () => {
     [{ restore: { from: "s3://backups/quorate" } }, "must name one backup"],
     [{ restore: { from: "s3://backups/a.snap.age" } }, "identitySecretName is required"],
     [{ restore: { from: "/backups/a.snap" } }, "needs backup.existingClaim"],
+    [{ serviceAccount: { annotations: { a: "1" } } }, "needs serviceAccount.create"],
     [{ settings: { "peer-client-cert-auth": false } }, "settings.peer-client-cert-auth cannot be set"],
   ])("refuses %j", (values, message) => expect(render(values)).rejects.toThrow(message));
 });

@@ -11,11 +11,11 @@ import { freePorts } from "../helpers/free-port.ts";
 import type { CommandResult } from "../helpers/run-command.ts";
 import { PROJECT_ROOT, QUORATE_SCRIPT } from "../helpers/start-quorate.ts";
 import { tempDir } from "../helpers/temp-dir.ts";
-import { type Manifest, statefulSetIn } from "./chart.ts";
+import { type Manifest, configValueIn, hookIn, statefulSetIn } from "./chart.ts";
 
 type Files = Readonly<Record<string, string>>;
 
-const PODS_MAX = 4;
+const PODS_MAX = 9;
 const PORTS = [2379, 2380, 2381];
 export const CLUSTER_DNS = { NODE_OPTIONS: `--import=${pathToFileURL(join(import.meta.dirname, "cluster-dns.ts")).href}` };
 
@@ -73,6 +73,12 @@ export class LocalPods {
     return initOutput;
   }
 
+  /** Runs the hook that Helm runs before it applies the manifests. */
+  runHook(manifests: readonly Manifest[]): Promise<CommandResult> {
+    const { command, args } = hookIn(manifests).spec!.template.spec!.containers[0]!;
+    return new Program(command![0]!, [...command!.slice(1), ...args!.map((word) => this.withLocalPorts(word))], CLUSTER_DNS).ended;
+  }
+
   /** The process that a pod has last started. */
   member(pod: number): Program {
     return this.#running.get(pod)!;
@@ -120,8 +126,8 @@ export class LocalPods {
     for (const { secretRef } of container.envFrom ?? []) Object.assign(env, this.#secret(secretRef!.name!));
     const expand = (text: string): string =>
       text.replace(/\$\$|\$\((\w+)\)/g, (whole, variable?: string) => (variable === undefined ? "$" : (env[variable] ?? whole)));
-    for (const { name: variable, value, valueFrom } of container.env!)
-      env[variable] = valueFrom?.fieldRef?.fieldPath === "metadata.name" ? name : expand(value!);
+    for (const one of container.env!)
+      env[one.name] = one.valueFrom?.fieldRef?.fieldPath === "metadata.name" ? name : (configValueIn(manifests, one) ?? expand(one.value!));
     const [command, ...args] = [...(container.command ?? ["quorate"]), ...container.args!].map((word) => here(expand(word)));
     const local = Object.fromEntries(Object.entries(env).map(([variable, value]) => [variable, here(value)]));
     const PATH = `${this.#directory}:${process.env["PATH"]}`;

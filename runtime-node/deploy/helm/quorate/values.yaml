@@ -1,5 +1,8 @@
 # docs/operations/helm.md explains how to install, back up and restore. The chart creates no Secrets: it reads those that you name here.
 
+# With false, the chart installs nothing. For use as a dependency of another chart.
+enabled: true
+
 image:
   # Required. No image is published: build runtime-node/deploy/Dockerfile and push it to your registry.
   repository: ""
@@ -9,9 +12,9 @@ image:
   # Names of Secrets for the registry.
   pullSecrets: []
 
-# Number of members. Changing it on a running cluster is not enough to add or remove one: see the docs.
+# Number of members. New pods join by themselves. Before you lower it, run `quorate member remove` for the last pods.
 replicas: 3
-# What a member with an empty volume does: `new` founds a cluster, `existing` joins after `quorate member add`.
+# What happens if the volumes of all pods are empty: `new` founds a cluster, and `existing` never does.
 clusterState: new
 clusterDomain: cluster.local
 
@@ -31,7 +34,7 @@ tls:
 
 auth:
   enabled: true
-  # Secret with the first password of the user root.
+  # Secret with the password of the user root. Pods join with it, so update it when you change the password.
   secretName: ""
   passwordKey: password
 
@@ -48,7 +51,7 @@ backup:
     # Default: Amazon S3.
     endpoint: ""
     region: ""
-    # Secret with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and, if needed, AWS_SESSION_TOKEN.
+    # Secret with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and, if needed, AWS_SESSION_TOKEN. For IRSA, set `serviceAccount` instead.
     secretName: ""
 
 restore:
@@ -57,6 +60,8 @@ restore:
   # Secret with the private key of age, for an encrypted backup.
   identitySecretName: ""
   identityKey: identity
+  # Restore a copy that calls no webhooks and writes no backups.
+  drill: false
 
 # Further settings of the server, named as in docs/reference/configuration.md. A change restarts the members one by one.
 settings:
@@ -76,6 +81,32 @@ resources:
 podDisruptionBudget:
   enabled: true
 
+# A hook that refuses an upgrade which would stop pods that are still members, or restart a member while another is down.
+upgradeCheck:
+  enabled: true
+# With OnDelete, a pod is upgraded only when you delete it.
+updateStrategy: RollingUpdate
+
+serviceAccount:
+  create: false
+  # Default: the name of the StatefulSet with `create`, otherwise the default account of the namespace.
+  name: ""
+  # For IRSA: eks.amazonaws.com/role-arn.
+  annotations: {}
+
+# Set a field to null to remove it, such as the three IDs on OpenShift.
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 1000
+  runAsGroup: 1000
+  fsGroup: 1000
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: { type: RuntimeDefault }
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: { drop: [ALL] }
+
 # Needs the Prometheus Operator.
 serviceMonitor:
   enabled: false
@@ -89,5 +120,9 @@ nodeSelector: {}
 tolerations: []
 priorityClassName: ""
 podAnnotations: {}
+podLabels: {}
 # Further environment variables of the server, in the form of a container's `env`.
 extraEnv: []
+# In the form of a pod's `volumes` and a container's `volumeMounts`.
+extraVolumes: []
+extraVolumeMounts: []

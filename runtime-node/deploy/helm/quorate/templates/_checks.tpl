@@ -20,10 +20,17 @@
 {{- if and $values.backup.to $values.backup.existingClaim -}}
   {{- fail "set only one of backup.to and backup.existingClaim" -}}
 {{- end -}}
-{{- if and (hasPrefix "s3://" (or $values.backup.to $values.restore.from)) (not $values.backup.s3.secretName) -}}
-  {{- fail "backup.s3.secretName is required for a bucket: a Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY" -}}
+{{- if and (hasPrefix "s3://" (or $values.backup.to $values.restore.from)) (not (or $values.backup.s3.secretName (include "quorate.serviceAccount" .))) -}}
+  {{- fail "backup.s3.secretName is required for a bucket: a Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. For IRSA, set serviceAccount instead" -}}
+{{- end -}}
+{{- if and ($values.serviceAccount).annotations (not ($values.serviceAccount).create) -}}
+  {{- fail "serviceAccount.annotations needs serviceAccount.create" -}}
 {{- end -}}
 {{- with $values.restore.from -}}
+  {{- $running := (lookup "apps/v1" "StatefulSet" $.Release.Namespace (include "quorate.name" $)).spec -}}
+  {{- if and $running (lt (int ($running).replicas) (int $values.replicas)) (gt (int ($running).replicas) 0) -}}
+    {{- fail "remove restore.from before you raise replicas: the new pods would restore the backup instead of joining" -}}
+  {{- end -}}
   {{- if and (hasPrefix "/" .) (not $values.backup.existingClaim) -}}
     {{- fail "restore.from is in /backups, which needs backup.existingClaim" -}}
   {{- end -}}
@@ -36,7 +43,7 @@
   {{- end -}}
 {{- end -}}
 
-{{- $own := "^(name|data-dir|initial-.*|listen-(client|peer|metrics)-urls|advertise-client-urls|backups?-.*|(peer-)?(cert-file|key-file|client-cert-auth|trusted-ca-file|auto-tls)|peer-cert-allowed-cn|.*-transport-security)$" -}}
+{{- $own := "^(name|data-dir|initial-.*|join.*|listen-(client|peer|metrics)-urls|advertise-client-urls|backups?-.*|(peer-)?(cert-file|key-file|client-cert-auth|trusted-ca-file|auto-tls)|peer-cert-allowed-cn|.*-transport-security)$" -}}
 {{- range $name, $_ := $values.settings -}}
   {{- if regexMatch $own $name -}}
     {{- fail (printf "settings.%s cannot be set: the chart derives it from its other values" $name) -}}

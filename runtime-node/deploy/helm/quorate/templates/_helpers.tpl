@@ -1,3 +1,6 @@
+{{/* Non-empty unless `enabled` is false. Values added since the first release can be missing, after `helm upgrade --reuse-values`. */}}
+{{- define "quorate.enabled" -}}{{ if ne (toString (default (dict) .).enabled) "false" }}true{{ end }}{{- end -}}
+
 {{/* At most 52 characters, because Kubernetes appends a hash to the name of a StatefulSet in a label. */}}
 {{- define "quorate.name" -}}
 {{- ternary .Release.Name (printf "%s-quorate" .Release.Name) (contains "quorate" .Release.Name) | trunc 52 | trimSuffix "-" -}}
@@ -22,15 +25,47 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | quote }}
 {{- define "quorate.clientScheme" -}}{{ ternary "https" "http" .Values.tls.client.enabled }}{{- end -}}
 {{- define "quorate.peerScheme" -}}{{ ternary "https" "http" .Values.tls.peer.enabled }}{{- end -}}
 
-{{/* What the containers that restore and serve have in common. */}}
-{{- define "quorate.container" -}}
+{{/* Empty for the default account of the namespace. */}}
+{{- define "quorate.serviceAccount" -}}
+{{- with .Values.serviceAccount }}{{ if .name }}{{ .name }}{{ else if .create }}{{ include "quorate.name" $ }}{{ end }}{{ end -}}
+{{- end -}}
+
+{{/* What the pods of the members and of the upgrade check have in common. */}}
+{{- define "quorate.pod" -}}
+# Otherwise Kubernetes sets QUORATE_PORT and similar variables for the service, which are not settings of the server.
+enableServiceLinks: false
+automountServiceAccountToken: false
+{{- $defaults := dict "runAsNonRoot" true "runAsUser" 1000 "runAsGroup" 1000 "fsGroup" 1000 "fsGroupChangePolicy" "OnRootMismatch" "seccompProfile" (dict "type" "RuntimeDefault") }}
+securityContext: {{- .Values.podSecurityContext | default $defaults | toYaml | nindent 2 }}
+{{- with .Values.image.pullSecrets }}
+imagePullSecrets:
+  {{- range . }}
+  - name: {{ quote . }}
+  {{- end }}
+{{- end }}
+{{- with .Values.priorityClassName }}
+priorityClassName: {{ quote . }}
+{{- end }}
+{{- with .Values.nodeSelector }}
+nodeSelector: {{- toYaml . | nindent 8 }}
+{{- end }}
+{{- with .Values.tolerations }}
+tolerations: {{- toYaml . | nindent 8 }}
+{{- end }}
+{{- end -}}
+
+{{/* The image of every container, and its privileges. */}}
+{{- define "quorate.image" -}}
 image: {{ printf "%s:%s" .Values.image.repository (.Values.image.tag | default .Chart.AppVersion) | quote }}
 imagePullPolicy: {{ .Values.image.pullPolicy }}
+{{- $defaults := dict "allowPrivilegeEscalation" false "readOnlyRootFilesystem" true "capabilities" (dict "drop" (list "ALL")) }}
+securityContext: {{- .Values.securityContext | default $defaults | toYaml | nindent 2 }}
+{{- end -}}
+
+{{/* What the containers that restore and serve have in common. */}}
+{{- define "quorate.container" -}}
+{{ include "quorate.image" . }}
 resources: {{- toYaml .Values.resources | nindent 2 }}
-securityContext:
-  allowPrivilegeEscalation: false
-  readOnlyRootFilesystem: true
-  capabilities: { drop: [ALL] }
 {{- with .Values.backup.s3.secretName }}
 envFrom:
   - secretRef: { name: {{ quote . }} }
@@ -67,5 +102,8 @@ envFrom:
 - { name: config, mountPath: /etc/quorate/config, readOnly: true }
 {{- if .Values.backup.existingClaim }}
 - { name: backups, mountPath: /backups }
+{{- end }}
+{{- with .Values.extraVolumeMounts }}
+{{ toYaml . }}
 {{- end }}
 {{- end -}}

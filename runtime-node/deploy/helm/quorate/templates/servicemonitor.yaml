@@ -1,4 +1,4 @@
-{{- if .Values.serviceMonitor.enabled -}}
+{{- if and (include "quorate.enabled" .Values) .Values.serviceMonitor.enabled -}}
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
@@ -18,4 +18,7 @@ spec:
       interval: {{ .Values.serviceMonitor.interval }}
       # Otherwise the label "namespace" of Quorate's metrics would be renamed in favour of the Kubernetes namespace.
       honorLabels: true
+      # The alerts and the dashboard keep clusters apart by this label.
+      relabelings:
+        - { action: replace, targetLabel: release, replacement: "{{ .Release.Namespace }}/{{ .Release.Name }}" }
 {{- end }}

@@ -1,3 +1,4 @@
+{{- if include "quorate.enabled" .Values -}}
 apiVersion: v1
 kind: Service
 metadata:
@@ -26,3 +27,4 @@ spec:
     - { name: client, port: 2379, targetPort: client }
     - { name: peer, port: 2380, targetPort: peer }
     - { name: metrics, port: 2381, targetPort: metrics }
+{{- end }}

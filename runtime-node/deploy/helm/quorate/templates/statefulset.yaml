@@ -1,3 +1,4 @@
+{{- if include "quorate.enabled" .Values -}}
 {{- include "quorate.checks" . -}}
 apiVersion: apps/v1
 kind: StatefulSet
@@ -8,13 +9,19 @@ metadata:
 spec:
   replicas: {{ int .Values.replicas }}
   serviceName: {{ include "quorate.name" . }}-members
-  # On the first start, a majority must start together.
+  # No pod becomes ready without a majority, so they must start together.
   podManagementPolicy: Parallel
+  {{- if eq (toString .Values.updateStrategy) "OnDelete" }}
+  # Kubernetes has added a default `rollingUpdate`, which it refuses together with OnDelete.
+  updateStrategy: { type: OnDelete, rollingUpdate: null }
+  {{- else }}
+  updateStrategy: { type: RollingUpdate, rollingUpdate: { partition: 0 } }
+  {{- end }}
   selector:
     matchLabels: {{- include "quorate.selector" . | nindent 6 }}
   template:
     metadata:
-      labels: {{- include "quorate.selector" . | nindent 8 }}
+      labels: {{- merge (include "quorate.selector" . | fromYaml) (.Values.podLabels | default dict) | toYaml | nindent 8 }}
       annotations:
         # Leaves out the list of members and clusterState, so that replacing or adding one member does not restart the others.
         checksum/settings: {{ include "quorate.settings" . | sha256sum | quote }}
@@ -22,31 +29,10 @@ spec:
         {{- toYaml . | nindent 8 }}
         {{- end }}
     spec:
-      # Otherwise Kubernetes sets QUORATE_PORT and similar variables for the service, which are not settings of the server.
-      enableServiceLinks: false
-      automountServiceAccountToken: false
+      {{- include "quorate.pod" . | nindent 6 }}
       terminationGracePeriodSeconds: 30
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 1000
-        runAsGroup: 1000
-        fsGroup: 1000
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: { type: RuntimeDefault }
-      {{- with .Values.image.pullSecrets }}
-      imagePullSecrets:
-        {{- range . }}
-        - name: {{ quote . }}
-        {{- end }}
-      {{- end }}
-      {{- with .Values.priorityClassName }}
-      priorityClassName: {{ quote . }}
-      {{- end }}
-      {{- with .Values.nodeSelector }}
-      nodeSelector: {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.tolerations }}
-      tolerations: {{- toYaml . | nindent 8 }}
+      {{- with include "quorate.serviceAccount" . }}
+      serviceAccountName: {{ quote . }}
       {{- end }}
       {{- $selector := dict "matchLabels" (include "quorate.selector" . | fromYaml) }}
       {{- $sameNode := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" $selector }}
@@ -85,6 +71,9 @@ spec:
             - --data-dir=$(QUORATE_DATA_DIR)
             - --name=$(QUORATE_NAME)
             - --initial-advertise-peer-urls=$(QUORATE_INITIAL_ADVERTISE_PEER_URLS)
+            {{- if .Values.restore.drill }}
+            - --drill
+            {{- end }}
             {{- with .Values.backup.s3.endpoint }}
             - {{ printf "--backup-s3-endpoint=%s" . | quote }}
             {{- end }}
@@ -107,6 +96,17 @@ spec:
           # A flag, and given even without backups: releases that would ignore the root password do not know it, and refuse to start.
           args: [serve, "--backups-kept={{ if or .Values.backup.to .Values.backup.existingClaim }}{{ int .Values.backup.kept }}{{ else }}24{{ end }}"]
           env:
+            # An empty pod joins the others. The first pod founds the cluster only when all others report that they are empty too.
+            # Optional, so that the container can still restart during a rollback to a chart without this key.
+            - name: QUORATE_JOIN
+              valueFrom: { configMapKeyRef: { name: {{ include "quorate.name" . }}, key: join, optional: true } }
+            {{- if .Values.tls.client.enabled }}
+            - { name: QUORATE_CACERT, value: /etc/quorate/client-tls/ca.crt }
+            {{- end }}
+            {{- if .Values.tls.client.requireCertificate }}
+            - { name: QUORATE_CERT, value: /etc/quorate/client-tls/tls.crt }
+            - { name: QUORATE_KEY, value: /etc/quorate/client-tls/tls.key }
+            {{- end }}
             {{- include "quorate.env" . | nindent 12 }}
             {{- if .Values.auth.enabled }}
             # The member refuses all clients until it has turned authentication on.
@@ -117,11 +117,11 @@ spec:
             - { name: client, containerPort: 2379 }
             - { name: peer, containerPort: 2380 }
             - { name: metrics, containerPort: 2381 }
-          # At the start, the member reads its log. The larger the log, the longer this takes.
+          # At the start, the member reads its log or waits to join. A join continues after a restart.
           startupProbe:
             httpGet: { path: /livez, port: metrics }
             periodSeconds: 2
-            failureThreshold: 150
+            failureThreshold: 450
           livenessProbe:
             httpGet: { path: /livez, port: metrics }
             periodSeconds: 10
@@ -164,6 +164,9 @@ spec:
         - name: identity
           secret: { secretName: {{ quote .Values.restore.identitySecretName }} }
         {{- end }}
+        {{- with .Values.extraVolumes }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
   volumeClaimTemplates:
     - metadata:
         name: data
@@ -174,3 +177,4 @@ spec:
         {{- end }}
         resources:
           requests: { storage: {{ quote .Values.persistence.size }} }
+{{- end }}
