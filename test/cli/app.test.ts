@@ -159,7 +159,7 @@ describe.each(["a member", ...(workerd === undefined ? [] : ["a Worker"])])("on 
 
 test("the missing step is named", async () => {
   const server = await startQuorate();
-  onTestFinished(async () => void (await server.stop()));
+  onTestFinished(async () => await server.stop());
   expect((await run(server.url, "app create shop")).stderr).toContain("quorate auth enable");
   await secure(server);
   expect((await run(server.url, "app create shop --user root:pw")).stderr).toContain("start it with --namespaces");

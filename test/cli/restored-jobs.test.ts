@@ -74,7 +74,7 @@ async function restoreCluster(...flags: readonly string[]) {
   const { code, stderr } = await quorate("snapshot", "restore", file, "--data-dir", dataDir, ...flags);
   expect(code, stderr).toBe(0);
   const server = await startQuorate({ dataDir, flags: [...FLAGS, "--backup-to", backups] });
-  onTestFinished(async () => void (await server.stop()));
+  onTestFinished(async () => await server.stop());
   return { stderr, backups, orders: await signIn(server.url, "orders") };
 }
 

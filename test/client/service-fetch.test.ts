@@ -18,7 +18,7 @@ function kill(server: Server): void {
 
 test("with one of three instances killed and then the store stopped, no GET fails and no POST is sent twice", async () => {
   const store = await startQuorate();
-  onTestFinished(async () => void (await store.stop()));
+  onTestFinished(async () => await store.stop());
   const posts: string[] = [];
   let killedUrl = "";
   for (const zone of ["a", "b", "c"]) {
