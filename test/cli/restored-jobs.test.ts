@@ -84,6 +84,33 @@ test("a namespace under another name is paused", async () => {
   await expectPausedUntilResumed(await signIn(original.url, "copy"));
 }, 60_000);
 
+test("each job of a copy reports the pause, and a subscription catches up afterwards", async () => {
+  const args = ["namespace", "restore", "reporting", file, "--from", "orders", "--endpoints", original.url];
+  expect(await quorate(...args)).toMatchObject({ code: 0 });
+  const copy = await signIn(original.url, "reporting");
+  const [schedule, subscription] = ["/v1/schedules/daily", "/v1/subscriptions/carts"];
+  const paused = { problem: expect.stringMatching(/^this store is a restored copy/) };
+  await copy.json("PUT", schedule, { every: "24h", queue: "daily", body: "" });
+  expect(await copy.json("PUT", subscription, { source: { prefix: "carts/" }, target: { url: origin } })).toMatchObject(paused);
+  await copy.put("carts/1", "a");
+  const jobs = [schedule, subscription, "/v1/queues/carts/target"];
+  for (const path of jobs) expect(await copy.json("GET", path)).toMatchObject(paused);
+  const flags = ["--endpoints", copy.url, "--user", "root:tenant"];
+  expect((await quorate("schedule", "list", ...flags)).stdout).toContain("stopped");
+  expect(await quorate("get", "--prefix", "/quorate/queues/carts/i/", ...flags)).toMatchObject({ code: 0, stdout: "" });
+  expect(received).toEqual([]);
+
+  await copy.json("DELETE", "/v1/kv//quorate/restore/paused");
+  expect(await nextId()).not.toBe(savedId);
+  for (const path of jobs) expect(await copy.json("GET", path)).toMatchObject({ problem: null });
+}, 60_000);
+
+test("an import lists its destinations, unless the keys get a prefix", async () => {
+  const args = ["import", file, "--from-namespace", "orders", "--dry-run", "--endpoints", `${original.url}/ns/earlier`];
+  expect((await quorate(...args)).stderr).toContain(`will call: ${origin}. To pause`);
+  expect(await quorate(...args, "--prefix", "old")).toMatchObject({ code: 0, stderr: expect.not.stringContaining("will call") });
+}, 60_000);
+
 test("a drill is paused, and writes no backups even after it is resumed", async () => {
   const { stderr, backups, orders } = await restoreCluster("--drill");
   expect(stderr).toContain("of orders are paused");

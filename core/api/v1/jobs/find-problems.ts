@@ -15,14 +15,12 @@ import { SCHEDULES } from "../../auth/schedule-author.ts";
 import type { V1Services } from "../framework/services.ts";
 import { targetToJson } from "../operations/queues/target-fields.ts";
 import type { JobKind, JobProblem } from "./job-problems.ts";
-import { RESUME_COMMAND, areJobsPaused } from "./restore-keys.ts";
+import { pauseProblem } from "./restore-keys.ts";
 import { problemOfSchedule } from "./schedule-state.ts";
 import { problemOfSubscription } from "./subscription-state.ts";
 
 /** Declarations that are checked between two pauses. */
 const PAGE_KEYS = 100;
-
-const PAUSED = `this store is a restored copy, so its push targets, schedules, subscriptions and health checks are paused. To resume them, run: ${RESUME_COMMAND}`;
 
 /**
  * Returns one problem for each job that has any. Targets come first, because they cause problems of what feeds them.
@@ -32,8 +30,9 @@ export async function findJobProblems(
   services: V1Services,
   ofLeader: readonly JobProblem[] = services.jobProblems?.() ?? [],
 ): Promise<JobProblem[]> {
+  const pause = pauseProblem(services.member.store);
   // Other problems date from the backup or follow from the pause.
-  if (areJobsPaused(services.member.store)) return [{ job: "target", subject: null, problem: PAUSED }];
+  if (pause !== null) return [{ job: "target", subject: null, problem: pause }];
   const found = new Map<string, JobProblem>();
   const add = (job: JobKind, subject: string | null, problem: string | null): void => {
     if (job !== "check" && subject !== null && !isName(subject)) return;

@@ -14,6 +14,8 @@ export const RESTORED_REVISION_KEY = ascii(`${RESTORE_PREFIX}revision`);
 
 export const RESUME_COMMAND = `quorate del ${PAUSED_KEY}`;
 
+const PAUSED = `this store is a restored copy, so its push targets, schedules, subscriptions and health checks are paused. To resume them, run at its endpoint: ${RESUME_COMMAND}`;
+
 /** Every job asks before each piece of work, so the key is read once per revision. */
 const lastRead = new WeakMap<StoreView, { readonly revision: number; readonly isPaused: boolean }>();
 
@@ -24,6 +26,11 @@ export function areJobsPaused(store: StoreView): boolean {
   const isPaused = store.range(readOf(oneKey(PAUSED_KEY))).kvs.length > 0;
   lastRead.set(store, { revision: store.revision, isPaused });
   return isPaused;
+}
+
+/** The `problem` of every job while the store is paused; otherwise null. */
+export function pauseProblem(store: StoreView): string | null {
+  return areJobsPaused(store) ? PAUSED : null;
 }
 
 /** Whether a message was added after the store was restored. Its ID begins with the revision that added it. */

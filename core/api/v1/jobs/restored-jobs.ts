@@ -46,8 +46,8 @@ export function planRestoredJobs(
     // The revision of an earlier restore is kept, so that the messages added since then keep their `webhook-id`.
     else if (key === RESTORED_REVISION_KEY) restoredRevision = bytesOf(value);
     else if (isInRange(key, SCHEDULES) || isInRange(key, SUBSCRIPTIONS)) hasJobs = true;
-    else if (isTargetKey(key) || key.startsWith(SERVICES)) {
-      const destination = destinationIn(key, bytesOf(value));
+    else {
+      const destination = destinationIn(key, value);
       if (destination === undefined) continue;
       destinations.add(destination);
       hasJobs = true;
@@ -61,9 +61,10 @@ export function planRestoredJobs(
 
 const bytesOf = (value: Content): Bytes => (typeof value === "string" ? value : fromUint8Array(value));
 
-/** @param key of a target or of a service instance */
-function destinationIn(key: Bytes, value: Bytes): string | undefined {
-  const stored = objectIn(value);
+/** What a push target or the health check of a service instance calls; undefined for any other key. */
+export function destinationIn(key: Bytes, value: Content): string | undefined {
+  if (!isTargetKey(key) && !key.startsWith(SERVICES)) return undefined;
+  const stored = objectIn(bytesOf(value));
   const { url, service, binding } = ((isTargetKey(key) ? stored : stored?.["check"]) ?? {}) as Record<string, unknown>;
   if (typeof url === "string" && URL.canParse(url)) {
     const { protocol, host } = new URL(url);

@@ -11,6 +11,7 @@ import { keysUnder, oneKey, readOf } from "../../../recipes/requests.ts";
 import type { StoreView } from "../../../store/store-view.ts";
 import type { V1Services } from "../framework/services.ts";
 import { targetToJson } from "../operations/queues/target-fields.ts";
+import { pauseProblem } from "./restore-keys.ts";
 
 export const RUN_OUTCOMES = ["queued", "running", "retrying", "finished", "failed", "skipped", "missed", "unknown"] as const;
 /** Keys of delayed messages and of those in flight are ordered by time. This many of each are searched. */
@@ -101,7 +102,8 @@ export function problemOfRuns(services: V1Services, schedule: ScheduleState): st
  * @param mayReadTarget whether the text of the target's problem may be shown
  */
 export function problemOfSchedule(services: V1Services, schedule: ScheduleState, mayReadTarget = (): boolean => true): string | null {
-  const { queue, problem, paused } = schedule;
+  const { queue, paused } = schedule;
+  const problem = pauseProblem(services.member.store) ?? schedule.problem;
   if (problem !== null || paused === true || !isName(queue)) return problem ?? null;
   const target = targetIn(queue, services.member.store.range(readOf(targetKeys(queue))).kvs);
   const cause = target && targetToJson(services, target).problem;

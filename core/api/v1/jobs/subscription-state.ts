@@ -19,6 +19,7 @@ import { Scope } from "../../../tokens/scope.ts";
 import type { V1Services } from "../framework/services.ts";
 import { targetToJson } from "../operations/queues/target-fields.ts";
 import { problemOfAuthor } from "./job-context.ts";
+import { pauseProblem } from "./restore-keys.ts";
 
 export function keyValueAt(store: StoreView, key: Bytes): KeyValue | undefined {
   return store.range(readOf(oneKey(key))).kvs[0];
@@ -38,7 +39,7 @@ export function needsOf({ source, queue }: Pick<Subscription, "source" | "queue"
  * @param mayReadTarget whether the text of the target's problem may be shown
  */
 export function problemOfSubscription(services: V1Services, subscription: Subscription, mayReadTarget: boolean): string | null {
-  return feedProblem(services, subscription) ?? targetProblem(services, subscription, mayReadTarget);
+  return pauseProblem(services.member.store) ?? feedProblem(services, subscription) ?? targetProblem(services, subscription, mayReadTarget);
 }
 
 /** Why a subscription adds no messages; null if it does. */

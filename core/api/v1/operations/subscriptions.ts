@@ -31,6 +31,7 @@ import { empty, json } from "../framework/reply.ts";
 import { bytesField, bytesOut, bytesToJson } from "../framework/wire.ts";
 import { targetKeys } from "../../../recipes/push/target-keys.ts";
 import { mayRead } from "../../auth/authorised-member.ts";
+import { pauseProblem } from "../jobs/restore-keys.ts";
 import { feedProblem, keyValueAt, needsOf, problemOfSubscription, readCheckpoint } from "../jobs/subscription-state.ts";
 import { authorOfCall, planTargetOf, secretField, targetIn, targetOut, targetToJson } from "./queues/target-fields.ts";
 
@@ -155,7 +156,9 @@ const put = operation("PUT", PATH, () => ({
       const progress: Progress = {
         status: kv === undefined ? 201 : 200,
         cursor: before?.cursor,
-        problem: !isSame ? null : plan?.isChanged === true ? feedProblem(services, kept) : before!.problem,
+        problem:
+          pauseProblem(services.member.store) ??
+          (!isSame ? null : plan?.isChanged === true ? feedProblem(services, kept) : before!.problem),
       };
       const writes = [
         ...(isSame ? unchangedOps({ ...context, recorder: undefined }, key, 0) : [check, putOp(key, value)]),

@@ -4,6 +4,8 @@
  */
 import { type Command, Option } from "commander";
 import { DEFAULT_NAMESPACE } from "../../../../core/api/http/choose-namespace.ts";
+import { PAUSED_KEY } from "../../../../core/api/v1/jobs/restore-keys.ts";
+import { destinationIn } from "../../../../core/api/v1/jobs/restored-jobs.ts";
 import { utf8Encode } from "../../../../core/bytes/utf8.ts";
 import type { SourceOptions } from "../../../backup/backup-source.ts";
 import { addSourceFlags } from "../../../backup/source-flags.ts";
@@ -159,6 +161,7 @@ function scanSource(source: Source, flags: ImportFlags): { readonly count: numbe
   let unordered = 0;
   const leftOut = new Map<string, number>();
   const notices = new RecipeNotices();
+  const destinations = new Set<string>();
   for (const entry of wanted(source, flags)) {
     if ("leftOut" in entry) leftOut.set(entry.leftOut, (leftOut.get(entry.leftOut) ?? 0) + 1);
     else {
@@ -166,7 +169,12 @@ function scanSource(source: Source, flags: ImportFlags): { readonly count: numbe
       const key = bytesOf(entry.key);
       const isRenumbered = entry.lease !== undefined && numberedKeyOf(key, entry.lease.id) !== undefined;
       if (!isRenumbered) highestNumber = Math.max(highestNumber, numberIn(entry.key));
-      if (flags.prefix === "" && key.startsWith("/quorate/")) notices.see(key, bytesOf(entry.value), true);
+      if (flags.prefix === "" && key.startsWith("/quorate/")) {
+        const value = bytesOf(entry.value);
+        notices.see(key, value, true);
+        const destination = destinationIn(key, value);
+        if (destination !== undefined) destinations.add(destination);
+      }
       if (entry.created === undefined && needsOrder(entry) && !/^\/quorate\/(?:sem|rw)\//.test(key)) unordered++;
       if (entry.lease !== undefined) onLeases++;
     }
@@ -177,6 +185,12 @@ function scanSource(source: Source, flags: ImportFlags): { readonly count: numbe
   if (unordered > 0)
     console.error(`keys of locks, elections and groups whose order is not known, so that a waiter may become the holder: ${unordered}`);
   for (const line of notices.lines(false)) printError(line);
+  if (destinations.size > 0) {
+    printError(
+      `The imported push targets and health checks will call: ${[...destinations].toSorted().join(", ")}. ` +
+        `To pause all jobs of the store, run at its endpoint: quorate put ${PAUSED_KEY} true`,
+    );
+  }
   const { users } = source;
   if (users !== undefined && !isWhole(flags)) {
     for (const [what, names] of Object.entries({ users: users.userNames(), roles: users.roleNames() }))

@@ -37,7 +37,11 @@ export function command(): Command {
 const named = (name: string, description: string): ClientCommand =>
   newCommand(name, description).argument("<name>", "name of the schedule");
 const formatTime = (ms: number | null): string => (ms === null ? "-" : new Date(ms).toISOString());
-const formatState = ({ paused, problem }: ScheduleStatus): string => (problem !== null ? "failing" : paused ? "paused" : "active");
+
+function formatState({ paused, problem, next }: ScheduleStatus): string {
+  if (problem === null) return paused ? "paused" : "active";
+  return next === null ? "stopped" : "failing";
+}
 
 interface SetFlags extends TargetFlags, Partial<Omit<Schedule, "everyMs">> {
   readonly every?: string;

@@ -35,6 +35,7 @@ import type { V1Services } from "../../framework/services.ts";
 import { scheduleRead } from "../../../scheduled-reads.ts";
 import type { ApiReply } from "../../../http/exchange.ts";
 import { contextAs } from "../../jobs/job-context.ts";
+import { areJobsPaused } from "../../jobs/restore-keys.ts";
 import { RUN_OUTCOMES, problemOfSchedule, readOutcome } from "../../jobs/schedule-state.ts";
 import { planTargetOf, targetIn } from "./target-fields.ts";
 
@@ -89,7 +90,7 @@ function toJson({ services, member }: Pick<Call, "services" | "member">, state: 
     ...(everyMs !== undefined && { every: everyMs }),
     overlap,
     paused,
-    next: nextAtMs === null || paused ? null : Math.round(nextAtMs),
+    next: nextAtMs === null || paused || areJobsPaused(services.member.store) ? null : Math.round(nextAtMs),
     last: runs[0]?.at ?? lastRunOf(services.member.store, state),
     runs: runs.map((run) => ({
       scheduledAt: run.scheduledAt,

@@ -16,6 +16,7 @@ import type { Call } from "../../framework/operation.ts";
 import type { V1Services } from "../../framework/services.ts";
 import { persistentFailure, readHealth } from "../../jobs/push-health.ts";
 import { problemOfRights, refusalOf } from "../../jobs/push-problems.ts";
+import { pauseProblem } from "../../jobs/restore-keys.ts";
 
 const DEFAULTS = { timeoutMs: 30_000, concurrency: 10, minMs: 1_000, maxMs: 3_600_000 };
 
@@ -72,7 +73,8 @@ export const targetOut = z.object({
 /** @param viewer the store with the caller's permissions. Without it, the query is redacted */
 export function targetToJson(services: V1Services, target: TargetState, viewer?: StoreView): z.infer<typeof targetOut> {
   const { queue, settings, paused, lastError, author, revision } = target;
-  const stopped = target.problem ?? problemOfRights(services, target) ?? refusalOf(services, settings);
+  const stopped =
+    pauseProblem(services.member.store) ?? target.problem ?? problemOfRights(services, target) ?? refusalOf(services, settings);
   const health = stopped === undefined && !paused ? readHealth(services.member.store, queue) : {};
   const failure = persistentFailure(health);
   const failingSince = failure === null ? undefined : health.failing?.sinceMs;
