@@ -57,8 +57,9 @@ export async function joinCluster(options: JoinOptions, known: Identity | null):
         if (!isQuorateError(error) || error.reason === "joinRefused") throw error;
         if (isDenied(error)) throw errDenied(error);
         const founding = notEmpty === undefined ? "" : `. No cluster is founded, because ${notEmpty.join(", ")} may have data`;
-        // A peer port closes the connection of an HTTP client.
-        const advice = error.reason === "connectionLost" ? ". If this persists, check that --join has client URLs, not peer URLs" : "";
+        // A peer port closes the connection of an HTTP client. During a login, that is reported as unreachable.
+        const hasNoResponse = error.reason === "connectionLost" || error.reason === "unreachable";
+        const advice = hasNoResponse ? ". If this persists, check that --join has the right client URLs, not peer URLs" : "";
         const message = `waiting to join: ${error.message}${founding}${advice}`;
         if (message !== logged || attempt % LOG_EVERY_ATTEMPTS === 0) logger.warn(message);
         logged = message;
