@@ -44,18 +44,23 @@ export function peerTransport(settings: Settings, identity: PeerIdentity, log: P
   });
 }
 
+const ignore = (): void => {};
+
+/** The transport of a member without data. It logs no refusals, because the cluster keeps dialling the member's former self. */
+export function emptyTransport(settings: Settings, connections: PeerConnections): TcpTransport {
+  const nobody = { clusterId: () => NO_CLUSTER, id: () => "0", boot: () => 0, diskId: () => "0", starts: () => [], amnesiac: () => false };
+  return peerTransport(settings, nobody, { onRefused: ignore, onPeer: ignore }, connections);
+}
+
 /**
  * Opens the peer port of a member that waits to join. It reports that the member has no data, and refuses everything else.
  * @returns a function that closes the port
  */
 export async function listenAsEmpty(settings: Settings, connections: PeerConnections): Promise<() => Promise<void>> {
-  const nobody = { clusterId: () => NO_CLUSTER, id: () => "0", boot: () => 0, diskId: () => "0", starts: () => [], amnesiac: () => false };
-  // Refusals are expected: the cluster keeps dialling the member's former self.
-  const ignore = (): void => {};
   const refuse = (): never => {
     throw errNoLeader();
   };
-  const transport = peerTransport(settings, nobody, { onRefused: ignore, onPeer: ignore }, connections);
+  const transport = emptyTransport(settings, connections);
   await transport.start({
     greet: () => ({ clusterId: NO_CLUSTER, members: [], configIndex: 0 }),
     admit: () => ({ kind: "stranger", message: "this member is waiting to join" }),

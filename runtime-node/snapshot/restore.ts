@@ -112,6 +112,14 @@ export async function restoreSnapshot(options: RestoreOptions): Promise<Restored
   });
 }
 
+/** Keeps a member that is about to join a drill from writing scheduled backups. One that already has data is left alone. */
+export async function markAsDrill(fileSystem: FileSystem, directory: string): Promise<void> {
+  if (existsSync(join(directory, IDENTITY_NAME))) return;
+  await fileSystem.makeDirectory(directory);
+  await writeFile(join(directory, DRILL_FILE), "", { flush: true });
+  await fileSystem.syncDirectory(directory);
+}
+
 /** Removes what a restore has written, except for its folder, which keeps a member from starting. */
 async function clear(directory: string): Promise<void> {
   const folder = join(directory, RESTORE_FOLDER);
@@ -157,7 +165,7 @@ async function refuseUsed(directory: string, source: string): Promise<void> {
   const isInterrupted = names.includes(RESTORE_FOLDER) && !names.includes(IDENTITY_NAME);
   const isAllowed = (name: string): boolean =>
     [RESTORE_FOLDER, ...MEMBER_FILES].includes(name)
-      ? isInterrupted
+      ? isInterrupted || name === DRILL_FILE
       : [...VOLUME_FILES, ...LOCK_FILES].includes(name) || (resolve(source) + sep).startsWith(join(directory, name) + sep);
   if (names.every(isAllowed)) return;
   throw new QuorateError("alreadyExists", "exists", `${directory} is not empty: choose a new directory`, { directory });

@@ -18,6 +18,7 @@ import { tlsOf } from "../cli/commands/cluster/cluster.ts";
 import { Printer } from "../cli/output/printer.ts";
 import { Progress } from "../cli/output/progress.ts";
 import { ConfigError } from "../config/config-error.ts";
+import type { Settings } from "../config/settings.ts";
 import { printError } from "../visible-text.ts";
 import { BUMP_REVISION_DEFAULT } from "./limits.ts";
 import type { Restored } from "./restore.ts";
@@ -32,6 +33,7 @@ interface RestoreFlags extends SourceOptions {
   readonly initialAdvertisePeerUrls: string;
   readonly bumpRevision?: number;
   readonly drill?: boolean;
+  readonly ifFounder?: boolean;
   readonly markCompacted?: boolean;
   readonly skipHashCheck?: boolean;
 }
@@ -175,6 +177,10 @@ function restoreCommand(): Command {
     "--drill",
     "restore a copy that writes no backups, with its schedules, subscriptions, push targets and health checks paused",
   );
+  command.option(
+    "--if-founder",
+    "for members with --join: restore only the first in --initial-cluster, once all others report that they are empty",
+  );
   command.option("--skip-hash-check", "accept a snapshot of etcd without a correct checksum, such as a copied member/snap/db");
   command.option("--mark-compacted", "no effect: a changed revision always compacts the history");
   return addSourceFlags(command).action((file: string) =>
@@ -183,8 +189,16 @@ function restoreCommand(): Command {
       if (flags.markCompacted === true && flags.bumpRevision === 0)
         throw new ConfigError("--mark-compacted requires a --bump-revision greater than 0");
       const own = membersOf("--initial-advertise-peer-urls", flags.initialAdvertisePeerUrls, `${flags.name}=`);
-      const { initialCluster } = flags;
-      const { restoreSnapshot } = await import("./restore.ts");
+      const { markAsDrill, restoreSnapshot } = await import("./restore.ts");
+      if (flags.ifFounder === true) {
+        const { findReasonToJoin } = await import("./founder.ts");
+        const reason = await findReasonToJoin(await memberSettings(flags), printError);
+        if (reason !== undefined) {
+          if (flags.drill === true) await markAsDrill(await fileSystem(), resolve(flags.dataDir));
+          return console.log(`Nothing is restored: ${reason}. This member gets its data with --join`);
+        }
+      }
+      const initialCluster = flags.ifFounder === true ? undefined : flags.initialCluster;
       const restored = await restoreSnapshot({
         file,
         identity: flags.identity,
@@ -223,6 +237,16 @@ async function restoreFlags(command: Command): Promise<RestoreFlags> {
     }
   }
   return flags as RestoreFlags;
+}
+
+/** The settings with which the member will start, including its certificates. @throws ConfigError */
+async function memberSettings({ configFile, name, initialCluster, initialAdvertisePeerUrls }: RestoreFlags): Promise<Settings> {
+  if (configFile === undefined || initialCluster === undefined)
+    throw new ConfigError("--if-founder requires the member's --config-file, with all members in initial-cluster");
+  const { readConfigFile } = await import("../config/config-file.ts");
+  const { readSettings } = await import("../config/config.ts");
+  const given = { name, "initial-cluster": initialCluster, "initial-advertise-peer-urls": initialAdvertisePeerUrls };
+  return readSettings(given, process.env, readConfigFile(configFile));
 }
 
 /** Loaded only when needed, so that help is fast. */

@@ -188,7 +188,7 @@ describe.skipIf(missing)(`members from the Helm chart${missing}`, () => {
     }
   });
 
-  test("use TLS and authentication, back up to S3, and restore onto empty volumes", async () => {
+  test("use TLS and authentication, back up to S3, and restore only if all volumes are empty", async () => {
     const { pods, read, quorate, asRoot, until, probe, start, recipient } = await prepare();
     const { endpoint, bucket } = await startS3();
     const values = { backup: { every: "2s", kept: 0, recipients: [recipient], s3: { endpoint } } };
@@ -212,20 +212,31 @@ describe.skipIf(missing)(`members from the Helm chart${missing}`, () => {
     await pods.stop();
     for (const pod of ALL) pods.deleteClaim(`data-quorate-${pod}`);
     const restore = { from: `s3://backups/quorate/${name}`, identitySecretName: "quorate-backup-key" };
-    const lacking = await render({ ...values, restore: { ...restore, from: "s3://backups/quorate/none.snap.age" } });
+    const lacking = await render({ ...values, replicas: 1, restore: { ...restore, from: "s3://backups/quorate/none.snap.age" } });
     await expect(pods.start(lacking, 0)).rejects.toThrow(/init container restore.*none\.snap\.age/s);
     const restoring = await render({ ...values, restore });
-    expect(await start(restoring)).toEqual(ALL.map(() => expect.stringContaining("Restored into")));
+    expect((await start(restoring)).map((output) => output.includes("Restored into"))).toEqual([true, false, false]);
     expect(await asRoot(2, "get greeting")).toBe("greeting\nhello\n");
     expect((await quorate(0, "get", "greeting")).code).not.toBe(0);
 
+    await until(async () => !/"isLearner":\s*true/.test(await asRoot(0, "member list -w json")));
     await asRoot(0, "put greeting later");
     await pods.stop();
-    expect(await start(restoring)).toEqual(ALL.map(() => expect.stringContaining("Nothing is restored")));
-    expect(await asRoot(1, "get greeting")).toBe("greeting\nlater\n");
+
+    // The first pod has lost its volume. With two new pods it is a majority of five, and the members with data are down.
+    pods.deleteClaim("data-quorate-0");
+    const five = await render({ ...values, restore, replicas: 5 });
+    for (const pod of [3, 4]) expect(await pods.start(five, pod)).toContain("Nothing is restored");
+    const first = pods.start(five, 0);
+    await pods.member(0).until(/may have data: quorate-1 [^\n]*quorate-2 (?![^\n]*quorate-[34])[^\n]*\n/);
+    await pods.stop([3, 4]);
+    expect(await start(five, [1, 2])).toEqual([1, 2].map(() => expect.stringContaining("this volume already has data")));
+    expect(await first).toMatch(/Nothing is restored: quorate-[12] has data/);
+    await pods.member(0).until(/ready to serve/);
+    expect(await asRoot(0, "get greeting")).toBe("greeting\nlater\n");
   });
 
-  test("back up to a shared volume and restore from it, and a second member can join where clients need a certificate", async () => {
+  test("back up to a shared volume and restore a drill from it, which a second member joins where clients need a certificate", async () => {
     const { pods, asRoot, until, start } = await prepare();
     const values = {
       replicas: 1,
@@ -236,9 +247,13 @@ describe.skipIf(missing)(`members from the Helm chart${missing}`, () => {
     const name = await backupWith(revisionIn(await asRoot(0, "put greeting hello -w json")), pods.claim("shared"), until);
     await pods.stop();
     pods.deleteClaim("data-quorate-0");
-    await start(await render({ ...values, restore: { from: `/backups/${name}` } }), [0]);
-    await start(await render({ ...values, replicas: 2 }), [1]);
+    await start(await render({ ...values, replicas: 2, restore: { from: `/backups/${name}`, drill: true } }), [0, 1]);
     expect(await asRoot(1, "get greeting")).toBe("greeting\nhello\n");
+
+    // It remains a drill after an upgrade without the restore settings.
+    await pods.stop([1]);
+    await start(await render({ ...values, replicas: 2 }), [1]);
+    await pods.member(1).until(/backups are off after a restore with --drill/);
   });
 
   test("refuse even local reads before a quorum has turned authentication on", async () => {

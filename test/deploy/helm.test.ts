@@ -82,7 +82,7 @@ describe.skipIf(skipped("helm"))(`the Helm chart${skipped("helm")}`, () => {
   });
 
   test("passes values on unchanged", async () => {
-    expect(settingsIn(await render(VARIANTS["everything optional"]))).toMatchObject({
+    expect(settingsIn(await render({ ...VARIANTS["everything optional"], restore: {} }))).toMatchObject({
       "backup-to": "/backups",
       "backups-kept": 1_000_000,
       "client-cert-auth": true,
@@ -156,6 +156,15 @@ describe.skipIf(skipped("helm"))(`the Helm chart${skipped("helm")}`, () => {
     const podOf = async (values: object) => statefulSetIn(await render(values)).spec!.template;
     expect(await podOf({ replicas: 4, clusterState: "existing" })).toEqual(await podOf({}));
     expect(await podOf({ settings: { "log-level": "debug" } })).not.toEqual(await podOf({}));
+  });
+
+  test.each([{}, { to: "", existingClaim: "shared" }])("configures no backups for a drill with %j", async (backup) => {
+    const settings = settingsIn(await render({ backup, restore: { from: "s3://backups/a.snap", drill: true } }));
+    expect(settings["backup-to"]).toBeUndefined();
+  });
+
+  test("founds no empty cluster while there is a backup to restore", async () => {
+    expect(settingsIn(await render({ restore: { from: "s3://backups/a.snap" } }))["initial-cluster-state"]).toBe("existing");
   });
 
   test("mounts the private key of the backups only to restore them", async () => {

@@ -65,7 +65,8 @@ export class LocalPods {
     const { initContainers = [], containers } = statefulSetIn(manifests).spec!.template.spec!;
     let initOutput = "";
     for (const container of initContainers) {
-      const { code, stdout, stderr } = await this.#run(manifests, pod, container).ended;
+      this.#running.set(pod, this.#run(manifests, pod, container));
+      const { code, stdout, stderr } = await this.member(pod).ended;
       if (code !== 0) throw new Error(`the init container ${container.name} ended with ${code}: ${stderr}`);
       initOutput += stdout;
     }

@@ -14,7 +14,7 @@ image:
 
 # Number of members. New pods join by themselves. Before you lower it, run `quorate member remove` for the last pods.
 replicas: 3
-# What happens if the volumes of all pods are empty: `new` founds a cluster, and `existing` never does.
+# What happens if the volumes of all pods are empty and restore.from is not set: `new` founds a cluster, and `existing` never does.
 clusterState: new
 clusterDomain: cluster.local
 
@@ -55,7 +55,7 @@ backup:
     secretName: ""
 
 restore:
-  # One backup, as s3://BUCKET/PREFIX/NAME or /backups/NAME. Members with an empty volume restore it before they start.
+  # One backup, as s3://BUCKET/PREFIX/NAME or /backups/NAME. The first pod restores it if all volumes are empty, and the others join.
   from: ""
   # Secret with the private key of age, for an encrypted backup.
   identitySecretName: ""

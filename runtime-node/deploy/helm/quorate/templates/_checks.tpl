@@ -27,16 +27,11 @@
   {{- fail "serviceAccount.annotations needs serviceAccount.create" -}}
 {{- end -}}
 {{- with $values.restore.from -}}
-  {{- $running := (lookup "apps/v1" "StatefulSet" $.Release.Namespace (include "quorate.name" $)).spec -}}
-  {{- if and $running (lt (int ($running).replicas) (int $values.replicas)) (gt (int ($running).replicas) 0) -}}
-    {{- fail "remove restore.from before you raise replicas: the new pods would restore the backup instead of joining" -}}
-  {{- end -}}
   {{- if and (hasPrefix "/" .) (not $values.backup.existingClaim) -}}
     {{- fail "restore.from is in /backups, which needs backup.existingClaim" -}}
   {{- end -}}
-  {{- /* With "the newest", a member that starts late could find a backup that the others have made in the meantime. */ -}}
   {{- if not (regexMatch "\\.snap(\\.age)?$" .) -}}
-    {{- fail "restore.from must name one backup (NAME.snap or NAME.snap.age), so that all members restore the same" -}}
+    {{- fail "restore.from must name one backup (NAME.snap or NAME.snap.age): choose it with quorate snapshot list" -}}
   {{- end -}}
   {{- if and (hasSuffix ".age" .) (not $values.restore.identitySecretName) -}}
     {{- fail "restore.identitySecretName is required for an encrypted backup" -}}

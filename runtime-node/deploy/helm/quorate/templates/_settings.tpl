@@ -22,6 +22,7 @@ peer-cert-allowed-cn: {{ quote . }}
 {{- end }}
 {{- end }}
 {{- end }}
+{{- if not .Values.restore.drill }}
 {{- with .Values.backup }}
 {{- if or .to .existingClaim }}
 backup-to: {{ .to | default "/backups" | quote }}
@@ -36,6 +37,7 @@ backup-s3-endpoint: {{ quote . }}
 {{- end }}
 {{- with .s3.region }}
 backup-s3-region: {{ quote . }}
+{{- end }}
 {{- end }}
 {{- end }}
 {{- end }}

@@ -18,6 +18,7 @@ data:
   quorate.yaml: |
     initial-cluster: {{ join "," $members }}
     initial-cluster-token: {{ $name }}.{{ .Release.Namespace }}
-    initial-cluster-state: {{ .Values.clusterState }}
+    {{- /* With a backup to restore, only the init container founds a cluster, so the result is never an empty store. */}}
+    initial-cluster-state: {{ if .Values.restore.from }}existing{{ else }}{{ .Values.clusterState }}{{ end }}
     {{- include "quorate.settings" . | nindent 4 }}
 {{- end }}

@@ -67,6 +67,7 @@ spec:
             - restore
           args:
             - {{ .Values.restore.from | replace "$" "$$" | quote }}
+            - --if-founder
             - --config-file=$(QUORATE_CONFIG_FILE)
             - --data-dir=$(QUORATE_DATA_DIR)
             - --name=$(QUORATE_NAME)
@@ -86,6 +87,9 @@ spec:
           env: {{- include "quorate.env" . | nindent 12 }}
           volumeMounts:
             {{- include "quorate.mounts" . | nindent 12 }}
+            {{- if .Values.tls.peer.enabled }}
+            - { name: peer-tls, mountPath: /etc/quorate/peer-tls, readOnly: true }
+            {{- end }}
             {{- if .Values.restore.identitySecretName }}
             - { name: identity, mountPath: /etc/quorate/identity, readOnly: true }
             {{- end }}
@@ -94,7 +98,7 @@ spec:
         - name: quorate
           {{- include "quorate.container" . | nindent 10 }}
           # A flag, and given even without backups: releases that would ignore the root password do not know it, and refuse to start.
-          args: [serve, "--backups-kept={{ if or .Values.backup.to .Values.backup.existingClaim }}{{ int .Values.backup.kept }}{{ else }}24{{ end }}"]
+          args: [serve, "--backups-kept={{ if and (or .Values.backup.to .Values.backup.existingClaim) (not .Values.restore.drill) }}{{ int .Values.backup.kept }}{{ else }}24{{ end }}"]
           env:
             # An empty pod joins the others. The first pod founds the cluster only when all others report that they are empty too.
             # Optional, so that the container can still restart during a rollback to a chart without this key.
