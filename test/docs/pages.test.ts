@@ -188,8 +188,11 @@ describe("commands in the text", () => {
     const wrong: string[] = [];
     for (const { place, words, mentioned } of of("quorate")) {
       if (words[1] === "COMMAND") continue;
+      // Placeholders in the text, and the arguments that a shell function passes on.
+      const unknown = mentioned ? /^[<[]/ : /^\$\{@/;
+      const args = words.slice(1).filter((word) => !unknown.test(word));
       try {
-        await run(mentioned ? words.slice(1).filter((word) => !/^[<[]/.test(word)) : words.slice(1), disarm);
+        await run(args, disarm);
       } catch (error) {
         const { code, message } = error as CommanderError;
         if (/^commander\.(help|version)/.test(code) || (mentioned && code.startsWith("commander.missing"))) continue;
