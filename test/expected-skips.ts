@@ -8,6 +8,8 @@ interface ExpectedSkip {
 
 const EXPECTED_SKIPS: readonly ExpectedSkip[] = [
   { test: /test\/conformance\/.* > conformance v[23], .*\)$/, reason: "the recorded case needs a single member, a leader or JSON" },
+  { test: /test\/runtimes\/conformance\.test\.ts > conformance on (bun|workerd) gRPC: /, reason: "the runtime cannot serve gRPC" },
+  { test: /of etcd (a write-only user cannot read previous values|v2 uses the certificate .*)$/, reason: "etcd behaves differently" },
   { test: /test\/simulation\/sdk\/on-release\.test\.ts/, reason: "runs only at full depth" },
   { test: /test\/pack\/.*(cloudflare-workers|nextjs-vercel)\.md works as written$/, reason: "runs only at full depth" },
   { test: /test\/client\/store\.test\.ts > .*\(etcd's API has no append\)$/, reason: "the wire has no append" },
