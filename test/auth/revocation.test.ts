@@ -252,7 +252,7 @@ test("a command continues with the new token in its token file", async () => {
   const [file, done] = [join(directory, "token"), join(directory, "done")];
   writeFileSync(file, `${first.token}\n`);
   const script = `until [ -e ${done} ]; do sleep 0.05; done`;
-  const running = quorate("lock", "rotated", "--ttl", "2", "--endpoints", node.url, "--token-file", file, "--", "sh", "-c", script);
+  const running = quorate("lock", "rotated", "--ttl", "60", "--endpoints", node.url, "--token-file", file, "--", "sh", "-c", script);
   const records = (): string => readFileSync(auditLog, "utf8");
   await untilTrue(() => new RegExp(`"tokenId":"${first.id}".*rotated`).test(records()), { what: () => "the lock is acquired" });
   writeFileSync(`${file}.new`, second.token);

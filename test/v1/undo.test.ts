@@ -83,8 +83,8 @@ test("undo is refused if a key has changed since the preview", async () => {
 });
 
 test("undo skips keys with a lease and keys of recipes", async () => {
-  await ask("PUT", "/v1/kv/app/alive?ttl=60s", { body: "1" });
-  expect((await ask("POST", "/v1/locks/job?ttl=60s")).status).toBe(201);
+  await ask("PUT", "/v1/kv/app/alive?ttl=1h", { body: "1" });
+  expect((await ask("POST", "/v1/locks/job?ttl=1h")).status).toBe(201);
   await ask("POST", "/v1/queues/mails", { body: "one" });
   const { keys } = (await undo({ prefix: "", since })).json as { keys: { key: string; action: string }[] };
   const kept = keys.map(({ key, action }) => `${key.split("/").slice(0, 3).join("/")} ${action}`);
@@ -128,7 +128,12 @@ test("values of any size can be compared by their keys, and too many are refused
 
 test("a deletion of 3,000 keys that exceed the request limit is undone in several transactions, once", async () => {
   for (let at = 0; at < 3_000; at += 100) {
-    await Promise.all(Array.from({ length: 100 }, (_, n) => put(`app/many/${at + n}`, String(at + n).padEnd(1_200, "x"))));
+    const success = Array.from({ length: 100 }, (_, n) => ({
+      op: "put",
+      key: `app/many/${at + n}`,
+      value: String(at + n).padEnd(1_200, "x"),
+    }));
+    expect((await ask("POST", "/v1/txn", { body: { success } })).status).toBe(200);
   }
   const deleted = (await ask("DELETE", "/v1/kv/app/?prefix")).json!["revision"] as number;
   const back = { prefix: "app/", since: deleted - 1 };
