@@ -33,8 +33,14 @@ export async function administerBackups(request: Request, { member, audit }: Adm
 /**
  * `GET …/snapshot` returns the whole state as a file. `PUT …/snapshot?bump=N` replaces the state and raises the revision. The new state is in
  * the body, or in the backup that `?backup=NAME` names: see `Backups.read`. `?drill=` says whether to pause its jobs.
+ * @param findNamespace returns the name that belongs to the cluster ID in a file, if it is known
  */
-export async function administerSnapshot(request: Request, name: string, administered: Administered): Promise<Response> {
+export async function administerSnapshot(
+  request: Request,
+  name: string,
+  administered: Administered,
+  findNamespace: (clusterId: string) => Promise<string | undefined>,
+): Promise<Response> {
   const { member, audit } = administered;
   if (request.method === "GET") {
     audit({ operation: "snapshot" });
@@ -50,8 +56,12 @@ export async function administerSnapshot(request: Request, name: string, adminis
   const drill = searchParams.get("drill");
   if (drill !== null && drill !== "true" && drill !== "false") return refusal(400, "bad_field", "drill: must be true or false");
   const backup = searchParams.get("backup");
-  const isOfAnother = backup === null ? undefined : backup.split("/")[0] !== name;
-  const isCopy = drill === null ? isOfAnother : drill === "true";
+  const isCopy = async (clusterId: string): Promise<boolean> => {
+    if (drill !== null) return drill === "true";
+    const original = backup === null ? await findNamespace(clusterId) : backup.split("/")[0];
+    // A file from elsewhere is a migration or the recovery of a lost deployment, so its jobs must run.
+    return original !== undefined && original !== name;
+  };
   if (backup !== null && member.backups === undefined) return refusal(404, "nothing_there", NO_BACKUPS);
   const source = backup === null ? request : await member.backups!.read(backup);
   if (source === undefined) return refusal(404, "nothing_there", `there is no backup ${JSON.stringify(backup)}`);

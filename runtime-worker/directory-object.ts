@@ -3,9 +3,20 @@ import type { NamespaceRecord } from "../core/store/namespace-registry.ts";
 import type { Env } from "./settings.ts";
 import { type ObjectAddress, fetchObject } from "./stubs.ts";
 
-/** Sends a request to the single directory object. It contains only names, but is in the same jurisdiction as the namespaces. */
+/** Sends a request to the single directory object. It contains only names and IDs, but is in the same jurisdiction as the namespaces. */
 export function fetchDirectory(env: Pick<Env, "DIRECTORY">, settings: ObjectAddress["settings"], request: Request): Promise<Response> {
   return fetchObject({ binding: env.DIRECTORY, name: "directory", settings }, request);
+}
+
+/** The name of the namespace that has or had a cluster ID; undefined if this deployment does not know the ID. */
+export async function findNamespace(
+  env: Pick<Env, "DIRECTORY">,
+  settings: ObjectAddress["settings"],
+  clusterId: string,
+): Promise<string | undefined> {
+  const reply = await fetchDirectory(env, settings, new Request(`https://directory/?clusterId=${encodeURIComponent(clusterId)}`));
+  if (!reply.ok) throw new Error(`the directory answered with status ${reply.status}`);
+  return ((await reply.json()) as { readonly name?: string }).name;
 }
 
 /** What a new namespace has to know about the deployment, and about an earlier namespace of its name. */
@@ -26,28 +37,39 @@ export class QuorateDirectory {
     this.#sql.exec(
       "CREATE TABLE IF NOT EXISTS deleted (name TEXT NOT NULL PRIMARY KEY, next_revision INTEGER NOT NULL, had_auth INTEGER NOT NULL) WITHOUT ROWID",
     );
+    // A snapshot contains the cluster ID of its namespace, but not the name. Rows outlast the namespace, as its snapshots do.
+    this.#sql.exec("CREATE TABLE IF NOT EXISTS cluster_ids (id TEXT NOT NULL PRIMARY KEY, name TEXT NOT NULL) WITHOUT ROWID");
     this.#sql.exec("CREATE TABLE IF NOT EXISTS beginning (was_open INTEGER NOT NULL)");
     // Earlier releases allowed anonymous access. Existing deployments keep it, also for new namespaces.
     this.#sql.exec("INSERT INTO beginning (was_open) SELECT EXISTS (SELECT 1 FROM namespaces) WHERE NOT EXISTS (SELECT 1 FROM beginning)");
   }
 
   /**
-   * `GET /NAME` returns the `NameHistory`. `PUT /NAME` also adds the namespace, and `DELETE /NAME?nextRevision=N&hadAuth=BOOLEAN` removes
-   * it. `GET /?after=NAME&limit=N` lists namespaces by name.
+   * `GET /NAME` returns the `NameHistory`. `PUT /NAME?clusterId=ID` also adds the namespace, and
+   * `DELETE /NAME?nextRevision=N&hadAuth=BOOLEAN` removes it. `GET /?after=NAME&limit=N` lists namespaces by name, and
+   * `GET /?clusterId=ID` returns the `name` for that ID, if it is known.
    */
   fetch(request: Request): Response {
     const url = new URL(request.url);
     const name = url.pathname.slice(1);
+    const clusterId = url.searchParams.get("clusterId");
     if (name !== "") {
-      if (request.method === "PUT") this.#sql.exec("INSERT OR IGNORE INTO namespaces (name, since) VALUES (?, ?)", name, Date.now());
+      if (request.method === "PUT") this.#add(name, clusterId);
       if (request.method === "DELETE") this.#delete(name, url.searchParams);
       return Response.json(this.#historyOf(name));
     }
+    if (clusterId !== null) return Response.json(this.#sql.exec("SELECT name FROM cluster_ids WHERE id = ?", clusterId).toArray()[0] ?? {});
     const limit = Math.min(Number(url.searchParams.get("limit") ?? PAGE_MAX), PAGE_MAX);
     const query = "SELECT name, since FROM namespaces WHERE name > ? ORDER BY name LIMIT ?";
     const rows = this.#sql.exec(query, url.searchParams.get("after") ?? "", limit + 1).toArray();
     const namespaces = rows.slice(0, limit).map(({ name, since }) => ({ name, since: new Date(Number(since)).toISOString() }));
     return Response.json({ namespaces, more: rows.length > limit });
+  }
+
+  /** @param clusterId null from an object that runs an earlier release */
+  #add(name: string, clusterId: string | null): void {
+    this.#sql.exec("INSERT OR IGNORE INTO namespaces (name, since) VALUES (?, ?)", name, Date.now());
+    if (clusterId !== null) this.#sql.exec("INSERT OR IGNORE INTO cluster_ids (id, name) VALUES (?, ?)", clusterId, name);
   }
 
   #delete(name: string, fields: URLSearchParams): void {

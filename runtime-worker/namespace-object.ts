@@ -8,7 +8,7 @@ import { closedReply, errorReply } from "../core/api/http/pages.ts";
 import { Access } from "../core/api/http/access.ts";
 import { hasTables } from "../adapters/durable-object-storage/schema.ts";
 import { TIME } from "../core/api/v1/framework/reply.ts";
-import { type NameHistory, fetchDirectory } from "./directory-object.ts";
+import { type NameHistory, fetchDirectory, findNamespace } from "./directory-object.ts";
 import { isOwnersUrl } from "../core/owner-address.ts";
 import { ROOT } from "../core/store/auth/auth-store.ts";
 import { administer, administerBackups, administerSnapshot } from "./administration.ts";
@@ -168,9 +168,12 @@ export class QuorateNamespace {
       const onReplacing = (): void => void (this.#isReplaced = true);
       const target = { member: open.member, storage: this.#state.storage, onReplacing, onReplaced: () => this.#restart(), audit };
       if (part === "/backups") return administerBackups(request, target);
-      if (part === "/snapshot") return administerSnapshot(request, name, target);
+      // Earlier releases listed namespaces without the cluster ID, by which a restore recognises the file.
+      if (part === "/snapshot" && method === "GET" && open.member.exists) await this.#register(open);
       if (change?.op === "delete") await this.#listing; // which must reach the directory first
-      return this.#isReplaced ? replaced() : administer(change, { ...target, name, remove: () => this.#remove(open) });
+      if (this.#isReplaced) return replaced();
+      if (part === "/snapshot") return administerSnapshot(request, name, target, (id) => findNamespace(this.#env, settings, id));
+      return administer(change, { ...target, name, remove: () => this.#remove(open) });
     });
   }
 
@@ -245,7 +248,7 @@ export class QuorateNamespace {
   /** Adds the namespace to the directory. Retried with each request until it succeeds. */
   #register({ member, settings }: Open): Promise<void> {
     if (this.#listing !== null) return this.#listing;
-    this.#listing = this.#askDirectory("PUT", settings)
+    this.#listing = this.#askDirectory("PUT", settings, `?clusterId=${member.replica.clusterId}`)
       .then(({ wasOpen }) => member.listed(wasOpen))
       .catch((error: unknown) => log("error", "the namespace could not be listed", { namespace: this.#name, error }))
       .finally(() => (this.#listing = null));

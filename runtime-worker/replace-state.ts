@@ -48,14 +48,14 @@ export const isBeingReplaced = (storage: DurableObjectStorage): boolean => busy.
 
 /**
  * @param bump minimum increase of the revision. 0 keeps the history, unless the namespace already has a higher revision
- * @param isCopy whether to pause the jobs. Default: if the snapshot is from another store
+ * @param isCopy decides from the cluster ID in the snapshot whether to pause its jobs
  * @throws QuorateError malformed, unknownSnapshot, unsupported or tooManyRequests. Nothing has changed then
  */
 export async function replaceState(
   file: AsyncIterable<Uint8Array>,
   bump: number,
   administered: Administered,
-  isCopy?: boolean,
+  isCopy: (clusterId: string) => Promise<boolean> = async () => false,
 ): Promise<Replaced> {
   const { storage } = administered;
   if (busy.has(storage)) throw errTooManyRequests();
@@ -72,7 +72,7 @@ async function replace(
   file: AsyncIterable<Uint8Array>,
   bump: number,
   administered: Administered,
-  isCopy: boolean | undefined,
+  isCopy: (clusterId: string) => Promise<boolean>,
 ): Promise<Replaced> {
   const { member, storage, onReplacing, onReplaced } = administered;
   const { replica } = member;
@@ -83,6 +83,7 @@ async function replace(
   };
   const { header, versions, leases, sessions, auth } = await readSnapshotInto(unsealing(file, createHash("sha256")), sinkOf);
   const { revision: revisionBefore, clockMs, rules, index } = header;
+  const jobOptions = { revision: revisionBefore, isCopy: await isCopy(header.clusterId) };
   const [seen, appliedIndex] = [replica.store.revision, replica.status().appliedIndex];
   member.halt();
   onReplacing();
@@ -102,7 +103,7 @@ async function replace(
       forgetLastBackup(storage.sql);
       markCreated(storage.sql);
       void storage.setAlarm(clock.wallMs());
-      return prepareJobs(openState(storage), { revision: revisionBefore, isCopy: isCopy ?? header.clusterId !== replica.clusterId });
+      return prepareJobs(openState(storage), jobOptions);
     });
     await storage.sync();
     const after = openState(storage);

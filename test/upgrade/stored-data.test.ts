@@ -82,6 +82,11 @@ describe.each(RELEASES)("data of release %s", (commit) => {
     const listed = await connect(server.url)("GET", "/admin/namespaces", undefined, AS_ADMIN);
     expect(listed).toMatchObject({ namespaces: [{ name: "default" }, { name: "orders" }] });
     for (const store of worker) await expectIntact(store);
+
+    // The release has not recorded which namespace a file belongs to, so the download has to.
+    const body = await (await fetch(`${server.url}/admin/namespaces/orders/snapshot`, { headers: AS_ADMIN })).arrayBuffer();
+    const copy = await fetch(`${server.url}/admin/namespaces/copy/snapshot`, { method: "PUT", headers: AS_ADMIN, body });
+    expect(await copy.json()).toMatchObject({ paused: true });
   });
 
   test.skipIf(workerd === undefined)("the backups of a Worker are restored (needs workerd)", async () => {

@@ -48,6 +48,20 @@ describe.skipIf(workerd === undefined)("backups in a bucket (skipped where worke
     await untilChanged("paused", saved);
   }, 60_000);
 
+  test("pause the jobs of an uploaded file only under another name, also after its namespace was deleted", async () => {
+    const snapshotOf = (name: string) => `http://example.com/admin/namespaces/${name}/snapshot`;
+    await ask("PUT", "/ns/saved/v1/schedules/daily", JSON.stringify({ every: "24h", queue: "daily", body: "" }));
+    const body = await (await worker.dispatchFetch(snapshotOf("saved"), { headers: ADMIN })).arrayBuffer();
+    const upload = async (name: string, query = "") =>
+      (await worker.dispatchFetch(snapshotOf(name) + query, { method: "PUT", headers: ADMIN, body })).json();
+    expect(await upload("saved-copy")).toMatchObject({ paused: true });
+    expect(await upload("saved")).toMatchObject({ paused: false });
+    expect(await ask("DELETE", "/admin/namespaces/saved")).toMatchObject({ status: 200 });
+    expect(await upload("saved")).toMatchObject({ paused: false });
+    expect(await upload("saved-copy")).toMatchObject({ paused: true });
+    expect(await upload("saved", "?drill=true")).toMatchObject({ paused: true });
+  }, 60_000);
+
   test("are made on request, and unknown ones are refused by name", async () => {
     await ask("PUT", "/ns/now/v1/kv/a", "1");
     const made = await ask("POST", "/admin/namespaces/now/backups");
