@@ -33,6 +33,7 @@ export const LATER_FORMATS: Readonly<Record<string, string>> = {
   ca2c2ea5: "attempts and health of targets, runs of schedules, revoked authors, and dead letters as a source",
   b3af6ee9: "the founding time of the cluster in the metadata of members",
   f92c07ba: "generations of tokens",
+  cbcbf09d: "cluster IDs in the directory of a Worker",
 };
 
 /** For the names of tests that need an earlier release. */
