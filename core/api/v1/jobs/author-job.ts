@@ -13,7 +13,7 @@ import type { AuthorScope } from "../../../recipes/push/author.ts";
 import { SUBSCRIPTIONS, subscriptionIn } from "../../../recipes/push/subscription.ts";
 import { SECRETS, queueOfSecrets, targetKey } from "../../../recipes/push/target-keys.ts";
 import { jsonValue } from "../../../recipes/push/target.ts";
-import { modifiedAt, putOp, readOf, txnOf } from "../../../recipes/requests.ts";
+import { deleteOp, modifiedAt, oneKey, putOp, readOf, txnOf } from "../../../recipes/requests.ts";
 import { objectIn } from "../../../recipes/stored.ts";
 import { ROOT } from "../../../store/auth/auth-store.ts";
 import type { KeyRange, KeyValue, TxnRequest } from "../../../store/command.ts";
@@ -101,7 +101,7 @@ export class AuthorJob extends LeaderJob {
   }
 }
 
-/** Call this after each revocation. In a full store, it leaves the writes to the job. */
+/** Call this after each revocation. Writes that are refused for lack of space are left to the job. */
 export async function updateAuthors(services: V1Services): Promise<void> {
   try {
     for (const list of Object.values(LISTS)) await new AuthorUpdater(services, list).updateAll();
@@ -158,7 +158,9 @@ class AuthorUpdater {
     if (token === undefined) return undefined;
     // Without `since`, a subscription begins at its last write.
     const since = this.#list === SUBSCRIPTIONS ? subscriptionIn(kv)?.since : undefined;
-    return txnOf([modifiedAt(kv.key, kv.modRevision)], [putOp(kv.key, jsonValue({ ...fields, since, token }), kv.lease)]);
+    // A full store lets a value grow a little, but only in a transaction that also deletes. No declaration has this second key.
+    const writes = [putOp(kv.key, jsonValue({ ...fields, since, token }), kv.lease), deleteOp(oneKey(`${kv.key}/stopped` as Bytes))];
+    return txnOf([modifiedAt(kv.key, kv.modRevision)], writes);
   }
 
   #updatedToken(token: AuthorScope, by: string | undefined): AuthorScope | undefined {

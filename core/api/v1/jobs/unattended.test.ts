@@ -113,6 +113,23 @@ describe("a subscription and a target that a token has declared", () => {
     expect([pushed, jobs.problems()]).toEqual([1, []]);
   });
 
+  test("stay stopped after a revocation in a full store, although no job has seen its entry", async () => {
+    // A full store accepts changes to small values anyway, and a declaration contains the scope of its token.
+    const allow = [...ALLOW, ...Array.from({ length: 20 }, (_, n) => `kv:${"long/".repeat(10)}${n}:read`)];
+    ({ token } = await new TokenIssuer(services).issue({ user: "root" }, { allow, ttlMs: HOUR }));
+    await call("PUT", SUBSCRIPTION, DECLARATION, token);
+    const auth = { user: "root", revision: member.store.auth.revision };
+    const alarm = { alarm: "nospace", memberId: "1" } as const;
+    await change();
+    await member.propose({ kind: "alarm", action: "activate", alarm }, { auth });
+    await call("POST", "/v1/tokens/revoke", { token });
+    member.advance(2 * HOUR);
+    expect(member.store.range(readOf(REVOCATION_LIST)).count).toBe(0);
+    await member.propose({ kind: "alarm", action: "deactivate", alarm }, { auth });
+    await runAfter(0);
+    expect([pushed, await readProblems()]).toEqual([0, stopped("revoked")]);
+  });
+
   test.each([
     ["keep running if the token is still valid", 0, [null, null]],
     ["stay stopped if the token has expired", 2 * HOUR, stopped("expired")],
