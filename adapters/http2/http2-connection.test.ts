@@ -443,3 +443,13 @@ describe("the end of a connection", () => {
     expect(payload.readUInt32BE(4)).toBe(1);
   });
 });
+
+test("settings are acknowledged before the data that their larger window releases", async () => {
+  const client = open([[INITIAL_WINDOW, 0]]);
+  client.send(request(1, "/a"));
+  await client.until(({ type }) => type === FRAME.headers, "the response has begun");
+  client.frames.length = 0;
+  client.send(settings([[INITIAL_WINDOW, 1]]));
+  await client.until(({ type }) => type === FRAME.data, "data arrives");
+  expect(client.frames.map(({ type }) => type)).toEqual([FRAME.settings, FRAME.data]);
+});

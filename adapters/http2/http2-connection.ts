@@ -579,6 +579,8 @@ export class Http2Connection implements StreamOwner, FrameHandler {
       const code = this.#setting(bytes.readUInt16BE(at), bytes.readUInt32BE(at + 2));
       if (code !== CODE.none) return code;
     }
+    // Before the data that a larger window releases: a client may apply its settings only when they are acknowledged.
+    this.put(frame(FRAME.settings, FLAG.ack, 0, ""));
     // Only once, since a frame can change the window thousands of times.
     const more = this.#streamWindow - windowBefore;
     if (more !== 0 && !this.#streams.all().every((stream) => stream.widen(more))) return CODE.flowControl;
@@ -586,7 +588,6 @@ export class Http2Connection implements StreamOwner, FrameHandler {
       this.#hasSettings = true;
       clearTimeout(this.#prefaceTimeout);
     }
-    this.put(frame(FRAME.settings, FLAG.ack, 0, ""));
     return this.#mayIdle();
   }
 
