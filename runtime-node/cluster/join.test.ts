@@ -44,7 +44,7 @@ async function prepare() {
     return (await members()).toSorted((a, b) => a.name.localeCompare(b.name)).map(({ id }) => id);
   };
   const untilWarning = (text: string): Promise<void> => expect.poll(() => warnings.splice(0).join("\n"), POLL).toContain(text);
-  return { start, cluster, untilVoters, untilWarning, warnings, directories, peers, spare };
+  return { start, cluster, untilVoters, untilWarning, warnings, directories, clients, peers, spare };
 }
 
 const ALONE = { join: undefined, "initial-cluster": undefined };
@@ -85,6 +85,13 @@ test("a member that crashed after it was added joins again, and leaves no entry 
   const { member } = await cluster.call<MembersReply>("cluster/member/add", { peerURLs: [peers[1]] });
   await start(1);
   expect(await untilVoters("m0", "m1")).not.toContain(member!.ID);
+});
+
+test("a member founds no second cluster if --initial-cluster leaves out a member of --join", async () => {
+  const { start, untilVoters, clients, peers } = await prepare();
+  await start(0, ALONE);
+  await start(1, { join: [clients[1]!, clients[0]!], "initial-cluster": `m1=${peers[1]}` });
+  await untilVoters("m0", "m1");
 });
 
 test("a wrong password and the name of another member are refused", async () => {

@@ -124,6 +124,18 @@ describe.each(["a member", ...(workerd === undefined ? [] : ["a Worker"])])("on 
 
   if (!isNode) return;
 
+  test("a namespace that is in use is not taken over if it has a user root", async () => {
+    for (const line of ["put a 1", "user add root:own"]) expect((await admin(line, "/ns/owned")).code).toBe(0);
+    expect((await admin("app create owned")).stderr).toContain("is not an app");
+  });
+
+  test("a signing secret that the app has overwritten is not printed", async () => {
+    const env = await app("create overwritten");
+    const value = `${env["QUORATE_SIGNING_SECRET"]}\nOTHER=1`;
+    await send(env, "txn", "POST", { success: [{ op: "put", key: "/quorate/app/signing-secret", value }] });
+    expect(await admin("app create overwritten")).toMatchObject({ stdout: "", stderr: expect.stringContaining("was overwritten") });
+  });
+
   test("a file keeps its other lines, stays out of Git, and is unchanged by a second run", async () => {
     const folder = tempDir("app");
     const file = join(folder, ".env.local");

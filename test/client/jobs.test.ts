@@ -2,6 +2,7 @@
 import { afterEach, beforeEach, expect, expectTypeOf, test, vi } from "vitest";
 import * as z from "zod";
 import { type FullClient, type JobDefinition, type Jobs, type SyncOptions, defineJobs, job } from "../../client/all.ts";
+import { QuorateError } from "../../core/errors.ts";
 import type { TestStore } from "../../testing/test-store.ts";
 import { startTestStore } from "../helpers/deployed-test-store.ts";
 import { signedDelivery } from "../helpers/signed-delivery.ts";
@@ -92,6 +93,26 @@ test("a signature is valid only for its own job, and a deployment without that j
   expect([older.status, older.headers.get("quorate-retry")]).toEqual([404, null]);
 });
 
+test("a delivery is refused after the signing secret has changed", async () => {
+  const handler = vi.fn(idle);
+  const jobs = await deploy({ a: job({}, handler) });
+  const request = signedDelivery(await store.run(q.queue("jobs.a").target.secret()), "", { headers: { "quorate-queue": "jobs.a" } });
+  jobs.configure({ secret: `${secret}2` });
+  expect((await jobs.fetch(request)).status).toBe(401);
+  expect(handler).not.toHaveBeenCalled();
+});
+
+test("a short signing secret is refused", async () => {
+  const jobs = defineJobs({ a: job({}, idle) }, { client: q, secret: "x".repeat(23) });
+  await expect(store.run(jobs.sync({ url }))).rejects.toThrow("is too short");
+});
+
+test("a handler's own authentication error is reported as a failure of the job", async () => {
+  const jobs = await deploy({ a: job({}, () => Promise.reject(new QuorateError("unauthenticated", "unauthenticated", "expired"))) });
+  const request = signedDelivery(await store.run(q.queue("jobs.a").target.secret()), "", { headers: { "quorate-queue": "jobs.a" } });
+  expect([(await jobs.fetch(request)).status, errors]).toEqual([500, ["jobs.a"]]);
+});
+
 test("the variables are read on use, also from the bindings of a Worker", async () => {
   await deploy({ a: job({}, idle) });
   const signed = await store.run(q.queue("jobs.a").target.secret());
@@ -135,6 +156,12 @@ test("sync changes nothing for another origin or another set of jobs, unless it 
   await deploy({ b: job({}, idle) }, { url: `${url}2` }, "jobs2");
   await deploy(definitions, { url: preview, move: true });
   expect(printed).toEqual(["~ job a"]);
+});
+
+test("sync treats another service as another origin", async () => {
+  const jobs = defineJobs({ a: job({}, idle) }, { client: q, secret });
+  await store.run(jobs.sync({ service: "shop", log: idle }));
+  await expect(store.run(jobs.sync({ service: "preview", log: idle }))).rejects.toThrow("the jobs run at service shop");
 });
 
 test.each([

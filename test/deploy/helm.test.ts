@@ -110,6 +110,7 @@ describe.skipIf(skipped("helm"))(`the Helm chart${skipped("helm")}`, () => {
     );
     expect(scraped.map(({ metadata }) => [metadata.name, metadata.labels[jobLabel!]])).toEqual([[serviceName, "quorate"]]);
     expect(scraped[0]!.spec.ports!.map(({ name }) => name)).toContain(endpoints[0]!.port);
+    expect(scraped[0]!.spec.publishNotReadyAddresses, "members must find each other before they are ready").toBe(true);
     expect(endpoints[0]!.relabelings).toMatchObject([{ targetLabel: "release", replacement: "quorate/quorate" }]);
     expect(hookIn(manifests).spec!.template.metadata!.labels).not.toMatchObject(template.metadata!.labels!);
   });
@@ -128,6 +129,7 @@ describe.skipIf(skipped("helm"))(`the Helm chart${skipped("helm")}`, () => {
     expect(template.metadata!.labels).toEqual({ ...matchLabels, team: "a" });
     expect(template.spec!.securityContext).not.toHaveProperty("runAsUser");
     expect(template.spec).toMatchObject({
+      automountServiceAccountToken: false,
       serviceAccountName: "quorate",
       securityContext: { runAsNonRoot: true, fsGroup: 2000 },
       containers: [{ securityContext: { readOnlyRootFilesystem: false, allowPrivilegeEscalation: false } }],
@@ -167,6 +169,21 @@ describe.skipIf(skipped("helm"))(`the Helm chart${skipped("helm")}`, () => {
     expect(settingsIn(await render({ restore: { from: "s3://backups/a.snap" } }))["initial-cluster-state"]).toBe("existing");
   });
 
+  test("founds no cluster with clusterState=existing", async () => {
+    expect(settingsIn(await render({ clusterState: "existing" }))["initial-cluster-state"]).toBe("existing");
+  });
+
+  test("restores only on the founder, and by default not as a drill", async () => {
+    const { args } = statefulSetIn(await render({ restore: { from: "s3://backups/a.snap" } })).spec!.template.spec!.initContainers![0]!;
+    expect(args).toContain("--if-founder");
+    expect(args).not.toContain("--drill");
+  });
+
+  test("runs its check before an upgrade or rollback, unless that is turned off", async () => {
+    expect(hookIn(await render()).metadata!.annotations).toMatchObject({ "helm.sh/hook": "pre-upgrade,pre-rollback" });
+    expect(hookIn(await render({ upgradeCheck: OFF }))).toBeUndefined();
+  });
+
   test("mounts the private key of the backups only to restore them", async () => {
     const { initContainers, containers } = statefulSetIn(await render(VARIANTS["everything optional"])).spec!.template.spec!;
     const hasKey = [...initContainers!, ...containers].map(({ volumeMounts }) => volumeMounts!.some(({ name }) => name === "identity"));
@@ -189,6 +206,7 @@ describe.skipIf(skipped("helm"))(`the Helm chart${skipped("helm")}`, () => {
     [{ restore: { from: "s3://backups/a.snap.age" } }, "identitySecretName is required"],
     [{ restore: { from: "/backups/a.snap" } }, "needs backup.existingClaim"],
     [{ serviceAccount: { annotations: { a: "1" } } }, "needs serviceAccount.create"],
+    [{ settings: { join: "http://other.test:2379" } }, "settings.join cannot be set"],
     [{ settings: { "peer-client-cert-auth": false } }, "settings.peer-client-cert-auth cannot be set"],
   ])("refuses %j", (values, message) => expect(render(values)).rejects.toThrow(message));
 });

@@ -34,6 +34,15 @@ test("a token sees only the jobs that it may read", async () => {
   expect(await reportJobs(main, { user: "", scope }, leader)).toEqual(only("target", "mail"));
 });
 
+test("a user without roles learns of no job and no namespace", async () => {
+  const member = new LocalMember();
+  for (const name of ["root", "ann"]) await member.propose({ kind: "auth", change: { op: "userAdd", name, hash: null } });
+  await member.propose({ kind: "auth", change: { op: "userGrant", name: "root", role: "root" } });
+  await member.propose({ kind: "auth", change: { op: "enable" } });
+  const secured = { ...localServices(member), namespaceServices: () => [shop] };
+  expect(await reportJobs(secured, { user: "ann" }, leader)).toEqual({ jobs: { count: 0, first: [] } });
+});
+
 test("stored problems are found without a leader, beyond the first page and among keys with invalid names", async () => {
   const services = localServices(new LocalMember());
   const store = new MemberStore(services.member, services);

@@ -15,6 +15,7 @@ import { TokenIssuer } from "../../auth/token-issuer.ts";
 import type { V1Services } from "../framework/services.ts";
 import { v1Routes } from "../routes.ts";
 import { type Jobs, createJobs } from "./create-jobs.ts";
+import { findJobProblems } from "./find-problems.ts";
 import { contextAs } from "./job-context.ts";
 import { earliest } from "./leader-job.ts";
 
@@ -94,6 +95,17 @@ describe("a subscription and a target that a token has declared", () => {
     await write(putOp(ascii("/quorate/targets/s"), ascii("{}")));
     await runAfter(0);
     expect(await readProblems()).toEqual(stopped("its secret is missing"));
+  });
+
+  test("are reported without a leader, with the cause only in the entry of the target", async () => {
+    await write(putOp(ascii("/quorate/targets/s"), ascii("{}")));
+    await runAfter(0);
+    await write(putOp(ascii("/quorate/schedules/n"), ascii(JSON.stringify({ queue: "s", body: "", nextAtMs: null, problem: null }))));
+    expect(await findJobProblems(services, [])).toEqual([
+      { job: "target", subject: "s", problem: expect.stringContaining("its secret is missing") },
+      { job: "schedule", subject: "n", problem: "the target of its queue s has a problem" },
+      { job: "subscription", subject: "s", problem: "its target has a problem" },
+    ]);
   });
 
   test.each([

@@ -1,0 +1,93 @@
+/** Rotating and revoking all tokens of a user through the API. Authentication is on. */
+import { beforeEach, expect, test, vi } from "vitest";
+import { localAuthenticator } from "../../../test/helpers/local-authenticator.ts";
+import { LocalMember } from "../../../test/helpers/local-member.ts";
+import { localServices } from "../../../test/helpers/local-services.ts";
+import { TOKEN_CHARS_MAX } from "../../tokens/scoped-token.ts";
+import { createApp } from "../app/create-app.ts";
+import type { V1Services } from "../v1/framework/services.ts";
+import { reportApps } from "../v1/history/incident-apps.ts";
+import { v1Routes } from "../v1/routes.ts";
+import { APP_OWNER_ROLE } from "./app-namespace.ts";
+
+const HOUR = 3_600_000;
+const REQUEST = { allow: ["kv:*:read"], ttl: "10d" };
+const factsOf = vi.fn();
+let member: LocalMember;
+let services: V1Services;
+let app: ReturnType<typeof createApp>["app"];
+
+beforeEach(async () => {
+  member = new LocalMember();
+  for (const name of ["root", "app", "ann"]) await member.propose({ kind: "auth", change: { op: "userAdd", name, hash: "plain:pw" } });
+  for (const name of ["root", "app"]) await member.propose({ kind: "auth", change: { op: "userGrant", name, role: "root" } });
+  await member.propose({ kind: "auth", change: { op: "roleAdd", name: APP_OWNER_ROLE } });
+  await member.propose({ kind: "auth", change: { op: "userGrant", name: "root", role: APP_OWNER_ROLE } });
+  await member.propose({ kind: "auth", change: { op: "enable" } });
+  services = localServices(member, { authenticator: localAuthenticator(member, () => member.nowMs), factsOf });
+  app = createApp({
+    member,
+    routes: v1Routes(services),
+    access: { corsOrigins: [], hosts: ["*"] },
+    bodyBytesMax: 1e6,
+    onError: (error) => expect.unreachable(String(error)),
+  }).app;
+});
+
+async function post(path: string, body: object, user = "root"): Promise<Response> {
+  const headers = { authorization: `Basic ${btoa(`${user}:pw`)}` };
+  return app.fetch(new Request(`http://store.test/v1/${path}`, { method: "POST", headers, body: JSON.stringify(body) }));
+}
+
+async function issue(fields: object, user?: string): Promise<string> {
+  const response = await post("tokens", { ...REQUEST, ...fields }, user);
+  expect(response.status).toBe(201);
+  return ((await response.json()) as { token: string }).token;
+}
+
+function statuses(...tokens: string[]): Promise<number[]> {
+  const requests = tokens.map((token) => new Request("http://store.test/v1/locks", { headers: { authorization: `Bearer ${token}` } }));
+  return Promise.all(requests.map(async (request) => (await app.fetch(request)).status));
+}
+
+test("a token ends exactly with its overlap, which a later rotation does not extend", async () => {
+  const tokens = [await issue({ user: "app" }), await issue({ user: "app", overlap: "1h" }), await issue({ user: "app", overlap: "2h" })];
+  member.advance(HOUR - 1);
+  expect(await statuses(...tokens)).toEqual([200, 200, 200]);
+  member.advance(1);
+  expect(await statuses(...tokens)).toEqual([401, 200, 200]);
+});
+
+test("a revocation affects neither other users nor later tokens", async () => {
+  const earlier = [await issue({}, "app"), await issue({}, "root")];
+  await post("tokens/revoke", { user: "app" });
+  expect(await statuses(...earlier, await issue({}, "app"))).toEqual([401, 200, 200]);
+});
+
+test("an ordinary user cannot issue or revoke the tokens of another", async () => {
+  expect((await post("tokens", { ...REQUEST, user: "root" }, "ann")).status).toBe(403);
+  expect((await post("tokens/revoke", { user: "root" }, "ann")).status).toBe(403);
+});
+
+test("a rotation ends no token if the new one is too long", async () => {
+  const token = await issue({ user: "app" });
+  // The entries are within the limit until they are encoded.
+  const allow = [`kv:${"k".repeat(TOKEN_CHARS_MAX - 100)}:read`];
+  expect((await post("tokens", { ...REQUEST, allow, user: "app", overlap: "0s" })).status).toBe(400);
+  expect(await statuses(token)).toEqual([200]);
+});
+
+test("a member of an earlier release prevents a revocation, and one that is down does not", async () => {
+  const self = member.members()[0]!;
+  vi.spyOn(member, "members").mockReturnValue([self, { ...self, id: "77" }]);
+  factsOf.mockResolvedValueOnce({}).mockResolvedValueOnce(undefined);
+  expect(await (await post("tokens/revoke", { user: "app" })).text()).toContain("upgrade all members first");
+  expect((await post("tokens/revoke", { user: "app" })).status).toBe(204);
+});
+
+test("only administrators learn of expiring tokens in other namespaces", async () => {
+  await issue({ user: "app" });
+  const main = { ...services, namespaceServices: () => [{ ...services, namespace: "shop" }] };
+  const seesShop = (user: string) => reportApps(main, { user }).expiringApps?.some(({ name }) => name === "shop");
+  expect([seesShop("root"), seesShop("ann")]).toEqual([true, false]);
+});
