@@ -2,6 +2,7 @@
  * Makes the keys of a running store equal to those of a saved state, with ordinary writes. Unlike `quorate snapshot restore`, this keeps
  * the store's revisions and history: watchers see every change, and earlier values stay readable. It is not atomic, but safe to repeat.
  */
+import { SIGNING_SECRET_KEY } from "../../core/api/auth/app-namespace.ts";
 import { PAUSED_KEY, RESTORE_PREFIX } from "../../core/api/v1/jobs/restore-keys.ts";
 import type { RestoredJobs } from "../../core/api/v1/jobs/restored-jobs.ts";
 import { encodeBase64 } from "../../core/bytes/base64.ts";
@@ -51,6 +52,8 @@ const PAGE = 200;
 const DELETES_MAX = 100;
 /** Deleting newer entries of the revocation list would make their tokens valid again, and deleting the keys of a restore would resume jobs. */
 const isKept = (key: Bytes): boolean => key.startsWith(REVOCATION_LIST.key) || key.startsWith(RESTORE_PREFIX);
+/** The secret in a backup may have been replaced after a leak, or belong to another app. */
+const isIgnored = (key: string): boolean => key === SIGNING_SECRET_KEY;
 
 /**
  * Compares all keys. Both sides are in byte order, so only the ordered keys and the names of differing keys are held in memory.
@@ -64,6 +67,7 @@ export async function planRestore(cluster: Cluster, saved: SavedState): Promise<
   const needsOrder = ({ key, lease }: ReadVersion): boolean => isOrdered(key, lease) && !isKept(key);
   function* plainVersions(): Generator<ReadVersion, void, void> {
     for (const version of saved.newest()) {
+      if (isIgnored(version.key)) continue;
       if (needsOrder(version)) savedOrdered.push({ ...version, value: valueOf(version) });
       else yield version;
     }
@@ -73,6 +77,7 @@ export async function planRestore(cluster: Cluster, saved: SavedState): Promise<
   let liveBytes = 0;
   for await (const kv of keysOf(client)) {
     liveBytes += versionBytes(kv);
+    if (isIgnored(kv.key)) continue;
     if (needsOrder(kv)) {
       currentOrdered.push(kv);
       continue;

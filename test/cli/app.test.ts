@@ -129,6 +129,19 @@ describe.each(["a member", ...(workerd === undefined ? [] : ["a Worker"])])("on 
     expect((await admin("app create owned")).stderr).toContain("is not an app");
   });
 
+  test("a restore neither brings back a replaced signing secret nor gives it to a copy", async () => {
+    const secretOf = async (line: string) => (await app(line))["QUORATE_SIGNING_SECRET"];
+    const file = join(tempDir("app"), "backup.snap");
+    const leaked = await secretOf("create restored");
+    await admin(`snapshot save ${file}`);
+    const current = await secretOf("rotate restored --revoke");
+    for (const line of [`restored ${file} --overwrite`, `restored-copy ${file} --from restored`]) {
+      expect(await admin(`namespace restore ${line}`)).toMatchObject({ code: 0 });
+    }
+    expect.soft(await secretOf("create restored")).toBe(current);
+    expect.soft(await secretOf("create restored-copy")).not.toBe(leaked);
+  });
+
   test("a signing secret that the app has overwritten is not printed", async () => {
     const env = await app("create overwritten");
     const value = `${env["QUORATE_SIGNING_SECRET"]}\nOTHER=1`;

@@ -1,7 +1,7 @@
 /** Sets up the namespace of an app. Each step can be repeated, so the next run completes one that was interrupted. */
 import { randomBytes } from "node:crypto";
 import type { NamespaceStatus } from "../../../../core/api/admin/namespace-admin.ts";
-import { APP_OWNER_ROLE, APP_USER } from "../../../../core/api/auth/app-namespace.ts";
+import { APP_OWNER_ROLE, APP_USER, SIGNING_SECRET_KEY } from "../../../../core/api/auth/app-namespace.ts";
 import { GENERATIONS_PREFIX, type Generations } from "../../../../core/api/auth/token-generations.ts";
 import { isQuorateError } from "../../../../core/errors.ts";
 import { ROOT } from "../../../../core/store/auth/auth-store.ts";
@@ -10,7 +10,6 @@ import type { Cluster } from "../cluster/cluster.ts";
 
 const REPEATABLE = { repeatable: true };
 const ALL_KEYS = { permType: "READWRITE", key: btoa("\0"), range_end: btoa("\0") };
-const SECRET_KEY = btoa("/quorate/app/signing-secret");
 /** The app can write the key, so its value must be checked before it goes into a file or a shell. */
 const SECRET = /^whsec_[A-Za-z0-9+/]{44}$/;
 
@@ -55,12 +54,12 @@ export async function secureNamespace(namespace: Cluster): Promise<void> {
 
 /** Returns the secret that signs the app's jobs. The namespace keeps it, so that every machine gets the same one. */
 export async function signingSecret(namespace: Cluster, { renew }: { readonly renew: boolean }): Promise<string> {
-  const key = SECRET_KEY;
+  const key = btoa(SIGNING_SECRET_KEY);
   const put = { key, value: btoa(`whsec_${randomBytes(33).toString("base64")}`) };
   const compare = renew ? [] : [{ key, target: "CREATE", create_revision: 0 }];
   await namespace.call("kv/txn", { compare, success: [{ request_put: put }] }, REPEATABLE);
   const secret = await readValue(namespace, key);
-  if (!SECRET.test(secret)) throw new CommandError(`${atob(key)} was overwritten: delete that key to get a new signing secret`);
+  if (!SECRET.test(secret)) throw new CommandError(`${SIGNING_SECRET_KEY} was overwritten: delete that key to get a new signing secret`);
   return secret;
 }
 
