@@ -142,6 +142,16 @@ describe.each(["a member", ...(workerd === undefined ? [] : ["a Worker"])])("on 
     expect.soft(await secretOf("create restored-copy")).not.toBe(leaked);
   });
 
+  test("an import brings back neither revoked tokens nor their signing secret", async () => {
+    const file = join(tempDir("app"), "backup.snap");
+    const leaked = await app("create imported");
+    await admin(`snapshot save ${file}`);
+    const current = await app("rotate imported --revoke");
+    expect(await admin(`import ${file}`, "/ns/imported")).toMatchObject({ code: 0 });
+    expect.soft(await statuses(leaked, current)).toEqual([401, 200]);
+    expect.soft((await app("create imported"))["QUORATE_SIGNING_SECRET"]).toBe(current["QUORATE_SIGNING_SECRET"]);
+  });
+
   test("a signing secret that the app has overwritten is not printed", async () => {
     const env = await app("create overwritten");
     const value = `${env["QUORATE_SIGNING_SECRET"]}\nOTHER=1`;

@@ -3,6 +3,8 @@
  * so damage is found early. Importing again after an interruption is safe, since it writes the same values.
  */
 import { type Command, Option } from "commander";
+import { SIGNING_SECRET_KEY } from "../../../../core/api/auth/app-namespace.ts";
+import { GENERATIONS_PREFIX } from "../../../../core/api/auth/token-generations.ts";
 import { DEFAULT_NAMESPACE } from "../../../../core/api/http/choose-namespace.ts";
 import { PAUSED_KEY } from "../../../../core/api/v1/jobs/restore-keys.ts";
 import { destinationIn } from "../../../../core/api/v1/jobs/restored-jobs.ts";
@@ -218,13 +220,18 @@ function* pairsOf(source: Source, flags: ImportFlags): Generator<OrderedPair, vo
   }
 }
 
+/** Earlier values of these keys would bring back credentials that were revoked since. */
+const isCredentialKey = (key: string): boolean => key === SIGNING_SECRET_KEY || key.startsWith(GENERATIONS_PREFIX);
+
 /** The entries of a source that the flags select. */
-function* wanted({ entries }: Source, { only, leases }: ImportFlags): Generator<OrderedPair | LeftOut, void, void> {
+function* wanted({ entries }: Source, { only, leases, prefix }: ImportFlags): Generator<OrderedPair | LeftOut, void, void> {
   const begin = Buffer.from(only);
   for (const entry of entries()) {
     const about = "leftOut" in entry ? entry.of : entry.key;
     if (only !== "" && about !== undefined && !Buffer.from(about, "base64").subarray(0, begin.length).equals(begin)) continue;
-    if ("leftOut" in entry || entry.lease === undefined || leases) yield entry;
+    if (!("leftOut" in entry) && prefix === "" && isCredentialKey(bytesOf(entry.key))) {
+      yield { leftOut: "signing secrets and token rotations", of: entry.key };
+    } else if ("leftOut" in entry || entry.lease === undefined || leases) yield entry;
     else {
       const { lease: _, ...permanent } = entry;
       yield permanent;
