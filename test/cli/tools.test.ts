@@ -67,8 +67,8 @@ test("history: each change with its time and who made it, the latest first", asy
 
 test("diff and undo: a change is shown line by line, and reverted after a preview", async () => {
   await quorate(["put", "site/page", "one\ntwo\nthree\n"]);
-  const now = new Date(Date.now() + 1_000).toISOString();
-  expect(await quorate(["diff", "site/", "--prefix", "--since", now])).toMatchObject({ code: expect.not.stringMatching("0") });
+  const future = await quorate(["diff", "site/", "--prefix", "--since", "2999-01-31 08:00"]);
+  expect(future).toMatchObject({ code: 1, stderr: expect.stringContaining("is in the future") });
   const { header } = JSON.parse((await quorate(["get", "site/page", "-w", "json"])).stdout) as { header: { revision: number } };
   const since = ["--prefix", "--since", String(header.revision)];
   await quorate(["put", "site/page", "one\n2\nthree\n"]);

@@ -11,6 +11,8 @@ export interface PastState {
   readonly isOldest: boolean;
 }
 
+/** A caller's "now" can be ahead of the store's clock, even on the same machine. A wrong time zone is off by much more. */
+const CLOCK_SKEW_MS_MAX = 60_000;
 const EXAMPLES = 'a revision, a duration such as "10m", or a time with its zone such as "2026-01-31T08:00:00Z"';
 /** Describes a parameter that names a state. */
 export const STATE = 'A revision, a duration such as "10m", or a time such as "2026-01-31T08:00:00Z".';
@@ -53,6 +55,6 @@ export function timeOf(text: string, nowMs: number, field: string): number {
   // oxlint-disable-next-line no-restricted-globals -- it parses a text and reads no clock
   const time = /^\d{4}-\d\d-\d\dT.*(Z|[+-]\d\d:?\d\d)$/i.test(text) && isRealDay(text) ? Date.parse(text) : Number.NaN;
   if (Number.isNaN(time)) throw errBadField(field, `${field}: must be ${EXAMPLES}; it is ${JSON.stringify(text)}`);
-  if (time > nowMs) throw errBadField(field, `${field}: ${text} is in the future`);
+  if (time > nowMs + CLOCK_SKEW_MS_MAX) throw errBadField(field, `${field}: ${text} is in the future`);
   return time;
 }
