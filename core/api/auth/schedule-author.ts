@@ -62,7 +62,8 @@ export function withAuthor<B extends CommandBody>(body: B, caller: Caller, auth:
 }
 
 const runsWithToken = (key: string): boolean => key.startsWith(SUBSCRIPTIONS_PREFIX) || isTargetKey(key);
-const hasAuthor = (key: string): boolean => key.startsWith(PREFIX) || runsWithToken(key);
+/** Whether the server records an author in the value of a key. */
+export const hasAuthor = (key: string): boolean => key.startsWith(PREFIX) || runsWithToken(key);
 /** A key of the form that an append creates. */
 const appendedKey = ({ prefix, suffix }: { readonly prefix: Bytes; readonly suffix: Bytes }): string => `${prefix}0${suffix}`;
 

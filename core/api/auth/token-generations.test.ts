@@ -3,12 +3,14 @@ import { beforeEach, expect, test, vi } from "vitest";
 import { localAuthenticator } from "../../../test/helpers/local-authenticator.ts";
 import { LocalMember } from "../../../test/helpers/local-member.ts";
 import { localServices } from "../../../test/helpers/local-services.ts";
+import { ascii } from "../../bytes/bytes.ts";
 import { TOKEN_CHARS_MAX } from "../../tokens/scoped-token.ts";
 import { createApp } from "../app/create-app.ts";
 import type { V1Services } from "../v1/framework/services.ts";
 import { reportApps } from "../v1/history/incident-apps.ts";
 import { v1Routes } from "../v1/routes.ts";
 import { APP_OWNER_ROLE } from "./app-namespace.ts";
+import { mergeGenerations } from "./token-generations.ts";
 
 const HOUR = 3_600_000;
 const REQUEST = { allow: ["kv:*:read"], ttl: "10d" };
@@ -90,4 +92,16 @@ test("only administrators learn of expiring tokens in other namespaces", async (
   const main = { ...services, namespaceServices: () => [{ ...services, namespace: "shop" }] };
   const seesShop = (user: string) => reportApps(main, { user }).expiringApps?.some(({ name }) => name === "shop");
   expect([seesShop("root"), seesShop("ann")]).toEqual([true, false]);
+});
+
+test("merging keeps the revocations and rotations of both stores, in any order and when repeated", () => {
+  const [early, late] = [
+    { below: 2, atMs: 10 },
+    { below: 3, atMs: 20 },
+  ];
+  const revoked = ascii(JSON.stringify({ current: 2, revokedBelow: 1, deadlines: [early] }));
+  const rotated = ascii(JSON.stringify({ current: 3, revokedBelow: 0, deadlines: [late] }));
+  const merged = mergeGenerations(revoked, rotated);
+  expect(JSON.parse(merged)).toEqual({ current: 3, revokedBelow: 1, deadlines: [early, late] });
+  expect([mergeGenerations(rotated, revoked), mergeGenerations(merged, revoked)]).toEqual([merged, merged]);
 });

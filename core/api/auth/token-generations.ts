@@ -11,7 +11,6 @@ import { utf8Encode } from "../../bytes/utf8.ts";
 import type { RecipeContext } from "../../recipes/client-port.ts";
 import { modifiedAt, oneKey, putOp, readOf, txnOf } from "../../recipes/requests.ts";
 import { objectIn } from "../../recipes/stored.ts";
-import type { KeyValue } from "../../store/command.ts";
 import { REVOCATION_LIST } from "../../store/revocation-list.ts";
 import type { StoreView } from "../../store/store-view.ts";
 
@@ -31,11 +30,11 @@ export interface Generations {
 const INITIAL: Generations = { current: 0, revokedBelow: 0, deadlines: [] };
 
 const userKey = (user: string): Bytes => utf8Encode(GENERATIONS_PREFIX + user);
-const parse = (kv: KeyValue | undefined): Generations => (kv === undefined ? INITIAL : { ...INITIAL, ...objectIn(kv.value) });
+const parse = (value: Bytes | undefined): Generations => (value === undefined ? INITIAL : { ...INITIAL, ...objectIn(value) });
 
 /** Reads this member's copy. */
 export function readGenerations(store: StoreView, user: string): Generations {
-  return parse(store.range(readOf(oneKey(userKey(user)))).kvs[0]);
+  return parse(store.range(readOf(oneKey(userKey(user)))).kvs[0]?.value);
 }
 
 /** Changes a user's generations by compare-and-swap, and returns the new value. */
@@ -47,7 +46,7 @@ export async function updateGenerations(
   const key = userKey(user);
   for (;;) {
     const [kv] = (await store.range(readOf(oneKey(key)))).kvs;
-    const after = change(parse(kv));
+    const after = change(parse(kv?.value));
     const request = txnOf([modifiedAt(key, kv?.modRevision ?? 0)], [putOp(key, utf8Encode(JSON.stringify(after)))]);
     if ((await store.txn(request)).succeeded) return after;
   }
@@ -64,6 +63,18 @@ export function rotateGenerations({ current, revokedBelow, deadlines }: Generati
   const passed = deadlines.findLastIndex(({ atMs }) => atMs <= nowMs);
   const added = { below: current + 1, atMs: Math.floor(nowMs + overlapMs) };
   return { current: current + 1, revokedBelow, deadlines: [...deadlines.slice(Math.max(0, passed)), added] };
+}
+
+/** Combines the stored values of two stores, so that each token ends as soon as either of them ends it. */
+export function mergeGenerations(existing: Bytes, added: Bytes): Bytes {
+  const [a, b] = [parse(existing), parse(added)];
+  const deadlines = new Map([...a.deadlines, ...b.deadlines].map((one) => [`${one.below} ${one.atMs}`, one]));
+  const merged: Generations = {
+    ...(a.current > b.current ? a : b),
+    revokedBelow: Math.max(a.revokedBelow, b.revokedBelow),
+    deadlines: [...deadlines.values()].toSorted((one, other) => one.below - other.below),
+  };
+  return utf8Encode(JSON.stringify(merged));
 }
 
 /** When the tokens of a generation become invalid, in milliseconds since 1970; Infinity if only their own expiry ends them. */

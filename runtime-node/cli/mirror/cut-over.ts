@@ -4,8 +4,15 @@
  * cut-over, run it again. Until then, the source stays frozen.
  */
 import { createHash } from "node:crypto";
-import { toUint8Array } from "../../../core/bytes/bytes.ts";
+import { hasAuthor } from "../../../core/api/auth/schedule-author.ts";
+import { PAUSED_KEY } from "../../../core/api/v1/jobs/restore-keys.ts";
+import { type Bytes, toUint8Array } from "../../../core/bytes/bytes.ts";
+import { utf8Encode } from "../../../core/bytes/utf8.ts";
+import { deleteOp, oneKey, readOf } from "../../../core/recipes/requests.ts";
+import { objectIn } from "../../../core/recipes/stored.ts";
 import { type KeyRange, type KeyValue, type LeaseId, NO_LEASE, type Operation } from "../../../core/store/command.ts";
+import { REVOCATION_LIST } from "../../../core/store/revocation-list.ts";
+import { RecipeNotices } from "../../import/recipe-notices.ts";
 import { BYTES_MAX, type Mirror, refused, sizeOf } from "./mirror.ts";
 import { type LeaseToMove, RECORDS, type Side } from "./side.ts";
 
@@ -15,8 +22,10 @@ export interface CutOver {
   readonly destRevision: number;
   readonly keys: number;
   readonly leases: number;
-  /** SHA-256 of all keys and values, equal on both sides. */
+  /** SHA-256 of the compared keys and values, equal on both sides. */
   readonly hash: string;
+  /** For the operator, about jobs that may not run at the destination. */
+  readonly warnings: readonly string[];
 }
 
 export interface CutOverOptions {
@@ -55,36 +64,47 @@ export async function cutOver(mirror: Mirror, { allowLowerRevision, allLeases }:
   }
   const leases = await moveLeases(mirror, sourceRevision, allLeases, signal);
   const last = mirror.progress.last!;
-  const destRevision = await mirror.progress.write([], { ...last, phase: "cut", revision: sourceRevision }, signal);
-  return { sourceRevision, destRevision, keys: ours.keys, leases, hash: ours.hash };
+  const resumesJobs = mirror.copiesAllJobs && (await source.read(readOf(oneKey(PAUSED_KEY)), signal)).kvs.length === 0;
+  const resume = resumesJobs ? [deleteOp(oneKey(PAUSED_KEY))] : [];
+  const destRevision = await mirror.progress.write(resume, { ...last, phase: "cut", revision: sourceRevision }, signal);
+  return { sourceRevision, destRevision, leases, ...ours };
 }
 
-interface Summary {
-  readonly keys: number;
-  readonly hash: string;
+type Summary = Pick<CutOver, "keys" | "hash" | "warnings">;
+
+/** The destination keeps its own pause and revocations. */
+const mayDiffer = (key: Bytes): boolean => key === PAUSED_KEY || key.startsWith(REVOCATION_LIST.key);
+
+/** The value without the fields that the destination sets in a job when it records or checks the author. */
+function comparedValue(key: Bytes, value: Bytes): Bytes {
+  const fields = hasAuthor(key) ? objectIn(value) : undefined;
+  return fields === undefined ? value : utf8Encode(JSON.stringify({ ...fields, by: undefined, token: undefined, since: undefined }));
 }
 
 async function summaryOf(
   side: Side,
   range: KeyRange,
   revision: number,
-  keyOf: (kv: KeyValue) => string,
+  keyOf: (kv: KeyValue) => Bytes,
   signal: AbortSignal,
 ): Promise<Summary> {
   const hash = createHash("sha256");
+  const notices = new RecipeNotices();
   let keys = 0;
   for await (const { kvs } of side.pages(range, revision, signal)) {
     for (const kv of kvs) {
-      if (kv.key.startsWith(RECORDS)) continue;
       const key = keyOf(kv);
+      if (kv.key.startsWith(RECORDS) || mayDiffer(key)) continue;
+      notices.see(key, kv.value, false);
+      const value = comparedValue(key, kv.value);
       // The lengths make the encoding unambiguous.
-      hash.update(`${key.length} ${kv.value.length} `);
+      hash.update(`${key.length} ${value.length} `);
       hash.update(key, "latin1");
-      hash.update(toUint8Array(kv.value));
+      hash.update(toUint8Array(value));
       keys++;
     }
   }
-  return { keys, hash: hash.digest("hex") };
+  return { keys, hash: hash.digest("hex"), warnings: notices.lines(false) };
 }
 
 /** Grants the leases at the destination and attaches their keys. @returns the number of leases */

@@ -5,8 +5,12 @@
  *
  * Leases are not copied. Keys are written without them, so that nothing expires at the destination while the mirror is stopped. When a
  * lease expires at the source, the deletion of its keys is copied. `cut-over.ts` moves the leases at the end.
+ *
+ * Until then, the jobs of the destination are paused like those of a restored copy, because the source still runs them.
  */
-import { type Bytes, ZERO, ascii } from "../../../core/bytes/bytes.ts";
+import { PAUSED_KEY } from "../../../core/api/v1/jobs/restore-keys.ts";
+import { isJob } from "../../../core/api/v1/jobs/restored-jobs.ts";
+import { type Bytes, EMPTY, ZERO, ascii } from "../../../core/bytes/bytes.ts";
 import { utf8Encode } from "../../../core/bytes/utf8.ts";
 import { isCompacted } from "../../../core/recipes/retry.ts";
 import { deleteOp, keysUnder, oneKey, putOp } from "../../../core/recipes/requests.ts";
@@ -14,6 +18,7 @@ import { type KeyRange, type KeyValue, NO_LEASE, type Operation } from "../../..
 import type { WatchEvent } from "../../../core/store/watch/watcher.ts";
 import { CommandError, EXIT } from "../exit-codes.ts";
 import { type MirrorRecord, ProgressRecord, recordsAt } from "./progress-record.ts";
+import { keepRevocations } from "./revocations.ts";
 import { RECORDS, type Side } from "./side.ts";
 
 export interface MirrorOptions {
@@ -24,6 +29,8 @@ export interface MirrorOptions {
   readonly overwrite: boolean;
   /** Called after each transaction. */
   readonly onProgress: (record: MirrorRecord, changes: number) => void;
+  /** Called when the jobs of the destination have been paused. */
+  readonly onPause: () => void;
 }
 
 /** Operations of a transaction, in addition to the progress record. etcd's limit is 128. */
@@ -46,6 +53,7 @@ export class Mirror {
   readonly dest: Side;
   readonly progress: ProgressRecord;
   readonly #options: MirrorOptions;
+  #hasPaused = false;
 
   constructor(source: Side, dest: Side, options: MirrorOptions) {
     this.source = source;
@@ -60,6 +68,12 @@ export class Mirror {
 
   get destRange(): KeyRange {
     return rangeUnder(this.#options.destPrefix);
+  }
+
+  /** Whether all jobs of the destination come from the source. Otherwise a pause would also stop its own. */
+  get copiesAllJobs(): boolean {
+    const { prefix, destPrefix } = this.#options;
+    return prefix === destPrefix && "/quorate/".startsWith(prefix);
   }
 
   /** Checks whether the mirror can start. @throws CommandError with the reason if it cannot */
@@ -112,6 +126,7 @@ export class Mirror {
   async reconcile(revision: number, signal: AbortSignal): Promise<void> {
     await this.#write([], "copying", revision, signal);
     for await (const { kvs, range } of this.source.pages(this.sourceRange, revision, signal)) {
+      await this.#pauseFor(kvs, signal);
       const wanted = new Map(kvs.filter(({ key }) => !key.startsWith(RECORDS)).map((kv) => [this.destKey(kv.key), kv]));
       const existing = new Map((await this.dest.all(this.#mapped(range), signal)).map((kv) => [kv.key, kv]));
       const steps: Step[] = [];
@@ -145,7 +160,10 @@ export class Mirror {
     receiving.catch(() => {}); // awaited below
     try {
       for (;;) {
-        for (const part of batchSteps(stepsOf(received.splice(0), (kv) => this.destKey(kv.key)))) {
+        const events = received.splice(0);
+        const kvs = events.map(({ kv }) => kv);
+        await this.#pauseFor(kvs, signal);
+        for (const part of batchSteps(stepsOf(events, (kv) => this.destKey(kv.key)))) {
           await this.#write(part.operations, "following", part.revision, signal);
         }
         if (received.length > 0) continue;
@@ -170,10 +188,19 @@ export class Mirror {
     };
   }
 
+  /** Pauses the destination before the first job is copied. */
+  async #pauseFor(kvs: readonly KeyValue[], signal: AbortSignal): Promise<void> {
+    if (this.#hasPaused || !this.copiesAllJobs || !kvs.some(({ key, value }) => isJob(key, value))) return;
+    await this.progress.write([putOp(PAUSED_KEY, EMPTY)], this.progress.last!, signal);
+    this.#hasPaused = true;
+    this.#options.onPause();
+  }
+
   async #write(operations: readonly Operation[], phase: "copying" | "following", revision: number, signal: AbortSignal): Promise<void> {
     const { prefix, destPrefix, onProgress } = this.#options;
-    await this.progress.write(operations, { source: this.source.id, prefix, destPrefix, phase, revision }, signal);
-    onProgress(this.progress.last!, operations.length);
+    const safe = (await keepRevocations(this.dest, operations, signal)).filter((one) => one.op !== "delete" || one.key !== PAUSED_KEY);
+    await this.progress.write(safe, { source: this.source.id, prefix, destPrefix, phase, revision }, signal);
+    onProgress(this.progress.last!, safe.length);
   }
 }
 

@@ -14,7 +14,7 @@ export const RESTORED_REVISION_KEY = ascii(`${RESTORE_PREFIX}revision`);
 
 export const RESUME_COMMAND = `quorate del ${PAUSED_KEY}`;
 
-const PAUSED = `this store is a restored copy, so its push targets, schedules, subscriptions and health checks are paused. To resume them, run at its endpoint: ${RESUME_COMMAND}`;
+const PAUSED = `this store is a restored copy or a mirror, so its push targets, schedules, subscriptions and health checks are paused. To resume them, run at its endpoint: ${RESUME_COMMAND}`;
 
 /** Every job asks before each piece of work, so the key is read once per revision. */
 const lastRead = new WeakMap<StoreView, { readonly revision: number; readonly isPaused: boolean }>();

@@ -45,11 +45,9 @@ export function planRestoredJobs(
     if (key === PAUSED_KEY) wasPaused = true;
     // The revision of an earlier restore is kept, so that the messages added since then keep their `webhook-id`.
     else if (key === RESTORED_REVISION_KEY) restoredRevision = bytesOf(value);
-    else if (isInRange(key, SCHEDULES) || isInRange(key, SUBSCRIPTIONS)) hasJobs = true;
-    else {
+    else if (isJob(key, value)) {
       const destination = destinationIn(key, value);
-      if (destination === undefined) continue;
-      destinations.add(destination);
+      if (destination !== undefined) destinations.add(destination);
       hasJobs = true;
       hasTargets ||= isTargetKey(key);
     }
@@ -57,6 +55,11 @@ export function planRestoredJobs(
   const isPaused = wasPaused || (isCopy && hasJobs);
   const writes = [...(isPaused ? [putOp(PAUSED_KEY, EMPTY)] : []), ...(hasTargets ? [putOp(RESTORED_REVISION_KEY, restoredRevision)] : [])];
   return { isPaused, destinations: [...destinations].toSorted(), writes };
+}
+
+/** Whether a key is a schedule, a subscription, a push target or a service instance with a health check. */
+export function isJob(key: Bytes, value: Content): boolean {
+  return isInRange(key, SCHEDULES) || isInRange(key, SUBSCRIPTIONS) || destinationIn(key, value) !== undefined;
 }
 
 const bytesOf = (value: Content): Bytes => (typeof value === "string" ? value : fromUint8Array(value));

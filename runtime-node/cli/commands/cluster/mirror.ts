@@ -1,6 +1,7 @@
 /** `quorate mirror`: continuously copies keys to another store, until a cut-over to that store. */
 import { type Command, Option } from "commander";
 import type { ListedNamespace } from "../../../../core/api/admin/namespace-admin.ts";
+import { RESUME_COMMAND } from "../../../../core/api/v1/jobs/restore-keys.ts";
 import { printError } from "../../../visible-text.ts";
 import { newCommand, onCluster } from "../../client-command.ts";
 import { type ClientSettings, readClientSettings } from "../../connection/client-settings.ts";
@@ -13,6 +14,10 @@ import { Side } from "../../mirror/side.ts";
 import type { Printer } from "../../output/printer.ts";
 import { Progress } from "../../output/progress.ts";
 import { clusterNamespaces, endpointsFlag, namesOf, omittedNamespaces, requireOneStore } from "../../whole-cluster.ts";
+
+const PAUSE_NOTE =
+  "Note: the schedules, subscriptions, push targets and health checks of the destination are paused until the cut-over. " +
+  `To resume them without one, stop the mirror and run at the destination: ${RESUME_COMMAND}`;
 
 interface MirrorFlags {
   readonly prefix: string;
@@ -76,7 +81,15 @@ export function command(): Command {
       if (flags.status === true) return await status(source, dest, print);
       const progress = new Progress("changes copied");
       const { prefix, destPrefix = prefix, overwrite = false } = flags;
-      const mirror = new Mirror(source, dest, { prefix, destPrefix, overwrite, onProgress: (_, changes) => progress.add(changes) });
+      const mirror = new Mirror(source, dest, {
+        prefix,
+        destPrefix,
+        overwrite,
+        onProgress: (_, changes) => progress.add(changes),
+        onPause: () => {
+          if (flags.cutOver !== true) printError(PAUSE_NOTE);
+        },
+      });
       await mirror.open(ended.signal);
       if (flags.cutOver === true) await cut(mirror, flags, print, ended.signal);
       else await mirror.run(ended.signal);
@@ -117,6 +130,7 @@ async function cut(
       `copied ${done.keys} keys and ${done.leases} leases as of revision ${done.sourceRevision} of the source, ` +
         `which no longer accepts writes (alarm CORRUPT; --thaw clears it); the destination is at revision ${done.destRevision}\nsha256 ${done.hash}\n`,
     );
+    for (const warning of done.warnings) printError(warning);
   } catch (error) {
     console.error("The cut-over did not complete. Run it again, or use --thaw to abandon it and allow writes to the source.");
     throw error;
