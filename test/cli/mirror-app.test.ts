@@ -135,6 +135,46 @@ test("jobs move from a store without authentication, although the destination ad
   for (const path of Object.keys(jobs)) expect(await dest.json("GET", path)).toMatchObject({ problem: null });
 });
 
+test.each(["higher", "lower"])("subscriptions continue at a %s revision, and only one with a backlog repeats changes", async (name) => {
+  const [source, dest] = await pair(name);
+  const reported = async (store: StoreAt, queue: string): Promise<string[]> => {
+    const { kvs } = await store.json<{ kvs: { value: string }[] }>("GET", `/v1/kv//quorate/queues/${queue}/i/?prefix`);
+    // Message numbers are revisions, so a lower revision changes their order.
+    return kvs.map(({ value }) => /o\/(\d)/.exec(JSON.stringify(value))![1]!).toSorted();
+  };
+  for (let n = 0; n < 50; n++) await (name === "higher" ? dest : source).put("/quorate/unreported", "");
+  await source.json("PUT", "/v1/queues/slow", { maxLength: 1 });
+  await source.json("PUT", "/v1/subscriptions/slow", { source: { prefix: "o/" } });
+  await source.json("PUT", "/v1/subscriptions/fast", { source: { prefix: "" } });
+  await source.put("o/1", "");
+  await expect.poll(() => reported(source, "slow")).toEqual(["1"]);
+  await source.put("o/0", "");
+  const mirror = startMirror(source, dest);
+  await expect.poll(() => dest.keys()).toHaveProperty(["o/1"]);
+  await mirror.kill("SIGTERM");
+  await source.put("o/2", "");
+  await expect.poll(() => reported(source, "fast")).toEqual(["0", "1", "2"]);
+  const warnings = await cutOver(source, dest);
+
+  await dest.json("PUT", "/v1/queues/slow", { maxLength: 100 });
+  await dest.put("o/3", "");
+  for (const queue of ["slow", "fast"]) await expect.poll(() => reported(dest, queue)).toContain("3");
+  expect.soft(await reported(dest, "fast")).toEqual(["0", "1", "2", "3"]);
+  expect.soft(await reported(dest, "slow")).toEqual(["0", "1", "1", "2", "3"]);
+  expect(warnings).toMatch(/subscriptions had a backlog.*: "slow"$/m);
+});
+
+test("replacing the credentials of an app, or all keys by an empty source, is announced", async () => {
+  const [source, dest] = await pair("warned");
+  expect(await cutOver(source, dest)).toContain('run "quorate app create" there again');
+  const victim = root.in("victim");
+  await root.json("PUT", "/admin/namespaces/victim", {});
+  await victim.put("a", "1");
+  const revision = /source has no keys.*--since (\d+)/.exec(await cutOver(root.in("mistyped"), victim))?.[1];
+  await victim.json("POST", "/v1/undo", { prefix: "", since: revision });
+  expect(await victim.keys()).toEqual({ a: "1" });
+});
+
 test.each(["--revoke", "--overlap=0s"])("a token that the destination has ended with %s stays invalid", async (flag) => {
   const name = flag.slice(2, 8);
   const [source, leaked] = [await app("create", `${name}-old`), await app("create", `${name}-new`)];
@@ -157,4 +197,9 @@ test("revocations that only the destination has are kept, and those of the sourc
   await cutOver(source, dest);
   const callers = [ofApp, ...[early, own, copied, valid].map(({ token }) => new StoreAt(dest.url, token))];
   expect(await Promise.all(callers.map((caller) => statusOf(caller)))).toEqual([401, 401, 401, 401, 200]);
+});
+
+test("--thaw with --cut-over is refused", async () => {
+  const result = await quorate(...mirrorArgs(root, root), "--thaw", "--cut-over");
+  expect(result).toMatchObject({ stdout: "", stderr: expect.stringMatching(/--thaw.*--cut-over/) });
 });

@@ -8,13 +8,14 @@ import { hasAuthor } from "../../../core/api/auth/schedule-author.ts";
 import { PAUSED_KEY } from "../../../core/api/v1/jobs/restore-keys.ts";
 import { type Bytes, toUint8Array } from "../../../core/bytes/bytes.ts";
 import { utf8Encode } from "../../../core/bytes/utf8.ts";
-import { deleteOp, oneKey, readOf } from "../../../core/recipes/requests.ts";
+import { deleteOp, oneKey } from "../../../core/recipes/requests.ts";
 import { objectIn } from "../../../core/recipes/stored.ts";
 import { type KeyRange, type KeyValue, type LeaseId, NO_LEASE, type Operation } from "../../../core/store/command.ts";
 import { REVOCATION_LIST } from "../../../core/store/revocation-list.ts";
 import { RecipeNotices } from "../../import/recipe-notices.ts";
 import { BYTES_MAX, type Mirror, refused, sizeOf } from "./mirror.ts";
 import { type LeaseToMove, RECORDS, type Side } from "./side.ts";
+import { moveSubscriptions } from "./subscriptions.ts";
 
 export interface CutOver {
   /** Final revision of the source. */
@@ -24,7 +25,7 @@ export interface CutOver {
   readonly leases: number;
   /** SHA-256 of the compared keys and values, equal on both sides. */
   readonly hash: string;
-  /** For the operator, about jobs that may not run at the destination. */
+  /** For the operator, about jobs that do not simply continue at the destination. */
   readonly warnings: readonly string[];
 }
 
@@ -63,11 +64,12 @@ export async function cutOver(mirror: Mirror, { allowLowerRevision, allLeases }:
     );
   }
   const leases = await moveLeases(mirror, sourceRevision, allLeases, signal);
+  const backlogs = mirror.copiesAllJobs ? await moveSubscriptions(mirror, sourceRevision, signal) : [];
   const last = mirror.progress.last!;
-  const resumesJobs = mirror.copiesAllJobs && (await source.read(readOf(oneKey(PAUSED_KEY)), signal)).kvs.length === 0;
+  const resumesJobs = mirror.copiesAllJobs && (await source.get(PAUSED_KEY, signal)) === undefined;
   const resume = resumesJobs ? [deleteOp(oneKey(PAUSED_KEY))] : [];
   const destRevision = await mirror.progress.write(resume, { ...last, phase: "cut", revision: sourceRevision }, signal);
-  return { sourceRevision, destRevision, leases, ...ours };
+  return { sourceRevision, destRevision, leases, ...ours, warnings: [...ours.warnings, ...backlogs] };
 }
 
 type Summary = Pick<CutOver, "keys" | "hash" | "warnings">;

@@ -8,6 +8,7 @@
  *
  * Until then, the jobs of the destination are paused like those of a restored copy, because the source still runs them.
  */
+import { SIGNING_SECRET_KEY } from "../../../core/api/auth/app-namespace.ts";
 import { PAUSED_KEY } from "../../../core/api/v1/jobs/restore-keys.ts";
 import { isJob } from "../../../core/api/v1/jobs/restored-jobs.ts";
 import { type Bytes, EMPTY, ZERO, ascii } from "../../../core/bytes/bytes.ts";
@@ -104,6 +105,27 @@ export class Mirror {
         `the destination already has ${existing.length} keys, the first is ${first}. Use --overwrite to replace them, and to delete those that the source does not have`,
       );
     }
+  }
+
+  /** Returns warnings about what the first copy replaces. Call it after `open`. */
+  async overwriteWarnings(signal: AbortSignal): Promise<string[]> {
+    if (this.progress.last !== null || !this.#options.overwrite) return [];
+    const { source, dest } = this;
+    const warnings: string[] = [];
+    if (!(await hasKeys(source, this.sourceRange, signal)) && (await hasKeys(dest, this.destRange, signal))) {
+      warnings.push(
+        "Warning: the source has no keys to mirror, so those of the destination are deleted. If that is a mistake, " +
+          `restore its plain keys with "quorate undo" and --since ${await dest.revision(signal)}`,
+      );
+    }
+    const secret = this.copiesAllJobs ? await dest.get(ascii(SIGNING_SECRET_KEY), signal) : undefined;
+    if (secret !== undefined && secret.value !== (await source.get(secret.key, signal))?.value) {
+      warnings.push(
+        "Warning: the app at the destination gets the signing secret and the token rotations of the source. " +
+          'After the cut-over, run "quorate app create" there again for valid credentials',
+      );
+    }
+    return warnings;
   }
 
   /** Runs until the signal fires. @throws CommandError or QuorateError if it cannot continue */
@@ -206,6 +228,11 @@ export class Mirror {
 
 export function refused(message: string): CommandError {
   return new CommandError(message, EXIT.failed);
+}
+
+async function hasKeys(side: Side, range: KeyRange, signal: AbortSignal): Promise<boolean> {
+  for await (const { kvs } of side.pages(range, 0, signal)) if (kvs.some(({ key }) => !key.startsWith(RECORDS))) return true;
+  return false;
 }
 
 /** Whether one prefix contains the other. */

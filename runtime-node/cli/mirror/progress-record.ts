@@ -74,7 +74,10 @@ export class ProgressRecord {
     // An earlier attempt may have succeeded without a response.
     const isDone = result.succeeded || stored?.value === value;
     if (!isDone)
-      throw new CommandError("another mirror writes to this destination, or its progress record was deleted: see --status", EXIT.failed);
+      throw new CommandError(
+        "another mirror writes to this destination, or its progress record was deleted. Stop a running mirror before the cut-over, and see --status",
+        EXIT.failed,
+      );
     this.#seen = result.succeeded ? result.revision : stored!.modRevision;
     this.#last = written;
     return result.revision;

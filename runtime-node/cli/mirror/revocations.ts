@@ -1,6 +1,5 @@
 /** Mirrors the revocation list so that no token becomes valid again at the destination. */
 import { GENERATIONS_PREFIX, mergeGenerations } from "../../../core/api/auth/token-generations.ts";
-import { oneKey, readOf } from "../../../core/recipes/requests.ts";
 import { NO_LEASE, type Operation } from "../../../core/store/command.ts";
 import { REVOCATION_LIST } from "../../../core/store/revocation-list.ts";
 import type { Side } from "./side.ts";
@@ -10,7 +9,7 @@ export async function keepRevocations(dest: Side, operations: readonly Operation
   const safe: Operation[] = [];
   for (const operation of operations) {
     const isListed = "key" in operation && operation.key.startsWith(REVOCATION_LIST.key);
-    const [existing] = isListed ? (await dest.read(readOf(oneKey(operation.key)), signal)).kvs : [];
+    const existing = isListed ? await dest.get(operation.key, signal) : undefined;
     if (existing?.key.startsWith(GENERATIONS_PREFIX)) {
       if (operation.op === "put") safe.push({ ...operation, value: mergeGenerations(existing.value, operation.value) });
     } else if (existing === undefined || existing.lease === NO_LEASE) {

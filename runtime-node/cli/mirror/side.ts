@@ -63,6 +63,10 @@ export class Side {
     return this.retry(() => this.context.store.range(request, { signal }), signal);
   }
 
+  async get(key: Bytes, signal: AbortSignal): Promise<KeyValue | undefined> {
+    return (await this.read(readOf(oneKey(key)), signal)).kvs[0];
+  }
+
   async revision(signal: AbortSignal | undefined): Promise<number> {
     return (await this.read(readOf(oneKey(ZERO), { keysOnly: true }), signal)).revision;
   }

@@ -57,7 +57,7 @@ export function command(): Command {
   command.option("--cut-over", "replace the source by the destination, and exit");
   command.option("--allow-lower-revision", "also cut over to a lower revision");
   command.option("--freeze-namespaces", "also cut over a default store whose namespaces have not moved");
-  command.option("--thaw", "allow writes to the source again, and exit");
+  command.addOption(new Option("--thaw", "allow writes to the source again, and exit").conflicts("cutOver"));
   command.withNotes(
     "You can stop the command at any time and start it again: its progress is stored in the destination. " +
       "A mirror copies one store: if the source has namespaces, run one for each /ns/NAME, and cut over /ns/default last. See docs/operations/migrating-from-etcd.md.",
@@ -91,6 +91,7 @@ export function command(): Command {
         },
       });
       await mirror.open(ended.signal);
+      for (const warning of await mirror.overwriteWarnings(ended.signal)) printError(warning);
       if (flags.cutOver === true) await cut(mirror, flags, print, ended.signal);
       else await mirror.run(ended.signal);
       if (flags.cutOver === true) return;
