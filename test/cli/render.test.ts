@@ -178,8 +178,11 @@ describe("quorate render", () => {
     await publish({ n: 1 });
     writeFileSync(file("n.liquid"), "{{ config.app.n }}.");
     const call = (then: string): Running => render("--once", "n.liquid", "n.txt", "--", "sh", "-c", `cat n.txt >> seen; ${then}`);
-    const killed = call("exec sleep 1000");
-    await untilContent("seen", "1.");
+    const killed = call("trap 'echo forwarded' TERM; echo ready; while :; do sleep 1; done");
+    await expect.poll(killed.stdout).toContain("ready\n");
+    // A forwarded signal shows that the watchdog knows the command. After an earlier kill, the command would keep the pipes open.
+    killed.child.kill("SIGTERM");
+    await expect.poll(killed.stdout).toContain("forwarded\n");
     killed.child.kill("SIGKILL");
     await killed.ended;
     expect(await call("exit 7").ended).toMatchObject({ code: 7, stdout: "" });
