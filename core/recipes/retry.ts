@@ -62,6 +62,14 @@ export function isUnknown(error: unknown): error is QuorateError {
   return isQuorateError(error) && (UNKNOWN.has(error.reason) || error.details["outcome"] === "unknown");
 }
 
+/**
+ * Whether a request can still be reported as a success after this error, so that its writes must not be undone. `requestRepeated` is also
+ * what a retried write gets if its own first attempt was applied.
+ */
+export function mayHaveSucceeded(error: unknown): boolean {
+  return isUnknown(error) || isReason(error, "requestRepeated");
+}
+
 /** Marks an error that follows an attempt or step that may have changed something. It returns a copy, because calls can share an error. */
 export function withUnknownOutcome<E>(error: E): E | QuorateError {
   if (!isQuorateError(error)) return error;

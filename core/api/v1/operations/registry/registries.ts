@@ -8,7 +8,7 @@ import { utf8Decode, utf8Encode } from "../../../../bytes/utf8.ts";
 import { isQuorateError, isReason } from "../../../../errors.ts";
 import type { RecipeContext } from "../../../../recipes/client-port.ts";
 import { type LongestTtl, holdTtlSeconds } from "../../../../recipes/durations.ts";
-import { isCompacted } from "../../../../recipes/retry.ts";
+import { isCompacted, mayHaveSucceeded } from "../../../../recipes/retry.ts";
 import { keysUnder } from "../../../../recipes/requests.ts";
 import {
   type RegistryTarget,
@@ -105,8 +105,10 @@ export async function enterReply(
     if (typeof session !== "string") session.detach();
     return enteredReply(at.id, { ...entered, incarnation }, revision, asOf);
   } catch (error) {
-    if (typeof session !== "string") session.end().catch(() => {}); // otherwise it expires
-    else if (isReason(error, "sessionLost")) return enterReply(call, at, options, value); // a concurrent request has revoked the lease
+    if (typeof session === "string") {
+      if (isReason(error, "sessionLost")) return enterReply(call, at, options, value); // a concurrent request has revoked the lease
+    } else if (mayHaveSucceeded(error)) session.detach();
+    else session.end().catch(() => {}); // otherwise it expires
     throw error;
   }
 }
