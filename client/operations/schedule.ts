@@ -105,7 +105,7 @@ export async function pauseSchedule(context: RecipeContext, name: string, option
 }
 
 /**
- * Resumes a schedule, without the runs that were due during the pause.
+ * Resumes a schedule. Runs that were due during the pause are listed as missed.
  * @throws QuorateError `keyAbsent`
  */
 export async function resumeSchedule(context: RecipeContext, name: string, options: CallOptions = {}): Promise<void> {

@@ -58,7 +58,7 @@ test("runs are skipped while the previous one is queued, in flight or waits for 
   expect(await outcomes()).toEqual(["queued", ...skipped]);
 });
 
-test("a pause outlasts a deployment, keeps the author, and is not caught up", async () => {
+test("a pause outlasts a deployment, keeps the author, and is listed as missed", async () => {
   await store.run(q.schedules.put("s", EVERY));
   const { by } = await status();
   await store.run(q.schedules.pause("s"));
@@ -67,7 +67,7 @@ test("a pause outlasts a deployment, keeps the author, and is not caught up", as
   expect(await status()).toMatchObject({ paused: true, next: null, problem: null, runs: [] });
   await store.run(q.schedules.resume("s"));
   await store.advance(11_000);
-  expect(await status()).toMatchObject({ paused: false, by, runs: [{ outcome: "queued" }] });
+  expect(await status()).toMatchObject({ paused: false, by, runs: [{ outcome: "queued" }, { outcome: "missed" }] });
 });
 
 test("a token that may only read a schedule cannot pause it", async () => {

@@ -48,6 +48,16 @@ export function trimRuns(runs: readonly StoredRun[]): StoredRun[] {
   return sent < RUNS_MAX ? runs.slice(0, RUNS_MAX) : [...runs.slice(0, RUNS_MAX - 1), runs[sent]!];
 }
 
+/** Adds a `missed` entry if a time that is about to be discarded has passed. It also stands for the later times until now. */
+export function withMissedRun(
+  runs: readonly StoredRun[] | undefined,
+  dueMs: number | null,
+  nowMs: number,
+): readonly StoredRun[] | undefined {
+  if (dueMs === null || dueMs > nowMs) return runs;
+  return trimRuns([{ scheduledAt: Math.floor(dueMs), at: Math.floor(nowMs), outcome: "missed" }, ...(runs ?? [])]);
+}
+
 /** Whether the last message is still visible, or the schedule's group has one that is in flight or waits for a retry. */
 export async function hasUnfinishedRun(
   context: RecipeContext,

@@ -7,7 +7,16 @@ import { acknowledge } from "./queue-flight.ts";
 import { setQueue } from "./queue-settings.ts";
 import { peekMessages } from "./queue-state.ts";
 import { takeMessages } from "./queue-take.ts";
-import { type Schedule, deleteSchedule, fireSchedules, listSchedules, putSchedule, readSchedule, runSchedule } from "./schedule.ts";
+import {
+  type Schedule,
+  deleteSchedule,
+  fireSchedules,
+  listSchedules,
+  putSchedule,
+  readSchedule,
+  runSchedule,
+  setSchedulePaused,
+} from "./schedule.ts";
 
 let lab: RecipeLab;
 let context: RecipeContext;
@@ -148,6 +157,18 @@ describe("a queue with a maximum length", () => {
     expect(await put()).toBe(1);
     await expect(lab.run(runSchedule(context, "s"))).rejects.toMatchObject({ reason: "queueFull" });
   });
+});
+
+test("a schedule that is paused before its first time is known lists that time as missed", async () => {
+  const read = async () => (await lab.run(readSchedule(context, "s")))!;
+  await set();
+  await lab.run(setSchedulePaused(context, await read(), true));
+  await fire();
+  await lab.advance(10_001);
+  expect(await fire()).toBeNull();
+  await lab.run(setSchedulePaused(context, await read(), false));
+  await fire();
+  expect([(await read()).runs, await put()]).toMatchObject([[{ outcome: "missed" }], 0]);
 });
 
 test("cron expressions apply to a time zone", () => {

@@ -16,7 +16,7 @@ import { nameOfKey, prefixOf, segmentOf } from "../names.ts";
 import { forgetBound, queueCapacity, whenAdding } from "./queue-bound.ts";
 import { prepareEnqueue } from "./queue-add.ts";
 import { putWithin } from "./queue.ts";
-import { type StoredRun, TICKS_MAX, hasUnfinishedRun, parseRuns, trimRuns } from "./schedule-runs.ts";
+import { type StoredRun, TICKS_MAX, hasUnfinishedRun, parseRuns, trimRuns, withMissedRun } from "./schedule-runs.ts";
 import { commit, readKeys } from "../retry.ts";
 import { deleteOp, keysUnder, modifiedAt, oneKey, putOp, readOf, recordOps, txnOf } from "../requests.ts";
 import { converted, inSlices } from "../../flow/steps.ts";
@@ -56,7 +56,7 @@ export interface Schedule {
   queue: string;
   /** Body of each message. */
   body: string;
-  /** How many of the runs missed during an outage to send afterwards: none, one or all. */
+  /** How many of the runs missed during an outage, or while a problem had stopped the schedule, to send afterwards: none, one or all. */
   catchUp: "none" | "one" | "all";
   /** `skip` leaves out a run while the message of the previous one is queued, in flight or waits for a retry. Default: `allow`. */
   overlap?: "allow" | "skip" | undefined;
@@ -126,9 +126,14 @@ export async function putSchedule(
   checkSchedule(schedule);
   const key = scheduleKey(name);
   const overlap = schedule.overlap === "skip" ? "skip" : undefined;
-  const put = (nextAtMs: number | null, old?: ScheduleState): Operation[] => {
+  const put = (old?: ScheduleState): Operation[] => {
+    const dueMs = typeof old?.nextAtMs === "number" ? old.nextAtMs : null;
+    // A stopped schedule keeps its time too, so that `catchUp` applies to the runs since then.
+    const keepsTime = old !== undefined && hasSameTimes(old, schedule) && (dueMs !== null || old.problem === null);
+    const nextAtMs = keepsTime ? dueMs : firstAtMs;
     // The outcomes of runs are looked up in the queue.
-    const kept = { paused: old?.paused, runs: old?.queue === schedule.queue ? old.runs : undefined };
+    const runs = old?.queue === schedule.queue ? old.runs : undefined;
+    const kept = { paused: old?.paused, runs: keepsTime ? runs : withMissedRun(runs, dueMs, context.host.clockMs()) };
     return [putOp(key, encode({ ...schedule, ...kept, overlap, nextAtMs, problem: null, token: undefined })), ...recordOps(context)];
   };
   for (;;) {
@@ -139,7 +144,7 @@ export async function putSchedule(
     } catch (error) {
       if (!isReason(error, "permissionDenied")) throw error;
       // A role that may only write cannot compare.
-      const result = await commit(context, txnOf(compare, [...put(firstAtMs), ...operations]), { signal });
+      const result = await commit(context, txnOf(compare, [...put(), ...operations]), { signal });
       if (result.succeeded) return result;
       continue;
     }
@@ -149,9 +154,7 @@ export async function putSchedule(
       running !== undefined &&
       running.token?.id === tokenId &&
       (["queue", "body", "catchUp", "overlap", "by"] as const).every((field) => running[field] === wanted[field]);
-    const writes = isSame
-      ? unchangedOps(context, key, running.modRevision)
-      : put(running === undefined ? firstAtMs : running.nextAtMs, old);
+    const writes = isSame ? unchangedOps(context, key, running.modRevision) : put(old);
     const request = txnOf([modifiedAt(key, old?.modRevision ?? 0), ...compare], [...writes, ...operations]);
     const { succeeded, revision } = await commit(context, request, { signal });
     if (succeeded) return { revision: isSame ? running.modRevision : revision };
@@ -193,13 +196,15 @@ export async function deleteSchedule(context: RecipeContext, name: string): Prom
 }
 
 /**
- * Pauses or resumes a schedule. Times that have passed during the pause are not caught up.
+ * Pauses or resumes a schedule. Times that have passed during the pause are listed as missed, and not caught up.
  * @returns false if the schedule was changed since it was read
  */
 export async function setSchedulePaused(context: RecipeContext, schedule: ScheduleState, isPaused: boolean): Promise<boolean> {
   if ((schedule.paused === true) === isPaused) return true;
-  const nextAtMs = (schedule.nextAtMs ?? 0) > context.host.clockMs() ? schedule.nextAtMs : null;
-  return update(context, { ...schedule, paused: isPaused || undefined, nextAtMs });
+  if (isPaused) return update(context, { ...schedule, paused: true });
+  const nowMs = context.host.clockMs();
+  const nextAtMs = (schedule.nextAtMs ?? 0) > nowMs ? schedule.nextAtMs : null;
+  return update(context, { ...schedule, paused: undefined, nextAtMs, runs: withMissedRun(schedule.runs, schedule.nextAtMs, nowMs) });
 }
 
 export type RunScheduleOptions = OnceOptions;
@@ -317,7 +322,8 @@ async function fireOrStop(context: RecipeContext, schedule: ScheduleState, nextT
       await commit(own, txnOf([modifiedAt(key, schedule.modRevision)], [putOp(key, encode({ ...schedule, runs }))]), options);
       return own.host.clockMs();
     }
-    if (schedule.paused === true) return null;
+    // A paused schedule still needs its first time, to know later whether it has missed a run.
+    if (schedule.paused === true && schedule.nextAtMs !== null) return null;
     if (schedule.nextAtMs !== null && schedule.nextAtMs > own.host.clockMs()) return schedule.nextAtMs;
     return await whenAdding(own, schedule.queue, () => fire(own, schedule, nextTick, options), { ...options, priority: "high" });
   } catch (error) {

@@ -54,7 +54,9 @@ const scheduleIn = z.strictObject({
   catchUp: z
     .enum(["none", "one", "all"])
     .default("one")
-    .describe("What to do after an outage: send nothing, one message, or one for each missed time."),
+    .describe(
+      "What to do after an outage, or when a stopped schedule is set again: send nothing, one message, or one for each missed time.",
+    ),
   overlap: z.enum(["allow", "skip"]).optional().describe("`skip` leaves out a run while the previous one is unfinished. Default: `allow`."),
   target: targetIn.optional().describe("Sets the target of the queue in the same transaction. Without it, the queue keeps its target."),
 });
@@ -248,7 +250,7 @@ const pause = operation("POST", `${PATH}/pause`, () => ({
 
 const resume = operation("POST", `${PATH}/resume`, () => ({
   tag: "schedules",
-  summary: "Resumes a schedule, without the runs that were due during the pause.",
+  summary: "Resumes a schedule. Runs that were due during the pause are listed as missed.",
   params,
   replies: { 204: { description: "The schedule is not paused." } },
   handle: (call) => changePause(call, false),
