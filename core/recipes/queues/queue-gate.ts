@@ -137,11 +137,11 @@ async function holds(context: RecipeContext, name: string, gate: Gate, changedAt
     const request = readOf(keysUnder(prefix), { countOnly: true });
     return (await readKeys(context, request, options)).count;
   };
-  if (gate.open && gate.mode === "latch") return true;
-  if (gate.open) {
+  const hasMessages = async (): Promise<boolean> => {
     const first = readOf(keysUnder(queueKey(name, "i/")), { limit: 1, keysOnly: true, skipCount: true });
     return (await readKeys(context, first, options)).kvs.length > 0;
-  }
+  };
+  if (gate.open) return gate.mode === "latch" || hasMessages();
   switch (gate.kind) {
     case "manual":
       return false;
@@ -153,7 +153,8 @@ async function holds(context: RecipeContext, name: string, gate: Gate, changedAt
       return (await readKeys(context, named, options)).kvs.some(({ modRevision }) => modRevision > changedAt);
     }
     case "members":
-      return (await membersOf(context, gate.group, options)) >= gate.size;
+      // In a cycle, an empty queue would open and close without end, because each change wakes its consumers.
+      return (await membersOf(context, gate.group, options)) >= gate.size && (gate.mode === "latch" || hasMessages());
   }
 }
 

@@ -56,7 +56,7 @@ export function takeMessages(context: RecipeContext, name: string, options: Take
 }
 
 /** What requests must have in common to be served together. */
-export type SharedTakeOptions = Pick<TakeMessagesOptions, "visibilityMs" | "pop" | "signal"> & Pick<TakeOptions, "beside">;
+export type SharedTakeOptions = Pick<TakeMessagesOptions, "visibilityMs" | "pop" | "signal"> & Pick<TakeOptions, "beside" | "watchesGroup">;
 
 /**
  * Serves requests in their order, and settles them. Together they may take up to 100 messages, and acknowledge as many.
@@ -66,10 +66,10 @@ export async function takeFor(
   context: RecipeContext,
   name: string,
   requests: readonly TakeRequest[],
-  { visibilityMs = VISIBILITY_MS, pop = false, signal, beside }: SharedTakeOptions,
+  { visibilityMs = VISIBILITY_MS, pop = false, signal, beside, watchesGroup }: SharedTakeOptions,
 ): Promise<void> {
   checkSpan(visibilityMs, VISIBILITY_MS_MAX, "visibility");
-  await new Take(context, name, requests, { visibilityMs, pop, signal, beside }).run();
+  await new Take(context, name, requests, { visibilityMs, pop, signal, beside, watchesGroup }).run();
 }
 
 /** `gone` if another client was faster; `overtaken` if another message goes first, or the first one may not be claimed now. */
@@ -80,6 +80,8 @@ interface TakeOptions extends CallOptions {
   readonly pop: boolean;
   /** Further operations of the write that acknowledges. */
   readonly beside?: readonly Operation[] | undefined;
+  /** Whether the caller notices new members of the group in a `members` condition, so that it needs no time to check again. */
+  readonly watchesGroup?: boolean | undefined;
 }
 
 class Take {
@@ -134,10 +136,10 @@ class Take {
         promotions++;
         continue;
       }
-      // Changes of a group's members do not show in the queue, so it is checked again after a second.
-      const isElsewhere = condition !== null && gateIn(condition.value).kind === "members";
-      this.#position = { revision, nextAtMs: isElsewhere ? Math.min(seen.nextAtMs ?? Infinity, host.clockMs() + 1_000) : seen.nextAtMs };
       const isOpen = condition === null || (await isOpenNow(context, name, condition, { signal }));
+      // Changes of a group's members do not show in the queue, so a closed one is checked again after a second.
+      const isElsewhere = !isOpen && this.#options.watchesGroup !== true && gateIn(condition.value).kind === "members";
+      this.#position = { revision, nextAtMs: isElsewhere ? Math.min(seen.nextAtMs ?? Infinity, host.clockMs() + 1_000) : seen.nextAtMs };
       if (this.#receipts.length > 0) {
         if (await this.#claimAndAcknowledge(seen, isOpen ? seen.ready.slice(0, this.#wanted) : [])) return;
         await this.#acknowledgeApart();

@@ -3,6 +3,7 @@
  * other. One watch of all queues wakes the lanes; a store without targets has none. Running on two members at once is harmless.
  */
 import { type Bytes, successor } from "../../../bytes/bytes.ts";
+import { kindPrefix } from "../../../recipes/names.ts";
 import { QUEUES_PREFIX, SECRETS, queueOfSecrets, queueOfSegment, secretsKey, targetKey } from "../../../recipes/push/target-keys.ts";
 import { queueKey } from "../../../recipes/queues/queue-keys.ts";
 import { wakesConsumer } from "../../../recipes/queues/queue-take.ts";
@@ -12,11 +13,13 @@ import type { KeyRange, KeyValue } from "../../../store/command.ts";
 import type { RevisionRecord } from "../../../store/version-store-port.ts";
 import type { WatchEvent, Watcher } from "../../../store/watch/watcher.ts";
 import type { V1Services } from "../framework/services.ts";
+import { AwaitedGroups, readAwaitedGroup } from "./awaited-groups.ts";
 import { contextAs } from "./job-context.ts";
 import { LeaderJob, earliest } from "./leader-job.ts";
 import { type LaneHost, PushLane } from "./push-lane.ts";
 import { PushStats } from "./push-stats.ts";
 
+const GROUPS_PREFIX = kindPrefix("groups");
 const EVENTS_BYTES_MAX = 256 * 1024;
 const PAGE_KEYS = 500;
 /** After a sleep, the history is read if it has at most this many revisions for each target. Otherwise reading the queues costs less. */
@@ -28,6 +31,7 @@ export class PushJob extends LeaderJob {
   readonly #laneHost: Omit<LaneHost, "onGone">;
   /** By the name of the queue. */
   readonly #lanes = new Map<string, PushLane>();
+  readonly #awaited = new AwaitedGroups();
   /** Open while the job is active. */
   #watcher: Watcher | undefined;
   #isReading = false;
@@ -54,6 +58,7 @@ export class PushJob extends LeaderJob {
 
   isConcernedBy(record: RevisionRecord): boolean {
     if (record.parts !== undefined) return this.hasAny;
+    if (this.#joinsAwaitedGroup(record)) return true;
     const { store } = this.#services.member;
     const queues = new Set<string>();
     for (const { key, version } of record.kvs) {
@@ -61,6 +66,17 @@ export class PushJob extends LeaderJob {
       if (queue !== undefined && (changesTarget(rest!) || wakesConsumer(version === 0 ? "delete" : "put", rest!, null))) queues.add(queue);
     }
     return [...queues].some((queue) => store.range(readOf(oneKey(secretsKey(queue)), { keysOnly: true })).kvs.length > 0);
+  }
+
+  #joinsAwaitedGroup(record: RevisionRecord): boolean {
+    const joined = record.kvs.filter(({ key, version }) => version === 1 && key.startsWith(GROUPS_PREFIX));
+    if (joined.length === 0) return false;
+    const isJoined = (prefix: Bytes | undefined): boolean => prefix !== undefined && joined.some(({ key }) => key.startsWith(prefix));
+    if (this.#seen > 0) return this.#awaited.prefixes.some(isJoined);
+    // After a restart, it is not known which queues wait.
+    const { store } = this.#services.member;
+    const { kvs, more } = store.range(readOf(SECRETS, { limit: PAGE_KEYS, keysOnly: true, skipCount: true }));
+    return more || kvs.flatMap(({ key }) => queueOfSecrets(key) ?? []).some((queue) => isJoined(readAwaitedGroup(store, queue)));
   }
 
   /** The queue has no visible, delayed or in-flight message, and has not been deleted, which leaves secrets to remove. */
@@ -82,6 +98,7 @@ export class PushJob extends LeaderJob {
     this.#read();
     if (this.#lanes.size === 0 && !this.isBusy) return this.#suspend();
     this.#followAuth();
+    this.#followGroups();
   }
 
   protected reset(): void {
@@ -112,6 +129,7 @@ export class PushJob extends LeaderJob {
     if (needsLoad) this.track(this.#load());
     else for (const lane of this.#lanes.values()) lane.wakeIfDue();
     this.#followAuth();
+    this.#followGroups();
     this.#read();
   }
 
@@ -126,10 +144,10 @@ export class PushJob extends LeaderJob {
     const { member, scheduler } = this.#services;
     try {
       await member.readBarrier(); // a new leader may not have applied the last pause or change of rights yet
-      for (const lane of this.#lanes.values()) lane.reload();
+      for (const queue of this.#lanes.keys()) this.#reload(queue);
       for (let rest = SECRETS; ; await scheduler.pause()) {
         const { kvs, more } = member.store.range(readOf(rest, { limit: PAGE_KEYS, keysOnly: true, skipCount: true }));
-        for (const queue of kvs.flatMap(({ key }) => queueOfSecrets(key) ?? [])) if (!this.#lanes.has(queue)) this.#laneOf(queue).reload();
+        for (const queue of kvs.flatMap(({ key }) => queueOfSecrets(key) ?? [])) if (!this.#lanes.has(queue)) this.#reload(queue);
         if (!more) return this.problems.recordSuccess(null);
         rest = { ...rest, key: successor(kvs.at(-1)!.key) };
       }
@@ -138,11 +156,20 @@ export class PushJob extends LeaderJob {
     }
   }
 
-  #laneOf(queue: string): PushLane {
-    let lane = this.#lanes.get(queue);
-    if (lane === undefined)
-      this.#lanes.set(queue, (lane = new PushLane(queue, { ...this.#laneHost, onGone: () => this.#lanes.delete(queue) })));
-    return lane;
+  /** Creates the lane of a queue if necessary, and makes it read its target. */
+  #reload(queue: string): void {
+    const onGone = (): void => {
+      this.#lanes.delete(queue);
+      this.#awaited.delete(queue);
+    };
+    const lane = this.#lanes.get(queue) ?? new PushLane(queue, { ...this.#laneHost, onGone });
+    this.#lanes.set(queue, lane);
+    this.#awaited.update(this.#services.member.store, queue);
+    lane.reload();
+  }
+
+  #followGroups(): void {
+    for (const queue of this.#awaited.takeJoined(this.#services.member.store)) this.#lanes.get(queue)?.wake();
   }
 
   #followAuth(): void {
@@ -177,9 +204,10 @@ export class PushJob extends LeaderJob {
   #see({ type, kv: { key } }: WatchEvent): void {
     const [queue, rest] = queueAndRest(key) ?? [];
     if (queue === undefined || rest === undefined) return;
-    if (changesTarget(rest)) return this.#laneOf(queue).reload();
+    if (changesTarget(rest)) return this.#reload(queue);
     const lane = this.#lanes.get(queue);
     if (lane === undefined || !wakesConsumer(type, rest, null)) return;
+    if (rest === "condition") this.#awaited.update(this.#services.member.store, queue);
     if (type === "put" && /^[df]\//.test(rest)) lane.wakeAt(Number(rest.split("/")[1]));
     else lane.wake();
   }

@@ -328,7 +328,8 @@ export class PushLane {
       (acknowledge, beside) =>
         new Promise<TakenMessages>((resolve, reject) => {
           const request = { max, bytesMax: BYTES_MAX.step, consumer: CONSUMER, acknowledge, resolve, reject };
-          takeFor(context, this.#queue, [request], { visibilityMs: timeoutMs + VISIBILITY_MARGIN_MS, beside }).catch(reject);
+          const options = { visibilityMs: timeoutMs + VISIBILITY_MARGIN_MS, beside, watchesGroup: true };
+          takeFor(context, this.#queue, [request], options).catch(reject);
         }),
     );
     if (taken === undefined) return this.wake();

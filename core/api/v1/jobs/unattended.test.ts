@@ -9,6 +9,7 @@ import { deleteOp, keysUnder, oneKey, putOp, readOf, txnOf } from "../../../reci
 import type { Operation } from "../../../store/command.ts";
 import { REVOCATION_LIST } from "../../../store/revocation-list.ts";
 import { LATEST_STATE_VERSION } from "../../../store/state-machine-version.ts";
+import type { RevisionRecord } from "../../../store/version-store-port.ts";
 import { WatchCount } from "../../../store/watch/watch-count.ts";
 import { createApp } from "../../app/create-app.ts";
 import { TokenIssuer } from "../../auth/token-issuer.ts";
@@ -18,10 +19,12 @@ import { type Jobs, createJobs } from "./create-jobs.ts";
 import { findJobProblems } from "./find-problems.ts";
 import { contextAs } from "./job-context.ts";
 import { earliest } from "./leader-job.ts";
+import { PushJob } from "./push-job.ts";
+import { PAUSED_KEY } from "./restore-keys.ts";
 
 const HOUR = 3_600_000;
 const SUBSCRIPTION = "/v1/subscriptions/s";
-const ALLOW = ["subscriptions:*:manage", "queues:*:manage", "kv:a/*:read"];
+const ALLOW = ["subscriptions:*:manage", "queues:*:manage", "kv:a/*:read", "groups:*:read", "schedules:*:manage"];
 const MESSAGES = keysUnder(ascii("/quorate/queues/s/i/"));
 let member: LocalMember;
 let services: V1Services;
@@ -197,6 +200,79 @@ describe("a subscription", () => {
     await write(deleteOp(MESSAGES));
     await runAfter(0);
     expect([countMessages(), warnings]).toEqual([1, LOGGED]);
+  });
+});
+
+describe.each(["latch", "cycle"])("a target whose queue has a members condition in %s mode", (mode) => {
+  beforeEach(async () => {
+    await call("PUT", "/v1/queues/s/condition", { kind: "members", group: "crew", size: 1, mode });
+    await call("PUT", "/v1/queues/s/target", { url: "https://app.test/" });
+    await call("POST", "/v1/queues/s", {});
+  });
+
+  /** Adds a member to a group. Returns whether that needs an alarm, for the running job and after a restart. */
+  async function join(group: string): Promise<boolean[]> {
+    const key = ascii(`/quorate/groups/${group}/one`);
+    await write(putOp(key, ascii("{}")));
+    const record = { kvs: member.store.range(readOf(oneKey(key))).kvs } as unknown as RevisionRecord;
+    return [jobs.all.find((job) => job instanceof PushJob)!, new PushJob(services)].map((job) => job.isConcernedBy(record));
+  }
+
+  test("waits for a write to that group, without a deadline", async () => {
+    expect([await runAfter(0), pushed]).toEqual([null, 0]);
+    expect(await join("other")).toEqual([false, false]);
+    expect(await join("crew")).toEqual([true, true]);
+    await runAfter(0);
+    expect(pushed).toBe(1);
+  });
+
+  test("neither writes nor has a deadline once the queue is empty", async () => {
+    await join("crew");
+    const { revision } = member.store;
+    const propose = member.propose.bind(member);
+    // An endless series of writes must fail the test, not block it.
+    using _ = vi.spyOn(member, "propose").mockImplementation((...args) => {
+      if (member.store.revision > revision + 20) jobs.stop();
+      return propose(...args);
+    });
+    await runAfter(0);
+    expect(member.store.revision - revision).toBeLessThan(20);
+    expect([await runAfter(HOUR), pushed]).toEqual([null, 1]);
+    await call("POST", "/v1/queues/s", {});
+    await runAfter(0);
+    expect(pushed).toBe(2);
+  });
+});
+
+describe.each([
+  ["none", ["missed"]],
+  ["one", ["queued"]],
+  ["all", ["queued", "queued", "queued"]],
+])("the runs of a schedule with catchUp %s", (catchUp, outcomes) => {
+  const SCHEDULE = "/v1/schedules/n";
+  const declaration = { every: "1h", queue: "s", catchUp };
+  let token: string;
+  const revoke = () => call("POST", "/v1/tokens/revoke", { token });
+  const declare = (changes = {}) => call("PUT", SCHEDULE, { ...declaration, ...changes });
+  const pause = () => call("POST", `${SCHEDULE}/pause`);
+  const resume = () => call("POST", `${SCHEDULE}/resume`);
+
+  test.each<[string, () => Promise<unknown>, () => Promise<unknown>, string[]]>([
+    ["follow it after a revocation", revoke, declare, outcomes],
+    ["follow it in a restored copy", () => write(putOp(PAUSED_KEY, ascii(""))), () => write(deleteOp(oneKey(PAUSED_KEY))), outcomes],
+    ["are missed if it restarts with other times", revoke, () => declare({ every: "2h" }), ["missed"]],
+    ["are missed during a pause", pause, resume, ["missed"]],
+    ["are missed if it is paused while they are overdue", revoke, () => pause().then(declare).then(resume), ["missed"]],
+  ])("%s", async (_, stop, restart, expected) => {
+    ({ token } = await issue());
+    await call("PUT", SCHEDULE, declaration, token);
+    const { next } = (await call("GET", SCHEDULE)) as { next?: number };
+    await stop();
+    expect([await runAfter(3.5 * HOUR), countMessages()]).toEqual([null, 0]);
+    await restart();
+    await runAfter(0);
+    const runs = expected.map((outcome, n) => ({ outcome, scheduledAt: next! + n * HOUR })).toReversed();
+    expect(await call("GET", SCHEDULE)).toMatchObject({ problem: null, runs });
   });
 });
 
