@@ -81,7 +81,8 @@ export interface ScheduleSpec extends Pick<Schedule, "cron" | "tz" | "queue" | "
   target?: Target | undefined;
 }
 
-function scheduleOf({ every, body = "", catchUp = "one", ...rest }: ScheduleSpec): Schedule & Pick<ScheduleSpec, "target"> {
+/** @internal Fills in the defaults of a schedule. */
+export function scheduleOf({ every, body = "", catchUp = "one", ...rest }: ScheduleSpec): Schedule & Pick<ScheduleSpec, "target"> {
   return { ...rest, body, catchUp, everyMs: every === undefined ? undefined : parseDurationOption(every, "every") };
 }
 

@@ -1,10 +1,11 @@
 /** A set of jobs behind one route. Each job is a queue with a push target, and may have a schedule or a subscription. */
 import { errBadField } from "../../core/errors.ts";
 import type { FullClient } from "../full-client.ts";
-import type { PutMessageOptions } from "../queue.ts";
+import type { PutMessageOptions, Queue } from "../queue.ts";
 import type { TxnQueue } from "../txn.ts";
 import { type JobsConfig, JobsConnection } from "./connection.ts";
 import type { JobDefinition } from "./job.ts";
+import { createTargetCheck } from "./missing-targets.ts";
 import { receiveJob } from "./receive.ts";
 import { type SyncOptions, type SyncResult, syncJobs } from "./sync.ts";
 
@@ -19,7 +20,7 @@ export interface Job<In> extends TxnQueue<In> {
   /** Name of its queue, and of its schedule or subscription. */
   readonly queue: string;
   /**
-   * Adds a run of the job.
+   * Adds a run of the job. Warns on the console if `sync` has not declared the job.
    * @returns the ID of its message
    * @throws QuorateError `badValue` if the input does not match the schema
    */
@@ -61,10 +62,16 @@ export function createJobSet<Definitions extends Record<string, JobDefinition>>(
   const jobs = Object.entries(definitions).map(([key, { codec }]): [string, Job<never>] => {
     if (Object.hasOwn(set, key)) throw errBadField("name", `a job cannot be called ${key}, because jobs.${key} is a function`);
     const queue = prefix + key;
+    const checkTarget = createTargetCheck(queue);
+    const withQueue = async <T>(use: (messages: Queue<unknown, never>) => Promise<T>): Promise<T> => {
+      const q = connection.client();
+      const [result] = await Promise.all([use(q.queue(queue, codec)), checkTarget(q)]);
+      return result;
+    };
     const job: Job<never> = {
       queue,
-      enqueue: async (input, options) => connection.client().queue(queue, codec).put(input, options),
-      enqueueOperation: async (input, options) => connection.client().queue(queue, codec).enqueueOperation(input, options),
+      enqueue: (input, options) => withQueue((messages) => messages.put(input, options)),
+      enqueueOperation: (input, options) => withQueue((messages) => messages.enqueueOperation(input, options)),
     };
     return [key, job];
   });

@@ -3,11 +3,16 @@
  * the set. No other record is kept, so an interrupted run is completed by the next one.
  */
 import { errBadField } from "../../core/errors.ts";
-import type { FullClient } from "../full-client.ts";
-import { listScheduleStatuses } from "../operations/schedule.ts";
-import { type Target, type TargetState, listTargets } from "../operations/target.ts";
+import type { RecipeContext } from "../../core/recipes/client-port.ts";
+import { segmentOf } from "../../core/recipes/names.ts";
+import { type FullClient, scheduleOf } from "../full-client.ts";
+import { listScheduleStatuses, putSchedule } from "../operations/schedule.ts";
+import { deleteSubscription, setSubscription } from "../operations/subscription.ts";
+import { type Target, type TargetState, listTargets, removeTarget, sendCommand, setTarget } from "../operations/target.ts";
 import type { JobsConnection } from "./connection.ts";
 import type { JobDefinition } from "./job.ts";
+import { logUndefinedJobs } from "./missing-targets.ts";
+import { withSyncLock } from "./sync-lock.ts";
 
 /** Where `jobs.fetch` is served. Set exactly one of `url`, `service` and `binding`. */
 export interface SyncOptions extends Pick<Target, "url" | "service" | "binding" | "path" | "headers"> {
@@ -25,6 +30,11 @@ export interface SyncResult {
   changed: string[];
   /** What is no longer defined. */
   removed: string[];
+}
+
+interface Declaration extends Pick<JobDefinition, "schedule" | "source"> {
+  readonly queue: string;
+  readonly target: Target;
 }
 
 interface Declared {
@@ -45,35 +55,43 @@ export async function syncJobs(
 ): Promise<SyncResult> {
   const to = locate(address);
   const q = connection.client();
-  const before = await readDeclared(q, prefix);
-  for (const target of move ? [] : before.targets) checkLocation(target, to, jobs.has(target.queue));
+  const declarations: Declaration[] = [];
+  for (const [queue, job] of jobs)
+    declarations.push({ ...job, queue, target: { ...job.target, ...address, secret: await connection.targetSecret(queue) } });
 
-  for (const [queue, { target: settings, schedule, source }] of jobs) {
-    const target = { ...settings, ...address, secret: await connection.targetSecret(queue) };
-    try {
-      if (schedule) await q.schedules.put(queue, { ...schedule, queue, target });
-      else if (source) await q.subscriptions.put(queue, { source, target });
-      else await q.queue(queue).pushTo(target);
-    } catch (error) {
-      log(`! job ${queue.slice(prefix.length)} could not be declared`);
-      throw error;
+  const result = await withSyncLock(q, prefix, log, async (writer) => {
+    const before = await readDeclared(q, prefix);
+    for (const target of move ? [] : before.targets) checkLocation(target, to, jobs.has(target.queue));
+    for (const declaration of declarations) {
+      try {
+        await declareJob(writer, declaration);
+      } catch (error) {
+        log(`! job ${declaration.queue.slice(prefix.length)} could not be declared`);
+        throw error;
+      }
     }
-  }
-  for (const { name } of before.schedules) if (!jobs.get(name)?.schedule) await q.schedules.delete(name);
-  for (const { name } of before.subscriptions) if (!jobs.get(name)?.source) await q.subscriptions.delete(name);
-  for (const { queue } of before.targets.filter((target) => !jobs.has(target.queue))) {
-    await q.queue(queue).target.remove();
-    const { visible, delayed, inFlight } = await q.queue(queue).state();
-    const waiting = visible + delayed + inFlight;
-    if (waiting > 0) log(`! the queue ${queue} keeps ${waiting} waiting ${waiting === 1 ? "message" : "messages"}`);
-  }
+    await removeUndefined(writer, before, jobs);
+    return compare(before.versions, (await readDeclared(q, prefix)).versions);
+  });
 
-  const result = compare(before.versions, (await readDeclared(q, prefix)).versions);
+  await logUndefinedJobs(q, prefix, jobs, log);
   const lines = Object.entries({ "+": result.added, "~": result.changed, "-": result.removed }).flatMap(([sign, entries]) =>
     entries.map((entry) => `${sign} ${entry}`),
   );
   for (const line of lines.length > 0 ? lines : ["Jobs are up to date."]) log(line);
   return result;
+}
+
+function declareJob(writer: RecipeContext, { queue, target, schedule, source }: Declaration): Promise<unknown> {
+  if (schedule) return putSchedule(writer, queue, scheduleOf({ ...schedule, queue, target }));
+  return source ? setSubscription(writer, queue, { source, target }) : setTarget(writer, queue, target);
+}
+
+async function removeUndefined(writer: RecipeContext, declared: Declared, jobs: ReadonlyMap<string, JobDefinition>): Promise<void> {
+  for (const { name } of declared.schedules)
+    if (!jobs.get(name)?.schedule) await sendCommand(writer, "DELETE", `/v1/schedules/${segmentOf(name)}`, {});
+  for (const { name } of declared.subscriptions) if (!jobs.get(name)?.source) await deleteSubscription(writer, name);
+  for (const { queue } of declared.targets) if (!jobs.has(queue)) await removeTarget(writer, queue);
 }
 
 async function readDeclared(q: FullClient, prefix: string): Promise<Declared> {

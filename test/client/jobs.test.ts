@@ -147,12 +147,12 @@ test("sync prints the difference, removes only its own declarations, and keeps w
 test("sync changes nothing for another origin or another set of jobs, unless it is told to", async () => {
   const definitions = { a: job({}, idle) };
   await deploy(definitions);
-  const { revision } = store;
+  const before = store.keys("/quorate/queues/");
   const preview = "https://preview.test/jobs";
   await expect(deploy(definitions, { url: preview })).rejects.toThrow("the jobs run at https://app.test");
   await expect(deploy({ b: job({}, idle) }, { url: `${url}2` })).rejects.toThrow("needs its own name");
   await expect(deploy(definitions, { url: "app.test:3000/jobs" })).rejects.toThrow("full address");
-  expect(store.revision).toBe(revision);
+  expect(store.keys("/quorate/queues/")).toEqual(before);
   await deploy({ b: job({}, idle) }, { url: `${url}2` }, "jobs2");
   await deploy(definitions, { url: preview, move: true });
   expect(printed).toEqual(["~ job a"]);
