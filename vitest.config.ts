@@ -10,7 +10,7 @@ import { fileURLToPath } from "node:url";
 import { type TestProjectInlineConfiguration, type ViteUserConfig, defineConfig } from "vitest/config";
 import { BaseSequencer, type TestSpecification, parseCLI } from "vitest/node";
 import { WAIT_TIMEOUT_MS } from "./test/helpers/wait-timeout.ts";
-import { type Project, SUITES, type Suite, filesOf, projectOf } from "./test/suites.ts";
+import { type Project, SUITES, type Suite, filesOf, projectOf, runsWithHono5 } from "./test/suites.ts";
 
 /** Whether the command line names files or tests. */
 function isSelective(): boolean {
@@ -50,6 +50,13 @@ export function configOf(suite: Suite | "all", { native = true } = {}): ViteUser
       projects: [
         // A process for each of these small files would cost more than many of the tests.
         project("shared process", { isolate: false, restoreMocks: true }),
+        project("hono 5", {
+          // Vite's module runner resolves imports itself, and would load Hono 4 again.
+          include: native ? files.filter(runsWithHono5) : [],
+          execArgv: ["--import", new URL("test/helpers/use-hono-5.ts", import.meta.url).href],
+          isolate: false,
+          restoreMocks: true,
+        }),
         project("own process"),
         project("vite"),
         project("cpu-bound", { maxWorkers: availableParallelism(), sequence: { groupOrder: 1 } }),

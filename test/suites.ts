@@ -71,7 +71,17 @@ const CPU_BOUND = [
   "core/store/mvcc/{large-versions,many-keys}.test.ts",
 ];
 
-export type Project = "shared process" | "own process" | "vite" | "cpu-bound" | "exclusive";
+/** Tests of the code that calls Hono. */
+const USES_HONO = [
+  "core/api/app/mountable.test.ts",
+  "quorate-client/hono/*.test.ts",
+  "runtime-node/{hono-client,member-app,mounted,server}.test.ts",
+];
+
+/** Whether a file runs a second time, with Hono 5 instead of Hono 4. */
+export const runsWithHono5 = (file: string): boolean => USES_HONO.some((pattern) => matchesGlob(file, pattern));
+
+export type Project = "hono 5" | "shared process" | "own process" | "vite" | "cpu-bound" | "exclusive";
 
 /** The Vitest project that runs a file. */
 export function projectOf(file: string): Project {

@@ -87,7 +87,7 @@ describe.skipIf(!isClone)("tracked files", () => {
     >;
     const versions = Object.entries({ ...dependencies, ...devDependencies });
     expect(versions.length).toBeGreaterThan(5);
-    expect(versions.filter(([, version]) => !/^(\d+\.\d+\.\d+|file:.*)$/.test(version))).toEqual([]);
+    expect(versions.filter(([, version]) => !/^((npm:.+@)?\d+\.\d+\.\d+|file:.*)$/.test(version))).toEqual([]);
   });
 });
 

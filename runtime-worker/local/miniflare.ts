@@ -24,6 +24,8 @@ export interface MiniflareOptions {
   readonly hasConsole?: boolean;
   /** Whether `quorate/…` means the sources of this repository, and not an installed package. */
   readonly fromSource?: boolean;
+  /** Packages to replace in the bundle, like `alias` in wrangler.toml. */
+  readonly alias?: Readonly<Record<string, string>>;
   /** Called with what the Worker logs. Default: it is printed. */
   readonly onOutput?: (text: string) => void;
 }
@@ -32,7 +34,7 @@ export interface MiniflareOptions {
 export async function startMiniflare(options: MiniflareOptions): Promise<Miniflare> {
   const { directory, entry = WORKER, vars = {}, port = 0, isDurable = false, hasConsole = false, fromSource = false, onOutput } = options;
   const script = join(directory, "worker.js");
-  await bundleWorker(entry, script, {}, fromSource ? ["quorate-source"] : []);
+  await bundleWorker(entry, script, options.alias, fromSource ? ["quorate-source"] : []);
   const { date, flags } = compatibility();
   const started = new Miniflare({
     host: "127.0.0.1",

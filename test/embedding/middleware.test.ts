@@ -14,13 +14,15 @@ import { BODY_BYTES_MAX, ORIGIN, TOKEN } from "./middleware.ts";
 
 type Host = Pick<ServerProcess, "url" | "output" | "stop">;
 
-async function startProgram(name: "node" | "deno", mode: string): Promise<Host> {
+const USE_HONO_5 = ["--import", new URL("../helpers/use-hono-5.ts", import.meta.url).href];
+
+async function startProgram(name: "node" | "deno", mode: string, hono: 4 | 5): Promise<Host> {
   const { command, args } = runtime(name)!;
   const [port, dataDir] = [await freePort(), tempDir("embedding")];
   const host = await startServer({
     name,
     command,
-    args: [...args, join(import.meta.dirname, "host.ts"), mode, String(port), dataDir],
+    args: [...args, ...(hono === 5 ? USE_HONO_5 : []), join(import.meta.dirname, "host.ts"), mode, String(port), dataDir],
     port,
     dataDir,
     waitReady: false,
@@ -30,11 +32,12 @@ async function startProgram(name: "node" | "deno", mode: string): Promise<Host> 
   return host;
 }
 
-async function startWorker(): Promise<Host> {
+async function startWorker(hono: 4 | 5): Promise<Host> {
   let output = "";
   const worker = await startMiniflare({
     entry: join(import.meta.dirname, "worker.ts"),
     fromSource: true,
+    alias: hono === 5 ? { hono: "hono-5" } : {},
     vars: { OPEN: "true", CORS: ORIGIN },
     onOutput: (text) => void (output += text),
   });
@@ -43,21 +46,24 @@ async function startWorker(): Promise<Host> {
 
 const AUTHORIZED = { authorization: `Bearer ${TOKEN}`, origin: ORIGIN };
 
-for (const [name, mode] of [
-  ["node", "own"],
-  ["node", "mounted"],
-  ["deno", "own"],
-  ["deno", "mounted"],
-  ["workerd", "mounted"],
+for (const [name, mode, hono] of [
+  ["node", "own", 4],
+  ["node", "own", 5],
+  ["node", "mounted", 4],
+  ["node", "mounted", 5],
+  ["deno", "own", 4],
+  ["deno", "mounted", 4],
+  ["workerd", "mounted", 4],
+  ["workerd", "mounted", 5],
 ] as const) {
   const isMissing = (name === "workerd" ? workerd : runtime(name)) === undefined;
   describe.skipIf(isMissing)(
-    `${name}, ${mode === "own" ? "on its own listener" : "mounted without a port"} (skipped if not installed)`,
+    `${name} with Hono ${hono}, ${mode === "own" ? "on its own listener" : "mounted without a port"} (skipped if not installed)`,
     () => {
       let host: Host;
       let base: string;
       beforeAll(async () => {
-        host = await (name === "workerd" ? startWorker() : startProgram(name, mode));
+        host = await (name === "workerd" ? startWorker(hono) : startProgram(name, mode, hono));
         base = host.url + (mode === "own" ? "" : "/store");
       });
       afterAll(() => host.stop());

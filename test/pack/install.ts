@@ -59,11 +59,14 @@ function writeProject(folder: string): void {
     );
 }
 
-/** A folder that was empty, with both packages. At full depth, npm resolves the newest versions that the ranges allow. */
+/**
+ * A folder that was empty, with both packages and Hono 5; doc-samples.ts installs them beside Hono 4. At full depth, npm resolves the newest
+ * versions, so a major release of Hono that the packages do not accept fails the installation.
+ */
 export const newProject = once(() => {
   const folder = tempDir("pack");
   writeProject(folder);
-  const libraries = ["oldest-hono@npm:hono@4.2.0", ...(DEPTH < 1 ? ["hono@4.13.19", "keyv@5.6.0"] : ["hono@^4", "keyv@^5"])];
+  const libraries = ["oldest-hono@npm:hono@4.2.0", ...(DEPTH < 1 ? ["hono@5.0.6", "keyv@5.6.0"] : ["hono@latest", "keyv@^5"])];
   npm(folder, "install", "--no-audit", "--no-fund", packedServer().tarball, packedClient().tarball, ...libraries);
   return folder;
 });

@@ -1,6 +1,10 @@
 import { Hono, type HonoRequest } from "hono";
+import { Hono as Hono5 } from "hono-5";
+import { routePath } from "hono/route";
 import { expect, test } from "vitest";
 import { hasUserHandlers, mountOf, mountable } from "./mountable.ts";
+
+const IS_HONO_5 = Object.is(Hono, Hono5);
 
 const newApp = () => mountable(async (request) => Response.json([mountOf(request), new URL(request.url).pathname, await request.text()]));
 const echo = newApp();
@@ -18,6 +22,11 @@ test.each([
   const app = new Hono().route(route, echo);
   for (const path of ["/v1/kv/a%2Fb", "/v1/kv/", "/v1/kv/%FF%0A//b", "/v1/locks/a%2Fb", "/ns/orders/v1/kv/a/b", "/v2/keys/a"])
     expect(await (await app.request(mount + path)).json()).toEqual([mount, path, ""]);
+});
+
+test("the outer app may be from another copy of Hono 5", async () => {
+  const app = new Hono5().use((_, next) => next()).route("/of/:tenant", echo as unknown as Hono5);
+  expect(await (await app.request("/of/a/v1/kv/b")).json()).toEqual(["/of/a", "/v1/kv/b", ""]);
 });
 
 test("a mounted app gets a body that middleware has read", async () => {
@@ -49,7 +58,7 @@ test.each([
   ["outer", "text", "\xf0\x90\x80", "refused"], // as long as its replacement character
   ["outer", "text", `${BOM}a`, "refused"],
   ["outer, without a length", "text", `${BOM}a`, "refused"],
-  ["outer", "formData", "a=1", "refused"],
+  ["outer", "formData", "a=1", IS_HONO_5 ? "kept" : "refused"],
   ["outer", "json of Hono 4.2", "1e2", "refused"],
 ] as const)("after middleware (%s) has read %s, the body %j is %s", async (where, reader, sent, outcome) => {
   const received: Uint8Array[] = [];
@@ -69,7 +78,8 @@ test("v1 operations are routes, and middleware sees which one handled a request"
   const matched: string[] = [];
   app.use(async (context, next) => {
     await next();
-    matched.push(context.req.routePath);
+    // Hono 5 returns to the route of the middleware after `next()`.
+    matched.push(routePath(context, context.req.routeIndex + Number(IS_HONO_5)));
   });
   for (const path of ["/v1/kv/a/b", "/ns/orders/v1/locks/a", "/v1/config/a/rollout", "/v1/config/a/b", "/health"]) await app.request(path);
   expect(matched).toEqual([

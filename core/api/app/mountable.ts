@@ -19,6 +19,7 @@ import { type HonoSchema, honoPath } from "../v1/framework/hono-schema.ts";
 import { OPERATIONS, type V1Operation } from "../v1/operations.ts";
 import { deferRaw, stillDeferred } from "./defer-raw.ts";
 import { BODY_LOST, cacheBytesFirst, withOriginalBody } from "./original-body.ts";
+import { routePathOf } from "./route-path.ts";
 
 /** The Hono app of a store. `hc<QuorateApp>(url)` is a typed client for the v1 API. */
 export type QuorateApp<E extends Env = {}> = Hono<E, HonoSchema<V1Operation | typeof description>>;
@@ -56,7 +57,7 @@ export function mountable<E extends Env = {}>(
   for (const { method, path } of STORE_ROUTES) {
     app.on(method, path, async (context) => {
       const deferred = stillDeferred(context.req);
-      const isDirect = deferred !== undefined && handleDeferred !== undefined && context.req.routePath === path;
+      const isDirect = deferred !== undefined && handleDeferred !== undefined && routePathOf(context.req) === path;
       return respond(context, await (isDirect ? handleDeferred(deferred, context.env) : forward(context, path, handle)));
     });
   }
@@ -139,14 +140,13 @@ const errorResponse = ({ status, headers, body }: ApiReply): Response => new Res
 const ROUTE_PART = /:([^/{]+)\{.*?\}(?=\/|$)|[^/]+/g;
 
 /**
- * Counts the path segments that the mount point has matched. It uses only public members of the request: the helpers of `hono/route` read
- * private state, and fail if the outer app is from another copy of Hono.
+ * Counts the path segments that the mount point has matched.
  * @param ownPath path of the matched route before mounting
  * @param segments of the path as it was sent; the first is empty
  */
 function mountDepth(request: HonoRequest, ownPath: string, segments: readonly string[]): number {
   let depth = 0;
-  for (const [, name] of request.routePath.slice(0, -ownPath.length).matchAll(ROUTE_PART)) {
+  for (const [, name] of routePathOf(request).slice(0, -ownPath.length).matchAll(ROUTE_PART)) {
     // A pattern can match several segments. Its value is decoded, so it also has the slashes that were sent as %2F.
     let remaining = name === undefined ? 1 : (request.param(name) ?? "").split("/").length;
     while (remaining > 0) remaining -= (segments[++depth] ?? "").split(/%2f/i).length;

@@ -80,7 +80,7 @@ export function workerFiles(name: string): Map<string, string> {
     private: true,
     type: "module",
     scripts: { dev: "wrangler dev", deploy: "wrangler deploy", types: "tsc" },
-    dependencies: { hono: "^4" },
+    dependencies: { hono: "^5" },
     devDependencies: { typescript: "^7", wrangler: "^4" },
   };
   return new Map([
