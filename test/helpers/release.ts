@@ -12,7 +12,7 @@ import { tempDir } from "./temp-dir.ts";
 export const FIRST_RELEASE = "c2d043e";
 
 /** All releases, oldest first. After adding one, store its data with test/upgrade/fixtures/generate.ts. */
-export const RELEASES: readonly string[] = [FIRST_RELEASE, "7599b8fe", "d17b5ef9"];
+export const RELEASES: readonly string[] = [FIRST_RELEASE, "7599b8fe", "d17b5ef9", "f4a63fd9"];
 
 /**
  * Later releases that changed the log, snapshots, tables or frames, and what they added. Add the commit when you change one of these
