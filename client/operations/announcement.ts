@@ -5,7 +5,7 @@ import { type Duration, holdTtlSeconds } from "../../core/recipes/durations.ts";
 import { segmentOf } from "../../core/recipes/names.ts";
 import type { ServiceInfo } from "../../core/recipes/registry/services.ts";
 import type { Call } from "../wire.ts";
-import { callOf, serverOf } from "./operation.ts";
+import { callOf, pathWith, serverOf } from "./operation.ts";
 import { requestId } from "./request-id.ts";
 import { warnOnce } from "../warnings.ts";
 import { unitWarning } from "../../core/recipes/unit-warning.ts";
@@ -19,6 +19,8 @@ export interface AnnounceOptions extends CallOptions {
   ttl?: Duration | undefined;
   /** Only clients with the same secret can replace the instance. Default: any announcement without a secret can. */
   secret?: string | undefined;
+  /** Replaces the instance with this ID even if it has another secret. */
+  force?: boolean | undefined;
 }
 
 /** An instance that has been announced. */
@@ -34,7 +36,8 @@ export interface Announcement {
 }
 
 /**
- * Registers an instance until its TTL expires, and leaves nothing running. Announcing it again renews or replaces it.
+ * Registers an instance until its TTL expires, and leaves nothing running. Announcing the same ID again renews or replaces
+ * it, so give all releases of an app one ID, such as `production`. Instances with different IDs share the traffic.
  * @throws QuorateError `conflict` if the ID belongs to another client; `badField`; `unsupported` with etcd
  */
 export async function announceService(
@@ -42,11 +45,11 @@ export async function announceService(
   name: string,
   id: string,
   info: AnnouncedService,
-  { ttl = "1d", secret, signal }: AnnounceOptions = {},
+  { ttl = "1d", secret, force, signal }: AnnounceOptions = {},
 ): Promise<Announcement> {
   const ttlSeconds = holdTtlSeconds(ttl, "7d");
   warnOnce(unitWarning("ttl", ttl));
-  const path = `${instancePath(name, id)}?ttl=${ttlSeconds}s`;
+  const path = pathWith(instancePath(name, id), { ttl: `${ttlSeconds}s`, force });
   const call = callOf<{ revision: number; secret?: string }>("PUT", path, "revision", info, headersOf(context, secret));
   const entered = await serverOf(context, "announceService").call(call, signal);
   return { id, ttlSeconds, secret: secret ?? entered.secret!, revision: entered.revision };

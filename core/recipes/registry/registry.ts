@@ -80,6 +80,8 @@ export interface RegistryTarget {
 export interface EnrollOptions {
   /** Also one that is replaceable. For the first registration of a client without a secret. */
   readonly replaces?: boolean;
+  /** Any entry, whatever its secret. */
+  readonly force?: boolean | undefined;
   /** Only one on these leases. On another lease, a client with the same secret has registered later. */
   readonly onlyOn?: readonly LeaseId[];
   /** The entry's key, if the caller has just read it. Otherwise the first write assumes that there is none. */
@@ -164,7 +166,7 @@ export async function enroll(
   target: RegistryTarget,
   value: Value,
   session: Session | LeaseId,
-  { replaces = false, onlyOn, seen, isOwnLease, noteOf }: EnrollOptions = {},
+  { replaces = false, force = false, onlyOn, seen, isOwnLease, noteOf }: EnrollOptions = {},
 ): Promise<Enrolled> {
   const { prefix, id, secret, merge = (data: Value) => data, anew = false } = target;
   const key = registryKey(prefix, id);
@@ -201,7 +203,7 @@ export async function enroll(
       // The result of a health check is appended to the value, so the same fields can be in another order.
       const isSame = (): boolean => kv.value === bytes || textOf(userFields(present)) === bytes;
       if (succeeded || (kv.lease === lease && isSame())) return { ...entry!, asOf: revision };
-    } else if (replaces && present?.["replaceable"] === true) {
+    } else if (present !== undefined && (force || (replaces && present["replaceable"] === true))) {
       former = kv.createRevision;
       // If the incarnation is to end, its value stays as it was until then.
       bytes = textOf(anew ? present : merge(value, present));

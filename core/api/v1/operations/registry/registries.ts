@@ -63,6 +63,8 @@ interface EntryOptions {
   readonly longest?: LongestTtl;
   /** Secret for a request without one. Default: a random one. */
   readonly defaultSecret?: string | undefined;
+  /** Replaces an entry that has another secret. */
+  readonly force?: boolean | undefined;
 }
 
 /** What the reply to a registration has besides the ID and the revision. */
@@ -97,6 +99,7 @@ export async function enterReply(
   try {
     const { incarnation, revision, asOf } = await enroll(context, target, value(before?.value), session, {
       replaces: given === undefined,
+      force: options.force,
       // Only a write checks a guard, and an unchanged entry would need none.
       seen: request.header("quorate-guard") === undefined ? seen : undefined,
       isOwnLease: ownLeasesOf(services),

@@ -133,3 +133,21 @@ test("a store without health checks explains how to enable them", async () => {
     detail: expect.stringContaining("started with --service-check-hosts"),
   });
 });
+
+test("a deployment replaces its predecessor in one write, and with `force` whatever its secret", async () => {
+  const { services } = store.client().q;
+  const deploy = (version: string, options: object = {}) =>
+    store.run(services.announce("shop", "production", { url: `https://${version}.example`, check: CHECK }, options));
+  await deploy("v1");
+  await deploy("v2");
+  const [before] = await listed();
+  await deploy("v3", { secret: "lost", force: true });
+  await expect(deploy("v4")).rejects.toMatchObject({ reason: "conflict" });
+  await deploy("v4", { force: true });
+  await expect(store.run(services.withdraw("shop", "production", "lost"))).rejects.toMatchObject({ reason: "conflict" });
+  await store.advance(5_000);
+  probed = [];
+  await store.advance(10_000);
+  expect(await listed()).toMatchObject([{ address: "v4.example", incarnation: before!.incarnation }]);
+  expect(new Set(probed)).toEqual(new Set(["https://v4.example/health"]));
+});

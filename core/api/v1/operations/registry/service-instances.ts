@@ -28,7 +28,7 @@ import { errBadField, errNoSuch } from "../../../../errors.ts";
 import { milliseconds } from "../../../../recipes/durations.ts";
 import { isLongEntry } from "../../../../recipes/registry/parsed-store.ts";
 import type { KeyValue } from "../../../../store/command.ts";
-import { durationField, nameParam, objectField, ttlParam, waitParam } from "../../framework/fields.ts";
+import { durationField, flagParam, nameParam, objectField, ttlParam, waitParam } from "../../framework/fields.ts";
 import { Listing, listJson } from "../../framework/long-json.ts";
 import { operation } from "../../framework/operation.ts";
 import { readableServices } from "./readable-services.ts";
@@ -121,9 +121,12 @@ const register = operation("PUT", "/v1/services/{name}/{id}", () => ({
   tag: "services",
   summary: "Registers an instance, or renews it.",
   description:
-    "It is listed until it is removed, or until its TTL expires without a heartbeat. An instance that was registered without a secret is renewed by the same request, and replaced by one with another body and no secret; its heartbeats then return 409. In all other cases, a request that does not have the secret of a live instance returns 409.",
+    "It is listed until it is removed, or until its TTL expires without a heartbeat. An instance that was registered without a secret is renewed by the same request, and replaced by one with another body and no secret; its heartbeats then return 409. In all other cases, a request that does not have the secret of a live instance returns 409, unless it has `force`.",
   params: entryParams,
-  query: z.object({ ttl: ttlParam.describe('Time without a renewal after which it is removed, "2s" to "7d". Default: 30s.') }),
+  query: z.object({
+    ttl: ttlParam.describe('Time without a renewal after which it is removed, "2s" to "7d". Default: 30s.'),
+    force: flagParam.describe("Replace the instance with this ID even if it has another secret."),
+  }),
   headers: newSecretHeader,
   body: infoIn,
   replies: {
@@ -133,13 +136,13 @@ const register = operation("PUT", "/v1/services/{name}/{id}", () => ({
   replay: replayEntered,
   handle: async (call) => {
     const { name, id } = call.params;
-    const { ttl = TTL } = call.query;
+    const { ttl = TTL, force } = call.query;
     const value = checkService(withAddress(call.body));
     refuseCheck(value, call.services.prober);
     refuseRareChecks(value["check"] as ServiceCheck | undefined, ttl);
     const target = { prefix: servicePrefix(name), id, merge: keepVerdict };
     const defaultSecret = call.headers["quorate-secret"] === undefined ? await derivedSecret(target, call.request.body) : undefined;
-    return enterReply(call, target, { ttl, longest: "7d", defaultSecret }, () => value);
+    return enterReply(call, target, { ttl, longest: "7d", defaultSecret, force }, () => value);
   },
 }));
 
