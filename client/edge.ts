@@ -14,6 +14,7 @@
  */
 import { type Duration, milliseconds } from "../core/recipes/durations.ts";
 import { storeUrl } from "./store-url.ts";
+import { uncached } from "./uncached.ts";
 
 /** Options of `edgeReplica`. */
 export interface EdgeOptions {
@@ -122,7 +123,7 @@ class EdgeReplica {
     now = Date.now,
   }: EdgeOptions) {
     this.#url = storeUrl(url);
-    this.#fetch = send;
+    this.#fetch = (at, init) => send(at, uncached(init));
     this.#maxAgeMs = milliseconds(maxAge, "maxAge");
     this.#bytesMax = bytesMax;
     this.#now = now;

@@ -7,7 +7,15 @@
  * A write with a request ID is also retried if there are several endpoints, or at a Durable Object, which every deployment restarts.
  * Nothing is retried at a Durable Object that is overloaded, because that would add to its load.
  */
-import { QuorateError, errBadField, errConnectionLost, errNoResponse, errUnreachable, isQuorateError, isReason } from "../core/errors.ts";
+import {
+  type QuorateError,
+  errBadField,
+  errConnectionLost,
+  errNoResponse,
+  errUnreachable,
+  isQuorateError,
+  isReason,
+} from "../core/errors.ts";
 import type { AsOf, Host, WatchRequest } from "../core/recipes/client-port.ts";
 import { isTransient, isUnknown, jittered, requestsFor, withUnknownOutcome } from "../core/recipes/retry.ts";
 import { REQUEST_ID_PREFIX } from "../core/recipes/request-id.ts";
@@ -15,9 +23,11 @@ import { openScope, unlessAborted } from "../core/recipes/scope.ts";
 import { callOf } from "./operations/operation.ts";
 import { callMethods } from "./call-methods.ts";
 import type { Endpoint, Endpoints } from "./endpoints.ts";
+import { foreignError } from "./foreign-error.ts";
 import { OVERDUE_MS, healthChecks } from "./health-checks.ts";
 import { resumedCall } from "./resumed-call.ts";
 import type { StoreClock } from "./store-clock.ts";
+import { isPrerenderInterrupt, uncached } from "./uncached.ts";
 import { type Watched, isOverloaded, watchIterator } from "./watch-iterator.ts";
 import type { Call, HttpRequest, HttpWire, OperationStore, ClientStore } from "./wire.ts";
 
@@ -97,6 +107,7 @@ export function httpStore({ wire, endpoints, fetch, host, clock, socketBody, hib
         // JavaScript callers may pass null for no token.
         return (typeof token === "function" ? await token() : token) ?? "";
       } catch (error) {
+        if (isPrerenderInterrupt(error)) throw error;
         if (isQuorateError(error) && !isTransient(error)) throw error; // such as a wrong password
         throw errUnreachable(TOKEN_SOURCE, error); // so nothing was sent
       }
@@ -137,7 +148,7 @@ export function httpStore({ wire, endpoints, fetch, host, clock, socketBody, hib
     const init = { method, headers: all, ...(body !== undefined && { body }), signal };
     let response: Response;
     try {
-      response = await fetch(endpoint.url + path.replace(DOTS, "/%FF"), init);
+      response = await fetch(endpoint.url + path.replace(DOTS, "/%FF"), uncached(init));
     } catch (error) {
       throw !signal.aborted && neverSent(error) ? errUnreachable(endpoint.url, error) : error;
     }
@@ -196,10 +207,7 @@ export function httpStore({ wire, endpoints, fetch, host, clock, socketBody, hib
         health?.untilUnresponsive(endpoint, attempt, scope.signal).then(abandon, () => {}); // rejects when the attempt is over
         try {
           const response = await send(endpoint, attempt, scope.signal);
-          const body = await response.text();
-          // The store uses 204 for no content, so an empty 200 comes from a proxy.
-          if (response.status === 200 && body === "") throw new SyntaxError("unexpected response 200");
-          const result = attempt.decode(body, response.headers);
+          const result = decodeResponse(attempt, endpoint.url, response, await response.text());
           // etcd reports the revision only in the body.
           const { revision = 0 } = Object(result) as Partial<AsOf>;
           store.seen = Math.max(store.seen, revision, Number(response.headers.get("quorate-revision")));
@@ -208,6 +216,7 @@ export function httpStore({ wire, endpoints, fetch, host, clock, socketBody, hib
         } catch (thrown) {
           if (signal?.aborted) health?.cancelled(endpoint, attempt);
           signal?.throwIfAborted();
+          if (isPrerenderInterrupt(thrown)) throw thrown;
           const known = isQuorateError(thrown) ? thrown : errConnectionLost(endpoint.url, thrown);
           const error = scope.timedOut() || isAbandoned ? errNoResponse({ url: endpoint.url }) : known;
           if (!isTransient(error))
@@ -221,7 +230,9 @@ export function httpStore({ wire, endpoints, fetch, host, clock, socketBody, hib
             unknown = error;
             call.onUnknown?.();
           }
-          if ((isAbandoned || isReason(error, "unreachable")) && host.monotonicMs() < waitsUntil) count--;
+          // A member that restarts does not respond, whereas a wrong path gets a status.
+          const isDown = isReason(error, "unreachable") && !error.details["httpStatus"];
+          if ((isAbandoned || isDown) && host.monotonicMs() < waitsUntil) count--;
           const sent = host.monotonicMs() < until && !isOverloaded(error) ? count : attempts;
           // Not `>=`: an unset variable can make `attempts` NaN, which would retry forever.
           if (!(sent < attempts) || (isUnknown(error) && !mayRepeat())) {
@@ -262,6 +273,17 @@ export function httpStore({ wire, endpoints, fetch, host, clock, socketBody, hib
   return Object.assign(store, callMethods(wire, store), wire.methods?.(store, host));
 }
 
+/** Decodes a response with a 2xx status. @throws QuorateError if it does not come from the store; the errors of `call.decode` */
+function decodeResponse<T>(call: Call<T>, url: string, response: Response, body: string): T {
+  // The store uses 204 for no content, so an empty 200 comes from a proxy.
+  if (response.status === 200 && body === "") throw foreignError(url, response, body);
+  try {
+    return call.decode(body, response.headers);
+  } catch (error) {
+    throw isQuorateError(error) || response.headers.has("quorate-time") ? error : foreignError(url, response, body);
+  }
+}
+
 /**
  * Whether a refusal shows that the earlier attempts of a call had no effect either. Most do not: credentials, for example, are checked
  * before the store looks for the record of a request.
@@ -272,24 +294,16 @@ function coversEarlierAttempts({ reason }: QuorateError, key: string | undefined
   return key.startsWith(REQUEST_ID_PREFIX) && /^(conflict|held|limited|noSpace|preconditionFailed|queueFull)$/.test(reason);
 }
 
-/** The error for a response from a proxy or middleware. Rejected credentials are not an outage, so no retry or fallback applies. */
-function foreignError(url: string, { status, headers }: Response, body: string): QuorateError {
-  const text = `response ${status} ${body.slice(0, 200)}`;
-  if (status === 403) return new QuorateError("permissionDenied", "permissionDenied", `${url} denied access: ${text}`);
-  if (status === 413) return new QuorateError("invalidArgument", "requestTooLarge", `the request is too large for ${url}: ${text}`);
-  // A malformed bearer token gets 400 with a challenge (RFC 6750).
-  if (status === 401 || (status === 400 && headers.get("www-authenticate")))
-    return new QuorateError("unauthenticated", "invalidAuthToken", `${url} requires a valid token: ${text}`);
-  return errConnectionLost(url, `unexpected ${text}`);
-}
-
 /** How Node, Deno and Bun report that there was no connection. Other hosts do not report it. */
 const NO_CONNECTION = /ECONNREFUSED|ENOTFOUND|EAI_AGAIN|EHOSTUNREACH|ENETUNREACH|CONNECT_TIMEOUT|Connection ?[Rr]efused/;
+/** Codes of a failed TLS handshake: the server speaks plain HTTP, or its certificate is not valid for the address. */
+const NO_HANDSHAKE = /WRONG_VERSION_NUMBER|CERT_ALTNAME|CERT_HAS_EXPIRED|SELF_SIGNED_CERT|UNABLE_TO_(GET_ISSUER|VERIFY_LEAF)/;
 
 /** Whether an error of `fetch` means that there was no connection, so that nothing was sent. False if the host does not report it. */
 export function neverSent(error: unknown): boolean {
   for (let at = error; at instanceof Error; at = at.cause) {
-    if (NO_CONNECTION.test(`${(at as { code?: string }).code} ${at.message}`)) return true;
+    const { code = "" } = at as { code?: string };
+    if (NO_CONNECTION.test(`${code} ${at.message}`) || NO_HANDSHAKE.test(code)) return true;
     if (at instanceof AggregateError && at.errors.length > 0) return at.errors.every(neverSent);
   }
   return false;

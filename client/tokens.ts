@@ -5,6 +5,7 @@ import { attenuate } from "../core/tokens/scoped-token.ts";
 
 import type { Fetch } from "./http-store.ts";
 import { timeAt } from "./store-clock.ts";
+import { uncached } from "./uncached.ts";
 import { parseProblem } from "./v1.ts";
 import { parseDurationOption } from "./warnings.ts";
 
@@ -50,11 +51,8 @@ export async function presign(url: string, { token, method = "GET", ttl = "5m" }
 export async function revokeToken(url: string, token: string, send: Fetch = (input, init) => fetch(input, init)): Promise<void> {
   const { origin, pathname } = new URL(url);
   const store = origin + basePathOf(pathname);
-  const reply = await send(`${store}/v1/tokens/revoke`, {
-    method: "POST",
-    headers: { authorization: `Bearer ${token}` },
-    body: JSON.stringify({ token }),
-  });
+  const init = uncached({ method: "POST", headers: { authorization: `Bearer ${token}` }, body: JSON.stringify({ token }) });
+  const reply = await send(`${store}/v1/tokens/revoke`, init);
   const error = parseProblem(await reply.text());
   // An invalid token is already revoked or expired. Only the store's own error proves that, not a proxy's error page.
   if (reply.status === 204 || error?.code === "unauthenticated") return;

@@ -8,6 +8,7 @@ import { isTransient, jittered } from "../core/recipes/retry.ts";
 import { openScope } from "../core/recipes/scope.ts";
 import type { Endpoint, Endpoints } from "./endpoints.ts";
 import { linesOf } from "./lines.ts";
+import { isPrerenderInterrupt } from "./uncached.ts";
 import type { WatchCall, WatchForm } from "./wire.ts";
 
 /** Timeout for the beginning of the response. */
@@ -127,7 +128,7 @@ export function watchIterator(
           }
         } catch (error) {
           // Errors that do not come from the store mean that the connection broke, or was silent for too long.
-          if (signal.aborted) throw error;
+          if (signal.aborted || isPrerenderInterrupt(error)) throw error;
           failed = isTransient(error);
           overloaded = isOverloaded(error);
           report(false);

@@ -113,7 +113,10 @@ export function isReason(error: unknown, reason: ErrorReason): error is QuorateE
 
 /** A thrown value need not be an Error. */
 function textOf(cause: unknown): string {
-  return cause instanceof Error ? cause.message : String(cause);
+  if (!(cause instanceof Error)) return String(cause);
+  // Node's `fetch` has the reason in `cause`, which has only a code if several addresses were tried.
+  if (cause.message === "fetch failed" && cause.cause) return textOf(cause.cause).trim();
+  return cause.message || String((cause as { readonly code?: unknown }).code ?? cause);
 }
 
 // ---- key-value requests: the texts are etcd's

@@ -24,7 +24,11 @@ export interface WorkerProcess {
  * @param bindings strings that the Worker finds in its `env`
  * @throws Error with the output of workerd if it does not respond in time, or if there is no workerd for this machine
  */
-export async function startWorker(entry: string, bindings: Readonly<Record<string, string>>): Promise<WorkerProcess> {
+export async function startWorker(
+  entry: string,
+  bindings: Readonly<Record<string, string>>,
+  compatibilityDate = "2025-06-01",
+): Promise<WorkerProcess> {
   const program = workerdBinary();
   if (program === undefined) throw new Error(`workerd is not available for ${process.platform} on ${process.arch}`);
   const dir = tempDir("worker");
@@ -46,7 +50,7 @@ const config :Workerd.Config = (
   services = [
     (name = "main", worker = (
       modules = [(name = "worker.js", esModule = embed "worker.js")],
-      compatibilityDate = "2025-06-01",
+      compatibilityDate = "${compatibilityDate}",
       bindings = [${texts.join(", ")}],
     )),
     (name = "internet", network = (allow = ["private", "public"], tlsOptions = (trustBrowserCas = true))),

@@ -20,7 +20,7 @@ import { INSTALL_MS, type Packed, entriesOf, expectTypes, install, packedClient,
 
 const SOURCE = join(PROJECT_ROOT, "quorate-client");
 
-/** Bytes of a program that has only `connect`, minified and compressed. It has about 13,600. */
+/** Bytes of a program that has only `connect`, minified and compressed. It has about 14,100. */
 const CONNECT_MAX = 14_500;
 
 const folder = tempDir("client-package");
@@ -148,13 +148,14 @@ describe("a program with quorate-client runs", () => {
     expect(Number(stdout)).toBeGreaterThan(0);
   });
 
-  test.skipIf(workerdBinary() === undefined)("in a Worker", async () => {
+  // `fetch` accepts the option `cache` from the second date on.
+  test.skipIf(workerdBinary() === undefined).each(["2024-11-10", "2024-11-11"])("in a Worker of %s", async (date) => {
     const entry = join(folder, "worker.mjs");
     const source = `import { count } from "./count.mjs";
       export default { fetch: async (_, env) => new Response((await count(env.STORE)).value) };`;
     // Bundled as its user would do it: startWorker prefers sources, which the package does not have.
     await build({ stdin: { contents: source, resolveDir: folder }, bundle: true, format: "esm", outfile: entry });
-    const worker = await startWorker(entry, { STORE: server.url });
+    const worker = await startWorker(entry, { STORE: server.url }, date);
     try {
       expect(Number(await (await fetch(worker.url)).text())).toBeGreaterThan(0);
     } finally {

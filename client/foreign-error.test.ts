@@ -1,0 +1,39 @@
+/** The error for a mistyped address says what is wrong, and claims that nothing was written only if that is certain. */
+import { expect, test } from "vitest";
+import { type Fetch, acquireLock, connect, outcomeOf } from "./client.ts";
+
+const url = "http://store.test/typo";
+const NO_ROUTE = "404 page not found\n";
+
+async function outcomeWith(fetch: Fetch): Promise<string> {
+  const outcome = await outcomeOf(connect({ url, fetch, retry: { attempts: 1 } }).kv.put("a", "1"));
+  return outcome.kind === "done" ? "done" : `${outcome.kind}: ${outcome.error.message}`;
+}
+
+test.each([
+  [404, NO_ROUTE, "failed"],
+  [404, "<h1>Not Found</h1>", "unknown"],
+  [405, "Not Allowed", "unknown"],
+  [200, "<h1>Sign in</h1>", "unknown"],
+])("the response %i %j is shown", async (status, body, kind) => {
+  expect(await outcomeWith(async () => new Response(body, { status }))).toBe(
+    `${kind}: check that ${url} is the address of the store: unexpected response ${status} ${body.trim()}`,
+  );
+});
+
+test.each([
+  ["ENOTFOUND", "getaddrinfo ENOTFOUND store.test", "failed"],
+  ["ECONNREFUSED", "", "failed"],
+  ["ERR_SSL_WRONG_VERSION_NUMBER", "wrong version number", "failed"],
+  ["ERR_TLS_CERT_ALTNAME_INVALID", "Hostname/IP does not match", "failed"],
+  ["DEPTH_ZERO_SELF_SIGNED_CERT", "self-signed certificate", "failed"],
+  ["UND_ERR_SOCKET", "other side closed", "unknown"],
+])("the cause %s is shown", async (code, message, kind) => {
+  const error = new TypeError("fetch failed", { cause: Object.assign(new Error(message), { code }) });
+  expect(await outcomeWith(() => Promise.reject(error))).toMatch(new RegExp(`^${kind}: .*${message || code}$`));
+});
+
+test("a wrong path ends the wait for a lock", async () => {
+  const q = connect({ url, fetch: async () => new Response(NO_ROUTE, { status: 404 }) });
+  await expect(acquireLock(q, "l", { wait: "1h" })).rejects.toThrow("is the address of the store");
+});
