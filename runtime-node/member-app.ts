@@ -35,7 +35,7 @@ export class MemberApp {
 
   constructor(clientApis: PipelineOptions, { middleware = [], upgradeWebSocket }: AppOptions) {
     const sockets = (this.#sockets = upgradeWebSocket && new HostSockets(upgradeWebSocket));
-    this.pipeline = this.createPipeline(clientApis);
+    this.pipeline = this.createPipeline({ ...clientApis, namespacesSetting: "--namespaces" });
     this.hono = mountable(
       (request, env, context) => {
         const pipeline = this.#fromListener.get(env as object);

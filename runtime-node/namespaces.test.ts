@@ -267,7 +267,8 @@ test("survives a restart, and is not served without the setting", async () => {
   await server.close();
   const without = await start();
   url = without.urls[0]!;
-  expect(await statusOf("GET", "/ns/kept/v1/kv/k")).toBe(404);
+  const off = { status: 404, text: expect.stringContaining("start it with --namespaces") };
+  for (const path of ["/v1/txn", "/v3/kv/range", "/health"]) expect(await send("POST", `/ns/kept${path}`, "{}")).toMatchObject(off);
   expect(await statusOf("GET", "/v1/kv/k", undefined, { "quorate-namespace": "kept" })).toBe(404);
   await without.close();
   server = await start({ namespaces: "kept" });

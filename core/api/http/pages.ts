@@ -98,6 +98,16 @@ export function foreignPageReply(path: string, origin: string, setting: string):
   return faultReply(path, { status: 403, code: 7, reason: "foreignOrigin", message });
 }
 
+/** For a request to a namespace of a member that serves none. The status and the reason are those for a namespace that is not listed. */
+export function namespacesOffReply(path: string, setting: string): ApiReply {
+  return faultReply(path, {
+    status: 404,
+    code: 5,
+    reason: "badField",
+    message: `this member serves no namespaces: start it with ${setting}`,
+  });
+}
+
 /** For a hosted store that answers only its owner. */
 export function closedReply(path: string, message: string): ApiReply {
   const { status, headers, body } = faultReply(path, { status: 401, code: 16, reason: "unauthenticated", message });

@@ -12,7 +12,7 @@ import type { Access } from "./access.ts";
 import { DEFAULT_NAMESPACE, NAMESPACE_HEADER, type NamespaceRules, chooseNamespace, withoutNamespace } from "./choose-namespace.ts";
 import type { ApiReply, ApiRequest, Route } from "./exchange.ts";
 import type { OpenRequests } from "./open-requests.ts";
-import { errorReply, internalErrorReply, textPage, unknownPathPage } from "./pages.ts";
+import { errorReply, internalErrorReply, namespacesOffReply, textPage, unknownPathPage } from "./pages.ts";
 import { faultProblem } from "./problem.ts";
 import { type HeaderList, ReplyHeaders } from "./reply-headers.ts";
 import type { RequestRate } from "./request-rate.ts";
@@ -53,6 +53,8 @@ export interface PipelineOptions {
   readonly store: HttpStore;
   /** `storeOf` returns a namespace that the rules allow, or the reply that refuses it. Default: there is only the default store. */
   readonly namespaces?: { readonly rules: NamespaceRules; storeOf(name: string): HttpStore | ApiReply } | undefined;
+  /** The setting that turns `namespaces` on, for messages. Default: there is none. */
+  readonly namespacesSetting?: string;
   /** Maximum size of a request body. */
   readonly bodyBytesMax: number;
   /** Called with the error that a handler threw. The client gets status 500, or an aborted reply if that has already started. */
@@ -133,8 +135,11 @@ export class Pipeline {
   }
 
   #selectStore(exchange: Exchange, fullPath: string): HttpStore | ApiReply {
-    const { store, namespaces } = this.#options;
-    if (namespaces === undefined) return store;
+    const { store, namespaces, namespacesSetting } = this.#options;
+    if (namespaces === undefined) {
+      const path = withoutNamespace(fullPath);
+      return path === fullPath || namespacesSetting === undefined ? store : namespacesOffReply(path, namespacesSetting);
+    }
     const from = { header: exchange.header(NAMESPACE_HEADER) ?? null, host: exchange.header("host") ?? "" };
     const chosen = chooseNamespace(fullPath, from, namespaces.rules);
     if ("why" in chosen) return faultProblem(chosen.status, "badField", chosen.why);
