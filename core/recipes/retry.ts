@@ -64,10 +64,12 @@ export function isUnknown(error: unknown): error is QuorateError {
 
 /**
  * Whether a request can still be reported as a success after this error, so that its writes must not be undone. `requestRepeated` is also
- * what a retried write gets if its own first attempt was applied.
+ * what a retried write gets if its own first attempt was applied, and `sessionLost` can interrupt a write that is in progress.
  */
 export function mayHaveSucceeded(error: unknown): boolean {
-  return isUnknown(error) || isReason(error, "requestRepeated");
+  return (
+    isUnknown(error) || (isQuorateError(error) && ["requestRepeated", "sessionLost", "internal", "storageFailed"].includes(error.reason))
+  );
 }
 
 /** Marks an error that follows an attempt or step that may have changed something. It returns a copy, because calls can share an error. */

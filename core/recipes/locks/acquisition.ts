@@ -53,11 +53,13 @@ export interface LeaveOptions {
  * Calls `use` with the given session, or opens one. If `use` fails, a session with a random ID is revoked. One with a caller-chosen ID is
  * left to expire, because a retry may find and reuse its keys.
  * @param use must write the session's first key with `putForSession`, because its lease may not exist before
+ * @param keepsLease selects the errors after which a session with a random ID is left to expire too
  */
 export async function withSession<T>(
   context: RecipeContext,
   options: AcquireOptions,
   use: (session: Session, ownSession: boolean) => Promise<T>,
+  keepsLease?: (error: unknown) => boolean,
 ): Promise<T> {
   if (options.session !== undefined) return use(options.session, false);
   options.signal?.throwIfAborted();
@@ -69,7 +71,7 @@ export async function withSession<T>(
     if (session.isDeferred !== false && !session.isOver) await session.grant();
     return result;
   } catch (error) {
-    if (options.id === undefined) await cleanUp(context, session.end());
+    if (options.id === undefined && !keepsLease?.(error)) await cleanUp(context, session.end());
     else session.detach();
     throw error;
   }

@@ -7,7 +7,7 @@ import { QuorateError } from "../../errors.ts";
 import type { KeyValue, TxnResult } from "../../store/command.ts";
 import type { CallOptions, RecipeContext } from "../client-port.ts";
 import { segmentOf } from "../names.ts";
-import { type RecipeRetryOptions, isCompacted, readKeys, withRetries } from "../retry.ts";
+import { type RecipeRetryOptions, isCompacted, mayHaveSucceeded, readKeys, withRetries } from "../retry.ts";
 import { createdAt, deleteOp, foundAt, oneKey, putOp, rangeOp, readOf, recordOps, txnOf } from "../requests.ts";
 import { within } from "../scope.ts";
 import type { Session, SessionOptions } from "../session/session.ts";
@@ -52,7 +52,7 @@ export async function closeBarrier(context: RecipeContext, name: string, options
     };
     return withRetries(context, close, { signal });
   }
-  return withSession(context, options, async (opened, ownSession) => {
+  const closeWith = async (opened: Session, ownSession: boolean): Promise<Closing> => {
     signal?.throwIfAborted();
     const request = txnOf([createdAt(key, 0)], [putOp(key, value, opened.id), read], [read]);
     const { createRevision: closed, lease } = keyIn(await putForSession(context, opened, request, ascii(opened.id)));
@@ -62,7 +62,9 @@ export async function closeBarrier(context: RecipeContext, name: string, options
       if (!opened.mayBeShared || (await mayRevoke(context, opened.id, (own) => own === key))) await opened.end();
     }
     return { closed, before: true, session: null };
-  });
+  };
+  // A retry that finds the barrier closed reports success, whichever lease it has. Revoking that lease would open the barrier.
+  return withSession(context, options, closeWith, mayHaveSucceeded);
 }
 
 /** Opens a barrier and releases all waiters. @returns false if it was already open; true after a lost response */
