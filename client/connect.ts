@@ -127,6 +127,7 @@ export function openStore(
     clock,
     token: given.token,
     retry: given.retry,
+    origin: [place, given.fetch, given.binding, given.jurisdiction, url, ...endpoints],
   });
   return { store, host };
 }

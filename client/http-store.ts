@@ -66,6 +66,8 @@ export interface HttpStoreOptions {
   readonly hibernates?: true | undefined;
   readonly token?: Token | undefined;
   readonly retry?: RetryOptions | undefined;
+  /** The settings that decide which store responds, and which clock the client has. */
+  readonly origin: readonly unknown[];
 }
 
 const ATTEMPT_MS = 5_000;
@@ -82,6 +84,8 @@ export interface HttpStore extends ClientStore, OperationStore {
   readonly recipes: object | true | undefined;
   /** Whether the store sleeps while this client watches, but not during a long poll. undefined: not known before the first response. */
   readonly hibernates: boolean | undefined;
+  /** Values that are the same for two clients only if they have the same store, clock and credentials. */
+  readonly identity: () => Promise<readonly unknown[]>;
   /** Makes a call that `Store` does not have, with the same endpoints, retries and token. @throws QuorateError */
   call<T>(call: Call<T>, signal?: AbortSignal): Promise<T>;
 }
@@ -90,7 +94,18 @@ export interface HttpStore extends ClientStore, OperationStore {
 export const TOKEN_SOURCE = "the source of the token";
 
 /** Creates a store that sends its calls over HTTP. */
-export function httpStore({ wire, endpoints, fetch, host, clock, socketBody, hibernates, token, retry }: HttpStoreOptions): HttpStore {
+export function httpStore({
+  wire,
+  endpoints,
+  fetch,
+  host,
+  clock,
+  socketBody,
+  hibernates,
+  token,
+  retry,
+  origin,
+}: HttpStoreOptions): HttpStore {
   /** Shared by all calls; undefined: it is fetched when the next call needs it. */
   let latest: Promise<string> | undefined;
   /** Whether the store is known to be a Durable Object. */
@@ -178,6 +193,7 @@ export function httpStore({ wire, endpoints, fetch, host, clock, socketBody, hib
   const store = {
     recipes: wire.methods ? undefined : (wire.recipes ?? (true as const)),
     seen: 0,
+    identity: async () => [...origin, await currentToken()],
     hibernates: socketBody ? (hibernates as boolean | undefined) : false,
     call: async <T>(call: Call<T>, signal?: AbortSignal): Promise<T> => {
       signal?.throwIfAborted();

@@ -1,13 +1,14 @@
 /**
- * What a client remembers about a service between calls: its instances, and which of them have just failed.
+ * What clients remember about a service between calls: its instances, and which of them have just failed.
  *
- * Calls refresh the list themselves and share no promise, because Workers cancel the work of a request that has ended.
+ * Calls refresh the list themselves and share no promise or client, because Workers cancel the work of a request that has ended.
  */
 import { type ErrorCode, isQuorateError } from "../core/errors.ts";
-import type { RecipeContext } from "../core/recipes/client-port.ts";
+import type { Host, RecipeContext } from "../core/recipes/client-port.ts";
 import { Picker } from "../core/recipes/registry/picker.ts";
 import { type Instance, candidateOf, listServices } from "../core/recipes/registry/services.ts";
 import { within } from "../core/recipes/scope.ts";
+import { instanceUrl } from "./operations/pick.ts";
 
 /** How long a call waits for the store if it could use the previous list instead. */
 const REFRESH_TIMEOUT_MS = 1_000;
@@ -22,23 +23,25 @@ export interface Freshness {
 }
 
 export class ServiceCache {
-  readonly #context: RecipeContext;
   readonly #name: string;
-  /** Until when each failed instance is avoided, by ID. */
+  /** Until when each failed instance is avoided, by URL: a new deployment may have the ID of the one that failed. */
   readonly #avoided = new Map<string, number>();
   #instances: readonly Instance[] = [];
   #readAtMs = -Infinity;
   #noRefreshUntilMs = -Infinity;
   #isStoreFailing = false;
 
-  constructor(context: RecipeContext, name: string) {
-    this.#context = context;
+  constructor(name: string) {
     this.#name = name;
   }
 
   /** Returns all instances, and reads them again if they are too old. */
-  async list({ maxAgeMs, staleIfErrorMs }: Freshness, signal: AbortSignal | undefined): Promise<readonly Instance[]> {
-    const { host } = this.#context;
+  async list(
+    context: RecipeContext,
+    { maxAgeMs, staleIfErrorMs }: Freshness,
+    signal: AbortSignal | undefined,
+  ): Promise<readonly Instance[]> {
+    const { host } = context;
     const nowMs = host.monotonicMs();
     const ageMs = nowMs - this.#readAtMs;
     const hasFallback = ageMs < maxAgeMs + staleIfErrorMs;
@@ -47,7 +50,7 @@ export class ServiceCache {
     if (this.#isStoreFailing || ageMs < 2 * maxAgeMs) this.#noRefreshUntilMs = nowMs + REFRESH_TIMEOUT_MS;
     try {
       const { instances } = await within(host, [signal], hasFallback ? REFRESH_TIMEOUT_MS : undefined, (limited) =>
-        listServices(this.#context, this.#name, {}, { signal: limited }),
+        listServices(context, this.#name, {}, { signal: limited }),
       );
       if (nowMs >= this.#readAtMs) [this.#instances, this.#readAtMs] = [instances, nowMs];
       this.#noRefreshUntilMs = -Infinity;
@@ -66,18 +69,17 @@ export class ServiceCache {
    * Chooses by weight. Prefers instances that have not just failed, then passing ones, then those of the zone.
    * @param instances at least one, all with a positive weight
    */
-  pick(instances: readonly Instance[], zone: string | undefined): Instance {
-    const { host } = this.#context;
-    for (const [id, untilMs] of this.#avoided) if (untilMs <= host.monotonicMs()) this.#avoided.delete(id);
-    const working = prefer(instances, ({ id }) => !this.#avoided.has(id));
+  pick(host: Host, instances: readonly Instance[], zone: string | undefined): Instance {
+    for (const [url, untilMs] of this.#avoided) if (untilMs <= host.monotonicMs()) this.#avoided.delete(url);
+    const working = prefer(instances, (instance) => !this.#avoided.has(instanceUrl(instance)));
     const passing = prefer(working, ({ status }) => status === "passing");
     const near = zone === undefined ? passing : prefer(passing, (instance) => instance.zone === zone);
     return new Picker(host, { strategy: "weighted" }).pick(near.map(candidateOf))!.instance;
   }
 
   /** Makes a failed instance the last choice for a while. */
-  avoid({ id }: Instance): void {
-    this.#avoided.set(id, this.#context.host.monotonicMs() + AVOID_MS);
+  avoid(host: Host, instance: Instance): void {
+    this.#avoided.set(instanceUrl(instance), host.monotonicMs() + AVOID_MS);
   }
 }
 

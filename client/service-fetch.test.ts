@@ -1,8 +1,10 @@
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import type { ServiceInfo } from "../core/recipes/registry/services.ts";
 import { unlessAborted } from "../core/recipes/scope.ts";
 import { startTestStore } from "../test/helpers/deployed-test-store.ts";
 import type { TestClient, TestStore } from "../testing/test-store.ts";
+import { type ConnectOptions, connect } from "./all.ts";
+import type { Platform } from "./host.ts";
 import type { ServiceFetchOptions } from "./service-fetch.ts";
 
 type Answer = (init: RequestInit) => Response | Promise<Response>;
@@ -54,6 +56,8 @@ test("uses only the path and query of the URL", async () => {
 test.each<[string, string, Answer, string[]]>([
   ["GET", "a reset", failWith("ECONNRESET", "read"), ["near", "far"]],
   ["GET", "503", () => new Response(null, { status: 503 }), ["near", "far"]],
+  ["GET", "521", () => new Response(null, { status: 521 }), ["near", "far"]],
+  ["POST", "524", () => new Response(null, { status: 524 }), ["near"]],
   ["GET", "no response", ({ signal }) => unlessAborted(new Promise(() => {}), signal!), ["near", "far"]],
   ["POST", "a refused connection", failWith("ECONNREFUSED", "connect"), ["near", "far"]],
   ["POST", "a reset", failWith("ECONNRESET", "read"), ["near"]],
@@ -89,4 +93,74 @@ test("uses the last list for a bounded time without the store, and leaves nothin
 
 test("refuses a duration without a unit", () => {
   expect(() => client.q.services.fetch("api", { maxAge: "5" })).toThrow("maxAge must be a duration with a unit");
+});
+
+test.each(["before", "during"])("a signal that fires %s the buffering of a body ends the call and cancels the body", async (when) => {
+  const caller = new AbortController();
+  const reason = new Error("the caller has left");
+  const canceled = Promise.withResolvers<unknown>();
+  if (when === "before") caller.abort(reason);
+  const body = new ReadableStream({ pull: () => caller.abort(reason), cancel: canceled.resolve }, { highWaterMark: 0 });
+  const init = { method: "POST", body, duplex: "half", signal: caller.signal } as RequestInit;
+  await expect(client.q.services.fetch("api", { fetch })("/", init)).rejects.toBe(reason);
+  expect(await canceled.promise).toBe(reason);
+});
+
+test("a deployment is not avoided for the failure of its predecessor", async () => {
+  await announce({ near: { zone: "eu" }, far: {} });
+  answers = { near: failWith("ECONNRESET", "read") };
+  await call();
+  await store.run(client.q.services.announce("api", "near", { url: "http://next", zone: "eu" }));
+  await call("GET", { maxAge: "0s" });
+  expect(sent).toEqual(["near", "far", "next"]);
+});
+
+describe("with a client per request", () => {
+  const newClient = (options: ConnectOptions = {}) =>
+    connect({ url: "http://store", fetch: client.network.fetch, platform: client.q.host as Platform, ...options });
+  const post = (options?: ConnectOptions): Promise<Response> =>
+    store.run(newClient(options).services.fetch("api", { fetch, zone: "eu" })("/", { method: "POST" }));
+  beforeEach(() => announce({ near: { zone: "eu" }, far: {} }));
+
+  test("the list and the failures are remembered, also without the store", async () => {
+    answers = { near: () => new Response(null, { status: 503 }) };
+    const before = client.network.requests.length;
+    await post();
+    await post({ token: () => "" });
+    expect(client.network.requests.length - before).toBe(1);
+    client.network.partition();
+    await store.advance(3_000);
+    await post();
+    expect(sent).toEqual(["near", "far", "far"]);
+  });
+
+  test("other credentials and other stores do not get the list", async () => {
+    let current = "";
+    const token = (): string => current;
+    await post({ token });
+    current = "wrong";
+    for (const other of [{ token }, { token: current }]) await expect(post(other)).rejects.toMatchObject({ code: "unauthenticated" });
+    client.network.partition();
+    const others: ConnectOptions[] = [{ url: "http://store/ns/other" }, { fetch: (url, init) => client.network.fetch(url, init) }];
+    for (const other of others) await expect(post(other)).rejects.toMatchObject({ code: "unavailable" });
+  });
+
+  test("no call waits for the read of another", async () => {
+    const ended = newClient();
+    const reading = Promise.withResolvers<void>();
+    ended.store.range = () => new Promise(() => reading.resolve());
+    void ended.services.fetch("api", { fetch })("/");
+    await store.run(reading.promise);
+    expect((await post()).ok).toBe(true);
+  });
+
+  test("only the lists that were used last are kept", async () => {
+    await post();
+    const q = newClient();
+    q.store.range = () => Promise.reject(new Error("not read"));
+    await Promise.allSettled(Array.from({ length: 1_000 }, (_, at) => q.services.fetch(`other-${at}`)("/")));
+    const before = client.network.requests.length;
+    await post();
+    expect(client.network.requests.length - before).toBe(1);
+  });
 });

@@ -2,11 +2,14 @@
 import { errBadField, errNoSuch } from "../core/errors.ts";
 import type { Host, RecipeContext } from "../core/recipes/client-port.ts";
 import { parseDuration } from "../core/recipes/durations.ts";
+import { gatewayFailure } from "../core/recipes/push/response.ts";
 import { type Instance, matchesFilter, statusesToPick } from "../core/recipes/registry/services.ts";
 import { openScope } from "../core/recipes/scope.ts";
+import { whenAborted } from "../core/recipes/when-aborted.ts";
 import { neverSent } from "./http-store.ts";
 import { instanceUrl } from "./operations/pick.ts";
-import { ServiceCache, isCanceled } from "./service-cache.ts";
+import { isCanceled } from "./service-cache.ts";
+import { sharedCache } from "./shared-service-caches.ts";
 
 /** Options of `serviceFetch`. Durations require a unit. */
 export interface ServiceFetchOptions {
@@ -26,14 +29,11 @@ export interface ServiceFetchOptions {
 
 const ATTEMPTS_MAX = 3;
 const SAFE_METHODS = ["GET", "HEAD", "OPTIONS"];
-const UNAVAILABLE_STATUSES = [502, 503, 504];
-
-/** By client and name, so that callers need not keep the function. */
-const caches = /* @__PURE__ */ new WeakMap<RecipeContext, Map<string, ServiceCache>>();
 
 /**
  * Returns a `fetch` that sends each request to a healthy instance of a service. It uses only the path and query of the URL. A failed GET,
  * HEAD or OPTIONS request is retried on another instance; other requests only if no connection was made. Nothing runs between calls.
+ * Clients with the same store and token share the list of instances and their recent failures.
  * @returns a function that rejects with `nothingThere` if the service has no usable instance
  * @throws QuorateError `badField`
  */
@@ -46,30 +46,32 @@ export function serviceFetch(
   const freshness = { maxAgeMs: parseOption("maxAge", maxAge), staleIfErrorMs: parseOption("staleIfError", staleIfError) };
   const timeoutMs = parseOption("attemptTimeout", attemptTimeout);
   if (timeoutMs < 1) throw errBadField("attemptTimeout", "attemptTimeout must be at least 1ms");
-  const cache = sharedCache(context, name);
+  const { host } = context;
 
   return async (input, given) => {
     const { url, init, signal, isSafe } = await prepareRequest(input, given);
-    let untried = (await cache.list(freshness, signal)).filter((instance) => isUsable(instance, tag));
+    const cache = await sharedCache(context, name, signal);
+    let untried = (await cache.list(context, freshness, signal)).filter((instance) => isUsable(instance, tag));
     if (untried.length === 0)
       throw errNoSuch(
         `the service ${JSON.stringify(name)} has no healthy HTTP instance${tag ? ` with the tag ${JSON.stringify(tag)}` : ""}`,
       );
     for (let attempt = 1; ; attempt++) {
       signal?.throwIfAborted();
-      const instance = cache.pick(untried, zone);
+      const instance = cache.pick(host, untried, zone);
       untried = untried.filter((other) => other !== instance);
       const isLast = attempt === ATTEMPTS_MAX || untried.length === 0;
       const canRepeat = isSafe && !isLast;
       const call = (limited: AbortSignal | undefined) => send(resolveUrl(instance, url), { ...init, signal: limited ?? null });
       try {
-        const response = await (canRepeat ? withHeadersTimeout(context.host, timeoutMs, signal, call) : call(signal));
-        if (!UNAVAILABLE_STATUSES.includes(response.status)) return response;
-        cache.avoid(instance);
+        const response = await (canRepeat ? withHeadersTimeout(host, timeoutMs, signal, call) : call(signal));
+        if (gatewayFailure(response.status, response.headers.get("server")) === undefined) return response;
+        cache.avoid(host, instance);
+        // No status makes a write safe to repeat: a handler that has run can pass on the response of its own upstream.
         if (!canRepeat) return response;
         await response.body?.cancel();
       } catch (error) {
-        if (!isCanceled(signal)) cache.avoid(instance);
+        if (!isCanceled(signal)) cache.avoid(host, instance);
         if (isLast || !(isSafe || failedToConnect(error))) throw error;
       }
     }
@@ -80,13 +82,6 @@ function parseOption(field: string, text: string): number {
   const ms = parseDuration(String(text));
   if (ms === undefined) throw errBadField(field, `${field} must be a duration with a unit, such as "5s"; it is ${JSON.stringify(text)}`);
   return ms;
-}
-
-function sharedCache(context: RecipeContext, name: string): ServiceCache {
-  const byName = caches.get(context) ?? new Map<string, ServiceCache>();
-  const cache = byName.get(name) ?? new ServiceCache(context, name);
-  caches.set(context, byName.set(name, cache));
-  return cache;
 }
 
 /** A request that can be sent more than once. */
@@ -105,11 +100,28 @@ async function prepareRequest(input: string | URL | Request, given: RequestInit 
   const headers = new Headers(request.headers);
   // In a forwarded request, these describe the previous connection.
   for (const name of ["host", "connection", "keep-alive", "transfer-encoding", "expect"]) headers.delete(name);
-  const body = await request.arrayBuffer();
+  const signal = given.signal ?? (isUrl ? undefined : input.signal);
+  const body = await bufferBody(request, signal);
   // A connection refused after a redirect would look as if the write had not been sent.
   const redirect = !isSafe && request.redirect === "follow" ? "manual" : request.redirect;
   const init = { ...given, method, headers, redirect, body: body.byteLength === 0 ? null : body };
-  return { url: new URL(request.url), init, signal: given.signal ?? (isUrl ? undefined : input.signal), isSafe };
+  return { url: new URL(request.url), init, signal, isSafe };
+}
+
+/** Unlike `arrayBuffer()`, cancels the body when the signal fires. @throws the signal's reason */
+async function bufferBody(request: Request, signal: AbortSignal | undefined): Promise<ArrayBuffer> {
+  // Firefox has no `body` on a request.
+  if (signal === undefined || !request.body) return request.arrayBuffer();
+  const reader = request.body.getReader();
+  const unlink = whenAborted(signal, () => void reader.cancel(signal.reason).catch(() => {})); // the read reports a failed body
+  try {
+    const chunks: Uint8Array<ArrayBuffer>[] = [];
+    for (let next = await reader.read(); !next.done; next = await reader.read()) chunks.push(next.value as Uint8Array<ArrayBuffer>);
+    return await new Blob(chunks).arrayBuffer();
+  } finally {
+    unlink();
+    signal.throwIfAborted(); // a canceled body is incomplete, whether its read has ended or failed
+  }
 }
 
 function isUsable(instance: Instance, tag: string | undefined): boolean {

@@ -36,9 +36,9 @@ test("with one of three instances killed and then the store stopped, no GET fail
     killedUrl ||= url;
     await connectAll(store.url).services.announce("api", zone, { url, zone });
   }
-  // Each caller prefers the instance that is killed, and has to find out by itself.
-  const newCaller = () =>
-    hc<typeof routes>("http://api", { fetch: connectAll(store.url).services.fetch("api", { zone: "a", maxAge: "0s" }) });
+  // Each caller prefers the instance that is killed, and has to find out by itself: a `fetch` of its own gives it its own cache.
+  const newClient = () => connectAll({ url: store.url, fetch: (url, init) => fetch(url, init) });
+  const newCaller = () => hc<typeof routes>("http://api", { fetch: newClient().services.fetch("api", { zone: "a", maxAge: "0s" }) });
   const [reader, writer] = [newCaller(), newCaller()];
 
   await expect(newCaller().orders.$post({}, { init: { body: "crash" } })).rejects.toThrow("fetch failed");
