@@ -44,7 +44,7 @@ import { type TakeMessagesOptions, VISIBILITY_MS } from "../core/recipes/queues/
 import type { Operation, TxnRequest } from "../core/store/command.ts";
 import type { Guard, TxnMessageOptions, TxnQueue } from "./txn.ts";
 import type { Codec } from "./values.ts";
-import { formatDuration, parseDurationOption } from "./warnings.ts";
+import { formatDuration, parseDurationOption, warnIgnored } from "./warnings.ts";
 
 /** Options of a `Queue`. */
 export interface QueueOptions {
@@ -148,7 +148,8 @@ export class QueueMessage<T> implements Guard {
    * again.
    * @throws QuorateError `receiptExpired`
    */
-  nack({ delay, dead, reason, signal }: NackOptions = {}): Promise<void> {
+  nack({ delay, dead, reason, signal, ...ignored }: NackOptions = {}): Promise<void> {
+    warnIgnored("nack", ignored);
     const delayMs = delay === undefined ? undefined : parseDurationOption(delay, "delay");
     return this.#delivery.reject({ delayMs, dead, reason, signal });
   }
@@ -187,14 +188,17 @@ export class Queue<T, In = T> implements TxnQueue<In> {
   }
 
   /** Adds up to 50 messages, all or none. @returns their IDs, in order @throws QuorateError `queueFull`, `badField` */
-  async putAll(values: readonly In[], { delay, ...options }: PutMessageOptions = {}): Promise<string[]> {
+  async putAll(values: readonly In[], options: PutMessageOptions = {}): Promise<string[]> {
+    const { delay, priority, group, itemName, idempotencyKey, signal, ...ignored } = options;
+    warnIgnored("adding a message", ignored);
     const delayMs = delay === undefined ? undefined : parseDurationOption(delay, "delay");
     const bodies = await Promise.all(values.map(async (value) => this.#codec.encode(value)));
-    return enqueue(this.#context, this.#name, bodies, { ...options, delayMs });
+    return enqueue(this.#context, this.#name, bodies, { delayMs, priority, group, itemName, idempotencyKey, signal });
   }
 
   /** Returns the operation that adds a message. Call `txn.enqueue` instead. @throws QuorateError `unsupported` with etcd */
-  async enqueueOperation(value: In, { delay = 0, priority, group }: TxnMessageOptions = {}): Promise<Operation> {
+  async enqueueOperation(value: In, { delay = 0, priority, group, ...ignored }: TxnMessageOptions = {}): Promise<Operation> {
+    warnIgnored("txn.enqueue", ignored);
     if (operationStore(this.#context) === undefined) throw errUnsupported("enqueue in a transaction needs the v1 API of Quorate");
     const names = { queue: utf8Encode(this.#name), group: group === undefined ? undefined : utf8Encode(group) };
     const operation = {

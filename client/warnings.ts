@@ -5,13 +5,21 @@ import { type DurationField, unitWarning } from "../core/recipes/unit-warning.ts
 /** Shared by all clients, because edge functions create one for each request. */
 const warnedFields = new Set<string>();
 
-/** Prints the first warning about each option, which is the warning's first word. */
-export function warnOnce(warning: string | undefined): void {
-  const field = warning?.split(" ")[0];
+/** Prints the first warning about each `field`, which by default is the warning's first word. */
+export function warnOnce(warning: string | undefined, field: string | undefined = warning?.split(" ")[0]): void {
   if (!field || warnedFields.has(field)) return;
   warnedFields.add(field);
   // oxlint-disable-next-line no-console -- the call succeeds, so there is no error to carry the message
   console.warn(`quorate: ${warning}`);
+}
+
+/**
+ * Warns about options that a call does not use. They are not refused, because programs that pass them must keep working.
+ * @param ignored what is left of the options without the known ones
+ */
+export function warnIgnored(call: string, ignored: object): void {
+  for (const [name, value] of Object.entries(ignored))
+    if (value !== undefined) warnOnce(`${call} ignores the option ${JSON.stringify(name)}`, `${call} ${name}`);
 }
 
 /** Like `milliseconds`, for an option that the user has written. Warns if it was probably meant as seconds. */

@@ -7,6 +7,7 @@ import { textEvents } from "../text-events.ts";
 import type { Txn } from "../txn.ts";
 import { type Codec, type StandardSchema, json, text } from "../values.ts";
 import type { PushedMessage } from "../verify-delivery.ts";
+import { warnIgnored } from "../warnings.ts";
 
 /** How a job is delivered. */
 export interface JobOptions extends Pick<Target, "concurrency" | "rate" | "backoff"> {
@@ -106,9 +107,11 @@ export function job(
     throw errBadField("options", "a job can have only one of input, on, cron and every");
   for (const [name, value] of Object.entries({ timeout, every }))
     if (Number.isFinite(Number(value))) throw errBadField(name, `${name} needs a unit, such as "${value}s"`);
+  const isScheduled = (cron ?? every) !== undefined;
+  if (!isScheduled) warnIgnored("a job without cron or every", schedule);
   return {
     target: { timeout, concurrency, rate, backoff },
-    schedule: (cron ?? every) === undefined ? undefined : schedule,
+    schedule: isScheduled ? schedule : undefined,
     source: on,
     codec: input ? json(input) : on ? textEvents : noInput,
     run: (context) => {

@@ -15,7 +15,7 @@ import { asBytes } from "./as-bytes.ts";
 import { POLL_MS } from "./polls.ts";
 import { sendAcknowledgement } from "./queue-acks.ts";
 import { keyOrRequestId, requestId } from "./request-id.ts";
-import { formatDuration } from "../warnings.ts";
+import { formatDuration, warnIgnored } from "../warnings.ts";
 
 /** Longest poll of a store that may hibernate, since a poll keeps it awake. A busy queue still needs one request for each take. */
 const AWAKE_POLL_MS = 1_000;
@@ -42,7 +42,8 @@ export async function enqueue(
   bodies: readonly Bytes[],
   options: EnqueueOptions = {},
 ): Promise<string[]> {
-  const { delayMs: delay, priority, group, itemName: item, idempotencyKey, signal } = options;
+  const { delayMs: delay, priority, group, itemName: item, idempotencyKey, signal, ...ignored } = options;
+  warnIgnored("enqueue", ignored);
   const encoded = bodies.map(asBytes);
   return runOperation("enqueue", local.enqueue, [context, name, encoded, options], async (store) => {
     const path = pathWith(`${queuePath(name)}/batch`, { delay: formatDuration(delay, "delay"), priority, group, item });

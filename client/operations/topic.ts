@@ -13,16 +13,19 @@ import * as local from "../recipes-here.ts";
 import { runOperation, operationStore, parseResponse, callOf, minRevisionOf, pathWith } from "./operation.ts";
 import { asBytes } from "./as-bytes.ts";
 import { keyOrRequestId } from "./request-id.ts";
+import { warnIgnored } from "../warnings.ts";
 
 /**
  * Publishes an event. Without `idempotencyKey`, the outcome can be unknown, and the client does not retry.
  * @returns its number @throws QuorateError `badField`, `badValue`, and the errors of transactions
  */
 export async function publish(context: RecipeContext, name: string, value: Bytes, options: PublishOptions = {}): Promise<number> {
+  const { idempotencyKey, signal, ...ignored } = options;
+  warnIgnored("publish", ignored);
   const bytes = asBytes(value);
   return runOperation("publish", local.publish, [context, name, bytes, options], async (store) => {
-    const more = { ...keyOrRequestId(context.host, options.idempotencyKey), body: toUint8Array(bytes) };
-    return (await store.call(callOf<AsOf>("POST", `/v1/topics/${segmentOf(name)}`, "revision", undefined, more), options.signal)).revision;
+    const more = { ...keyOrRequestId(context.host, idempotencyKey), body: toUint8Array(bytes) };
+    return (await store.call(callOf<AsOf>("POST", `/v1/topics/${segmentOf(name)}`, "revision", undefined, more), signal)).revision;
   });
 }
 

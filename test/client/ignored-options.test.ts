@@ -1,0 +1,44 @@
+/** Options that a call does not know, as programs without type checks can pass them. */
+import { afterAll, beforeAll, expect, test, vi } from "vitest";
+import { type FullClient, defineJobs, enqueue, job, text } from "../../client/all.ts";
+import { EMPTY } from "../../core/bytes/bytes.ts";
+import type { TestStore } from "../../testing/test-store.ts";
+import { startTestStore } from "../helpers/deployed-test-store.ts";
+
+let store: TestStore;
+let q: FullClient;
+beforeAll(async () => {
+  store = await startTestStore();
+  ({ q } = store.client());
+});
+afterAll(() => store[Symbol.asyncDispose]());
+
+async function nack(options: object): Promise<void> {
+  await q.queue("returned").put("");
+  const [message] = await q.queue("returned").take();
+  await message!.nack(options);
+}
+
+test.each<[string, string, (options: object) => unknown]>([
+  ["job.enqueue", "runAt", (options) => defineJobs({ ignoring: job({}, String) }, { client: q }).ignoring.enqueue(undefined, options)],
+  ["queue.put", "delayMs", (options) => q.queue("a").put("", options)],
+  ["txn.enqueue", "idempotencyKey", (options) => q.txn().enqueue(q.queue("a"), "", options).commit()],
+  ["enqueue", "delay", (options) => enqueue(q, "a", [EMPTY], options)],
+  ["nack", "delayMs", nack],
+  ["publish", "delay", (options) => q.topic("a", text).publish("", options)],
+  ["job", "overlap", (options) => job(options, String)],
+])("%s warns once that it ignores %s", async (_, option, call) => {
+  using warn = vi.spyOn(console, "warn").mockReturnValue();
+  for (const _time of [1, 2]) await store.run(Promise.resolve(call({ [option]: 5_000 })));
+  expect(warn.mock.calls.flat().filter((line) => /ignores/.test(line))).toEqual([
+    expect.stringContaining(`ignores the option "${option}"`),
+  ]);
+});
+
+test("known and undefined options cause no warning", async () => {
+  using warn = vi.spyOn(console, "warn").mockReturnValue();
+  const { signal } = new AbortController();
+  const options = { delay: "1m", priority: 1, group: "g", itemName: "i", idempotencyKey: "k", signal, other: undefined };
+  await store.run(q.queue("b").put("", options));
+  expect(warn).not.toHaveBeenCalled();
+});
