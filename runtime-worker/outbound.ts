@@ -6,7 +6,7 @@ import type { Outbound, OutboundResult } from "../core/recipes/push/outbound-por
 import type { Prober } from "../core/recipes/registry/service-check.ts";
 import { after } from "./host.ts";
 import type { Settings } from "./settings.ts";
-import { CONNECTIONS_PER_DESTINATION, type Subrequests } from "./subrequests.ts";
+import type { Subrequests } from "./subrequests.ts";
 
 /** The time limit of an alarm. */
 const TIMEOUT_MS_MAX = 15 * 60_000;
@@ -22,17 +22,18 @@ export function workerOutbound({ pushHosts, pushBindings }: Settings, subrequest
   };
   return {
     refusal,
-    concurrencyMax: CONNECTIONS_PER_DESTINATION,
     timeoutMsMax: TIMEOUT_MS_MAX,
     reserve: (destination, max) => subrequests.reserve(destination, max),
-    send: async ({ url, binding, headers, body, timeoutMs, signal: abandoned }) => {
+    send: async (sent) => {
+      const { url, binding, headers, body, timeoutMs, signal: abandoned, onHeaders } = sent;
       const error = refusal({ url, binding });
       if (error !== undefined) return { status: null, error };
       const post = async (signal: AbortSignal): Promise<OutboundResult> => {
         const all = { "user-agent": "quorate-push", ...headers };
         const request = new Request(url, { method: "POST", headers: all, body: toUint8Array(body), redirect: "manual", signal });
         const response = await (binding === undefined ? fetch(request) : pushBindings.get(binding)!.fetch(request));
-        return readResponse(response, signal, after);
+        onHeaders?.();
+        return readResponse(sent, response, signal, after);
       };
       return subrequests.chain.track(() => exchange(timeoutMs, abandoned, post));
     },

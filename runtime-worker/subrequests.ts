@@ -1,13 +1,13 @@
 /**
- * Keeps the requests that an object sends within the platform's limits: six connections at once, and a number of subrequests for each
- * invocation (https://developers.cloudflare.com/workers/platform/limits/). Requests beyond them wait.
+ * Keeps the requests that an object sends within the platform's limits: six that wait for their headers, and a number of subrequests for
+ * each invocation (https://developers.cloudflare.com/workers/platform/limits/). Requests beyond them wait.
  */
 import type { Permit } from "../core/recipes/push/outbound-port.ts";
 import { ChainDepth } from "./chain-depth.ts";
 
 const CONNECTIONS_MAX = 6;
 /** Leaves connections for others while one destination is slow. */
-export const CONNECTIONS_PER_DESTINATION = 4;
+const CONNECTIONS_PER_DESTINATION = 4;
 /** The free plan allows 50. The rest is for backups and the keys of issuers. */
 const PER_ALARM = 40;
 
@@ -59,7 +59,12 @@ export class Subrequests {
     return Array.from({ length }, () => {
       this.#open.push(destination);
       this.#left--;
-      return { release: (wasUsed: boolean) => this.#release(destination, wasUsed) };
+      let isHeld = true;
+      const release = (wasUsed: boolean): void => {
+        if (isHeld) this.#release(destination, wasUsed);
+        isHeld = false;
+      };
+      return { release };
     });
   }
 

@@ -42,7 +42,7 @@ export class TestOutbound implements Outbound {
       const headers = await signedNow(this.#member, sent);
       const request = new Request(url, { method: "POST", headers, body: toUint8Array(body), signal: over });
       const response = await unlessAborted(Promise.resolve(handler(request)), over);
-      return await readResponse(response, over, (ms, action) => this.#time.after(ms, action));
+      return await readResponse(sent, response, over, (ms, action) => this.#time.after(ms, action));
     } catch (error) {
       return { status: null, error: error instanceof Error ? error.message : String(error), isTimeout: timeout.signal.aborted };
     } finally {

@@ -4,7 +4,8 @@ import { Agent as HttpsAgent, request as httpsRequest } from "node:https";
 import type { LookupFunction } from "node:net";
 import { toUint8Array } from "../../core/bytes/bytes.ts";
 import type { Destination, Outbound, OutboundRequest, OutboundResult } from "../../core/recipes/push/outbound-port.ts";
-import { EXCERPT_BYTES_MAX, EXCERPT_MS_MAX, isSuccess, responseResult } from "../../core/recipes/push/response.ts";
+import { EXCERPT_MS_MAX, ResponseBuffer } from "../../core/recipes/push/response-buffer.ts";
+import { isSuccess } from "../../core/recipes/push/response.ts";
 import { type Resolve, guardedLookup, reasonOf } from "./guarded-lookup.ts";
 import type { HostGuard } from "./host-guard.ts";
 
@@ -63,15 +64,15 @@ export class NodeOutbound implements Outbound {
 
       const onResponse = (response: IncomingMessage): void => {
         hasResponse = true;
-        const bytes: number[] = [];
-        const result = (): OutboundResult => responseResult(response.statusCode!, (name) => response.headers[name]?.toString(), bytes);
+        const buffer = new ResponseBuffer(request, response.statusCode!);
+        const result = (): OutboundResult => buffer.result((name) => response.headers[name]?.toString());
+        response.on("data", (chunk: Uint8Array) => buffer.add(chunk) || cut(result()));
         response.on("end", () => finish(result()));
         response.on("error", () => cut({ status: null, error: "the response was interrupted" }));
-        if (isSuccess(response.statusCode!)) return void response.resume();
+        if (isSuccess(response.statusCode!)) return;
         rejection = result;
         clearTimeout(timer);
         timer = setTimeout(abort, Math.max(1, Math.min(EXCERPT_MS_MAX, deadlineMs - performance.now())));
-        response.on("data", (chunk: Uint8Array) => bytes.push(...chunk.subarray(0, EXCERPT_BYTES_MAX)) >= EXCERPT_BYTES_MAX && abort());
       };
       const start = (mayRepeat: boolean): void => {
         try {
@@ -81,6 +82,9 @@ export class NodeOutbound implements Outbound {
             // The target may close an idle connection just as it is used again. That must not count as a failed delivery.
             const isStale = sent.reusedSocket && (failure.code === "ECONNRESET" || failure.code === "EPIPE");
             if (mayRepeat && isStale && !hasResponse && !isOver) start(false);
+            // A bare code such as ETIMEDOUT would say that no connection was made.
+            else if (sent === outgoing && failure.syscall === "read" && failure.code !== "ECONNRESET")
+              cut({ status: null, error: `read ${reasonOf(failure)}` });
             else if (sent === outgoing) cut({ status: null, error: reasonOf(failure) });
           });
           sent.end(toUint8Array(request.body));

@@ -1,8 +1,13 @@
-/** Runs the job that a pushed request is for. The store records the body of a failed response in the target's attempts. */
+/** Runs the job that a pushed request is for. */
+import type { Bytes } from "../../core/bytes/bytes.ts";
 import { isReason } from "../../core/errors.ts";
-import { verifyDelivery } from "../verify-delivery.ts";
+import { CHECK_ID_PREFIX, ERROR_CHARS_MAX, REPORT_STATUS } from "../../core/recipes/push/job-protocol.ts";
+import { type PushedMessage, verifyParts } from "../verify-delivery.ts";
+import { requestBody } from "../request-parts.ts";
 import type { JobsConnection } from "./connection.ts";
-import type { JobDefinition } from "./job.ts";
+import { describeError } from "./describe-error.ts";
+import type { JobContext, JobDefinition } from "./job.ts";
+import { type Result, respond, respondToRun } from "./respond.ts";
 
 /** @param jobs by the name of their queue */
 export async function receiveJob(
@@ -14,15 +19,15 @@ export async function receiveJob(
   // Percent-encoding changes no character of a job's queue.
   const queue = request.headers.get("quorate-queue") ?? "";
   const definition = jobs.get(queue);
-  let isAccepted = false;
+  const refuse = (status: number, message: string): Response => respond(request, { status, outcome: "retry", error: { message } });
   try {
-    const codec = definition?.codec ?? { decode: () => undefined };
-    const message = await verifyDelivery(request, { secret: await connection.targetSecret(queue), codec });
-    isAccepted = true;
+    const isCheck = request.headers.get("webhook-id")?.startsWith(CHECK_ID_PREFIX) === true;
+    const message = await verify(request, await connection.targetSecret(queue), isCheck);
     // It is retried, because the next attempt may reach a newer deployment.
-    if (definition === undefined) return new Response(`this deployment does not define ${queue}`, { status: 404 });
+    if (definition === undefined) return refuse(404, `this deployment does not define ${queue}`);
     const q = connection.client();
-    await definition.run({
+    if (isCheck) return respond(request, { status: REPORT_STATUS, outcome: "ready" });
+    const context: JobContext = {
       q,
       message,
       txn: () => q.txn().acknowledge(message),
@@ -30,14 +35,34 @@ export async function receiveJob(
       get signal() {
         return request.signal;
       },
-    });
-    return new Response(null, { status: 204 });
+    };
+    return await respondToRun(q.host, request, runJob(connection, definition, context, message.value));
   } catch (error) {
-    // A handler's own calls can fail for the same reasons, and those failures must be retried.
-    if (!isAccepted && isReason(error, "unauthenticated")) return new Response(error.message, { status: 401 });
+    if (isReason(error, "unauthenticated")) return refuse(401, error.message);
     connection.report(error, definition ? queue : "a delivery");
-    if (!isAccepted && isReason(error, "badValue"))
-      return new Response(error.message, { status: 422, headers: { "quorate-retry": "never" } });
-    return new Response(String(error), { status: 500 });
+    return respond(request, { status: 500, outcome: "retry", error: describeError(error) });
+  }
+}
+
+/** A check is sent without a receipt, so that earlier releases refuse it instead of running the job. */
+function verify(request: Request, secret: string, isCheck: boolean): Promise<PushedMessage<Bytes>> {
+  const headers = isCheck ? new Headers(request.headers) : request.headers;
+  if (isCheck) for (const name of ["quorate-receipt", "quorate-message", "quorate-deliveries"]) headers.set(name, "0");
+  return verifyParts(headers, () => requestBody(request), { secret, codec: { decode: (body) => body } }) as Promise<PushedMessage<Bytes>>;
+}
+
+async function runJob(connection: JobsConnection, { codec, run }: JobDefinition, context: JobContext, body: Bytes): Promise<Result> {
+  let isDecoded = false;
+  try {
+    Object.assign(context.message, { value: await codec.decode(body) });
+    isDecoded = true;
+    await run(context);
+    return { status: 204, outcome: "done" };
+  } catch (error) {
+    connection.report(error, context.message.queue);
+    if (isDecoded || !isReason(error, "badValue")) return { status: 500, outcome: "retry", error: describeError(error) };
+    // Another release may accept an input that this schema rejects, or need none. But no release enqueues malformed JSON.
+    const isMalformed = body !== "" && error.cause instanceof SyntaxError;
+    return { status: 422, outcome: isMalformed ? "dead" : "retry", error: { message: error.message.slice(0, ERROR_CHARS_MAX) } };
   }
 }

@@ -2,17 +2,20 @@
  * Makes the store match a set of jobs. A job's queue, schedule and subscription have the same name, and its prefix marks them as part of
  * the set. No other record is kept, so an interrupted run is completed by the next one.
  */
-import { errBadField } from "../../core/errors.ts";
+import { errBadField, isReason } from "../../core/errors.ts";
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import { segmentOf } from "../../core/recipes/names.ts";
 import { type FullClient, scheduleOf } from "../full-client.ts";
 import { listScheduleStatuses, putSchedule } from "../operations/schedule.ts";
 import { deleteSubscription, setSubscription } from "../operations/subscription.ts";
 import { type Target, type TargetState, listTargets, removeTarget, sendCommand, setTarget } from "../operations/target.ts";
+import { findRouteProblem } from "./check-route.ts";
 import type { JobsConnection } from "./connection.ts";
 import type { JobDefinition } from "./job.ts";
 import { logUndefinedJobs } from "./missing-targets.ts";
 import { withSyncLock } from "./sync-lock.ts";
+
+const EARLIER_STORE = "the store cannot check the address, and takes any 2xx response for a finished job: upgrade it, and sync again";
 
 /** Where `jobs.fetch` is served. Set exactly one of `url`, `service` and `binding`. */
 export interface SyncOptions extends Pick<Target, "url" | "service" | "binding" | "path" | "headers"> {
@@ -30,6 +33,8 @@ export interface SyncResult {
   changed: string[];
   /** What is no longer defined. */
   removed: string[];
+  /** Set unless the address has confirmed that it can run all jobs: what has answered, or why it was not checked. */
+  problem?: string;
 }
 
 interface Declaration extends Pick<JobDefinition, "schedule" | "source"> {
@@ -59,12 +64,14 @@ export async function syncJobs(
   for (const [queue, job] of jobs)
     declarations.push({ ...job, queue, target: { ...job.target, ...address, secret: await connection.targetSecret(queue) } });
 
+  let hasProtocol = true;
   const result = await withSyncLock(q, prefix, log, async (writer) => {
     const before = await readDeclared(q, prefix);
     for (const target of move ? [] : before.targets) checkLocation(target, to, jobs.has(target.queue));
     for (const declaration of declarations) {
       try {
-        await declareJob(writer, declaration);
+        hasProtocol &&= await declareWithProtocol(writer, declaration);
+        if (!hasProtocol) await declareJob(writer, declaration);
       } catch (error) {
         log(`! job ${declaration.queue.slice(prefix.length)} could not be declared`);
         throw error;
@@ -78,8 +85,22 @@ export async function syncJobs(
   const lines = Object.entries({ "+": result.added, "~": result.changed, "-": result.removed }).flatMap(([sign, entries]) =>
     entries.map((entry) => `${sign} ${entry}`),
   );
-  for (const line of lines.length > 0 ? lines : ["Jobs are up to date."]) log(line);
-  return result;
+  for (const line of lines) log(line);
+  const problem = hasProtocol ? await findRouteProblem(q, to.origin + to.pathname, jobs.keys()) : EARLIER_STORE;
+  if (problem !== undefined) log(`! ${problem}`);
+  else if (lines.length === 0) log("Jobs are up to date.");
+  return { ...result, ...(problem !== undefined && { problem }) };
+}
+
+/** @returns false if the store is of an earlier release, which refuses the field */
+async function declareWithProtocol(writer: RecipeContext, declaration: Declaration): Promise<boolean> {
+  try {
+    await declareJob(writer, { ...declaration, target: { ...declaration.target, protocol: "jobs" } });
+    return true;
+  } catch (error) {
+    if (isReason(error, "badField") && error.message.includes("protocol")) return false;
+    throw error;
+  }
 }
 
 function declareJob(writer: RecipeContext, { queue, target, schedule, source }: Declaration): Promise<unknown> {

@@ -27,6 +27,8 @@ export interface Target {
   backoff?: { min?: Duration | undefined; max?: Duration | undefined } | undefined;
   /** `Content-Type` of the requests. Default: JSON, text or bytes, depending on the message. */
   contentType?: string | undefined;
+  /** `jobs`, which `jobs.sync` sets: only a reported outcome acknowledges a message. Default: any 2xx response does. */
+  protocol?: "jobs" | undefined;
   /** Further request headers, such as credentials. They are stored with the secret, and never returned. */
   headers?: Readonly<Record<string, string>> | undefined;
   /** Signs the requests: `whsec_`, followed by base64. Default: the current secret, or a random one for a new target. */
@@ -53,6 +55,8 @@ export interface TargetSettings {
   backoff: { minMs: number; maxMs: number };
   /** `Content-Type` of the requests. */
   contentType?: string;
+  /** Set if only a reported outcome acknowledges a message. */
+  protocol?: "jobs";
 }
 
 /** The result of declaring a target. */

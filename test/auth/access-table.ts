@@ -128,6 +128,7 @@ export const V1_DOORS: Readonly<Record<string, Door>> = {
   "PUT /v1/queues/{name}/target": { right: "keys", token: "queues:*:manage" },
   "GET /v1/queues/{name}/target": { right: "keys", token: "queues:*:read" },
   "GET /v1/queues/{name}/target/attempts": { right: "keys", token: "queues:*:read" },
+  "GET /v1/queues/{name}/target/check": { right: "keys", token: "queues:*:manage" },
   "DELETE /v1/queues/{name}/target": { right: "keys", token: "queues:*:manage" },
   "POST /v1/queues/{name}/target/pause": { right: "keys", token: "queues:*:manage" },
   "POST /v1/queues/{name}/target/resume": { right: "keys", token: "queues:*:manage" },

@@ -28,8 +28,8 @@ async function deploy<D extends Record<string, JobDefinition>>(definitions: D, o
   const jobs = defineJobs(definitions, { name, onError: (_error, queue) => void errors.push(queue) });
   jobs.configure({ client: q, secret });
   printed = [];
-  await store.run(jobs.sync({ url, log: (line) => void printed.push(line), ...options }));
   store.serve(options.url ?? url, jobs.fetch);
+  await store.run(jobs.sync({ url, log: (line) => void printed.push(line), ...options }));
   return jobs;
 }
 

@@ -41,7 +41,7 @@ test.each([500, 502])("a message that gets %i is retried for a day, and slows no
 test.each([
   [503, 1, false],
   [503, 60, false],
-  [502, 20, true],
+  [521, 20, true],
 ])("an outage with %i and %i messages (groups: %s) is probed, and ends within a minute", async (status, count, hasGroups) => {
   let isDown = true;
   const { store, queue, received, state, problem, attempts } = await setUp(() => reply(isDown ? status : 200));
@@ -52,6 +52,18 @@ test.each([
   isDown = false;
   await store.advance(MINUTE);
   expect([await state(), await problem(), (await attempts()).length]).toMatchObject([EMPTY, null, 50 + Math.min(50, count)]);
+});
+
+test.each([
+  ["a Worker's limit", () => new Response("error code: 1102", { status: 503, headers: { "retry-after": "1" } })],
+  ["a 503 from Envoy", () => reply(503, { server: "envoy" })],
+  ["a 502", () => reply(502)],
+])("after %s, the handler may have run, so every attempt counts", async (_, respond) => {
+  const { store, queue, received, attempts } = await setUp(respond);
+  await store.run(queue.putAll(["a", "b", "c"]));
+  await store.advance(HOUR);
+  expect(received.length).toBeLessThan(3 * 14);
+  expect(new Set((await attempts()).map(({ outcome }) => outcome))).toEqual(new Set(["retry"]));
 });
 
 test("several messages that crash the handler delay another by less than a minute", async () => {

@@ -6,7 +6,7 @@ import { createApp } from "../../core/api/app/create-app.ts";
 import { AuthorisedMember } from "../../core/api/auth/authorised-member.ts";
 import { MemberStore } from "../../core/api/member-store.ts";
 import type { V1Services } from "../../core/api/v1/framework/services.ts";
-import { retryAfterMs } from "../../core/api/v1/jobs/push-attempt.ts";
+import { retryAfterMs } from "../../core/api/v1/jobs/push-failure.ts";
 import { PushJob } from "../../core/api/v1/jobs/push-job.ts";
 import { v1Routes } from "../../core/api/v1/routes.ts";
 import { type Bytes, ascii, prefixEnd } from "../../core/bytes/bytes.ts";
@@ -420,7 +420,8 @@ describe("delivery", () => {
   });
 
   test("stays within the concurrency of the platform", async () => {
-    Object.assign(services.outbound!, { concurrencyMax: 1 });
+    const permits = [{ release: () => {} }];
+    Object.assign(services.outbound!, { reserve: () => permits.splice(0) });
     await enqueue("second");
     await Promise.all([hangUntil(1), tick()]);
     expect(await counts()).toMatchObject({ visible: 1, inFlight: 1 });

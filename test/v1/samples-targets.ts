@@ -15,6 +15,9 @@ export const TARGET_SAMPLES: readonly Sample[] = [
   { method: "POST", path: `${TARGET}/resume`, status: 204, request: () => ({ path: `${target}/resume` }) },
   { method: "GET", path: `${TARGET}/secret`, status: 200, request: () => ({ path: `${target}/secret` }) },
   { method: "POST", path: `${TARGET}/rotate`, status: 200, request: () => ({ path: `${target}/rotate`, body: { keep: "1h" } }) },
+  // The service has no instances, so the check sends nothing.
+  { method: "PUT", path: TARGET, status: 200, request: () => ({ path: target, body: { service: "nowhere", protocol: "jobs" } }) },
+  { method: "GET", path: `${TARGET}/check`, status: 200, request: () => ({ path: `${target}/check` }) },
   { method: "DELETE", path: TARGET, status: 204, request: () => ({ path: target }) },
   { method: "GET", path: TARGET, status: 404, request: () => ({ path: target }) },
 ];

@@ -87,6 +87,15 @@ describe.skipIf(workerd === undefined)("requests of the hosted store (skipped wh
     await ok("DELETE", "/v1/subscriptions/fast");
   });
 
+  test("a response whose headers have arrived leaves its connection to the next message", async () => {
+    const open: ServerResponse[] = [];
+    handlers.set("/streamed", (reply) => (open.push(reply), reply.write("\n")));
+    await ok("PUT", "/v1/queues/streamed/target", { url: `${app}/streamed`, timeout: "10m" });
+    for (let n = 0; n < 8; n++) await ok("POST", "/v1/queues/streamed", n);
+    await until("eight runs at once", () => open.length === 8);
+    for (const reply of open) reply.end();
+  });
+
   test("a handler behind a binding writes to the same namespace", async () => {
     const issued = await call("POST", "/v1/tokens", { allow: ["kv:bound:write"], ttl: "1h" });
     const { token } = JSON.parse(issued.slice("201 ".length)) as { token: string };

@@ -19,6 +19,8 @@ export interface OutboundRequest extends Destination {
   /** For the whole exchange. */
   readonly timeoutMs: number;
   readonly signal?: AbortSignal | undefined;
+  /** An implementation with `reserve` calls it when the headers of the response arrive, which is when the permit can be released. */
+  readonly onHeaders?: (() => void) | undefined;
 }
 
 /** A response, or the reason why there is none. One with a status of 2xx counts only when its body has ended. */
@@ -29,7 +31,13 @@ export type OutboundResult =
       readonly retryAfter: string | undefined;
       /** The header `Quorate-Retry`. */
       readonly retry?: string | undefined;
-      /** Of a failure: the location of a redirect, or the start of the body. */
+      /** The header `Server`. */
+      readonly server?: string | undefined;
+      /** The header `Quorate-Outcome`. */
+      readonly outcome?: string | undefined;
+      /** The body, up to the size limit of a report, if the request has asked for one. */
+      readonly report?: string | undefined;
+      /** The location of a redirect, or the start of the body as far as it is kept. */
       readonly excerpt?: string | undefined;
     }
   | {
@@ -37,17 +45,17 @@ export type OutboundResult =
       /** Such as `ECONNREFUSED`. Users see it, so it contains no headers and no part of a body. */
       readonly error: string;
       readonly isTimeout?: boolean;
+      /** Set if no connection was attempted. */
+      readonly isUnsent?: boolean;
     };
 
-/** A reserved connection. Release it once, after its request or instead of it. */
+/** A reserved connection. Release it after its request or instead of it. Further calls have no effect. */
 export interface Permit {
   release(wasUsed: boolean): void;
 }
 
 /** Sends requests on behalf of users. */
 export interface Outbound {
-  /** How many requests to one destination it can have in progress. Further ones would spend their timeout waiting. Default: any number. */
-  readonly concurrencyMax?: number;
   /** The longest timeout, if the platform has a limit. */
   readonly timeoutMsMax?: number;
   /**

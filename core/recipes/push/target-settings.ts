@@ -29,6 +29,8 @@ export interface TargetSettings {
   readonly backoff: { readonly minMs: number; readonly maxMs: number };
   /** Default: chosen by the content of each message. */
   readonly contentType?: string | undefined;
+  /** `jobs`: only a reported outcome acknowledges a message. Default: any 2xx response does. */
+  readonly protocol?: "jobs" | undefined;
 }
 
 /**
@@ -56,6 +58,7 @@ export function checkedSettings(settings: TargetSettings): TargetSettings {
     rate: checked && { limit: checked.limit, perMs: checked.perMs },
     backoff: { minMs: backoff.minMs, maxMs: backoff.maxMs },
     contentType,
+    protocol: settings.protocol === "jobs" ? "jobs" : undefined,
   };
 }
 

@@ -19,6 +19,7 @@ export const WEBHOOKS: Readonly<Record<string, object>> = {
         header("quorate-message", "ID of the message in the queue."),
         header("quorate-deliveries", "Number of this delivery, starting at 1."),
         header("quorate-receipt", "Send it as `Quorate-Ack` to acknowledge the message with a write."),
+        header("quorate-protocol", "`jobs` if the target has that protocol, and expects the outcome in the response.", false),
         header("quorate-group", "Group of the message, percent-encoded.", false),
         header("quorate-scheduled-at", "For the run of a schedule: its time, in milliseconds since 1970.", false),
         header("quorate-scheduled-signature", "Signature of that time.", false),
@@ -28,7 +29,11 @@ export const WEBHOOKS: Readonly<Record<string, object>> = {
         content: { "application/octet-stream": { schema: {} } },
       },
       responses: {
-        "2XX": { description: "Acknowledges the message, when the response has ended." },
+        "2XX": {
+          description:
+            "Acknowledges the message, when the response has ended. With the protocol `jobs`, it needs `Quorate-Outcome`, or a JSON body with the `webhook-id` as `id` and the `outcome` `done`.",
+          headers: { "Quorate-Outcome": { description: "The handler has succeeded.", schema: { ...schema, enum: ["done"] } } },
+        },
         429: { description: "Pauses the target, and does not count as a delivery.", headers: retryAfter },
         503: { description: "With `Retry-After`, the same as 429. Otherwise the message is retried.", headers: retryAfter },
         default: {

@@ -1,11 +1,11 @@
-/** One attempt to push a message: its destination, its signed request, and what the response means. */
-import { type Bytes, toUint8Array } from "../../../bytes/bytes.ts";
+/** The signed requests to a target: an attempt to push a message, and a check of the route of its jobs. */
+import { type Bytes, EMPTY, toUint8Array } from "../../../bytes/bytes.ts";
 import { crc32 } from "../../../bytes/crc32.ts";
 import { utf8Encode } from "../../../bytes/utf8.ts";
 import type { Host } from "../../../recipes/client-port.ts";
 import { segmentOf } from "../../../recipes/names.ts";
-import type { Destination, OutboundResult } from "../../../recipes/push/outbound-port.ts";
-import { isSuccess } from "../../../recipes/push/response.ts";
+import { CHECK_ID_PREFIX, PROTOCOL_HEADER, REPORT_STATUS } from "../../../recipes/push/job-protocol.ts";
+import type { Destination, OutboundRequest } from "../../../recipes/push/outbound-port.ts";
 import { scheduledHeaders } from "../../../recipes/push/scheduled-time.ts";
 import type { Signer } from "../../../recipes/push/signature.ts";
 import { type TargetAccess, withQuery } from "../../../recipes/push/target-access.ts";
@@ -17,76 +17,105 @@ import type { Message } from "../../../recipes/queues/queue-take.ts";
 import { type Instance, type ServiceList, pickFrom } from "../../../recipes/registry/services.ts";
 import type { StoreView } from "../../../store/store-view.ts";
 import type { V1Services } from "../framework/services.ts";
+import { type Exchange, type Failure, classifyReport, classifyStatus } from "./push-failure.ts";
 import { isAddedAfterRestore } from "./restore-keys.ts";
 
-export interface Attempt {
+/** Allows for the cold start of a function. */
+const CHECK_TIMEOUT_MS = 10_000;
+/** How an earlier `jobs.fetch` refuses a check whose signature it has accepted. */
+const EARLIER_ANSWER = "the header quorate-receipt is missing";
+
+/** What is needed to send a request to a target. */
+export interface Route {
   readonly target: TargetState;
   readonly signer: Signer;
   readonly access: TargetAccess | undefined;
-  readonly message: Message;
   /** The instances, if the target is a service. */
   readonly instances: ServiceList | undefined;
-  readonly timeoutMs: number;
-  readonly signal: AbortSignal;
 }
 
-export interface Failure {
-  /**
-   * `rejected`, `permanent` and `backpressure` are answers of the handler. `unreachable`: the message is not the cause. After `interrupted`
-   * and `timeout`, the cause is unknown, and the handler may have run.
-   */
-  readonly kind: "rejected" | "permanent" | "backpressure" | "unreachable" | "interrupted" | "timeout";
-  readonly error: string;
-  readonly retryAfterMs?: number | undefined;
-  /** Text from the receiver, which only managers of the queue may see. */
-  readonly response?: string | undefined;
+export interface Attempt extends Route, Pick<OutboundRequest, "timeoutMs" | "signal" | "onHeaders"> {
+  readonly message: Message;
 }
 
 export interface AttemptResult {
   /** null: there was no complete response. */
   readonly status: number | null;
-  /** undefined if the receiver has accepted the message. */
+  /** undefined if the receiver has accepted the request. */
   readonly failure: Failure | undefined;
 }
 
-/** Statuses with which a proxy answers instead of the handler. Those from 520 are Cloudflare's. */
-const GATEWAY_ERRORS: Readonly<Record<number, Failure["kind"]>> = {
-  502: "interrupted",
-  503: "unreachable",
-  504: "timeout",
-  520: "interrupted",
-  521: "unreachable",
-  522: "unreachable",
-  523: "unreachable",
-  524: "timeout",
-  530: "unreachable",
-};
-const NO_CONNECTION = new Set(["ECONNREFUSED", "ENOTFOUND", "EAI_AGAIN", "EHOSTUNREACH", "ENETUNREACH", "ETIMEDOUT"]);
-
 /** Sends a message. */
-export async function attempt({ member, outbound, host, wallMs }: V1Services, options: Attempt): Promise<AttemptResult> {
-  const { target, signer, access, message, instances, timeoutMs, signal } = options;
+export async function attempt(services: V1Services, options: Attempt): Promise<AttemptResult> {
+  const { target, signer, message, timeoutMs, signal, onHeaders } = options;
   const { body, group } = message;
-  const settings = withQuery(target.settings, access?.query);
-  const destination = fixedDestination(settings) ?? instanceDestination(host, settings, instances!);
-  if (typeof destination === "string") return { status: null, failure: { kind: "unreachable", error: destination } };
-  const id = webhookId(member.store, target, message);
-  const timestamp = String(Math.floor(wallMs() / 1_000));
+  const id = webhookId(services.member.store, target, message);
   const headers = {
-    ...access?.headers,
-    "content-type": target.settings.contentType ?? contentTypeOf(body),
-    "webhook-id": id,
-    "webhook-timestamp": timestamp,
-    "webhook-signature": await signer.sign({ id, timestamp, body }, host.clockMs()),
-    "quorate-queue": segmentOf(target.queue),
     "quorate-message": message.id,
     "quorate-deliveries": String(message.deliveries),
     "quorate-receipt": message.receipt!,
     ...(group !== null && { "quorate-group": percentEncoded(group) }),
-    ...(await scheduledHeaders(signer, id, message.scheduledAt, host.clockMs())),
+    ...(await scheduledHeaders(signer, id, message.scheduledAt, services.host.clockMs())),
   };
-  const result = await outbound!.send({ ...destination, headers, body, timeoutMs, signal });
-  return { status: result.status, failure: classify(result, wallMs()) };
+  const exchange = await send(services, options, id, { headers, body, timeoutMs, signal, onHeaders });
+  const { status } = exchange.result;
+  if (target.settings.protocol === undefined) return { status, failure: classifyStatus(exchange) };
+  const failure = classifyReport(exchange, "done");
+  if (failure === undefined || status !== 204) return { status, failure };
+  // An earlier `jobs.fetch` answers with a bare 204, and so does a route that passes on only the status. Both answer a check differently.
+  const check = await checkWithPermit(services, options, signal);
+  return { status, failure: check.status === 401 || check.status === REPORT_STATUS ? undefined : failure };
+}
+
+/** Asks the route of a job whether it could run it. No handler is called. */
+export async function checkRoute(services: V1Services, route: Route, signal: AbortSignal | undefined): Promise<AttemptResult> {
+  const id = `${CHECK_ID_PREFIX}${route.target.nonce}_${Math.floor(services.host.clockMs())}`;
+  const exchange = await send(services, route, id, { headers: {}, body: EMPTY, timeoutMs: CHECK_TIMEOUT_MS, signal });
+  const { result } = exchange;
+  if (result.status === null) return { status: null, failure: { kind: "unreachable", error: result.error } };
+  return { status: result.status, failure: result.excerpt?.endsWith(EARLIER_ANSWER) ? undefined : classifyReport(exchange, "ready") };
+}
+
+/** `checkRoute` for background work, which shares the platform's connections. */
+export async function checkWithPermit(services: V1Services, route: Route, signal: AbortSignal | undefined): Promise<AttemptResult> {
+  const permits = await services.outbound!.reserve?.(connectionKey(route.target.settings), 1);
+  try {
+    return await checkRoute(services, route, signal);
+  } finally {
+    permits?.[0]!.release(true);
+  }
+}
+
+/** The destination of a target, for `Outbound.reserve`. */
+export function connectionKey({ url, binding, service }: TargetSettings): string {
+  return binding ?? (url === undefined ? `service ${service}` : new URL(url).origin);
+}
+
+async function send(
+  { outbound, host, wallMs, monotonicMs }: V1Services,
+  { target, signer, access, instances }: Route,
+  id: string,
+  request: Omit<OutboundRequest, keyof Destination>,
+): Promise<Exchange> {
+  const { body } = request;
+  const settings = withQuery(target.settings, access?.query);
+  const destination = fixedDestination(settings) ?? instanceDestination(host, settings, instances!);
+  if (typeof destination === "string")
+    return { id, result: { status: null, error: destination, isUnsent: true }, durationMs: 0, wallMs: wallMs() };
+  const timestamp = String(Math.floor(wallMs() / 1_000));
+  const headers = {
+    ...access?.headers,
+    "content-type": settings.contentType ?? contentTypeOf(body),
+    "webhook-id": id,
+    "webhook-timestamp": timestamp,
+    "webhook-signature": await signer.sign({ id, timestamp, body }, host.clockMs()),
+    "quorate-queue": segmentOf(target.queue),
+    ...(settings.protocol && { [PROTOCOL_HEADER]: settings.protocol }),
+    ...request.headers,
+  };
+  const startedMs = monotonicMs();
+  const result = await outbound!.send({ ...destination, ...request, headers });
+  return { id, result, durationMs: monotonicMs() - startedMs, wallMs: wallMs() };
 }
 
 /**
@@ -99,21 +128,6 @@ function webhookId(store: StoreView, { queue, nonce }: TargetState, message: Mes
   if (!isAddedAfterRestore(store, message.id)) return id;
   const putAt = itemIn(receiptIn(queue, message.receipt!).key)!.putAt ?? 0;
   return `${id}_${putAt.toString(36)}_${crc32(toUint8Array(message.body)).toString(36)}`;
-}
-
-function classify(result: OutboundResult, wallMs: number): Failure | undefined {
-  if (result.status === null) {
-    const { error, isTimeout } = result;
-    if (isTimeout) return { kind: "timeout", error: `${error}: raise the target's "timeout" if the handler needs longer` };
-    return { kind: NO_CONNECTION.has(error) ? "unreachable" : "interrupted", error };
-  }
-  const { status, retry, retryAfter, excerpt } = result;
-  if (isSuccess(status)) return undefined;
-  const failure = { error: `HTTP ${status}`, response: excerpt, retryAfterMs: retryAfterMs(retryAfter, wallMs) };
-  if (retry?.toLowerCase() === "never") return { ...failure, kind: "permanent" };
-  const hasDelay = failure.retryAfterMs !== undefined;
-  if (status === 429 || (status === 503 && hasDelay)) return { ...failure, kind: "backpressure" };
-  return { ...failure, kind: hasDelay ? "rejected" : (GATEWAY_ERRORS[status] ?? "rejected") };
 }
 
 /** Unlike `encodeURIComponent`, this accepts any text. */
@@ -153,14 +167,4 @@ function contentTypeOf(body: Bytes): string {
   } catch {
     return type;
   }
-}
-
-/** Parses `Retry-After` (RFC 9110 section 10.2.3): seconds, or a date. @returns undefined if it is neither */
-export function retryAfterMs(header: string | undefined, wallMs: number): number | undefined {
-  const text = header?.trim() ?? "";
-  if (/^\d+$/.test(text)) return Number(text) * 1_000;
-  // All three formats begin with the day of the week and are in GMT, which that of asctime does not say.
-  // oxlint-disable-next-line no-restricted-globals -- parses text, and reads no clock
-  const atMs = /^[A-Z][a-z]{2}/.test(text) ? Date.parse(text.endsWith("GMT") ? text : `${text} GMT`) : Number.NaN;
-  return Number.isNaN(atMs) ? undefined : Math.max(0, atMs - wallMs);
 }

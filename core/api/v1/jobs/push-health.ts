@@ -9,7 +9,7 @@ import type { TargetState } from "../../../recipes/push/target.ts";
 import { oneKey, readOf } from "../../../recipes/requests.ts";
 import { objectIn } from "../../../recipes/stored.ts";
 import type { StoreView } from "../../../store/store-view.ts";
-import type { Failure } from "./push-attempt.ts";
+import type { Failure } from "./push-failure.ts";
 
 /** The longest interval between probes, and the longest pause after a 429 without `Retry-After`. */
 export const PROBE_MS = 30_000;

@@ -24,7 +24,7 @@ import type { KeyValue } from "../../../store/command.ts";
 import type { V1Services } from "../framework/services.ts";
 import { contextOfAuthor } from "./job-context.ts";
 import type { JobProblems } from "./job-problems.ts";
-import { type Attempt, attempt } from "./push-attempt.ts";
+import { type Attempt, attempt, checkWithPermit, connectionKey } from "./push-attempt.ts";
 import { isDown, nextRequestAtMs, persistentFailure } from "./push-health.ts";
 import { removeFailures } from "./push-log.ts";
 import { BATCH_MAX, HANDOVER_MS, PushOutcomes } from "./push-outcomes.ts";
@@ -272,8 +272,7 @@ export class PushLane {
       return 0;
     }
     const shared = stats.inFlightBytes < BYTES_MAX.store ? STORE_IN_FLIGHT_MAX - stats.inFlight : 0;
-    const concurrency = Math.min(target.settings.concurrency, services.outbound?.concurrencyMax ?? Infinity);
-    const own = this.#bytes < BYTES_MAX.target ? concurrency - this.#inFlight : 0;
+    const own = this.#bytes < BYTES_MAX.target ? target.settings.concurrency - this.#inFlight : 0;
     const slots = Math.min(isDown(health.outage) ? 1 : BATCH_MAX, own, Math.max(shared, this.#inFlight === 0 ? 1 : 0));
     if (slots <= 0) return 0;
     const decision = this.#rateDecision(target, slots);
@@ -285,11 +284,11 @@ export class PushLane {
    * Reserves connections, so that no message spends its timeout waiting for one.
    * @returns how many it has; if none, another step follows when one is free
    */
-  #reserve({ settings: { url, binding, service } }: TargetState, wanted: number): number {
+  #reserve({ settings }: TargetState, wanted: number): number {
     const { outbound } = this.#host.services;
     if (outbound?.reserve === undefined || wanted === 0) return wanted;
     if (this.#permits.length === 0 && !this.#isReserving) {
-      const permits = outbound.reserve(binding ?? (url === undefined ? `service ${service}` : new URL(url).origin), wanted);
+      const permits = outbound.reserve(connectionKey(settings), wanted);
       if (Array.isArray(permits)) this.#permits.push(...permits);
       else this.#host.track(this.#awaitPermits(permits));
     }
@@ -337,7 +336,12 @@ export class PushLane {
     if (nextAtMs !== null) this.wakeAt(nextAtMs);
     const isFull = messages.length === max || messages.reduce((sum, { body }) => sum + body.length, 0) >= BYTES_MAX.step;
     if (isFull || (nextAtMs ?? Infinity) <= host.clockMs()) this.wake();
-    if (messages.length === 0) return this.wakeAt((await this.#outcomes.probe(target)) ?? Infinity);
+    if (messages.length === 0) {
+      this.#releasePermits();
+      const { services, stopped } = this.#host;
+      const probeAtMs = await this.#outcomes.probe(target, () => checkWithPermit(services, { ...declared, instances }, stopped));
+      return this.wakeAt(probeAtMs ?? Infinity);
+    }
     const next = this.#rateDecision(target, messages.length)?.next;
     if (next) await this.#saveRate(next);
     for (const message of messages) this.#host.track(this.#deliver(context, { ...declared, instances, message }));
@@ -364,7 +368,7 @@ export class PushLane {
     try {
       await this.#outcomes.run(target, message, async () => {
         const startedMs = services.monotonicMs();
-        const result = await attempt(services, { ...delivery, timeoutMs, signal: request.signal });
+        const result = await attempt(services, { ...delivery, timeoutMs, signal: request.signal, onHeaders: () => permit?.release(true) });
         if (stopped.aborted) return undefined;
         const durationMs = services.monotonicMs() - startedMs;
         stats.count(result.failure === undefined ? "delivered" : result.status === null ? "failed" : "rejected", durationMs / 1_000);

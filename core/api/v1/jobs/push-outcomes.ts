@@ -27,7 +27,8 @@ import { commit } from "../../../recipes/retry.ts";
 import { objectIn } from "../../../recipes/stored.ts";
 import type { KeyValue, Operation } from "../../../store/command.ts";
 import type { V1Services } from "../framework/services.ts";
-import type { AttemptResult, Failure } from "./push-attempt.ts";
+import type { AttemptResult } from "./push-attempt.ts";
+import type { Failure } from "./push-failure.ts";
 import { type Health, PROBE_MS, healthAfter, isConfirmed, isDown, readHealth } from "./push-health.ts";
 import { AttemptLog, type AttemptRecord } from "./push-log.ts";
 import { type WaitingRetry, findPushed, findRetries } from "./push-recovery.ts";
@@ -43,6 +44,14 @@ export const HANDOVER_MS = { abandon: 30_000, repeat: 40_000 };
 /** While a destination is down, a retry waits this many times the outage's age, so that the next probes use other messages. */
 const OUTAGE_DELAY_FACTOR = 8;
 
+/** The messages that were rejected between two revisions. */
+interface Rejected {
+  readonly from: number;
+  readonly to: number;
+  /** Whether those attempts cannot have reached the handler. Only then does an early retry not count as another delivery. */
+  readonly isFree: boolean;
+}
+
 export class PushOutcomes {
   readonly #queue: string;
   readonly #services: V1Services;
@@ -54,10 +63,10 @@ export class PushOutcomes {
   readonly #sending = new Set<string>();
   /** Not acknowledged yet. */
   readonly #accepted: { readonly receipt: string; readonly record: AttemptRecord }[] = [];
-  /** When the retries that were released early were due, by ID. If one fails again, it returns to that time. */
-  readonly #early = new Map<string, number>();
+  /** When the retries that were released early were due, by ID. If one fails again, its backoff continues from that time. */
+  readonly #early = new Map<string, { readonly dueMs: number; readonly isFree: boolean }>();
   /** The revisions of outages that have ended, until their retries are released. */
-  readonly #ended: { readonly from: number; readonly to: number }[] = [];
+  readonly #ended: Rejected[] = [];
 
   constructor(queue: string, { services, root }: { readonly services: V1Services; readonly root: RecipeContext }) {
     const { store } = services.member;
@@ -116,7 +125,7 @@ export class PushOutcomes {
     if (outage === undefined || this.#health.outage !== undefined) return;
     // After a few failures in a short time, the retries are due soon anyway.
     if (isDown(outage) || (isConfirmed(outage) && nowMs - outage.sinceMs >= PROBE_MS))
-      this.#ended.push({ from: outage.revision, to: revision });
+      this.#ended.push({ from: outage.revision, to: revision, isFree: outage.kind === "unreachable" });
   }
 
   /** Writes as root, because the author has no access to the keys of failures. */
@@ -134,16 +143,17 @@ export class PushOutcomes {
     const settings = settingsIn(this.#local(queueKey(queue, "cfg")), this.#local(targetKey(queue)));
     const dead = kind === "permanent" || message.deliveries >= settings.maxDeliveries;
     const move = rejecting(queue, { kv, settings }, at, { dead, delayMs: this.#delayMs(target, message, failure), reason: error });
-    await this.#withRecords(records(dead ? "dead" : this.#early.has(id) ? "deferred" : "retry"), (beside) =>
+    await this.#withRecords(records(dead ? "dead" : this.#early.get(id)?.isFree ? "deferred" : "retry"), (beside) =>
       endReceipt(root, queue, kv, { operations: [...move, ...beside], outcome: { kind: "rejected" } }),
     );
   }
 
   #delayMs({ settings: { backoff } }: TargetState, { id, deliveries }: Message, { retryAfterMs }: Failure): number {
-    const [dueMs, { outage }] = [this.#early.get(id), this.#health];
-    if (dueMs !== undefined && retryAfterMs === undefined) return Math.max(1, dueMs - this.#nowMs);
+    const [early, { outage }] = [this.#early.get(id), this.#health];
+    const skippedMs = early && retryAfterMs === undefined ? Math.max(1, early.dueMs - this.#nowMs) : 0;
+    if (skippedMs > 0 && early!.isFree) return skippedMs;
     const outageMs = outage && isDown(outage) ? Math.min(backoff.maxMs, OUTAGE_DELAY_FACTOR * (this.#nowMs - outage.sinceMs)) : 0;
-    return Math.max(outageMs, retryDelayMs(backoff, { deliveries, random: randomFraction(this.#root.host), retryAfterMs }));
+    return skippedMs + Math.max(outageMs, retryDelayMs(backoff, { deliveries, random: randomFraction(this.#root.host), retryAfterMs }));
   }
 
   /**
@@ -176,21 +186,28 @@ export class PushOutcomes {
   }
 
   /**
-   * During an outage without visible messages, releases a retry to find out whether the destination is back.
+   * During an outage without visible messages, finds out whether the destination is back. The route of a job is checked. Other targets get
+   * a retry, but only while requests do not reach the handler, which would otherwise repeat its work with each probe.
    * @returns when to call it again; null if that is not needed
    */
-  async probe(target: TargetState): Promise<number | null> {
+  async probe(target: TargetState, check: () => Promise<AttemptResult>): Promise<number | null> {
     const { outage } = this.#health;
-    // A handler that is only too slow would do its work again with each probe.
-    if (outage === undefined || !isConfirmed(outage) || outage.kind === "timeout" || !this.isIdle) return null;
+    if (outage === undefined || outage.kind === "timeout" || !this.isIdle) return null;
+    const [canCheck, isFree] = [target.settings.protocol !== undefined, outage.kind === "unreachable"];
     const settings = this.#local(queueKey(this.#queue, "cfg"));
     // An explicit limit is exceeded only when several messages show that the destination is down.
-    if (!isDown(outage) && settings && objectIn(settings.value)?.["maxDeliveries"] !== undefined) return null;
-    const atMs = outage.lastMs + Math.max(PROBE_MS, target.settings.backoff.minMs);
-    if (atMs > this.#nowMs) return atMs;
-    const { value: retry } = await this.#retries(target, outage.revision, Infinity).next();
-    if (retry !== undefined) await this.#release(retry);
-    return null;
+    const isLimited = !isDown(outage) && settings && objectIn(settings.value)?.["maxDeliveries"] !== undefined;
+    if (!canCheck && (!isFree || isLimited)) return null;
+    const intervalMs = Math.max(PROBE_MS, target.settings.backoff.minMs);
+    if (outage.lastMs + intervalMs > this.#nowMs) return outage.lastMs + intervalMs;
+    const rejected = { from: outage.revision, to: this.#services.member.store.revision, isFree };
+    const { value: retry } = await this.#retries(target, rejected).next();
+    if (retry === undefined) return null;
+    if (!canCheck) return this.#release(retry, isFree).then(() => null);
+    const isBack = (await check()).failure === undefined;
+    this.#health = { ...this.#health, outage: isBack ? undefined : { ...outage, lastMs: this.#nowMs } };
+    if (isBack) this.#ended.push(rejected);
+    return isBack ? null : this.#nowMs + intervalMs;
   }
 
   /** Looks for attempts of an earlier leader whose visibility timeout is far away. */
@@ -203,7 +220,7 @@ export class PushOutcomes {
   /** Returns messages to the queue: the retries of an outage that has ended, and orphans whose time has come. */
   async recover(target: TargetState): Promise<void> {
     for (let ended = this.#ended[0]; ended !== undefined; ended = this.#ended[0]) {
-      for await (const retry of this.#retries(target, ended.from, ended.to)) await this.#release(retry);
+      for await (const retry of this.#retries(target, ended)) await this.#release(retry, ended.isFree);
       this.#ended.shift();
     }
     const { orphans } = this.#health;
@@ -225,14 +242,17 @@ export class PushOutcomes {
     return findPushed(this.#services, { queue: this.#queue, fromMs, toMs: fromMs + VISIBILITY_MS_MAX, matches });
   }
 
-  /** The retries of the messages that were rejected between two revisions. */
-  #retries({ settings }: TargetState, from: number, to: number): AsyncGenerator<WaitingRetry, undefined> {
+  #retries({ settings }: TargetState, { from, to, isFree }: Rejected): AsyncGenerator<WaitingRetry, undefined> {
     const matches = ({ modRevision }: KeyValue): boolean => modRevision > from && modRevision <= to;
-    return findRetries(this.#services, { queue: this.#queue, fromMs: this.#nowMs, toMs: this.#nowMs + settings.backoff.maxMs, matches });
+    return findRetries(
+      this.#services,
+      { queue: this.#queue, fromMs: this.#nowMs, toMs: this.#nowMs + settings.backoff.maxMs, matches },
+      isFree,
+    );
   }
 
-  async #release({ id, dueMs, release }: WaitingRetry): Promise<void> {
-    if ((await commit(this.#root, release)).succeeded) this.#early.set(id, dueMs);
+  async #release({ id, dueMs, release }: WaitingRetry, isFree: boolean): Promise<void> {
+    if ((await commit(this.#root, release)).succeeded) this.#early.set(id, { dueMs, isFree });
   }
 
   #healthWrites(): Operation[] {

@@ -43,12 +43,15 @@ export async function findPushed(services: V1Services, options: Search): Promise
 export interface WaitingRetry {
   readonly id: string;
   readonly dueMs: number;
-  /** Makes it visible now, for an attempt that does not count as a delivery. */
+  /** Makes it visible now. */
   readonly release: TxnRequest;
 }
 
-/** Yields the messages that wait for a retry. */
-export async function* findRetries(services: V1Services, options: Search): AsyncGenerator<WaitingRetry, undefined> {
+/**
+ * Yields the messages that wait for a retry.
+ * @param isFree whether a release takes back the last delivery
+ */
+export async function* findRetries(services: V1Services, options: Search, isFree: boolean): AsyncGenerator<WaitingRetry, undefined> {
   const { queue } = options;
   for (const state of ["d/", "f/"] as const) {
     const isGrouped = state === "f/";
@@ -56,7 +59,7 @@ export async function* findRetries(services: V1Services, options: Search): Async
       const { held, body } = isGrouped ? heldIn(value) : { held: { priority: segmentBefore(key), backoff: true }, body: value };
       if (!held.backoff) continue;
       const item = itemIn(key)!;
-      const visible = queueKey(queue, `i/${held.priority}/${itemText({ ...item, deliveries: item.deliveries - 1 })}`);
+      const visible = queueKey(queue, `i/${held.priority}/${itemText({ ...item, deliveries: item.deliveries - (isFree ? 1 : 0) })}`);
       const move = [...(isGrouped ? freed(queue, key) : [deleteOp(oneKey(key))]), putOp(visible, body)];
       yield { id: item.id, dueMs: Number(segmentBefore(key, isGrouped ? 1 : 2)), release: txnOf([modifiedAt(key, modRevision)], move) };
     }

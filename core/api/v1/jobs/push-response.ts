@@ -1,6 +1,7 @@
 /** Reads the response to a pushed message, for implementations of `Outbound` that use the Fetch API. */
-import type { OutboundResult } from "../../../recipes/push/outbound-port.ts";
-import { EXCERPT_BYTES_MAX, EXCERPT_MS_MAX, isSuccess, responseResult } from "../../../recipes/push/response.ts";
+import type { OutboundRequest, OutboundResult } from "../../../recipes/push/outbound-port.ts";
+import { EXCERPT_MS_MAX, ResponseBuffer } from "../../../recipes/push/response-buffer.ts";
+import { isSuccess } from "../../../recipes/push/response.ts";
 import { unlessAborted } from "../../../recipes/scope.ts";
 
 /**
@@ -8,6 +9,7 @@ import { unlessAborted } from "../../../recipes/scope.ts";
  * @throws if a successful response is interrupted, or the signal fires before its end
  */
 export async function readResponse(
+  request: OutboundRequest,
   { status, headers, body }: Response,
   signal: AbortSignal,
   after: (ms: number, action: () => void) => () => void,
@@ -15,12 +17,11 @@ export async function readResponse(
   const reader: ReadableStreamDefaultReader<Uint8Array> | undefined = body?.getReader();
   const close = (): void => void reader?.cancel().catch(() => {}); // `read` reports the errors of the stream
   const cancelTimer = isSuccess(status) ? undefined : after(EXCERPT_MS_MAX, close);
-  const start: number[] = [];
+  const buffer = new ResponseBuffer(request, status);
   try {
-    while (start.length < EXCERPT_BYTES_MAX) {
+    for (;;) {
       const chunk = reader && (await unlessAborted(reader.read(), signal)).value;
-      if (chunk === undefined) break;
-      if (!isSuccess(status)) start.push(...chunk.subarray(0, EXCERPT_BYTES_MAX));
+      if (chunk === undefined || !buffer.add(chunk)) break;
     }
   } catch (error) {
     if (isSuccess(status)) throw error; // otherwise the status is the result
@@ -28,5 +29,5 @@ export async function readResponse(
     cancelTimer?.();
     close();
   }
-  return responseResult(status, (name) => headers.get(name) ?? undefined, start);
+  return buffer.result((name) => headers.get(name) ?? undefined);
 }

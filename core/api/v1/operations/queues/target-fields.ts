@@ -38,6 +38,7 @@ export const targetIn = z.strictObject({
     .optional()
     .describe("Time until a retry, which doubles from `min` to `max`. Default: 1s to 1h."),
   contentType: contentTypeField.optional().describe("Content type of the requests. Default: JSON, text or bytes, by their content."),
+  protocol: z.enum(["jobs"]).optional().describe("`jobs`: only a reported outcome acknowledges a message. Default: any 2xx response does."),
   headers: z.record(z.string(), z.string()).optional().describe("Further request headers, such as credentials. They are never returned."),
   secret: secretField.optional().describe("Signing secret: `whsec_` and 24 to 64 bytes in base64. Default: generated once, and kept."),
 });
@@ -54,6 +55,7 @@ export const targetOut = z.object({
   rate: z.object({ limit: z.int(), perMs: z.int() }).optional(),
   backoff: z.object({ minMs: z.int(), maxMs: z.int() }),
   contentType: z.string().optional(),
+  protocol: z.enum(["jobs"]).optional(),
   paused: z.boolean(),
   lastError: z
     .object({

@@ -1,11 +1,13 @@
 /** Operations for the push targets of queues: see core/recipes/push/target.ts. No record of a request contains a secret. */
 import * as z from "zod";
 import { ascii, successor } from "../../../../bytes/bytes.ts";
-import { errAbsent, isReason } from "../../../../errors.ts";
+import { errAbsent, errBadField, isReason } from "../../../../errors.ts";
+import { Signer } from "../../../../recipes/push/signature.ts";
 import { SECRETS, queueOfSecrets, targetKeys } from "../../../../recipes/push/target-keys.ts";
 import { KEEP_MS, readSecret, readTarget, removingTarget, rotateSecret, setPaused } from "../../../../recipes/push/target.ts";
 import { type TargetState, targetIn as storedTarget } from "../../../../recipes/push/target.ts";
 import { cancelDelayed } from "../../../../recipes/queues/queue-cancel.ts";
+import { listServices } from "../../../../recipes/registry/services.ts";
 import { readOf, recordOps, txnOf } from "../../../../recipes/requests.ts";
 import { afterWrite, commit } from "../../../../recipes/retry.ts";
 import type { StoreView } from "../../../../store/store-view.ts";
@@ -13,6 +15,7 @@ import type { ApiReply } from "../../../http/exchange.ts";
 import { durationField, nameParam } from "../../framework/fields.ts";
 import { type Call, operation } from "../../framework/operation.ts";
 import { empty, json } from "../../framework/reply.ts";
+import { checkRoute } from "../../jobs/push-attempt.ts";
 import { attemptOut, readAttempts, removeFailures } from "../../jobs/push-log.ts";
 import { planTargetOf, readableSecrets, secretField, targetIn, targetOut, targetToJson } from "./target-fields.ts";
 
@@ -85,6 +88,35 @@ const attempts = operation("GET", `${PATH}/attempts`, () => ({
     const all = readAttempts(call.services.member.store, target);
     const isManager = readableSecrets(call.member.store, target.queue) !== undefined;
     return json(200, isManager ? all : all.map(({ response: _, ...rest }) => rest), undefined, NO_STORE);
+  },
+}));
+
+const checkOut = z.object({
+  ready: z.boolean().describe("Whether the route has accepted the signature, and could run the job."),
+  status: attemptOut.shape.status,
+  error: z.string().optional(),
+  response: z.string().optional().describe("Start of the body, or a redirect's location."),
+});
+
+const check = operation("GET", `${PATH}/check`, () => ({
+  tag: "queues",
+  summary: "Checks the route of a target with the protocol `jobs`, and returns what has answered. No job runs.",
+  params,
+  replies: { 200: { description: "The result of the check.", schema: checkOut } },
+  handle: async (call) => {
+    const { context, services, signal } = call;
+    const current = await currentSecret(call); // only managers may read it, and what the route answers
+    const target = await existing(call);
+    const { protocol, service } = target.settings;
+    if (protocol === undefined) throw errBadField("name", "name: only a target with the protocol jobs can be checked");
+    const secrets = readableSecrets(call.member.store, target.queue) ?? { secret: current };
+    const instances = service === undefined ? undefined : await listServices(context, service, {}, { signal });
+    const { status, failure } = await checkRoute(
+      services,
+      { target, signer: new Signer(secrets), access: secrets.access, instances },
+      signal,
+    );
+    return json(200, { ready: failure === undefined, status, error: failure?.error, response: failure?.response }, undefined, NO_STORE);
   },
 }));
 
@@ -189,4 +221,4 @@ const cancel = operation("DELETE", "/v1/queues/{name}/delayed/{id}", () => ({
   },
 }));
 
-export const targetOperations = [cancel, put, read, attempts, list, remove, pause, resume, secret, rotate] as const;
+export const targetOperations = [cancel, put, read, attempts, check, list, remove, pause, resume, secret, rotate] as const;

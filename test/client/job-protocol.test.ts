@@ -1,0 +1,136 @@
+/** What acknowledges a job, with pages, proxies and other releases between the store and the handler. */
+import { join } from "node:path";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
+import * as z from "zod";
+import * as current from "../../client/all.ts";
+import type { TestStore } from "../../testing/test-store.ts";
+import { startTestStore } from "../helpers/deployed-test-store.ts";
+import { NEEDS_HISTORY, hasRelease, unpackRelease } from "../helpers/release.ts";
+
+const [url, secret] = ["https://app.test/jobs", "a signing secret for the tests"];
+const [MINUTE, HOUR] = [60_000, 3_600_000];
+const EMPTY = { visible: 0, delayed: 0, inFlight: 0, dead: 0 };
+
+async function setUp(starting = startTestStore({ allow: ["queues:jobs.*:manage"] })) {
+  const store = await starting;
+  onTestFinished(() => store[Symbol.asyncDispose]());
+  const { q } = store.client();
+  const handler = vi.fn<() => unknown>();
+  const define = (sdk = current, input: z.ZodType = z.number()) =>
+    sdk.defineJobs({ mail: sdk.job({ input }, handler) }, { client: q, secret, onError: () => {} });
+  const jobs = define();
+  store.serve(url, jobs.fetch);
+  const sync = async (set = jobs) => (await store.run(set.sync({ url, log: () => {} }))).problem;
+  const problem = await sync();
+  const queue = q.queue("jobs.mail");
+  const enqueue = async (waitMs: number) => (await store.run(jobs.mail.enqueue(1)), store.advance(waitMs));
+  const [state, attempts] = [() => store.run(queue.state()), () => store.run(queue.target.attempts())];
+  return { store, jobs, handler, problem, define, sync, enqueue, state, attempts };
+}
+
+test.each([
+  ["a login page", () => new Response("<h1>Sign in</h1>".repeat(2_000)), /HTTP 200 .*Sign in/],
+  ["another route", () => new Response(null, { status: 204 }), /HTTP 204/],
+  ["a route that accepts everything", () => new Response(null, { status: 202 }), /HTTP 202/],
+  ["the report of another run", () => Response.json({ id: "msg_1", outcome: "done" }), /HTTP 200/],
+  ["a proxy without its backend", () => new Response(null, { status: 502 }), /HTTP 502/],
+])("%s acknowledges nothing, sync names it, and the job runs within a minute of the fix", async (_, page, answer) => {
+  const { store, jobs, handler, problem, sync, enqueue, state } = await setUp();
+  expect(problem).toBeUndefined();
+  store.serve(url, page);
+  expect(await sync()).toMatch(answer);
+  await enqueue(10 * MINUTE);
+  expect(await state()).toMatchObject({ ...EMPTY, delayed: 1 });
+  store.serve(url, jobs.fetch);
+  await store.advance(MINUTE);
+  expect([await state(), handler.mock.calls.length]).toMatchObject([EMPTY, 1]);
+});
+
+test("sync names a deployment with another secret, or without the job", async () => {
+  const { store, sync } = await setUp();
+  store.serve(url, current.defineJobs({}, { secret: `${secret}2` }).fetch);
+  expect(await sync()).toContain("does not match the secret");
+  store.serve(url, current.defineJobs({}, { secret }).fetch);
+  expect(await sync()).toContain("does not define jobs.mail");
+});
+
+test("a long run sends its headers and heartbeats first, and then its error with the cause", async () => {
+  const { store, jobs, handler, enqueue, attempts } = await setUp();
+  handler.mockImplementation(() => store.time.sleep(MINUTE));
+  handler.mockImplementationOnce(async () => {
+    await store.time.sleep(MINUTE);
+    throw new TypeError("fetch failed", { cause: { code: 451 } });
+  });
+  let chunks = 0;
+  store.serve(url, async (request) => {
+    const response = await jobs.fetch(request);
+    const counter = new TransformStream({ transform: (chunk, output) => (chunks++, output.enqueue(chunk)) });
+    return new Response(response.body?.pipeThrough(counter), response);
+  });
+  await enqueue(12_000);
+  expect(chunks).toBe(3);
+  await store.advance(2 * MINUTE);
+  expect(await attempts()).toMatchObject([
+    { outcome: "delivered" },
+    { outcome: "retry", error: "the handler failed", response: 'TypeError: fetch failed\nCaused by: {"code":451}' },
+  ]);
+});
+
+test("a route that passes on only the status acknowledges a run that has ended, and no other", async () => {
+  const { store, jobs, handler, enqueue, attempts } = await setUp();
+  store.serve(url, async (request) => new Response(null, { status: (await jobs.fetch(request)).status }));
+  handler.mockImplementationOnce(() => store.time.sleep(1_000));
+  await enqueue(MINUTE);
+  expect(await attempts()).toMatchObject([{ outcome: "delivered" }, { outcome: "retry", error: expect.stringContaining("unchanged") }]);
+});
+
+test("an input that the deployed schema rejects outlasts a rollout", async () => {
+  const { store, jobs, handler, define, enqueue } = await setUp();
+  store.serve(url, define(current, z.string()).fetch);
+  await enqueue(HOUR);
+  store.serve(url, jobs.fetch);
+  await store.advance(HOUR);
+  expect(handler).toHaveBeenCalledOnce();
+});
+
+test("checks add few runs to a job that crashes its platform, and each run counts", async () => {
+  const { store, jobs, enqueue } = await setUp();
+  const deliveries: number[] = [];
+  store.serve(url, (request) => {
+    if (!request.headers.has("quorate-deliveries")) return jobs.fetch(request);
+    deliveries.push(Number(request.headers.get("quorate-deliveries")));
+    return new Response(null, { status: 502 });
+  });
+  await enqueue(HOUR);
+  expect(deliveries).toEqual(deliveries.map((_, index) => index + 1));
+  expect(deliveries.length).toBeLessThan(15);
+});
+
+const RELEASE = "f4a63fd9";
+describe.skipIf(!hasRelease(RELEASE))(`with the release ${RELEASE} (${NEEDS_HISTORY})`, () => {
+  let directory: string | undefined;
+  const load = <T>(file: string): Promise<T> => import(join((directory ??= unpackRelease(RELEASE)), file));
+
+  test("its route runs jobs that either release has declared, and no check", async () => {
+    const { store, handler, define, sync, enqueue, state } = await setUp();
+    const sdk = await load<typeof current>("client/all.ts");
+    store.serve(url, define(sdk, z.string()).fetch);
+    await enqueue(5_000);
+    store.serve(url, define(sdk).fetch);
+    expect(await sync()).toBeUndefined();
+    await store.advance(MINUTE);
+    expect([await state(), handler.mock.calls.length]).toMatchObject([EMPTY, 1]);
+    await sync(define(sdk));
+    await enqueue(MINUTE);
+    expect([await state(), handler.mock.calls.length]).toMatchObject([EMPTY, 2]);
+  });
+
+  test("its store learns the outcome of a long run from the status, and sync warns", async () => {
+    const earlier = await load<{ TestStore: typeof TestStore }>("testing/test-store.ts");
+    const { store, handler, problem, enqueue, attempts } = await setUp(earlier.TestStore.start());
+    expect(problem).toContain("upgrade");
+    handler.mockImplementationOnce(() => store.time.sleep(20_000).then(() => Promise.reject(new Error("late"))));
+    await enqueue(MINUTE);
+    expect(await attempts()).toMatchObject([{ outcome: "delivered" }, { outcome: "retry", status: 500, response: "Error: late" }]);
+  });
+});
