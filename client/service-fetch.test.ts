@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import type { ServiceInfo } from "../core/recipes/registry/services.ts";
 import { unlessAborted } from "../core/recipes/scope.ts";
 import { startTestStore } from "../test/helpers/deployed-test-store.ts";
@@ -98,12 +98,12 @@ test("refuses a duration without a unit", () => {
 test.each(["before", "during"])("a signal that fires %s the buffering of a body ends the call and cancels the body", async (when) => {
   const caller = new AbortController();
   const reason = new Error("the caller has left");
-  const canceled = Promise.withResolvers<unknown>();
+  const cancel = vi.fn<() => void>();
   if (when === "before") caller.abort(reason);
-  const body = new ReadableStream({ pull: () => caller.abort(reason), cancel: canceled.resolve }, { highWaterMark: 0 });
+  const body = new ReadableStream({ pull: () => caller.abort(reason), cancel }, { highWaterMark: 0 });
   const init = { method: "POST", body, duplex: "half", signal: caller.signal } as RequestInit;
   await expect(client.q.services.fetch("api", { fetch })("/", init)).rejects.toBe(reason);
-  expect(await canceled.promise).toBe(reason);
+  expect(cancel).toHaveBeenCalledWith(reason);
 });
 
 test("a deployment is not avoided for the failure of its predecessor", async () => {
@@ -147,10 +147,11 @@ describe("with a client per request", () => {
 
   test("no call waits for the read of another", async () => {
     const ended = newClient();
-    const reading = Promise.withResolvers<void>();
-    ended.store.range = () => new Promise(() => reading.resolve());
+    const reading = new Promise<void>((resolve) => {
+      ended.store.range = () => new Promise(() => resolve());
+    });
     void ended.services.fetch("api", { fetch })("/");
-    await store.run(reading.promise);
+    await store.run(reading);
     expect((await post()).ok).toBe(true);
   });
 

@@ -89,7 +89,7 @@ export const CATALOGUE: Readonly<Record<string, CatalogueEntry>> = {
   },
   service: {
     onCluster: true,
-    summary: "register, list and watch instances of services",
+    summary: "register, list, watch and remove instances of services",
     load: () => import("./commands/recipes/service.ts"),
   },
   config: { onCluster: true, summary: "read, publish and watch configuration values", load: () => import("./commands/recipes/config.ts") },

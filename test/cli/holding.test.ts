@@ -294,6 +294,17 @@ describe("quorate elect", () => {
   });
 });
 
+test("quorate service remove needs no secret, and reports an ID that is not registered", async () => {
+  const url = `${server.url}/v1/services/shop`;
+  const init = { method: "PUT", headers: { "quorate-secret": "lost" }, body: '{"url":"https://shop.example"}' };
+  for (const id of ["v1", "v2"]) await fetch(`${url}/${id}?ttl=1h`, init);
+  const remove = () => quorate("service", "remove", "shop", "v1").ended;
+  expect(await remove()).toMatchObject({ code: 0 });
+  expect(await (await fetch(url)).json()).toMatchObject({ instances: [{ id: "v2" }] });
+  expect(await remove()).toMatchObject({ code: 1, stderr: expect.stringContaining("shop/v1 is not registered") });
+  await fetch(`${url}/v2`, { method: "DELETE", headers: init.headers });
+});
+
 describe("quorate service register", () => {
   const instances = async (): Promise<readonly { port?: number }[]> =>
     ((await (await fetch(`${server.url}/v1/services/web`)).json()) as { instances: { port?: number }[] }).instances;

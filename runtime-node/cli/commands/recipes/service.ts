@@ -1,4 +1,4 @@
-/** `quorate service`: registers, lists and watches instances of services. */
+/** `quorate service`: registers, lists, watches and removes instances of services. */
 import type { Command } from "commander";
 import type { Bytes } from "../../../../core/bytes/bytes.ts";
 import { utf8Encode } from "../../../../core/bytes/utf8.ts";
@@ -6,12 +6,16 @@ import { type Catalogue, authorityOf } from "../../../../core/discovery/instance
 import { isQuorateError } from "../../../../core/errors.ts";
 import { listAllServices } from "../../../../client/operations/listings.ts";
 import { registerService } from "../../../../client/operations/services.ts";
+import { deregister, entryIn, readEntryKey } from "../../../../core/recipes/registry/registry.ts";
+import { deleteOp, modifiedAt, oneKey, txnOf } from "../../../../core/recipes/requests.ts";
+import { commit } from "../../../../core/recipes/retry.ts";
 import {
   type Instance,
   STATUSES,
   type ServiceStatus,
   WEIGHT_MAX,
   listServices,
+  servicePrefix,
   watchServices,
 } from "../../../../core/recipes/registry/services.ts";
 import { newCommand, onCluster, wholeOf } from "../../client-command.ts";
@@ -22,12 +26,13 @@ import { lineOf } from "../keys/past.ts";
 import type { Shown } from "../../output/printer.ts";
 
 export function command(): Command {
-  const group = newCommand("service", "register, list and watch instances of services", [
+  const group = newCommand("service", "register, list, watch and remove instances of services", [
     "service register web web-1 10.0.0.1 --port 8080 --tag blue   # until ctrl-C",
     "service list web --status passing",
     "service watch web",
+    "service remove web web-1",
   ]);
-  for (const part of [register(), list(), watch()]) group.addCommand(part);
+  for (const part of [register(), list(), watch(), remove()]) group.addCommand(part);
   return group;
 }
 
@@ -91,6 +96,30 @@ function weightOf(text: string): number {
   const weight = Number(text);
   if (text.trim() !== "" && weight >= 0 && weight <= WEIGHT_MAX) return weight;
   throw new CommandError(`--weight is ${JSON.stringify(text)}; expected a number from 0 to ${WEIGHT_MAX}`, EXIT.usage);
+}
+
+const REMOVE_NOTES = `
+This needs the grant services:NAME:register, but not the secret of the instance. A process that keeps its instance registered adds it again,
+so stop that process instead.`;
+
+function remove(): Command {
+  const command = newCommand("remove", "remove an instance, such as an old deployment")
+    .argument("<name>", "name of the service")
+    .argument("<id>", "ID of the instance");
+  command.withNotes(REMOVE_NOTES);
+  return onCluster(command, async ({ cluster, print }, [name, id]) => {
+    const client = cluster.client();
+    const target = { prefix: servicePrefix(name!), id: id! };
+    const { kv } = await readEntryKey(client, target);
+    if (kv === undefined) throw new CommandError(`${name}/${id} is not registered`);
+    // An instance that was written as a plain key may share its lease with other keys, so that lease must not be revoked.
+    const isPlainKey = entryIn(target.prefix, kv)?.value["owner"] === undefined;
+    if (isPlainKey) await commit(client, txnOf([modifiedAt(kv.key, kv.modRevision)], [deleteOp(oneKey(kv.key))]));
+    else await deregister(client, target, kv.lease);
+    if ((await readEntryKey(client, target)).kv !== undefined)
+      throw new CommandError(`${name}/${id} has been registered again. Stop the process that registers it`);
+    print.write(`${name}/${id} is removed\n`);
+  });
 }
 
 interface FilterFlags {
