@@ -49,14 +49,15 @@ test.each(["PUT schedules", "PUT subscriptions", "PUT queues", "DELETE schedules
   async (step) => {
     await store.run(sync({ a: daily, b: subscribed }));
     const slow = store.client();
-    const stalled = Promise.withResolvers<void>();
-    slow.network.latencyMs = ({ method, path }) => {
-      if (`${method} ${/\/v1\/(\w+)/.exec(path)?.[1]}` !== step) return 0;
-      stalled.resolve();
-      return 1_000;
-    };
+    const stalled = new Promise<void>((resolve) => {
+      slow.network.latencyMs = ({ method, path }) => {
+        if (`${method} ${/\/v1\/(\w+)/.exec(path)?.[1]}` !== step) return 0;
+        resolve();
+        return 1_000;
+      };
+    });
     const outcome = sync({ c: daily, d: subscribed, e: plain }, slow.q).catch((error: unknown) => error);
-    await store.run(stalled.promise);
+    await store.run(stalled);
     await store.run(q.breakLock("quorate.jobs.sync"));
     await store.run(sync({ a: daily, b: subscribed }));
     expect(await store.run(outcome)).toMatchObject({ reason: "sessionLost", message: expect.stringContaining("sync") });

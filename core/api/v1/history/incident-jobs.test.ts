@@ -2,7 +2,10 @@
 import { expect, test } from "vitest";
 import { LocalMember } from "../../../../test/helpers/local-member.ts";
 import { localServices } from "../../../../test/helpers/local-services.ts";
-import { ascii } from "../../../bytes/bytes.ts";
+import { EMPTY, ascii } from "../../../bytes/bytes.ts";
+import { planTarget } from "../../../recipes/push/target.ts";
+import { takeMessages } from "../../../recipes/queues/queue-take.ts";
+import { enqueue } from "../../../recipes/queues/queue.ts";
 import { putOp, txnOf } from "../../../recipes/requests.ts";
 import type { JobFact, MemberFacts } from "../../../replica/member-facts.ts";
 import { Scope } from "../../../tokens/scope.ts";
@@ -51,4 +54,28 @@ test("stored problems are found without a leader, beyond the first page and amon
     await store.txn(txnOf([], [putOp(ascii(`/quorate/schedules/${name}`), value)]));
   const { count, first } = (await reportJobs(services, { user: "" }, undefined)).jobs;
   expect([count, first.length, first[0]]).toEqual([150, 50, { kind: "schedule", name: "0", problem }]);
+});
+
+test("a job without a target is reported once a message is due, unless a consumer takes its messages", async () => {
+  const member = new LocalMember();
+  const services = localServices(member);
+  const context = { store: new MemberStore(member, services), host: services.host };
+  const settings = { url: "https://app.test/", timeoutMs: 1_000, concurrency: 1, backoff: { minMs: 1_000, maxMs: 1_000 } };
+  for (const [queue, protocol] of [
+    ["jobs.new", "jobs"],
+    ["hooks.a", undefined],
+  ] as const) {
+    const { operations } = await planTarget(context, queue, { settings: { ...settings, protocol }, author: {} });
+    await context.store.txn(txnOf([], operations));
+  }
+  for (const queue of ["jobs.new", "jobs.old", "jobs.not.a.job", "jobs.taken", "hooks.b"]) await enqueue(context, queue, [EMPTY, EMPTY]);
+  await enqueue(context, "jobs.old-delayed", [EMPTY], { delayMs: 5_000 });
+  await takeMessages(context, "jobs.taken");
+  const reported = async (): Promise<unknown[]> =>
+    (await reportJobs(services, { user: "" }, undefined)).jobs.first
+      .filter((job) => job.problem.includes("jobs.sync"))
+      .map(({ name }) => name);
+  expect(await reported()).toEqual(["jobs.old"]);
+  member.advance(6_000);
+  expect(await reported()).toEqual(["jobs.old-delayed", "jobs.old"]);
 });

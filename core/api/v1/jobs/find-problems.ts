@@ -18,6 +18,7 @@ import type { JobKind, JobProblem } from "./job-problems.ts";
 import { pauseProblem } from "./restore-keys.ts";
 import { problemOfSchedule } from "./schedule-state.ts";
 import { problemOfSubscription } from "./subscription-state.ts";
+import { UNDECLARED_JOB, findUndeclaredJobs } from "./undeclared-jobs.ts";
 
 /** Declarations that are checked between two pauses. */
 const PAGE_KEYS = 100;
@@ -39,11 +40,15 @@ export async function findJobProblems(
     const id = `${job}/${subject ?? ""}`;
     if (problem !== null && !found.has(id)) found.set(id, { job, subject, problem });
   };
+  const jobQueues: string[] = [];
   await forEachKey(services, SECRETS, ({ key }) => {
     const queue = queueOfSecrets(key);
     const target = queue && targetIn(queue, services.member.store.range(readOf(targetKeys(queue))).kvs);
-    if (target) add("target", target.queue, targetToJson(services, target).problem);
+    if (!target) return;
+    add("target", target.queue, targetToJson(services, target).problem);
+    if (target.settings.protocol === "jobs") jobQueues.push(target.queue);
   });
+  for (const queue of await findUndeclaredJobs(services, jobQueues)) add("target", queue, UNDECLARED_JOB);
   await forEachKey(services, SCHEDULES, (kv) => {
     const schedule = stateIn(kv);
     // The problem of a target is only in its own entry, which not every reader of the schedule may see.

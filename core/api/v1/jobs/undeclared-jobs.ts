@@ -1,0 +1,52 @@
+/** Finds the jobs of `defineJobs` that have messages but no target. The queues of a set of jobs are called `SET.JOB`. */
+import { type Bytes, successor } from "../../../bytes/bytes.ts";
+import { QUEUES_PREFIX, targetKey } from "../../../recipes/push/target-keys.ts";
+import { dueIn } from "../../../recipes/queues/queue-due.ts";
+import { queueKey } from "../../../recipes/queues/queue-keys.ts";
+import { keysUnder, oneKey, readOf } from "../../../recipes/requests.ts";
+import type { KeyRange } from "../../../store/command.ts";
+import type { V1Services } from "../framework/services.ts";
+
+export const UNDECLARED_JOB = "it is missing, so messages wait: run jobs.sync from a release that defines this job, or delete the queue";
+
+const JOB_QUEUE = /^([\w-]{1,100}\.)[\w-]{1,100}$/;
+/** Queues that are checked between two pauses. */
+const QUEUES_AT_ONCE = 50;
+
+/**
+ * Returns the queues with due messages that neither a target nor a consumer takes. Reads a few keys of each queue.
+ * @param declared the queues of declared jobs. Only their sets are searched, because other queues need no target.
+ */
+export async function findUndeclaredJobs(services: V1Services, declared: readonly string[]): Promise<string[]> {
+  const found: string[] = [];
+  let count = 0;
+  for (const prefix of new Set(declared.flatMap((queue) => JOB_QUEUE.exec(queue)?.[1] ?? []))) {
+    for (const queue of queuesUnder(services, prefix)) {
+      if (JOB_QUEUE.test(queue) && isUnattended(services, queue)) found.push(queue);
+      if (++count % QUEUES_AT_ONCE === 0) await services.scheduler.pause();
+    }
+  }
+  return found;
+}
+
+/** Yields percent-encoded names. */
+function* queuesUnder(services: V1Services, prefix: string): Generator<string> {
+  const all = keysUnder((QUEUES_PREFIX + prefix) as Bytes);
+  for (let key = firstKey(services, all); key !== undefined;) {
+    const slash = key.indexOf("/", QUEUES_PREFIX.length);
+    if (slash >= 0) yield key.slice(QUEUES_PREFIX.length, slash);
+    key = firstKey(services, { ...all, key: slash < 0 ? successor(key) : keysUnder(key.slice(0, slash + 1) as Bytes).end });
+  }
+}
+
+function isUnattended(services: V1Services, queue: string): boolean {
+  const has = (range: KeyRange): boolean => firstKey(services, range) !== undefined;
+  const expired = dueIn(queue, "f/", services.host);
+  const inFlight = { ...keysUnder(queueKey(queue, "f/")), key: expired.end };
+  if (has(oneKey(targetKey(queue))) || has(inFlight)) return false;
+  return [keysUnder(queueKey(queue, "i/")), dueIn(queue, "d/", services.host), expired].some(has);
+}
+
+function firstKey({ member }: V1Services, range: KeyRange): Bytes | undefined {
+  return member.store.range(readOf(range, { limit: 1, keysOnly: true, skipCount: true })).kvs[0]?.key;
+}
