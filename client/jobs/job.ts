@@ -94,6 +94,7 @@ export function job<Source extends events.SubscriptionSource>(
  * After `enqueue`, it is the time of the delivery.
  */
 export function job(options: JobOptions & JobSchedule, handler: JobHandler<{ scheduledAt: number }>): JobDefinition<void>;
+/** Splits the options into those of the target and those of the trigger. @throws QuorateError `badField` */
 export function job(
   options: JobOptions & JobSchedule & { input?: StandardSchema; on?: events.SubscriptionSource },
   handler: (context: never) => unknown,
