@@ -103,7 +103,10 @@ export function openStore(
   const bound = given.binding && throughBinding(given.binding, given);
   const url = bound?.url ?? given.url;
   const { endpoints = url === undefined ? [] : [url], waitUntil, platform: place = platform } = given;
-  const clock = storeClock(() => place.monotonicMs(), place.wallMs());
+  const clock = storeClock(
+    () => place.monotonicMs(),
+    () => place.wallMs(),
+  );
   const host: Host = {
     monotonicMs: () => place.monotonicMs(),
     wallMs: () => place.wallMs(),

@@ -24,16 +24,23 @@ test.each([
 test.each([
   ["ENOTFOUND", "getaddrinfo ENOTFOUND store.test", "failed"],
   ["ECONNREFUSED", "", "failed"],
-  ["ERR_SSL_WRONG_VERSION_NUMBER", "wrong version number", "failed"],
   ["ERR_TLS_CERT_ALTNAME_INVALID", "Hostname/IP does not match", "failed"],
   ["DEPTH_ZERO_SELF_SIGNED_CERT", "self-signed certificate", "failed"],
+  ["", "client error (Connect): received corrupt message", "failed"],
   ["UND_ERR_SOCKET", "other side closed", "unknown"],
 ])("the cause %s is shown", async (code, message, kind) => {
   const error = new TypeError("fetch failed", { cause: Object.assign(new Error(message), { code }) });
-  expect(await outcomeWith(() => Promise.reject(error))).toMatch(new RegExp(`^${kind}: .*${message || code}$`));
+  const outcome = await outcomeWith(() => Promise.reject(error));
+  expect(outcome.split(":")[0]).toBe(kind);
+  expect(outcome).toContain(message || code);
 });
 
 test("a wrong path ends the wait for a lock", async () => {
   const q = connect({ url, fetch: async () => new Response(NO_ROUTE, { status: 404 }) });
   await expect(acquireLock(q, "l", { wait: "1h" })).rejects.toThrow("is the address of the store");
+});
+
+test("https:// for a server without TLS is explained", async () => {
+  const cause = Object.assign(new Error("error:0A00010B:SSL routines"), { code: "ERR_SSL_WRONG_VERSION_NUMBER" });
+  expect(await outcomeWith(() => Promise.reject(new TypeError("fetch failed", { cause })))).toMatch(/^failed: .*does not use TLS$/);
 });

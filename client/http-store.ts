@@ -311,7 +311,8 @@ function coversEarlierAttempts({ reason }: QuorateError, key: string | undefined
 }
 
 /** How Node, Deno and Bun report that there was no connection. Other hosts do not report it. */
-const NO_CONNECTION = /ECONNREFUSED|ENOTFOUND|EAI_AGAIN|EHOSTUNREACH|ENETUNREACH|CONNECT_TIMEOUT|Connection ?[Rr]efused/;
+const NO_CONNECTION =
+  /ECONNREFUSED|ENOTFOUND|EAI_AGAIN|EHOSTUNREACH|ENETUNREACH|CONNECT_TIMEOUT|Connection ?[Rr]efused|client error \(Connect\)/;
 /** Codes of a failed TLS handshake: the server speaks plain HTTP, or its certificate is not valid for the address. */
 const NO_HANDSHAKE = /WRONG_VERSION_NUMBER|CERT_ALTNAME|CERT_HAS_EXPIRED|SELF_SIGNED_CERT|UNABLE_TO_(GET_ISSUER|VERIFY_LEAF)/;
 

@@ -7,7 +7,10 @@ const date = (ms: number): Headers => new Headers({ date: new Date(ms).toUTCStri
 describe("StoreClock", () => {
   test("is this machine's clock until the first response", () => {
     let mono = 5_000;
-    const clock = storeClock(() => mono, HOUR);
+    const clock = storeClock(
+      () => mono,
+      () => HOUR + mono - 5_000,
+    );
     mono += 250;
     expect(clock.nowMs()).toBe(HOUR + 250);
     const nothings: Record<string, string>[] = [{}, { date: "" }, { date: "yesterday" }, { "quorate-time": "noon" }];
@@ -19,7 +22,10 @@ describe("StoreClock", () => {
     let mono = 0;
     // The store is three hours and 637 ms ahead.
     const store = (): number => mono + 3 * HOUR + 637;
-    const clock = storeClock(() => mono, 0);
+    const clock = storeClock(
+      () => mono,
+      () => 0,
+    );
     const errors: number[] = [];
     for (const [delayMs, tripMs] of [
       [0, 400],
@@ -44,7 +50,10 @@ describe("StoreClock", () => {
   test("is accurate to the round-trip time, if the response has milliseconds", () => {
     let mono = 0;
     const store = (): number => mono + 3 * HOUR + 637.4;
-    const clock = storeClock(() => mono, 0);
+    const clock = storeClock(
+      () => mono,
+      () => 0,
+    );
     for (const tripMs of [400, 20, 10, 90]) {
       const sentMs = mono;
       mono += tripMs / 4;
@@ -56,7 +65,10 @@ describe("StoreClock", () => {
   });
 
   test("follows a clock that was adjusted", () => {
-    const clock = storeClock(() => 0, HOUR);
+    const clock = storeClock(
+      () => 0,
+      () => HOUR,
+    );
     clock.learn(date(HOUR), 0, "http://store.test");
     clock.learn(date(5 * HOUR), 0, "http://store.test");
     expect(Math.abs(clock.nowMs() - 5 * HOUR)).toBeLessThanOrEqual(500);

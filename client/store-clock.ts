@@ -23,21 +23,28 @@ export interface StoreClock {
 }
 
 /** @param wallMs this machine's clock, used until the first response arrives */
-export function storeClock(monotonicMs: () => number, wallMs: number): StoreClock {
+export function storeClock(monotonicMs: () => number, wallMs: () => number): StoreClock {
   /** Bounds of the difference between the store's clock and the monotonic one. */
-  let low = wallMs - monotonicMs();
-  let high = low;
+  let bounds: readonly [low: number, high: number] | undefined;
+  // Not read in advance: Next.js with `cacheComponents` fails a build that calls `Date.now()` before a page's first request.
+  const currentBounds = (): readonly [number, number] => {
+    if (bounds) return bounds;
+    const local = wallMs() - monotonicMs();
+    return (bounds = [local, local]);
+  };
   const clock: StoreClock = {
-    nowMs: () => Math.round(monotonicMs() + (low + high) / 2),
+    nowMs: () => {
+      const [low, high] = currentBounds();
+      return Math.round(monotonicMs() + (low + high) / 2);
+    },
     learn: (headers, sentMs, url) => {
       const time = headers.get("quorate-time");
       const reported = time === null ? Date.parse(headers.get("date") ?? "") : Number(time);
       if (Number.isNaN(reported)) return;
       clocksByUrl.set(url, clock);
       const [least, most] = [reported - monotonicMs(), reported + (time === null ? DATE_RESOLUTION_MS : 1) - sentMs];
-      low = Math.max(low, least);
-      high = Math.min(high, most);
-      if (low > high) [low, high] = [least, most];
+      const [low, high] = currentBounds();
+      bounds = low > most || high < least ? [least, most] : [Math.max(low, least), Math.min(high, most)];
     },
   };
   return clock;

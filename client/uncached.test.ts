@@ -2,6 +2,7 @@
 import { afterEach, describe, expect, test, vi } from "vitest";
 import { type Fetch, connect } from "./client.ts";
 import { edgeReplica } from "./edge.ts";
+import { platform } from "./host.ts";
 import { revokeToken } from "./tokens.ts";
 
 const url = "http://store.test";
@@ -43,4 +44,11 @@ test.each<[string, (fail: () => Promise<never>) => Promise<unknown>]>([
   const fail = vi.fn<() => Promise<never>>(() => Promise.reject(error));
   await expect(call(fail)).rejects.toBe(error);
   expect(fail).toHaveBeenCalledOnce();
+});
+
+test("a read needs no wall clock before its request, which Next.js forbids with cacheComponents", async () => {
+  const wallMs = vi.fn<() => number>(() => 0);
+  const q = connect({ url, platform: { ...platform, wallMs }, fetch: async () => new Response("", { status: 403 }) });
+  await expect(q.kv.get("a")).rejects.toThrow("denied access");
+  expect(wallMs).not.toHaveBeenCalled();
 });

@@ -116,7 +116,8 @@ function textOf(cause: unknown): string {
   if (!(cause instanceof Error)) return String(cause);
   // Node's `fetch` has the reason in `cause`, which has only a code if several addresses were tried.
   if (cause.message === "fetch failed" && cause.cause) return textOf(cause.cause).trim();
-  return cause.message || String((cause as { readonly code?: unknown }).code ?? cause);
+  const { code = cause.name } = cause as { readonly code?: string };
+  return code === "ERR_SSL_WRONG_VERSION_NUMBER" ? "the server does not use TLS" : cause.message || `${code}`;
 }
 
 // ---- key-value requests: the texts are etcd's
