@@ -34,6 +34,7 @@ export const LATER_FORMATS: Readonly<Record<string, string>> = {
   b3af6ee9: "the founding time of the cluster in the metadata of members",
   f92c07ba: "generations of tokens",
   cbcbf09d: "cluster IDs in the directory of a Worker",
+  c2d6415c: "the protocol of targets",
 };
 
 /** For the names of tests that need an earlier release. */
