@@ -34,7 +34,12 @@ export const LEASE_CHECKPOINT_SCAN_MS = 60_000;
 export const LEASE_SCAN_BATCH = 5_000;
 /** Maximum number of leases in one checkpoint command. */
 export const LEASE_CHECKPOINT_BATCH = 1_000;
-/** Take a snapshot after this many bytes of log, whatever the number of entries. Hosts with little memory choose less. */
+/**
+ * A restart reads the whole log since the last snapshot into memory. So that log may have `TIMES` the size of the snapshot, but at least
+ * `BYTES_MIN`, below which snapshots would cost more than they save.
+ */
+export const LOG_PER_SNAPSHOT = { TIMES: 2, BYTES_MIN: 32 * 1024 * 1024 } as const;
+/** Take a snapshot after at most this many bytes of log, whatever the number of entries. Hosts with little memory choose less. */
 export const SNAPSHOT_LOG_BYTES = 512 * 1024 * 1024;
 /**
  * Without a backoff, a large store under load would write snapshots continuously, and never free compacted data. After a snapshot that took

@@ -22,7 +22,7 @@ export interface ReplicaOptions {
   readonly tickMs: number;
   /** Take a snapshot after this many entries. */
   readonly snapshotEntries: number;
-  /** Take a snapshot after this many bytes of log, whatever the number of entries. Default: `SNAPSHOT_LOG_BYTES`. */
+  /** Take a snapshot after at most this many bytes of log, whatever the number of entries. Default: `SNAPSHOT_LOG_BYTES`. */
   readonly snapshotLogBytes?: number;
   /** Maximum space for keys and values in bytes. */
   readonly quotaBytes: number;

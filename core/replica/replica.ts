@@ -420,7 +420,7 @@ export class Replica implements Member {
     if (header.index !== meta.index) throw new InvariantError(`the snapshot at index ${meta.index} contains the state at ${header.index}`);
     this.#appliedIndex = meta.index;
     this.#appliedTerm = meta.term;
-    this.#snapshots.restored();
+    this.#snapshots.restored(meta.size);
     this.#time.restored();
     this.#notifying.run(); // notify watchers now; the next entry may take a while
   }

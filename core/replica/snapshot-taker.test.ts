@@ -7,19 +7,19 @@ const ENTRIES_MAX = 100;
 const BYTES_MAX = 10_000;
 
 /** A taker whose last snapshot has just ended. @param tookMs how long that took */
-async function afterSnapshot(tookMs: number) {
+async function afterSnapshot(tookMs: number, { size = 0, bytesMax = BYTES_MAX, entriesMax = ENTRIES_MAX } = {}) {
   let now = 0;
   const snapshot = async () => {
     now += tookMs;
-    return { size: 0 };
+    return { size };
   };
   const taker = new SnapshotTaker({
     consensus: { snapshot } as unknown as Consensus,
     store: new StateMachine({ quotaBytes: 1e6 }),
     clock: { monotonicMs: () => now, wallMs: () => now },
     pause: () => Promise.resolve(),
-    entriesMax: ENTRIES_MAX,
-    bytesMax: BYTES_MAX,
+    entriesMax,
+    bytesMax,
     position: () => ({ clusterId: "1", index: 1, term: 1 }),
     throwIfStopped: () => {},
     onTaken: () => {},
@@ -48,6 +48,19 @@ describe("the next snapshot", () => {
   test("waits for four times the entries at most", async () => {
     const { isDueAfter } = await afterSnapshot(1_000);
     expect([isDueAfter({ entries: 4 * ENTRIES_MAX - 1 }), isDueAfter({ entries: 1 })]).toEqual([false, true]);
+  });
+
+  test.each([
+    [1, 32],
+    [20, 40],
+  ])("of a state of %i MiB is due after %i MiB of log, so that a restart replays little", async (stateMib, logMib) => {
+    const { isDueAfter } = await afterSnapshot(1_000, { size: stateMib * 2 ** 20, bytesMax: 2 ** 29 });
+    expect([logMib - 1, 1].map((entries) => isDueAfter({ entries, bytes: 2 ** 20 }))).toEqual([false, true]);
+  });
+
+  test("is never due on a host without a log", async () => {
+    const { isDueAfter } = await afterSnapshot(0, { entriesMax: Infinity });
+    expect(isDueAfter({ entries: 1, bytes: BYTES_MAX })).toBe(false);
   });
 
   test("does not wait if the log has used up its memory", async () => {

@@ -8,7 +8,7 @@ import type { StateWriter } from "../store/snapshot/snapshot.ts";
 import type { StateMachine } from "../store/state-machine.ts";
 import type { Clock } from "./clock-port.ts";
 import type { Consensus } from "./consensus-port.ts";
-import { SNAPSHOT_BACKOFF } from "./limits.ts";
+import { LOG_PER_SNAPSHOT, SNAPSHOT_BACKOFF } from "./limits.ts";
 import { type FrozenState, writeForMembers } from "../store/snapshot/state-snapshots.ts";
 
 export interface SnapshotTakerOptions {
@@ -17,9 +17,9 @@ export interface SnapshotTakerOptions {
   readonly clock: Clock;
   /** Yields to the event loop. Called between slices. */
   readonly pause: () => Promise<void>;
-  /** Take a snapshot after this many entries; see also `SNAPSHOT_BACKOFF`. */
+  /** Take a snapshot after this many entries; see also `SNAPSHOT_BACKOFF`. Infinity: the host has no log, and takes none. */
   readonly entriesMax: number;
-  /** Take a snapshot after this many bytes of log. */
+  /** Take a snapshot after this many bytes of log, or fewer if the state is small: see `LOG_PER_SNAPSHOT`. */
   readonly bytesMax: number;
   /** Identifies the current state: the cluster, and the last applied entry. */
   readonly position: () => { readonly clusterId: string; readonly index: Index; readonly term: Term };
@@ -33,6 +33,8 @@ export class SnapshotTaker {
   readonly #options: SnapshotTakerOptions;
   #entries = 0;
   #bytes = 0;
+  /** Size of the last snapshot. */
+  #snapshotBytes = 0;
   /** On the monotonic clock. */
   #backoffUntil = -Infinity;
   #running: Promise<void> | null = null;
@@ -47,8 +49,9 @@ export class SnapshotTaker {
     this.#bytes += data.length;
   }
 
-  /** Restarts counting, because the state is that of a snapshot. */
-  restored(): void {
+  /** Restarts counting, because the state is that of a snapshot of this size. */
+  restored(snapshotBytes: number): void {
+    this.#snapshotBytes = snapshotBytes;
     this.#entries = 0;
     this.#bytes = 0;
   }
@@ -56,7 +59,9 @@ export class SnapshotTaker {
   /** Whether enough entries or bytes were applied since the last snapshot. */
   get isDue(): boolean {
     const { entriesMax, bytesMax, clock } = this.#options;
-    if (this.#bytes >= bytesMax || this.#entries >= entriesMax * SNAPSHOT_BACKOFF.ENTRIES_TIMES) return true;
+    if (entriesMax === Infinity) return false;
+    const proportionalBytes = Math.max(LOG_PER_SNAPSHOT.BYTES_MIN, LOG_PER_SNAPSHOT.TIMES * this.#snapshotBytes);
+    if (this.#bytes >= Math.min(bytesMax, proportionalBytes) || this.#entries >= entriesMax * SNAPSHOT_BACKOFF.ENTRIES_TIMES) return true;
     return this.#entries >= entriesMax && clock.monotonicMs() >= this.#backoffUntil;
   }
 
@@ -76,7 +81,7 @@ export class SnapshotTaker {
     const { index, term } = position();
     if (index === 0) return;
     const [entries, bytes] = [this.#entries, this.#bytes];
-    this.restored();
+    this.restored(this.#snapshotBytes);
     const began = clock.monotonicMs();
     // Freeze the state before the first await. Otherwise commands applied in the meantime would be in the snapshot, and would be applied
     // again from the log.
@@ -85,6 +90,7 @@ export class SnapshotTaker {
     const frozen = store.freeze(position());
     try {
       const meta = await consensus.snapshot({ index, term, id: `${term}-${index}` }, this.#chunksOf(frozen, writeForMembers));
+      this.#snapshotBytes = meta.size;
       const millis = Math.round(clock.monotonicMs() - began);
       if (millis >= SNAPSHOT_BACKOFF.MS_MIN) this.#backoffUntil = began + millis * (1 + SNAPSHOT_BACKOFF.TIMES);
       onTaken({ index, bytes: meta.size, millis });
