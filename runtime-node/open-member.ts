@@ -16,6 +16,7 @@ import type { QueueMeters } from "../core/flow/queue-meter.ts";
 import { type BackupRecord, withRecord } from "./backup/backup-record.ts";
 import type { CleanupStack } from "./cleanup-stack.ts";
 import { refuseEtcdDirectory } from "./cluster/etcd-directory.ts";
+import { ADDRESS_CHECK_MS, LearnerAddress } from "./cluster/learner-address.ts";
 import { ownFacts } from "./cluster/member-facts.ts";
 import { consensusOf } from "./cluster/own-consensus.ts";
 import { refuseOtherDirectory } from "./cluster/own-directory.ts";
@@ -76,7 +77,10 @@ export async function openMember(settings: Settings, limits: MemberLimits, logge
       version,
       directory,
       slowestWriteMs: () => measures.slowestWrite.value * 1_000,
-      status: () => replica.status(),
+      status: () => {
+        const status = replica.status();
+        return { ...status, problems: [...status.problems, ...address.problems] };
+      },
       certificates: () => certificatesInUse(security),
     });
   /** Set if backups are scheduled. */
@@ -101,6 +105,7 @@ export async function openMember(settings: Settings, limits: MemberLimits, logge
     facts: async () => withRecord({ ...(await facts()), jobProblems: jobProblems() }, backupRecord()),
     logReserve: () => storage.reserve(),
   });
+  const address: LearnerAddress = new LearnerAddress({ settings, consensus, transport, replica, logger });
   try {
     await replica.start();
   } catch (error) {
@@ -119,6 +124,7 @@ export async function openMember(settings: Settings, limits: MemberLimits, logge
   cleanup.defer(measurePauses(pauses));
   const tickMs = Math.min(TICKER_MS, settings["heartbeat-interval"]);
   cleanup.defer((tickMs < TICKER_MS ? every : onTick)(tickMs, () => replica.tick()));
+  cleanup.defer(onTick(ADDRESS_CHECK_MS, () => void address.check()));
   const keepAlive = setInterval(() => {}, DAY_MS); // the other timers do not keep the process running
   cleanup.defer(() => clearInterval(keepAlive));
 

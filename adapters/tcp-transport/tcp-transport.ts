@@ -255,6 +255,11 @@ export class TcpTransport implements Transport {
     }));
   }
 
+  /** Whether a connection that this peer has opened is in use. */
+  isDialledBy(id: NodeId): boolean {
+    return this.#callers.has(id);
+  }
+
   /** Round-trip times in seconds, by peer. */
   roundTrips(): (readonly [peer: NodeId, seconds: Histogram])[] {
     return [...this.#peers].map(([id, { roundTrips }]) => [id, roundTrips] as const);

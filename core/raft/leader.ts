@@ -255,8 +255,10 @@ function catchUpRound(state: RaftState, progress: Progress): void {
   beginRound(state, progress);
 }
 
-/** Whether a learner can become a voter without delaying commits. */
+/** Whether a learner can become a voter: it can be dialled, and would not delay commits. */
 export function isCaughtUp(state: RaftState, progress: Progress): boolean {
+  // Its own connection is enough to replicate, but two voters that cannot be dialled could not reach each other.
+  if (currentConfig(state).learners.includes(progress.id) && state.options.canDial?.(progress.id) === false) return false;
   const near = progress.match >= state.log.last - state.limits.learnerMaxLag;
   return (
     near && progress.state === "replicate" && isAround(progress) && !progress.amnesiac && progress.roundTicks <= state.limits.electionTicks

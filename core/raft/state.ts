@@ -33,6 +33,8 @@ export interface Options {
   /** 0 to 100, usually 100. A member with priority p waits (100 - p) % of the election timeout longer before it campaigns. */
   readonly priority: number;
   readonly restored: Restored;
+  /** Whether this node can open a connection to a learner, which is not promoted otherwise. Default: true. Must not call the node. */
+  readonly canDial?: (id: NodeId) => boolean;
   /** Receives every state transition, synchronously. Must not call the node. */
   readonly trace?: (event: TraceEvent) => void;
 }

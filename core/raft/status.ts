@@ -17,7 +17,7 @@ export interface PeerStatus {
   /** Number of unacknowledged appends. */
   readonly inflight: number;
   readonly amnesiac: boolean;
-  /** A learner that can become a voter without delaying commits. */
+  /** A learner that can become a voter: it can be dialled, and would not delay commits. */
   readonly caughtUp: boolean;
 }
 

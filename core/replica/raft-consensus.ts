@@ -210,6 +210,7 @@ export class RaftConsensus implements Consensus {
       preVote: true,
       checkQuorum: true,
       priority: 100,
+      canDial: (id) => this.#transport.stats().some(({ peer, connected }) => peer === id && connected),
       restored: {
         hard,
         snapshot: recovered.snapshot,

@@ -87,7 +87,8 @@ async function findNotEmpty({ initialCluster, name, fetchMembers }: BootstrapOpt
   return results.flatMap((result, at) => (result.status === "fulfilled" && result.value.clusterId === NO_CLUSTER ? [] : others[at]!.name));
 }
 
-function connect({ settings, rootPassword }: JoinOptions): Promise<Cluster> {
+/** Opens a client for the URLs in `--join`. @throws ConfigError for unusable TLS files or incomplete credentials */
+export function connect({ settings, rootPassword }: Pick<JoinOptions, "settings" | "rootPassword">): Promise<Cluster> {
   const client = readClientSettings({ endpoints: settings.join!.join() }, process.env);
   if (client.login !== undefined && client.login.password === undefined)
     throw new ConfigError("--join needs the password of QUORATE_USER in QUORATE_PASSWORD");
@@ -107,7 +108,8 @@ async function fetchBeginning(bootstrap: BootstrapOptions, registration: Registr
   }
 }
 
-function isDenied({ code, reason }: QuorateError): boolean {
+/** Whether the cluster has refused the credentials, or their absence. */
+export function isDenied({ code, reason }: QuorateError): boolean {
   return code === "permissionDenied" || code === "unauthenticated" || reason === "authFailed" || reason === "userEmpty";
 }
 

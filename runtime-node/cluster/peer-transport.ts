@@ -11,7 +11,8 @@ import type { PeerLog } from "./peer-log.ts";
 /** Bandwidth limit for sending one snapshot to a peer, so that heartbeats and log entries are not delayed. */
 const SNAPSHOT_BYTES_PER_SECOND = 100 * 1024 * 1024;
 
-const DEFAULT_LISTEN = ["http://localhost:2380"];
+/** Where a member listens for peers, and what it advertises, unless the settings say otherwise. */
+export const DEFAULT_PEER_URLS: readonly string[] = ["http://localhost:2380"];
 
 export interface PeerIdentity {
   readonly clusterId: () => string;
@@ -31,7 +32,7 @@ export interface PeerConnections {
 
 export function peerTransport(settings: Settings, identity: PeerIdentity, log: PeerLog, connections: PeerConnections): TcpTransport {
   const { tls, connectionsMax } = connections;
-  const urls = settings["listen-peer-urls"] ?? DEFAULT_LISTEN;
+  const urls = settings["listen-peer-urls"] ?? DEFAULT_PEER_URLS;
   return new TcpTransport({
     ...identity,
     urls: () => settings["initial-advertise-peer-urls"],
