@@ -147,7 +147,8 @@ async function explainTimeout(cluster: Cluster, error: QuorateError): Promise<st
 /** Advice to append to an error whose own text does not say how to fix it. */
 function adviceFor(error: Error): string {
   if (isQuorateError(error) && error.details["outcome"] === "unknown") return ". The request may or may not have been applied";
-  if (/user name is empty|no credentials were sent/.test(error.message)) return ": authenticate with --user NAME:PASSWORD or --token";
+  if (/user name is empty|no credentials were sent|needs a login/.test(error.message))
+    return ": authenticate with --user NAME:PASSWORD or --token";
   if (/ECONNREFUSED|ENOTFOUND/.test(error.message)) return ". Check that the member is running and that --endpoints has its address";
   return error.message.includes("HTTP request to an HTTPS server") ? " Use https:// in --endpoints" : "";
 }

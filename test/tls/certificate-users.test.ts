@@ -8,7 +8,7 @@ import { ETCDCTL } from "../helpers/etcdctl.ts";
 import { freePort } from "../helpers/free-port.ts";
 import { runCommand } from "../helpers/run-command.ts";
 import { etcdVersion, startEtcd } from "../helpers/start-etcd.ts";
-import { startQuorate } from "../helpers/start-quorate.ts";
+import { QUORATE_SCRIPT, peerPortFlags, startQuorate } from "../helpers/start-quorate.ts";
 import type { ServerProcess } from "../helpers/start-server.ts";
 import { tempDir } from "../helpers/temp-dir.ts";
 
@@ -101,6 +101,21 @@ describe.skipIf(!hasOpenssl() || etcdVersion() === undefined).each(SIDES)("certi
     expect(await post("kv/put", put, "-H", "Authorization: wrong")).toContain("invalid auth token");
     const [, token] = /"token":"(.+?)"/.exec(await post("auth/authenticate", { name: "bob", password: "pw" }))!;
     expect(await post("kv/put", put, "-H", `Authorization: ${token}`)).toContain("permission denied");
+  });
+
+  test("an administrator with only a certificate is told to log in", async () => {
+    const { cert, key } = keysOf("root");
+    const variables = [`QUORATE_CACERT=${authority.cert}`, `QUORATE_CERT=${cert}`, `QUORATE_KEY=${key}`];
+    const refusalOf = async (...args: string[]): Promise<string> => {
+      const { code, stdout, stderr } = await runCommand("env", [...variables, process.execPath, QUORATE_SCRIPT, ...args]);
+      expect(code).not.toBe(0);
+      return stdout + stderr;
+    };
+    const command = side === "etcd" ? ["member", "list"] : ["app", "create", "shop"];
+    expect(await refusalOf(...command, "--endpoints", url)).toMatch(/needs a login.*--user/);
+    if (side === "etcd") return;
+    const own = ["--data-dir", tempDir("joining"), "--listen-client-urls", "http://127.0.0.1:0", ...(await peerPortFlags())];
+    expect(await refusalOf("serve", ...own, "--join", url)).toMatch(/QUORATE_PASSWORD.*needs a login/);
   });
 
   // etcd has separate users for v2, so this cannot be compared.
