@@ -57,6 +57,7 @@ const SETTINGS = {
       .optional()
       .describe(
         "Client URLs of a cluster to which this member adds itself while it has no data, replacing its former self after a lost disk. " +
+          "A member with the data of another cluster refuses to start. " +
           "Credentials and certificates come from the variables of the client commands, or from ETCD_ROOT_PASSWORD.",
       ),
     "initial-cluster": text("MEMBERS", "NAME=URL,NAME=URL… with this member's --name and --initial-advertise-peer-urls among them")
