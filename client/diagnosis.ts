@@ -18,11 +18,23 @@ type Verdict = Pick<Incident, "state" | "summary" | "since" | "works" | "next">;
 /** The alert `QuorateCertificateExpiresSoon` uses the same period. */
 const CERTIFICATE_DAYS_MIN = 14;
 const DAY_MS = 86_400_000;
+/** The default tolerance of `verifyDelivery`. */
+const CLOCK_MINUTES_MAX = 5;
 const SEVERITY: Readonly<Record<IncidentState, number>> = { ok: 0, warning: 1, bad: 2 };
 const LIST = new Intl.ListFormat("en");
 
+/** The verdict for endpoints that do not share their data. */
+export const SEPARATE_CLUSTERS: Verdict = {
+  state: "bad",
+  summary: "The endpoints belong to different clusters.",
+  works: "Each has its own data, so a lock can be granted once in each.",
+  next: [
+    "Correct the endpoints. If they should be one cluster, choose the one whose data to keep, stop the other servers, move their data directories away, and start them with `--join`.",
+  ],
+};
+
 /**
- * Combines the reports of the members of one cluster.
+ * Combines the reports of the members.
  * @param reports at least one; of several by the same member, the first counts
  */
 export function diagnose(reports: readonly Incident[]): Diagnosis {
@@ -30,6 +42,8 @@ export function diagnose(reports: readonly Incident[]): Diagnosis {
   const serving = views.filter(serves);
   const hasQuorum = serving.length > 0;
   const [worst] = (hasQuorum ? serving : views).toSorted((a, b) => SEVERITY[b.state] - SEVERITY[a.state] || reached(b) - reached(a));
+  if (reports.some((one) => reports.some((other) => areSeparate(one, other))))
+    return withVerdict({ ...worst!, hasQuorum, isPartitioned: false }, SEPARATE_CLUSTERS);
   const running = runningMembers(views);
   const cut = views.filter(({ members }) => members.some(({ id, reachable }) => !reachable && running.has(id)));
   const isPartitioned = cut.length > 0;
@@ -45,6 +59,14 @@ export function diagnose(reports: readonly Incident[]): Diagnosis {
 export function withVerdict<T extends Incident>(report: T, { state, summary, since, works, next }: Verdict): T {
   const { since: _, ...details } = report;
   return { ...details, state, summary, works, next, ...(since === undefined ? {} : { since }) } as T;
+}
+
+/** Servers that were founded with the same settings have the same IDs, but have started at different times. */
+function areSeparate(one: Incident, other: Incident): boolean {
+  const [first, second] = [one, other].map(({ members, seenBy }) => members.find(({ id }) => id === seenBy));
+  if (first === undefined || second === undefined) return false; // it is joining, or was removed
+  if (first.id === second.id) return first.startedAt !== second.startedAt;
+  return !one.members.some(({ id }) => other.members.some((member) => member.id === id));
 }
 
 const reached = ({ members }: Incident): number => members.filter(({ reachable }) => reachable).length;
@@ -88,7 +110,7 @@ function partition({ widest, worst, views, cut, running }: Partition): Verdict {
   const { name, problem } = missedIn(cut[0]!)[0]!;
   const reason = problem === undefined ? "" : ` For ${name}, ${reporterOf(cut[0]!)} reports: ${problem}.`;
   const next = [
-    `Repair the network between the members: check firewalls, routes, DNS and the certificates of their peer URLs.${reason}`,
+    `Repair the network between the members: check --initial-advertise-peer-urls, firewalls, routes, DNS and the certificates of their peer URLs.${reason}`,
     ...(down.length === 0
       ? []
       : [
@@ -163,4 +185,24 @@ export function certificateLines(view: Incident): readonly IncidentLine[] {
     state: "ok",
     found: `the first to expire, in --${setting} of member ${name}, is ${found}`,
   }));
+}
+
+/** A line for each member whose clock is so far from the caller's that deliveries fail. Members cannot notice an error that they share. */
+export function farClockLines({ members, time, receivedAt }: Incident): readonly IncidentLine[] {
+  if (time === undefined || receivedAt === undefined) return [];
+  return members.flatMap(({ name, aheadMs }): IncidentLine[] => {
+    const minutes = aheadMs === undefined ? 0 : (time + aheadMs - receivedAt) / 60_000;
+    if (Math.abs(minutes) < CLOCK_MINUTES_MAX) return [];
+    const found =
+      `${Math.round(Math.abs(minutes))} minutes ${minutes > 0 ? "ahead of" : "behind"} this machine. With a wrong clock on the leader, ` +
+      "receivers refuse deliveries with 401, and schedules run at the wrong time. Synchronise both clocks with NTP";
+    return [{ what: `clock of member ${name}`, state: "bad", found }];
+  });
+}
+
+/** A line for what the verdict does not cover, if there is anything. */
+export function uncheckedLines({ members, unchecked = members.map(({ name }) => name) }: Incident): readonly IncidentLine[] {
+  if (unchecked.length === 0) return [];
+  const found = `not checked for ${LIST.format(unchecked)}: a member runs an earlier release, or did not report in time`;
+  return [{ what: "settings and limits", state: "warning", found }];
 }

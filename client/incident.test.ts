@@ -47,7 +47,7 @@ test("each finding stays on one line, whatever characters names contain", () => 
     `warning cluster: b cannot be reached from a. This began at ${AT}. Everything works. Start b.`,
     "bad alarm of member b: NOSPACE",
     "warning member a: leader, version 0.1.0, 3 log entries behind, 1 MiB allocated on disk, 2,048 MiB free, writes took up to 12 ms, clock 5.0 s behind; the disk hangs",
-    `warning member b: not reachable since ${AT}: refused`,
+    `bad member b: not reachable since ${AT}: refused`,
     "ok member c: follower",
     `warning service api/1\ufffd2: critical: timeout since ${AT}`,
     "warning more: 2 other instances fail",

@@ -48,6 +48,10 @@ export interface Incident {
   readonly expiringApps?: readonly { readonly name?: string; readonly expiresAt: number }[];
   /** When the upgrade hold ends, in milliseconds since 1970. Absent once the upgrade is complete. */
   readonly upgradeHoldEndsAt?: number;
+  /** Names of reachable members that did not report their settings, backups and leases. */
+  readonly unchecked?: readonly string[];
+  /** When the report arrived, by the caller's clock. The caller adds it. */
+  readonly receivedAt?: number;
   readonly seenBy: string;
   readonly time?: number;
   readonly version: string;
@@ -126,7 +130,8 @@ export function incidentLines(incident: Incident): readonly IncidentLine[] {
     })),
     ...namespaceAlarms.map(({ namespace, alarm, since }) => ({
       what: namespace === undefined ? "alarm of a namespace" : `alarm of namespace ${namespace}`,
-      state: "warning" as const,
+      // CORRUPT is the intended state of a namespace after the cut-over of a mirror.
+      state: alarm === "nospace" ? ("bad" as const) : ("warning" as const),
       found: `${alarm.toUpperCase()}${began(since)}`,
     })),
     ...members.map((one) => {
@@ -152,13 +157,13 @@ export function incidentLines(incident: Incident): readonly IncidentLine[] {
       found: `${stalledText(kind, consumer, behind)}${began(since)}`,
     })),
     ...more(still, "consumers stand still"),
-    ...(jobs?.first ?? []).map((job) => ({ what: jobTitle(job), state: "warning" as const, found: job.problem })),
+    ...(jobs?.first ?? []).map((job) => ({ what: jobTitle(job), state: "bad" as const, found: job.problem })),
     ...more(jobs, "jobs have stopped or keep failing"),
     ...expiringAppLines(incident),
     ...upgradeHoldLines(incident),
     ...namespaceJobs.map(({ namespace, count }) => ({
       what: `namespace ${namespace}`,
-      state: "warning" as const,
+      state: "bad" as const,
       found: `${failingJobsText(count)}. For details, run quorate doctor --endpoints URL/ns/${namespace}`,
     })),
   ];
@@ -195,7 +200,7 @@ export function stalledText(kind: "queues" | "topics" | "config", consumer: stri
   return kind === "queues" ? `nobody takes its ${left}` : `${consumer} has ${left} left, and does not go on`;
 }
 
-const stateOf = ({ reachable, problem }: IncidentMember): IncidentState => (reachable && problem === undefined ? "ok" : "warning");
+const stateOf = ({ reachable, problem }: IncidentMember): IncidentState => (!reachable ? "bad" : problem === undefined ? "ok" : "warning");
 
 function memberText(member: IncidentMember): string {
   const { role, reachable, problem, since, version, lag = 0, diskBytes = 0, freeBytes, slowestWriteMs = 0, aheadMs = 0 } = member;

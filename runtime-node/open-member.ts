@@ -17,11 +17,12 @@ import { type BackupRecord, withRecord } from "./backup/backup-record.ts";
 import type { CleanupStack } from "./cleanup-stack.ts";
 import { refuseEtcdDirectory } from "./cluster/etcd-directory.ts";
 import { ADDRESS_CHECK_MS, LearnerAddress } from "./cluster/learner-address.ts";
-import { ownFacts } from "./cluster/member-facts.ts";
+import { leaseFacts, ownFacts } from "./cluster/member-facts.ts";
 import { consensusOf } from "./cluster/own-consensus.ts";
 import { refuseOtherDirectory } from "./cluster/own-directory.ts";
 import { compactionPolicy } from "./config/config.ts";
 import type { Settings } from "./config/settings.ts";
+import { sharedSettingsOf } from "./config/shared-settings.ts";
 import { signedTokensOf } from "./config/signed-tokens.ts";
 import { identitiesOf } from "./config/trusted-issuers.ts";
 import { ConnectionBuffers } from "../adapters/node-http/connections/connection-buffers.ts";
@@ -71,8 +72,10 @@ export async function openMember(settings: Settings, limits: MemberLimits, logge
   const peers = { tls: security.peerTls, connectionsMax: limits.descriptors.peers, logBytes: limits.shares.logBytes };
   const { consensus, transport, checkFounders } = consensusOf(settings, tracing.storage(storage), logger, peers, rootPassword);
   const version = packageVersion();
-  const facts = (): Promise<MemberFacts> =>
-    ownFacts({
+  const shared = sharedSettingsOf(settings);
+  const everyMs = parseDuration(settings["backup-every"])!;
+  const facts = async (): Promise<MemberFacts> => {
+    const own = await ownFacts({
       clock,
       version,
       directory,
@@ -83,6 +86,10 @@ export async function openMember(settings: Settings, limits: MemberLimits, logge
       },
       certificates: () => certificatesInUse(security),
     });
+    const record = backupRecord();
+    const backups = record && { backups: { succeededMs: record.succeededMs, attempts: record.attempts, everyMs } };
+    return { ...own, settings: shared, leases: leaseFacts(replica, limits.max.leases), ...backups };
+  };
   /** Set if backups are scheduled. */
   let backupRecord: () => BackupRecord | undefined = () => undefined;
   let jobProblems: () => readonly JobFact[] = () => [];

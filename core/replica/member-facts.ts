@@ -2,6 +2,7 @@
  * The diagnostics that a member returns for the peer request `{ facts: true }`, so that any member can report on all, even without a
  * leader. Older releases refuse the request.
  */
+import type { SharedSettings } from "./shared-settings.ts";
 
 /** The certificate that expires first in the file of a TLS setting. */
 export interface CertificateExpiry {
@@ -44,6 +45,12 @@ export interface MemberFacts {
   readonly fingerprintsHeaders?: boolean;
   /** What it has seen while it leads. Earlier releases omit it. */
   readonly jobProblems?: readonly JobFact[];
+  /** Earlier releases omit this and the following fields. */
+  readonly settings?: SharedSettings;
+  /** The leases of all stores, their limit, and the namespace that has the most, unless the default store has. */
+  readonly leases?: { readonly used: number; readonly max: number; readonly top?: { readonly namespace: string; readonly used: number } };
+  /** Once a scheduled backup was attempted: the time of the last success (0 if none), the attempts since then, and the interval. */
+  readonly backups?: { readonly succeededMs: number; readonly attempts: number; readonly everyMs: number };
 }
 
 const NUMBERS = ["clockMs", "startedAt", "raftIndex", "appliedIndex", "diskBytes", "slowestWriteMs"] as const;
@@ -52,7 +59,7 @@ const NUMBERS = ["clockMs", "startedAt", "raftIndex", "appliedIndex", "diskBytes
 export function parseMemberFacts(response: unknown): MemberFacts | undefined {
   if (typeof response !== "object" || response === null) return undefined;
   const facts = response as Partial<MemberFacts>;
-  const { version, problems, freeBytes, certificates = [], jobProblems = [] } = facts;
+  const { version, problems, freeBytes, certificates = [], jobProblems = [], settings, leases, backups } = facts;
   const isValid =
     typeof version === "string" &&
     Array.isArray(problems) &&
@@ -61,6 +68,9 @@ export function parseMemberFacts(response: unknown): MemberFacts | undefined {
     certificates.every(isExpiry) &&
     Array.isArray(jobProblems) &&
     jobProblems.every(isJobFact) &&
+    Object.values(settings ?? {}).every((value) => typeof value === "string") &&
+    (leases === undefined || [leases?.used, leases?.max].every(Number.isFinite)) &&
+    (backups === undefined || [backups?.succeededMs, backups?.attempts, backups?.everyMs].every(Number.isFinite)) &&
     [freeBytes ?? 0, ...NUMBERS.map((name) => facts[name])].every(Number.isFinite);
   return isValid ? { ...(facts as MemberFacts), freeBytes: freeBytes ?? null } : undefined;
 }

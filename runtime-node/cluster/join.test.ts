@@ -94,10 +94,11 @@ test("a member founds no second cluster if --initial-cluster leaves out a member
   await untilVoters("m0", "m1");
 });
 
-test("a wrong password and the name of another member are refused", async () => {
+test("a wrong password, the name of another member and missing settings are refused", async () => {
   const { start, untilVoters } = await prepare();
-  await start(0, ALONE);
+  await start(0, { ...ALONE, namespaces: ["*"] });
+  await expect(start(1)).rejects.toThrow("--namespaces is not set here, but * in the cluster");
   await expect(start(1, {}, "wrong")).rejects.toThrow("needs an administrator's credentials");
-  await expect(start(1, { name: "m0", "initial-cluster": undefined })).rejects.toThrow('already has the member "m0"');
+  await expect(start(1, { name: "m0", namespaces: ["*"], "initial-cluster": undefined })).rejects.toThrow('already has the member "m0"');
   await untilVoters("m0");
 });

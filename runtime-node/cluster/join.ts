@@ -14,6 +14,7 @@ import { ConfigError } from "../config/config-error.ts";
 import type { Settings } from "../config/settings.ts";
 import type { Logger } from "../observability/logger.ts";
 import { type BootstrapOptions, NO_CLUSTER, beginAsAdded, bootstrapMember } from "./bootstrap.ts";
+import { checkJoinSettings } from "./join-settings.ts";
 import { type PeerConnections, listenAsEmpty } from "./peer-transport.ts";
 import { type Registration, errJoinDelayed, registerMember } from "./register-member.ts";
 
@@ -51,6 +52,7 @@ export async function joinCluster(options: JoinOptions, known: Identity | null):
       }
       const cluster = await connect(options);
       try {
+        if (registration === undefined) await checkJoinSettings(cluster, settings, logger);
         registration = await registerMember(cluster, self, known ?? registration, logger);
         return await fetchBeginning(bootstrap, registration, known);
       } catch (error) {

@@ -3,6 +3,7 @@ import { statfs } from "node:fs/promises";
 import type { Clock } from "../../core/replica/clock-port.ts";
 import type { MemberStatus } from "../../core/replica/member.ts";
 import { type CertificateExpiry, type MemberFacts, type SeenFacts, parseMemberFacts } from "../../core/replica/member-facts.ts";
+import type { Replica } from "../../core/replica/replica.ts";
 import type { Transport } from "../../core/replica/transport-port.ts";
 
 /** A member that has not responded by then has no status. It may be suspended. */
@@ -34,6 +35,12 @@ export async function ownFacts({ clock, version, directory, slowestWriteMs, stat
     clockMs: clock.wallMs(),
     fingerprintsHeaders: true,
   };
+}
+
+/** See `MemberFacts.leases`. */
+export function leaseFacts(replica: Replica, max: number): NonNullable<MemberFacts["leases"]> {
+  const { name, store, isDefault } = replica.keyspaces().reduce((a, b) => (b.store.leaseCount() > a.store.leaseCount() ? b : a));
+  return { used: replica.usage.leases.used, max, ...(!isDefault && { top: { namespace: name, used: store.leaseCount() } }) };
 }
 
 /** @returns null if `statfs` fails or hangs */

@@ -20,6 +20,14 @@ const OPTIONS = new Set(["sign-method", "pub-key", "priv-key", "ttl"]);
  * @returns undefined for simple tokens @throws ConfigError for an invalid value or an unusable key
  */
 export async function signedTokensOf(text: string, wallMs: () => number): Promise<SignedTokens | undefined> {
+  const signing = signingOf(text);
+  if (signing === undefined) return undefined;
+  const { JwtTokens } = await import("../../adapters/jwt/jwt-tokens.ts");
+  return new JwtTokens({ ...signing, wallMs });
+}
+
+/** Parses the setting and reads its keys. See `signedTokensOf`. */
+export function signingOf(text: string): (Keys & { readonly algorithm: string; readonly ttlMs: number }) | undefined {
   const [kind, ...parts] = text.split(",");
   if (text === "simple") return undefined;
   if (kind !== "jwt") throw refusal(`is ${JSON.stringify(text)}; expected simple, or jwt,sign-method=METHOD,priv-key=FILE`);
@@ -40,8 +48,7 @@ export async function signedTokensOf(text: string, wallMs: () => number): Promis
   if (ttlMs === undefined || ttlMs < 1000)
     throw refusal(`has the ttl ${JSON.stringify(options.get("ttl"))}; expected at least one second, such as 5m`);
   const keys = algorithm.startsWith("HS") ? sharedSecret(options) : keyPair(options, algorithm);
-  const { JwtTokens } = await import("../../adapters/jwt/jwt-tokens.ts");
-  return new JwtTokens({ algorithm, ttlMs, wallMs, ...keys });
+  return { algorithm, ttlMs, ...keys };
 }
 
 const refusal = (why: string): ConfigError => new ConfigError(`--auth-token ${why}`);

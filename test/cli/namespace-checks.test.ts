@@ -53,7 +53,7 @@ test("a namespace that is nearly full and one with an alarm are named", async ()
   }
   const { stdout } = await quorate(one.url, "doctor");
   expect(stdout).toMatch(/^warning namespace large: uses 85% /m);
-  expect(stdout).toMatch(/^warning alarm of namespace shop: NOSPACE/m);
+  expect(stdout).toMatch(/^bad +alarm of namespace shop: NOSPACE/m);
   expect((await quorate(`${one.url}/ns/shop`, "endpoint status -w table")).stdout).toContain("alarm NOSPACE of member 2a");
 });
 

@@ -21,8 +21,8 @@ test("a follower reports a blocked schedule in its metrics and to doctor, until 
   await connectAll(shop).queue("reports").configure({ maxLength: 1 });
   expect(await put("/v1/schedules/often", { every: "1s", queue: "reports" })).toBe(true);
   await untilTrue(isCounted, { what: () => "the metric counts the schedule" });
-  expect(await doctor(url)).toContain("warning namespace shop: 1 job has stopped or keeps failing");
-  expect(await doctor(shop)).toMatch(/^warning schedule often: .*full/m);
+  expect(await doctor(url)).toContain("bad     namespace shop: 1 job has stopped or keeps failing");
+  expect(await doctor(shop)).toMatch(/^bad +schedule often: .*full/m);
 
   await fetch(`${shop}/v1/schedules/often`, { method: "DELETE" });
   await untilTrue(async () => !(await isCounted()), { what: () => "the problem is gone" });

@@ -1,6 +1,6 @@
 /** Problems that need attention, the worst first, each with a link to its page. */
 import { isQuorateError } from "../../../client/client.ts";
-import type { Diagnosis } from "../../../client/diagnosis.ts";
+import { type Diagnosis, farClockLines, uncheckedLines } from "../../../client/diagnosis.ts";
 import {
   type Incident,
   type IncidentJob,
@@ -88,7 +88,7 @@ function jobsProblems({ jobs, namespaceJobs = [] }: Partial<Incident>): readonly
     ...(unlisted === 0 ? [] : [{ tone: "bad", name: "Jobs", text: failingJobsText(jobs!.count), page: "incident" } as const]),
     ...(jobs?.first ?? []).map((job): Problem => ({ tone: "bad", name: jobTitle(job), text: job.problem, ...pageOfJob(job) })),
     ...namespaceJobs.map(({ namespace, count }): Problem => ({
-      tone: "warn",
+      tone: "bad",
       name: `namespace ${namespace}`,
       text: failingJobsText(count),
       page: "namespaces",
@@ -163,6 +163,8 @@ function clusterProblems({ members }: ClusterState, found: Diagnosis | undefined
   const problems: Problem[] = [];
   if (found !== undefined && found.state !== "ok")
     problems.push({ tone: found.state === "bad" ? "bad" : "warn", name: "Cluster", text: found.summary, page: "incident" });
+  for (const line of found === undefined ? [] : [...farClockLines(found), ...uncheckedLines(found)])
+    problems.push({ tone: line.state === "bad" ? "bad" : "warn", name: line.what, text: line.found, page: "incident" });
   if (silent.length > 0) {
     const text = `${silent.length === 1 ? "is" : "are"} not responding to this browser.`;
     problems.push({ tone: "warn", name: silent.map(({ name }) => name).join(", "), text, page: "incident" });

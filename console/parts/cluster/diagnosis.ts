@@ -66,7 +66,10 @@ async function readReports(signal: AbortSignal): Promise<readonly Incident[]> {
   const bounded = AbortSignal.any([signal, late.signal, AbortSignal.timeout(WAIT_MS)]);
   const urls = members.flatMap((member) => addressesOf(member, members).slice(0, 1));
   // The members' own URLs are useless to a browser behind a proxy or a tunnel.
-  const requests = [...new Set([STORE, ...urls])].map((at) => send<Incident>({ method: "GET", path: "/v1/incident?brief", at }, bounded));
+  const requests = [...new Set([STORE, ...urls])].map(async (at) => ({
+    ...(await send<Incident>({ method: "GET", path: "/v1/incident?brief", at }, bounded)),
+    receivedAt: Date.now(),
+  }));
   Promise.any(requests).then(
     () => setTimeout(() => late.abort(), OTHERS_MS),
     () => {},

@@ -1,8 +1,7 @@
 /** Checks the age of the last scheduled backup, by the metrics of a member. */
+import { BACKUP_INTERVALS_MAX } from "../../../core/api/v1/history/incident-setup.ts";
 import type { Finding } from "./finding.ts";
 
-/** As in the alert `QuorateBackupTooOld`. */
-const INTERVALS_MAX = 2;
 const ADVICE = 'Search the log of the leader for "backup failed"';
 
 /**
@@ -16,6 +15,6 @@ export function judgeBackups(page: string, nowMs: number): Finding | undefined {
   const what = "backups";
   if (last === 0) return { what, state: "warning", found: `none has succeeded yet. ${ADVICE}` };
   const found = `the last verified one is from ${new Date(last * 1_000).toISOString()}`;
-  if (nowMs / 1_000 - last <= INTERVALS_MAX * interval) return { what, state: "ok", found };
+  if (nowMs / 1_000 - last <= BACKUP_INTERVALS_MAX * interval) return { what, state: "ok", found };
   return { what, state: "bad", found: `${found}, more than two intervals ago. ${ADVICE}` };
 }

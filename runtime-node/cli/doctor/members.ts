@@ -2,8 +2,9 @@
  * Asks every member for its view of the cluster. The members that --endpoints lacks are asked too, because a partition can only be told
  * from an outage by hearing from both sides.
  */
-import { diagnose } from "../../../client/diagnosis.ts";
+import { SEPARATE_CLUSTERS, diagnose } from "../../../client/diagnosis.ts";
 import type { Incident } from "../../../client/incident.ts";
+import { hexId } from "../../../core/bytes/hex-id.ts";
 import { isQuorateError } from "../../../core/errors.ts";
 import type { Cluster, MemberMessage, MembersReply, StatusReply } from "../commands/cluster/cluster.ts";
 import { isSecure, urlOf } from "../connection/client-settings.ts";
@@ -19,6 +20,8 @@ export interface Views {
   readonly statuses: readonly EndpointResult<StatusReply>[];
   /** The incident reports, by endpoint. etcd has none. */
   readonly reports: ReadonlyMap<string, Incident>;
+  /** Why one of --endpoints gave no report. */
+  readonly failures: ReadonlyMap<string, string>;
   /** Empty if no member lists them. */
   readonly members: readonly MemberMessage[];
 }
@@ -26,13 +29,13 @@ export interface Views {
 /** Collects the views. This needs no leader. */
 export async function viewsOf(cluster: Cluster): Promise<Views> {
   const { endpoints } = cluster.settings;
-  const [statuses, reports] = await Promise.all([
+  const [statuses, { reports, failures }] = await Promise.all([
     callEach<StatusReply>(cluster, endpoints, "maintenance/status", {}),
     reportsOf(cluster, endpoints, "/v1/incident"),
   ]);
   const answered = statuses.flatMap((one) => ("reply" in one ? [one] : []));
   const asked = answered.find(({ reply }) => hasLeader(reply)) ?? answered[0];
-  if (asked === undefined) return { statuses, reports: new Map(reports), members: [] };
+  if (asked === undefined) return { statuses, reports: new Map(reports), failures, members: [] };
   const { members = [] } = await cluster
     .readLocal<MembersReply>("cluster/member/list", {}, { endpoint: asked.endpoint })
     .catch((error: unknown): MembersReply => {
@@ -43,8 +46,8 @@ export async function viewsOf(cluster: Cluster): Promise<Views> {
   const others = reports.length === 0 ? [] : members.filter(({ ID = "0" }) => !known.has(ID));
   const more = await reportsOf(cluster, addressesOf(cluster, asked.endpoint, others), "/v1/incident?brief");
   // An address may lead somewhere else from this machine.
-  const wanted = more.filter(([, { seenBy }]) => others.some(({ ID }) => ID === seenBy));
-  return { statuses, reports: new Map([...reports, ...wanted]), members };
+  const wanted = more.reports.filter(([, { seenBy }]) => others.some(({ ID }) => ID === seenBy));
+  return { statuses, reports: new Map([...reports, ...wanted]), failures, members };
 }
 
 /**
@@ -59,9 +62,35 @@ function addressesOf(cluster: Cluster, from: string, members: readonly MemberMes
   return urls.map((url) => url + namespacePathOf(cluster)).filter((url) => !cluster.settings.endpoints.includes(url));
 }
 
-async function reportsOf(cluster: Cluster, endpoints: readonly string[], path: string): Promise<(readonly [string, Incident])[]> {
-  const results = endpoints.map(async (endpoint) => [endpoint, await cluster.v1At<Incident>(endpoint, path)] as const);
-  return (await Promise.allSettled(results)).flatMap((one) => (one.status === "fulfilled" ? [one.value] : []));
+async function reportsOf(
+  cluster: Cluster,
+  endpoints: readonly string[],
+  path: string,
+): Promise<{ reports: (readonly [string, Incident])[]; failures: Views["failures"] }> {
+  const failures = new Map<string, string>();
+  const results = endpoints.map((endpoint) =>
+    cluster.v1At<Incident>(endpoint, path).then(
+      (report) => [[endpoint, { ...report, receivedAt: Date.now() }] as const],
+      (error: Error) => {
+        failures.set(endpoint, error.message);
+        return [];
+      },
+    ),
+  );
+  return { reports: (await Promise.all(results)).flat(), failures };
+}
+
+/** A finding for each endpoint that responds, but gives no report. */
+export async function missingReports(cluster: Cluster, { statuses, failures }: Views): Promise<Finding[]> {
+  const missing = statuses.filter((one) => "reply" in one && failures.has(one.endpoint));
+  if (missing.length === 0) return [];
+  if (!(await cluster.servesV1()))
+    return [{ what: "cluster", state: "warning", found: "not checked beyond the given endpoints, which do not serve the v1 API" }];
+  return missing.map(({ endpoint }) => ({
+    what: `cluster at ${endpoint}`,
+    state: "bad",
+    found: `not checked: ${failures.get(endpoint)}. Check --user or --token, and --command-timeout`,
+  }));
 }
 
 /**
@@ -92,8 +121,13 @@ export function endpointFindings(
     if (errors.length > 0) return { what, state: "bad", found: errors.map(readableError).join(", ") };
     return { what, state: "ok", found: `responded in ${one.tookMs.toFixed(1)} ms` };
   });
+  const clusters = statuses.flatMap((one) => ("reply" in one ? [{ at: one.endpoint, id: one.reply.header?.cluster_id ?? "0" }] : []));
+  if (new Set(clusters.map(({ id }) => id)).size > 1) {
+    const ids = clusters.map(({ at, id }) => `${at} is in cluster ${hexId(id)}`).join(", ");
+    return [...each, { what: "endpoints", state: "bad", found: `${ids}. ${SEPARATE_CLUSTERS.next.join(" ")}` }];
+  }
   const leaders = new Set(statuses.flatMap((one) => ("reply" in one && hasLeader(one.reply) ? [one.reply.leader] : [])));
   if (leaders.size <= 1) return each;
-  const found = "members report different leaders: a leader election is in progress, or they belong to different clusters";
+  const found = "members report different leaders: a leader election is in progress";
   return [...each, { what: "leader", state: "warning", found }];
 }

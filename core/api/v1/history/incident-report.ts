@@ -8,6 +8,7 @@ import type { SeenFacts } from "../../../replica/member-facts.ts";
 import type { MemberStatus, PeerInfo } from "../../../replica/member.ts";
 import { NO_ANSWER, type TransportStats } from "../../../replica/transport-port.ts";
 import type { Alarm } from "../../../store/command.ts";
+import { setupProblems } from "./incident-setup.ts";
 
 export interface IncidentInput {
   /** The reporting member. */
@@ -29,6 +30,8 @@ export interface IncidentInput {
   /** When `facts` were requested, and when the last request completed or timed out, on the same clock as `links`. */
   readonly askedMs?: number;
   readonly nowMs?: number;
+  /** Whether the caller administers the default store. */
+  readonly isAdmin?: boolean;
 }
 
 export interface SeenNamespaceAlarm extends Alarm {
@@ -70,6 +73,10 @@ export const memberOut = z.object({
     .array(z.object({ setting: z.string(), subject: z.string(), expiresAt: z.number().describe("In milliseconds since 1970.") }))
     .optional()
     .describe("For each of its TLS settings, such as `peer-cert-file`, the certificate that expires first."),
+  settings: z
+    .record(z.string(), z.string())
+    .optional()
+    .describe("For administrators of the default store: the settings on which members should agree. Keys are hashed."),
 });
 export type SeenMember = Readonly<z.infer<typeof memberOut>>;
 
@@ -98,14 +105,21 @@ type Diagnosis = Omit<IncidentReport, "members">;
 export function incidentReport(facts: IncidentInput): IncidentReport {
   const members = seenMembers(facts);
   const outage = withoutQuorum(facts, members) ?? brokenStore(facts, members) ?? brokenNamespace(facts, members);
-  const diagnosis = outage ?? combined(atRisk(facts, members), alarmedNamespaces(facts)) ?? HEALTHY;
+  const responding = members.flatMap(({ id, name, role }) => {
+    const reported = facts.facts?.get(id);
+    return reported === undefined ? [] : [{ ...reported, name, isLeader: role === "leader" }];
+  });
+  const setup = setupProblems(responding, facts.isAdmin === true).map((problem) => ({ works: ALL_WORKS, ...problem }));
+  const diagnosis = outage ?? [atRisk(facts, members), alarmedNamespaces(facts), ...setup].reduce(combined) ?? HEALTHY;
   return { ...diagnosis, members };
 }
 
-/** Neither warning may hide the other. */
+/** Neither problem may hide the other. */
 function combined(first: Diagnosis | undefined, second: Diagnosis | undefined): Diagnosis | undefined {
   if (first === undefined || second === undefined) return first ?? second;
-  return { ...first, summary: `${first.summary} ${second.summary}`, works: second.works, next: [...first.next, ...second.next] };
+  const state = second.state === "bad" ? second.state : first.state;
+  const works = [first.works, second.works].filter((text) => text !== ALL_WORKS).join(" ") || ALL_WORKS;
+  return { ...first, state, summary: `${first.summary} ${second.summary}`, works, next: [...first.next, ...second.next] };
 }
 
 const HEALTHY: Diagnosis = { state: "ok", summary: "Nothing is wrong with the cluster.", works: ALL_WORKS, next: [] };
@@ -288,7 +302,7 @@ function atRisk({ memberId }: IncidentInput, members: readonly SeenMember[]): Di
     const impact = `${learners.length === 1 ? "It has" : "They have"} no vote, so the cluster can lose as many others as before.`;
     return warning(
       `${namesOf(learners)} cannot be reached from ${nameOf(members, memberId)}. ${impact}`,
-      restartAdvice(learners),
+      `${restartAdvice(learners)} If a new member is running, check that its --initial-advertise-peer-urls lead to its --listen-peer-urls.`,
       lossesOf(learners).at(-1),
     );
   }
@@ -312,7 +326,7 @@ function atRisk({ memberId }: IncidentInput, members: readonly SeenMember[]): Di
 /** Alarms are reported separately. */
 const withoutAlarms = (problems: readonly string[]): readonly string[] => problems.filter((problem) => !problem.startsWith("alarm "));
 
-function seenMembers({ memberId, status, members, links, facts, askedMs = 0, nowMs = 0 }: IncidentInput): readonly SeenMember[] {
+function seenMembers({ memberId, status, members, links, facts, isAdmin, askedMs = 0, nowMs = 0 }: IncidentInput): readonly SeenMember[] {
   const newest = Math.max(status.raftIndex, ...[...(facts?.values() ?? [])].map(({ raftIndex }) => raftIndex));
   const seen = members.map(({ id, name, learner }): SeenMember => {
     const link = links.find(({ peer }) => peer === id);
@@ -330,6 +344,7 @@ function seenMembers({ memberId, status, members, links, facts, askedMs = 0, now
       ...(problem === "" ? {} : { problem }),
       ...(since === undefined ? {} : { since: Math.floor(since) }),
       ...(reported === undefined ? {} : reportedFields(reported, newest)),
+      ...(isAdmin === true && reported?.settings !== undefined && { settings: reported.settings }),
     };
   });
   return seen.toSorted((a, b) => (a.name < b.name ? -1 : 1));

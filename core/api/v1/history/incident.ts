@@ -105,6 +105,10 @@ const incident = operation("GET", "/v1/incident", () => ({
           .int()
           .optional()
           .describe("Until an upgrade of all members is complete: when its hold ends, in milliseconds since 1970."),
+        unchecked: z
+          .array(z.string())
+          .optional()
+          .describe("Names of reachable members that did not report their settings, backups and leases."),
         seenBy: z.string().describe("ID of this member."),
         time: z.int().describe("Time of the report, in milliseconds since 1970."),
         version: z.string(),
@@ -121,6 +125,7 @@ const incident = operation("GET", "/v1/incident", () => ({
     const alarms = alarmsOf(services, caller);
     const others = namespace === undefined ? alarms.namespaceAlarms : [];
     const leader = responses.find(([id]) => id === member.status().leaderId)?.[1];
+    const reported = new Map(responses);
     const report = incidentReport({
       memberId: member.memberId,
       status: member.status(),
@@ -128,10 +133,12 @@ const incident = operation("GET", "/v1/incident", () => ({
       links: services.links?.() ?? [],
       ...alarms,
       namespace,
-      facts: new Map(responses),
+      facts: reported,
+      isAdmin: namespace === undefined && caller.scope === undefined && isAdministrator(services.member.store.auth, nameOf(caller)),
       askedMs,
       nowMs: services.wallMs(),
     });
+    const asked = services.factsOf === undefined ? [] : report.members.filter(({ reachable }) => reachable);
     return json(200, {
       ...report,
       namespace,
@@ -145,6 +152,7 @@ const incident = operation("GET", "/v1/incident", () => ({
             ...reportApps(services, caller),
           }),
       upgradeHoldEndsAt: member.status().upgradeHoldEndsAt,
+      unchecked: asked.filter(({ id }) => reported.get(id)?.settings === undefined).map(({ name }) => name),
       seenBy: member.memberId,
       time: Math.floor(services.wallMs()),
       version: services.version,

@@ -14,11 +14,11 @@ import { clocks } from "../../doctor/clocks.ts";
 import type { Finding } from "../../doctor/finding.ts";
 import { judgeHistory } from "../../doctor/history.ts";
 import { metricsAt } from "../../doctor/metrics.ts";
-import { endpointFindings, viewsOf } from "../../doctor/members.ts";
+import { endpointFindings, missingReports, viewsOf } from "../../doctor/members.ts";
 import { namespaceAlarms, namespaceQuotas, surveyNamespaces } from "../../doctor/namespaces.ts";
 import { readTlsFiles } from "../../../tls/tls-files.ts";
 import { newCommand, onCluster, type Run } from "../../client-command.ts";
-import { certificateLines, diagnose, expiryOf, withVerdict } from "../../../../client/diagnosis.ts";
+import { certificateLines, diagnose, expiryOf, farClockLines, uncheckedLines, withVerdict } from "../../../../client/diagnosis.ts";
 import { incidentLines, lineText } from "../../../../client/incident.ts";
 import { utf8Encode } from "../../../../core/bytes/utf8.ts";
 import { CommandError } from "../../exit-codes.ts";
@@ -46,7 +46,7 @@ export function command(): Command {
 The other members are asked too, at the client URLs that they advertise, to tell a network partition from members that are down.
 The exit code is 1 if a check finds a problem that needs action (bad).`);
   return onCluster<DoctorFlags>(command, async (run, _, flags) => {
-    const findings = [...(await checkMachine(run, flags)), ...(await checkCluster(run, flags.configFile !== undefined))];
+    const findings = [...(await checkMachine(run, flags)), ...narrowVerdict(await checkCluster(run, flags.configFile !== undefined))];
     run.print.show({
       simple: () => utf8Encode(findings.map((finding) => `${lineText(finding)}\n`).join("")),
       json: () => findings,
@@ -54,6 +54,13 @@ The exit code is 1 if a check finds a problem that needs action (bad).`);
     });
     if (findings.some(({ state }) => state === "bad")) throw new CommandError("");
   });
+}
+
+/** The members' verdict does not cover the other checks, so it must not say that nothing is wrong if one of them disagrees. */
+function narrowVerdict(findings: readonly Finding[]): readonly Finding[] {
+  if (findings.every(({ state }) => state === "ok")) return findings;
+  const found = "It has a leader and quorum, but other checks need attention.";
+  return findings.map((one) => (one.what === "cluster" && one.state === "ok" ? { ...one, found } : one));
 }
 
 /** @throws ConfigError for an invalid settings file */
@@ -78,8 +85,17 @@ async function checkCluster({ cluster, settings }: Run, early: boolean): Promise
   const incident =
     diagnosis === undefined
       ? []
-      : [...incidentLines(withVerdict({ ...reports[0]!, ...diagnosis }, diagnosis)), ...certificateLines(diagnosis)];
-  const found = [...incident, ...endpointFindings(views, { early, isPartitioned: diagnosis?.isPartitioned === true })];
+      : [
+          ...incidentLines(withVerdict({ ...reports[0]!, ...diagnosis }, diagnosis)),
+          ...certificateLines(diagnosis),
+          ...farClockLines(diagnosis),
+          ...uncheckedLines(diagnosis),
+        ];
+  const found = [
+    ...incident,
+    ...(await missingReports(cluster, views)),
+    ...endpointFindings(views, { early, isPartitioned: diagnosis?.isPartitioned === true }),
+  ];
   const answering = views.statuses.flatMap((one) => ("reply" in one ? [one.endpoint] : []));
   if (answering.length === 0) return found;
   const silent = diagnosis?.isPartitioned === false ? diagnosis.members.flatMap(({ name, reachable }) => (reachable ? [] : [name])) : [];
