@@ -152,8 +152,8 @@ interface Listed {
  */
 export function addressesOf({ clientURLs = [] }: Listed, members: readonly Listed[]): readonly string[] {
   if (members.length === 1 && endpoints.value.length === 1) return endpoints.value;
-  // Members advertise the default store, where the requests of a namespace must never arrive.
-  return NAMESPACE_PATH === "" ? clientURLs : clientURLs.map((url) => url.replace(/\/+$/, "") + NAMESPACE_PATH);
+  // Members of earlier releases list the default store, where the requests of a namespace must never arrive.
+  return clientURLs.map((url) => (url.endsWith(NAMESPACE_PATH) ? url : url.replace(/\/+$/, "") + NAMESPACE_PATH));
 }
 
 const sharedPoll = new SharedPoll<readonly ReachableMember[]>();

@@ -206,6 +206,7 @@ function openStore(local: LocalMember, shared: SharedV1Deps, options: StoreOptio
         sha256: () => createHash("sha256"),
         quotaBytes,
         watchProgressMs: watchProgressMs(settings),
+        needsNamespaceUrls: namespace !== undefined,
         hasV2: settings["enable-v2"],
         release: settings["gateway-release"],
         onNotice: (message, details) => onNotice("info", message, details),

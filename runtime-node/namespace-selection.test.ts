@@ -1,6 +1,8 @@
 /** Caches, embedded apps and OpenAPI tools must all arrive at the namespace that a request names. */
 import { Hono } from "hono";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { MEMBER_LIST_REQUEST, MEMBER_LIST_RESPONSE } from "../core/api/v3/codec/cluster-messages.ts";
+import { GrpcClient } from "../test/helpers/grpc-client.ts";
 import { tempDir } from "../test/helpers/temp-dir.ts";
 import { type RunningServer, startServer } from "./server.ts";
 
@@ -29,4 +31,25 @@ test.each(["/store", "/store/ns/team"])("the OpenAPI document at %s names that p
   const response = await new Hono().route("/store", server.app).request(url);
   const { servers } = (await response.json()) as { servers: { url: string }[] };
   expect(servers.map((one) => new URL(one.url, url).pathname)).toEqual([`${base}/`]);
+});
+
+test.each(["/v3/cluster/member/list", "/v2/members", "/v2/members/leader", "/v2/machines"])("%s stays in the namespace", async (path) => {
+  const own = server.urls[0]!;
+  const listed = async (base: string, headers = {}): Promise<string | undefined> => {
+    const response = await server.app.request(base + path, { headers, ...(path.startsWith("/v3") && { method: "POST", body: "{}" }) });
+    return /(?:^|"clientURLs":\[")(http[^"]+)/.exec(await response.text())?.[1];
+  };
+  expect(await listed("http://team.store.test:81")).toBe("http://team.store.test:81");
+  expect(await listed("http://team.store.test", { "x-forwarded-proto": "https" })).toBe("https://team.store.test");
+  expect(await listed("/ns/team")).toBe(`${own}/ns/team`);
+  expect(await listed("", { "quorate-namespace": "team" })).toBe(own);
+  expect(await listed("http://default.store.test")).toBe(own);
+});
+
+test.each([":81", ""])("the member list of gRPC keeps the host name, and has a port (%j)", async (port) => {
+  const client = new GrpcClient(server.urls[0]!);
+  const tables = { request: MEMBER_LIST_REQUEST, reply: MEMBER_LIST_RESPONSE };
+  const { members } = await client.ask("/etcdserverpb.Cluster/MemberList", tables, {}, { ":authority": `team.store.test${port}` });
+  client.close();
+  expect(members[0]!.clientUrls).toEqual([`http://team.store.test${port || `:${new URL(server.urls[0]!).port}`}`]);
 });

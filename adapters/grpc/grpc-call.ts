@@ -130,7 +130,12 @@ export class GrpcCall implements Requester, Credentials, ReplySink, StreamHandle
 
   /** etcd's clients send their token as `token`, others as `authorization`. */
   header(name: string): string | undefined {
+    if (name === "host") return this.head.get(name) ?? this.head.authority;
     return (name === "authorization" ? this.head.get("token") : undefined) ?? this.head.get(name);
+  }
+
+  get isSecure(): boolean {
+    return this.head.scheme === "https";
   }
 
   get certificateName(): string | undefined {

@@ -15,7 +15,7 @@ import { WatchService } from "../v3/watch/watch.ts";
 /** The same as in etcd. */
 const WATCH_PROGRESS_MS = 10 * 60_000;
 
-export interface StoreApisOptions extends Pick<ServiceDeps, "every" | "sha256" | "quotaBytes" | "onNotice"> {
+export interface StoreApisOptions extends Pick<ServiceDeps, "every" | "sha256" | "quotaBytes" | "onNotice" | "needsNamespaceUrls"> {
   /** What the operations of v1 need. The other APIs need nearly the same. */
   readonly v1: V1Deps;
   /** Called if a handler of v3 throws an unexpected error. Default: as for v1. */

@@ -47,6 +47,10 @@ export interface Credentials {
    * Undefined if they do not, or without a certificate.
    */
   readonly certificateName?: string | undefined;
+  /** The part of the path that has selected a namespace, such as `/ns/orders`. */
+  readonly base?: string;
+  /** Whether the client uses TLS. */
+  readonly isSecure?: boolean;
   /** Set by APIs that take every token as a bearer token, and remove `Bearer` from the header. */
   readonly isBearer?: boolean;
   /** Method, and path with the query, for tokens that are valid for a single request. */

@@ -13,6 +13,7 @@ import { checkUser } from "../auth/before-proposing.ts";
 import { nameOf } from "../auth/caller.ts";
 import type { ApiReply, ApiRequest, Route } from "../http/exchange.ts";
 import { bodyTooLargeReply } from "../http/pages.ts";
+import { withNamespaceUrls } from "../namespace-members.ts";
 import type { SlicingHost } from "../sliced-reply.ts";
 import { KeysHandler } from "./keys.ts";
 import { handleMachines, handleMembers } from "./members.ts";
@@ -29,6 +30,8 @@ export interface V2Deps extends SlicingHost {
   readonly now: () => number;
   /** Maximum size of a written node: its path and value. Default: unlimited. */
   readonly maxRequestBytes?: number;
+  /** Set for a namespace whose members advertise the default store. */
+  readonly needsNamespaceUrls?: boolean;
   /** Where requests are counted. Default: only for `/v2/stats/store`. */
   readonly counters?: StoreCounters;
 }
@@ -83,9 +86,10 @@ export function v2Routes(deps: V2Deps): Route[] {
     if (redirect !== undefined) return redirect;
     if (path.startsWith(KEYS) && isWhole(path, KEYS)) return keys.handle(request, path.slice(KEYS.length) as Bytes);
     if (request.body.length > maxRequestBytes) return bodyTooLargeReply(request.path);
-    if (path.startsWith(MEMBERS) && isWhole(path, MEMBERS)) return handleMembers(member, request, path.slice(MEMBERS.length) as Bytes);
+    const listed = deps.needsNamespaceUrls === true ? withNamespaceUrls(member, request) : member;
+    if (path.startsWith(MEMBERS) && isWhole(path, MEMBERS)) return handleMembers(listed, request, path.slice(MEMBERS.length) as Bytes);
     if (path.startsWith(STATS)) return handleStats({ member, now, counters }, method, path.slice(STATS.length) as Bytes);
-    if (path === "/v2/machines") return handleMachines(member, method);
+    if (path === "/v2/machines") return handleMachines(listed, method);
     if (AUTH.some((prefix) => path.startsWith(prefix) && isWhole(path, prefix))) return authReply();
     return notFoundPage();
   };

@@ -59,7 +59,8 @@ function addressesOf(cluster: Cluster, from: string, members: readonly MemberMes
   const isUsable = (url: string): boolean =>
     (given.startsWith("https:") ? /^https:/ : /^https?:/).test(url) && (!LOOPBACK.test(url) || LOOPBACK.test(given));
   const urls = members.flatMap(({ clientURLs = [] }) => clientURLs.find(isUsable) ?? []);
-  return urls.map((url) => url + namespacePathOf(cluster)).filter((url) => !cluster.settings.endpoints.includes(url));
+  const path = namespacePathOf(cluster);
+  return urls.map((url) => (url.endsWith(path) ? url : url + path)).filter((url) => !cluster.settings.endpoints.includes(url));
 }
 
 async function reportsOf(

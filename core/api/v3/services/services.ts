@@ -33,6 +33,7 @@ import * as m from "../codec/messages.ts";
 import { type PartsLimit, txnParts } from "../codec/request-parts.ts";
 import * as recipe from "../codec/recipe-messages.ts";
 import { snapshotFormatOf } from "./snapshot-format.ts";
+import { withNamespaceUrls } from "../../namespace-members.ts";
 import type { Requester } from "../../requester.ts";
 
 /** One call of a method, with the caller and its permissions. */
@@ -117,6 +118,8 @@ export interface Service {
 export interface ServiceDeps extends SlicingHost, RequestLimits, MaintenanceDeps {
   readonly member: Member;
   readonly authenticator: Authenticator;
+  /** Set for a namespace whose members advertise the default store. */
+  readonly needsNamespaceUrls?: boolean;
   /** Shorter TTLs are raised to this. */
   readonly minLeaseTtlSeconds: number;
 }
@@ -220,7 +223,11 @@ function leaseMethods(deps: ServiceDeps): Method[] {
 }
 
 function clusterMethods(deps: ServiceDeps): Method[] {
-  const { known, admin } = guardedServiceOf(deps, (member) => new ClusterService(member));
+  const guarded = guardedServiceOf(deps, (member) => member);
+  const serviceFor = (member: Member, { credentials }: Call): ClusterService =>
+    new ClusterService(deps.needsNamespaceUrls === true ? withNamespaceUrls(member, credentials) : member);
+  const known = (call: Call): ClusterService => serviceFor(guarded.known(call), call);
+  const admin = (call: Call): ClusterService => serviceFor(guarded.admin(call), call);
   const paths = (name: string): string[] => [`/cluster/member/${name}`];
   return [
     unary("MemberAdd", paths("add"), cluster.MEMBER_ADD_REQUEST, cluster.MEMBER_ADD_RESPONSE, (request, call) => admin(call).add(request)),
