@@ -60,6 +60,11 @@ export class Scope {
     return this.#blocks.every((entries) => entries.some((entry) => entryPermits(entry, need, common)));
   }
 
+  /** Whether every block has an entry that passes a test. */
+  hasInEachBlock(test: (entry: Entry) => boolean): boolean {
+    return this.#blocks.every((entries) => entries.some(test));
+  }
+
   /** For each block, the ranges that it allows to read. */
   readableRanges(): KeyRange[][] {
     return this.#blocks.map((entries) => entries.flatMap(readableRangesOf));

@@ -86,6 +86,25 @@ test.each(["before", "after"])("a target declared %s the mirror starts pushes fr
   await expect.poll(() => received).toEqual(["[1]", "[2]"]);
 });
 
+test("a mirror does not copy the empty values of hidden secrets", async () => {
+  const [source, dest] = await pair("hidden");
+  const before = await dest.keys();
+  const { token } = (await source.json("POST", "/v1/tokens", { user: "app", allow: ["kv:*:read"], ttl: "1h" })) as { token: string };
+  const { stderr } = await quorate(
+    "mirror",
+    "--endpoints",
+    source.url,
+    dest.url,
+    "--token",
+    token,
+    "--dest-user",
+    "root:pw",
+    "--overwrite",
+  );
+  expect(stderr).toContain("the source hides the secret /quorate/app/signing-secret");
+  expect(await dest.keys()).toMatchObject(before);
+});
+
 test("the pause of a drill lasts until the cut-over", async () => {
   const [source, dest] = await pair("drill");
   await dest.json("PUT", PAUSE, {});

@@ -10,7 +10,7 @@ import { isSharedLease } from "../../store/lease/shared-lease-ids.ts";
 import type { Member, OnRevoked, PeerInfo, ProposalAttributes, ClusterChange } from "../../replica/member.ts";
 import type { CommandAuth } from "../../store/auth/auth-change.ts";
 import type { AuthView } from "../../store/auth/auth-store.ts";
-import type { Applied, CommandBody, KeyRange, LeaseId, RangeRequest, ResultOf, TxnRequest } from "../../store/command.ts";
+import type { Applied, CommandBody, KeyRange, LeaseId, RangeRequest, ResultOf, TxnRequest, TxnResult } from "../../store/command.ts";
 import type { StateWriter } from "../../store/snapshot/snapshot.ts";
 import { LazyLease, keysToCheck } from "../../store/lease/lease-keys.ts";
 import { idsOf } from "../../store/lease/lease-list.ts";
@@ -24,6 +24,7 @@ import { dependsOnLeases, proposerOf } from "./role-access.ts";
 import { watchWhilePermitted } from "./watch-permission.ts";
 import { checkRevocationList } from "./revoked-tokens.ts";
 import { withAuthor } from "./schedule-author.ts";
+import { SecretFilter } from "./secret-filter.ts";
 import { checkVerbs } from "./verb-access.ts";
 import { ForwardingMember } from "../../replica/forwarding.ts";
 
@@ -43,11 +44,13 @@ const KEY_COMMANDS: ReadonlySet<CommandBody["kind"]> = new Set<CommandBody["kind
 export class AuthorisedMember extends ForwardingMember {
   readonly #caller: Caller;
   readonly #store: StoreView;
+  readonly #secrets: SecretFilter;
 
   constructor(member: Member, caller: Caller) {
     super(member);
     this.#caller = caller;
-    this.#store = authorisedStore(member.store, caller);
+    this.#secrets = new SecretFilter(member.store, caller);
+    this.#store = authorisedStore(member.store, caller, this.#secrets);
   }
 
   override get store(): StoreView {
@@ -70,27 +73,38 @@ export class AuthorisedMember extends ForwardingMember {
     if (isStale !== undefined) await isStale;
     if (user !== "" || !store.auth.enabled) checkRevocationList(store, this.#caller, body);
     const authored = withAuthor(body, this.#caller, store.auth);
-    if (!store.auth.enabled) return this.inner.propose(authored, attributes);
+    if (!store.auth.enabled) return this.#filtered(this.#checkSecrets(body), this.inner.propose(authored, attributes));
     const known = KEY_COMMANDS.has(body.kind) ? this.#caller.revision : undefined;
     // A token can be newer than this member's roles, which decide about its grants in recipe terms.
     if ((known ?? 0) > store.auth.revision || dependsOnLeases(store.auth, user, body)) await this.inner.readBarrier();
     for (;;) {
       let auth: CommandAuth | undefined;
+      let isFiltered = false;
       const behind = this.#checkOrCatchUp(user, () => {
         checkProposal(store, user, authored);
         const proposer = proposerOf(this.inner, user, body, isFromRecipe);
+        isFiltered = this.#checkSecrets(body);
         const revision = known ?? store.auth.revision;
         auth = { user: proposer, revision: proposer === user ? revision : Math.min(revision, store.auth.revision) };
       });
       if (behind !== undefined) await behind;
       try {
-        return await this.inner.propose(authored, { ...attributes, auth: auth! });
+        return await this.#filtered(isFiltered, this.inner.propose(authored, { ...attributes, auth: auth! }));
       } catch (error) {
         if (known !== undefined || !isQuorateError(error) || error.reason !== "authOldRevision") throw error;
         await this.inner.readBarrier(); // so that this member knows the change
         if (this.#caller.isLoggedIn?.() === false) throw errInvalidAuthToken();
       }
     }
+  }
+
+  /** See `SecretFilter.checkTxn`. */
+  #checkSecrets(body: CommandBody): boolean {
+    return body.kind === "txn" && this.#secrets.checkTxn(body);
+  }
+
+  #filtered<A extends Applied>(isFiltered: boolean, proposal: Promise<A>): Promise<A> {
+    return isFiltered ? proposal.then((applied) => ({ ...applied, result: this.#secrets.txn(applied.result as TxnResult) })) : proposal;
   }
 
   /** Runs a check. If it refuses a user or a token, this member may have stale permissions or keys, so it catches up and checks again. */
@@ -198,7 +212,7 @@ function checkScope(scope: Scope, need: Need, range: KeyRange): void {
   if (!scope.permits(need, range)) throw errPermissionDenied();
 }
 
-function authorisedStore(store: StoreView, caller: Caller): StoreView {
+function authorisedStore(store: StoreView, caller: Caller, secrets: SecretFilter): StoreView {
   const checkKnown = (): void => checkCurrent(store.auth, caller);
   const isReadable = (key: Bytes): boolean =>
     canRead(store.auth, nameOf(caller), key) && (caller.scope === undefined || caller.scope.permits("read", { key, end: EMPTY }));
@@ -225,19 +239,26 @@ function authorisedStore(store: StoreView, caller: Caller): StoreView {
   const checked: Partial<StoreView> = {
     range: (request, budget) => {
       checkRange(request);
-      return store.range(request, budget);
+      return secrets.checkRange(request) ? secrets.range(store.range(request, budget)) : store.range(request, budget);
     },
     openRange: (request) => {
       checkRange(request);
-      return store.openRange(request);
+      return secrets.checkRange(request) ? secrets.openedRange(store.openRange(request)) : store.openRange(request);
     },
     readTxn: (request) => {
       checkTxn(request);
-      return store.readTxn(request);
+      return secrets.checkTxn(request) ? secrets.txn(store.readTxn(request)) : store.readTxn(request);
     },
     openTxn: (request) => {
       checkTxn(request);
-      return store.openTxn(request);
+      return secrets.checkTxn(request) ? secrets.openedTxn(store.openTxn(request)) : store.openTxn(request);
+    },
+    recorded: (session) => {
+      const outcome = store.recorded?.(session);
+      return outcome?.ok === true && outcome.result.op === "txn" ? { ...outcome, result: secrets.txn(outcome.result) } : outcome;
+    },
+    get v2() {
+      return secrets.v2();
     },
     freezeVersions: () => {
       checkUnscoped(caller);
@@ -246,7 +267,7 @@ function authorisedStore(store: StoreView, caller: Caller): StoreView {
     },
     watch: (options) => {
       checkRead(store.auth, caller, options);
-      return watchWhilePermitted(store, caller, options);
+      return secrets.watcher(watchWhilePermitted(store, caller, options), options);
     },
     /** Only administrators see more of the author than the user name. */
     origin: (revision) => {

@@ -24,6 +24,8 @@ export const QUEUES_PREFIX = "/quorate/queues/" as Bytes;
 const SECRETS_PREFIX = "/quorate/targets/" as Bytes;
 /** One key for each target. */
 export const SECRETS: KeyRange = keysUnder(SECRETS_PREFIX);
+/** The failed attempts of all targets. */
+export const FAILURES: KeyRange = keysUnder("/quorate/push-failures/" as Bytes);
 
 export const targetKey = (queue: string): Bytes => queueKey(queue, "target");
 export const pausedKey = (queue: string): Bytes => queueKey(queue, "target-paused");
@@ -32,7 +34,7 @@ export const errorKey = (queue: string): Bytes => queueKey(queue, "target-error"
 export const rateKey = (queue: string): Bytes => queueKey(queue, "target-rate");
 export const healthKey = (queue: string): Bytes => queueKey(queue, "target-health");
 export const successesPrefix = (queue: string): Bytes => queueKey(queue, "pushed/");
-export const failuresPrefix = (queue: string): Bytes => `/quorate/push-failures/${segmentOf(queue)}/` as Bytes;
+export const failuresPrefix = (queue: string): Bytes => `${FAILURES.key}${segmentOf(queue)}/` as Bytes;
 export const secretsKey = (queue: string): Bytes => (SECRETS_PREFIX + segmentOf(queue)) as Bytes;
 
 /** All keys of a target, except for its secrets and attempts. */

@@ -78,6 +78,8 @@ export class LongRange implements LongList {
   count = 0;
   more = false;
   size = 0;
+  /** Replaces each key that is returned with a value. Set it before `prepare`. */
+  mask: ((kv: KeyValue) => KeyValue) | undefined;
   readonly #request: RangeRequest;
   readonly #held: HeldRevision;
   readonly #plan: RangePlan;
@@ -177,7 +179,7 @@ export class LongRange implements LongList {
   *slices(): Generator<readonly KeyValue[], void, void> {
     if (this.#sorted !== null) return yield* this.#sorted.slices();
     const request = this.#request;
-    const show = (kvs: readonly KeyValue[]) => (request.keysOnly ? kvs.map(withoutValue) : kvs);
+    const show = (kvs: readonly KeyValue[]) => (request.keysOnly || this.mask !== undefined ? kvs.map((kv) => this.#shown(kv)) : kvs);
     const hasFilter = isFiltered(request);
     let left = this.#length;
     if (left === 0) return;
@@ -192,7 +194,7 @@ export class LongRange implements LongList {
   }
 
   #shown(kv: KeyValue): KeyValue {
-    return this.#request.keysOnly ? withoutValue(kv) : kv;
+    return this.#request.keysOnly ? withoutValue(kv) : (this.mask?.(kv) ?? kv);
   }
 
   /** All keys of the range, in slices. */

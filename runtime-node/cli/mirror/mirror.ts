@@ -9,10 +9,12 @@
  * Until then, the jobs of the destination are paused like those of a restored copy, because the source still runs them.
  */
 import { SIGNING_SECRET_KEY } from "../../../core/api/auth/app-namespace.ts";
+import { isSecretKey } from "../../../core/api/auth/secret-keys.ts";
 import { PAUSED_KEY } from "../../../core/api/v1/jobs/restore-keys.ts";
 import { isJob } from "../../../core/api/v1/jobs/restored-jobs.ts";
 import { type Bytes, EMPTY, ZERO, ascii } from "../../../core/bytes/bytes.ts";
 import { utf8Encode } from "../../../core/bytes/utf8.ts";
+import { isQuorateError } from "../../../core/errors.ts";
 import { isCompacted } from "../../../core/recipes/retry.ts";
 import { deleteOp, keysUnder, oneKey, putOp } from "../../../core/recipes/requests.ts";
 import { type KeyRange, type KeyValue, NO_LEASE, type Operation } from "../../../core/store/command.ts";
@@ -148,6 +150,7 @@ export class Mirror {
   async reconcile(revision: number, signal: AbortSignal): Promise<void> {
     await this.#write([], "copying", revision, signal);
     for await (const { kvs, range } of this.source.pages(this.sourceRange, revision, signal)) {
+      await this.#checkSecrets(kvs, signal);
       await this.#pauseFor(kvs, signal);
       const wanted = new Map(kvs.filter(({ key }) => !key.startsWith(RECORDS)).map((kv) => [this.destKey(kv.key), kv]));
       const existing = new Map((await this.dest.all(this.#mapped(range), signal)).map((kv) => [kv.key, kv]));
@@ -184,6 +187,7 @@ export class Mirror {
       for (;;) {
         const events = received.splice(0);
         const kvs = events.map(({ kv }) => kv);
+        await this.#checkSecrets(kvs, signal);
         await this.#pauseFor(kvs, signal);
         for (const part of batchSteps(stepsOf(events, (kv) => this.destKey(kv.key)))) {
           await this.#write(part.operations, "following", part.revision, signal);
@@ -216,6 +220,17 @@ export class Mirror {
     await this.progress.write([putOp(PAUSED_KEY, EMPTY)], this.progress.last!, signal);
     this.#hasPaused = true;
     this.#options.onPause();
+  }
+
+  /** The source lists hidden secrets with empty values, which must not be copied. @throws CommandError */
+  async #checkSecrets(kvs: readonly KeyValue[], signal: AbortSignal): Promise<void> {
+    for (const { key } of kvs.filter((kv) => kv.version > 0 && kv.value === EMPTY && isSecretKey(kv.key))) {
+      await this.source.get(key, signal).catch((error: unknown) => {
+        if (!isQuorateError(error) || error.code !== "permissionDenied") throw error;
+        const grants = `kv:${SIGNING_SECRET_KEY}:read, kv:/quorate/targets/*:read and kv:/quorate/push-failures/*:read`;
+        throw refused(`the source hides the secret ${key} from these credentials. Use ones that may write it, or add the grants ${grants}`);
+      });
+    }
   }
 
   async #write(operations: readonly Operation[], phase: "copying" | "following", revision: number, signal: AbortSignal): Promise<void> {

@@ -1,7 +1,7 @@
 /** Compares a range of keys at two revisions. The later one defaults to the current revision. */
-import type { Bytes } from "../../../bytes/bytes.ts";
+import { type Bytes, successor } from "../../../bytes/bytes.ts";
 import { errBadField, errCompacted } from "../../../errors.ts";
-import { oneKey, readOf } from "../../../recipes/requests.ts";
+import { readOf } from "../../../recipes/requests.ts";
 import type { KeyRange, KeyValue } from "../../../store/command.ts";
 import { KeyMap } from "../../../store/mvcc/key-map.ts";
 import { KeySlices } from "../../../store/mvcc/read-budget.ts";
@@ -82,7 +82,9 @@ export async function differences<T>(
   });
   if (!isComplete) throw errCompacted({ wanted: state.revision, compactRevision: store.compactedRevision });
   const keys: T[] = [];
-  const at = (key: Bytes, when: number): KeyValue | undefined => store.range(readOf(oneKey(key), { revision: when })).kvs[0];
+  // As a range, a secret that the caller may not see has an empty value. As a single key, it would be refused.
+  const at = (key: Bytes, when: number): KeyValue | undefined =>
+    store.range(readOf({ key, end: successor(key) }, { revision: when })).kvs[0];
   let read = { keys: 0, bytes: 0 };
   const entries = [...changed];
   const bytesEach = entries.reduce((bytes, [key]) => bytes + key.length, 0) / Math.max(1, entries.length);

@@ -2,7 +2,7 @@
  * Distinguishes a retried write from a new one when the store is full. The leader refuses such a write before the state machine can
  * deduplicate it, and returning that error would report a completed write as failed.
  */
-import { type QuorateError, errLeaseExists, isReason } from "../../../errors.ts";
+import { type QuorateError, errLeaseExists, errResultNotKept, isReason } from "../../../errors.ts";
 import { isStoreFull, refusalCommand } from "../../../replica/capacity.ts";
 import type { Member, ProposalAttributes } from "../../../replica/member.ts";
 import type {
@@ -43,9 +43,13 @@ export class RepeatAwareMember extends ForwardingMember {
   async #afterError(error: unknown, body: CommandBody, session: CommandSession | undefined): Promise<Applied> {
     const member = this.#unrestricted;
     // An overloaded member only checks its local records. The client retries with the same key.
-    if (session !== undefined && isReason(error, "tooManyRequests")) return recordedOr(error, member, session);
+    if (session !== undefined && isReason(error, "tooManyRequests")) return recordedOr(error, this, session);
     if (!isStoreFull(error)) throw error;
-    if (session !== undefined) return settleRefusal(error, member, session);
+    if (session !== undefined) {
+      const earlier = await settleRefusal(error, member, session);
+      // The caller's view of the record has no secrets.
+      return earlier.result.op === "txn" ? recordedOr(errResultNotKept(earlier.revision), this, session) : earlier;
+    }
     const isConditional = body.kind === "txn" && this.#runsRecipes && body.compare.length > 0;
     const granted = grantedBy(body);
     if (isConditional || granted.length > 0) await member.readBarrier();

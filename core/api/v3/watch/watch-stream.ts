@@ -12,6 +12,7 @@ import { isQuorateError } from "../../../errors.ts";
 import type { KeyRange } from "../../../store/command.ts";
 import type { StoreView } from "../../../store/store-view.ts";
 import type { Watcher } from "../../../store/watch/watcher.ts";
+import type { SecretFilter } from "../../auth/secret-filter.ts";
 import type { WatchPermission } from "../../auth/watch-permission.ts";
 import type { ReplySink } from "../../http/exchange.ts";
 import { FILTER_TYPE, type WatchCreateRequestMessage, type WatchRequestMessage } from "../codec/messages.ts";
@@ -74,6 +75,7 @@ export interface WatchStreamDeps {
   readonly permit: (range: KeyRange) => void;
   /** Whether the client may still read what it watches. */
   readonly permission: WatchPermission;
+  readonly secrets: SecretFilter;
   readonly encoder: WatchEncoder;
   /** Bytes per poll for a watch with fragments, so that events are only split because of their size. */
   readonly fragmentPollBytes: number;
@@ -171,6 +173,7 @@ export class WatchStream {
         prevKv,
         onReady: () => this.#ready(watch),
       });
+      watcher = this.#deps.secrets.watcher(watcher, { key, end });
     });
     if (refusal !== null) return this.#refuse(revision, refusal);
     const watch: Watch = {

@@ -5,6 +5,7 @@
 import { errInvalidAuthToken, errNotForLearner } from "../../../errors.ts";
 import type { Member } from "../../../replica/member.ts";
 import type { Authenticator } from "../../auth/authenticator.ts";
+import { SecretFilter } from "../../auth/secret-filter.ts";
 import { WatchPermission } from "../../auth/watch-permission.ts";
 import type { Credentials, ReplySink } from "../../http/exchange.ts";
 import { WatchEncoder } from "./watch-encoder.ts";
@@ -86,6 +87,7 @@ export class WatchService {
       store: member.store,
       permit: (range) => authenticator.checkRead(credentials, range),
       permission: new WatchPermission(member.store.auth, caller),
+      secrets: new SecretFilter(member.store, caller),
       encoder: this.#encoderOf(format),
       fragmentPollBytes: this.messageBytesMax,
       schedule: (one) => this.#schedule(one),
