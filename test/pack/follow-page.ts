@@ -19,6 +19,8 @@ export interface Setup {
   readonly programs?: readonly string[];
   /** URLs of a running cluster, to use instead of a single server. */
   readonly members?: readonly string[];
+  /** More steps, to run after those of the page. */
+  readonly after?: readonly Block[];
   readonly show?: (text: string) => void;
 }
 
@@ -45,7 +47,7 @@ const QUIET = {
 export const readPage = (name: string): string => readFileSync(join(PROJECT_ROOT, "docs", "getting-started", name), "utf8");
 
 /** @throws Error if a command fails, or prints something other than the page says */
-export async function followPage(name: string, { tarballs, command, programs = [], members, show }: Setup): Promise<void> {
+export async function followPage(name: string, { tarballs, command, programs = [], members, after = [], show }: Setup): Promise<void> {
   const text = readPage(name);
   const home = tempDir("getting-started");
   const [clone, bin, terminals] = [join(home, "quorate"), join(home, "bin"), join(home, "terminals")];
@@ -61,7 +63,11 @@ export async function followPage(name: string, { tarballs, command, programs = [
   const here = (code: string): string => code.replace(PORT, portOf).replaceAll("~/quorate", clone);
   const setup = storeSetupOf(text).filter(({ code }) => members === undefined || !code.startsWith("quorate serve"));
   const steps = [...blocksOf(text), ...filesOf(text)].filter(({ code }) => !NOT_TYPED.test(code)).toSorted((a, b) => a.line - b.line);
-  const blocks = [...setup, ...steps].map(({ code, prints, line }) => ({ code: here(code), prints: prints && here(prints), line }));
+  const blocks = [...setup, ...steps, ...after].map(({ code, prints, line }) => ({
+    code: here(code),
+    prints: prints && here(prints),
+    line,
+  }));
 
   const env = {
     ...QUIET,

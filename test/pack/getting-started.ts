@@ -8,6 +8,7 @@ import { runtime } from "../helpers/runtimes.ts";
 import { Cluster } from "../helpers/start-cluster.ts";
 import { followPage, readPage } from "./follow-page.ts";
 import { INSTALL_MS, newProject, packedClient, packedServer } from "./install.ts";
+import { NEXT_CACHING } from "./next-caching.ts";
 
 /** These install Wrangler or Next.js, which are hundreds of megabytes. */
 const LARGE = ["cloudflare-workers.md", "nextjs-vercel.md"];
@@ -25,7 +26,7 @@ describe("getting started", () => {
     await followPage(page, {
       tarballs: [packedServer().tarball, packedClient().tarball],
       ...(page !== "installation.md" && { command: join(newProject(), "node_modules", ".bin", "quorate") }),
-      ...(page === "nextjs-vercel.md" && { members: await startMembers() }),
+      ...(page === "nextjs-vercel.md" && { members: await startMembers(), after: NEXT_CACHING }),
       programs: deno !== undefined && isAbsolute(deno) ? [deno] : [],
     });
   });
