@@ -70,7 +70,10 @@ export function buildApis(local: LocalMember, metrics: Metrics, cleanup: Cleanup
   const member = withDnsOf(settings, tracing.member(replica));
   const authenticator = new Authenticator({ ...authentication, member, signedTokens: local.signedTokens });
   const ofNamespaces = new Set<V1Services>();
-  const namespaceServices = (): V1Services[] => [...ofNamespaces];
+  const namespaceServices = (): V1Services[] => {
+    namespaces?.openAll();
+    return [...ofNamespaces];
+  };
   const store = openStore(local, shared, { member, authenticator, namespaceServices, quotaBytes: () => limits.quota, onNotice });
   const allServices = (): V1Services[] => [store.jobServices, ...ofNamespaces];
   local.shareJobProblems(() =>

@@ -130,6 +130,11 @@ export class ServedNamespaces {
     this.#sweep();
   }
 
+  /** Opens the namespaces that were created since the last tick. */
+  openAll(): void {
+    for (const { name } of this.#options.replica.namespaces()) this.#open(name);
+  }
+
   /** The namespaces whose APIs have been built. */
   served(): Iterable<ServedNamespace> {
     return this.#served.values();

@@ -19,12 +19,14 @@ import {
 import { successor } from "../core/bytes/bytes.ts";
 import { errTooManyRequests, errUnsupported } from "../core/errors.ts";
 import { readOf } from "../core/recipes/requests.ts";
+import type { AuthState } from "../core/store/auth/auth-state.ts";
 import type { KeyValue } from "../core/store/command.ts";
 import { type SinkFactory, readSnapshotInto } from "../core/store/snapshot/snapshot-reader.ts";
 import { unsealing } from "../core/store/snapshot/snapshot-seal.ts";
 import { StateMachine } from "../core/store/state-machine.ts";
+import { restoredKey } from "../core/tokens/restored-key.ts";
 import { forgetLastBackup } from "./backups.ts";
-import { clock } from "./host.ts";
+import { clock, randomId } from "./host.ts";
 import { markCreated } from "./namespace-member.ts";
 import type { Administered } from "./administered.ts";
 
@@ -81,8 +83,9 @@ async function replace(
     if (stores++ > 0) throw errUnsupported("the snapshot contains namespaces: save and restore each one alone");
     return new RestoredVersions(storage.sql, options, bump === 0 && replica.store.revision <= options.revision);
   };
-  const { header, versions, leases, sessions, auth } = await readSnapshotInto(unsealing(file, createHash("sha256")), sinkOf);
+  const { header, versions, leases, sessions, auth: savedAuth } = await readSnapshotInto(unsealing(file, createHash("sha256")), sinkOf);
   const { revision: revisionBefore, clockMs, rules, index } = header;
+  const auth = savedAuth === null || header.clusterId === replica.clusterId ? savedAuth : withRestoredKey(savedAuth);
   const jobOptions = { revision: revisionBefore, isCopy: await isCopy(header.clusterId) };
   const [seen, appliedIndex] = [replica.store.revision, replica.status().appliedIndex];
   member.halt();
@@ -111,6 +114,12 @@ async function replace(
   } finally {
     onReplaced();
   }
+}
+
+/** @param auth the users and roles of another store, which must not accept the tokens of this one */
+function withRestoredKey(auth: string): string {
+  const state = JSON.parse(auth) as AuthState;
+  return state.tokenKey === undefined ? auth : JSON.stringify({ ...state, tokenKey: restoredKey(state.tokenKey, randomId()) });
 }
 
 const openState = (storage: DurableObjectStorage): StateMachine =>

@@ -11,6 +11,7 @@ import { type Bytes, fromUint8Array, toUint8Array } from "../bytes/bytes.ts";
 import { utf8Decode, utf8Encode } from "../bytes/utf8.ts";
 import { errBadField } from "../errors.ts";
 import type { TokenKey } from "../store/auth/auth-change.ts";
+import { secretsOf } from "./restored-key.ts";
 
 /** Content of a block. Blocks can only restrict: every block must allow a request. */
 export interface Restriction {
@@ -74,7 +75,7 @@ export async function mintToken(key: TokenKey, root: Omit<Root, "kid">): Promise
   checkRestriction(root);
   const whole: Root = { ...root, kid: key.id };
   const block = encodeBlock(whole);
-  const token = `${MARK}.${block}.${toBase64Url(await sign(key.secret, `${MARK}.${block}`))}`;
+  const token = `${MARK}.${block}.${toBase64Url(await sign(secretsOf(key)[0]!, `${MARK}.${block}`))}`;
   checkTokenLength(token.length);
   return token;
 }
@@ -106,11 +107,10 @@ export async function verifyToken(token: string, keyOf: (id: string) => TokenKey
     const read = readToken(token);
     const key = keyOf(read.root.kid);
     if (key === undefined || blocks.length > BLOCKS_MAX) return null;
-    let secret = key.secret;
-    for (const [at, block] of blocks.entries()) {
-      const text = at === 0 ? `${MARK}.${block}` : block;
-      if (at === blocks.length - 1) return (await isSigned(secret, text, signature)) ? read : null;
-      secret = await sign(secret, text);
+    const texts = [`${MARK}.${blocks[0]}`, ...blocks.slice(1)];
+    for (let secret of secretsOf(key)) {
+      for (const text of texts.slice(0, -1)) secret = await sign(secret, text);
+      if (await isSigned(secret, texts.at(-1)!, signature)) return read;
     }
     return null;
   } catch {

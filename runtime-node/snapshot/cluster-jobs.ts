@@ -1,7 +1,8 @@
-/** What becomes of the jobs of all stores when a whole cluster is restored. */
+/** What becomes of the jobs and tokens of all stores when a whole cluster is restored. */
 import { DEFAULT_NAMESPACE } from "../../core/api/http/choose-namespace.ts";
 import { describeJobs, planRestoredJobs, restoreCommandOf } from "../../core/api/v1/jobs/restored-jobs.ts";
-import type { Command } from "../../core/store/command.ts";
+import type { Command, CommandBody } from "../../core/store/command.ts";
+import { restoredKey } from "../../core/tokens/restored-key.ts";
 import type { SavedState } from "./saved-state.ts";
 
 export interface ClusterJobs {
@@ -11,7 +12,8 @@ export interface ClusterJobs {
   readonly notices: string[];
 }
 
-export function planClusterJobs(saved: SavedState, isCopy: boolean): ClusterJobs {
+/** @param label identifies the restore, and is the same on all members */
+export function planClusterJobs(saved: SavedState, isCopy: boolean, label: string): ClusterJobs {
   const plan: ClusterJobs = { commands: [], notices: [] };
   for (const { name, generation, keys } of [
     { name: DEFAULT_NAMESPACE, generation: 0, keys: saved.newest() },
@@ -21,10 +23,14 @@ export function planClusterJobs(saved: SavedState, isCopy: boolean): ClusterJobs
     const jobs = planRestoredJobs(keys, { revision: store.header.revision, isCopy });
     const notice = describeJobs(name, jobs);
     if (notice !== undefined) plan.notices.push(notice);
-    if (jobs.writes.length === 0) continue;
-    const { time, auth, ...command } = restoreCommandOf(jobs, store.auth);
-    const body = store === saved ? command : ({ kind: "namespace", name, command, ...(generation > 0 && { generation }) } as const);
-    plan.commands.push({ ...body, time, ...(auth && { auth }) });
+    const { time, auth, ...writes } = restoreCommandOf(jobs, store.auth);
+    const commands: Extract<CommandBody, { kind: "txn" | "auth" }>[] = jobs.writes.length === 0 ? [] : [writes];
+    const { tokenKey } = store.auth;
+    if (tokenKey !== null) commands.push({ kind: "auth", change: { op: "tokenKey", key: restoredKey(tokenKey, label), first: false } });
+    for (const command of commands) {
+      const body = store === saved ? command : ({ kind: "namespace", name, command, ...(generation > 0 && { generation }) } as const);
+      plan.commands.push({ ...body, time, ...(auth && { auth }) });
+    }
   }
   return plan;
 }

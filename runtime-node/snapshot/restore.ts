@@ -12,6 +12,7 @@ import { readdir, rmdir, writeFile } from "node:fs/promises";
 import { join, resolve, sep } from "node:path";
 import type { FileSystem } from "../../adapters/file-storage/file-system.ts";
 import { IDENTITY_NAME } from "../../adapters/file-storage/identity-file.ts";
+import { sha256 } from "../../core/bytes/digest.ts";
 import { QuorateError } from "../../core/errors.ts";
 import { type SourceOptions, withPlainBackup } from "../backup/backup-source.ts";
 import { clusterIdOf, memberIdOf } from "../cluster/ids.ts";
@@ -133,9 +134,9 @@ async function restoreInto(directory: string, saved: SavedState, self: NamedMemb
   const bumpRevision = options.bumpRevision ?? (isOfEtcd ? 0 : BUMP_REVISION_DEFAULT);
   const change = raisedRevision(header.revision, bumpRevision);
 
-  const { commands, notices } = planClusterJobs(saved, options.drill === true);
-  const additions = [...(options.drill === true ? ["drill"] : []), ...commands.map((command) => JSON.stringify(command))];
-  const token = [options.token, contentHash, bumpRevision, textOf(initialCluster), ...additions].join("\n");
+  const inputs = [options.token, contentHash, bumpRevision, textOf(initialCluster), ...(options.drill === true ? ["drill"] : [])];
+  const { commands, notices } = planClusterJobs(saved, options.drill === true, await sha256(inputs.join("\n")));
+  const token = [...inputs, ...commands.map((command) => JSON.stringify(command))].join("\n");
   const members = initialCluster.map(({ name: called, peerUrls }) => ({
     id: memberIdOf(peerUrls, token),
     meta: { name: called, peerUrls, clientUrls: [] },

@@ -28,7 +28,7 @@ export interface NamespaceKeys {
 export interface SavedState extends SavedFile {
   readonly header: SnapshotHeader;
   readonly keyCount: number;
-  readonly auth: Pick<AuthView, "enabled" | "revision" | "user" | "userNames" | "role" | "roleNames">;
+  readonly auth: Pick<AuthView, "enabled" | "revision" | "user" | "userNames" | "role" | "roleNames" | "tokenKey">;
   readonly leases: Pick<LeaseTable, "get">;
   /** The state of each namespace, in the order of their names. The other fields describe only the default store. */
   readonly namespaces: ReadonlyMap<string, SavedState>;

@@ -62,6 +62,22 @@ describe.skipIf(workerd === undefined)("backups in a bucket (skipped where worke
     expect(await upload("saved", "?drill=true")).toMatchObject({ paused: true });
   }, 60_000);
 
+  test("give a copy no tokens that open the original", async () => {
+    const request = JSON.stringify({ allow: ["kv:*:read"], ttl: "1h" });
+    const issue = async (name: string) =>
+      (JSON.parse((await ask("POST", `/ns/${name}/v1/tokens`, request)).text) as { token: string }).token;
+    const status = async (name: string, token: string) =>
+      (await worker.dispatchFetch(`http://example.com/ns/${name}/v1/locks`, { headers: { authorization: `Bearer ${token}` } })).status;
+    await ask("POST", "/ns/live/v3/auth/user/add", JSON.stringify({ name: "root", password: "pw" }));
+    await ask("POST", "/ns/live/v3/auth/user/grant", JSON.stringify({ user: "root", role: "root" }));
+    await ask("POST", "/ns/live/v3/auth/enable", "{}");
+    const ofOriginal = await issue("live");
+    await ask("POST", "/admin/namespaces/live/backups");
+    await ask("PUT", "/admin/namespaces/staging/snapshot?backup=live");
+    const ofCopy = await issue("staging");
+    expect([await status("staging", ofOriginal), await status("staging", ofCopy), await status("live", ofCopy)]).toEqual([200, 200, 401]);
+  });
+
   test("are made on request, and unknown ones are refused by name", async () => {
     await ask("PUT", "/ns/now/v1/kv/a", "1");
     const made = await ask("POST", "/admin/namespaces/now/backups");

@@ -4,7 +4,8 @@ import { ETCD_VERSION } from "./create-app.ts";
 import type { Route } from "../http/exchange.ts";
 import { MemoryLimits } from "../memory-limits.ts";
 import { type V1Sockets, v1Routes, v1Sockets } from "../v1/routes.ts";
-import type { V1Deps } from "../v1/framework/services.ts";
+import { type V1Deps, v1Services } from "../v1/framework/services.ts";
+import { revokeDeletedUser } from "../v1/jobs/revoke-user.ts";
 import { v2Routes } from "../v2/routes.ts";
 import { StoreCounters } from "../v2/store-counters.ts";
 import type { GatewayRelease } from "../v3/gateway/gateway-release.ts";
@@ -54,7 +55,7 @@ export function lazyStoreApis({ watchProgressMs = WATCH_PROGRESS_MS, hasV2 = tru
   const v1 = { ...options.v1, memoryLimits: options.v1.memoryLimits ?? new MemoryLimits() };
   const etcd = { ...v1, ...options, version: ETCD_VERSION.server };
   const watch = new WatchService({ ...etcd, progressIntervalMs: watchProgressMs });
-  const services = v3Services(etcd);
+  const services = v3Services({ ...etcd, revokeDeletedUser: (name) => revokeDeletedUser(v1Services(v1), name) });
   const v2Counters = new StoreCounters();
   const etcdRoutes = (): Route[] => [
     ...v3Routes({ ...etcd, services, watch }),

@@ -22,6 +22,8 @@ export interface AuditRecord extends RequestSource, AuditedAction {
   readonly scoped?: true;
   /** ID of that token, which tokens derived from it share. */
   readonly tokenId?: string;
+  /** Who obtained that token, if it acts as another user. */
+  readonly tokenOwner?: string;
   /** Subject of the platform identity that signed in. */
   readonly identity?: string;
   /** Left out for the default store. */
@@ -45,7 +47,7 @@ export interface AuditRecord extends RequestSource, AuditedAction {
 export type Audit = (record: AuditRecord) => void;
 
 /** The client of a request. */
-export type AuditClient = Pick<AuditRecord, "user" | "scoped" | "tokenId" | "identity"> & RequestSource;
+export type AuditClient = Pick<AuditRecord, "user" | "scoped" | "tokenId" | "tokenOwner" | "identity"> & RequestSource;
 
 /** What a command does. */
 type Written = Pick<AuditRecord, "operation" | "keys" | "subject" | "role" | "permission">;

@@ -27,6 +27,7 @@ import { RevocationMonitor } from "./revocation-monitor.ts";
 import { prepareRevocationCheck } from "./revoked-tokens.ts";
 import { ScopedTokenReader, bareTokenIn, scopedTokenIn } from "./scoped-tokens.ts";
 import { SignedTokenReader, type SignedToken, type SignedTokens } from "./signed-tokens.ts";
+import { readOwnerName } from "./token-owners.ts";
 import type { Requester } from "../requester.ts";
 
 /** Slow password hashing, off the event loop. */
@@ -220,11 +221,15 @@ export class Authenticator {
 
   /** Wraps a member so that changes are attributed to the caller, in the store and in the audit log. */
   protected signedBy(caller: Caller, request: Credentials, member: Member): Member {
-    const authored = new AuthoredMember(member, request, caller);
     const { audit } = this.#options;
+    const { tokenId, identity } = caller;
+    const needsOwner = tokenId !== undefined && (audit !== undefined || caller.user === ROOT);
+    const tokenOwner = needsOwner ? readOwnerName(this.#options.member.store, tokenId) : undefined;
+    // Every administrator can act as root, so that name would identify nobody.
+    const user = caller.user === ROOT ? (tokenOwner ?? ROOT) : caller.user;
+    const authored = new AuthoredMember(member, request, user === caller.user ? caller : { ...caller, user });
     if (audit === undefined) return authored;
-    const { user, tokenId, identity } = caller;
-    const token = tokenId === undefined ? {} : { scoped: true as const, tokenId };
+    const token = tokenId === undefined ? {} : { scoped: true as const, tokenId, ...(tokenOwner !== undefined && { tokenOwner }) };
     const means = identity === undefined ? token : { identity: identity.subject };
     const client = { ...request.source, user, ...means };
     return new AuditedMember(authored, audit, client, this.#options.member.store);

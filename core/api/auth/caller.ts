@@ -16,6 +16,8 @@ export interface Caller {
   readonly scope?: Scope;
   /** ID of the scoped token, used to revoke it. */
   readonly tokenId?: string;
+  /** The administrator of the default store who acts as `user` in the namespace of an app. */
+  readonly mainUser?: string;
   /** The platform identity that the caller signed in with, if any. */
   readonly identity?: PlatformIdentity;
   /** Whether the scoped token is still valid. It can expire or be revoked during a long request. */

@@ -53,7 +53,11 @@ export class NamespaceAuthenticator extends Authenticator {
     const { auth } = this.#main.member.store;
     const own = this.#member.store.auth;
     if (own.enabled && isAppNamespace(own))
-      return { user: ROOT, isCurrent: () => auth.enabled && isAppNamespace(own) && isAdministrator(auth, caller.user!) };
+      return {
+        user: ROOT,
+        mainUser: caller.user!,
+        isCurrent: () => auth.enabled && isAppNamespace(own) && isAdministrator(auth, caller.user!),
+      };
     // An anonymous caller, with the access that the namespace grants while its authentication is off, for as long as it is an administrator.
     return { user: "", isCurrent: () => isAdministrator(auth, caller.user!) };
   }

@@ -12,6 +12,7 @@ import type { StoreView } from "../../store/store-view.ts";
 import { isAdministrator } from "./before-proposing.ts";
 import type { Caller } from "./caller.ts";
 import { generationEndMs, readGenerations } from "./token-generations.ts";
+import { isOwnerRevoked } from "./token-owners.ts";
 
 /** Tolerated clock skew between members. */
 const MARGIN_SECONDS = 300;
@@ -46,7 +47,8 @@ export function prepareRevocationCheck(member: { readonly store: StoreView }, id
   return (wallMs) => {
     const { store } = member;
     if (readAt !== store.revision) {
-      endMs = store.range(request).count > 0 ? -Infinity : generationEndMs(readGenerations(store, user), generation);
+      endMs =
+        store.range(request).count > 0 || isOwnerRevoked(store, id) ? -Infinity : generationEndMs(readGenerations(store, user), generation);
       readAt = store.revision;
     }
     return wallMs >= endMs;
@@ -54,11 +56,16 @@ export function prepareRevocationCheck(member: { readonly store: StoreView }, id
 }
 
 /**
- * Whether a token was revoked: by itself, with all of its user, or with all others.
+ * Whether a token was revoked: by itself, with all of its user or its owner, or with all others.
  * @param kid ID of the key that signed it
  */
 export function isTokenRevoked(store: StoreView, id: string, kid: string | undefined, user = ""): boolean {
-  return kid !== store.auth.tokenKey?.id || isRevoked(store, id) || parseGeneration(id) < readGenerations(store, user).revokedBelow;
+  return (
+    kid !== store.auth.tokenKey?.id ||
+    isRevoked(store, id) ||
+    isOwnerRevoked(store, id) ||
+    parseGeneration(id) < readGenerations(store, user).revokedBelow
+  );
 }
 
 /**

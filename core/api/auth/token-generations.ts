@@ -25,6 +25,15 @@ export interface Generations {
   readonly deadlines: readonly { readonly below: number; readonly atMs: number }[];
   /** The earliest expiry among the current tokens that an administrator has issued for the user. Any of them may be in use. */
   readonly expiresAtMs?: number;
+  /** Only in the records of token-owners.ts. */
+  readonly owner?: TokenOwner;
+}
+
+/** The administrator who has obtained a token that acts as another user. */
+export interface TokenOwner {
+  readonly name: string;
+  /** Whether this is a user of the default store, and the token belongs to a namespace. */
+  readonly isOfMain: boolean;
 }
 
 const INITIAL: Generations = { current: 0, revokedBelow: 0, deadlines: [] };
@@ -52,17 +61,21 @@ export async function updateGenerations(
   }
 }
 
+/** A restored store does not know the generations that began after its backup. Skipping ahead to the time ends those as well. */
+const nextGeneration = (current: number, nowMs: number): number => Math.max(current + 1, Math.floor(nowMs));
+
 /** Revokes all tokens issued so far. */
-export function revokeGenerations({ current }: Generations): Generations {
-  return { current: current + 1, revokedBelow: current + 1, deadlines: [] };
+export function revokeGenerations({ current }: Generations, nowMs: number): Generations {
+  const next = nextGeneration(current, nowMs);
+  return { current: next, revokedBelow: next, deadlines: [] };
 }
 
 /** Lets all tokens issued so far expire after the overlap, unless an earlier rotation ends them sooner. */
 export function rotateGenerations({ current, revokedBelow, deadlines }: Generations, nowMs: number, overlapMs: number): Generations {
   // The last deadline that has passed covers all before it.
   const passed = deadlines.findLastIndex(({ atMs }) => atMs <= nowMs);
-  const added = { below: current + 1, atMs: Math.floor(nowMs + overlapMs) };
-  return { current: current + 1, revokedBelow, deadlines: [...deadlines.slice(Math.max(0, passed)), added] };
+  const added = { below: nextGeneration(current, nowMs), atMs: Math.floor(nowMs + overlapMs) };
+  return { current: added.below, revokedBelow, deadlines: [...deadlines.slice(Math.max(0, passed)), added] };
 }
 
 /** Combines the stored values of two stores, so that each token ends as soon as either of them ends it. */

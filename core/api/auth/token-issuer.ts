@@ -42,6 +42,8 @@ export interface TokenRequest {
   readonly act?: AllowedRequest | undefined;
   /** Called once the request has passed all checks. Returns the generation of the token. Default: the current one of its user. */
   readonly register?: ((expiresAtMs: number) => Promise<number>) | undefined;
+  /** Called before `register`. Returns the beginning of the ID: see token-owners.ts. */
+  readonly ownerTag?: (() => Promise<string>) | undefined;
 }
 
 export interface GivenToken {
@@ -69,7 +71,7 @@ export class TokenIssuer {
    * Issues a token for permissions that the caller has.
    * @throws QuorateError badField, permissionDenied, userEmpty, invalidAuthToken
    */
-  async issue(caller: Caller, { allow, ttlMs, act, register }: TokenRequest): Promise<GivenToken> {
+  async issue(caller: Caller, { allow, ttlMs, act, register, ownerTag }: TokenRequest): Promise<GivenToken> {
     const { wallMs, randomBytes, member, authenticator } = this.#options;
     const user = nameOf(caller);
     const { identity } = caller;
@@ -87,7 +89,8 @@ export class TokenIssuer {
     for (const [at, entry] of entries.entries()) checkHeld(member.store.auth, caller, entry, allow[at]!);
     const now = Math.floor(wallMs() / 1000);
     const exp = now + Math.ceil(ttlMs / 1000);
-    const random = hexOf(randomBytes(8));
+    const tag = (await ownerTag?.()) ?? "";
+    const random = tag + hexOf(randomBytes(8)).slice(tag.length);
     const mint = (jti: string): Promise<string> =>
       mintToken(key, { sub: user, jti, iat: now, exp, allow, ...(act === undefined ? {} : { act }) });
     // A token that turns out to be too long must not end its predecessors.
@@ -111,7 +114,7 @@ export class TokenIssuer {
       throw errBadField("token", "token: was not issued by this store; revoke it in the cluster and the namespace that issued it");
     if (root.kid !== key.id) return null;
     const verified = await verifyToken(token, () => key);
-    if (verified === null) throw errBadField("token", "token: its signature is invalid");
+    if (verified === null) throw errBadField("token", "token: its signature is invalid, or a restored copy of this store has issued it");
     return verified.root;
   }
 

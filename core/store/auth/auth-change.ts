@@ -29,6 +29,8 @@ export interface TokenKey {
   readonly id: string;
   /** 32 random bytes. */
   readonly secret: Bytes;
+  /** Newest first: see core/tokens/restored-key.ts. Not part of the state's hash, because earlier releases store it without hashing it. */
+  readonly restores?: readonly string[];
 }
 
 /** The user on whose behalf a command is executed. Checked when the command is applied. */

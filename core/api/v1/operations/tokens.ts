@@ -1,6 +1,6 @@
 /** Operations for scoped tokens: see core/tokens. */
 import * as z from "zod";
-import { QuorateError, errBadField, errUnsupported, errUserNotFound } from "../../../errors.ts";
+import { QuorateError, errBadField, errUnsupported, errUserNotFound, isQuorateError } from "../../../errors.ts";
 import { afterWrite } from "../../../recipes/retry.ts";
 import { must } from "../../../invariant.ts";
 import { ROOT } from "../../../store/auth/auth-store.ts";
@@ -10,13 +10,13 @@ import { checkAdmin } from "../../auth/authorised-member.ts";
 import { checkUser, isAdministrator } from "../../auth/before-proposing.ts";
 import { type Caller, nameOf } from "../../auth/caller.ts";
 import { expiryIn, isRevoked, revokeToken } from "../../auth/revoked-tokens.ts";
-import { revokeGenerations, rotateGenerations, updateGenerations } from "../../auth/token-generations.ts";
+import { rotateGenerations, updateGenerations } from "../../auth/token-generations.ts";
 import { TokenIssuer } from "../../auth/token-issuer.ts";
+import { registerOwner } from "../../auth/token-owners.ts";
 import { identifyCaller } from "../framework/callers.ts";
 import type { V1Services } from "../framework/services.ts";
-import { updateAuthors } from "../jobs/author-job.ts";
 import { contextAs } from "../jobs/job-context.ts";
-import { stopRevokedSchedules } from "../jobs/schedule-job.ts";
+import { revokeUserTokens, stopRevokedJobs } from "../jobs/revoke-user.ts";
 import { durationField } from "../framework/fields.ts";
 import { operation } from "../framework/operation.ts";
 import { empty, json } from "../framework/reply.ts";
@@ -61,12 +61,20 @@ const create = operation("POST", "/v1/tokens", () => ({
     if (ttl === 0) throw errBadField("ttl", "ttl: must be above 0, or the token has expired before you get it");
     const caller = await identifyCaller(call);
     if (user !== undefined) {
-      await checkManagesTokens(services, caller, user);
+      await checkManagesTokens(services, caller);
+      if (services.member.store.auth.user(user) === undefined) throw errUserNotFound();
       // The limit on the lifetime of an identity's tokens would be lost.
       if (caller.identity !== undefined) throw errBadField("user", "user: cannot be used with the identity of a platform");
     } else if (overlap !== undefined) throw errBadField("overlap", "overlap: requires user");
     const register = user === undefined ? undefined : (expiresAtMs: number) => registerToken(services, user, { expiresAtMs, overlap });
-    const given = await new TokenIssuer(services).issue(user === undefined ? caller : { user }, { allow, ttlMs: ttl, act, register });
+    const ownerTag = (): Promise<string> => recordOwner(services, caller, user);
+    const given = await new TokenIssuer(services).issue(user === undefined ? caller : { user }, {
+      allow,
+      ttlMs: ttl,
+      act,
+      register,
+      ownerTag,
+    });
     if (overlap !== undefined) member.audit?.record({ operation: "tokenRotate", subject: user! });
     member.audit?.record({ operation: "tokenCreate", subject: given.id, allow, expiresAt: given.expiresAtMs });
     return json(201, { token: given.token, id: given.id, expiresAt: given.expiresAtMs });
@@ -75,17 +83,26 @@ const create = operation("POST", "/v1/tokens", () => ({
 
 /**
  * Checks a request that concerns the tokens of a named user.
- * @throws QuorateError permissionDenied, userNotFound; unsupported if a member would keep accepting the tokens that it ends
+ * @throws QuorateError permissionDenied; unsupported if a member would keep accepting the tokens that it ends
  */
-async function checkManagesTokens({ member, factsOf }: V1Services, caller: Caller, user: string): Promise<void> {
+async function checkManagesTokens({ member, factsOf }: V1Services, caller: Caller): Promise<void> {
   await member.readBarrier();
   checkAdmin(member, caller);
-  if (member.store.auth.user(user) === undefined) throw errUserNotFound();
   // Token generations and this fact came with the same release. A member that is down must not prevent a revocation.
   const peers = member.members().filter(({ id }) => id !== member.memberId);
   const facts = await Promise.all(peers.map(async ({ id }) => factsOf?.(id)));
   if (facts.some((one) => one !== undefined && one.jobProblems === undefined))
     throw errUnsupported("a member runs an earlier release, which cannot end the tokens of a user: upgrade all members first");
+}
+
+/** Returns the caller's tag if the token will act as another user; otherwise an empty text. */
+async function recordOwner(services: V1Services, caller: Caller, user: string | undefined): Promise<string> {
+  const isOfMain = caller.mainUser !== undefined;
+  const name = caller.mainUser ?? nameOf(caller);
+  if (!isOfMain && (name === "" || name === (user ?? name))) return "";
+  const tag = await registerOwner(contextAs(services, ROOT), services.member.store, { name, isOfMain });
+  checkAdmin(services.member, caller); // a deletion of the caller in the meantime would have missed this tag
+  return tag;
 }
 
 /** Records the expiry of a token for the incident report, after a rotation if there is an overlap. Returns the token's generation. */
@@ -110,7 +127,13 @@ const revoke = operation("POST", "/v1/tokens/revoke", () => ({
   body: z.strictObject({
     token: z.string().optional(),
     id: z.string().optional(),
-    user: z.string().min(1).optional().describe("Instead of one token, revoke all that this user has now. Requires the role `root`."),
+    user: z
+      .string()
+      .min(1)
+      .optional()
+      .describe(
+        "Instead of one token, revoke all that this user has or has obtained for others. In the default store, this includes its namespaces. Requires the role `root`.",
+      ),
   }),
   replies: { 204: { description: "The token is invalid." } },
   handle: async (call) => {
@@ -122,10 +145,18 @@ const revoke = operation("POST", "/v1/tokens/revoke", () => ({
     checkUser(store.auth, user);
     if (owner !== undefined) {
       if ((token ?? id) !== undefined) throw errBadField("user", "user: cannot be combined with token or id");
-      await checkManagesTokens(services, caller, owner);
-      await updateGenerations(contextAs(services, ROOT), owner, revokeGenerations);
-      member.audit?.record({ operation: "tokenRevokeUser", subject: owner });
-      await afterWrite(() => stopRevokedJobs(services));
+      await checkManagesTokens(services, caller);
+      const exists = store.auth.user(owner) !== undefined;
+      const record = { operation: "tokenRevokeUser", subject: owner } as const;
+      const revocation = { includesOwn: exists, includesMainUser: caller.mainUser !== undefined };
+      const wasOwner = await afterWrite(() => revokeUserTokens(services, owner, revocation)).catch((error: unknown) => {
+        // Some stores may have revoked them.
+        const failed = { ...record, error: isQuorateError(error) ? error.reason : "internal" };
+        member.audit?.record(failed);
+        throw error;
+      });
+      if (!exists && !wasOwner) throw errUserNotFound();
+      member.audit?.record(record);
       return empty(204);
     }
     if ((token === undefined) === (id === undefined)) throw errBadField("token", "token: send either the token or its id, but not both");
@@ -140,12 +171,6 @@ const revoke = operation("POST", "/v1/tokens/revoke", () => ({
     return empty(204);
   },
 }));
-
-/** Stores in each schedule, target and subscription of a revoked token that it has stopped. */
-async function stopRevokedJobs(services: V1Services): Promise<void> {
-  await updateAuthors(services);
-  await stopRevokedSchedules(services);
-}
 
 /** A full store accepts a limited number of revocations. Half of them are reserved for administrators. @throws QuorateError noSpace */
 function checkRoomFor({ user, scope }: Caller, store: StoreView): void {

@@ -1,6 +1,6 @@
 /** etcd's Auth service. Source: etcd's rpc.proto, auth/store.go and etcdserver/apply_auth.go. */
 import { decodeBase64 } from "../../../bytes/base64.ts";
-import { errBadField, errRoleNotFound, errUserNotFound } from "../../../errors.ts";
+import { errBadField, errRoleNotFound, errUserNotFound, isReason } from "../../../errors.ts";
 import type { Member } from "../../../replica/member.ts";
 import type { AuthChange } from "../../../store/auth/auth-change.ts";
 import { entryOfPermission } from "../../../tokens/role-entries.ts";
@@ -49,14 +49,20 @@ function checkEntryIn(range: KeyRange): void {
   if (texts.length > 1 || texts[0] !== entry) throw errBadField("perm.key", `quorate: grant this entry as ${texts.join(" and ")}`);
 }
 
+/** What the service needs from the rest of the server. */
+export interface AuthHost extends SlicingHost {
+  /** Revokes the scoped tokens of a deleted user. Returns whether the user had obtained any for others. */
+  readonly revokeDeletedUser?: (name: string) => Promise<boolean>;
+}
+
 export class AuthService {
   readonly #member: Member;
   readonly #authenticator: Authenticator;
   readonly #caller: Caller;
-  readonly #host: SlicingHost;
+  readonly #host: AuthHost;
 
   /** @param member restricted to the caller's permissions */
-  constructor(member: Member, authenticator: Authenticator, caller: Caller, host: SlicingHost) {
+  constructor(member: Member, authenticator: Authenticator, caller: Caller, host: AuthHost) {
     this.#member = member;
     this.#authenticator = authenticator;
     this.#caller = caller;
@@ -92,8 +98,15 @@ export class AuthService {
     return this.#change({ op: "userAdd", name, hash });
   }
 
-  userDelete({ name }: NameMessage): Promise<HeaderOnly> {
-    return this.#change({ op: "userDelete", name });
+  /** The deletion comes first, because it also works in a full store. Repeating the request completes a revocation that has failed. */
+  async userDelete({ name }: NameMessage): Promise<HeaderOnly> {
+    const reply = await this.#change({ op: "userDelete", name }).catch((error: unknown) => {
+      if (!isReason(error, "userNotFound")) throw error;
+      return undefined;
+    });
+    const wasOwner = await this.#host.revokeDeletedUser?.(name);
+    if (reply === undefined && wasOwner !== true) throw errUserNotFound();
+    return reply ?? { header: headerOf(this.#member) };
   }
 
   async userChangePassword({ name, password }: NamePasswordMessage): Promise<HeaderOnly> {

@@ -16,7 +16,7 @@ import { checkUser } from "../../auth/before-proposing.ts";
 import { nameOf } from "../../auth/caller.ts";
 import type { Credentials } from "../../http/exchange.ts";
 import * as auth from "../codec/auth-messages.ts";
-import { AuthService } from "./auth-service.ts";
+import { type AuthHost, AuthService } from "./auth-service.ts";
 import type { Cancellation } from "./cancellation.ts";
 import * as cluster from "../codec/cluster-messages.ts";
 import { ClusterService } from "./cluster-service.ts";
@@ -115,7 +115,7 @@ export interface Service {
   readonly methods: readonly Method[];
 }
 
-export interface ServiceDeps extends SlicingHost, RequestLimits, MaintenanceDeps {
+export interface ServiceDeps extends SlicingHost, AuthHost, RequestLimits, MaintenanceDeps {
   readonly member: Member;
   readonly authenticator: Authenticator;
   /** Set for a namespace whose members advertise the default store. */

@@ -62,7 +62,7 @@ function revoke(): Command {
     "the token, or its ID, which `token create --write-out json` prints",
   );
   command.option("--all", "revoke all tokens of the cluster");
-  command.option("--all-of <USER>", "revoke all tokens of one user, only in the namespace of the endpoint");
+  command.option("--all-of <USER>", "revoke all tokens that a user has or has issued, including those of apps");
   command.withNotes(`
 Each namespace has its own tokens. With the endpoint of the default store, the command covers all namespaces, and fails with the names of
 those that refuse it. With the endpoint of a namespace, it covers only that one.`);
