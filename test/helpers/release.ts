@@ -35,6 +35,7 @@ export const LATER_FORMATS: Readonly<Record<string, string>> = {
   f92c07ba: "generations of tokens",
   cbcbf09d: "cluster IDs in the directory of a Worker",
   c2d6415c: "the protocol of targets",
+  "69c715c7": "owners of tokens, and restores in their signing key",
 };
 
 /** For the names of tests that need an earlier release. */
