@@ -14,7 +14,7 @@ async function open(disk: SimulatedDisk, segmentBytes = 4 << 10): Promise<{ stor
 }
 
 /** A killed member with two snapshots, and the log from the older one on, by default in many segments. */
-async function written(segmentBytes?: number): Promise<SimulatedDisk> {
+async function written(segmentBytes?: number, compacts = true): Promise<SimulatedDisk> {
   const disk = new SimulatedDisk();
   const { storage } = await open(disk, segmentBytes);
   await storage.initialise({ clusterId: "1", memberId: "2", diskId: "3" });
@@ -24,7 +24,7 @@ async function written(segmentBytes?: number): Promise<SimulatedDisk> {
     const writer = await storage.createSnapshot(metaOf(index));
     await writer.write(Buffer.from(`state at ${index}`));
     await writer.commit();
-    await storage.compact(index);
+    if (compacts) await storage.compact(index);
   }
   return disk.afterKill();
 }
@@ -80,6 +80,13 @@ test("damage before the newest snapshot matters only if that is damaged too", as
   expect(recovered.snapshot?.index).toBe(20);
   expect(recovered.entries).toHaveLength(ENTRIES - 20);
   expect(recovered.repairs.join()).toContain(snapshot);
+});
+
+test("if the newest snapshot is not usable, the log before the older one is still not read", async () => {
+  const disk = await written(undefined, false);
+  flip(disk, "log", 700);
+  flip(disk, "snapshots", disk.content(disk.paths("/data/snapshots").at(-1)!).length - 30);
+  expect((await open(disk)).recovered.entries.map(({ data }) => data[0])).toEqual(Array.from({ length: ENTRIES - 20 }, (_, at) => 21 + at));
 });
 
 test("entries before a damaged snapshot are whole, also in the segment that has to be read anyway", async () => {

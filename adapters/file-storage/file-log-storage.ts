@@ -279,9 +279,9 @@ export class FileLogStorage implements LogStorage {
     const endTouching = touchMemory(this.#fileSystem, restore === undefined ? 0 : bytes, AHEAD_AT_START);
     const log = await recoverLog(this.#fileSystem, this.#logDirectory, batchesMin, this.#segmentBytes, {
       index,
-      suffices: async (marks, needed) => {
+      findUsable: async (marks) => {
         found = await this.#snapshots.recover(marks, restore && ((meta, chunks) => restore(identity, meta, chunks)));
-        return needed <= (this.#snapshots.newest?.index ?? 0) + 1;
+        return this.#snapshots.newest?.index ?? 0;
       },
     }).finally(endTouching);
     const { repairs, fault } = found;

@@ -19,7 +19,7 @@
  * Everything is decided before anything is cleared, so that a refused log is left unchanged and is refused again.
  *
  * The newest snapshot usually covers most of the log. Segments with only such entries are not read, and damage in them does not matter, unless
- * no snapshot is usable from which the rest continues: then everything is read.
+ * no snapshot is usable from which the rest continues: then the log is read from the snapshot that is usable, or from its start.
  *
  * A "later batch" is an intact batch whose number is possible at that distance. A value that looks like a batch is not mistaken for one,
  * because the stamps of the batch that contains it overwrite parts of it.
@@ -65,8 +65,8 @@ export interface RecoveredLog {
 export interface Covered {
   /** Entries up to this one are probably not needed. They are returned without data. */
   readonly index: Index;
-  /** Called before anything is cleared. @returns whether there is a usable snapshot of all before `needed` */
-  readonly suffices: (marks: readonly SnapshotMeta[], needed: Index) => Promise<boolean>;
+  /** Called before anything is cleared. @returns the index of the newest usable snapshot; 0 if there is none */
+  readonly findUsable: (marks: readonly SnapshotMeta[]) => Promise<Index>;
 }
 
 /** A segment with its content. Separate from `Segment`, which stays in memory while the storage is open. */
@@ -110,7 +110,11 @@ export async function recoverLog(
   covered?: Covered,
 ): Promise<RecoveredLog> {
   const recover = (): Recovery => new Recovery(fileSystem, directory, batchesMin, segmentBytes);
-  return (await recover().run(covered)) ?? (await recover().run())!;
+  const first = await recover().run(covered);
+  if (typeof first !== "number") return first;
+  // A crash can leave a snapshot that the log does not name yet. The log before its predecessor, kept for followers, can be large.
+  const second = await recover().run({ index: first, findUsable: () => Promise.resolve(first) });
+  return typeof second === "number" ? ((await recover().run()) as RecoveredLog) : second;
 }
 
 class Recovery {
@@ -138,7 +142,8 @@ class Recovery {
   }
 
   /** @returns undefined if segments that were not read are needed after all */
-  async run(covered?: Covered): Promise<RecoveredLog | undefined> {
+  /** @returns the index of the usable snapshot, if more of the log is needed than `covered` has suggested */
+  async run(covered?: Covered): Promise<RecoveredLog | Index> {
     await this.#listSegments();
     this.#replay.needed = (covered?.index ?? 0) + 1;
     const start = covered === undefined ? 0 : await this.#firstNeeded(covered.index);
@@ -159,7 +164,8 @@ class Recovery {
     const remains = await this.#findRemains(current, end);
     const entries = this.#takeEntries();
     const needed = entries[0]?.data === NOT_NEEDED ? this.#replay.needed : base;
-    if (covered !== undefined && !(await covered.suffices(this.#replay.marks, needed)) && (start > 0 || needed > base)) return undefined;
+    const usable = await covered?.findUsable(this.#replay.marks);
+    if (usable !== undefined && needed > usable + 1 && (start > 0 || needed > base)) return usable;
     for (const segment of this.#segments.slice(0, start)) segment.maxIndex = base - 1;
     await this.#clear(remains);
     return {
