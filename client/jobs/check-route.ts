@@ -7,7 +7,7 @@ import { pushServer } from "../operations/target.ts";
 
 /** The store's time limit for a check. */
 const CHECK_MS = 10_000;
-const EXCERPT_CHARS_MAX = 160;
+const EXCERPT_CHARS_MAX = 240;
 
 interface RouteCheck {
   readonly ready: boolean;
@@ -25,9 +25,10 @@ export async function findRouteProblem(context: RecipeContext, address: string, 
     for (const queue of queues) {
       const call = callOf<RouteCheck>("GET", `${queuePath(queue)}/target/check`, "ready", undefined, { waitMs: CHECK_MS });
       const { ready, error, response } = await pushServer(context).call(call, undefined);
-      if (ready) continue;
+      if (ready && response === undefined) continue;
       // Quoting keeps the control characters of a page out of the terminal.
       const excerpt = response === undefined ? "" : ` ${JSON.stringify(response.replace(/\s+/g, " ").slice(0, EXCERPT_CHARS_MAX))}`;
+      if (ready) return `${address} serves the jobs, but reports${excerpt}`;
       return `${address} cannot run ${queue} (${error}${excerpt}). Its runs are retried: deploy the route, or correct the address`;
     }
     return undefined;

@@ -3,6 +3,7 @@ import { errBadField } from "../../core/errors.ts";
 import type { FullClient } from "../full-client.ts";
 import type { PutMessageOptions, Queue } from "../queue.ts";
 import type { TxnQueue } from "../txn.ts";
+import { warnOnce } from "../warnings.ts";
 import { type JobsConfig, JobsConnection } from "./connection.ts";
 import type { JobDefinition } from "./job.ts";
 import { createTargetCheck } from "./missing-targets.ts";
@@ -70,12 +71,19 @@ export function createJobSet<Definitions extends Record<string, JobDefinition>>(
     };
     const job: Job<never> = {
       queue,
-      enqueue: (input, options) => withQueue((messages) => messages.put(input, options)),
-      enqueueOperation: (input, options) => withQueue((messages) => messages.enqueueOperation(input, options)),
+      enqueue: (input, options) => withQueue((messages) => messages.put(input, checkOptions(options))),
+      enqueueOperation: (input, options) => withQueue((messages) => messages.enqueueOperation(input, checkOptions(options))),
     };
     return [key, job];
   });
   return { ...Object.fromEntries(jobs), ...set } as Jobs<Definitions>;
+}
+
+/** Untyped programs pass a time or a delay in place of the options. */
+function checkOptions<Options>(options: Options): Options | undefined {
+  if (!(options instanceof Date) && typeof options !== "string") return options;
+  warnOnce('enqueue ignores a second argument that is not an object of options, such as { delay: "10m" }', "enqueue options");
+  return undefined;
 }
 
 /** Names have no dots, so that the prefix of one set never covers another set. */

@@ -1,13 +1,20 @@
 /** Runs the job that a pushed request is for. */
 import type { Bytes } from "../../core/bytes/bytes.ts";
 import { isReason } from "../../core/errors.ts";
-import { CHECK_ID_PREFIX, ERROR_CHARS_MAX, REPORT_STATUS } from "../../core/recipes/push/job-protocol.ts";
-import { type PushedMessage, verifyParts } from "../verify-delivery.ts";
+import { CHECK_ID_PREFIX, ERROR_CHARS_MAX, type JobError, REPORT_STATUS } from "../../core/recipes/push/job-protocol.ts";
+import { within } from "../../core/recipes/scope.ts";
+import type { FullClient } from "../full-client.ts";
+import { getTarget } from "../operations/target.ts";
 import { requestBody } from "../request-parts.ts";
+import { type PushedMessage, verifyParts } from "../verify-delivery.ts";
+import { warnOnce } from "../warnings.ts";
 import type { JobsConnection } from "./connection.ts";
 import { describeError } from "./describe-error.ts";
 import type { JobContext, JobDefinition } from "./job.ts";
 import { type Result, respond, respondToRun } from "./respond.ts";
+
+/** Half of the store's time limit for a check. */
+const ACCESS_TIMEOUT_MS = 5_000;
 
 /** @param jobs by the name of their queue */
 export async function receiveJob(
@@ -26,7 +33,7 @@ export async function receiveJob(
     // It is retried, because the next attempt may reach a newer deployment.
     if (definition === undefined) return refuse(404, `this deployment does not define ${queue}`);
     const q = connection.client();
-    if (isCheck) return respond(request, { status: REPORT_STATUS, outcome: "ready" });
+    if (isCheck) return respond(request, { status: REPORT_STATUS, outcome: "ready", error: await checkStoreAccess(q, queue) });
     const context: JobContext = {
       q,
       message,
@@ -51,15 +58,29 @@ function verify(request: Request, secret: string, isCheck: boolean): Promise<Pus
   return verifyParts(headers, () => requestBody(request), { secret, codec: { decode: (body) => body } }) as Promise<PushedMessage<Bytes>>;
 }
 
+/** A failure does not make the route unready, because not every handler uses the store. */
+async function checkStoreAccess(q: FullClient, queue: string): Promise<JobError | undefined> {
+  try {
+    await within(q.host, [], ACCESS_TIMEOUT_MS, (signal) => getTarget(q, queue, { signal }));
+    return undefined;
+  } catch (error) {
+    if (isReason(error, "permissionDenied")) return undefined; // the token is valid, and need not read targets
+    return { message: `its handlers cannot use the store; check its QUORATE_URL and QUORATE_TOKEN: ${describeError(error).message}` };
+  }
+}
+
 async function runJob(connection: JobsConnection, { codec, run }: JobDefinition, context: JobContext, body: Bytes): Promise<Result> {
+  const { queue } = context.message;
   let isDecoded = false;
   try {
     Object.assign(context.message, { value: await codec.decode(body) });
     isDecoded = true;
-    await run(context);
+    const result = await run(context);
+    if (result instanceof Response && !result.ok)
+      warnOnce(`${queue} returned a response with the status ${result.status}, and counts as done. Throw to retry it.`, `${queue} result`);
     return { status: 204, outcome: "done" };
   } catch (error) {
-    connection.report(error, context.message.queue);
+    connection.report(error, queue);
     if (isDecoded || !isReason(error, "badValue")) return { status: 500, outcome: "retry", error: describeError(error) };
     // Another release may accept an input that this schema rejects, or need none. But no release enqueues malformed JSON.
     const isMalformed = body !== "" && error.cause instanceof SyntaxError;

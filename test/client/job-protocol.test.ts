@@ -3,6 +3,8 @@ import { join } from "node:path";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import * as z from "zod";
 import * as current from "../../client/all.ts";
+import { pushServer } from "../../client/operations/target.ts";
+import { errInvalidAuthToken } from "../../core/errors.ts";
 import type { TestStore } from "../../testing/test-store.ts";
 import { startTestStore } from "../helpers/deployed-test-store.ts";
 import { NEEDS_HISTORY, hasRelease, unpackRelease } from "../helpers/release.ts";
@@ -52,6 +54,24 @@ test("sync names a deployment with another secret, or without the job", async ()
   expect(await sync()).toContain("does not match the secret");
   store.serve(url, current.defineJobs({}, { secret }).fetch);
   expect(await sync()).toContain("does not define jobs.mail");
+});
+
+test("sync names a deployment whose token the store refuses", async () => {
+  const { store, jobs, define, sync } = await setUp();
+  const { q } = store.client();
+  vi.spyOn(pushServer(q), "call").mockRejectedValue(errInvalidAuthToken());
+  jobs.configure({ client: q });
+  expect(await sync(define())).toContain("QUORATE_TOKEN");
+});
+
+test("a time in place of the options, and a returned error response, cause warnings", async () => {
+  const { store, jobs, handler } = await setUp();
+  const warn = vi.spyOn(console, "warn").mockImplementation(() => {});
+  onTestFinished(() => warn.mockRestore());
+  handler.mockReturnValue(new Response(null, { status: 500 }));
+  await store.run(jobs.mail.enqueue(1, new Date() as never));
+  await store.advance(1_000);
+  expect(warn.mock.calls.join()).toMatch(/second argument.*status 500/);
 });
 
 test("a long run sends its headers and heartbeats first, and then its error with the cause", async () => {

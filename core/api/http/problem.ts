@@ -78,10 +78,15 @@ export function problemOf(error: QuorateError): Problem {
 }
 
 /**
- * etcd has one error for missing credentials and for a wrong password. This says which it is, with the same code.
+ * etcd has one error for missing credentials and for a wrong password. This says which it is, with the same code, and lists the
+ * causes of an invalid token.
  * @returns other errors unchanged
  */
 export function withCredentialsDetail(error: QuorateError, request: Credentials): QuorateError {
+  if (error.reason === "invalidAuthToken" && error.message.endsWith("invalid auth token")) {
+    const causes = "it has expired, was revoked, or belongs to another store or namespace than this address";
+    return new QuorateError(error.code, error.reason, `${error.message}: ${causes}`, error.details);
+  }
   if (error.reason !== "userEmpty") return error;
   const header = request.header("authorization");
   if (header !== undefined && !/^basic /i.test(header)) return error;

@@ -4,7 +4,7 @@ import { crc32 } from "../../../bytes/crc32.ts";
 import { utf8Encode } from "../../../bytes/utf8.ts";
 import type { Host } from "../../../recipes/client-port.ts";
 import { segmentOf } from "../../../recipes/names.ts";
-import { CHECK_ID_PREFIX, PROTOCOL_HEADER, REPORT_STATUS } from "../../../recipes/push/job-protocol.ts";
+import { CHECK_ID_PREFIX, PROTOCOL_HEADER, REPORT_STATUS, formatJobError } from "../../../recipes/push/job-protocol.ts";
 import type { Destination, OutboundRequest } from "../../../recipes/push/outbound-port.ts";
 import { scheduledHeaders } from "../../../recipes/push/scheduled-time.ts";
 import type { Signer } from "../../../recipes/push/signature.ts";
@@ -17,7 +17,7 @@ import type { Message } from "../../../recipes/queues/queue-take.ts";
 import { type Instance, type ServiceList, pickFrom } from "../../../recipes/registry/services.ts";
 import type { StoreView } from "../../../store/store-view.ts";
 import type { V1Services } from "../framework/services.ts";
-import { type Exchange, type Failure, classifyReport, classifyStatus } from "./push-failure.ts";
+import { type Exchange, type Failure, classifyReport, classifyStatus, parseReport } from "./push-failure.ts";
 import { isAddedAfterRestore } from "./restore-keys.ts";
 
 /** Allows for the cold start of a function. */
@@ -43,6 +43,8 @@ export interface AttemptResult {
   readonly status: number | null;
   /** undefined if the receiver has accepted the request. */
   readonly failure: Failure | undefined;
+  /** After a check: the error that the route has reported, even if it is ready. */
+  readonly reported?: string | undefined;
 }
 
 /** Sends a message. */
@@ -73,7 +75,12 @@ export async function checkRoute(services: V1Services, route: Route, signal: Abo
   const exchange = await send(services, route, id, { headers: {}, body: EMPTY, timeoutMs: CHECK_TIMEOUT_MS, signal });
   const { result } = exchange;
   if (result.status === null) return { status: null, failure: { kind: "unreachable", error: result.error } };
-  return { status: result.status, failure: result.excerpt?.endsWith(EARLIER_ANSWER) ? undefined : classifyReport(exchange, "ready") };
+  const error = parseReport(result.report, id)?.error;
+  return {
+    status: result.status,
+    reported: error && formatJobError(error),
+    failure: result.excerpt?.endsWith(EARLIER_ANSWER) ? undefined : classifyReport(exchange, "ready"),
+  };
 }
 
 /** `checkRoute` for background work, which shares the platform's connections. */

@@ -78,7 +78,8 @@ export function classifyReport(exchange: Exchange, expected: "done" | "ready"): 
   return { kind: "interrupted", error: `HTTP ${status} without an outcome: ${cause}`, response: excerpt };
 }
 
-function parseReport(body: string | undefined, id: string): JobReport | undefined {
+/** @returns undefined unless the body is a report for this request */
+export function parseReport(body: string | undefined, id: string): JobReport | undefined {
   if (body === undefined) return undefined;
   try {
     const report = reportSchema.parse(JSON.parse(body));

@@ -95,7 +95,7 @@ const checkOut = z.object({
   ready: z.boolean().describe("Whether the route has accepted the signature, and could run the job."),
   status: attemptOut.shape.status,
   error: z.string().optional(),
-  response: z.string().optional().describe("Start of the body, or a redirect's location."),
+  response: z.string().optional().describe("Start of the body, or a redirect's location. With `ready`: a warning from the route."),
 });
 
 const check = operation("GET", `${PATH}/check`, () => ({
@@ -111,12 +111,17 @@ const check = operation("GET", `${PATH}/check`, () => ({
     if (protocol === undefined) throw errBadField("name", "name: only a target with the protocol jobs can be checked");
     const secrets = readableSecrets(call.member.store, target.queue) ?? { secret: current };
     const instances = service === undefined ? undefined : await listServices(context, service, {}, { signal });
-    const { status, failure } = await checkRoute(
+    const { status, failure, reported } = await checkRoute(
       services,
       { target, signer: new Signer(secrets), access: secrets.access, instances },
       signal,
     );
-    return json(200, { ready: failure === undefined, status, error: failure?.error, response: failure?.response }, undefined, NO_STORE);
+    return json(
+      200,
+      { ready: failure === undefined, status, error: failure?.error, response: reported ?? failure?.response },
+      undefined,
+      NO_STORE,
+    );
   },
 }));
 
