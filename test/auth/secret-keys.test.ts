@@ -63,7 +63,7 @@ test.each<[string, object?]>([
   ["/v3/kv/txn", { success: [{ request_txn: { success: [{ request_range: ALL }] } }] }],
   ["/v3/kv/txn", { success: [{ request_put: { key: btoa("own") } }, { request_range: ALL }] }],
   ["/v3/watch", { create_request: { ...ALL, start_revision: 1, prev_kv: true } }],
-])("%s shows secrets only to a manager (%#)", async (path, body = undefined) => {
+])("%s shows secrets only to a manager (%#)", async (path, body) => {
   expect(await Promise.all([manager, reader].map((login) => revealsSecret(login, path, body)))).toEqual([true, false]);
 });
 
@@ -73,7 +73,7 @@ test.each<[string, object?]>([
   ["/v3/kv/range", { ...ALL, sort_target: "VALUE", sort_order: "ASCEND" }],
   ["/v3/kv/txn", { compare: [{ key: btoa(KEYS[0]), target: "VALUE", result: "LESS", value: btoa("x") }] }],
   ["/v3/kv/txn", { compare: [{ ...ALL, target: "VALUE", value: btoa("x") }], success: [{ request_put: { key: btoa("own") } }] }],
-])("%s is refused if its result depends on a secret (%#)", async (path, body = undefined) => {
+])("%s is refused if its result depends on a secret (%#)", async (path, body) => {
   expect((await send(reader, path, body)).status).toBe(403);
   expect((await send(manager, path, body)).status).not.toBe(403);
 });

@@ -121,7 +121,7 @@ export class Mirror {
       );
     }
     const secret = this.copiesAllJobs ? await dest.get(ascii(SIGNING_SECRET_KEY), signal) : undefined;
-    if (secret !== undefined && secret.value !== (await source.get(secret.key, signal))?.value) {
+    if (secret !== undefined && secret.value !== (await this.#readSecret(secret.key, signal))?.value) {
       warnings.push(
         "Warning: the app at the destination gets the signing secret and the token rotations of the source. " +
           'After the cut-over, run "quorate app create" there again for valid credentials',
@@ -225,12 +225,17 @@ export class Mirror {
   /** The source lists hidden secrets with empty values, which must not be copied. @throws CommandError */
   async #checkSecrets(kvs: readonly KeyValue[], signal: AbortSignal): Promise<void> {
     for (const { key } of kvs.filter((kv) => kv.version > 0 && kv.value === EMPTY && isSecretKey(kv.key))) {
-      await this.source.get(key, signal).catch((error: unknown) => {
-        if (!isQuorateError(error) || error.code !== "permissionDenied") throw error;
-        const grants = `kv:${SIGNING_SECRET_KEY}:read, kv:/quorate/targets/*:read and kv:/quorate/push-failures/*:read`;
-        throw refused(`the source hides the secret ${key} from these credentials. Use ones that may write it, or add the grants ${grants}`);
-      });
+      await this.#readSecret(key, signal);
     }
+  }
+
+  /** Reads a secret of the source. @throws CommandError if it is hidden */
+  #readSecret(key: Bytes, signal: AbortSignal): Promise<KeyValue | undefined> {
+    return this.source.get(key, signal).catch((error: unknown) => {
+      if (!isQuorateError(error) || error.code !== "permissionDenied") throw error;
+      const grants = `kv:${SIGNING_SECRET_KEY}:read, kv:/quorate/targets/*:read and kv:/quorate/push-failures/*:read`;
+      throw refused(`the source hides the secret ${key} from these credentials. Use ones that may write it, or add the grants ${grants}`);
+    });
   }
 
   async #write(operations: readonly Operation[], phase: "copying" | "following", revision: number, signal: AbortSignal): Promise<void> {
