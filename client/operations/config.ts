@@ -8,7 +8,7 @@ import {
   type RollBackOptions,
   checkValues,
   configSchema,
-  readConfig,
+  readPastConfig,
 } from "../../core/recipes/config/config.ts";
 import type { Duration } from "../../core/recipes/durations.ts";
 import { segmentOf } from "../../core/recipes/names.ts";
@@ -63,7 +63,7 @@ export function rollBackConfig(
   return runOperation("rollBackConfig", local.rollBackConfig, [context, namespace, to, options], async (store) => {
     const { ifRevisions, check, signal } = options;
     if (check !== undefined) {
-      const { entries } = await readConfig(context, namespace, { revision: to, signal });
+      const { entries } = await readPastConfig(context, namespace, { revision: to, signal });
       const values = [...entries].map(([key, { value }]) => ({ key, value }));
       checkValues(await configSchema(context, namespace, { signal }), values, check);
     }

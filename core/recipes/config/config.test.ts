@@ -148,6 +148,19 @@ describe("rolling back", () => {
     await expect(lab.run(rollBackConfig(context(), "app", old))).rejects.toMatchObject({ reason: "compacted" });
   });
 
+  test("to a compacted revision names one that still has its values", async () => {
+    const older = await publish({ a: "0" });
+    const good = await publish({ a: "1" });
+    const { revision: oldest } = await lab.run(publishConfig(context(), "other", changes({ a: "1" })));
+    await lab.compact();
+    await publish({ a: "2" });
+    const back = (to: number) => lab.run(rollBackConfig(context(), "app", to));
+    await expect(back(good)).rejects.toThrow(`Use revision ${oldest}, which has the same values`);
+    await expect(back(older)).rejects.toThrow(`The oldest available revision is ${oldest}, and has newer values`);
+    await back(oldest);
+    expect(await now()).toEqual({ a: "1" });
+  });
+
   test("happens only from the expected state, if one is given", async () => {
     const old = await publish({ a: "1" });
     const kept = await publish({ a: "2", b: "1" });

@@ -8,7 +8,7 @@
  */
 import { type Bytes, ascii } from "../../bytes/bytes.ts";
 import { utf8Encode } from "../../bytes/utf8.ts";
-import { errBadField, errPreconditionFailed, errSchemaFailed, isReason } from "../../errors.ts";
+import { QuorateError, errBadField, errPreconditionFailed, errSchemaFailed, isReason } from "../../errors.ts";
 import type { Compare, KeyValue } from "../../store/command.ts";
 import type { WatchEvent } from "../../store/watch/watcher.ts";
 import type { AsOf, CallOptions, OnceOptions, ReadOptions, RecipeContext } from "../client-port.ts";
@@ -216,6 +216,30 @@ export async function readConfig(
   return snapshotOf(await inSlices(context.host, kvs.length, entriesIn(prefix, kvs)), revision);
 }
 
+/**
+ * @internal Like `readConfig`, but the error for a compacted revision names the one to use instead. That one is not substituted, because
+ * nothing shows whether a key was deleted in between.
+ */
+export async function readPastConfig(
+  context: RecipeContext,
+  namespace: string,
+  options: ReadOptions & { revision?: number | undefined } = {},
+): Promise<ConfigSnapshot> {
+  try {
+    return await readConfig(context, namespace, options);
+  } catch (error) {
+    if (!isCompacted(error)) throw error;
+    const { code, reason, message, details } = error as QuorateError;
+    const oldest = details["compactRevision"];
+    if (typeof oldest !== "number") throw error; // etcd's API does not name it
+    const { entries } = await readConfig(context, namespace, { ...options, revision: oldest });
+    const advice = [...entries.values()].some(({ revision }) => revision > options.revision!)
+      ? `The oldest available revision is ${oldest}, and has newer values`
+      : `Use revision ${oldest}, which has the same values, except for any keys that were deleted in between`;
+    throw new QuorateError(code, reason, `${message}. ${advice}`, details);
+  }
+}
+
 /** Reads one value, optionally at a past revision. @throws QuorateError `compacted` */
 export async function readConfigEntry(
   context: RecipeContext,
@@ -387,7 +411,7 @@ export async function rollBackConfig(
   const request = ["rollback", to];
   const done = await publishedBefore(context, namespace, request, options);
   if (done !== undefined) return { revision: done, changed: await changedAt(context, namespace, done, options) };
-  const old = await readConfig(context, namespace, { revision: to, signal: options.signal });
+  const old = await readPastConfig(context, namespace, { revision: to, signal: options.signal });
   for (let tries = 1; ; tries++) {
     const now = await readConfig(context, namespace, { signal: options.signal });
     if (ifRevisions !== undefined && !isAsExpected(now, ifRevisions)) {

@@ -9,6 +9,7 @@ import {
   configSchema,
   publishConfig,
   readConfig,
+  readPastConfig,
   readConfigEntry,
   rollBackConfig,
   rolledBackKeys,
@@ -203,7 +204,7 @@ const list = operation("GET", "/v1/config/{namespace}", () => ({
       });
     }
     if (query.revision !== undefined) {
-      const then = await readConfig(context, namespace, { revision: query.revision, signal });
+      const then = await readPastConfig(context, namespace, { revision: query.revision, signal });
       return listJson(call, await snapshotToJson(context, then), then.revision, { etag: then.etag });
     }
     return listReply(
