@@ -62,3 +62,11 @@ test("publish keeps plain text, encoded text and binary data intact", async () =
   expect(events.map(({ value }) => value)).toEqual([text.encode("Grüße €"), text.encode("Grüße €"), binary]);
   await expect(send({} as string)).rejects.toMatchObject({ reason: "badValue" });
 });
+
+test("a compacted cursor between two retained events gets no reset", async () => {
+  await send();
+  const between = await store.run(publish(client.q, "other", "e" as Bytes));
+  await send();
+  await store.compact();
+  expect(await isReset(between)).toBe(false);
+});

@@ -47,15 +47,20 @@ describe("a subscriber", () => {
     expect(await lab.run(steps)).toEqual(["new"]);
   });
 
-  test("whose cursor is before the compacted history gets a reset, and then the remaining events", async () => {
+  test.each([
+    [false, "b"],
+    [true, "reset"],
+  ])("whose cursor is compacted gets the remaining events, and a reset only after a deletion: %s", async (deletes, step) => {
     const { context } = lab.client();
     const first = await lab.run(send(context, "a"));
     for (const text of ["b", "c"]) await lab.run(send(context, text));
+    if (deletes)
+      await lab.run(context.store.txn(txnOf([], [deleteOp({ key: eventsAfter("news", 0).key, end: eventsAfter("news", first + 1).key })])));
     await lab.run(lab.compact());
-    const steps = received(lab.client().context, 4, first);
+    const steps = received(lab.client().context, 3, first);
     await lab.advance(10);
     await lab.run(send(context, "d"));
-    expect(await lab.run(steps)).toEqual(["reset", "b", "c", "d"]);
+    expect(await lab.run(steps)).toEqual([step, "c", "d"]);
   });
 
   test.each([

@@ -68,7 +68,7 @@ export async function publish(context: RecipeContext, name: string, value: Bytes
   return once(context, { kind: KIND, name, key: idempotencyKey, request: [value], signal }, async (parts) => {
     for (;;) {
       const { modRevision, retention } = lastSeen.get(context.host)?.get(eventsOf(name)) ?? (await readRetention(context, name, options));
-      const compare = [modifiedAt(keyOf(name, "retention"), modRevision), ...parts.compare];
+      const compare = [modifiedAt(retentionKey(name), modRevision), ...parts.compare];
       const trim = retention.maxCount === null ? [] : await planTrim(context, name, retention.maxCount, { signal });
       const write = async (lease: string) => {
         const writes = [...trim, appendOp(eventsOf(name), ascii(""), value, lease), ...parts.record()];
@@ -109,7 +109,7 @@ export async function readRetention(
   name: string,
   options: ReadOptions = {},
 ): Promise<AsOf & { retention: Retention; modRevision: number }> {
-  const request = readOf(oneKey(keyOf(name, "retention")));
+  const request = readOf(oneKey(retentionKey(name)));
   const { kvs, revision } = await readKeys(context, request, options);
   const retention = kvs[0] === undefined ? { maxAgeMs: AGE_DEFAULT_MS, maxCount: null } : retentionIn(kvs[0]);
   return { retention, modRevision: kvs[0]?.modRevision ?? 0, revision };
@@ -130,7 +130,7 @@ export async function setRetention(context: RecipeContext, name: string, { maxAg
     throw errBadField("maxCount", "maxCount: must be a whole number above 0");
   }
   const value = utf8Encode(JSON.stringify({ maxAgeMs: Math.round(maxAgeMs), maxCount }));
-  const key = keyOf(name, "retention");
+  const key = retentionKey(name);
   lastSeen.get(context.host)?.delete(eventsOf(name));
   // Declaring it again must not look like a change to readers: see `mayHaveGap`.
   if (context.recorder !== undefined) return { revision: await declareSetting(context, key, value) };
@@ -179,18 +179,20 @@ export async function readRetainedEvents(
   return { events: kvs.map((kv) => eventIn(kv, name)), more, revision };
 }
 
-/** The reads that `mayHaveGap` needs: the event at the cursor, and the retention. */
+/** The reads that `mayHaveGap` needs: the event at the cursor, the retention, and the oldest event up to the cursor. */
 export function gapReads(name: string, after: number): Operation[] {
-  return [keyOf(name, `e/${rev20(after)}`), keyOf(name, "retention")].map((key) => rangeOp(oneKey(key), { keysOnly: true }));
+  const ranges = [oneKey(keyOf(name, `e/${rev20(after)}`)), oneKey(retentionKey(name)), eventsUpTo(name, after)];
+  return ranges.map((range) => rangeOp(range, { keysOnly: true, limit: 1, skipCount: true }));
 }
 
 /**
- * Whether events after a cursor may have been deleted. The oldest are deleted first, so there is no gap while the event at the cursor
+ * Whether events after a cursor may have been deleted. The oldest are deleted first, so there is no gap while an event up to the cursor
  * exists, unless later events were published with another retention.
  * @param result of a transaction that begins with `gapReads`
  */
 export function mayHaveGap(result: TxnResult & AsOf, after: number): boolean {
-  return after < result.revision && (foundAt(result, 0).length === 0 || (foundAt(result, 1)[0]?.modRevision ?? 0) > after);
+  const kept = foundAt(result, 0)[0] ?? foundAt(result, 2)[0];
+  return after < result.revision && (!kept || (foundAt(result, 1)[0]?.modRevision ?? 0) > Math.min(after, kept.modRevision));
 }
 
 interface FromOptions extends CallOptions {
@@ -229,14 +231,17 @@ export async function* subscribe(
         } catch (error) {
           if (!isReason(error, "compacted")) throw error;
         }
-        yield { kind: "reset", revision: cursor };
       }
       // Each further page begins with the last event again. The oldest are deleted first, so if that is still there, none is missing.
       for (let again = 0; ; again = 1) {
         const { events, more, revision } = await read(context, name, { after: cursor - again, signal });
         const seen = cursor;
         const [first] = events;
-        if (again && first?.revision !== cursor) yield { kind: "reset", revision: cursor };
+        // Checked after the read, because events can expire in between.
+        const isGap = again
+          ? first?.revision !== cursor
+          : isSure && mayHaveGap(await commit(context, txnOf([], gapReads(name, cursor)), { signal }), cursor);
+        if (isGap) yield { kind: "reset", revision: cursor };
         for (const event of events) if ((cursor = event.revision) > seen) yield { kind: "event", ...event };
         if (more) continue;
         cursor = revision;
@@ -329,6 +334,16 @@ function eventsOf(name: string): Bytes {
 /** The keys of the events after a cursor. */
 export function eventsAfter(name: string, after: number): { readonly key: Bytes; readonly end: Bytes } {
   return { ...keysUnder(eventsOf(name)), key: (eventsOf(name) + rev20(after + 1)) as Bytes };
+}
+
+/** The keys of the events up to a cursor. */
+export function eventsUpTo(name: string, cursor: number): { readonly key: Bytes; readonly end: Bytes } {
+  return { key: eventsOf(name), end: eventsAfter(name, cursor).key };
+}
+
+/** The key that says how long and how many events are kept. */
+export function retentionKey(name: string): Bytes {
+  return keyOf(name, "retention");
 }
 
 function cursorKey(name: string, consumer: string): Bytes {

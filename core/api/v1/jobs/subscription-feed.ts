@@ -27,6 +27,7 @@ import type { Watcher } from "../../../store/watch/watcher.ts";
 import { AuthorisedMember } from "../../auth/authorised-member.ts";
 import { MemberStore } from "../../member-store.ts";
 import type { V1Services } from "../framework/services.ts";
+import { readBacklog } from "./subscription-backlog.ts";
 import { type PendingMessage, bodyOf, groupOf, messagesOf, resetAt } from "./subscription-messages.ts";
 import { keyValueAt, permissionProblem } from "./subscription-state.ts";
 
@@ -43,7 +44,7 @@ export type FeedStep = "more" | "idle" | "held";
 
 export interface FeedListener {
   readonly onReady: () => void;
-  readonly onAdded: (count: number, isReset: boolean) => void;
+  readonly onAdded: (count: number, resets: number) => void;
 }
 
 export class SubscriptionFeed {
@@ -121,6 +122,8 @@ export class SubscriptionFeed {
       this.close();
       if (!isCompacted(error)) throw error;
     }
+    const backlog = readBacklog(this.#services.member.store, this.subscription, this.#position.revision);
+    if (backlog !== undefined) return this.#setPending(backlog.messages, backlog.readTo);
     // A watcher also ends as compacted under memory pressure, when the history still exists.
     const { compactedRevision } = this.#services.member.store;
     return this.#position.revision < compactedRevision ? this.#reset(compactedRevision) : "more";
@@ -145,7 +148,7 @@ export class SubscriptionFeed {
   async #read(): Promise<FeedStep> {
     const { member, host } = this.#services;
     const { source } = this.subscription;
-    const { revision, skip } = this.#position;
+    const { revision } = this.#position;
     const filters = { noPut: false, noDelete: source.kind === "topic", prevKv: source.kind === "service" || source.kind === "election" };
     this.#watcher ??= member.store.watch({
       ...rangeOfSource(source),
@@ -162,9 +165,15 @@ export class SubscriptionFeed {
     }
     if (taken.kind === "compacted") throw errCompacted({ compactRevision: taken.compactRevision });
     const all = await inSlices(host, taken.events.length, messagesOf(member.store, this.subscription, taken.events));
+    return this.#setPending(all, taken.revision);
+  }
+
+  /** @param all the messages of the revisions after the position, up to `readTo` */
+  #setPending(all: readonly PendingMessage[], readTo: number): FeedStep {
+    const { revision, skip } = this.#position;
     this.#pending = skip === 0 ? all : all.filter((one) => one.revision > revision + 1 || one.index >= skip);
     this.#at = 0;
-    this.#readTo = taken.revision;
+    this.#readTo = readTo;
     this.#advanceTo(this.#positionBefore(0).revision);
     return "more";
   }
@@ -174,7 +183,7 @@ export class SubscriptionFeed {
     this.#pending = [resetAt(revision)];
     this.#readTo = revision;
     try {
-      return await this.#add(true);
+      return await this.#add();
     } finally {
       this.#closeSource();
     }
@@ -185,7 +194,7 @@ export class SubscriptionFeed {
     return next === undefined ? { revision: this.#readTo, skip: 0 } : { revision: next.revision - 1, skip: next.index };
   }
 
-  async #add(isReset = false): Promise<FeedStep> {
+  async #add(): Promise<FeedStep> {
     const { queue } = this.subscription;
     const context = this.#context();
     if (permissionProblem(this.#services, this.subscription) !== null) return "held";
@@ -198,6 +207,7 @@ export class SubscriptionFeed {
     const puts = this.#nextPuts(free);
     if (puts.length === 0) return "more"; // closed in the meantime
     const position = this.#positionBefore(this.#at + puts.length);
+    const resets = this.#pending.slice(this.#at, this.#at + puts.length).filter(({ isReset }) => isReset).length;
     const compare = this.#unchanged();
     const recorded = (): undefined => {
       // `putWithin` would try again for ever.
@@ -215,7 +225,7 @@ export class SubscriptionFeed {
     this.#position = position;
     this.#problem = null;
     this.#at += puts.length;
-    this.#listener.onAdded(puts.length, isReset);
+    this.#listener.onAdded(puts.length, resets);
     return "more";
   }
 

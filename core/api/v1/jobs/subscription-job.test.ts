@@ -6,7 +6,7 @@ import { utf8Decode } from "../../../bytes/utf8.ts";
 import type { SubscriptionEvent } from "../../../recipes/push/subscription-events.ts";
 import { CHECKPOINT_KEY, CURSORS, cursorKey, subscriptionKey } from "../../../recipes/push/subscription.ts";
 import { setQueue } from "../../../recipes/queues/queue-settings.ts";
-import { publish } from "../../../recipes/queues/topic.ts";
+import { eventsAfter, publish, setRetention } from "../../../recipes/queues/topic.ts";
 import { deleteOp, keysUnder, oneKey, putOp, readOf, txnOf } from "../../../recipes/requests.ts";
 import type { AuthChange } from "../../../store/auth/auth-change.ts";
 import type { Operation } from "../../../store/command.ts";
@@ -183,4 +183,50 @@ describe("SubscriptionJob", () => {
 
 test("without subscriptions, a run ends and nothing is due", async () => {
   expect(await job.runDue(new AbortController().signal)).toBeNull();
+});
+
+describe("after its history is compacted, a subscription", () => {
+  const send = (value: string): Promise<number> => publish(root(), "t", ascii(value));
+
+  /** Empties the queue until nothing more arrives, with a new leader each time. */
+  async function drain(maxLength: number): Promise<unknown[]> {
+    await setQueue(root(), "q", { maxLength });
+    await compact();
+    const values: unknown[] = [];
+    for (;;) {
+      restart();
+      await run();
+      if (events().length === 0) return values;
+      values.push(...events().map((one) => ("value" in one ? one.value : one.type)));
+      await write(deleteOp(MESSAGES));
+    }
+  }
+
+  test("gets all events that the topic keeps, without a reset", async () => {
+    await send("before");
+    await declare({ topic: "t" });
+    await put("other");
+    const values = Array.from({ length: 250 }, (_, n) => String(n));
+    for (const value of values) await send(value);
+    expect(await drain(130)).toEqual(values);
+  });
+
+  test.each([1, 10])("gets a reset where events may be missing, with a queue of %i", async (maxLength) => {
+    await declare({ topic: "t" });
+    const lost = await send("lost");
+    for (const value of ["a", "b"]) await send(value);
+    await write(deleteOp({ key: eventsAfter("t", 0).key, end: eventsAfter("t", lost).key }));
+    await setRetention(root(), "t", { maxAgeMs: 60_000, maxCount: null });
+    await send("c");
+    expect(await drain(maxLength)).toEqual(["reset", "a", "b", "reset", "c"]);
+  });
+
+  test.each([1, 10])("gets the remaining dead letters, and a reset for others, with a queue of %i", async (maxLength) => {
+    const dead = (id: string): Operation => putOp(ascii(`/quorate/queues/jobs/x/${id.repeat(20)}#1`), ascii(id));
+    await write(dead("4"));
+    await declare({ dead: "jobs" });
+    await write(dead("3"));
+    await write(dead("1"), dead("2"));
+    expect(await drain(maxLength)).toEqual(["3", "1", "2", "reset"]);
+  });
 });

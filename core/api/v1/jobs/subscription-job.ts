@@ -198,9 +198,9 @@ export class SubscriptionJob extends LeaderJob {
         this.#ready.add(feed);
         this.#soon(() => this.#beginReady());
       },
-      onAdded: (count, isReset) => {
+      onAdded: (count, resets) => {
         this.#messages += count;
-        if (isReset) this.#resets++;
+        this.#resets += resets;
       },
     });
     this.#feeds.set(kv.key, feed);

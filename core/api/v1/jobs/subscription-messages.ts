@@ -46,6 +46,7 @@ export interface PendingMessage extends Draft {
   readonly revision: number;
   /** Position among the messages of its revision. */
   readonly index: number;
+  readonly isReset?: true;
 }
 
 interface Change {
@@ -76,7 +77,7 @@ export function* messagesOf(store: StoreView, { source }: Subscription, events: 
 }
 
 export function resetAt(revision: number): PendingMessage {
-  return { revision, index: 0, fields: () => ({ type: "reset", reason: "compacted" }) };
+  return { revision, index: 0, isReset: true, fields: () => ({ type: "reset", reason: "compacted" }) };
 }
 
 /** The JSON of a message. It leaves out the values if it would exceed `bytesMax`. */
