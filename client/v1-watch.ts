@@ -30,6 +30,7 @@ export function watchCall<Problem>(request: WatchRequest, form: WatchForm, error
     headers: form === "stream" ? { accept: "text/event-stream" } : {},
     silenceMs: form === "stream" ? UNCONFIRMED_SILENCE_MS : SILENCE_MS,
     // A line is `data: {…}` of server-sent events, `{"event": …, "data": {…}}` of a WebSocket, or the response to a poll.
+    // A comment of a stream can have a batch without events, which advances the revision.
     read: (line: string) => {
       const at = line.indexOf("{");
       if (at < 0) return undefined;

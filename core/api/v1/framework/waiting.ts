@@ -83,6 +83,8 @@ export function heartbeatFor(waitMs: number): number {
 export interface StreamOptions {
   /** Interval of comments, at least a second. Default: 15 s. */
   readonly pingMs?: number | undefined;
+  /** Returns the lines to send instead of the usual comment, if any. */
+  readonly heartbeat?: () => string | undefined;
 }
 
 type EventProducer = (signal: AbortSignal) => AsyncIterable<ServerEvent>;
@@ -92,13 +94,18 @@ type EventProducer = (signal: AbortSignal) => AsyncIterable<ServerEvent>;
  * sent as a last event named `error`, with the problem as its data; after a status other than 200, `EventSource` would not reconnect. A slow
  * client receives events only as fast as it reads them.
  */
-export function eventStream(services: V1Services, source: EventProducer, { pingMs = PING_MS }: StreamOptions = {}): ApiReply {
+export function eventStream(services: V1Services, source: EventProducer, options: StreamOptions = {}): ApiReply {
   // Without an ETag, middleware that computes one would wait for the end of the stream. No cache sends it back, because of `no-store`.
   const headers = { "content-type": "text/event-stream", "cache-control": "no-store", "x-accel-buffering": "no", etag: 'W/"stream"' };
-  return { status: 200, headers, body: (sink) => void send(services, sink, source, pingMs) };
+  return { status: 200, headers, body: (sink) => void send(services, sink, source, options) };
 }
 
-async function send(services: V1Services, sink: ReplySink, source: EventProducer, pingMs: number): Promise<void> {
+async function send(
+  services: V1Services,
+  sink: ReplySink,
+  source: EventProducer,
+  { pingMs = PING_MS, heartbeat }: StreamOptions,
+): Promise<void> {
   const writer = new SinkWriter(sink);
   const hungUp = new AbortController();
   writer.onClose(() => hungUp.abort(errWaitCanceled()));
@@ -111,7 +118,7 @@ async function send(services: V1Services, sink: ReplySink, source: EventProducer
   };
   const pingNow = (): void => {
     if (isOver) return;
-    if (!isBusy) sink.write(PING);
+    if (!isBusy) sink.write(utf8Encode(heartbeat?.() ?? PING));
     ping();
   };
   const write = async (event: ServerEvent): Promise<void> => {

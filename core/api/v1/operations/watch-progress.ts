@@ -13,7 +13,7 @@ export class WatchProgress {
   #onCaughtUp: (() => void) | undefined;
 
   /** @param onCaughtUp called once, when the watch has read the history and waits for the first time. Must not throw */
-  constructor({ member, store }: Watching, onCaughtUp: () => void) {
+  constructor({ member, store }: Watching, onCaughtUp?: () => void) {
     this.#store = member.store;
     this.#onCaughtUp = onCaughtUp;
     // A watch uses only these parts of its member.

@@ -17,6 +17,7 @@ import { requireLeader } from "../framework/require-leader.ts";
 import { type ServerEvent, eventStream, heartbeatFor, lastEventId, wantsEvents, within } from "../framework/waiting.ts";
 import { type Keys, bytesOut, bytesToJson, isOne, keyValueOut, keyValueToJson, rangeIn } from "../framework/wire.ts";
 import { scheduleEvent } from "../framework/scheduled-events.ts";
+import { WatchProgress } from "./watch-progress.ts";
 
 const changeOut = z.object({
   type: z.enum(["put", "delete"]),
@@ -58,7 +59,7 @@ const watch = operation("GET", "/v1/watch", () => ({
   tag: "watch",
   summary: "Returns changes of keys, at once or as a stream.",
   description:
-    'With `Accept: text/event-stream`, an endless stream, with a comment every 15 s, or as often as `wait` says, down to 1 s. Otherwise the changes after `after`; with `wait`, if there are none yet, waits for the next ones. Returns 204 if there are still none. The connection can also be upgraded to a WebSocket. Messages such as `{"id": "a", "watch": {"prefix": "jobs/", "after": 41}}` then start a watch, and `{"id": "a", "cancel": true}` ends it. Changes arrive as `{id, event, data}` with the events of the stream, `error` and `end`. On a member that has had no leader for 3 s, each form ends with the error `no_leader`: continue at another member.',
+    'With `Accept: text/event-stream`, an endless stream, with a comment every 15 s, or as often as `wait` says, down to 1 s. Once a minute, an `id` without data advances the revision at which a quiet stream resumes. Otherwise the changes after `after`; with `wait`, if there are none yet, waits for the next ones. Returns 204 if there are still none. The connection can also be upgraded to a WebSocket. Messages such as `{"id": "a", "watch": {"prefix": "jobs/", "after": 41}}` then start a watch, and `{"id": "a", "cancel": true}` ends it. Changes arrive as `{id, event, data}` with the events of the stream, `error` and `end`. On a member that has had no leader for 3 s, each form ends with the error `no_leader`: continue at another member.',
   query: watchQuery,
   replies: {
     200: {
@@ -149,7 +150,25 @@ async function stream(call: WatchCall): Promise<ApiReply> {
   checkWatch(call, params);
   // Earlier releases ignore `wait` in a stream, but would refuse a new parameter.
   const pingMs = call.query.wait ? heartbeatFor(call.query.wait) : undefined;
-  return eventStream(call.services, (signal) => changesOf(call, params, signal, pingMs), { pingMs });
+  const progress = new WatchProgress(call);
+  const heartbeat = progressReports(call, progress, params.after ?? 0);
+  return eventStream(call.services, (signal) => changesOf(progress.watching, params, signal, pingMs), { pingMs, heartbeat });
+}
+
+const PROGRESS_MS = 60_000;
+
+/**
+ * Keeps the revision at which a quiet stream resumes ahead of compaction, without sending an event. An `EventSource` takes it from the ID,
+ * and the SDK from the comment.
+ */
+function progressReports({ services }: WatchCall, progress: WatchProgress, after: number): () => string | undefined {
+  let [reported, reportedMs] = [after, services.monotonicMs()];
+  return () => {
+    const { revision } = progress;
+    if (revision === undefined || revision <= reported || services.monotonicMs() - reportedMs < PROGRESS_MS) return undefined;
+    [reported, reportedMs] = [revision, services.monotonicMs()];
+    return `: ${JSON.stringify({ events: [], revision })}\nid: ${revision}\n\n`;
+  };
 }
 
 /** A watch that starts at most this many revisions back reads them immediately. */
