@@ -38,6 +38,7 @@ class Cluster {
   /** Members publish their names, disks and boot numbers, as in production. */
   publish = false;
   servesNamespaces = false;
+  hasBudget = false;
   /** By member. */
   readonly quotas = new Map<string, number>();
 
@@ -67,7 +68,7 @@ class Cluster {
       tickMs: TICK_MS,
       snapshotEntries: this.snapshotEntries,
       quotaBytes: this.quotas.get(id) ?? 1e9,
-      autoCompaction: { mode: "off" },
+      autoCompaction: { mode: "off", ...(this.hasBudget && { budget: "always" }) },
       strictReconfigCheck: true,
       ...(this.servesNamespaces ? { namespaces: { quotaBytes: 1e6 } } : {}),
       attributes: () => (this.publish ? { ...meta(id), rules: LATEST_STATE_VERSION } : null),
@@ -834,4 +835,37 @@ describe("Replica on RaftConsensus", () => {
       expect(cluster.replica(leader).namespaces()).toEqual([]);
     });
   });
+});
+
+test("the budget compacts nothing that a watch on a follower needs to resume, also under a new leader", async () => {
+  const cluster = new Cluster();
+  cluster.hasBudget = true;
+  for (const id of IDS) await cluster.start(id);
+  const leader = await cluster.untilLeader();
+  const [follower, next] = IDS.filter((id) => id !== leader) as [string, string];
+  const { store } = cluster.replica(follower).defaultKeyspace;
+  const compactedAfter = async (minutes: number): Promise<number> => {
+    for (let n = 0; n < minutes; n++) {
+      cluster.clock.now += 60_000;
+      await cluster.run(500);
+    }
+    return store.compactedRevision;
+  };
+  for (let n = 0; n < 20; n++) await cluster.put(leader, "k");
+  // Replicating a history of this size would take many seconds.
+  const bytes = 2 ** 27;
+  for (const id of IDS) {
+    const one = cluster.replica(id).defaultKeyspace.store;
+    vi.spyOn(one, "sizeInUseBytes").mockReturnValue(bytes);
+    vi.spyOn(one, "reclaimable").mockImplementation((_, { upTo }) => ({ revision: upTo, bytes }));
+  }
+  const watch = { resumeRevision: () => 9 };
+  store.resumable.add(watch);
+  expect(await compactedAfter(70)).toBe(8);
+  cluster.members.get(leader)!.consensus.transferLeadership(next);
+  await cluster.run(1_000);
+  expect(await compactedAfter(15)).toBe(8);
+  store.resumable.delete(watch);
+  expect(await compactedAfter(3)).toBe(8);
+  expect(await compactedAfter(10)).toBeGreaterThan(9);
 });

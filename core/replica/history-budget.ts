@@ -1,6 +1,6 @@
 /**
  * How much history a store has, and how much it keeps by default: an amount in proportion to its live data, with a minimum size and age.
- * Everything is derived from the store, so restarts and changes of leader do not delay a compaction.
+ * Sizes and ages are derived from the store, so they survive restarts and changes of leader.
  */
 import { isReason } from "../errors.ts";
 import { firstIndex } from "../first-index.ts";
@@ -11,7 +11,7 @@ type Store = Pick<StateMachine, "revision" | "compactedRevision" | "reclaimable"
 /** Younger history is kept even beyond the budget. Kubernetes compacts within ten minutes, so the budget never interferes with it. */
 export const HISTORY_MS_MIN = 3_600_000;
 /** About 250,000 small writes. */
-const HISTORY_BYTES_MIN = 64 * 2 ** 20;
+export const HISTORY_BYTES_MIN = 64 * 2 ** 20;
 const HISTORY_PER_LIVE_BYTE = 2;
 /** The part of the budget that a compaction frees at least, so that compactions are rare. */
 const STEP_PART = 1 / 16;
@@ -32,14 +32,16 @@ export function oldestChangeMs(store: Store): number {
 /**
  * The revision to compact at, so that the history fits its budget.
  * @param nowMs the command time of the store, which revisions are stamped with
+ * @param held the oldest revision whose changes must be kept
  * @returns undefined if no compaction is due
  */
-export function findBudgetCompaction(store: Store, nowMs: number): number | undefined {
+export function findBudgetCompaction(store: Store, nowMs: number, held: number): number | undefined {
   if (store.sizeInUseBytes() <= HISTORY_BYTES_MIN) return undefined;
   const history = historyBytes(store);
   const budget = budgetBytes(store.sizeInUseBytes() - history);
   if (history <= budget) return undefined;
-  const upTo = lastRevisionUntil(store, nowMs - HISTORY_MS_MIN);
+  const upTo = Math.min(held - 1, lastRevisionUntil(store, nowMs - HISTORY_MS_MIN));
+  if (upTo <= Math.max(1, store.compactedRevision)) return undefined;
   const { revision, bytes } = store.reclaimable(history - budget, { after: store.compactedRevision, upTo });
   return bytes >= budget * STEP_PART ? revision : undefined;
 }

@@ -11,7 +11,8 @@ import type { StateWriter } from "../store/snapshot/snapshot.ts";
 import type { StateMachine } from "../store/state-machine.ts";
 import { AlarmManager } from "./alarm-manager.ts";
 import { AutoCompaction, type AutoCompactionPolicy } from "./auto-compaction.ts";
-import { HISTORY_MS_MIN, findBudgetCompaction } from "./history-budget.ts";
+import { HISTORY_BYTES_MIN, HISTORY_MS_MIN, findBudgetCompaction } from "./history-budget.ts";
+import { HistoryHolds } from "./history-holds.ts";
 import { LeaseClock } from "./lease-clock.ts";
 import { Lessor, type LessorOptions } from "./lessor.ts";
 import { COMPACTION_SLICE } from "./limits.ts";
@@ -74,6 +75,8 @@ export class Keyspace extends ForwardingCluster implements Member {
   /** Whether the namespace was deleted or unloaded. Another instance then has its name. */
   #isDropped = false;
   #budgetCheckedAt = -Infinity;
+  #holdReportedAt = -Infinity;
+  #holds = new HistoryHolds();
 
   constructor(host: KeyspaceHost, { name, store, deadlines = new LeaseClock(), onCommit }: KeyspaceOptions) {
     super(host.cluster);
@@ -214,6 +217,35 @@ export class Keyspace extends ForwardingCluster implements Member {
     if (revision !== undefined) this.#background("automatic compaction", () => this.propose({ kind: "compact", revision }));
   }
 
+  /** Periodic work on every member. */
+  tick(now: number): void {
+    this.quota.tick(now);
+    if (now - this.#holdReportedAt < BUDGET_CHECK_MS) return;
+    this.#holdReportedAt = now;
+    if (this.#host.leaderTerm() === null) this.#reportHold();
+  }
+
+  /** Tells the leader which history the watches on this member need. */
+  #reportHold(): void {
+    const revision = this.#resumeRevision();
+    if (revision === Infinity) return;
+    const request = { holdHistory: revision, ...(!this.isDefault && { namespace: this.name }) };
+    // A failure needs no handling: the report is repeated, and a leader of an earlier release refuses it.
+    this.#host.callLeader(request, async () => this.holdHistory(revision)).catch(() => {});
+  }
+
+  /** Infinity if no watch on this member needs history that the budget could delete. */
+  #resumeRevision(): number {
+    if (this.store.resumable.size === 0 || this.store.sizeInUseBytes() <= HISTORY_BYTES_MIN) return Infinity;
+    return [...this.store.resumable].reduce((oldest, one) => Math.min(oldest, one.resumeRevision()), Infinity);
+  }
+
+  /** On the leader: exempts the history from this revision on from the budget, for some minutes. @returns the reply to a peer */
+  holdHistory(revision: number): true {
+    this.#holds.hold(revision);
+    return true;
+  }
+
   get hasHistoryBudget(): boolean {
     const { budget } = this.#host.autoCompaction;
     return budget === "always" || (budget === "ifNewCluster" && this.#host.foundedAt() !== undefined);
@@ -223,15 +255,19 @@ export class Keyspace extends ForwardingCluster implements Member {
   #checkBudget(now: number): number | undefined {
     if (now - this.#budgetCheckedAt < BUDGET_CHECK_MS) return undefined;
     this.#budgetCheckedAt = now;
-    if (!this.hasHistoryBudget) return undefined;
+    if (this.#host.autoCompaction.budget === undefined) return undefined;
     const { dueMs, commandMs } = this.time();
+    this.#holds.hold(this.#resumeRevision());
+    const held = this.#holds.oldest(dueMs);
+    if (!this.hasHistoryBudget) return undefined;
     // History that came with a backup is kept for the minimum time too.
     if (dueMs - (this.#host.foundedAt() ?? -Infinity) < HISTORY_MS_MIN) return undefined;
-    return findBudgetCompaction(this.store, commandMs);
+    return findBudgetCompaction(this.store, commandMs, held);
   }
 
   /** Called when this member gains or loses leadership. */
   leadershipChanged(): void {
+    this.#holds = new HistoryHolds();
     this.quota.leadershipChanged();
     this.lessor.leadershipChanged();
   }

@@ -357,12 +357,14 @@ export class Replica implements Member {
 
   /** Handles an unvalidated peer request. All but `facts` require this member to be the leader. */
   async #handlePeerRequest(request: unknown): Promise<unknown> {
-    const { facts, propose, withLong, membership, time, namespace, ...rest } = (request ?? {}) as Record<string, unknown>;
+    const { facts, propose, withLong, membership, time, holdHistory, namespace, ...rest } = (request ?? {}) as Record<string, unknown>;
     if (facts !== undefined && this.#options.facts !== undefined) return this.#options.facts();
     if (!this.#leadership.leading) throw errNotLeader();
     if (time !== undefined) return this.#time.answer();
     if (propose instanceof Uint8Array) return requireLeader(await this.#proposals.answer(propose, withLong !== false));
     if (membership !== undefined) return this.#membership.answer(membership);
+    if (typeof holdHistory === "number")
+      return (typeof namespace === "string" ? this.existingNamespace(namespace) : this.defaultKeyspace)?.holdHistory(holdHistory) ?? false;
     const ofLease = (typeof namespace === "string" ? this.namespace(namespace) : this.defaultKeyspace).lessor.answer(rest);
     if (ofLease !== undefined) return requireLeader(await ofLease);
     throw errBadField("request", "this member does not support this request");
@@ -507,7 +509,7 @@ export class Replica implements Member {
     this.#time.tick();
     this.#membership.tick();
     if (this.#leadership.leading) this.#lead(now, elapsed);
-    for (const { quota } of this.#keyspaces.values()) quota.tick(now);
+    for (const keyspace of this.#keyspaces.values()) keyspace.tick(now);
     this.#versionMonitor.tick(now, this.#leadership.leading);
     this.#freeCompacted();
     if (this.#notifying.pending === null) this.#notifying.run(); // a new v2 watch may have a long history to read

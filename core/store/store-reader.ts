@@ -13,7 +13,7 @@ import { checkTxnCost, isLight } from "./mvcc/txn-cost.ts";
 import { REQUEST_STATE_VERSION, TXN_EXTRAS_STATE_VERSION } from "./state-machine-version.ts";
 import type { AuthStore } from "./auth/auth-store.ts";
 import type { LeaseTable, SessionRow } from "./state-storage-port.ts";
-import type { LeaseView, RevisionOrigin, StoreView } from "./store-view.ts";
+import type { LeaseView, Resumable, RevisionOrigin, StoreView } from "./store-view.ts";
 import type { V2Tree } from "./v2-tree/v2-tree-reader.ts";
 import type { Reclaimable } from "./version-store-port.ts";
 import type { WatchCount } from "./watch/watch-count.ts";
@@ -31,6 +31,7 @@ export class StoreReader implements StoreView {
   readonly v2: V2Tree;
   readonly watchCount: WatchCount;
   readonly cost: CommandCost;
+  readonly resumable: Set<Resumable> = new Set();
   /** Number of range reads since the start, outside of transactions. */
   ranges = 0;
 

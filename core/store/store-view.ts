@@ -36,6 +36,12 @@ export interface RevisionOrigin {
   readonly author: Author | null;
 }
 
+/** Watches that their client resumes at a past revision if it loses its connection. */
+export interface Resumable {
+  /** The oldest such revision that is not compacted; Infinity if there is none. */
+  resumeRevision(): number;
+}
+
 /** The current state and its history. */
 export interface StoreView {
   /** The latest revision. An empty store has revision 1, as in etcd. */
@@ -95,6 +101,8 @@ export interface StoreView {
   /** Number of existing keys. */
   keyCount(): number;
   watch(options: WatchOptions): Watcher;
+  /** The watches on this member whose history is kept beyond the budget. */
+  readonly resumable?: Set<Resumable>;
   /**
    * With thousands of watchers, events are queued some time after their revision was applied. Until then, `take` may return undefined
    * although there are events. @returns undefined if no events are pending; otherwise resolves when they are queued

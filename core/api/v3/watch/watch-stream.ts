@@ -56,6 +56,8 @@ interface Watch {
   readonly watcher: Watcher;
   /** Progress below this is never reported: the client would resume from there and get events that it did not request. */
   readonly startRevision: number;
+  /** Where the client would resume, by what it has been sent. */
+  resumeAt: number;
   readonly fragment: boolean;
   readonly progressNotify: boolean;
   /** Whether the watch is in the ready queue. */
@@ -124,6 +126,7 @@ export class WatchStream {
   constructor(sink: ReplySink, deps: WatchStreamDeps) {
     this.#sink = sink;
     this.#deps = deps;
+    deps.store.resumable?.add(this);
   }
 
   get isClosed(): boolean {
@@ -132,6 +135,15 @@ export class WatchStream {
 
   get watchCount(): number {
     return this.#watches.size;
+  }
+
+  /** See `Resumable`. */
+  resumeRevision(): number {
+    const { compactedRevision } = this.#deps.store;
+    let oldest = Infinity;
+    for (const { resumeAt, isCompacted } of this.#watches.values())
+      if (!isCompacted && resumeAt >= compactedRevision) oldest = Math.min(oldest, resumeAt);
+    return oldest;
   }
 
   // ---- requests
@@ -181,6 +193,7 @@ export class WatchStream {
       range: { key, end },
       watcher,
       startRevision,
+      resumeAt: startRevision > 0 ? startRevision : revision,
       fragment: request.fragment,
       progressNotify: request.progressNotify,
       isReady: false,
@@ -286,8 +299,10 @@ export class WatchStream {
     this.#spent += watch.progressNotify ? POLL_COST : SKIP_COST;
     if (!watch.progressNotify) return;
     const revision = this.#progressRevision();
-    if (revision !== undefined && revision >= watch.startRevision && watch.quiet && watch.watcher.isSynced())
+    if (revision !== undefined && revision >= watch.startRevision && watch.quiet && watch.watcher.isSynced()) {
       this.#queueControl({ watchId: watch.id }, revision);
+      watch.resumeAt = revision;
+    }
     watch.quiet = true;
   }
 
@@ -413,6 +428,7 @@ export class WatchStream {
       return EMPTY;
     }
     watch.quiet = false;
+    watch.resumeAt = taken.events.at(-1)!.kv.modRevision + 1;
     this.#seenRevision = Math.max(this.#seenRevision, taken.revision);
     const encoded = encoder[watch.fragment ? "fragments" : "events"](watch.id, taken.revision, taken.events);
     if (typeof encoded === "string") return encoded;
@@ -473,6 +489,7 @@ export class WatchStream {
   close(): void {
     if (this.#closed) return;
     this.#closed = true;
+    this.#deps.store.resumable?.delete(this);
     void this.#closeAll([...this.#watches.values()]);
     this.#watches.clear();
     this.#readyQueue = [];

@@ -530,3 +530,21 @@ describe("the end", () => {
     expect(v3.bugs).toEqual([]);
   });
 });
+
+it("a stream reports where its client would resume, unless that is compacted", async () => {
+  const needed = (): number[] => Array.from(member.store.resumable, (one) => one.resumeRevision());
+  const call = open(create("a"), create("b", { progress_notify: true }));
+  await call.until(2);
+  const event = await put("a");
+  await call.until(3);
+  for (const key of ["x", "y"]) await put(key);
+  const latest = await put("z");
+  expect(needed()).toEqual([1]);
+  interval();
+  await call.until(4);
+  expect(needed()).toEqual([event + 1]);
+  await compact(latest);
+  expect(needed()).toEqual([latest]);
+  call.hangUp();
+  expect(needed()).toEqual([]);
+});
