@@ -36,6 +36,7 @@ export const LATER_FORMATS: Readonly<Record<string, string>> = {
   cbcbf09d: "cluster IDs in the directory of a Worker",
   c2d6415c: "the protocol of targets",
   "69c715c7": "owners of tokens, and restores in their signing key",
+  b0fcff3f: "the peer call that holds history for watches",
 };
 
 /** For the names of tests that need an earlier release. */
