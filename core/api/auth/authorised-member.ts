@@ -24,6 +24,7 @@ import { dependsOnLeases, proposerOf } from "./role-access.ts";
 import { watchWhilePermitted } from "./watch-permission.ts";
 import { checkRevocationList } from "./revoked-tokens.ts";
 import { withAuthor } from "./schedule-author.ts";
+import { FilteredV2Tree } from "./filtered-v2-tree.ts";
 import { SecretFilter } from "./secret-filter.ts";
 import { checkVerbs } from "./verb-access.ts";
 import { ForwardingMember } from "../../replica/forwarding.ts";
@@ -257,9 +258,7 @@ function authorisedStore(store: StoreView, caller: Caller, secrets: SecretFilter
       const outcome = store.recorded?.(session);
       return outcome?.ok === true && outcome.result.op === "txn" ? { ...outcome, result: secrets.txn(outcome.result) } : outcome;
     },
-    get v2() {
-      return secrets.v2();
-    },
+    v2: new FilteredV2Tree(store, secrets),
     freezeVersions: () => {
       checkUnscoped(caller);
       store.auth.checkAdmin(nameOf(caller));

@@ -5,7 +5,6 @@
  */
 import { type Bytes, EMPTY } from "../../bytes/bytes.ts";
 import { QuorateError, errPermissionDenied } from "../../errors.ts";
-import { overlay } from "../../overlay.ts";
 import { oneKey, readOf } from "../../recipes/requests.ts";
 import type {
   KeyList,
@@ -21,9 +20,6 @@ import { lazyRangeResult } from "../../store/long-result.ts";
 import { LongRange } from "../../store/mvcc/long-range.ts";
 import type { LongTxn } from "../../store/mvcc/transaction.ts";
 import type { StoreView } from "../../store/store-view.ts";
-import type { V2Node, V2Note } from "../../store/v2-tree/v2-command.ts";
-import type { V2Event, V2Past } from "../../store/v2-tree/v2-history.ts";
-import type { V2TreeView } from "../../store/v2-tree/v2-tree-view.ts";
 import type { WatchEvent, Watcher } from "../../store/watch/watcher.ts";
 import { type Entry, commonOf, entryPermits, readableRangesOf } from "../../tokens/entry.ts";
 import type { Caller } from "./caller.ts";
@@ -55,7 +51,8 @@ export class SecretFilter {
     return secretPartsOf(range).filter((part) => !this.#maySee(part));
   }
 
-  #isHidden(key: Bytes): boolean {
+  /** Whether a key holds a secret that the caller may not see. */
+  isHidden(key: Bytes): boolean {
     return isSecretKey(key) && !this.#maySee(oneKey(key));
   }
 
@@ -64,7 +61,7 @@ export class SecretFilter {
     const hidden = new Map<Bytes, boolean>();
     return (kv) => {
       if (!isSecretKey(kv.key)) return kv;
-      if (!hidden.has(kv.key)) hidden.set(kv.key, this.#isHidden(kv.key));
+      if (!hidden.has(kv.key)) hidden.set(kv.key, this.isHidden(kv.key));
       return hidden.get(kv.key) === true ? { ...kv, value: EMPTY } : kv;
     };
   }
@@ -124,7 +121,7 @@ export class SecretFilter {
   /** Filters the events of a watcher by the permissions at the time of their delivery. */
   watcher(watcher: Watcher, range: KeyRange): Watcher {
     if (secretPartsOf(range).length === 0) return watcher;
-    const isHidden = ({ kv }: WatchEvent): boolean => this.#isHidden(kv.key);
+    const isHidden = ({ kv }: WatchEvent): boolean => this.isHidden(kv.key);
     return {
       take: (bytesMax) => {
         const taken = watcher.take(bytesMax);
@@ -135,28 +132,6 @@ export class SecretFilter {
       isSynced: () => watcher.isSynced(),
       close: () => watcher.close(),
     };
-  }
-
-  /** The v2 tree with filtered nodes, listings and events. */
-  v2(): V2TreeView {
-    const tree = this.#store.v2;
-    const mask = (node: V2Node): V2Node => (node.value !== null && this.#isHidden(node.path) ? { ...node, value: EMPTY } : node);
-    const maskNote = (note: V2Note): V2Note =>
-      this.#isHidden(note.node.path) ? { ...note, node: mask(note.node), prev: note.prev && mask(note.prev) } : note;
-    return overlay(tree, {
-      node: (path) => {
-        const node = tree.node(path);
-        return node && mask(node);
-      },
-      list: (top, recursive) => {
-        const listing = tree.list(top, recursive);
-        return overlay(listing, { withValue: (node: V2Node) => mask(listing.withValue(node)) });
-      },
-      watch: (options) => {
-        const watch = tree.watch({ ...options, onEvent: (note, index, time) => options.onEvent(maskNote(note), index, time) });
-        return { past: watch.past && maskedPast(watch.past, maskNote), close: () => watch.close() };
-      },
-    });
   }
 }
 
@@ -176,15 +151,6 @@ function maskedList(list: KeyList, mask: (kv: KeyValue) => KeyValue): KeyList {
       yield* list.prepare?.() ?? [];
     },
   };
-}
-
-function* maskedPast(past: V2Past, mask: (note: V2Note) => V2Note): V2Past {
-  for (;;) {
-    const { done, value } = past.next();
-    const events = value.map((event): V2Event => ({ ...event, note: mask(event.note) }));
-    if (done === true) return events;
-    yield events;
-  }
 }
 
 function errSecret(): QuorateError {
