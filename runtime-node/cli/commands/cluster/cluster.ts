@@ -11,7 +11,7 @@ import { type Fetch, type HttpStore, TOKEN_SOURCE, type Token } from "../../../.
 import { isUnknown } from "../../../../client/outcome.ts";
 import { idempotencyHeader } from "../../../../client/operations/operation.ts";
 import { v1Wire } from "../../../../client/v1.ts";
-import type { Call } from "../../../../client/wire.ts";
+import type { Call, HttpWire } from "../../../../client/wire.ts";
 import { QuorateError, errNoLeader, errTimeout, isQuorateError } from "../../../../core/errors.ts";
 import { printError } from "../../../visible-text.ts";
 import { fetchFromHealthy } from "../../connection/healthy-members.ts";
@@ -216,7 +216,7 @@ export class Cluster {
   }
 
   /** @param attempts defaults to fewer than in the client library, so that a mistyped address fails quickly */
-  #options(endpoints: readonly string[], wire: OpenOptions["wire"], attempts = Math.max(3, 2 * endpoints.length)) {
+  #options(endpoints: readonly string[], wire: HttpWire, attempts = Math.max(3, 2 * endpoints.length)) {
     const { token, login, commandTimeoutMs } = this.settings;
     const whose: Token | undefined = login === undefined ? token : () => this.#logIn(endpoints);
     return {
@@ -249,8 +249,8 @@ function ignoringCertificate(net: NodeFetch): NodeFetch {
 }
 
 /** The JSON gateway refuses a certificate's user in plain text, which would otherwise be taken for the response of a proxy. */
-function withCertificateRefusal(wire: OpenOptions["wire"]): OpenOptions["wire"] {
-  const errorOf: OpenOptions["wire"]["errorOf"] = (status, body, path) =>
+function withCertificateRefusal(wire: HttpWire): HttpWire {
+  const errorOf: HttpWire["errorOf"] = (status, body, path) =>
     status === 400 && body.startsWith("CommonName of client")
       ? new QuorateError("invalidArgument", "userEmpty", "this request needs a login, and a client certificate alone is not enough")
       : wire.errorOf(status, body, path);
