@@ -71,11 +71,14 @@ test("a member is replaced only after its former self has stopped", async () => 
   await start(0, ALONE);
   const [former] = await Promise.all([start(1), start(2)]);
   const before = await untilVoters("m0", "m1", "m2");
-  const replacing = start(1, { "data-dir": tempDir("join"), "listen-client-urls": [spare[0]!], "listen-peer-urls": [spare[1]!] });
+  const newDisk = { "data-dir": tempDir("join") };
+  const replacing = start(1, { ...newDisk, "listen-client-urls": [spare[0]!], "listen-peer-urls": [spare[1]!] });
   await untilWarning("still responds");
   expect(await untilVoters("m0", "m1", "m2")).toEqual(before);
   await former.close();
-  await replacing;
+  // It gets a vote only when it listens at the advertised address, which is free now.
+  await (await replacing).close();
+  await start(1, newDisk);
   expect(await untilVoters("m0", "m1", "m2")).not.toContain(before[1]);
 });
 
