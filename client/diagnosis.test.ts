@@ -56,6 +56,13 @@ test.each<readonly [string, readonly Incident[], string, boolean, string]>([
     "Network partition: b cannot reach c. The cluster still has quorum.",
   ],
   [
+    "the leader cannot dial a member",
+    [report("a", "b", "a"), report("c", "ab", "a")],
+    "bad",
+    true,
+    "Network partition: a cannot reach c. The cluster still has quorum.",
+  ],
+  [
     "two of five are isolated together",
     [report("d", "e", "", {}, "abcde"), report("a", "bc", "b", {}, "abcde")],
     "bad",

@@ -132,7 +132,9 @@ function partition({ widest, worst, views, cut, running }: Partition): Verdict {
   // A full store, for example, is a second problem, and decides what works.
   if (worst.state === "bad")
     return { state: "bad", summary: `${summary} ${worst.summary}`, ...since, works: worst.works, next: [...next, ...worst.next] };
-  if (stranded.length === 0) return { state: "warning", summary, ...since, works: widest.works, next };
+  // A member that the leader cannot dial may still reach everyone, and see no problem itself.
+  const isLeaderCut = cut.some(({ members, seenBy }) => members.some(({ id, role }) => id === seenBy && role === "leader"));
+  if (stranded.length === 0) return { state: isLeaderCut ? "bad" : "warning", summary, ...since, works: widest.works, next };
   const works = `Everything works through ${namesOf(others)}. Through ${namesOf(stranded)}, only reads with \`--consistency s\` work, and they may be out of date.`;
   return { state: "bad", summary, ...since, works, next };
 }

@@ -131,14 +131,18 @@ export interface ReachableMember {
   readonly urls: readonly string[];
   /** ID of the leader that the member knows. */
   readonly leader?: string | undefined;
+  readonly isLearner?: boolean | undefined;
 }
 
-/** Updates the endpoints, preferring members that have a leader. If none has one, reads become serializable. */
+/** Updates the endpoints, preferring voters that have a leader. If none has one, reads become serializable. */
 export function updateReachable(reachable: readonly ReachableMember[]): void {
   if (reachable.length === 0) return;
   hasFoundMembers = true;
   const led = reachable.filter(({ leader = "0" }) => leader !== "0");
-  learnEndpoints((led.length === 0 ? reachable : led).flatMap(({ urls }) => urls));
+  const candidates = led.length === 0 ? reachable : led;
+  // A learner refuses most requests.
+  const voters = candidates.filter(({ isLearner }) => isLearner !== true);
+  learnEndpoints((voters.length === 0 ? candidates : voters).flatMap(({ urls }) => urls));
   isLeaderless.value = led.length === 0;
 }
 
@@ -186,10 +190,11 @@ async function findReachable(signal: AbortSignal): Promise<readonly ReachableMem
   const probes = members.map(async (member): Promise<ReachableMember> => {
     const urls = addressesOf(member, members);
     if (urls[0] === undefined) throw new Error("not started yet");
-    return {
-      urls,
-      leader: (await send<{ readonly leader?: string }>({ ...v3Read("maintenance/status?serializable"), at: urls[0] }, soon)).leader,
-    };
+    const { leader, isLearner } = await send<Omit<ReachableMember, "urls">>(
+      { ...v3Read("maintenance/status?serializable"), at: urls[0] },
+      soon,
+    );
+    return { urls, leader, isLearner };
   });
   const results = await Promise.allSettled(probes);
   const reachable = results.flatMap((one) => (one.status === "fulfilled" ? [one.value] : []));

@@ -12,11 +12,13 @@ import type { Logger } from "../observability/logger.ts";
  * @throws QuorateError joinRefused, and those of the request
  */
 export async function checkJoinSettings(cluster: Cluster, settings: Settings, logger: Logger): Promise<void> {
-  const { members } = await cluster.v1<IncidentReport>("GET", "/v1/incident?brief").catch((error: unknown) => {
-    // An earlier release may not know this request.
-    if (isQuorateError(error) && (error.code === "notFound" || error.reason === "badField")) return { members: [] };
-    throw error;
-  });
+  const { members } = await cluster
+    .v1<IncidentReport>("GET", "/v1/incident?brief")
+    .catch((error: unknown): Pick<IncidentReport, "members"> => {
+      // An earlier release may not know this request.
+      if (isQuorateError(error) && (error.code === "notFound" || error.reason === "badField")) return { members: [] };
+      throw error;
+    });
   const others = members.flatMap((member) => member.settings ?? []);
   if (others.length === 0) return logger.warn("this member's settings were not compared with the cluster's, which does not report them");
   const lacking = lackingSettings(sharedSettingsOf(settings), others);

@@ -95,14 +95,14 @@ const FAILURES: readonly (readonly [string, RegExp, string, () => Promise<string
   ],
   [
     "a member that the leader cannot dial",
-    /is running, but cut off from m1|cannot be reached from m1/,
+    /m1 cannot reach b/,
     "--initial-advertise-peer-urls",
     async () => {
       const url = (await cluster({ size: 1 })).urls[0]!;
       const [real, wrong] = (await freePorts(2)).map((port) => `http://127.0.0.1:${port}`);
       const flags = ["--name", "b", "--listen-peer-urls", real!, "--initial-advertise-peer-urls", wrong!, "--join", url];
       const joining = await server({ flags, waitReady: false });
-      await untilTrue(() => joining.output().includes("added this member"), { what: () => joining.output() });
+      await untilTrue(() => joining.output().includes("ready to serve"), { what: () => joining.output() });
       return url;
     },
   ],

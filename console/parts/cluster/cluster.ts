@@ -76,7 +76,7 @@ const sharedPoll = new SharedPoll<ClusterState>();
 async function pollShared(signal: AbortSignal): Promise<ClusterState> {
   const state = await sharedPoll.get(`cluster ${STORE} ${token.value}`, readCluster, signal);
   const reachable = state.members.flatMap(({ endpoints, status }) =>
-    status === undefined ? [] : [{ urls: endpoints, leader: status.leader }],
+    status === undefined ? [] : [{ urls: endpoints, leader: status.leader, isLearner: status.isLearner }],
   );
   updateReachable(reachable);
   Object.assign(lastMemberPoll, { ms: performance.now(), count: reachable.length });
