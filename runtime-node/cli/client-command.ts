@@ -8,7 +8,7 @@ import { ConfigError } from "../config/config-error.ts";
 import { parseDuration } from "../../core/recipes/durations.ts";
 import { printError } from "../visible-text.ts";
 import { type ClientSettings, type GivenSettings, readClientSettings } from "./connection/client-settings.ts";
-import { Cluster, type StatusReply } from "./commands/cluster/cluster.ts";
+import { Cluster, type StatusReply } from "./connection/cluster.ts";
 import { contextValues } from "./connection/contexts.ts";
 import { callEach } from "./connection/each-endpoint.ts";
 import { CommandError, EXIT, runnerExit } from "./exit-codes.ts";

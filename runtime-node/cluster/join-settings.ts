@@ -2,7 +2,7 @@
 import type { IncidentReport } from "../../core/api/v1/history/incident-report.ts";
 import { QuorateError, isQuorateError } from "../../core/errors.ts";
 import { ESSENTIAL_SETTINGS, type SharedSettings } from "../../core/replica/shared-settings.ts";
-import type { Cluster } from "../cli/commands/cluster/cluster.ts";
+import type { Cluster } from "../cli/connection/cluster.ts";
 import type { Settings } from "../config/settings.ts";
 import { sharedSettingsOf } from "../config/shared-settings.ts";
 import type { Logger } from "../observability/logger.ts";

@@ -3,7 +3,7 @@ import { rmSync } from "node:fs";
 import { expect, onTestFinished, test } from "vitest";
 import { freePorts } from "../../test/helpers/free-port.ts";
 import { tempDir } from "../../test/helpers/temp-dir.ts";
-import { Cluster, type MembersReply } from "../cli/commands/cluster/cluster.ts";
+import { Cluster, type MembersReply } from "../cli/connection/cluster.ts";
 import { readClientSettings } from "../cli/connection/client-settings.ts";
 import type { Settings } from "../config/settings.ts";
 import { type Logger, createLogger } from "../observability/logger.ts";

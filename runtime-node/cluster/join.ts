@@ -8,7 +8,7 @@
 import { QuorateError, isQuorateError } from "../../core/errors.ts";
 import type { Beginning } from "../../core/replica/log-beginning.ts";
 import type { Identity } from "../../core/replica/log-storage-port.ts";
-import { Cluster } from "../cli/commands/cluster/cluster.ts";
+import { Cluster } from "../cli/connection/cluster.ts";
 import { readClientSettings } from "../cli/connection/client-settings.ts";
 import { ConfigError } from "../config/config-error.ts";
 import type { Settings } from "../config/settings.ts";

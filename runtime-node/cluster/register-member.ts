@@ -2,7 +2,7 @@
 import type { IncidentReport } from "../../core/api/v1/history/incident-report.ts";
 import { hexId } from "../../core/bytes/hex-id.ts";
 import { QuorateError } from "../../core/errors.ts";
-import type { Cluster, MemberMessage, MembersReply } from "../cli/commands/cluster/cluster.ts";
+import type { Cluster, MemberMessage, MembersReply } from "../cli/connection/cluster.ts";
 import type { Logger } from "../observability/logger.ts";
 import { type NamedMember, sameUrls } from "./initial-cluster.ts";
 

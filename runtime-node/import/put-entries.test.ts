@@ -1,7 +1,7 @@
 /** Checks the requests of an import. test/cli/import.test.ts checks the resulting keys. */
 import { afterEach, expect, test, vi } from "vitest";
 import { errConnectionLost, errLeaseNotFound } from "../../core/errors.ts";
-import type { Cluster } from "../cli/commands/cluster/cluster.ts";
+import type { Cluster } from "../cli/connection/cluster.ts";
 import { putEntries } from "./put-entries.ts";
 import type { Pair } from "./source.ts";
 

@@ -10,7 +10,7 @@ import { withRetries } from "../../core/recipes/retry.ts";
 import { NO_LEASE } from "../../core/store/command.ts";
 import { CommandError } from "../cli/exit-codes.ts";
 import { forEachConcurrently } from "../cli/concurrently.ts";
-import type { Cluster, Header } from "../cli/commands/cluster/cluster.ts";
+import type { Cluster, Header } from "../cli/connection/cluster.ts";
 import { goQuote } from "../cli/output/go-quote.ts";
 import { bytesOf } from "../cli/output/printer.ts";
 import { type NumberedKey, isOrdered, numberedKeyOf } from "./ordered-keys.ts";

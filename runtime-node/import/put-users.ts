@@ -3,7 +3,7 @@ import { encodeBase64 } from "../../core/bytes/base64.ts";
 import { utf8Encode } from "../../core/bytes/utf8.ts";
 import { isQuorateError } from "../../core/errors.ts";
 import type { AuthView } from "../../core/store/auth/auth-store.ts";
-import type { Cluster } from "../cli/commands/cluster/cluster.ts";
+import type { Cluster } from "../cli/connection/cluster.ts";
 import { patiently } from "./patiently.ts";
 
 export type Users = Pick<AuthView, "userNames" | "user" | "roleNames" | "role">;

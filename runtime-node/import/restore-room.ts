@@ -2,7 +2,7 @@
 import type { NamespaceStatus } from "../../core/api/admin/namespace-admin.ts";
 import { HISTORY_QUOTA_PART } from "../../core/replica/limits.ts";
 import { printError } from "../visible-text.ts";
-import type { Cluster, StatusReply } from "../cli/commands/cluster/cluster.ts";
+import type { Cluster, StatusReply } from "../cli/connection/cluster.ts";
 import { patiently } from "./patiently.ts";
 import type { RestorePlan } from "./restore-store.ts";
 

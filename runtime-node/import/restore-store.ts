@@ -14,7 +14,7 @@ import { type KeyValue, NO_LEASE } from "../../core/store/command.ts";
 import { type ReadVersion, VERSION_OVERHEAD_BYTES, versionBytes } from "../../core/store/mvcc/version.ts";
 import { REVOCATION_LIST } from "../../core/store/revocation-list.ts";
 import type { Client } from "../../client/connect.ts";
-import type { Cluster } from "../cli/commands/cluster/cluster.ts";
+import type { Cluster } from "../cli/connection/cluster.ts";
 import { forEachConcurrently } from "../cli/concurrently.ts";
 import { CommandError } from "../cli/exit-codes.ts";
 import type { SavedState } from "../snapshot/saved-state.ts";

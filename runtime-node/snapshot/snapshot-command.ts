@@ -14,7 +14,7 @@ import { addSourceFlags, addStorageFlags } from "../backup/source-flags.ts";
 import { type NamedMember, parseInitialCluster } from "../cluster/initial-cluster.ts";
 import { newCommand, settingsOf, reportErrors } from "../cli/client-command.ts";
 import { isSecure, urlOf, withPassword } from "../cli/connection/client-settings.ts";
-import { tlsOf } from "../cli/commands/cluster/cluster.ts";
+import { tlsOf } from "../cli/connection/cluster.ts";
 import { Printer } from "../cli/output/printer.ts";
 import { Progress } from "../cli/output/progress.ts";
 import { ConfigError } from "../config/config-error.ts";

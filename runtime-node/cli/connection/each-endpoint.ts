@@ -2,7 +2,7 @@
 import { hexId } from "../../../core/bytes/hex-id.ts";
 import { isQuorateError } from "../../../core/errors.ts";
 import { printError } from "../../visible-text.ts";
-import type { Cluster, MembersReply, StatusReply } from "../commands/cluster/cluster.ts";
+import type { Cluster, MembersReply, StatusReply } from "./cluster.ts";
 import { namespaceIn } from "./namespaces.ts";
 
 /** Description of the flag --cluster. */

@@ -1,6 +1,6 @@
 /** Finds the namespaces behind the endpoints of a command, for commands that work on a whole cluster. */
 import type { ListedNamespace, NamespacePage } from "../../../core/api/admin/namespace-admin.ts";
-import type { Cluster } from "../commands/cluster/cluster.ts";
+import type { Cluster } from "./cluster.ts";
 import { type ClientSettings, isSecure, urlOf } from "./client-settings.ts";
 
 const PATH = "/admin/namespaces";

@@ -6,7 +6,7 @@ import { SEPARATE_CLUSTERS, diagnose } from "../../../client/diagnosis.ts";
 import type { Incident } from "../../../client/incident.ts";
 import { hexId } from "../../../core/bytes/hex-id.ts";
 import { isQuorateError } from "../../../core/errors.ts";
-import type { Cluster, MemberMessage, MembersReply, StatusReply } from "../commands/cluster/cluster.ts";
+import type { Cluster, MemberMessage, MembersReply, StatusReply } from "../connection/cluster.ts";
 import { isSecure, urlOf } from "../connection/client-settings.ts";
 import { type EndpointResult, callEach, hasLeader, namespacePathOf, readableError } from "../connection/each-endpoint.ts";
 import type { Finding } from "./finding.ts";

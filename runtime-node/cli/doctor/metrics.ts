@@ -1,5 +1,5 @@
 /** The metrics of a member, for checks whose facts no API has. */
-import type { Cluster } from "../commands/cluster/cluster.ts";
+import type { Cluster } from "../connection/cluster.ts";
 
 /** @returns the page in Prometheus' text format; empty if the endpoint does not serve it */
 export async function metricsAt(cluster: Cluster, endpoint: string): Promise<string> {

@@ -2,7 +2,7 @@
 import type { ListedNamespace } from "../../../core/api/admin/namespace-admin.ts";
 import { isQuorateError } from "../../../core/errors.ts";
 import { humanBytes } from "../../snapshot/status.ts";
-import type { Cluster, Header } from "../commands/cluster/cluster.ts";
+import type { Cluster, Header } from "../connection/cluster.ts";
 import { callEach } from "../connection/each-endpoint.ts";
 import { listNamespaces, namespaceEndpoint } from "../connection/namespaces.ts";
 import type { Finding } from "./finding.ts";

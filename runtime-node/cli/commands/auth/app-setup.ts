@@ -6,7 +6,7 @@ import { GENERATIONS_PREFIX, type Generations } from "../../../../core/api/auth/
 import { isQuorateError } from "../../../../core/errors.ts";
 import { ROOT } from "../../../../core/store/auth/auth-store.ts";
 import { CommandError } from "../../exit-codes.ts";
-import type { Cluster } from "../cluster/cluster.ts";
+import type { Cluster } from "../../connection/cluster.ts";
 
 const REPEATABLE = { repeatable: true };
 const ALL_KEYS = { permType: "READWRITE", key: btoa("\0"), range_end: btoa("\0") };

@@ -13,7 +13,7 @@ import { printError } from "../../../visible-text.ts";
 import { type Run, newCommand, onCluster } from "../../client-command.ts";
 import { namespaceSettings } from "../../connection/namespaces.ts";
 import { CommandError, EXIT } from "../../exit-codes.ts";
-import { Cluster } from "../cluster/cluster.ts";
+import { Cluster } from "../../connection/cluster.ts";
 import { pathOf } from "../cluster/namespace.ts";
 import { checkIsApp, checkSecured, currentGeneration, secureNamespace, signingSecret } from "./app-setup.ts";
 import { formatVariables, prepareEnvFile, updateEnvFile } from "./env-file.ts";

@@ -2,7 +2,7 @@
 import type { Command } from "commander";
 import { isQuorateError } from "../../../../core/errors.ts";
 import { newCommand, onCluster } from "../../client-command.ts";
-import type { Cluster } from "../cluster/cluster.ts";
+import type { Cluster } from "../../connection/cluster.ts";
 
 /** The error of `auth/enable` if the user root does not have the role root. */
 const NO_ROOT = "etcdserver: root user does not have root role";

@@ -3,7 +3,7 @@ import type { Command } from "commander";
 import { type Bytes, prefixEnd } from "../../../../core/bytes/bytes.ts";
 import { entryOfPermission } from "../../../../core/tokens/role-entries.ts";
 import { newCommand, onCluster } from "../../client-command.ts";
-import type { Header } from "../cluster/cluster.ts";
+import type { Header } from "../../connection/cluster.ts";
 import { CommandError, EXIT } from "../../exit-codes.ts";
 import { goQuote } from "../../output/go-quote.ts";
 import { END, type RangeFlags, rangeOf } from "../keys/key-range.ts";

@@ -5,7 +5,7 @@ import { attenuate, isScopedToken } from "../../../../core/tokens/scoped-token.t
 import { parseDuration } from "../../../../core/recipes/durations.ts";
 import { newCommand, onCluster } from "../../client-command.ts";
 import { listNamespaces, namespaceSettings } from "../../connection/namespaces.ts";
-import { Cluster } from "../cluster/cluster.ts";
+import { Cluster } from "../../connection/cluster.ts";
 import { CommandError, EXIT } from "../../exit-codes.ts";
 
 interface TokenFlags {

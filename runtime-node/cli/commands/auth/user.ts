@@ -1,7 +1,7 @@
 /** `quorate user`: manages users, their passwords and roles. */
 import type { Command } from "commander";
 import { newCommand, onCluster } from "../../client-command.ts";
-import type { Header } from "../cluster/cluster.ts";
+import type { Header } from "../../connection/cluster.ts";
 import { CommandError, EXIT } from "../../exit-codes.ts";
 import { headerFields } from "../../connection/messages.ts";
 import type { FieldLine, Shown } from "../../output/printer.ts";

@@ -2,7 +2,7 @@
 import type { Command } from "commander";
 import type { ListedNamespace } from "../../../../core/api/admin/namespace-admin.ts";
 import { newCommand, onCluster } from "../../client-command.ts";
-import type { Cluster, Header } from "./cluster.ts";
+import type { Cluster, Header } from "../../connection/cluster.ts";
 import { headerFields } from "../../connection/messages.ts";
 import { CommandError } from "../../exit-codes.ts";
 import type { FieldLine } from "../../output/printer.ts";

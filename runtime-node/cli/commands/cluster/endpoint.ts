@@ -5,7 +5,7 @@ import { parseDuration } from "../../../../core/recipes/durations.ts";
 import { humanBytes } from "../../../snapshot/status.ts";
 import { printError } from "../../../visible-text.ts";
 import { hexOf, newCommand, onCluster, wholeOf } from "../../client-command.ts";
-import type { Cluster, StatusReply } from "./cluster.ts";
+import type { Cluster, StatusReply } from "../../connection/cluster.ts";
 import { type EndpointResult, CLUSTER, callEach, endpointsOf, readableError } from "../../connection/each-endpoint.ts";
 import type { Finding } from "../../doctor/finding.ts";
 import { type HashReply, namespaceAlarms, namespaceHashes, namespaceQuotas, surveyNamespaces } from "../../doctor/namespaces.ts";

@@ -30,7 +30,7 @@ import { type Printer, bytesOf } from "../../output/printer.ts";
 import { Progress } from "../../output/progress.ts";
 import { readStandardInput } from "../../standard-input.ts";
 import { addressedStore, inNamespace, namesText } from "../../whole-cluster.ts";
-import type { Cluster } from "./cluster.ts";
+import type { Cluster } from "../../connection/cluster.ts";
 
 interface ImportFlags extends SourceOptions {
   readonly fromNamespace?: string;

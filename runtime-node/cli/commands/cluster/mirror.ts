@@ -5,7 +5,7 @@ import { RESUME_COMMAND } from "../../../../core/api/v1/jobs/restore-keys.ts";
 import { printError } from "../../../visible-text.ts";
 import { newCommand, onCluster } from "../../client-command.ts";
 import { type ClientSettings, readClientSettings } from "../../connection/client-settings.ts";
-import { Cluster } from "./cluster.ts";
+import { Cluster } from "../../connection/cluster.ts";
 import { CommandError, EXIT } from "../../exit-codes.ts";
 import { cutOver } from "../../mirror/cut-over.ts";
 import { Mirror } from "../../mirror/mirror.ts";

@@ -4,7 +4,7 @@ import { hexOf, newCommand, onCluster } from "../../client-command.ts";
 import { callEach } from "../../connection/each-endpoint.ts";
 import { CommandError, EXIT } from "../../exit-codes.ts";
 import { memberId } from "./member.ts";
-import type { StatusReply } from "./cluster.ts";
+import type { StatusReply } from "../../connection/cluster.ts";
 
 export function command(): Command {
   const command = newCommand("move-leader", "transfer leadership to another member", [

@@ -34,7 +34,7 @@ import { CommandError, EXIT } from "../../exit-codes.ts";
 import type { Printer } from "../../output/printer.ts";
 import { Progress } from "../../output/progress.ts";
 import { addressedStore, inNamespace } from "../../whole-cluster.ts";
-import type { Cluster } from "./cluster.ts";
+import type { Cluster } from "../../connection/cluster.ts";
 
 interface RestoreFlags extends SourceOptions {
   readonly from?: string;

@@ -8,7 +8,7 @@ import { newCommand, onCluster } from "../../client-command.ts";
 import { allNamespaces, namespaceIn, servesAdmin } from "../../connection/namespaces.ts";
 import { CommandError, EXIT } from "../../exit-codes.ts";
 import type { Printer } from "../../output/printer.ts";
-import type { Cluster } from "./cluster.ts";
+import type { Cluster } from "../../connection/cluster.ts";
 import { restoreCommand } from "./namespace-restore.ts";
 
 /** By the field of the API, which is also commander's name for the flag. */

@@ -7,7 +7,7 @@ import { type EndpointResult, CLUSTER, callEach, endpointsOf, readableError } fr
 import { shutdownSignal } from "../recipes/hold-command.ts";
 import type { Table } from "../../output/printer.ts";
 import { tableOf } from "../../output/table.ts";
-import type { StatusReply } from "./cluster.ts";
+import type { StatusReply } from "../../connection/cluster.ts";
 
 const EVERY_MS = 1_000;
 const HEADS = ["ENDPOINT", "ROLE", "APPLIED", "LAG", "WRITES/S", "SIZE", "TOOK"];

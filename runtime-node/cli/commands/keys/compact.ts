@@ -2,7 +2,7 @@
 import type { Command } from "commander";
 import { newCommand, onCluster } from "../../client-command.ts";
 import { CommandError } from "../../exit-codes.ts";
-import type { StatusReply } from "../cluster/cluster.ts";
+import type { StatusReply } from "../../connection/cluster.ts";
 import { noteOmitted } from "../../whole-cluster.ts";
 
 export function command(): Command {

@@ -4,7 +4,7 @@ import { structuredPatch } from "diff";
 import { utf8Encode } from "../../../../core/bytes/utf8.ts";
 import { isQuorateError } from "../../../../core/errors.ts";
 import { visible } from "../../../visible-text.ts";
-import type { Cluster } from "../cluster/cluster.ts";
+import type { Cluster } from "../../connection/cluster.ts";
 import { newCommand, onCluster } from "../../client-command.ts";
 import { noteOmitted } from "../../whole-cluster.ts";
 import { type By, timeIn, whoIn } from "./history.ts";

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { type Command, Option } from "commander";
 import { forEachConcurrently } from "../../concurrently.ts";
 import { newCommand, onCluster } from "../../client-command.ts";
-import type { Cluster } from "../cluster/cluster.ts";
+import type { Cluster } from "../../connection/cluster.ts";
 import { rangeOf } from "./key-range.ts";
 import type { KeyValue, RangeReply } from "../../connection/messages.ts";
 import { Progress } from "../../output/progress.ts";

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Command } from "commander";
 import { isQuorateError } from "../../../../core/errors.ts";
 import { type Run, hexOf, idOf, newCommand, onCluster, secondsOf } from "../../client-command.ts";
-import type { Header } from "../cluster/cluster.ts";
+import type { Header } from "../../connection/cluster.ts";
 import { CommandError, EXIT } from "../../exit-codes.ts";
 import { goQuote } from "../../output/go-quote.ts";
 import { headerFields } from "../../connection/messages.ts";

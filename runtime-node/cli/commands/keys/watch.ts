@@ -12,7 +12,7 @@ import type { WatchBatch } from "../../../../core/recipes/client-port.ts";
 import type { KeyValue as StoredKeyValue } from "../../../../core/store/command.ts";
 import { printError } from "../../../visible-text.ts";
 import { newCommand, onCluster, type Run, wholeOf } from "../../client-command.ts";
-import type { Header } from "../cluster/cluster.ts";
+import type { Header } from "../../connection/cluster.ts";
 import { CommandError, EXIT } from "../../exit-codes.ts";
 import { goQuote } from "../../output/go-quote.ts";
 import { END, rangeOf } from "./key-range.ts";

@@ -5,18 +5,18 @@
  * Messages are those of the gateway: bytes are base64, 64-bit numbers are strings, and zero or empty fields are omitted.
  */
 import type { AgentOptions } from "node:https";
-import { Client, type OpenOptions, openStore } from "../../../../client/connect.ts";
-import { etcdWire } from "../../../../client/etcd.ts";
-import { type Fetch, type HttpStore, TOKEN_SOURCE, type Token } from "../../../../client/http-store.ts";
-import { isUnknown } from "../../../../client/outcome.ts";
-import { idempotencyHeader } from "../../../../client/operations/operation.ts";
-import { v1Wire } from "../../../../client/v1.ts";
-import type { Call, HttpWire } from "../../../../client/wire.ts";
-import { QuorateError, errNoLeader, errTimeout, isQuorateError } from "../../../../core/errors.ts";
-import { printError } from "../../../visible-text.ts";
-import { fetchFromHealthy } from "../../connection/healthy-members.ts";
-import { type ClientSettings, isSecure, urlOf, withPassword } from "../../connection/client-settings.ts";
-import { type NodeFetch, nodeFetch } from "../../connection/node-fetch.ts";
+import { Client, type OpenOptions, openStore } from "../../../client/connect.ts";
+import { etcdWire } from "../../../client/etcd.ts";
+import { type Fetch, type HttpStore, TOKEN_SOURCE, type Token } from "../../../client/http-store.ts";
+import { isUnknown } from "../../../client/outcome.ts";
+import { idempotencyHeader } from "../../../client/operations/operation.ts";
+import { v1Wire } from "../../../client/v1.ts";
+import type { Call, HttpWire } from "../../../client/wire.ts";
+import { QuorateError, errNoLeader, errTimeout, isQuorateError } from "../../../core/errors.ts";
+import { printError } from "../../visible-text.ts";
+import { fetchFromHealthy } from "./healthy-members.ts";
+import { type ClientSettings, isSecure, urlOf, withPassword } from "./client-settings.ts";
+import { type NodeFetch, nodeFetch } from "./node-fetch.ts";
 
 export interface Header {
   readonly cluster_id?: string;
@@ -289,7 +289,7 @@ function openBoundedStore(options: OpenOptions & { readonly retry: { readonly at
 export async function tlsOf({ cacert, cert, key, insecureSkipTlsVerify }: ClientSettings): Promise<AgentOptions> {
   const trust = insecureSkipTlsVerify ? { rejectUnauthorized: false } : {};
   if (cacert === undefined && cert === undefined) return trust;
-  const { readTlsFiles } = await import("../../../tls/tls-files.ts");
+  const { readTlsFiles } = await import("../../tls/tls-files.ts");
   const file = (flag: string, path: string | undefined) => (path === undefined ? undefined : { flag, path });
   const { options } = readTlsFiles({ ca: file("cacert", cacert), cert: file("cert", cert), key: file("key", key) }, {}, Date.now());
   return { ...options, ...trust };
