@@ -19,7 +19,7 @@ export async function checkJoinSettings(cluster: Cluster, settings: Settings, lo
       if (isQuorateError(error) && (error.code === "notFound" || error.reason === "badField")) return { members: [] };
       throw error;
     });
-  const others = members.flatMap((member) => member.settings ?? []);
+  const others = members.map((member) => member.settings).filter((one) => one !== undefined);
   if (others.length === 0) return logger.warn("this member's settings were not compared with the cluster's, which does not report them");
   const lacking = lackingSettings(sharedSettingsOf(settings), others);
   if (lacking.length === 0) return;

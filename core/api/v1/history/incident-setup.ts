@@ -53,7 +53,8 @@ function overdueBackup(members: readonly NamedFacts[]): SetupProblem | undefined
   const lastMs = Math.max(...members.map(({ backups }) => backups?.succeededMs ?? 0));
   // The first attempt may still be running.
   if (lastMs === 0 ? attempts < 2 : leader.clockMs - lastMs <= BACKUP_INTERVALS_MAX * everyMs) return undefined;
-  const last = lastMs === 0 ? "none has succeeded yet" : `the last verified one is from ${new Date(lastMs).toISOString()}`;
+  const minutes = Math.ceil((leader.clockMs - lastMs) / 60_000);
+  const last = lastMs === 0 ? "none has succeeded yet" : `the last verified one is about ${minutes} min old`;
   return {
     state: "bad",
     summary: `A backup is overdue: ${last}.`,
