@@ -2,29 +2,18 @@
 import * as z from "zod";
 import { type Bytes, EMPTY } from "../../../bytes/bytes.ts";
 import { utf8Decode } from "../../../bytes/utf8.ts";
-import { errBadField, errKeyAbsent, isQuorateError, isReason } from "../../../errors.ts";
+import { errBadField, errKeyAbsent, isReason } from "../../../errors.ts";
 import { deleteOp, keysUnder, oneKey, putOp, readOf, txnOf } from "../../../recipes/requests.ts";
-import { randomLease } from "../../../recipes/session/session.ts";
-import {
-  type KeyValue,
-  type LeaseId,
-  NO_LEASE,
-  type Operation as StoreOperation,
-  type CommandSession,
-  type TxnExtras,
-} from "../../../store/command.ts";
-import { isStoreFull } from "../../../replica/capacity.ts";
-import { mayHaveHappened } from "../../http/error-table.ts";
+import { type KeyValue, NO_LEASE, type Operation as StoreOperation } from "../../../store/command.ts";
 import type { ApiReply } from "../../http/exchange.ts";
 import { conditionHeaders, conditionsOf, idempotencyKey, matcherOf } from "../framework/conditions.ts";
 import { contentTypeField, durationField, flagParam, keyParam, leaseParam, revisionParam, waitParam } from "../framework/fields.ts";
 import { BYTES, type Call, operation } from "../framework/operation.ts";
 import { FORM, UNTYPED, parseContentType } from "../framework/content-type.ts";
-import { leaseOfSession } from "../idempotency/idempotency-key.ts";
-import { settleRefusal } from "../idempotency/repeat-aware-member.ts";
 import { bytes, empty, etagOf, json } from "../framework/reply.ts";
 import { within } from "../framework/waiting.ts";
 import { bytesOut, bytesToJson, keyValueOut, keyValueToJson } from "../framework/wire.ts";
+import { prepareTtlLease, revokeIfUnused } from "./kv-ttl-lease.ts";
 
 const params = z.object({ key: keyParam });
 /** Stored HTML must not run as a page of this origin. */
@@ -229,7 +218,7 @@ const put = operation("PUT", "/v1/kv/{key*}", () => ({
     const { key } = params;
     checkKey(key);
     const conditions = conditionsOf(headers, key, context.host.clockMs);
-    const ttlLease = await leaseFor(query, call);
+    const ttlLease = await prepareTtlLease(query, call);
     const lease = ttlLease?.id ?? query.lease ?? NO_LEASE;
     const written = (revision: number, created: boolean): ApiReply => {
       const extra = lease === NO_LEASE ? {} : { lease, ...(ttlLease === null ? {} : { ttl: ttlLease.ttl }) };
@@ -249,71 +238,11 @@ const put = operation("PUT", "/v1/kv/{key*}", () => ({
         const isWritten = kv !== undefined && kv.modRevision === error.details["revision"] && kv.lease === lease && kv.value === body;
         if (isWritten) return written(kv.modRevision, kv.version === 1);
       }
-      // Revokes the unused lease; if that fails, it expires.
-      if (ttlLease !== null && ttlLease.extras === undefined && (await isLeaseUnused(error, call)))
-        await store.revoke(ttlLease.id).catch(() => undefined);
+      if (ttlLease !== null) await revokeIfUnused(ttlLease, error, call);
       throw error;
     }
   },
 }));
-
-/** Whether the key of a failed write is certainly not attached to its lease, by this delivery of the request or by another one. */
-async function isLeaseUnused(error: unknown, { once, services }: Pick<Call, "once" | "services">): Promise<boolean> {
-  if (!isQuorateError(error) || mayHaveHappened(error)) return false;
-  if (once === undefined || stateOf(once, services) === "refused") return true;
-  const isDenied = error.reason === "permissionDenied";
-  if (!isDenied && !isStoreFull(error)) return false;
-  await services.member.readBarrier();
-  // A denial is not recorded, but holds for later deliveries too.
-  const state = stateOf(once, services);
-  return state === "refused" || (isDenied && state === "new");
-}
-
-/** What this member knows about the write of a session. `refused` is final: no delivery of the request will ever write. */
-function stateOf(once: CommandSession, { member }: Call["services"]): "new" | "refused" | "executed" {
-  try {
-    const outcome = member.store.recorded?.(once);
-    if (outcome === undefined) return "new";
-    return outcome.ok && outcome.result.op === "txn" && outcome.result.succeeded ? "executed" : "refused";
-  } catch (error) {
-    if (!isQuorateError(error)) throw error;
-    return error.reason === "keyReused" ? "refused" : "executed";
-  }
-}
-
-/** The lease for `ttl`. */
-interface TtlLease {
-  readonly id: LeaseId;
-  readonly ttl: number;
-  /** Makes the write grant it as an implicit lease, which ends with the key. Absent if it has been granted separately. */
-  readonly extras?: TxnExtras;
-}
-
-/** @returns null without a `ttl` */
-async function leaseFor(
-  { ttl, lease }: { ttl?: number | undefined; lease?: LeaseId | undefined },
-  { once, context, services }: Pick<Call, "once" | "context" | "services">,
-): Promise<TtlLease | null> {
-  if (ttl === undefined) return null;
-  if (lease !== undefined) throw errBadField("ttl", "ttl: must not be combined with lease");
-  const seconds = Math.ceil(ttl / 1_000);
-  if (seconds < 1) throw errBadField("ttl", "ttl: must be at least 1s");
-  // A repeated request must use the same lease.
-  const id = once === undefined ? randomLease(context) : leaseOfSession(once);
-  const { store } = services.member;
-  // The lease exists already if a key is used again after its session has expired.
-  if (store.hasTxnExtras === true && (once === undefined || store.lease(id) === undefined)) {
-    return { id, ttl: seconds, extras: { grants: [{ id, ttlSeconds: Math.max(seconds, services.minLeaseTtlSeconds), isImplicit: true }] } };
-  }
-  try {
-    // Granting it again would extend the key's TTL.
-    if (once === undefined || stateOf(once, services) === "new") await context.store.grant(id, seconds);
-  } catch (error) {
-    if (once === undefined || !isStoreFull(error)) throw error;
-    await settleRefusal(error, services.member, once);
-  }
-  return { id, ttl: seconds };
-}
 
 const append = operation("POST", "/v1/kv/{key*}", () => ({
   tag: "kv",
