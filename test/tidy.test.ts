@@ -1,7 +1,7 @@
 /**
  * Rules for the text of this repository that no other tool checks.
  *
- * It also tests the rules of .oxlintrc.json and of the compiler: for each rule, a file that violates it is added to a copy, and must be
+ * It also tests the rules of oxlint.config.ts and of the compiler: for each rule, a file that violates it is added to a copy, and must be
  * reported.
  */
 import { spawnSync } from "node:child_process";
@@ -230,7 +230,7 @@ const CLEAN: readonly (readonly [path: string, text: string])[] = [
 /** Creates a folder with this repository's rules and the given files. */
 function plant(given: readonly (readonly [path: string, text: string, ...rest: unknown[]])[]): string {
   const dir = tempDir("tidy");
-  copyFileSync(join(PROJECT_ROOT, ".oxlintrc.json"), join(dir, ".oxlintrc.json"));
+  copyFileSync(join(PROJECT_ROOT, "oxlint.config.ts"), join(dir, "oxlint.config.ts"));
   copyFileSync(join(PROJECT_ROOT, "tsconfig.base.json"), join(dir, "tsconfig.base.json"));
   writeFileSync(join(dir, "package.json"), '{ "type": "module" }\n');
   symlinkSync(join(PROJECT_ROOT, "node_modules"), join(dir, "node_modules"));

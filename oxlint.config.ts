@@ -1,0 +1,243 @@
+/** The lint rules. An override replaces the options of a rule, so each folder lists all of its forbidden imports. */
+import { defineConfig } from "oxlint";
+
+const NODE_BUILTINS = ["node:*", "fs", "path", "crypto", "os", "net", "http", "worker_threads"];
+const RUNTIMES = ["**/runtime-node/**", "**/runtime-worker/**", "**/runtime-browser/**"];
+const NO_RUNTIMES = {
+  group: RUNTIMES,
+  message: "Runtimes choose parts and wire them; what core needs of them comes through its constructors.",
+};
+const NO_CLIENT = { group: ["**/client/**"], message: "The client is written on core/recipes/client-port.ts: use the port." };
+const NO_TESTS = { group: ["**/test/**", "**/bench/**"], message: "Tests and benchmarks import the product, never the other way round." };
+const CORE = [
+  {
+    group: NODE_BUILTINS,
+    message: "The core runs everywhere: take what you need through a port (core/replica/*-port.ts), and let a runtime wire it.",
+  },
+  {
+    group: ["**/adapters/**"],
+    message: "Adapters implement ports of the core, never the other way round: declare a port beside its consumer.",
+  },
+  NO_RUNTIMES,
+  NO_CLIENT,
+  NO_TESTS,
+];
+
+export default defineConfig({
+  plugins: ["typescript", "import", "unicorn", "oxc"],
+  options: { typeAware: true },
+  env: { builtin: true },
+  categories: { correctness: "error" },
+  ignorePatterns: ["dist", "**/.tsbuild/**", "test/conformance/run.mjs"],
+  rules: {
+    "import/no-cycle": ["error", { ignoreTypes: false }],
+    "typescript/no-explicit-any": "error",
+    eqeqeq: "error",
+    "typescript/only-throw-error": ["error", { allowThrowingUnknown: true, allowThrowingAny: false, allowRethrowing: true }],
+    "typescript/consistent-type-imports": ["error", { fixStyle: "inline-type-imports" }],
+    "typescript/no-floating-promises": "error",
+    "typescript/no-misused-promises": ["error", { checksVoidReturn: false }],
+    "typescript/switch-exhaustiveness-check": ["error", { considerDefaultExhaustiveForUnions: true }],
+    "typescript/await-thenable": "error",
+    "no-console": "error",
+    "no-var": "error",
+    "prefer-const": "error",
+    "no-unused-vars": ["error", { argsIgnorePattern: "^_", varsIgnorePattern: "^_", caughtErrorsIgnorePattern: "^_" }],
+    "unicorn/no-useless-spread": "off",
+    "typescript/require-array-sort-compare": "off",
+    "typescript/no-base-to-string": "off",
+    "typescript/no-misused-spread": "off",
+    "typescript/unbound-method": "off",
+  },
+  overrides: [
+    { files: ["docs/examples/*/*.ts"], rules: { "no-console": "off" } },
+    {
+      files: ["core/**/*.ts"],
+      rules: {
+        "no-restricted-imports": ["error", { patterns: CORE }],
+        "no-restricted-globals": [
+          "error",
+          { name: "Date", message: "Time enters as a field of a command, or through core/replica/clock-port.ts." },
+          { name: "setTimeout", message: "The runtime calls tick(); see Replica.tick." },
+          { name: "setInterval", message: "The runtime calls tick(); see Replica.tick." },
+          { name: "setImmediate", message: "Use the pause() that the constructor was given." },
+          { name: "clearTimeout", message: "Core has no timers." },
+          { name: "clearInterval", message: "Core has no timers." },
+          { name: "performance", message: "Time comes through core/replica/clock-port.ts." },
+          { name: "fetch", message: "Core asks nobody: a transport port does." },
+          { name: "process", message: "Settings come through the constructor." },
+          { name: "Buffer", message: "Bytes are strings (core/bytes) or Uint8Array." },
+          { name: "console", message: "Tell the runtime, through onNotice or a port." },
+          { name: "structuredClone", message: "Not every host of the core has it." },
+          { name: "navigator", message: "Core does not know its host." },
+          { name: "globalThis", message: "Name what you need in core/globals.d.ts." },
+        ],
+        "no-restricted-properties": [
+          "error",
+          {
+            object: "Math",
+            property: "random",
+            message: "Randomness enters through the constructor (a seeded generator in tests), so that every run can be replayed.",
+          },
+          { object: "crypto", property: "randomUUID", message: "Random bytes come through the constructor (randomBytes)." },
+          { object: "crypto", property: "getRandomValues", message: "Random bytes come through the constructor (randomBytes)." },
+        ],
+      },
+    },
+    {
+      files: ["core/raft/**/*.ts"],
+      rules: {
+        "no-restricted-imports": [
+          "error",
+          {
+            patterns: [
+              ...CORE,
+              {
+                group: ["**/store/**", "**/replica/**", "**/api/**", "**/recipes/**", "hono", "hono/**", "zod", "prom-client", "pino"],
+                message:
+                  "Consensus is a pure state machine over opaque bytes: of the core it uses only core/bytes, core/errors and core/invariant.",
+              },
+            ],
+          },
+        ],
+      },
+    },
+    {
+      files: ["core/store/**/*.ts"],
+      rules: {
+        "no-restricted-imports": [
+          "error",
+          {
+            patterns: [
+              ...CORE,
+              {
+                group: ["**/replica/**", "**/api/**", "hono", "hono/**", "zod"],
+                message: "The store knows commands and bytes; who drives it and who asks are above it: they call it, not it them.",
+              },
+            ],
+          },
+        ],
+      },
+    },
+    {
+      files: ["core/replica/**/*.ts"],
+      rules: {
+        "no-restricted-imports": [
+          "error",
+          {
+            patterns: [
+              ...CORE,
+              {
+                group: ["**/api/**", "hono", "hono/**", "zod"],
+                message: "The API calls the replica through member.ts; the replica knows no view.",
+              },
+            ],
+          },
+        ],
+      },
+    },
+    {
+      files: ["client/**/*.ts"],
+      rules: {
+        "no-restricted-imports": [
+          "error",
+          {
+            patterns: [
+              {
+                group: NODE_BUILTINS,
+                message: "The client runs everywhere: fetch, timers and Web Crypto are all it asks of its host (client/host.ts).",
+              },
+              {
+                group: ["**/api/**", "**/replica/**", "**/raft/**", "hono", "hono/**", "zod"],
+                message: "The client is small: it has nothing of the server but core/recipes, core/bytes and core/errors.",
+              },
+              {
+                group: ["**/store/**"],
+                allowTypeImports: true,
+                message: "The client has types of the store only; what it does is done through core/recipes/client-port.ts.",
+              },
+              {
+                group: ["**/adapters/**", "**/runtime-node/**", "**/runtime-worker/**", "**/runtime-browser/**"],
+                message: "The client runs without a server beside it.",
+              },
+              NO_TESTS,
+            ],
+          },
+        ],
+        "no-restricted-globals": [
+          "error",
+          { name: "process", message: "Settings come through connect(), or client/env.ts for hosts that have an environment." },
+          { name: "Buffer", message: "Bytes are strings (core/bytes) or Uint8Array." },
+        ],
+        "no-restricted-properties": [
+          "error",
+          { object: "Math", property: "random", message: "Randomness comes through Host.randomBytes, so that a test can replay it." },
+        ],
+      },
+    },
+    {
+      files: ["console/*.tsx", "console/{api,pages,state}.ts", "console/{parts,pages}/**"],
+      rules: {
+        "no-restricted-imports": [
+          "error",
+          {
+            patterns: [
+              { group: ["node:*"], message: "The console runs in browsers." },
+              {
+                group: ["**/core/{api,raft,replica,store,tokens}/**", "**/adapters/**", "**/runtime-*/**"],
+                message:
+                  "The console is a client like any other: it imports client/, its own files, and the byte strings and requests that client/ is made of.",
+              },
+            ],
+          },
+        ],
+      },
+    },
+    {
+      files: ["testing/**/*.ts"],
+      rules: {
+        "no-restricted-imports": [
+          "error",
+          {
+            patterns: [
+              { group: NODE_BUILTINS, message: "The test kit runs wherever tests run: time and chance are its own, and it has no socket." },
+              { group: RUNTIMES, message: "The test kit wires its own member (testing/memory-member.ts)." },
+              NO_TESTS,
+            ],
+          },
+        ],
+      },
+    },
+    { files: ["adapters/**/*.ts"], rules: { "no-restricted-imports": ["error", { patterns: [NO_RUNTIMES, NO_CLIENT, NO_TESTS] }] } },
+    {
+      files: ["adapters/memory/**/*.ts"],
+      rules: {
+        "no-restricted-imports": [
+          "error",
+          {
+            patterns: [
+              { group: NODE_BUILTINS, message: "The memory adapter runs on every host, as the core does." },
+              NO_RUNTIMES,
+              NO_CLIENT,
+              NO_TESTS,
+            ],
+          },
+        ],
+      },
+    },
+    {
+      files: ["runtime-node/**", "runtime-worker/**", "runtime-browser/**", "scripts/**", "bench/**", "test/**/main.ts"],
+      rules: { "no-console": "off" },
+    },
+    {
+      files: ["**/*.test.ts", "test/**/*.ts"],
+      rules: {
+        "import/no-cycle": ["error", { ignoreTypes: true }],
+        "no-restricted-imports": "off",
+        "no-restricted-globals": "off",
+        "no-restricted-properties": "off",
+        "no-console": "off",
+      },
+    },
+  ],
+});
