@@ -4,7 +4,7 @@
  */
 import { FileLogStorage } from "../../adapters/file-storage/file-log-storage.ts";
 import { NodeFileSystem } from "../../adapters/file-storage/node-file-system.ts";
-import { MemoryNetwork } from "../../adapters/memory/transport.ts";
+import { MemoryNetwork } from "../../test/helpers/memory-transport.ts";
 import { TcpTransport } from "../../adapters/tcp-transport/tcp-transport.ts";
 import { foundingLog } from "../../core/raft/config-change.ts";
 import { DEFAULT_LIMITS } from "../../core/raft/limits.ts";

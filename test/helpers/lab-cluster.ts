@@ -7,7 +7,7 @@
  * The lab records every revision once, and checks that all members have the same content for it.
  */
 import { MemoryLogDisk, MemoryLogStorage } from "../../adapters/memory/log-storage.ts";
-import { MemoryNetwork, type MemoryTransport } from "../../adapters/memory/transport.ts";
+import { MemoryNetwork, type MemoryTransport } from "./memory-transport.ts";
 import { MemberStore } from "../../core/api/member-store.ts";
 import { ZERO } from "../../core/bytes/bytes.ts";
 import { utf8Encode } from "../../core/bytes/utf8.ts";
