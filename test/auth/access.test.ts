@@ -149,6 +149,18 @@ test("every operation is in the table, and nothing else", () => {
   expect(others.length).toBeGreaterThan(10);
 });
 
+test("every v1 operation has a sample that succeeds, without which its permission is not tested", () => {
+  const sampled = new Set(SAMPLES.filter(({ status }) => status < 400).map(({ method, path }) => `${method} ${path}`));
+  expect(OPERATIONS.map(({ method, path }) => `${method} ${path}`).filter((name) => !sampled.has(name))).toEqual([]);
+});
+
+test("every v1 operation of a recipe has a `token` in the table, without which its verb is not tested", () => {
+  const recipes = Object.keys(TOKEN_VERBS).filter((kind) => kind !== "kv");
+  const lacking = Object.keys(V1_DOORS).filter((name) => recipes.includes(name.split("/")[2]!) && V1_DOORS[name]!.token === undefined);
+  // These two also need permissions for the resources that the schedule or subscription names.
+  expect(lacking.toSorted()).toEqual(["POST /v1/schedules/{name}/run", "PUT /v1/subscriptions/{name}"]);
+});
+
 test("every action of the console is in the table, and nothing else", () => {
   const found = new Set<string>();
   const folder = join(PROJECT_ROOT, "console");
@@ -214,7 +226,7 @@ test("v1", async () => {
     });
   }
   walk.check();
-  expect(tooMuch).toEqual([]);
+  expect(tooMuch, 'these tokens must be refused: see "Adding a v1 operation" in docs/internals/architecture.md').toEqual([]);
 });
 
 test("WebSockets", async () => {
