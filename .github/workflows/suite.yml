@@ -20,7 +20,8 @@ jobs:
       # The tests compare with the etcd of Debian 12. This image adds Git, and Rust for the clients suite.
       image: rust:1-bookworm
       # Tests wait for killed processes to disappear, so something must reap them.
-      options: --init --shm-size 1g
+      # They also call mount and unshare, which Docker's default capabilities, seccomp filter and AppArmor profile refuse.
+      options: --init --privileged --shm-size 1g
     defaults:
       run:
         shell: bash
