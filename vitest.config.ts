@@ -18,14 +18,15 @@ function isSelective(): boolean {
   return filter.length > 0 || options.testNamePattern !== undefined;
 }
 
-/** Files whose tests wait for processes, leases and disks go first: at the end there is work for every core. */
-class WaitingFirst extends BaseSequencer {
+/** These take minutes, and would finish long after all others if they started in the order of their size. */
+const LONG_RUNNING = /\/test\/(console\/console\.|pack\/pack\.|upgrade\/later-formats\.)/;
+
+/** Starts long files first, and those that share a process last: they are short, so every core has work until the end. */
+class LongestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
-    // The console's tests run one after another for many minutes, and would otherwise finish long after all others.
-    const rank = ({ moduleId }: TestSpecification): number => (moduleId.endsWith("/test/console/console.test.ts") ? 0 : 1);
-    const sorted = (await super.sort(files)).toSorted((a, b) => rank(a) - rank(b));
-    const waits = ({ moduleId }: TestSpecification): boolean => /\/test\/(?!history|scenario|simulation)/.test(moduleId);
-    return [...sorted.filter(waits), ...sorted.filter((file) => !waits(file))];
+    // Vitest reuses a process only for consecutive files of one project.
+    const rank = ({ moduleId, project }: TestSpecification): number => (LONG_RUNNING.test(moduleId) ? 0 : project.config.isolate ? 1 : 2);
+    return (await super.sort(files)).toSorted((a, b) => rank(a) - rank(b));
   }
 }
 
@@ -34,7 +35,8 @@ class WaitingFirst extends BaseSequencer {
  * @param options.native whether Node imports the sources itself, which takes a third less CPU than Vite's module runner, but ignores plugins
  */
 export function configOf(suite: Suite | "all", { native = true } = {}): ViteUserConfig {
-  const files = filesOf(suite === "quick" && isSelective() ? "all" : suite);
+  const selected = suite === "quick" && isSelective() ? "all" : suite;
+  const files = filesOf(selected);
   const report = process.env["VITEST_JSON"];
   const project = (name: Project, options: TestProjectInlineConfiguration["test"] = {}): TestProjectInlineConfiguration => ({
     extends: true,
@@ -52,7 +54,7 @@ export function configOf(suite: Suite | "all", { native = true } = {}): ViteUser
         project("shared process", { isolate: false, restoreMocks: true }),
         project("hono 5", {
           // Vite's module runner resolves imports itself, and would load Hono 4 again.
-          include: native ? files.filter(runsWithHono5) : [],
+          include: native && ["integration", "all"].includes(selected) ? filesOf("all").filter(runsWithHono5) : [],
           execArgv: ["--import", new URL("test/helpers/use-hono-5.ts", import.meta.url).href],
           isolate: false,
           restoreMocks: true,
@@ -64,7 +66,7 @@ export function configOf(suite: Suite | "all", { native = true } = {}): ViteUser
       ],
       // Most of these wait for servers, leases and disks: two cores are busy with four.
       maxWorkers: Math.max(4, availableParallelism()),
-      sequence: { sequencer: WaitingFirst },
+      sequence: { sequencer: LongestFirst },
       env: {
         // For the programs that tests start by the dozen.
         NODE_COMPILE_CACHE: join(tmpdir(), "node-compile-cache"),

@@ -31,6 +31,29 @@ test("failed tests, and files that could not be run, are named with their messag
   );
 });
 
+test("the slowest files and slow quick tests are listed, and do not fail the run", () => {
+  const timed = (file: string, duration: number): TestReport["testResults"][number] => ({
+    name: join(import.meta.dirname, file),
+    status: "passed",
+    startTime: 5,
+    endTime: 5 + duration,
+    assertionResults: [{ ...one("passed", "works"), duration }],
+  });
+  const testResults = [timed("suites.test.ts", 100), timed("pack/pack.test.ts", 90_000), timed("tidy.test.ts", 2_500)];
+  const { text } = closingReport([{ name: "tests", code: 0, log: "", time: "93 s", report: { numPassedTests: 3, testResults } }]);
+  expect(text.split(/\n\s*/)).toEqual([
+    "Commands",
+    "tests: 93 s",
+    "Slowest files, from their first test to their last",
+    "90.0 s  test/pack/pack.test.ts",
+    "2.5 s  test/tidy.test.ts",
+    "0.1 s  test/suites.test.ts",
+    "Slowest quick tests above 2 s",
+    "2.5 s  test/tidy.test.ts > works",
+    "3 passed, 0 failed, 0 skipped",
+  ]);
+});
+
 test("an expected skip is counted, and any other fails the run", () => {
   const assertionResults = [one("passed", "works"), one("skipped", "needs etcd"), one("pending", "never started")];
   const close = (name: string) =>

@@ -1,14 +1,15 @@
 /**
- * The summary of `.ci/run`: the failures of all its commands with their messages, and how many tests passed, failed and were skipped.
+ * The summary of `.ci/run`: timings, the failures of all its commands with their messages, and how many tests passed, failed and were skipped.
  *
- * It is printed last because long logs are truncated to their end. Usage: `node test/closing-report.ts FOLDER`, where the folder has two or
- * three files per command: `NAME.code` with its exit code, `NAME.log` with its output, and `NAME.json` with the test runner's report, if it
- * wrote one.
+ * It is printed last because long logs are truncated to their end. Usage: `node test/closing-report.ts FOLDER`, where the folder has these
+ * files per command: `NAME.code` with its exit code, `NAME.log` with its output, and optionally `NAME.time` with its duration and
+ * `NAME.json` with the test runner's report.
  */
 import { existsSync, readFileSync, readdirSync } from "node:fs";
-import { join } from "node:path";
+import { join, relative } from "node:path";
 import { stripVTControlCharacters } from "node:util";
 import { isExpectedSkip } from "./expected-skips.ts";
+import { filesOf } from "./suites.ts";
 
 /** The parts of the runner's report that count here. */
 export interface TestReport {
@@ -16,11 +17,14 @@ export interface TestReport {
   readonly testResults: readonly {
     readonly name: string;
     readonly status: string;
+    readonly startTime?: number;
+    readonly endTime?: number;
     /** Why the file could not be run. */
     readonly message?: string;
     readonly assertionResults: readonly {
       readonly status: string;
       readonly fullName: string;
+      readonly duration?: number | null;
       readonly failureMessages?: readonly string[] | null;
     }[];
   }[];
@@ -30,7 +34,9 @@ export interface CommandOutcome {
   readonly name: string;
   readonly code: number;
   readonly log: string;
-  /** undefined if the tests never ran, for instance because the types are wrong. */
+  /** Duration and CPU usage, as text. */
+  readonly time?: string | undefined;
+  /** undefined if the command ran no tests. */
   readonly report?: TestReport | undefined;
 }
 
@@ -38,6 +44,10 @@ export interface CommandOutcome {
 const MESSAGE_LINES = 15;
 /** Lines of output that are shown of a command that failed without a failed test. */
 const LOG_LINES = 40;
+/** Maximum length of each list of slow files or tests. */
+const SLOWEST_COUNT = 20;
+/** A quick test that takes longer is listed. It does not fail, because durations depend on the machine. */
+const SLOW_TEST_MS = 2_000;
 
 /** @returns the text to print, whose last line is `N passed, N failed, N skipped` */
 export function closingReport(outcomes: readonly CommandOutcome[]): { readonly text: string; readonly failed: number } {
@@ -54,8 +64,35 @@ export function closingReport(outcomes: readonly CommandOutcome[]): { readonly t
       failures.push(`FAILED ${name}, with exit code ${code}\n${indented(end)}`);
     }
   }
-  const lines = [...failures, `${passed} passed, ${failures.length} failed, ${skipped} skipped`];
+  const lines = [...describeTimings(outcomes), ...failures, `${passed} passed, ${failures.length} failed, ${skipped} skipped`];
   return { text: lines.join("\n\n"), failed: failures.length };
+}
+
+function describeTimings(outcomes: readonly CommandOutcome[]): string[] {
+  const quick = new Set(filesOf("quick"));
+  const files: Timing[] = [];
+  const tests: Timing[] = [];
+  for (const { name, startTime = 0, endTime = 0, assertionResults } of outcomes.flatMap(({ report }) => report?.testResults ?? [])) {
+    const file = relative(join(import.meta.dirname, ".."), name);
+    files.push({ name: file, ms: endTime - startTime });
+    if (quick.has(file)) tests.push(...assertionResults.map((one) => ({ name: `${file} > ${one.fullName}`, ms: one.duration ?? 0 })));
+  }
+  const sections = {
+    Commands: outcomes.flatMap(({ name, time }) => (time === undefined ? [] : `${name}: ${time}`)),
+    "Slowest files, from their first test to their last": listSlowest(files, 0),
+    [`Slowest quick tests above ${SLOW_TEST_MS / 1000} s`]: listSlowest(tests, SLOW_TEST_MS),
+  };
+  return Object.entries(sections).flatMap(([title, lines]) => (lines.length === 0 ? [] : `${title}\n${indented(lines)}`));
+}
+
+interface Timing {
+  readonly name: string;
+  readonly ms: number;
+}
+
+function listSlowest(timings: readonly Timing[], aboveMs: number): string[] {
+  const sorted = timings.filter(({ ms }) => ms > aboveMs).toSorted((a, b) => b.ms - a.ms);
+  return sorted.slice(0, SLOWEST_COUNT).map(({ name, ms }) => `${(ms / 1000).toFixed(1).padStart(6)} s  ${name}`);
 }
 
 function failuresIn(report: TestReport): string[] {
@@ -91,6 +128,7 @@ export function readOutcomes(folder: string): CommandOutcome[] {
       name,
       code: Number(readFileSync(`${path}.code`, "utf8")),
       log: readFileSync(`${path}.log`, "utf8"),
+      time: existsSync(`${path}.time`) ? readFileSync(`${path}.time`, "utf8").trim() : undefined,
       report: existsSync(`${path}.json`) ? (JSON.parse(readFileSync(`${path}.json`, "utf8")) as TestReport) : undefined,
     };
   });

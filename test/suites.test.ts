@@ -7,6 +7,8 @@ import { PROJECT_ROOT } from "./helpers/start-quorate.ts";
 import { tempDir } from "./helpers/temp-dir.ts";
 import { RULES, SUITES, filesOf, findTests } from "./suites.ts";
 
+const CHECKS = ["npm run types", "npm run lint", "npm run format:check"];
+
 const read = (path: string): string => readFileSync(join(PROJECT_ROOT, path), "utf8");
 
 test("every test file is in exactly one suite", () => {
@@ -15,6 +17,10 @@ test("every test file is in exactly one suite", () => {
   expect(filesOf("all").toSorted()).toEqual(all);
   expect(filesOf("quick").length).toBeGreaterThan(100);
   expect(filesOf("integration").length).toBeGreaterThan(50);
+});
+
+test("npm test checks the access to every operation", () => {
+  expect(filesOf("quick")).toContain("test/auth/access.test.ts");
 });
 
 test("every pattern matches a file", () => {
@@ -37,17 +43,21 @@ function traceCi(...args: string[]): string[] {
   return lines;
 }
 
-test(".ci/run runs the second command of README.md, the format check and the integration tests, once each", () => {
+test(".ci/run runs the second command of README.md, the checks and the integration tests, once each", () => {
   const second = [...read("README.md").matchAll(/^```sh\n(.*?)\n```$/gms)][1]![1]!;
   expect(second).toBe("npm ci && npm test");
-  expect(traceCi()).toEqual([...second.split(" && "), "npm run format:check", "npm run test:integration"]);
+  expect(traceCi()).toEqual([...second.split(" && "), ...CHECKS, "npm run test:integration"]);
 });
 
 test("the workflows run each part of .ci/run for a change, and every suite at night", () => {
   const readMatrix = (name: string): string[] => /suite: \[(.*)\]/.exec(read(`.github/workflows/${name}.yml`))![1]!.split(", ");
   const [install, ...commands] = traceCi();
-  expect(readMatrix("ci").map((part) => traceCi(part))).toEqual(commands.map((command) => [install, command]));
+  const parts = readMatrix("ci");
+  const shards = parts.slice(2).map((_, n, { length }) => [install, `${commands.at(-1)} -- --shard=${n + 1}/${length}`]);
+  expect(shards).not.toEqual([]);
+  expect(parts.map((part) => traceCi(part))).toEqual([[install, commands[0]], [install, ...CHECKS], ...shards]);
+  expect(traceCi("integration", `1/${shards.length}`)).toEqual(shards[0]);
   expect(readMatrix("nightly")).toEqual(SUITES);
   for (const suite of SUITES.slice(1)) expect(traceCi(suite)).toEqual([install, `npm run test:${suite}`]);
-  expect(() => traceCi("unknown")).toThrow("usage:");
+  for (const part of ["unknown", "integration 0/4", "integration 5/4", "quick 1/2"]) expect(() => traceCi(part)).toThrow("usage:");
 });

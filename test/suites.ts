@@ -1,6 +1,6 @@
 /** Assigns each test file to one suite. CI runs `quick` and `integration`; docs/internals/contributing.md lists the commands of all suites. */
 import { globSync } from "node:fs";
-import { join, matchesGlob } from "node:path";
+import { join } from "node:path";
 
 export const SUITES = ["quick", "integration", "clients", "kubernetes", "overload", "mutation"] as const;
 export type Suite = (typeof SUITES)[number];
@@ -26,7 +26,7 @@ export const RULES: readonly (readonly [suite: Suite, patterns: readonly string[
     ["runtime-node/overload/*.test.ts", "test/cluster/small-memory.test.ts", "test/fuzz/*.test.ts", "test/worker/large-restore.test.ts"],
   ],
   ["mutation", ["test/simulation/s2/mutants.test.ts", "test/simulation/store/broken-rules.test.ts"]],
-  // Unit tests that start many processes or need large data sets.
+  // Unit tests that start processes or clusters, wait for sockets, or need large data sets.
   [
     "integration",
     [
@@ -37,16 +37,37 @@ export const RULES: readonly (readonly [suite: Suite, patterns: readonly string[
       "core/store/mvcc/{large-versions,many-keys}.test.ts",
       "runtime-node/{config/config-file,one-arena,process,process/v8-tuning}.test.ts",
       "runtime-node/snapshot/{backup-file,force-new-cluster,restore}.test.ts",
+      "adapters/grpc/{grpc-server,many-calls}.test.ts",
+      "adapters/node-http/{connections/connection-buffers,http-listener,http2-requests}.test.ts",
+      "adapters/tcp-transport/tcp-transport.test.ts",
+      "core/replica/quota-manager.test.ts",
+      "runtime-node/{held-streams,http-transports,keyspaces,namespaces,server,unix-sockets}.test.ts",
+      "runtime-node/{cli/commands/setup/init,config/trusted-issuers,process/memory,tls/tls-files}.test.ts",
+      "runtime-node/backup/{backup-settings,backup-source}.test.ts",
+      "runtime-node/cluster/{join,join-mistakes,second-cluster}.test.ts",
+      "scripts/{proto-files,script-arguments}.test.ts",
+      "test/helpers/start-server.test.ts",
     ],
   ],
   ["quick", [UNIT_TESTS, "runtime-browser/**/*.test.ts", "test/*.test.ts", "test/{helpers,scenario}/*.test.ts", "test/v1/v1-page.test.ts"]],
+  // These call every v1 operation, so they notice a new one that lacks its permission check.
+  ["quick", ["test/auth/access.test.ts", "test/v1/log-entries.test.ts"]],
   ["integration", ["test/**/*.test.ts"]],
 ];
 
+const filesByPattern = new Map<string, readonly string[]>();
+
 /** The test files that match a pattern, relative to the project's root. */
-export function findTests(pattern: string): string[] {
-  return globSync(pattern, { cwd: join(import.meta.dirname, ".."), exclude: (path) => path.endsWith("node_modules") });
+export function findTests(pattern: string): readonly string[] {
+  const files =
+    filesByPattern.get(pattern) ??
+    globSync(pattern, { cwd: join(import.meta.dirname, ".."), exclude: (path) => path.endsWith("node_modules") });
+  filesByPattern.set(pattern, files);
+  return files;
 }
+
+/** `path.matchesGlob` would compile each pattern again for each file, at every start of Vitest. */
+const matches = (file: string, patterns: readonly string[]): boolean => patterns.some((pattern) => findTests(pattern).includes(file));
 
 /** The files of one suite, or of all. */
 export function filesOf(wanted: Suite | "all"): string[] {
@@ -71,6 +92,14 @@ const CPU_BOUND = [
   "core/store/mvcc/{large-versions,many-keys}.test.ts",
 ];
 
+/** Tests on virtual time that neither change nor observe global state, so that they can share a process like unit tests. */
+const IN_PROCESS = [
+  "test/client/{batches,config,dead-letters,declarations,failures,functions,input,methods,operations,push,queue}.test.ts",
+  "test/client/{quiet-watch,repeated-calls,schedules,stale-caches,topic-gaps,typed-txn,update}.test.ts",
+  "test/v1/{batching-with-tokens,log-entries,recipe-deletions}.test.ts",
+  "test/v1/{repeated-operations,repeated-requests,request-fingerprints,shared-writes}.test.ts",
+];
+
 /** Tests of the code that calls Hono. */
 const USES_HONO = [
   "core/api/app/mountable.test.ts",
@@ -78,15 +107,15 @@ const USES_HONO = [
   "runtime-node/{hono-client,member-app,mounted,server}.test.ts",
 ];
 
-/** Whether a file runs a second time, with Hono 5 instead of Hono 4. */
-export const runsWithHono5 = (file: string): boolean => USES_HONO.some((pattern) => matchesGlob(file, pattern));
+/** Whether a file runs a second time in the integration suite, with Hono 5 instead of Hono 4. */
+export const runsWithHono5 = (file: string): boolean => matches(file, USES_HONO);
 
 export type Project = "hono 5" | "shared process" | "own process" | "vite" | "cpu-bound" | "exclusive";
 
 /** The Vitest project that runs a file. */
 export function projectOf(file: string): Project {
-  if (matchesGlob(file, EXCLUSIVE)) return "exclusive";
-  if (CPU_BOUND.some((pattern) => matchesGlob(file, pattern))) return "cpu-bound";
-  if (NEEDS_VITE.some((pattern) => matchesGlob(file, pattern))) return "vite";
-  return matchesGlob(file, UNIT_TESTS) ? "shared process" : "own process";
+  if (matches(file, [EXCLUSIVE])) return "exclusive";
+  if (matches(file, CPU_BOUND)) return "cpu-bound";
+  if (matches(file, NEEDS_VITE)) return "vite";
+  return matches(file, [UNIT_TESTS, ...IN_PROCESS]) ? "shared process" : "own process";
 }

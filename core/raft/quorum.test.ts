@@ -68,10 +68,9 @@ test("§4.3: any two quorums of consecutive configurations have a member in comm
   const subsets = Array.from({ length: 64 }, (_, mask) => new Set(IDS.filter((_id, at) => (mask >> at) & 1)));
   const wins = (one: Config): Set<NodeId>[] => subsets.filter((set) => voteResult(one, (id) => set.has(id)) === "won");
   for (const { voters, outgoing } of allJoint().filter((each, at) => each.outgoing.length > 0 && at % 11 === 0)) {
+    const quorums = [config(voters, []), config(outgoing, [])].flatMap(wins);
     for (const joint of wins(config(voters, outgoing))) {
-      for (const side of [config(voters, []), config(outgoing, [])]) {
-        for (const quorum of wins(side)) expect([...joint].some((id) => quorum.has(id))).toBe(true);
-      }
+      expect(quorums.filter((quorum) => ![...joint].some((id) => quorum.has(id)))).toEqual([]);
     }
   }
 });

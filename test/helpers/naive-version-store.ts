@@ -176,7 +176,8 @@ export class NaiveVersionStore implements VersionStore {
 
   before(kv: KeyValue): KeyValue | undefined {
     if (kv.modRevision <= this.compactedRevision) return undefined;
-    return this.#liveAt(kv.modRevision - 1).find((one) => one.key === kv.key);
+    const previous = this.#written.findLast((one) => one.key === kv.key && one.modRevision < kv.modRevision);
+    return previous !== undefined && previous.version > 0 ? previous : undefined;
   }
 
   compact(revision: number): void {

@@ -8,9 +8,10 @@ import { join } from "node:path";
 import { PROJECT_ROOT } from "./start-quorate.ts";
 import { tempDir } from "./temp-dir.ts";
 
-/** Builds the package, and names its command in `QUORATE_TEST_SCRIPT` unless that is set. */
+/** Builds the package, and names its command in `QUORATE_TEST_SCRIPT` unless that is set. Also creates the directory for `unpackRelease`. */
 export function setup(): void {
   process.env["QUORATE_TEST_SCRIPT"] ??= packedCommand();
+  process.env["QUORATE_TEST_RELEASES"] = tempDir("releases");
 }
 
 /** A copy, because some tests build the package again. */

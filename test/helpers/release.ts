@@ -3,7 +3,7 @@
  * packages, so nothing is fetched and nothing is built.
  */
 import { execFileSync } from "node:child_process";
-import { symlinkSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { PROJECT_ROOT } from "./start-quorate.ts";
 import { tempDir } from "./temp-dir.ts";
@@ -52,9 +52,28 @@ export function hasRelease(commit: string): boolean {
   }
 }
 
-/** Unpacks the sources of a release. @returns the directory, which is removed when this process ends */
+/**
+ * Unpacks the sources of a release, which the caller must not change. The test files of a run share them, and with that their entries in
+ * Node's compile cache, which is keyed by path.
+ * @returns a temporary directory
+ */
 export function unpackRelease(commit: string): string {
-  const directory = tempDir(`release-${commit}`);
+  const parent = process.env["QUORATE_TEST_RELEASES"] ?? tempDir("releases");
+  const directory = join(parent, encodeURIComponent(commit));
+  if (existsSync(directory)) return directory;
+  const unpacked = unpackReleaseInto(commit, mkdtempSync(join(parent, "partial-")));
+  try {
+    renameSync(unpacked, directory);
+  } catch (error) {
+    if (!existsSync(directory)) throw error; // otherwise another process was faster
+  }
+  return directory;
+}
+
+/** Replaces the contents of a directory with the sources of a release. @returns the directory */
+export function unpackReleaseInto(commit: string, directory: string): string {
+  rmSync(directory, { recursive: true, force: true });
+  mkdirSync(directory);
   const sources = execFileSync("git", ["archive", commit], { cwd: PROJECT_ROOT, maxBuffer: 2 ** 30 });
   execFileSync("tar", ["-x", "-C", directory], { input: sources });
   symlinkSync(join(PROJECT_ROOT, "node_modules"), join(directory, "node_modules"));

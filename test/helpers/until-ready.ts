@@ -3,10 +3,10 @@ import { request } from "node:http";
 import { WAIT_TIMEOUT_MS } from "./wait-timeout.ts";
 
 /**
- * Minimum interval between attempts, and the fraction of the elapsed time that it grows to. Callers also measure the startup time, to about
- * one percent. Each attempt slows down a server that is still starting.
+ * Minimum interval between attempts, and the fraction of the elapsed time that it grows to. Benchmarks measure the startup time, to about
+ * one percent. Tests poll less often, because each attempt takes CPU time from the server that is starting.
  */
-const POLL_MS = 2;
+const POLL_MS = process.env["VITEST"] === undefined ? 2 : 25;
 const POLL_SHARE = 0.01;
 
 export interface ReadyOptions {

@@ -1,7 +1,7 @@
 /** This build opens a data directory and a backup of each later release that changed a format. */
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { FIRST_RELEASE, LATER_FORMATS, NEEDS_HISTORY, hasRelease, unpackRelease } from "../helpers/release.ts";
+import { FIRST_RELEASE, LATER_FORMATS, NEEDS_HISTORY, hasRelease, unpackReleaseInto } from "../helpers/release.ts";
 import { freePort } from "../helpers/free-port.ts";
 import { runCommand } from "../helpers/run-command.ts";
 import { QUORATE_SCRIPT, startQuorate } from "../helpers/start-quorate.ts";
@@ -26,8 +26,11 @@ async function allKeys(server: ServerProcess, store = ""): Promise<readonly unkn
 }
 
 describe.skipIf(!hasRelease(FIRST_RELEASE))(`formats since the first release (${NEEDS_HISTORY})`, () => {
+  // With one path for all releases, Node's compile cache covers the files that did not change between them.
+  const sources = tempDir("release");
+
   test.each(Object.entries(LATER_FORMATS))("%s: %s", async (commit, added) => {
-    const script = join(unpackRelease(commit), "runtime-node", "quorate.js");
+    const script = join(unpackReleaseInto(commit, sources), "runtime-node", "quorate.js");
     const dataDir = join(tempDir("formats"), "data");
     const port = await freePort();
     const url = `http://127.0.0.1:${port}`;

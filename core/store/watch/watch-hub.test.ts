@@ -5,7 +5,9 @@ import { WATCH_LIMITS } from "./watch-group.ts";
 import { HISTORY_REVISIONS_MAX, HISTORY_SLICE_KEYS, WatchHub } from "./watch-hub.ts";
 import type { WatchOptions, Watcher } from "./watcher.ts";
 
-const { queueEventsMax: QUEUE_EVENTS_MAX, historyScanMax: HISTORY_SCAN_MAX } = WATCH_LIMITS;
+/** Below the default, because each flush verifies the whole queue. */
+const QUEUE_EVENTS_MAX = 256;
+const { historyScanMax: HISTORY_SCAN_MAX } = WATCH_LIMITS;
 const MUCH = Number.MAX_SAFE_INTEGER;
 
 let store: MemoryVersionStore;
@@ -13,7 +15,7 @@ let hub: WatchHub;
 
 beforeEach(() => {
   store = new MemoryVersionStore();
-  hub = new WatchHub(store);
+  hub = new WatchHub(store, { ...WATCH_LIMITS, queueEventsMax: QUEUE_EVENTS_MAX });
 });
 
 function put(...keys: string[]): number {

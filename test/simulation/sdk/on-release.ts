@@ -2,7 +2,8 @@
 import { cpSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
-import { hasRelease, unpackRelease } from "../../helpers/release.ts";
+import { hasRelease, unpackRelease, unpackReleaseInto } from "../../helpers/release.ts";
+import { tempDir } from "../../helpers/temp-dir.ts";
 import type { SdkFlags, mainSdk } from "./cli.ts";
 
 /** These files import the product by relative paths, so their copies load that of the release. */
@@ -13,7 +14,7 @@ const HARNESS_COMMIT = "d4279202";
 /** @returns the exit code @throws Error if the clone lacks the commit */
 export async function mainOnRelease(commit: string, flags: SdkFlags): Promise<number> {
   if (!hasRelease(commit)) throw new Error(`--release ${commit}: this clone has no such commit`);
-  const directory = unpackRelease(commit);
+  const directory = unpackReleaseInto(commit, tempDir("release"));
   const harness = unpackRelease(HARNESS_COMMIT);
   for (const path of HARNESS) cpSync(join(harness, path), join(directory, path), { recursive: true });
   const copy = (await import(pathToFileURL(join(directory, "test/simulation/sdk/cli.ts")).href)) as { mainSdk: typeof mainSdk };
