@@ -128,7 +128,8 @@ export const V1_DOORS: Readonly<Record<string, Door>> = {
   "PUT /v1/queues/{name}/target": { right: "keys", token: "queues:*:manage" },
   "GET /v1/queues/{name}/target": { right: "keys", token: "queues:*:read" },
   "GET /v1/queues/{name}/target/attempts": { right: "keys", token: "queues:*:read" },
-  "GET /v1/queues/{name}/target/check": { right: "keys", token: "queues:*:manage" },
+  // The second entry is needed if the target is a service, as in the sample.
+  "GET /v1/queues/{name}/target/check": { right: "keys", token: "queues:*:manage", withToken: "services:*:read" },
   "DELETE /v1/queues/{name}/target": { right: "keys", token: "queues:*:manage" },
   "POST /v1/queues/{name}/target/pause": { right: "keys", token: "queues:*:manage" },
   "POST /v1/queues/{name}/target/resume": { right: "keys", token: "queues:*:manage" },
