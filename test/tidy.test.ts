@@ -114,6 +114,14 @@ describe.skipIf(!isClone)("sources of the product", () => {
     expect(product.flatMap(undocumented)).toEqual([]);
   });
 
+  test("leave the layout of queue keys to queue-keys.ts", () => {
+    const layout = /["`}^]\/?[idfxgn]\\?\/|\[[idfx]{2,}\]\\\/|"\/?(cfg|condition|len)"/;
+    const sources = [...product, ...files.filter(({ path }) => /^console\/.*(?<!\.test)\.tsx?$/.test(path))];
+    // The store imports the table of permissions, which therefore imports no recipe.
+    const allowed = ["core/recipes/queues/queue-keys.ts", "core/tokens/verbs.ts"];
+    expect(sources.filter(({ text }) => layout.test(text)).map(({ path }) => path)).toEqual(allowed);
+  });
+
   // V8 makes a hidden class for each such object, which keeps whatever the getter refers to until a full collection.
   test("make objects with getters once, and not for each request", () => {
     const once = ["core/api/v3/services/services.ts", "core/replica/replica.ts"]; // for a stream, a store

@@ -3,7 +3,7 @@ import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import type { TargetAttempt, TargetState } from "../../client/client.ts";
 import { kindPrefix } from "../../core/recipes/names.ts";
-import { queueKey } from "../../core/recipes/queues/queue-keys.ts";
+import { STATE, queueKey } from "../../core/recipes/queues/queue-keys.ts";
 import { type ApiCall, v3Write, send } from "../api.ts";
 import { nameAt, nameSegment, rangeUnder } from "../key-value.ts";
 import { Action, AsCurl, Confirm } from "../parts/action.tsx";
@@ -178,7 +178,7 @@ function OneQueue({ name }: { readonly name: string }) {
 
 /** Deletes the dead messages, unless they have changed since they were counted. */
 function purge(name: string, { revision }: QueueState): ApiCall {
-  const dead = rangeUnder(queueKey(name, "x/"));
+  const dead = rangeUnder(queueKey(name, STATE.dead));
   const compare = [{ ...dead, target: "MOD", result: "LESS", mod_revision: String(revision + 1) }];
   return { ...v3Write("kv/txn", { compare, success: [{ request_delete_range: dead }] }), conditional: true };
 }

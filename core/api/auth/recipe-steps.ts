@@ -10,13 +10,14 @@ import { type Bytes, EMPTY } from "../../bytes/bytes.ts";
 import { isQuorateError } from "../../errors.ts";
 import { rev20 } from "../../recipes/names.ts";
 import { gateIn } from "../../recipes/queues/queue-gate.ts";
-import { heldIn, itemIn } from "../../recipes/queues/queue-keys.ts";
-import { keysUnder, oneKey, readOf } from "../../recipes/requests.ts";
+import { PART, STATE, heldIn, itemIn, parseState } from "../../recipes/queues/queue-keys.ts";
+import { keysUnder, readOf } from "../../recipes/requests.ts";
 import { objectIn } from "../../recipes/stored.ts";
 import type { Writing } from "../../store/auth/touched-keys.ts";
 import { type Compare, type KeyRange, type KeyValue, NO_LEASE, type Operation } from "../../store/command.ts";
 import { boundsOf } from "../../store/mvcc/key-range.ts";
 import type { StoreView } from "../../store/store-view.ts";
+import { hasKeys, readKey } from "../read-keys.ts";
 import { isTake } from "./limit-step.ts";
 
 /** A write with its surroundings. */
@@ -55,7 +56,7 @@ function isValid(step: Step): boolean {
   const [, prefix = "", kind, rest = ""] = RECIPE_KEY.exec(by.key) ?? [];
   if (by.op === "delete") return kind === "topics" && isTrimming(step, prefix, by);
   if (by.ignoreValue || by.ignoreLease || (by.lease !== NO_LEASE && kind !== "limits")) return false;
-  if (kind === "queues" && rest !== "condition") return isMove(step, prefix, by);
+  if (kind === "queues" && rest !== PART.condition) return isMove(step, prefix, by);
   const replaced = comparedAt(step, by.key);
   if (replaced === undefined) return false;
   switch (kind) {
@@ -92,8 +93,8 @@ function isMove(step: Step, prefix: string, put: Put): boolean {
   const source = writes.find(({ op }) => op === "delete") ?? put;
   const moved = comparedAt(step, source.key);
   const bodyOf = ({ key, value }: Pick<KeyValue, "key" | "value">): Bytes =>
-    "fx".includes(key[prefix.length]!) ? heldIn(value).body : value;
-  return moved !== undefined && moved !== null && !moved.key.startsWith(`${prefix}x/`) && bodyOf(moved) === bodyOf(put);
+    [STATE.inFlight, STATE.dead].some((state) => key.startsWith(state, prefix.length)) ? heldIn(value).body : value;
+  return moved !== undefined && moved !== null && !moved.key.startsWith(`${prefix}${STATE.dead}`) && bodyOf(moved) === bodyOf(put);
 }
 
 /** Producers and consumers record that a condition has opened or closed. They do not change what it is, or open a manual one. */
@@ -102,7 +103,7 @@ function isGateUpdate(store: StoreView, prefix: string, before: Bytes, after: By
   if (JSON.stringify({ ...old, open: null }) !== JSON.stringify({ ...next, open: null })) return false;
   if (next.open) return old.kind !== "manual";
   // Other conditions open again by themselves if a message has arrived in the meantime.
-  return old.mode === "cycle" && (old.kind !== "manual" || !hasKeys(store, keysUnder(`${prefix}i/` as Bytes)));
+  return old.mode === "cycle" && (old.kind !== "manual" || !hasKeys(store, keysUnder(`${prefix}${STATE.visible}` as Bytes)));
 }
 
 /** The key as the comparisons require it: null if it must not exist; undefined if they do not require its current state. */
@@ -153,7 +154,7 @@ function writesByMessage(branch: readonly Operation[]): ReadonlyMap<string, read
   for (const one of branch) {
     if (one.op !== "put" && (one.op !== "delete" || one.end !== EMPTY)) continue;
     const [, prefix, , rest = ""] = RECIPE_KEY.exec(one.key) ?? [];
-    if (!/^[idfx]\//.test(rest)) continue;
+    if (parseState(rest) === undefined) continue;
     const message = `${prefix}${itemIn(one.key)?.id}`;
     if (!found.has(message)) found.set(message, []);
     found.get(message)!.push(one);
@@ -163,9 +164,5 @@ function writesByMessage(branch: readonly Operation[]): ReadonlyMap<string, read
 }
 
 function valueAt(store: StoreView, key: string): KeyValue | undefined {
-  return store.range(readOf(oneKey(key as Bytes))).kvs[0];
-}
-
-function hasKeys(store: StoreView, { key, end }: KeyRange): boolean {
-  return store.range(readOf({ key, end }, { limit: 1, keysOnly: true, skipCount: true })).kvs.length > 0;
+  return readKey(store, key as Bytes);
 }

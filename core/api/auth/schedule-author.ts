@@ -10,7 +10,7 @@ import { errPermissionDenied } from "../../errors.ts";
 import { segmentOf } from "../../recipes/names.ts";
 import type { Author } from "../../recipes/push/author.ts";
 import { isTargetKey } from "../../recipes/push/target-keys.ts";
-import { PRIORITY_DEFAULT, queueKey } from "../../recipes/queues/queue-keys.ts";
+import { PRIORITY_DEFAULT, queueKey, visiblePrefix } from "../../recipes/queues/queue-keys.ts";
 import { keysUnder } from "../../recipes/requests.ts";
 import { objectIn } from "../../recipes/stored.ts";
 import type { AuthView } from "../../store/auth/auth-store.ts";
@@ -116,7 +116,7 @@ function signed({ key, value }: { readonly key: Bytes; readonly value: Bytes }, 
 
 /** Keys of the messages that schedules put into a queue. */
 export function messagesOf(queue: string): KeyRange {
-  return keysUnder(queueKey(queue, `i/${PRIORITY_DEFAULT}/`));
+  return keysUnder(queueKey(queue, visiblePrefix(PRIORITY_DEFAULT)));
 }
 
 /**

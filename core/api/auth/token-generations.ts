@@ -13,6 +13,7 @@ import { modifiedAt, oneKey, putOp, readOf, txnOf } from "../../recipes/requests
 import { objectIn } from "../../recipes/stored.ts";
 import { REVOCATION_LIST } from "../../store/revocation-list.ts";
 import type { StoreView } from "../../store/store-view.ts";
+import { readKey } from "../read-keys.ts";
 
 export const GENERATIONS_PREFIX = `${REVOCATION_LIST.key}users/`;
 
@@ -43,7 +44,7 @@ const parse = (value: Bytes | undefined): Generations => (value === undefined ? 
 
 /** Reads this member's copy. */
 export function readGenerations(store: StoreView, user: string): Generations {
-  return parse(store.range(readOf(oneKey(userKey(user)))).kvs[0]?.value);
+  return parse(readKey(store, userKey(user))?.value);
 }
 
 /** Changes a user's generations by compare-and-swap, and returns the new value. */

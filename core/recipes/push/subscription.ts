@@ -10,7 +10,7 @@ import { type Bytes, EMPTY, ZERO } from "../../bytes/bytes.ts";
 import { errBadField, isReason } from "../../errors.ts";
 import type { KeyRange, KeyValue } from "../../store/command.ts";
 import { isPlain, kindPrefix, nameOfSegment, prefixOf, segmentOf } from "../names.ts";
-import { queueKey } from "../queues/queue-keys.ts";
+import { STATE, queueKey } from "../queues/queue-keys.ts";
 import { keysUnder } from "../requests.ts";
 import { objectIn } from "../stored.ts";
 import type { Author } from "./author.ts";
@@ -99,7 +99,7 @@ export function isReported(key: Bytes): boolean {
 export function rangeOfSource({ kind, name }: Source): KeyRange {
   if (kind !== "prefix") {
     segmentOf(name, `source.${kind}`);
-    if (kind === "dead") return keysUnder(queueKey(name, "x/"));
+    if (kind === "dead") return keysUnder(queueKey(name, STATE.dead));
     const prefix = prefixOf(kind === "config" ? kind : `${kind}s`, name);
     return keysUnder(kind === "topic" ? (`${prefix}e/` as Bytes) : prefix);
   }

@@ -6,7 +6,7 @@ import type { RecipeContext } from "../client-port.ts";
 import { appendOp, oneKey, readOf } from "../requests.ts";
 import { readKeys } from "../retry.ts";
 import { isOpenNow } from "./queue-gate.ts";
-import { PRIORITY_DEFAULT, queueKey, suffixOf, timeDigits } from "./queue-keys.ts";
+import { PRIORITY_DEFAULT, conditionKey, delayedPrefix, queueKey, suffixOf, visiblePrefix } from "./queue-keys.ts";
 
 /** A message to add. Its delay and priority have been validated. */
 interface NewMessage {
@@ -26,7 +26,7 @@ interface NewMessage {
  */
 export function prepareEnqueue(message: NewMessage, nowMs: number): Extract<Operation, { op: "append" }> {
   const { queue, body, delay = 0, priority = PRIORITY_DEFAULT, group = null, scheduledAt } = message;
-  const statePrefix = delay === 0 ? `i/${priority}/` : `d/${timeDigits(nowMs + delay)}/${priority}/`;
+  const statePrefix = delay === 0 ? visiblePrefix(priority) : delayedPrefix(nowMs + delay, priority);
   return appendOp(
     queueKey(queue, statePrefix),
     ascii(suffixOf({ putAt: Math.floor(scheduledAt ?? nowMs), scheduledAt, deliveries: 0, group })),
@@ -40,7 +40,7 @@ export function prepareEnqueue(message: NewMessage, nowMs: number): Extract<Oper
  */
 export async function afterEnqueue(context: RecipeContext, queue: string): Promise<void> {
   try {
-    const { kvs } = await readKeys(context, readOf(oneKey(queueKey(queue, "condition"))));
+    const { kvs } = await readKeys(context, readOf(oneKey(conditionKey(queue))));
     if (kvs[0] !== undefined) await isOpenNow(context, queue, kvs[0]);
   } catch (error) {
     if (!isQuorateError(error)) throw error;

@@ -3,11 +3,11 @@
  * that none were added since, and that the maximum has not changed. An unbounded queue needs neither.
  */
 import { EMPTY } from "../../bytes/bytes.ts";
-import type { Compare, Operation } from "../../store/command.ts";
+import type { Compare, KeyRange, Operation } from "../../store/command.ts";
 import type { CallOptions, RecipeContext } from "../client-port.ts";
 import { withPermit } from "../permits.ts";
 import { type LastSeen, remember } from "../last-seen.ts";
-import { queueKey } from "./queue-keys.ts";
+import { PART, STATE, queueKey, settingsKey } from "./queue-keys.ts";
 import { settingsIn, settingsOp } from "./queue-settings.ts";
 import { commit } from "../retry.ts";
 import { foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, txnOf } from "../requests.ts";
@@ -31,13 +31,18 @@ export interface QueueCapacity {
 
 const lastSeen: LastSeen<Bound> = new WeakMap();
 
+/** The messages that count towards the maximum: all but dead letters. */
+export function pendingRanges(name: string): KeyRange[] {
+  return [STATE.visible, STATE.delayed, STATE.inFlight].map((state) => keysUnder(queueKey(name, state)));
+}
+
 /** Returns how many messages can be added. The maximum is read once and remembered until `forgetBound` is called. */
 export async function queueCapacity(context: RecipeContext, name: string, options: CallOptions = {}): Promise<QueueCapacity> {
   const { maxLength, modRevision } = await boundOf(context, name, options);
-  const same = modifiedAt(queueKey(name, "cfg"), modRevision);
+  const same = modifiedAt(settingsKey(name), modRevision);
   if (maxLength === null) return { free: Infinity, maxLength, compare: [same], count: [] };
-  const counter = queueKey(name, "len");
-  const counts = ["i/", "d/", "f/"].map((statePrefix) => rangeOp(keysUnder(queueKey(name, statePrefix)), { countOnly: true }));
+  const counter = queueKey(name, PART.length);
+  const counts = pendingRanges(name).map((range) => rangeOp(range, { countOnly: true }));
   const result = await commit(context, txnOf([same], [rangeOp(oneKey(counter)), ...counts]), options);
   // A full queue is refused without a write, so nothing else would notice that the maximum was raised.
   if (!result.succeeded) {
@@ -57,20 +62,22 @@ export async function whenAdding<T>(
   options: CallOptions & { readonly priority?: "high" },
 ): Promise<T> {
   const { maxLength } = await boundOf(context, name, options);
-  return maxLength === null ? work() : withPermit(context.host, queueKey(name, "len"), work, { priority: options.priority ?? "normal" });
+  return maxLength === null
+    ? work()
+    : withPermit(context.host, queueKey(name, PART.length), work, { priority: options.priority ?? "normal" });
 }
 
 /** To be called if the conditions were not met. */
 export function forgetBound({ host }: RecipeContext, name: string): void {
-  lastSeen.get(host)?.delete(queueKey(name, "cfg"));
+  lastSeen.get(host)?.delete(settingsKey(name));
 }
 
 async function boundOf(context: RecipeContext, name: string, { signal }: CallOptions): Promise<Bound> {
-  const known = lastSeen.get(context.host)?.get(queueKey(name, "cfg"));
+  const known = lastSeen.get(context.host)?.get(settingsKey(name));
   if (known !== undefined) return known;
   const result = await commit(context, txnOf([], [settingsOp(name)]), { signal });
   const [kv] = foundAt(result, 0);
   const found = { maxLength: settingsIn(kv).maxLength, modRevision: kv?.modRevision ?? 0 };
-  remember(lastSeen, context.host, queueKey(name, "cfg"), found);
+  remember(lastSeen, context.host, settingsKey(name), found);
   return found;
 }

@@ -7,7 +7,7 @@ import { deleteOp, keysUnder, modifiedAt, oneKey, readOf, recordOps, txnOf } fro
 import { commit, readKeys } from "../retry.ts";
 import { promoteAll } from "./queue-due.ts";
 import { freed } from "./queue-flight.ts";
-import { heldIn, itemIn, queueKey } from "./queue-keys.ts";
+import { PART, STATE, heldIn, itemIn, queueKey } from "./queue-keys.ts";
 
 const PAGE_KEYS = 1_000;
 
@@ -18,10 +18,10 @@ const PAGE_KEYS = 1_000;
 export async function cancelDelayed(context: RecipeContext, name: string, id: string, { signal }: CallOptions = {}): Promise<boolean> {
   const remove = async ({ key, modRevision }: KeyValue, operations: readonly Operation[]): Promise<boolean> =>
     (await commit(context, txnOf([modifiedAt(key, modRevision)], [...operations, ...recordOps(context)]), { signal })).succeeded;
-  const delayed = await find(context, name, { statePrefix: "d/", id, signal });
+  const delayed = await find(context, name, { statePrefix: STATE.delayed, id, signal });
   if (delayed !== undefined) return remove(delayed, [deleteOp(oneKey(delayed.key))]);
-  // A message of a group waits for its retry in `f/`.
-  const found = await find(context, name, { statePrefix: "f/", id, signal });
+  // A message of a group waits for its retry among those in flight.
+  const found = await find(context, name, { statePrefix: STATE.inFlight, id, signal });
   const kv = found && (await readKeys(context, readOf(oneKey(found.key)), { signal })).kvs[0];
   return kv !== undefined && heldIn(kv.value).held.backoff === true && remove(kv, freed(name, kv.key));
 }
@@ -31,7 +31,7 @@ export async function cancelDelayed(context: RecipeContext, name: string, id: st
  * @returns false if there is none with this ID
  */
 export async function deleteDead(context: RecipeContext, name: string, id: string, { signal }: CallOptions = {}): Promise<boolean> {
-  const search = { statePrefix: `x/${segmentOf(id, "id")}`, id, signal };
+  const search = { statePrefix: STATE.dead + segmentOf(id, "id"), id, signal };
   // A message whose last delivery has timed out is listed as dead before it is moved.
   const kv = (await find(context, name, search)) ?? (await promoteAll(context, name, { signal }).then(() => find(context, name, search)));
   if (kv === undefined) return false;
@@ -41,7 +41,7 @@ export async function deleteDead(context: RecipeContext, name: string, id: strin
 
 /** Deletes the messages in all states, and unblocks their groups. The settings, the condition and the target stay. */
 export async function purgeMessages(context: RecipeContext, name: string, { signal }: CallOptions = {}): Promise<void> {
-  const deletions = ["i/", "d/", "f/", "x/", "g/"].map((statePrefix) => deleteOp(keysUnder(queueKey(name, statePrefix))));
+  const deletions = [...Object.values(STATE), PART.groups].map((statePrefix) => deleteOp(keysUnder(queueKey(name, statePrefix))));
   // Not retried: a second attempt could delete messages that were added after the first.
   await context.store.txn(txnOf([], [...deletions, ...recordOps(context)]), { signal });
 }

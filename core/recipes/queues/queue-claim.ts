@@ -1,8 +1,8 @@
 /** The transaction that hands visible messages to consumers, and acknowledges the ones that they have processed. */
 import { type Bytes, ascii } from "../../bytes/bytes.ts";
 import type { Compare, Operation, TxnRequest } from "../../store/command.ts";
-import { groupKey, receiptOf } from "./queue-flight.ts";
-import { heldValue, itemIn, itemText, queueKey, segmentBefore } from "./queue-keys.ts";
+import { receiptOf } from "./queue-flight.ts";
+import { STATE, conditionKey, groupKey, heldValue, inFlightKey, itemIn, prioritySegment, queueKey, visiblePrefix } from "./queue-keys.ts";
 import type { Receipt } from "./queue-outcome.ts";
 import type { Ready, Seen } from "./queue-scan.ts";
 import { createdAt, deleteOp, modifiedAt, oneKey, putOp, rangeOp, txnOf } from "../requests.ts";
@@ -42,12 +42,12 @@ export function claimsMax(opsMax = OPS_MAX, acknowledgements = 0): number {
 /** @param ready with its body */
 export function claimedOf({ kv, item, body }: Ready): Claimed {
   const { id, group, scheduledAt } = item;
-  return { id, body: body!, deliveries: item.deliveries + 1, priority: Number(segmentBefore(kv.key)), group, scheduledAt };
+  return { id, body: body!, deliveries: item.deliveries + 1, priority: Number(prioritySegment(kv.key)), group, scheduledAt };
 }
 
 /** The key of a message once it is claimed. @param deadline see `timeDigits` */
 export function flightKeyOf(name: string, { item }: Ready, deadline: string): Bytes {
-  return queueKey(name, `f/${deadline}/${itemText({ ...item, deliveries: item.deliveries + 1 })}`);
+  return inFlightKey(name, deadline, { ...item, deliveries: item.deliveries + 1 });
 }
 
 /** @param flight its key; null if it was removed @param revision of the claim */
@@ -92,7 +92,7 @@ export function claimTxn(name: string, { handovers, receipts, seen, conditionRev
     const { key, modRevision } = ready.kv;
     compare.push(modifiedAt(key, modRevision));
     if (group !== null && !freed.has(group)) compare.push(createdAt(groupKey(name, group), 0));
-    lastIn.set(seen.settings.fair === "weighted" ? `i/${priority}/` : "i/", ready.guardEnd);
+    lastIn.set(seen.settings.fair === "weighted" ? visiblePrefix(priority) : STATE.visible, ready.guardEnd);
     writes.push(deleteOp(oneKey(key)));
     if (flight === null) continue;
     compare.push(createdAt(flight, 0));
@@ -105,6 +105,6 @@ export function claimTxn(name: string, { handovers, receipts, seen, conditionRev
   for (const [statePrefix, end] of lastIn)
     compare.push({ key: queueKey(name, statePrefix), end, target: "mod", operator: "less", value: seen.revision + 1 });
   const [first] = handovers;
-  if (first !== undefined) compare.push(modifiedAt(queueKey(name, "condition"), conditionRevision));
+  if (first !== undefined) compare.push(modifiedAt(conditionKey(name), conditionRevision));
   return txnOf(compare, [...writes, ...beside], first === undefined ? [] : [rangeOp(oneKey(first.ready.kv.key), { keysOnly: true })]);
 }

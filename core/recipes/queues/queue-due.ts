@@ -6,7 +6,20 @@ import type { Bytes } from "../../bytes/bytes.ts";
 import type { KeyRange, KeyValue, Operation } from "../../store/command.ts";
 import type { CallOptions, Host, RecipeContext } from "../client-port.ts";
 import { freed } from "./queue-flight.ts";
-import { heldIn, heldValue, isItem, itemIn, itemText, nowDigits, queueKey, segmentBefore } from "./queue-keys.ts";
+import {
+  type Item,
+  STATE,
+  type TimedState,
+  deadKey,
+  heldIn,
+  heldValue,
+  isItem,
+  itemIn,
+  nowDigits,
+  prioritySegment,
+  queueKey,
+  visibleKey,
+} from "./queue-keys.ts";
 import { endReceipt } from "./queue-outcome.ts";
 import { type QueueSettings, settingsIn, settingsOp, targetOp } from "./queue-settings.ts";
 import { commit } from "../retry.ts";
@@ -31,18 +44,24 @@ export async function moveEach<T>(kvs: readonly KeyValue[], move: (kv: KeyValue)
   return results;
 }
 
-/** The key range of due messages, in flight (`f/`) or delayed (`d/`). */
-export function dueIn(name: string, statePrefix: "f/" | "d/", host: Host): KeyRange {
+/** The key range of due messages, in flight or delayed. */
+export function dueIn(name: string, statePrefix: TimedState, host: Host): KeyRange {
   return { key: queueKey(name, statePrefix), end: queueKey(name, statePrefix + nowDigits(host.clockMs())) };
 }
 
 /** The new key and value of a due message: visible at its original position, or dead after its last delivery. */
 export function destinationOf(name: string, { key, value }: KeyValue, { maxDeliveries }: QueueSettings): { key: Bytes; value: Bytes } {
   const item = itemIn(key)!;
-  if (key.startsWith(queueKey(name, "d/"))) return { key: queueKey(name, `i/${segmentBefore(key)}/${itemText(item)}`), value };
+  if (key.startsWith(queueKey(name, STATE.delayed)) || item.deliveries < maxDeliveries) return toVisible(name, { key, value }, item);
   const { held, body } = heldIn(value);
-  if (item.deliveries < maxDeliveries) return { key: queueKey(name, `i/${held.priority}/${itemText(item)}`), value: body };
-  return { key: queueKey(name, `x/${itemText(item)}`), value: heldValue({ ...held, reason: "maxDeliveries" }, body) };
+  return { key: deadKey(name, item), value: heldValue({ ...held, reason: "maxDeliveries" }, body) };
+}
+
+/** The key and value that make a delayed or in-flight message visible at its original position. */
+export function toVisible(name: string, { key, value }: Pick<KeyValue, "key" | "value">, item: Item): { key: Bytes; value: Bytes } {
+  if (key.startsWith(queueKey(name, STATE.delayed))) return { key: visibleKey(name, prioritySegment(key), item), value };
+  const { held, body } = heldIn(value);
+  return { key: visibleKey(name, held.priority, item), value: body };
 }
 
 interface Promoted {
@@ -55,9 +74,9 @@ interface Promoted {
 
 /** Moves due messages to their new state, once even if several clients try. */
 export async function promote(context: RecipeContext, name: string, options: CallOptions): Promise<Promoted> {
-  const due = (statePrefix: "f/" | "d/"): Operation =>
+  const due = (statePrefix: TimedState): Operation =>
     rangeOp(dueIn(name, statePrefix, context.host), { limit: PROMOTE_MAX, skipCount: true });
-  const result = await commit(context, txnOf([], [settingsOp(name), due("f/"), due("d/"), targetOp(name)]), options);
+  const result = await commit(context, txnOf([], [settingsOp(name), due(STATE.inFlight), due(STATE.delayed), targetOp(name)]), options);
   const settings = settingsIn(foundAt(result, 0)[0], foundAt(result, 3)[0]);
   const [expired, delayed] = [1, 2].map((at) => foundAt(result, at).filter(isItem)) as [KeyValue[], KeyValue[]];
   const move = async (kv: KeyValue): Promise<number> => {

@@ -3,8 +3,24 @@ import type { Bytes } from "../../bytes/bytes.ts";
 import { errBadField, errReceiptExpired } from "../../errors.ts";
 import type { Compare, KeyValue, Operation, TxnRequest, TxnResult } from "../../store/command.ts";
 import type { AsOf, CallOptions, RecipeContext } from "../client-port.ts";
-import { nameOfSegment, segmentOf } from "../names.ts";
-import { backoffValue, heldIn, heldValue, itemIn, itemText, nowDigits, queueKey, segmentBefore, timeDigits } from "./queue-keys.ts";
+import { nameOfSegment } from "../names.ts";
+import {
+  STATE,
+  backoffValue,
+  deadlineSegment,
+  delayedPrefix,
+  groupKey,
+  heldIn,
+  heldValue,
+  inFlightKey,
+  itemIn,
+  itemText,
+  nowDigits,
+  queueKey,
+  timeDigits,
+  visibleKey,
+  visiblePrefix,
+} from "./queue-keys.ts";
 import { type Outcome, type Receipt, endReceipt, outcomeOf } from "./queue-outcome.ts";
 import { DELAY_MS_MAX, type QueueSettings, checkSpan, settingsIn, settingsOp, targetOp } from "./queue-settings.ts";
 import { commit } from "../retry.ts";
@@ -104,7 +120,7 @@ async function isAcknowledged(
  * @param nowMs by the store's clock
  */
 export function isOver(key: Bytes, nowMs: number): boolean {
-  return segmentBefore(key) < nowDigits(nowMs);
+  return deadlineSegment(key) < nowDigits(nowMs);
 }
 
 /** The condition that a message in flight still belongs to the holder of its receipt. */
@@ -164,7 +180,7 @@ export async function extendMessage(
 }
 
 function flightKey(name: string, { key }: KeyValue, deadlineMs: number): Bytes {
-  return queueKey(name, `f/${timeDigits(deadlineMs)}/${itemText(itemIn(key)!)}`);
+  return inFlightKey(name, timeDigits(deadlineMs), itemIn(key)!);
 }
 
 /** A transaction may not delete and put the same key, which two equal deadlines would lead to. */
@@ -212,7 +228,7 @@ export async function returnUndelivered(
     if (receipt === null) continue;
     const { key, revision } = receiptIn(name, receipt);
     const item = itemIn(key)!;
-    const visible = queueKey(name, `i/${priority}/${itemText({ ...item, deliveries: item.deliveries - 1 })}`);
+    const visible = visibleKey(name, priority, { ...item, deliveries: item.deliveries - 1 });
     await commit(context, txnOf([modifiedAt(key, revision)], [...freed(name, key), putOp(visible, body), ...beside]));
   }
 }
@@ -229,10 +245,10 @@ export function rejecting(name: string, { kv, settings }: Omit<Flight, "kind">, 
     putOp(queueKey(name, statePrefix + itemText(item)), value),
   ];
   const reason = options.reason ?? (options.dead === true ? "rejected" : "maxDeliveries");
-  if (isDead) return releasing("x/", heldValue({ ...held, reason }, body));
-  if (delay === 0) return releasing(`i/${held.priority}/`, body);
+  if (isDead) return releasing(STATE.dead, heldValue({ ...held, reason }, body));
+  if (delay === 0) return releasing(visiblePrefix(held.priority), body);
   const dueMs = nowMs + delay;
-  if (item.group === null) return releasing(`d/${timeDigits(dueMs)}/${held.priority}/`, body);
+  if (item.group === null) return releasing(delayedPrefix(dueMs, held.priority), body);
   return [
     ...moving(kv, flightKey(name, kv, dueMs), heldValue({ priority: held.priority, backoff: true }, body)),
     putOp(groupKey(name, item.group), backoffValue(item.id, dueMs)),
@@ -255,10 +271,6 @@ async function flightOf(context: RecipeContext, name: string, receipt: Receipt, 
   return { kind: "valid", kv, settings: settingsIn(foundAt(result, 1)[0], foundAt(result, 2)[0]) };
 }
 
-export function groupKey(name: string, group: string): Bytes {
-  return queueKey(name, `g/${segmentOf(group, "group")}`);
-}
-
 /** Returns `<key>@<revision>` with the key percent-encoded, so that it can be used in headers and URLs. */
 export function receiptOf(key: Bytes, revision: number): string {
   return `${key.replace(/[^A-Za-z0-9/._~-]/g, (char) => `%${char.charCodeAt(0).toString(16).toUpperCase().padStart(2, "0")}`)}@${revision}`;
@@ -271,7 +283,7 @@ export function receiptIn(name: string, receipt: string): Receipt {
     .slice(0, Math.max(0, at))
     .replace(/%([0-9A-F]{2})/g, (_, hex: string) => String.fromCharCode(Number.parseInt(hex, 16))) as Bytes;
   const revision = Number(receipt.slice(at + 1));
-  const isFlight = key.startsWith(queueKey(name, "f/")) && itemIn(key) !== undefined;
+  const isFlight = key.startsWith(queueKey(name, STATE.inFlight)) && itemIn(key) !== undefined;
   if (!isFlight || !Number.isSafeInteger(revision) || revision < 1) throw errBadField("receipt", "receipt: does not belong to this queue");
   return { key, revision };
 }

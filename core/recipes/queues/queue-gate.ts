@@ -9,7 +9,7 @@ import { errBadField, isQuorateError, isReason } from "../../errors.ts";
 import type { KeyValue, TxnRequest, TxnResult } from "../../store/command.ts";
 import type { CallOptions, ReadOptions, RecipeContext } from "../client-port.ts";
 import { prefixOf, segmentOf } from "../names.ts";
-import { queueKey } from "./queue-keys.ts";
+import { PART, STATE, conditionKey, queueKey } from "./queue-keys.ts";
 import { commit, readKeys } from "../retry.ts";
 import { deleteOp, foundAt, isAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, recordOps, txnOf } from "../requests.ts";
 
@@ -41,9 +41,9 @@ export async function setGate(context: RecipeContext, name: string, gate: Gate):
   if ((gate.kind === "size" || gate.kind === "members") && !(Number.isSafeInteger(gate.size) && gate.size >= 1))
     throw errBadField("size", "size: must be above 0");
   if (gate.kind === "has") segmentOf(gate.item, "item");
-  const key = queueKey(name, "condition");
+  const key = conditionKey(name);
   const wanted: StoredGate = gate.open && gate.kind !== "manual" ? { ...gate, startsOpen: true } : gate;
-  const writes = [putOp(key, utf8Encode(JSON.stringify(wanted))), deleteOp(keysUnder(queueKey(name, "n/"))), ...recordOps(context)];
+  const writes = [putOp(key, utf8Encode(JSON.stringify(wanted))), deleteOp(keysUnder(queueKey(name, PART.names))), ...recordOps(context)];
   let [kv] = (await readKeys(context, readOf(oneKey(key)))).kvs;
   while (kv === undefined || declarationOf(gateIn(kv.value)) !== declarationOf(wanted)) {
     const result = await commit(context, txnOf([modifiedAt(key, kv?.modRevision ?? 0)], writes, [rangeOp(oneKey(key))]));
@@ -63,15 +63,15 @@ export async function gateAsSet(context: RecipeContext, name: string, gate: Gate
 }
 
 /**
- * Returns what a transaction needs to add a message with a name. The key `n/<name>` is written only if the current condition asks for that
+ * Returns what a transaction needs to add a message with a name. The key of the name is written only if the current condition asks for that
  * name, because a later condition does not count it. A queue therefore has at most one such key.
  */
 export async function naming(context: RecipeContext, name: string, item: string, options: CallOptions): Promise<TxnRequest> {
-  const key = queueKey(name, "condition");
+  const key = conditionKey(name);
   const [kv] = (await readKeys(context, readOf(oneKey(key)), options)).kvs;
   const gate = kv && gateIn(kv.value);
   const isAwaited = gate?.kind === "has" && gate.item === item;
-  return txnOf([modifiedAt(key, kv?.modRevision ?? 0)], isAwaited ? [putOp(queueKey(name, `n/${segmentOf(item)}`), EMPTY)] : []);
+  return txnOf([modifiedAt(key, kv?.modRevision ?? 0)], isAwaited ? [putOp(queueKey(name, PART.names + segmentOf(item)), EMPTY)] : []);
 }
 
 /** The settings of a condition without its state, in a form that can be compared. */
@@ -82,8 +82,7 @@ function declarationOf(gate: StoredGate): string {
 
 /** Reads the condition of a queue; null if there is none. One that is met is opened first. */
 export async function readGate(context: RecipeContext, name: string, options: ReadOptions = {}): Promise<Gate | null> {
-  const read = async (): Promise<KeyValue | undefined> =>
-    (await readKeys(context, readOf(oneKey(queueKey(name, "condition"))), options)).kvs[0];
+  const read = async (): Promise<KeyValue | undefined> => (await readKeys(context, readOf(oneKey(conditionKey(name))), options)).kvs[0];
   const kv = await read();
   if (kv === undefined) return null;
   await isOpenNow(context, name, kv, options);
@@ -93,7 +92,7 @@ export async function readGate(context: RecipeContext, name: string, options: Re
 
 /** Removes the condition of a queue. */
 export async function removeGate(context: RecipeContext, name: string): Promise<void> {
-  const all = [deleteOp(oneKey(queueKey(name, "condition"))), deleteOp(keysUnder(queueKey(name, "n/"))), ...recordOps(context)];
+  const all = [deleteOp(oneKey(conditionKey(name))), deleteOp(keysUnder(queueKey(name, PART.names))), ...recordOps(context)];
   await commit(context, txnOf([], all));
 }
 
@@ -116,7 +115,7 @@ export async function isOpenNow(context: RecipeContext, name: string, kv: KeyVal
   if (isDue === gate.open) return gate.open;
   const value = utf8Encode(JSON.stringify({ ...gate, open: isDue }));
   // Closing discards the record of a named message, so it must fail if one has just arrived.
-  const stillEmpty = gate.kind === "has" && !isDue ? [isAt("create", keysUnder(queueKey(name, "i/")), 0)] : [];
+  const stillEmpty = gate.kind === "has" && !isDue ? [isAt("create", keysUnder(queueKey(name, STATE.visible)), 0)] : [];
   const request = txnOf([modifiedAt(kv.key, kv.modRevision), ...stillEmpty], [putOp(kv.key, value)], [rangeOp(oneKey(kv.key))]);
   let result: TxnResult;
   try {
@@ -138,7 +137,7 @@ async function holds(context: RecipeContext, name: string, gate: Gate, changedAt
     return (await readKeys(context, request, options)).count;
   };
   const hasMessages = async (): Promise<boolean> => {
-    const first = readOf(keysUnder(queueKey(name, "i/")), { limit: 1, keysOnly: true, skipCount: true });
+    const first = readOf(keysUnder(queueKey(name, STATE.visible)), { limit: 1, keysOnly: true, skipCount: true });
     return (await readKeys(context, first, options)).kvs.length > 0;
   };
   if (gate.open) return gate.mode === "latch" || hasMessages();
@@ -146,9 +145,9 @@ async function holds(context: RecipeContext, name: string, gate: Gate, changedAt
     case "manual":
       return false;
     case "size":
-      return (await count(queueKey(name, "i/"))) >= gate.size;
+      return (await count(queueKey(name, STATE.visible))) >= gate.size;
     case "has": {
-      const named = readOf(oneKey(queueKey(name, `n/${segmentOf(gate.item, "item")}`)), { keysOnly: true });
+      const named = readOf(oneKey(queueKey(name, PART.names + segmentOf(gate.item, "item"))), { keysOnly: true });
       // A message from before the condition closed belongs to an earlier cycle.
       return (await readKeys(context, named, options)).kvs.some(({ modRevision }) => modRevision > changedAt);
     }

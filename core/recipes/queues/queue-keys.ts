@@ -1,5 +1,5 @@
 /**
- * The keys of messages in a queue. A message's key prefix is its state: it has exactly one key until it is acknowledged. In every state it
+ * The layout of a queue's keys. A message's key prefix is its state: it has exactly one key until it is acknowledged. In every state it
  * is identified by the number that it got when it was added.
  *
  *     i/<priority>/<item>                     visible; the value is the body
@@ -7,6 +7,9 @@
  *     f/<deadline>/<item>                     in flight; a line of JSON, and the body
  *     x/<item>                                dead; a line of JSON, and the body
  *     g/<group>                               the group is blocked; the number of its message in `f/`, and ` <due>` during a backoff
+ *     n/<name>                                the message that the condition waits for has been added
+ *     cfg, condition                          the settings and the condition, as JSON
+ *     len                                     empty; written with each addition to a queue that has a maximum length
  *
  * A message of a group that waits for a retry stays in `f/`, with the due time as its deadline and without a receipt. Every release moves
  * an expired message back and unblocks its group in one transaction, so the order also holds for earlier clients that run this recipe.
@@ -23,6 +26,15 @@ import { nameOfSegment, prefixOf, segmentOf } from "../names.ts";
 const KIND = "queues";
 export const TIME_DIGITS = 15;
 export const PRIORITY_DEFAULT = 5;
+
+/** The states of a message, as the start of its key within the queue. */
+export const STATE = { visible: "i/", delayed: "d/", inFlight: "f/", dead: "x/" } as const;
+/** The other keys and prefixes within a queue. Those of its target are in ../push/target-keys.ts. */
+export const PART = { groups: "g/", names: "n/", settings: "cfg", condition: "condition", length: "len" } as const;
+
+export type MessageState = (typeof STATE)[keyof typeof STATE];
+/** The states whose keys are ordered by time. */
+export type TimedState = typeof STATE.delayed | typeof STATE.inFlight;
 
 export interface Item {
   /** 20 digits, or more if several were added together. */
@@ -49,6 +61,25 @@ export interface Held {
 export function queueKey(name: string, rest: string): Bytes {
   return (prefixOf(KIND, name) + rest) as Bytes;
 }
+
+export const settingsKey = (name: string): Bytes => queueKey(name, PART.settings);
+export const conditionKey = (name: string): Bytes => queueKey(name, PART.condition);
+export const groupKey = (name: string, group: string): Bytes => queueKey(name, PART.groups + segmentOf(group, "group"));
+
+/** The start of the keys of one priority, within the queue. */
+export const visiblePrefix = (priority: number | string): string => `${STATE.visible}${priority}/`;
+/** The start of a delayed message's key, within the queue. */
+export const delayedPrefix = (dueMs: number, priority: number): string => `${STATE.delayed}${timeDigits(dueMs)}/${priority}/`;
+
+export const visibleKey = (name: string, priority: number | string, item: Item): Bytes =>
+  queueKey(name, visiblePrefix(priority) + itemText(item));
+/** @param deadline see `timeDigits` */
+export const inFlightKey = (name: string, deadline: string, item: Item): Bytes =>
+  queueKey(name, `${STATE.inFlight}${deadline}/${itemText(item)}`);
+export const deadKey = (name: string, item: Item): Bytes => queueKey(name, STATE.dead + itemText(item));
+
+/** The start of an item that has this number and a time. It matches no longer number. */
+export const itemPrefix = (id: string): string => `${id}!`;
 
 export function timeDigits(ms: number): string {
   return Math.max(0, Math.ceil(ms)).toString().padStart(TIME_DIGITS, "0");
@@ -89,8 +120,29 @@ export function isItem({ key }: { readonly key: Bytes }): boolean {
   return itemIn(key) !== undefined;
 }
 
-/** Returns the segment before the item: a priority, a due time or a deadline. */
-export function segmentBefore(key: Bytes, back = 1): string {
+/** @param rest a key within its queue @returns undefined if it is not in the range of a state */
+export function parseState(rest: string): MessageState | undefined {
+  return Object.values(STATE).find((state) => rest.startsWith(state));
+}
+
+/** @param rest the key of a message in a `TimedState`, within its queue @returns its due time or deadline */
+export const parseTime = (rest: string): number => Number(rest.split("/")[1]);
+
+/** @param key of a visible or delayed message */
+export const prioritySegment = (key: Bytes): string => segmentBefore(key, 1);
+/** @param key of a message in flight */
+export const deadlineSegment = (key: Bytes): string => segmentBefore(key, 1);
+/** @param key of a delayed message */
+export const dueSegment = (key: Bytes): string => segmentBefore(key, 2);
+/** @param key of a message */
+export const isDeadKey = (key: Bytes): boolean => `${segmentBefore(key, 1)}/` === STATE.dead;
+/** @param key of a message */
+export const isInFlightKey = (key: Bytes): boolean => `${segmentBefore(key, 2)}/` === STATE.inFlight;
+
+/** Most keys are ruled out without parsing them. */
+export const isScheduledMessage = (key: Bytes): boolean => key.includes("!0") && itemIn(key)?.scheduledAt !== undefined;
+
+function segmentBefore(key: Bytes, back: number): string {
   return key.split("/").at(-1 - back) ?? "";
 }
 

@@ -11,7 +11,7 @@ import { utf8Encode } from "../../bytes/utf8.ts";
 import { isReason } from "../../errors.ts";
 import type { KeyValue, Operation, TxnResult } from "../../store/command.ts";
 import type { AsOf, CallOptions, RecipeContext } from "../client-port.ts";
-import { heldIn, itemIn, queueKey, segmentBefore } from "./queue-keys.ts";
+import { STATE, deadlineSegment, heldIn, itemIn, queueKey, visiblePrefix } from "./queue-keys.ts";
 import { recordKey, txnWithRecords } from "./queue-records.ts";
 import { commit, isCompacted, readKeys, withRetries } from "../retry.ts";
 import { foundAt, keysUnder, modifiedAt, oneKey, rangeOp, readOf, txnOf } from "../requests.ts";
@@ -79,7 +79,7 @@ async function outcomeInHistory(
     if (revision === undefined) continue;
     const next = await findMessage(context, name, key, revision, options);
     if (next === undefined) return { kind: "acknowledged" };
-    if (!next.startsWith(queueKey(name, "f/"))) return { kind: remainingMs(context, key) > 0 ? "rejected" : "expired" };
+    if (!next.startsWith(queueKey(name, STATE.inFlight))) return { kind: remainingMs(context, key) > 0 ? "rejected" : "expired" };
     const [kv] = (await readKeys(context, readOf(oneKey(next), { revision }), options)).kvs;
     return heldIn(kv!.value).held.backoff ? { kind: "rejected" } : { kind: "extended", key: next, revision };
   }
@@ -96,8 +96,13 @@ async function findMessage(
   options: CallOptions,
 ): Promise<Bytes | undefined> {
   const { id } = itemIn(former)!;
-  // In `d/` and `f/`, a time comes before the number.
-  const statePrefixes = [...Array.from({ length: 10 }, (_, priority) => `i/${priority}/${id}`), `x/${id}`, "d/", "f/"];
+  // In the keys of delayed and in-flight messages, a time comes before the number.
+  const statePrefixes = [
+    ...Array.from({ length: 10 }, (_, priority) => visiblePrefix(priority) + id),
+    STATE.dead + id,
+    STATE.delayed,
+    STATE.inFlight,
+  ];
   const reads = statePrefixes.map((statePrefix) => rangeOp(keysUnder(queueKey(name, statePrefix)), { keysOnly: true, revision }));
   const result = await commit(context, txnOf([], reads), options);
   return reads.flatMap((_, at) => foundAt(result, at)).find(({ key }) => itemIn(key)?.id === id)?.key;
@@ -109,5 +114,5 @@ function outcomeKey(name: string, { key, revision }: Receipt): Bytes {
 
 /** Time until the deadline of a message in flight; negative after it, and 0 if the key has none. */
 function remainingMs({ host }: RecipeContext, key: Bytes): number {
-  return Number(segmentBefore(key)) - host.clockMs() || 0;
+  return Number(deadlineSegment(key)) - host.clockMs() || 0;
 }

@@ -4,7 +4,7 @@ import type { KeyValue, Operation } from "../../store/command.ts";
 import type { AsOf, CallOptions, Host, RecipeContext } from "../client-port.ts";
 import { nameOfSegment } from "../names.ts";
 import { PROMOTE_MAX } from "./queue-due.ts";
-import { type Item, TIME_DIGITS, isItem, itemIn, queueKey } from "./queue-keys.ts";
+import { type Item, PART, STATE, TIME_DIGITS, isItem, itemIn, queueKey, visiblePrefix } from "./queue-keys.ts";
 import type { Receipt } from "./queue-outcome.ts";
 import { type QueueSettings, settingsIn } from "./queue-settings.ts";
 import { commit, isCompacted, readKeys } from "../retry.ts";
@@ -117,14 +117,14 @@ async function scanOnce(context: RecipeContext, queuePrefix: Bytes, options: Sca
     rangeOp(keysUnder(prefix), { limit, revision, keysOnly: true, skipCount: true });
   let [isWeighted, timedLimit] = [false, 1];
   const readState = (revision: number): Operation[] => [
-    rangeOp(oneKey(key("condition")), { revision }),
-    ...["d/", "f/"].map((rest) => first(key(rest), timedLimit + leaving.length, revision)),
+    rangeOp(oneKey(key(PART.condition)), { revision }),
+    ...[STATE.delayed, STATE.inFlight].map((rest) => first(key(rest), timedLimit + leaving.length, revision)),
   ];
   for (;;) {
     const count = Math.max(options.count, isWide ? (isWeighted ? WIDE_WEIGHTED_KEYS : WIDE_KEYS) : 0);
-    const prefixes = isWeighted ? Array.from({ length: 10 }, (_, priority) => key(`i/${priority}/`)) : [key("i/")];
-    const reads = [...readState(0), rangeOp(oneKey(key("cfg"))), ...prefixes.map((prefix) => first(prefix, count))];
-    const result = await commit(context, txnOf([], finder === undefined ? [...reads, first(key("g/"), 0)] : reads), { signal });
+    const prefixes = isWeighted ? Array.from({ length: 10 }, (_, priority) => key(visiblePrefix(priority))) : [key(STATE.visible)];
+    const reads = [...readState(0), rangeOp(oneKey(key(PART.settings))), ...prefixes.map((prefix) => first(prefix, count))];
+    const result = await commit(context, txnOf([], finder === undefined ? [...reads, first(key(PART.groups), 0)] : reads), { signal });
     const settings = settingsIn(foundAt(result, SETTINGS)[0]);
     const hasForeignKeys = timedLimit < PROMOTE_MAX && ![DELAYED, IN_FLIGHT].every((at) => foundAt(result, at).every(isItem));
     if (hasForeignKeys) timedLimit = PROMOTE_MAX;
@@ -160,7 +160,9 @@ async function findByReading(
   { queuePrefix, prefixes, count, freed, revision }: CandidateQuery,
   { pages, groups, signal }: CallOptions & { readonly pages: readonly Page[]; readonly groups: readonly KeyValue[] },
 ): Promise<FoundCandidates> {
-  const busy = groups.map(({ key }) => nameOfSegment(key.slice(`${queuePrefix}g/`.length))).filter((group) => !freed.has(group));
+  const busy = groups
+    .map(({ key }) => nameOfSegment(key.slice(`${queuePrefix}${PART.groups}`.length)))
+    .filter((group) => !freed.has(group));
   const ranges: Candidates[] = [];
   for (const [at, prefix] of prefixes.entries()) {
     const excluded = new Set(busy);
@@ -187,7 +189,7 @@ function admit(item: Item | undefined, excluded: Set<string>): item is Item {
 }
 
 function earliestOf(prefix: Bytes, timed: readonly KeyValue[], leaving: readonly Receipt[]): number | null {
-  const start = `${prefix}d/`.length;
+  const start = `${prefix}${STATE.delayed}`.length;
   const staying = timed.filter((kv) => isItem(kv) && !leaving.some(({ key }) => key === kv.key));
   return staying.length === 0 ? null : Math.min(...staying.map(({ key }) => Number(key.slice(start, start + TIME_DIGITS))));
 }

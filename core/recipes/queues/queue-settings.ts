@@ -1,10 +1,10 @@
-/** Settings of a queue, in the key `cfg` beside its messages. */
+/** Settings of a queue, in one key beside its messages. */
 import { utf8Encode } from "../../bytes/utf8.ts";
 import { errBadField } from "../../errors.ts";
 import type { KeyValue, Operation } from "../../store/command.ts";
 import type { RecipeContext } from "../client-port.ts";
 import { declareSetting } from "../declare.ts";
-import { queueKey } from "./queue-keys.ts";
+import { queueKey, settingsKey } from "./queue-keys.ts";
 import { foundAt, oneKey, rangeOp, txnOf } from "../requests.ts";
 import { commit } from "../retry.ts";
 import { objectIn } from "../stored.ts";
@@ -36,7 +36,7 @@ export async function setQueue(context: RecipeContext, name: string, settings: P
   if (!(Number.isSafeInteger(maxDeliveries) && maxDeliveries >= 1)) throw errBadField("maxDeliveries", "maxDeliveries: must be above 0");
   // The default of `maxDeliveries` is not stored, because it depends on the target.
   const value = utf8Encode(JSON.stringify({ ...whole, maxDeliveries: settings.maxDeliveries }));
-  await declareSetting(context, queueKey(name, "cfg"), value);
+  await declareSetting(context, settingsKey(name), value);
   return whole;
 }
 
@@ -48,7 +48,7 @@ export async function withDefaults(context: RecipeContext, name: string, setting
 
 /** The operation that reads the settings. */
 export function settingsOp(name: string): Operation {
-  return rangeOp(oneKey(queueKey(name, "cfg")));
+  return rangeOp(oneKey(settingsKey(name)));
 }
 
 /** The operation that reads the push target, for `settingsIn`. */

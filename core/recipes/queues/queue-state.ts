@@ -3,7 +3,21 @@ import { type Bytes, successor } from "../../bytes/bytes.ts";
 import type { KeyRange, KeyValue, Operation, RangeRequest } from "../../store/command.ts";
 import type { AsOf, CallOptions, ReadOptions, RecipeContext } from "../client-port.ts";
 import { destinationOf, dueIn, moveEach, promoteAll } from "./queue-due.ts";
-import { backoffEnd, heldIn, isItem, itemIn, itemText, queueKey, segmentBefore } from "./queue-keys.ts";
+import {
+  PART,
+  STATE,
+  type TimedState,
+  backoffEnd,
+  deadlineSegment,
+  dueSegment,
+  heldIn,
+  isItem,
+  itemIn,
+  prioritySegment,
+  queueKey,
+  visibleKey,
+  visiblePrefix,
+} from "./queue-keys.ts";
 import { segmentOf } from "../names.ts";
 import { type QueueSettings, settingsIn, settingsOp, targetOp } from "./queue-settings.ts";
 import { commit, isCompacted, readKeys, withRetries } from "../retry.ts";
@@ -31,12 +45,12 @@ export interface QueueState extends AsOf {
 
 /** Counts the messages in each state. */
 export async function queueState(context: RecipeContext, name: string, options: ReadOptions = {}): Promise<QueueState> {
-  const all = ["i/", "d/", "f/", "x/"].map((statePrefix) => keysUnder(queueKey(name, statePrefix)));
-  const [late, due] = [dueIn(name, "f/", context.host), dueIn(name, "d/", context.host)];
+  const all = [STATE.visible, STATE.delayed, STATE.inFlight, STATE.dead].map((statePrefix) => keysUnder(queueKey(name, statePrefix)));
+  const [late, due] = [dueIn(name, STATE.inFlight, context.host), dueIn(name, STATE.delayed, context.host)];
   const counts = [...all, due].map((range) => rangeOp(range, { countOnly: true }));
   const first = (range: KeyRange, limit: number): Operation => rangeOp(range, { limit, keysOnly: true, skipCount: true });
   const heads = [first(due, DUE_KEYS_MAX), ...Array.from({ length: 10 }, (_, priority) => first(numberedIn(name, priority), 1))];
-  const groups = rangeOp(keysUnder(queueKey(name, "g/")));
+  const groups = rangeOp(keysUnder(queueKey(name, PART.groups)));
   const request = txnOf([], [...counts, settingsOp(name), rangeOp(late, { keysOnly: true }), groups, targetOp(name), ...heads]);
   const result = await commit(context, request, options);
   const [visible = 0, delayed = 0, inFlight = 0, dead = 0, dueNow = 0] = result.responses.map((one) =>
@@ -48,7 +62,7 @@ export async function queueState(context: RecipeContext, name: string, options: 
   const oldest = heads.flatMap((_, at) => foundAt(result, 9 + at)).flatMap(({ key }) => itemIn(key) ?? []);
   const addedAt = [...oldest, ...again].flatMap(({ putAt }) => putAt ?? []);
   const backoffs = foundAt(result, 7).flatMap((group) => backoffEnd(group) ?? []);
-  const retrying = backoffs.filter((end) => queueKey(name, `f/${end}`) >= late.end).length;
+  const retrying = backoffs.filter((end) => queueKey(name, STATE.inFlight + end) >= late.end).length;
   return {
     visible: visible + dueNow + again.length,
     delayed: delayed - dueNow + retrying,
@@ -62,7 +76,7 @@ export async function queueState(context: RecipeContext, name: string, options: 
 
 /** The visible messages of a priority, oldest first, without other keys such as a directory of v2. */
 function numberedIn(name: string, priority: number): KeyRange {
-  return { key: queueKey(name, `i/${priority}/0`), end: queueKey(name, `i/${priority}/:`) };
+  return { key: queueKey(name, `${visiblePrefix(priority)}0`), end: queueKey(name, `${visiblePrefix(priority)}:`) };
 }
 
 export interface Peeked {
@@ -84,10 +98,14 @@ export async function peekMessages(
   name: string,
   { dead = false, limit = 10, after, ...options }: ReadOptions & { dead?: boolean; limit?: number; after?: string | undefined } = {},
 ): Promise<Peeked[]> {
-  const statePrefix = queueKey(name, dead ? "x/" : "i/");
+  const statePrefix = queueKey(name, dead ? STATE.dead : STATE.visible);
   // "$" sorts after the "!" or "#" that follows an ID, and before the "." in the next ID of its batch.
-  const start = dead && after !== undefined ? queueKey(name, `x/${segmentOf(after, "after")}$`) : statePrefix;
-  const ranges = [{ ...keysUnder(statePrefix), key: start }, dueIn(name, "f/", context.host), dueIn(name, "d/", context.host)];
+  const start = dead && after !== undefined ? queueKey(name, `${STATE.dead}${segmentOf(after, "after")}$`) : statePrefix;
+  const ranges = [
+    { ...keysUnder(statePrefix), key: start },
+    dueIn(name, STATE.inFlight, context.host),
+    dueIn(name, STATE.delayed, context.host),
+  ];
   const request = txnOf([], [settingsOp(name), ...ranges.map((range) => rangeOp(range, { limit, skipCount: true })), targetOp(name)]);
   const result = await commit(context, request, options);
   const settings = settingsIn(foundAt(result, 0)[0], foundAt(result, 4)[0]);
@@ -106,7 +124,7 @@ export async function peekMessages(
   const next = all.toSorted((a, b) => (a.key < b.key ? -1 : 1)).slice(0, limit);
   return next.map(({ key, value }) => {
     const { id, deliveries } = itemIn(key)!;
-    if (!dead) return { id, deliveries, body: value, priority: Number(segmentBefore(key)) };
+    if (!dead) return { id, deliveries, body: value, priority: Number(prioritySegment(key)) };
     const { held, body } = heldIn(value);
     return { id, deliveries, body, priority: held.priority, reason: held.reason };
   });
@@ -126,11 +144,11 @@ export async function messagesInFlight(
   name: string,
   { limit = 10, ...options }: ReadOptions & { limit?: number } = {},
 ): Promise<InFlightMessage[]> {
-  const taken = await notYetDue(context, name, "f/", (kv) => !isBackoff(kv), { ...options, limit });
+  const taken = await notYetDue(context, name, STATE.inFlight, (kv) => !isBackoff(kv), { ...options, limit });
   return taken.slice(0, limit || undefined).map(({ key, value }) => {
     const { id, deliveries } = itemIn(key)!;
     const { held, body } = heldIn(value);
-    return { id, deliveries, body, priority: held.priority, consumer: held.consumer, untilMs: Number(segmentBefore(key)) };
+    return { id, deliveries, body, priority: held.priority, consumer: held.consumer, untilMs: Number(deadlineSegment(key)) };
   });
 }
 
@@ -146,14 +164,14 @@ export async function delayedMessages(
   name: string,
   options: ReadOptions & { limit: number },
 ): Promise<DelayedMessage[]> {
-  const delayed = (await notYetDue(context, name, "d/", () => true, options)).map(({ key, value }) => {
+  const delayed = (await notYetDue(context, name, STATE.delayed, () => true, options)).map(({ key, value }) => {
     const { id, deliveries } = itemIn(key)!;
-    return { id, deliveries, body: value, priority: Number(segmentBefore(key)), dueAtMs: Number(segmentBefore(key, 2)) };
+    return { id, deliveries, body: value, priority: Number(prioritySegment(key)), dueAtMs: Number(dueSegment(key)) };
   });
-  const retrying = (await notYetDue(context, name, "f/", isBackoff, options)).map(({ key, value }) => {
+  const retrying = (await notYetDue(context, name, STATE.inFlight, isBackoff, options)).map(({ key, value }) => {
     const { id, deliveries } = itemIn(key)!;
     const { held, body } = heldIn(value);
-    return { id, deliveries, body, priority: held.priority, dueAtMs: Number(segmentBefore(key)) };
+    return { id, deliveries, body, priority: held.priority, dueAtMs: Number(deadlineSegment(key)) };
   });
   return [...delayed, ...retrying].toSorted((a, b) => a.dueAtMs - b.dueAtMs).slice(0, options.limit);
 }
@@ -164,7 +182,7 @@ const isBackoff = ({ value }: KeyValue): boolean => heldIn(value).held.backoff =
 async function notYetDue(
   context: RecipeContext,
   name: string,
-  statePrefix: "d/" | "f/",
+  statePrefix: TimedState,
   matches: (kv: KeyValue) => boolean,
   { limit, ...options }: ReadOptions & { limit: number },
 ): Promise<KeyValue[]> {
@@ -191,7 +209,7 @@ export interface RedriveOptions extends CallOptions {
 export async function redriveDead(context: RecipeContext, name: string, { id, asOf, ...options }: RedriveOptions = {}): Promise<number> {
   await promoteAll(context, name, options);
   let revision = (await asOf?.()) ?? 0;
-  const all = keysUnder(queueKey(name, `x/${id === undefined ? "" : segmentOf(id, "id")}`));
+  const all = keysUnder(queueKey(name, `${STATE.dead}${id === undefined ? "" : segmentOf(id, "id")}`));
   /** @param serializable only after a linearizable read, at its revision or for keys that it found */
   const read = async (range: KeyRange, more: Partial<RangeRequest>, serializable: boolean): Promise<readonly KeyValue[]> =>
     (await withRetries(context, () => context.store.range(readOf(range, more), { ...options, serializable }), options)).kvs;
@@ -216,7 +234,7 @@ export async function redriveDead(context: RecipeContext, name: string, { id, as
       if (item === undefined || (id !== undefined && item.id !== id)) return false; // a foreign key, or not the requested message
       if (dead.get(kv.key) !== kv.modRevision) return true;
       const { held, body } = heldIn(kv.value);
-      const to = queueKey(name, `i/${held.priority}/${itemText({ ...item, deliveries: 0 })}`);
+      const to = visibleKey(name, held.priority, { ...item, deliveries: 0 });
       const move = txnOf([modifiedAt(kv.key, kv.modRevision)], [deleteOp(oneKey(kv.key)), putOp(to, body)]);
       return withRetries(
         context,
@@ -233,7 +251,7 @@ export async function redriveDead(context: RecipeContext, name: string, { id, as
 export async function purgeDead(context: RecipeContext, name: string, options: CallOptions = {}): Promise<number> {
   const { signal } = options;
   const before = await promoteAll(context, name, { signal });
-  const all = keysUnder(queueKey(name, "x/"));
+  const all = keysUnder(queueKey(name, STATE.dead));
   return withRetries(
     context,
     async (isAgain) => {

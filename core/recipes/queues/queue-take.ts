@@ -9,7 +9,7 @@ import { type Handover, claimTxn, claimedOf, claimsMax, flightKeyOf, messageOf }
 import { MOVED_BYTES_MAX, promote } from "./queue-due.ts";
 import { VISIBILITY_MS_MAX, acknowledgeAll, isOver, receiptIn } from "./queue-flight.ts";
 import { gateIn, isOpenNow } from "./queue-gate.ts";
-import { queueKey, timeDigits } from "./queue-keys.ts";
+import { PART, STATE, parseTime, queueKey, timeDigits } from "./queue-keys.ts";
 import type { Receipt } from "./queue-outcome.ts";
 import { type Ready, type Seen, readBodies, scan } from "./queue-scan.ts";
 import { checkSpan } from "./queue-settings.ts";
@@ -304,6 +304,9 @@ export async function waitForMessages(
 /** Whether a message has become visible or will at a time not yet known, a group is free, or a condition has changed. */
 export function wakesConsumer(type: "put" | "delete", rest: string, nextAtMs: number | null): boolean {
   // A client that lost the race for a message has to know when it may return.
-  if (type === "put" && rest.startsWith("f/")) return Number(rest.split("/")[1]) < (nextAtMs ?? Infinity);
-  return type === "put" ? /^(?:i|d|n)\/|^condition$/.test(rest) : rest.startsWith("g/") || rest === "condition";
+  if (type === "put" && rest.startsWith(STATE.inFlight)) return parseTime(rest) < (nextAtMs ?? Infinity);
+  if (rest === PART.condition) return true;
+  return type === "put"
+    ? [STATE.visible, STATE.delayed, PART.names].some((prefix) => rest.startsWith(prefix))
+    : rest.startsWith(PART.groups);
 }

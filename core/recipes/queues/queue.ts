@@ -16,7 +16,7 @@ import { segmentOf } from "../names.ts";
 import { afterEnqueue, prepareEnqueue } from "./queue-add.ts";
 import { forgetBound, queueCapacity, whenAdding } from "./queue-bound.ts";
 import { naming } from "./queue-gate.ts";
-import { PRIORITY_DEFAULT, queueKey } from "./queue-keys.ts";
+import { PRIORITY_DEFAULT, conditionKey } from "./queue-keys.ts";
 import { DELAY_MS_MAX, checkSpan } from "./queue-settings.ts";
 import { commit, withRetries } from "../retry.ts";
 import { createdAt, foundAt, txnOf } from "../requests.ts";
@@ -78,7 +78,7 @@ export function putWithin(context: RecipeContext, name: string, putting: Putting
 async function putSerialized(context: RecipeContext, name: string, putting: Putting): Promise<number> {
   const { puts, itemName, parts, isOnce, signal } = putting;
   // Saves a read after the write, and costs less than a range in it.
-  const hasNoCondition: Operation = { op: "txn", ...txnOf([createdAt(queueKey(name, "condition"), 0)], []) };
+  const hasNoCondition: Operation = { op: "txn", ...txnOf([createdAt(conditionKey(name), 0)], []) };
   for (;;) {
     const capacity = await queueCapacity(context, name, { signal });
     if (capacity.free < puts.length) {

@@ -1,9 +1,8 @@
 /** The recent runs of a schedule. They are stored in its value, by the transaction that sends their messages. */
 import type { CallOptions, RecipeContext } from "../client-port.ts";
-import { segmentOf } from "../names.ts";
 import { foundAt, keysUnder, oneKey, rangeOp, txnOf } from "../requests.ts";
 import { commit } from "../retry.ts";
-import { PRIORITY_DEFAULT, queueKey } from "./queue-keys.ts";
+import { PRIORITY_DEFAULT, groupKey, itemPrefix, queueKey, visiblePrefix } from "./queue-keys.ts";
 import { idsAt } from "./queue.ts";
 
 const RUNS_MAX = 10;
@@ -65,8 +64,8 @@ export async function hasUnfinishedRun(
   { signal }: CallOptions,
 ): Promise<boolean> {
   const last = runs?.find(({ id }) => id !== undefined);
-  const ranges = [oneKey(queueKey(queue, `g/${segmentOf(name)}`))];
-  if (last !== undefined) ranges.push(keysUnder(queueKey(queue, `i/${PRIORITY_DEFAULT}/${last.id}!`)));
+  const ranges = [oneKey(groupKey(queue, name))];
+  if (last?.id !== undefined) ranges.push(keysUnder(queueKey(queue, visiblePrefix(PRIORITY_DEFAULT) + itemPrefix(last.id))));
   const reads = ranges.map((range) => rangeOp(range, { keysOnly: true }));
   const result = await commit(context, txnOf([], reads), { signal });
   return reads.some((_, at) => foundAt(result, at).length > 0);

@@ -10,7 +10,7 @@ import { errQueueFull } from "../../../errors.ts";
 import type { AsOf } from "../../../recipes/client-port.ts";
 import { type QueueCapacity, forgetBound, queueCapacity, whenAdding } from "../../../recipes/queues/queue-bound.ts";
 import { afterEnqueue, prepareEnqueue } from "../../../recipes/queues/queue-add.ts";
-import { queueKey } from "../../../recipes/queues/queue-keys.ts";
+import { conditionKey } from "../../../recipes/queues/queue-keys.ts";
 import { oneKey, readOf, txnOf } from "../../../recipes/requests.ts";
 import type { Compare, Operation, TxnRequest, TxnResult } from "../../../store/command.ts";
 import type { Conditions } from "./conditions.ts";
@@ -127,5 +127,5 @@ function asWrite(operation: Operation, nowMs: number): Operation {
 
 /** Reads locally, which saves a read barrier for queues without a condition. */
 function hasCondition({ services }: TxnCall, queue: string): boolean {
-  return services.member.store.range(readOf(oneKey(queueKey(queue, "condition")), { countOnly: true })).count > 0;
+  return services.member.store.range(readOf(oneKey(conditionKey(queue)), { countOnly: true })).count > 0;
 }

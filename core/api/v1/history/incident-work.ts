@@ -9,7 +9,7 @@ import { type Kind, type WaitQueueState, waitQueuesOf, waitsIn } from "../../../
 import { withPermit } from "../../../recipes/permits.ts";
 import { kindPrefix, nameOfSegment, prefixOf, segmentOf } from "../../../recipes/names.ts";
 import { gateIn } from "../../../recipes/queues/queue-gate.ts";
-import { queueKey } from "../../../recipes/queues/queue-keys.ts";
+import { conditionKey } from "../../../recipes/queues/queue-keys.ts";
 import { queueState } from "../../../recipes/queues/queue-state.ts";
 import { keysUnder, oneKey, readOf } from "../../../recipes/requests.ts";
 import { configRollout } from "../../../recipes/config/rollout.ts";
@@ -185,7 +185,7 @@ class Scan {
   async #stalledQueue(name: string): Promise<readonly StalledConsumer[]> {
     const { visible, inFlight, oldestAtMs } = await queueState(this.#context, name, LOCAL);
     if (visible === 0 || inFlight > 0 || (oldestAtMs !== null && this.#nowMs - oldestAtMs < STALLED_MS)) return [];
-    const [condition] = (await this.#range(oneKey(queueKey(name, "condition")))).kvs;
+    const [condition] = (await this.#range(oneKey(conditionKey(name)))).kvs;
     if (condition !== undefined && !gateIn(condition.value).open) return [];
     return [{ kind: "queues", name, behind: visible, ...(oldestAtMs === null ? {} : { since: oldestAtMs }) }];
   }

@@ -8,7 +8,7 @@ import { hexId } from "../../../bytes/hex-id.ts";
 import { utf8Decode } from "../../../bytes/utf8.ts";
 import type { Host } from "../../../recipes/client-port.ts";
 import { kindPrefix, nameOfSegment } from "../../../recipes/names.ts";
-import { isItem } from "../../../recipes/queues/queue-keys.ts";
+import { STATE, isItem, parseState } from "../../../recipes/queues/queue-keys.ts";
 import { keysUnder, oneKey, readOf } from "../../../recipes/requests.ts";
 import { LEFT, entryIn } from "../../../recipes/registry/registry.ts";
 import { instanceOf } from "../../../recipes/registry/services.ts";
@@ -251,11 +251,11 @@ class QueueReader implements RecipeEventReader {
   }
 
   take({ type, kv }: WatchEvent, segment: Bytes): void {
-    const section = kv.key.charAt(kindPrefix("queues").length + segment.length + 1);
-    if (!"idx".includes(section) || (type === "put" && kv.version > 1) || !isItem(kv)) return;
+    const state = parseState(kv.key.slice(kindPrefix("queues").length + segment.length + 1));
+    if (state === undefined || state === STATE.inFlight || (type === "put" && kv.version > 1) || !isItem(kv)) return;
     let queue = this.#queues.get(segment);
     if (queue === undefined) this.#queues.set(segment, (queue = { waiting: [], dead: [] }));
-    (section === "x" ? queue.dead : queue.waiting).push([kv.modRevision, type === "put" ? 1 : -1]);
+    (state === STATE.dead ? queue.dead : queue.waiting).push([kv.modRevision, type === "put" ? 1 : -1]);
   }
 
   async finish(): Promise<void> {
@@ -263,10 +263,10 @@ class QueueReader implements RecipeEventReader {
       const prefix = (kindPrefix("queues") + segment + "/") as Bytes;
       const emit = (text: string, revision: number): void =>
         this.#emit({ kind: "queue", name: nameOfSegment(segment), text, tone: "warn", revision, range: keysUnder(prefix) });
-      await this.#follow(prefix, ["i/", "d/"], waiting, WAITING, (count, revision) =>
+      await this.#follow(prefix, [STATE.visible, STATE.delayed], waiting, WAITING, (count, revision) =>
         emit(`has ${count.toLocaleString("en")} waiting messages`, revision),
       );
-      await this.#follow(prefix, ["x/"], dead, DEAD, (count, revision) =>
+      await this.#follow(prefix, [STATE.dead], dead, DEAD, (count, revision) =>
         emit(count === 1 ? "has a message that could not be processed" : `has ${count.toLocaleString("en")} dead messages`, revision),
       );
     }

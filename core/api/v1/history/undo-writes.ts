@@ -2,8 +2,9 @@
 import { type Bytes, EMPTY } from "../../../bytes/bytes.ts";
 import { checkValues, configPrefix, keyIn, schemaIn, schemaKey } from "../../../recipes/config/config.ts";
 import { isName, nameOfKey } from "../../../recipes/names.ts";
-import { deleteOp, modifiedAt, oneKey, putOp, readOf, txnOf } from "../../../recipes/requests.ts";
+import { deleteOp, modifiedAt, oneKey, putOp, txnOf } from "../../../recipes/requests.ts";
 import type { CommandSession, KeyValue, Operation, TxnResult } from "../../../store/command.ts";
+import { readKey } from "../../read-keys.ts";
 import { MemberStore } from "../../member-store.ts";
 import { type ConditionHeaders, conditionsOf } from "../framework/conditions.ts";
 import type { Call } from "../framework/operation.ts";
@@ -87,7 +88,7 @@ export async function restoreKeys(
 }
 
 function keyAt({ member }: UndoCall, key: Bytes, revision: number): KeyValue | undefined {
-  return member.store.range(readOf(oneKey(key), { revision })).kvs[0];
+  return readKey(member.store, key, { revision });
 }
 
 function operationFor(key: Bytes, former: KeyValue | undefined): Operation {

@@ -7,13 +7,13 @@
  * A request that revokes a token marks it before it replies. The job covers a request that fails halfway or is served by an earlier
  * release, and a declaration that is written at the same time.
  */
-import { type Bytes, successor } from "../../../bytes/bytes.ts";
+import type { Bytes } from "../../../bytes/bytes.ts";
 import { isReason } from "../../../errors.ts";
 import type { AuthorScope } from "../../../recipes/push/author.ts";
 import { SUBSCRIPTIONS, subscriptionIn } from "../../../recipes/push/subscription.ts";
 import { SECRETS, queueOfSecrets, targetKey } from "../../../recipes/push/target-keys.ts";
 import { jsonValue } from "../../../recipes/push/target.ts";
-import { deleteOp, modifiedAt, oneKey, putOp, readOf, txnOf } from "../../../recipes/requests.ts";
+import { deleteOp, modifiedAt, oneKey, putOp, txnOf } from "../../../recipes/requests.ts";
 import { objectIn } from "../../../recipes/stored.ts";
 import { ROOT } from "../../../store/auth/auth-store.ts";
 import type { KeyRange, KeyValue, TxnRequest } from "../../../store/command.ts";
@@ -22,10 +22,10 @@ import { REVOCATION_LIST } from "../../../store/revocation-list.ts";
 import type { RevisionRecord } from "../../../store/version-store-port.ts";
 import type { Watcher } from "../../../store/watch/watcher.ts";
 import { isTokenRevoked } from "../../auth/revoked-tokens.ts";
+import { readKey, scanKeys } from "../../read-keys.ts";
 import type { V1Services } from "../framework/services.ts";
 import { contextAs } from "./job-context.ts";
 import { LeaderJob } from "./leader-job.ts";
-import { keyValueAt } from "./subscription-state.ts";
 
 /** Each has one key per declaration, which is written with it. */
 const LISTS = { subscription: SUBSCRIPTIONS, target: SECRETS };
@@ -122,13 +122,9 @@ class AuthorUpdater {
   }
 
   async updateAll(): Promise<void> {
-    const { member, scheduler } = this.#services;
     const outdated: Bytes[] = [];
-    for (let rest = this.#list; ; await scheduler.pause()) {
-      const { kvs, more } = member.store.range(readOf(rest, { limit: PAGE_KEYS, keysOnly: true, skipCount: true }));
+    for await (const { kvs } of scanKeys(this.#services, this.#list, { limit: PAGE_KEYS, keysOnly: true })) {
       for (const { key } of kvs) if (this.isOutdated(key)) outdated.push(key);
-      if (!more) break;
-      rest = { ...rest, key: successor(kvs.at(-1)!.key) };
     }
     await this.update(outdated);
     this.#revoked.clear();
@@ -150,7 +146,7 @@ class AuthorUpdater {
   #plan(listed: Bytes): TxnRequest | undefined {
     const { store } = this.#services.member;
     const queue = this.#list === SECRETS ? queueOfSecrets(listed) : undefined;
-    const kv = keyValueAt(store, queue === undefined ? listed : targetKey(queue));
+    const kv = readKey(store, queue === undefined ? listed : targetKey(queue));
     const fields = kv && objectIn(kv.value);
     // Writing a declaration without a user would make root its author.
     if (kv === undefined || !fields?.["token"] || (store.auth.enabled && typeof fields["by"] !== "string")) return undefined;

@@ -2,13 +2,14 @@
 import type { Bytes } from "../../../bytes/bytes.ts";
 import { isName, prefixOf } from "../../../recipes/names.ts";
 import { gateIn } from "../../../recipes/queues/queue-gate.ts";
-import { queueKey } from "../../../recipes/queues/queue-keys.ts";
-import { keysUnder, oneKey, readOf } from "../../../recipes/requests.ts";
+import { conditionKey } from "../../../recipes/queues/queue-keys.ts";
+import { keysUnder } from "../../../recipes/requests.ts";
 import type { StoreView } from "../../../store/store-view.ts";
+import { hasKeys, readKey } from "../../read-keys.ts";
 
 /** The key prefix of the group that a queue waits for; undefined if it waits for none. */
 export function readAwaitedGroup(store: StoreView, queue: string): Bytes | undefined {
-  const [kv] = store.range(readOf(oneKey(queueKey(queue, "condition")))).kvs;
+  const kv = readKey(store, conditionKey(queue));
   const gate = kv && gateIn(kv.value);
   if (gate?.kind !== "members" || gate.open) return undefined;
   return typeof gate.group === "string" && isName(gate.group) ? prefixOf("groups", gate.group) : undefined;
@@ -39,8 +40,7 @@ export class AwaitedGroups {
     const queues: string[] = [];
     for (const [queue, group] of this.#groups) {
       if (group.revision === store.revision) continue;
-      const joined = readOf(keysUnder(group.prefix), { limit: 1, keysOnly: true, skipCount: true, minCreateRevision: group.revision + 1 });
-      if (store.range(joined).kvs.length > 0) queues.push(queue);
+      if (hasKeys(store, keysUnder(group.prefix), { minCreateRevision: group.revision + 1 })) queues.push(queue);
       group.revision = store.revision;
     }
     return queues;

@@ -2,7 +2,6 @@
  * Finds the jobs of a store that have stopped or keep failing. It reads the member's own store, so it also works on a follower, without
  * quorum, and after a Durable Object has slept. Checks no permission of the caller.
  */
-import { successor } from "../../../bytes/bytes.ts";
 import { isQuorateError } from "../../../errors.ts";
 import { isName } from "../../../recipes/names.ts";
 import { SUBSCRIPTIONS, subscriptionIn } from "../../../recipes/push/subscription.ts";
@@ -12,9 +11,10 @@ import { stateIn } from "../../../recipes/queues/schedule.ts";
 import { readOf } from "../../../recipes/requests.ts";
 import type { KeyRange, KeyValue } from "../../../store/command.ts";
 import { SCHEDULES } from "../../auth/schedule-author.ts";
+import { scanKeys } from "../../read-keys.ts";
 import type { V1Services } from "../framework/services.ts";
-import { targetToJson } from "../operations/queues/target-fields.ts";
 import type { JobKind, JobProblem } from "./job-problems.ts";
+import { diagnoseTarget } from "./push-problems.ts";
 import { pauseProblem } from "./restore-keys.ts";
 import { problemOfSchedule } from "./schedule-state.ts";
 import { problemOfSubscription } from "./subscription-state.ts";
@@ -45,7 +45,7 @@ export async function findJobProblems(
     const queue = queueOfSecrets(key);
     const target = queue && targetIn(queue, services.member.store.range(readOf(targetKeys(queue))).kvs);
     if (!target) return;
-    add("target", target.queue, targetToJson(services, target).problem);
+    add("target", target.queue, diagnoseTarget(services, target).problem);
     if (target.settings.protocol === "jobs") jobQueues.push(target.queue);
   });
   for (const queue of await findUndeclaredJobs(services, jobQueues)) add("target", queue, UNDECLARED_JOB);
@@ -63,9 +63,8 @@ export async function findJobProblems(
   return [...found.values()];
 }
 
-async function forEachKey({ member, scheduler }: V1Services, range: KeyRange, visit: (kv: KeyValue) => void): Promise<void> {
-  for (let rest = range; ;) {
-    const { kvs, more } = member.store.range(readOf(rest, { limit: PAGE_KEYS, skipCount: true }));
+async function forEachKey(services: V1Services, range: KeyRange, visit: (kv: KeyValue) => void): Promise<void> {
+  for await (const { kvs, more } of scanKeys(services, range, { limit: PAGE_KEYS })) {
     for (const kv of kvs) {
       try {
         visit(kv);
@@ -74,8 +73,7 @@ async function forEachKey({ member, scheduler }: V1Services, range: KeyRange, vi
         if (!isQuorateError(error) || error.reason !== "badField") throw error;
       }
     }
-    if (kvs.length > 0) await scheduler.pause();
-    if (!more) return;
-    rest = { ...rest, key: successor(kvs.at(-1)!.key) };
+    // The caller continues with another range.
+    if (!more && kvs.length > 0) await services.scheduler.pause();
   }
 }

@@ -5,7 +5,7 @@
 import type { Bytes } from "../../../bytes/bytes.ts";
 import { utf8Decode } from "../../../bytes/utf8.ts";
 import { isQuorateError } from "../../../errors.ts";
-import { keysUnder, oneKey, readOf } from "../../../recipes/requests.ts";
+import { keysUnder, readOf } from "../../../recipes/requests.ts";
 import { type CheckProgress, ServiceChecks } from "../../../recipes/registry/service-check.ts";
 import { inSlices } from "../../../flow/steps.ts";
 import { ROOT } from "../../../store/auth/auth-store.ts";
@@ -14,6 +14,7 @@ import { someKeysOf } from "../../../store/lease/lease-keys.ts";
 import { LongRange } from "../../../store/mvcc/long-range.ts";
 import { isInRange } from "../../../store/mvcc/key-range.ts";
 import type { RevisionRecord } from "../../../store/version-store-port.ts";
+import { readKey } from "../../read-keys.ts";
 import { LeaderJob } from "./leader-job.ts";
 import { contextAs } from "./job-context.ts";
 import { isLongEntry, parsedKey, parsedStore } from "../../../recipes/registry/parsed-store.ts";
@@ -46,7 +47,7 @@ export class HealthCheckJob extends LeaderJob {
     const context = { store: parsedStore(contextAs(services, ROOT).store, services.host), host: services.host };
     this.#checks = new ServiceChecks(context, {
       prober,
-      leaseOf: (key) => member.store.range(readOf(oneKey(key))).kvs[0]?.lease,
+      leaseOf: (key) => readKey(member.store, key)?.lease,
       isOwnLease: (lease) => someKeysOf(member.store.lease(lease), 2).length === 1,
       onStarted: (key, check) => this.track(this.#recordOutcome(key, check)),
       onChecked: (key, refusal) => this.problems.report(nameInstance(key), refusal),

@@ -9,8 +9,8 @@ import { modifiedAt, putOp, readOf, txnOf } from "../../../recipes/requests.ts";
 import type { KeyRange, KeyValue, TxnRequest } from "../../../store/command.ts";
 import { isInRange } from "../../../store/mvcc/key-range.ts";
 import type { RevisionRecord } from "../../../store/version-store-port.ts";
+import { readKey } from "../../read-keys.ts";
 import type { V1Services } from "../framework/services.ts";
-import { keyValueAt } from "./subscription-state.ts";
 
 /** Writes within this time share a checkpoint. The timer keeps a Durable Object awake, which is billed. */
 const DELAY_MS = 100;
@@ -65,7 +65,7 @@ export class IdleCheckpoint {
   #beginAt(revision: number): Pending | undefined {
     const { member, after, monotonicMs } = this.#services;
     if (monotonicMs() - this.#writtenAtMs < INTERVAL_MS_MIN) return undefined;
-    const stored = keyValueAt(member.store, CHECKPOINT_KEY);
+    const stored = readKey(member.store, CHECKPOINT_KEY);
     if (stored === undefined || !isCaughtUp(stored, revision)) return undefined;
     const { kvs, more } = member.store.range(readOf(SUBSCRIPTIONS, { limit: SOURCES_MAX, skipCount: true }));
     if (more) return undefined;

@@ -6,6 +6,7 @@ import { isQuorateError } from "../../../errors.ts";
 import { readOf } from "../../../recipes/requests.ts";
 import type { KeyRange, KeyValue } from "../../../store/command.ts";
 import type { RevisionRecord } from "../../../store/version-store-port.ts";
+import { hasKeys } from "../../read-keys.ts";
 import type { V1Services } from "../framework/services.ts";
 import { type JobKind, JobProblems } from "./job-problems.ts";
 import { areJobsPaused } from "./restore-keys.ts";
@@ -54,7 +55,7 @@ export abstract class LeaderJob {
 
   /** Whether the store has anything that this job looks after. Reads at most one key. */
   get hasAny(): boolean {
-    return this.#services.member.store.range(readOf(this.#declarations, { limit: 1, keysOnly: true, skipCount: true })).kvs.length > 0;
+    return hasKeys(this.#services.member.store, this.#declarations);
   }
 
   /** For a runtime that wakes up without an alarm, which may have been lost: false if only a write can give the job work. */

@@ -6,9 +6,9 @@ import * as z from "zod";
 import { RETRY_AFTER_MS_MAX } from "../../../recipes/push/retry-delay.ts";
 import { healthKey } from "../../../recipes/push/target-keys.ts";
 import type { TargetState } from "../../../recipes/push/target.ts";
-import { oneKey, readOf } from "../../../recipes/requests.ts";
 import { objectIn } from "../../../recipes/stored.ts";
 import type { StoreView } from "../../../store/store-view.ts";
+import { readKey } from "../../read-keys.ts";
 import type { Failure } from "./push-failure.ts";
 
 /** The longest interval between probes, and the longest pause after a 429 without `Retry-After`. */
@@ -40,7 +40,7 @@ export type Health = z.infer<typeof healthSchema>;
 type Outage = NonNullable<Health["outage"]>;
 
 export function readHealth(store: StoreView, queue: string): Health {
-  const [kv] = store.range(readOf(oneKey(healthKey(queue)))).kvs;
+  const kv = readKey(store, healthKey(queue));
   return (kv && healthSchema.safeParse(objectIn(kv.value)).data) ?? {};
 }
 

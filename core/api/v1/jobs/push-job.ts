@@ -2,16 +2,18 @@
  * Pushes the messages of queues to their targets, on the leader only. Each target has its own lane (push-lane.ts), so a slow one delays no
  * other. One watch of all queues wakes the lanes; a store without targets has none. Running on two members at once is harmless.
  */
-import { type Bytes, successor } from "../../../bytes/bytes.ts";
+import type { Bytes } from "../../../bytes/bytes.ts";
 import { kindPrefix } from "../../../recipes/names.ts";
 import { QUEUES_PREFIX, SECRETS, queueOfSecrets, queueOfSegment, secretsKey, targetKey } from "../../../recipes/push/target-keys.ts";
-import { queueKey } from "../../../recipes/queues/queue-keys.ts";
+import { pendingRanges } from "../../../recipes/queues/queue-bound.ts";
+import { PART, STATE, parseTime } from "../../../recipes/queues/queue-keys.ts";
 import { wakesConsumer } from "../../../recipes/queues/queue-take.ts";
 import { keysUnder, oneKey, readOf } from "../../../recipes/requests.ts";
 import { ROOT } from "../../../store/auth/auth-store.ts";
-import type { KeyRange, KeyValue } from "../../../store/command.ts";
+import type { KeyValue } from "../../../store/command.ts";
 import type { RevisionRecord } from "../../../store/version-store-port.ts";
 import type { WatchEvent, Watcher } from "../../../store/watch/watcher.ts";
+import { hasKeys, scanKeys } from "../../read-keys.ts";
 import type { V1Services } from "../framework/services.ts";
 import { AwaitedGroups, readAwaitedGroup } from "./awaited-groups.ts";
 import { contextAs } from "./job-context.ts";
@@ -65,7 +67,7 @@ export class PushJob extends LeaderJob {
       const [queue, rest] = queueAndRest(key) ?? [];
       if (queue !== undefined && (changesTarget(rest!) || wakesConsumer(version === 0 ? "delete" : "put", rest!, null))) queues.add(queue);
     }
-    return [...queues].some((queue) => store.range(readOf(oneKey(secretsKey(queue)), { keysOnly: true })).kvs.length > 0);
+    return [...queues].some((queue) => hasKeys(store, oneKey(secretsKey(queue))));
   }
 
   #joinsAwaitedGroup(record: RevisionRecord): boolean {
@@ -82,10 +84,9 @@ export class PushJob extends LeaderJob {
   /** The queue has no visible, delayed or in-flight message, and has not been deleted, which leaves secrets to remove. */
   protected override isIdle({ key }: KeyValue): boolean {
     const { store } = this.#services.member;
-    const has = (range: KeyRange): boolean => store.range(readOf(range, { limit: 1, keysOnly: true, skipCount: true })).kvs.length > 0;
     const queue = queueOfSecrets(key);
     if (queue === undefined) return true;
-    return has(oneKey(targetKey(queue))) && !["i/", "d/", "f/"].some((state) => has(keysUnder(queueKey(queue, state))));
+    return hasKeys(store, oneKey(targetKey(queue))) && !pendingRanges(queue).some((range) => hasKeys(store, range));
   }
 
   /** While the job is active, each lane has its own timer. */
@@ -141,16 +142,14 @@ export class PushJob extends LeaderJob {
   }
 
   async #load(): Promise<void> {
-    const { member, scheduler } = this.#services;
+    const { member } = this.#services;
     try {
       await member.readBarrier(); // a new leader may not have applied the last pause or change of rights yet
       for (const queue of this.#lanes.keys()) this.#reload(queue);
-      for (let rest = SECRETS; ; await scheduler.pause()) {
-        const { kvs, more } = member.store.range(readOf(rest, { limit: PAGE_KEYS, keysOnly: true, skipCount: true }));
+      for await (const { kvs } of scanKeys(this.#services, SECRETS, { limit: PAGE_KEYS, keysOnly: true })) {
         for (const queue of kvs.flatMap(({ key }) => queueOfSecrets(key) ?? [])) if (!this.#lanes.has(queue)) this.#reload(queue);
-        if (!more) return this.problems.recordSuccess(null);
-        rest = { ...rest, key: successor(kvs.at(-1)!.key) };
       }
+      this.problems.recordSuccess(null);
     } catch (error) {
       this.restartAfter(error);
     }
@@ -207,8 +206,8 @@ export class PushJob extends LeaderJob {
     if (changesTarget(rest)) return this.#reload(queue);
     const lane = this.#lanes.get(queue);
     if (lane === undefined || !wakesConsumer(type, rest, null)) return;
-    if (rest === "condition") this.#awaited.update(this.#services.member.store, queue);
-    if (type === "put" && /^[df]\//.test(rest)) lane.wakeAt(Number(rest.split("/")[1]));
+    if (rest === PART.condition) this.#awaited.update(this.#services.member.store, queue);
+    if (type === "put" && (rest.startsWith(STATE.delayed) || rest.startsWith(STATE.inFlight))) lane.wakeAt(parseTime(rest));
     else lane.wake();
   }
 }

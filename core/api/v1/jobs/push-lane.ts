@@ -14,13 +14,14 @@ import type { TargetAccess } from "../../../recipes/push/target-access.ts";
 import { rateKey, secretsKey, targetKey, targetKeys } from "../../../recipes/push/target-keys.ts";
 import { type TargetState, hasTarget, jsonValue, removingTarget, secretsIn, targetIn, targetValue } from "../../../recipes/push/target.ts";
 import { acknowledgeAll, receiptIn, returnUndelivered } from "../../../recipes/queues/queue-flight.ts";
-import { segmentBefore } from "../../../recipes/queues/queue-keys.ts";
+import { deadlineSegment } from "../../../recipes/queues/queue-keys.ts";
 import { type Message, type TakenMessages, takeFor } from "../../../recipes/queues/queue-take.ts";
 import { listServices } from "../../../recipes/registry/services.ts";
-import { createdAt, modifiedAt, oneKey, putOp, readOf, txnOf } from "../../../recipes/requests.ts";
+import { createdAt, modifiedAt, putOp, readOf, txnOf } from "../../../recipes/requests.ts";
 import { commit } from "../../../recipes/retry.ts";
 import { objectIn } from "../../../recipes/stored.ts";
 import type { KeyValue } from "../../../store/command.ts";
+import { readKey } from "../../read-keys.ts";
 import type { V1Services } from "../framework/services.ts";
 import { contextOfAuthor } from "./job-context.ts";
 import type { JobProblems } from "./job-problems.ts";
@@ -235,7 +236,7 @@ export class PushLane {
   }
 
   #local(key: Bytes): KeyValue | undefined {
-    return this.#host.services.member.store.range(readOf(oneKey(key))).kvs[0];
+    return readKey(this.#host.services.member.store, key);
   }
 
   /** Deletes the secrets and failures of a queue that was deleted. */
@@ -358,7 +359,7 @@ export class PushLane {
   async #deliver(context: RecipeContext, delivery: Omit<Attempt, "timeoutMs" | "signal">): Promise<void> {
     const { services, stats, stopped } = this.#host;
     const { target, message } = delivery;
-    const deadlineMs = Number(segmentBefore(receiptIn(this.#queue, message.receipt!).key));
+    const deadlineMs = Number(deadlineSegment(receiptIn(this.#queue, message.receipt!).key));
     const timeoutMs = Math.min(target.settings.timeoutMs, Math.floor(deadlineMs - SETTLE_MS - services.host.clockMs()));
     // The store was so slow that no time is left for an attempt.
     if (timeoutMs <= 0) return returnUndelivered(context, this.#queue, [message]);

@@ -12,6 +12,7 @@ import { objectIn } from "../../../recipes/stored.ts";
 import { ROOT } from "../../../store/auth/auth-store.ts";
 import type { KeyValue, Operation } from "../../../store/command.ts";
 import type { StoreView } from "../../../store/store-view.ts";
+import { hasKeys } from "../../read-keys.ts";
 import type { V1Services } from "../framework/services.ts";
 import { contextAs } from "./job-context.ts";
 
@@ -74,6 +75,6 @@ export function readAttempts(store: StoreView, { queue, nonce }: TargetState): A
 /** Deletes the failures of a removed target, to which its manager has no direct access. */
 export async function removeFailures(services: V1Services, queue: string): Promise<void> {
   const keys = keysUnder(failuresPrefix(queue));
-  if (services.member.store.range(readOf(keys, { limit: 1, keysOnly: true, skipCount: true })).kvs.length === 0) return;
+  if (!hasKeys(services.member.store, keys)) return;
   await commit(contextAs(services, ROOT), txnOf([createdAt(targetKey(queue), 0)], [deleteOp(keys)]));
 }

@@ -17,15 +17,16 @@ import {
   rejecting,
   returnUndelivered,
 } from "../../../recipes/queues/queue-flight.ts";
-import { queueKey } from "../../../recipes/queues/queue-keys.ts";
+import { settingsKey } from "../../../recipes/queues/queue-keys.ts";
 import { endReceipt, outcomeOf } from "../../../recipes/queues/queue-outcome.ts";
 import { settingsIn } from "../../../recipes/queues/queue-settings.ts";
 import type { Message } from "../../../recipes/queues/queue-take.ts";
 import { randomFraction } from "../../../recipes/registry/picker.ts";
-import { deleteOp, oneKey, putOp, readOf, txnOf } from "../../../recipes/requests.ts";
+import { deleteOp, oneKey, putOp, txnOf } from "../../../recipes/requests.ts";
 import { commit } from "../../../recipes/retry.ts";
 import { objectIn } from "../../../recipes/stored.ts";
 import type { KeyValue, Operation } from "../../../store/command.ts";
+import { readKey } from "../../read-keys.ts";
 import type { V1Services } from "../framework/services.ts";
 import type { AttemptResult } from "./push-attempt.ts";
 import type { Failure } from "./push-failure.ts";
@@ -140,7 +141,7 @@ export class PushOutcomes {
     if (kv === undefined) return; // another leader, or the handler, has moved it
     if (kind === "backpressure")
       return this.#withRecords(records("deferred"), (beside) => returnUndelivered(root, queue, [message], beside));
-    const settings = settingsIn(this.#local(queueKey(queue, "cfg")), this.#local(targetKey(queue)));
+    const settings = settingsIn(this.#local(settingsKey(queue)), this.#local(targetKey(queue)));
     const dead = kind === "permanent" || message.deliveries >= settings.maxDeliveries;
     const move = rejecting(queue, { kv, settings }, at, { dead, delayMs: this.#delayMs(target, message, failure), reason: error });
     await this.#withRecords(records(dead ? "dead" : this.#early.get(id)?.isFree ? "deferred" : "retry"), (beside) =>
@@ -194,7 +195,7 @@ export class PushOutcomes {
     const { outage } = this.#health;
     if (outage === undefined || outage.kind === "timeout" || !this.isIdle) return null;
     const [canCheck, isFree] = [target.settings.protocol !== undefined, outage.kind === "unreachable"];
-    const settings = this.#local(queueKey(this.#queue, "cfg"));
+    const settings = this.#local(settingsKey(this.#queue));
     // An explicit limit is exceeded only when several messages show that the destination is down.
     const isLimited = !isDown(outage) && settings && objectIn(settings.value)?.["maxDeliveries"] !== undefined;
     if (!canCheck && (!isFree || isLimited)) return null;
@@ -291,7 +292,7 @@ export class PushOutcomes {
   }
 
   #local(key: Bytes, keysOnly = false): KeyValue | undefined {
-    return this.#services.member.store.range(readOf(oneKey(key), { keysOnly })).kvs[0];
+    return readKey(this.#services.member.store, key, { keysOnly });
   }
 
   get #nowMs(): number {

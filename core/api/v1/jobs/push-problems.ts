@@ -7,6 +7,19 @@ import { servicePrefix } from "../../../recipes/registry/services.ts";
 import { keysUnder, oneKey } from "../../../recipes/requests.ts";
 import type { V1Services } from "../framework/services.ts";
 import { problemOfAuthor } from "./job-context.ts";
+import { persistentFailure, readHealth } from "./push-health.ts";
+import { pauseProblem } from "./restore-keys.ts";
+
+/** Why a target has stopped or keeps failing, and since when it fails. `problem` is null if it works or is only paused. */
+export function diagnoseTarget(services: V1Services, target: TargetState): { problem: string | null; failingSince: number | undefined } {
+  const { queue, settings, paused } = target;
+  const stopped =
+    pauseProblem(services.member.store) ?? target.problem ?? problemOfRights(services, target) ?? refusalOf(services, settings);
+  const health = stopped === undefined && !paused ? readHealth(services.member.store, queue) : {};
+  const failure = persistentFailure(health);
+  const failingSince = failure === null ? undefined : health.failing?.sinceMs;
+  return { problem: stopped ?? failure, failingSince };
+}
 
 /** Why the operator's settings do not allow a target. The instances of a service are checked with each attempt. */
 export function refusalOf({ outbound }: V1Services, settings: TargetSettings): string | undefined {

@@ -1,9 +1,19 @@
 /** Finds the messages that must not wait for their time: retries that an outage has caused, and attempts of a leader that has failed. */
-import { successor } from "../../../bytes/bytes.ts";
+import { toVisible } from "../../../recipes/queues/queue-due.ts";
 import { freed } from "../../../recipes/queues/queue-flight.ts";
-import { heldIn, itemIn, itemText, queueKey, segmentBefore, timeDigits } from "../../../recipes/queues/queue-keys.ts";
-import { deleteOp, modifiedAt, oneKey, putOp, readOf, txnOf } from "../../../recipes/requests.ts";
+import {
+  STATE,
+  type TimedState,
+  deadlineSegment,
+  dueSegment,
+  heldIn,
+  itemIn,
+  queueKey,
+  timeDigits,
+} from "../../../recipes/queues/queue-keys.ts";
+import { deleteOp, modifiedAt, oneKey, putOp, txnOf } from "../../../recipes/requests.ts";
 import type { KeyValue, TxnRequest } from "../../../store/command.ts";
+import { readKey, scanKeys } from "../../read-keys.ts";
 import type { V1Services } from "../framework/services.ts";
 
 /** The `consumer` of pushed messages. */
@@ -20,21 +30,21 @@ interface Search {
 }
 
 /** Yields messages that have been delivered before, from this member's data. */
-async function* search({ member: { store }, scheduler }: V1Services, state: "d/" | "f/", options: Search): AsyncGenerator<KeyValue> {
+async function* search(services: V1Services, state: TimedState, options: Search): AsyncGenerator<KeyValue> {
   const { queue, fromMs, toMs, matches } = options;
-  const end = queueKey(queue, state + timeDigits(toMs + 1));
-  for (let key = queueKey(queue, state + timeDigits(fromMs)); ; await scheduler.pause()) {
-    const { kvs, more } = store.range(readOf({ key, end }, { limit: PAGE_KEYS, keysOnly: true, skipCount: true }));
-    for (const kv of kvs) if (matches(kv) && itemIn(kv.key)?.deliveries) yield* store.range(readOf(oneKey(kv.key))).kvs;
-    if (!more) return;
-    key = successor(kvs.at(-1)!.key);
+  const range = { key: queueKey(queue, state + timeDigits(fromMs)), end: queueKey(queue, state + timeDigits(toMs + 1)) };
+  for await (const { kvs } of scanKeys(services, range, { limit: PAGE_KEYS, keysOnly: true })) {
+    for (const kv of kvs) {
+      const current = matches(kv) && itemIn(kv.key)?.deliveries ? readKey(services.member.store, kv.key) : undefined;
+      if (current !== undefined) yield current;
+    }
   }
 }
 
 /** Returns the messages that were taken to be pushed, without their values. */
 export async function findPushed(services: V1Services, options: Search): Promise<Pick<KeyValue, "key" | "modRevision">[]> {
   const found = [];
-  for await (const { key, modRevision, value } of search(services, "f/", options)) {
+  for await (const { key, modRevision, value } of search(services, STATE.inFlight, options)) {
     if (heldIn(value).held.consumer === CONSUMER) found.push({ key, modRevision });
   }
   return found;
@@ -53,15 +63,18 @@ export interface WaitingRetry {
  */
 export async function* findRetries(services: V1Services, options: Search, isFree: boolean): AsyncGenerator<WaitingRetry, undefined> {
   const { queue } = options;
-  for (const state of ["d/", "f/"] as const) {
-    const isGrouped = state === "f/";
+  for (const state of [STATE.delayed, STATE.inFlight] as const) {
+    const isGrouped = state === STATE.inFlight;
     for await (const { key, value, modRevision } of search(services, state, options)) {
-      const { held, body } = isGrouped ? heldIn(value) : { held: { priority: segmentBefore(key), backoff: true }, body: value };
-      if (!held.backoff) continue;
+      if (isGrouped && !heldIn(value).held.backoff) continue;
       const item = itemIn(key)!;
-      const visible = queueKey(queue, `i/${held.priority}/${itemText({ ...item, deliveries: item.deliveries - (isFree ? 1 : 0) })}`);
-      const move = [...(isGrouped ? freed(queue, key) : [deleteOp(oneKey(key))]), putOp(visible, body)];
-      yield { id: item.id, dueMs: Number(segmentBefore(key, isGrouped ? 1 : 2)), release: txnOf([modifiedAt(key, modRevision)], move) };
+      const visible = toVisible(queue, { key, value }, { ...item, deliveries: item.deliveries - (isFree ? 1 : 0) });
+      const move = [...(isGrouped ? freed(queue, key) : [deleteOp(oneKey(key))]), putOp(visible.key, visible.value)];
+      yield {
+        id: item.id,
+        dueMs: Number(isGrouped ? deadlineSegment(key) : dueSegment(key)),
+        release: txnOf([modifiedAt(key, modRevision)], move),
+      };
     }
   }
 }

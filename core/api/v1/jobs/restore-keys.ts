@@ -5,8 +5,8 @@
  *     /quorate/restore/revision   the revision after which the original may have used the same message numbers
  */
 import { ascii } from "../../../bytes/bytes.ts";
-import { oneKey, readOf } from "../../../recipes/requests.ts";
 import type { StoreView } from "../../../store/store-view.ts";
+import { readKey } from "../../read-keys.ts";
 
 export const RESTORE_PREFIX = ascii("/quorate/restore/");
 export const PAUSED_KEY = ascii(`${RESTORE_PREFIX}paused`);
@@ -23,7 +23,7 @@ const lastRead = new WeakMap<StoreView, { readonly revision: number; readonly is
 export function areJobsPaused(store: StoreView): boolean {
   const last = lastRead.get(store);
   if (last?.revision === store.revision) return last.isPaused;
-  const isPaused = store.range(readOf(oneKey(PAUSED_KEY))).kvs.length > 0;
+  const isPaused = readKey(store, PAUSED_KEY) !== undefined;
   lastRead.set(store, { revision: store.revision, isPaused });
   return isPaused;
 }
@@ -35,6 +35,6 @@ export function pauseProblem(store: StoreView): string | null {
 
 /** Whether a message was added after the store was restored. Its ID begins with the revision that added it. */
 export function isAddedAfterRestore(store: StoreView, messageId: string): boolean {
-  const [restored] = store.range(readOf(oneKey(RESTORED_REVISION_KEY))).kvs;
+  const restored = readKey(store, RESTORED_REVISION_KEY);
   return restored !== undefined && Number.parseInt(messageId, 10) > Number(restored.value);
 }

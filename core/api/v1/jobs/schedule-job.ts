@@ -11,8 +11,8 @@ import type { Bytes } from "../../../bytes/bytes.ts";
 import { QuorateError, errPermissionDenied } from "../../../errors.ts";
 import type { RecipeContext } from "../../../recipes/client-port.ts";
 import { isName, nameOfKey } from "../../../recipes/names.ts";
-import { itemIn, segmentBefore } from "../../../recipes/queues/queue-keys.ts";
-import { keysUnder, oneKey, readOf } from "../../../recipes/requests.ts";
+import { PART, isDeadKey, isScheduledMessage, itemIn } from "../../../recipes/queues/queue-keys.ts";
+import { keysUnder } from "../../../recipes/requests.ts";
 import {
   type FireOptions,
   type ScheduleState,
@@ -26,9 +26,10 @@ import { isInRange } from "../../../store/mvcc/key-range.ts";
 import type { RevisionRecord } from "../../../store/version-store-port.ts";
 import { isTokenRevoked } from "../../auth/revoked-tokens.ts";
 import { SCHEDULES, couldMisuse } from "../../auth/schedule-author.ts";
+import { hasKeys, readKey } from "../../read-keys.ts";
 import { TOKEN_REVOKED, contextAs } from "./job-context.ts";
 import { LeaderJob, earliest } from "./leader-job.ts";
-import { isDeadLetter, isQueueFull, isScheduledMessage, problemOfRuns, readMaxLength } from "./schedule-state.ts";
+import { isDeadLetter, isQueueFull, problemOfRuns, readMaxLength } from "./schedule-state.ts";
 import { changesAfter } from "../framework/recent-changes.ts";
 import type { V1Services } from "../framework/services.ts";
 
@@ -76,7 +77,7 @@ export class ScheduleJob extends LeaderJob {
       if (isInRange(key, SCHEDULES)) return version > 0 || this.problems.get(nameOfKey("schedules", key)!) !== undefined;
       if (!isInRange(key, QUEUES)) return false;
       if (this.#deadKeys.has(key)) return true;
-      const isSettings = key.endsWith("/cfg");
+      const isSettings = key.endsWith(`/${PART.settings}`);
       if (version > 0 && !isSettings) return false;
       const queue = nameOfKey("queues", key)!;
       if (this.#dueMs !== undefined) return this.#full.has(queue);
@@ -134,7 +135,7 @@ export class ScheduleJob extends LeaderJob {
 
   /** Notes the current queue and problem of a schedule, or that it is deleted. The push job reports the problems of targets. */
   #review(name: string): void {
-    const [kv] = this.#services.member.store.range(readOf(oneKey(scheduleKey(name)))).kvs;
+    const kv = readKey(this.#services.member.store, scheduleKey(name));
     if (kv === undefined) {
       this.#queues.delete(name);
       return this.problems.forget(name);
@@ -198,8 +199,7 @@ export class ScheduleJob extends LeaderJob {
     const changes = keyCount > 0 ? changesAfter(store, SCHEDULES, { after, keyCount }) : undefined;
     if (changes === undefined) {
       for (const { subject } of this.problems.list()) if (subject !== null) this.#review(subject);
-      const newer = readOf(SCHEDULES, { limit: 1, keysOnly: true, skipCount: true, minModRevision: after + 1 });
-      if (store.range(newer).kvs.length > 0) [this.#dueMs, this.#nextAtMs] = [undefined, 0];
+      if (hasKeys(store, SCHEDULES, { minModRevision: after + 1 })) [this.#dueMs, this.#nextAtMs] = [undefined, 0];
       return;
     }
     for (const { type, kv } of changes) {
@@ -234,7 +234,7 @@ export function stopRevokedSchedules(services: V1Services): Promise<void> {
   });
 }
 
-const isDeadRun = (key: Bytes): boolean => isInRange(key, QUEUES) && isScheduledMessage(key) && segmentBefore(key) === "x";
+const isDeadRun = (key: Bytes): boolean => isInRange(key, QUEUES) && isScheduledMessage(key) && isDeadKey(key);
 
 function hasRevokedToken({ member }: V1Services, { token, by }: ScheduleState): boolean {
   return token !== undefined && isTokenRevoked(member.store, token.id, token.kid, token.user ?? by);

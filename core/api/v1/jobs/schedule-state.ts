@@ -1,16 +1,30 @@
 /** Reads the outcomes and problems of schedules from a member's own store, for the job and for the API. Checks no permission of the caller. */
 import type { Bytes } from "../../../bytes/bytes.ts";
-import { isName, segmentOf } from "../../../recipes/names.ts";
+import { isName } from "../../../recipes/names.ts";
 import { targetKeys } from "../../../recipes/push/target-keys.ts";
 import { targetIn } from "../../../recipes/push/target.ts";
-import { PRIORITY_DEFAULT, backoffEnd, itemIn, queueKey, segmentBefore } from "../../../recipes/queues/queue-keys.ts";
+import { pendingRanges } from "../../../recipes/queues/queue-bound.ts";
+import {
+  PRIORITY_DEFAULT,
+  STATE,
+  backoffEnd,
+  deadlineSegment,
+  groupKey,
+  isInFlightKey,
+  itemIn,
+  itemPrefix,
+  queueKey,
+  settingsKey,
+  visiblePrefix,
+} from "../../../recipes/queues/queue-keys.ts";
 import { settingsIn } from "../../../recipes/queues/queue-settings.ts";
 import type { StoredRun } from "../../../recipes/queues/schedule-runs.ts";
 import type { ScheduleState } from "../../../recipes/queues/schedule.ts";
-import { keysUnder, oneKey, readOf } from "../../../recipes/requests.ts";
+import { keysUnder, readOf } from "../../../recipes/requests.ts";
 import type { StoreView } from "../../../store/store-view.ts";
+import { hasKeys, readKey } from "../../read-keys.ts";
 import type { V1Services } from "../framework/services.ts";
-import { targetToJson } from "../operations/queues/target-fields.ts";
+import { diagnoseTarget } from "./push-problems.ts";
 import { pauseProblem } from "./restore-keys.ts";
 
 export const RUN_OUTCOMES = ["queued", "running", "retrying", "finished", "failed", "skipped", "missed", "unknown"] as const;
@@ -30,7 +44,7 @@ function searchQueue(store: StoreView, queue: string): QueueSearch {
   if (searches.get(store)?.revision !== store.revision) searches.set(store, { revision: store.revision, byQueue: new Map() });
   const { byQueue } = searches.get(store)!;
   if (!byQueue.has(queue)) {
-    const pages = ["d/", "f/"].map((state) =>
+    const pages = [STATE.delayed, STATE.inFlight].map((state) =>
       store.range(readOf(keysUnder(queueKey(queue, state)), { limit: SEARCHED_MAX, keysOnly: true, skipCount: true })),
     );
     // An earlier release may have moved a message, so that it is no longer marked as scheduled.
@@ -43,44 +57,36 @@ function searchQueue(store: StoreView, queue: string): QueueSearch {
   return byQueue.get(queue)!;
 }
 
-/** Most keys are ruled out without parsing them. */
-export const isScheduledMessage = (key: Bytes): boolean => key.includes("!0") && itemIn(key)?.scheduledAt !== undefined;
-
-const hasKeyUnder = (store: StoreView, prefix: Bytes): boolean =>
-  store.range(readOf(keysUnder(prefix), { limit: 1, keysOnly: true, skipCount: true })).kvs.length > 0;
+const hasKeyUnder = (store: StoreView, prefix: Bytes): boolean => hasKeys(store, keysUnder(prefix));
 
 export const isDeadLetter = (store: StoreView, queue: string, { id }: StoredRun): boolean =>
-  id !== undefined && hasKeyUnder(store, queueKey(queue, `x/${id}!`));
+  id !== undefined && hasKeyUnder(store, queueKey(queue, STATE.dead + itemPrefix(id)));
 
 /** What has become of a run's message, whether it is pushed or taken. */
 export function readOutcome({ member: { store }, host }: V1Services, queue: string, run: StoredRun): (typeof RUN_OUTCOMES)[number] {
   if (run.outcome !== undefined || run.id === undefined || !isName(queue)) return run.outcome ?? "unknown";
   if (isDeadLetter(store, queue, run)) return "failed";
-  if (hasKeyUnder(store, queueKey(queue, `i/${PRIORITY_DEFAULT}/${run.id}!`))) return "queued";
+  if (hasKeyUnder(store, queueKey(queue, visiblePrefix(PRIORITY_DEFAULT) + itemPrefix(run.id)))) return "queued";
   const { keys, isComplete } = searchQueue(store, queue);
   const key = keys.get(run.id);
   if (key === undefined) return isComplete ? "finished" : "unknown";
-  const isHeld = segmentBefore(key, 2) === "f" && Number(segmentBefore(key)) > host.clockMs();
+  const isHeld = isInFlightKey(key) && Number(deadlineSegment(key)) > host.clockMs();
   return isHeld && !isBackingOff(store, queue, key) ? "running" : "retrying";
 }
 
 /** A message of a group waits for its retry among those in flight. */
 function isBackingOff(store: StoreView, queue: string, key: Bytes): boolean {
   const { group } = itemIn(key)!;
-  return (
-    group !== null &&
-    isName(group) &&
-    store.range(readOf(oneKey(queueKey(queue, `g/${segmentOf(group)}`)))).kvs.some((kv) => backoffEnd(kv) !== undefined)
-  );
+  const kv = group !== null && isName(group) ? readKey(store, groupKey(queue, group)) : undefined;
+  return kv !== undefined && backoffEnd(kv) !== undefined;
 }
 
-export const readMaxLength = (store: StoreView, queue: string): number | null =>
-  settingsIn(store.range(readOf(oneKey(queueKey(queue, "cfg")))).kvs[0]).maxLength;
+export const readMaxLength = (store: StoreView, queue: string): number | null => settingsIn(readKey(store, settingsKey(queue))).maxLength;
 
 export function isQueueFull(store: StoreView, queue: string): boolean {
   const maxLength = readMaxLength(store, queue);
-  const count = (state: string): number => store.range(readOf(keysUnder(queueKey(queue, state)), { countOnly: true })).count;
-  return maxLength !== null && count("i/") + count("d/") + count("f/") >= maxLength;
+  if (maxLength === null) return false;
+  return pendingRanges(queue).reduce((sum, range) => sum + store.range(readOf(range, { countOnly: true })).count, 0) >= maxLength;
 }
 
 /** Why a schedule has stopped, is blocked or has failed, apart from its target; null if it works or is paused. */
@@ -106,6 +112,6 @@ export function problemOfSchedule(services: V1Services, schedule: ScheduleState,
   const problem = pauseProblem(services.member.store) ?? schedule.problem;
   if (problem !== null || paused === true || !isName(queue)) return problem ?? null;
   const target = targetIn(queue, services.member.store.range(readOf(targetKeys(queue))).kvs);
-  const cause = target && targetToJson(services, target).problem;
+  const cause = target && diagnoseTarget(services, target).problem;
   return cause ? `the target of its queue ${queue} has a problem${mayReadTarget() ? `: ${cause}` : ""}` : problemOfRuns(services, schedule);
 }

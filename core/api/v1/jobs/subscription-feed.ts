@@ -25,11 +25,12 @@ import { ROOT } from "../../../store/auth/auth-store.ts";
 import type { Compare, KeyRange, Operation } from "../../../store/command.ts";
 import type { Watcher } from "../../../store/watch/watcher.ts";
 import { AuthorisedMember } from "../../auth/authorised-member.ts";
+import { readKey } from "../../read-keys.ts";
 import { MemberStore } from "../../member-store.ts";
 import type { V1Services } from "../framework/services.ts";
 import { readBacklog } from "./subscription-backlog.ts";
 import { type PendingMessage, bodyOf, groupOf, messagesOf, resetAt } from "./subscription-messages.ts";
-import { keyValueAt, permissionProblem } from "./subscription-state.ts";
+import { permissionProblem } from "./subscription-state.ts";
 
 /** Soft limit of the events that are read at once, and of the messages in a transaction. */
 const BATCH_BYTES = 256 * 1024;
@@ -69,7 +70,7 @@ export class SubscriptionFeed {
     this.#services = services;
     this.subscription = subscription;
     this.#listener = listener;
-    const kv = keyValueAt(services.member.store, cursorKey(subscription.name));
+    const kv = readKey(services.member.store, cursorKey(subscription.name));
     const { problem, ...position } = cursorOf(subscription, kv, checkpoint);
     this.#position = position;
     this.#problem = problem;
@@ -131,7 +132,7 @@ export class SubscriptionFeed {
 
   /** Another leader may have moved the cursor, or a write whose outcome was unknown. */
   #followCursor(): void {
-    const kv = keyValueAt(this.#services.member.store, cursorKey(this.subscription.name));
+    const kv = readKey(this.#services.member.store, cursorKey(this.subscription.name));
     if ((kv?.modRevision ?? 0) === this.#cursorRevision) return;
     this.close();
     const { problem, ...stored } = cursorOf(this.subscription, kv, { revision: 0, behind: new Map() });
@@ -211,7 +212,7 @@ export class SubscriptionFeed {
     const compare = this.#unchanged();
     const recorded = (): undefined => {
       // `putWithin` would try again for ever.
-      const isStale = compare.some(({ key, value }) => (keyValueAt(this.#services.member.store, key)?.modRevision ?? 0) !== value);
+      const isStale = compare.some(({ key, value }) => (readKey(this.#services.member.store, key)?.modRevision ?? 0) !== value);
       if (isStale) throw errConflict("the subscription has changed in the meantime");
     };
     const parts = { compare, record: () => [this.#cursorPut(position, null)], reads: [], recorded };
@@ -264,7 +265,7 @@ export class SubscriptionFeed {
 
   get #isDeclared(): boolean {
     const { name, modRevision } = this.subscription;
-    return keyValueAt(this.#services.member.store, subscriptionKey(name))?.modRevision === modRevision;
+    return readKey(this.#services.member.store, subscriptionKey(name))?.modRevision === modRevision;
   }
 
   #unchanged(): Compare[] {

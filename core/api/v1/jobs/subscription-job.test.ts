@@ -13,7 +13,7 @@ import type { Operation } from "../../../store/command.ts";
 import type { V1Services } from "../framework/services.ts";
 import { contextAs } from "./job-context.ts";
 import { SubscriptionJob } from "./subscription-job.ts";
-import { keyValueAt } from "./subscription-state.ts";
+import { readKey } from "../../read-keys.ts";
 
 const MESSAGES = keysUnder(ascii("/quorate/queues/q/i/"));
 let member: LocalMember;
@@ -76,13 +76,13 @@ describe("SubscriptionJob", () => {
     await declare({ prefix: "a/" });
     await write(...["a/3", "a/1", "a/2"].map((key) => putOp(ascii(key), ascii("v"))));
     await run();
-    expect(keyValueAt(member.store, cursorKey("s"))?.value).toContain("its queue is full");
+    expect(readKey(member.store, cursorKey("s"))?.value).toContain("its queue is full");
     expect(keys()).toEqual(["a/3", "a/1"]);
     await write(deleteOp(MESSAGES));
     restart();
     await untilAsleep();
     expect(keys()).toEqual(["a/2"]);
-    expect(keyValueAt(member.store, cursorKey("s"))?.value).not.toContain("full");
+    expect(readKey(member.store, cursorKey("s"))?.value).not.toContain("full");
   });
 
   test("lost history gives one reset, and later changes follow", async () => {

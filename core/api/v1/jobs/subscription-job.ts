@@ -25,12 +25,13 @@ import { isInRange } from "../../../store/mvcc/key-range.ts";
 import type { RevisionRecord } from "../../../store/version-store-port.ts";
 import { RangeIndex } from "../../../store/watch/range-index.ts";
 import type { Watcher } from "../../../store/watch/watcher.ts";
+import { readKey } from "../../read-keys.ts";
 import type { V1Services } from "../framework/services.ts";
 import { IdleCheckpoint, isCaughtUp } from "./idle-checkpoint.ts";
 import { contextAs } from "./job-context.ts";
 import { LeaderJob, earliest } from "./leader-job.ts";
 import { type FeedStep, SubscriptionFeed } from "./subscription-feed.ts";
-import { feedProblem, keyValueAt, permissionProblem, readCheckpoint } from "./subscription-state.ts";
+import { feedProblem, permissionProblem, readCheckpoint } from "./subscription-state.ts";
 
 /** Delay from a write to the checkpoint that covers it. A Durable Object stays in memory for longer, so its watchers cover the meantime. */
 const CHECKPOINT_MS = 5_000;
@@ -101,7 +102,7 @@ export class SubscriptionJob extends LeaderJob {
 
   override get mayHaveWork(): boolean {
     const { store } = this.#services.member;
-    return this.hasAny && !isCaughtUp(keyValueAt(store, CHECKPOINT_KEY), store.revision);
+    return this.hasAny && !isCaughtUp(readKey(store, CHECKPOINT_KEY), store.revision);
   }
 
   isConcernedBy(record: RevisionRecord): boolean {
@@ -282,7 +283,7 @@ export class SubscriptionJob extends LeaderJob {
   /** All declarations up to the queued revision must be known. */
   async #checkpoint(): Promise<void> {
     const { store } = this.#services.member;
-    const stored = keyValueAt(store, CHECKPOINT_KEY);
+    const stored = readKey(store, CHECKPOINT_KEY);
     const revision = store.queuedRevision ?? store.revision;
     const reached = [...this.#feeds.values()].map((feed) => [feed.subscription.name, feed.reached(revision)] as const);
     const value = utf8Encode(JSON.stringify({ revision, behind: reached.filter(([, own]) => own < revision), coversDead: true }));
@@ -297,7 +298,7 @@ export class SubscriptionJob extends LeaderJob {
     this.#hasOrphans = false;
     for (const { key } of this.#services.member.store.range(readOf(CURSORS, { keysOnly: true })).kvs) {
       const declaration = declarationOfCursor(key);
-      if (this.#feeds.has(declaration) || keyValueAt(this.#services.member.store, declaration) !== undefined) continue;
+      if (this.#feeds.has(declaration) || readKey(this.#services.member.store, declaration) !== undefined) continue;
       await this.#write(txnOf([createdAt(declaration, 0)], [deleteOp(oneKey(key))]));
     }
   }

@@ -1,5 +1,4 @@
 /** Reads the state of subscriptions from a member's own store, for the job and for the API. Checks no permission of the caller. */
-import type { Bytes } from "../../../bytes/bytes.ts";
 import {
   CHECKPOINT_KEY,
   type Checkpoint,
@@ -11,27 +10,24 @@ import {
 } from "../../../recipes/push/subscription.ts";
 import { targetKeys } from "../../../recipes/push/target-keys.ts";
 import { targetIn } from "../../../recipes/push/target.ts";
-import { PRIORITY_DEFAULT, queueKey } from "../../../recipes/queues/queue-keys.ts";
-import { keysUnder, oneKey, readOf } from "../../../recipes/requests.ts";
-import type { KeyRange, KeyValue } from "../../../store/command.ts";
+import { PRIORITY_DEFAULT, queueKey, visiblePrefix } from "../../../recipes/queues/queue-keys.ts";
+import { keysUnder, readOf } from "../../../recipes/requests.ts";
+import type { KeyRange } from "../../../store/command.ts";
 import type { StoreView } from "../../../store/store-view.ts";
 import { Scope } from "../../../tokens/scope.ts";
+import { readKey } from "../../read-keys.ts";
 import type { V1Services } from "../framework/services.ts";
-import { targetToJson } from "../operations/queues/target-fields.ts";
 import { problemOfAuthor } from "./job-context.ts";
+import { diagnoseTarget } from "./push-problems.ts";
 import { pauseProblem } from "./restore-keys.ts";
 
-export function keyValueAt(store: StoreView, key: Bytes): KeyValue | undefined {
-  return store.range(readOf(oneKey(key))).kvs[0];
-}
-
 export function readCheckpoint(store: StoreView): Checkpoint {
-  return checkpointIn(keyValueAt(store, CHECKPOINT_KEY));
+  return checkpointIn(readKey(store, CHECKPOINT_KEY));
 }
 
 /** The permissions that a subscription runs with. @throws QuorateError badField */
 export function needsOf({ source, queue }: Pick<Subscription, "source" | "queue">): { readonly read: KeyRange; readonly write: KeyRange } {
-  return { read: rangeOfSource(source), write: keysUnder(queueKey(queue, `i/${PRIORITY_DEFAULT}/`)) };
+  return { read: rangeOfSource(source), write: keysUnder(queueKey(queue, visiblePrefix(PRIORITY_DEFAULT))) };
 }
 
 /**
@@ -45,7 +41,7 @@ export function problemOfSubscription(services: V1Services, subscription: Subscr
 /** Why a subscription adds no messages; null if it does. */
 export function feedProblem(services: V1Services, subscription: Subscription): string | null {
   const { store } = services.member;
-  const { problem } = cursorOf(subscription, keyValueAt(store, cursorKey(subscription.name)), checkpointIn(undefined));
+  const { problem } = cursorOf(subscription, readKey(store, cursorKey(subscription.name)), checkpointIn(undefined));
   // A full store could not record that it is full.
   const isFull = store.effectiveAlarms().some(({ alarm }) => alarm === "nospace");
   return permissionProblem(services, subscription) ?? (isFull ? "the store is full" : problem);
@@ -53,7 +49,7 @@ export function feedProblem(services: V1Services, subscription: Subscription): s
 
 function targetProblem(services: V1Services, { queue }: Subscription, mayReadTarget: boolean): string | null {
   const target = targetIn(queue, services.member.store.range(readOf(targetKeys(queue))).kvs);
-  const problem = target && targetToJson(services, target).problem;
+  const problem = target && diagnoseTarget(services, target).problem;
   return problem ? `its target has a problem${mayReadTarget ? `: ${problem}` : ""}` : null;
 }
 

@@ -2,9 +2,10 @@
 import { type Bytes, successor } from "../../../bytes/bytes.ts";
 import { QUEUES_PREFIX, targetKey } from "../../../recipes/push/target-keys.ts";
 import { dueIn } from "../../../recipes/queues/queue-due.ts";
-import { queueKey } from "../../../recipes/queues/queue-keys.ts";
+import { STATE, queueKey } from "../../../recipes/queues/queue-keys.ts";
 import { keysUnder, oneKey, readOf } from "../../../recipes/requests.ts";
 import type { KeyRange } from "../../../store/command.ts";
+import { hasKeys } from "../../read-keys.ts";
 import type { V1Services } from "../framework/services.ts";
 
 export const UNDECLARED_JOB = "it is missing, so messages wait: run jobs.sync from a release that defines this job, or delete the queue";
@@ -40,11 +41,11 @@ function* queuesUnder(services: V1Services, prefix: string): Generator<string> {
 }
 
 function isUnattended(services: V1Services, queue: string): boolean {
-  const has = (range: KeyRange): boolean => firstKey(services, range) !== undefined;
-  const expired = dueIn(queue, "f/", services.host);
-  const inFlight = { ...keysUnder(queueKey(queue, "f/")), key: expired.end };
+  const has = (range: KeyRange): boolean => hasKeys(services.member.store, range);
+  const expired = dueIn(queue, STATE.inFlight, services.host);
+  const inFlight = { ...keysUnder(queueKey(queue, STATE.inFlight)), key: expired.end };
   if (has(oneKey(targetKey(queue))) || has(inFlight)) return false;
-  return [keysUnder(queueKey(queue, "i/")), dueIn(queue, "d/", services.host), expired].some(has);
+  return [keysUnder(queueKey(queue, STATE.visible)), dueIn(queue, STATE.delayed, services.host), expired].some(has);
 }
 
 function firstKey({ member }: V1Services, range: KeyRange): Bytes | undefined {

@@ -22,6 +22,7 @@ import { appendOp, deleteOp, isAt, modifiedAt, oneKey, putOp, rangeOp, readOf, r
 import { commit, readKeys } from "../../../recipes/retry.ts";
 import { errForeignValue } from "../../../recipes/stored.ts";
 import type { Operation } from "../../../store/command.ts";
+import { readKey } from "../../read-keys.ts";
 import { nameParam } from "../framework/fields.ts";
 import { LazyList, lazyJson } from "../framework/long-json.ts";
 import type { ApiReply } from "../../http/exchange.ts";
@@ -32,7 +33,7 @@ import { bytesField, bytesOut, bytesToJson } from "../framework/wire.ts";
 import { targetKeys } from "../../../recipes/push/target-keys.ts";
 import { mayRead } from "../../auth/authorised-member.ts";
 import { pauseProblem } from "../jobs/restore-keys.ts";
-import { feedProblem, keyValueAt, needsOf, problemOfSubscription, readCheckpoint } from "../jobs/subscription-state.ts";
+import { feedProblem, needsOf, problemOfSubscription, readCheckpoint } from "../jobs/subscription-state.ts";
 import { authorOfCall, planTargetOf, secretField, targetIn, targetOut, targetToJson } from "./queues/target-fields.ts";
 
 const params = z.object({ name: nameParam });
@@ -79,7 +80,7 @@ function toJson(
   const { store } = services.member;
   const { name, source, queue } = subscription;
   const { by } = subscription.author;
-  const cursor = cursorOf(subscription, keyValueAt(store, cursorKey(name)), checkpoint);
+  const cursor = cursorOf(subscription, readKey(store, cursorKey(name)), checkpoint);
   return {
     name,
     source: source.kind === "prefix" ? { prefix: bytesToJson(source.name as Bytes) } : { [source.kind]: source.name },

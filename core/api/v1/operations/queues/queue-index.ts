@@ -1,7 +1,7 @@
 /** An index by group of the first visible messages of a queue. It covers only as many keys as takes have had to pass. */
 import { type Bytes, successor } from "../../../../bytes/bytes.ts";
 import { isName, segmentOf } from "../../../../recipes/names.ts";
-import { itemIn } from "../../../../recipes/queues/queue-keys.ts";
+import { PART, STATE, itemIn } from "../../../../recipes/queues/queue-keys.ts";
 import type { Candidates } from "../../../../recipes/queues/queue-scan.ts";
 import { keysUnder, oneKey } from "../../../../recipes/requests.ts";
 import type { KeyRange, RangeResult } from "../../../../store/command.ts";
@@ -64,7 +64,9 @@ export class QueueIndex {
       const positions = [...new Set([...this.#ready.first(count + 1), ...heads])].sort();
       this.#isSearching = positions.length < count && more;
       if (!this.#isSearching) {
-        const kvs = positions.slice(0, count).flatMap((one) => this.#read(keysUnder(`${this.#queuePrefix}i/${one}` as Bytes), 1).kvs);
+        const kvs = positions
+          .slice(0, count)
+          .flatMap((one) => this.#read(keysUnder(`${this.#queuePrefix}${STATE.visible}${one}` as Bytes), 1).kvs);
         return { kvs, more: more || positions.length > count, blocked: this.#blocked };
       }
       if (limit >= 2 * PAGE_KEYS) return undefined;
@@ -79,7 +81,7 @@ export class QueueIndex {
   updateMessage(key: Bytes, exists: boolean): void {
     const item = key >= this.#range.key && key < this.#cursor ? itemIn(key) : undefined;
     if (item === undefined) return;
-    const position = toPosition(key.slice(`${this.#queuePrefix}i/`.length));
+    const position = toPosition(key.slice(`${this.#queuePrefix}${STATE.visible}`.length));
     const update = (set: PositionSet): void => (exists ? set.add(position) : set.delete(position));
     if (item.group === null) return update(this.#ready);
     const group = this.#groups.get(item.group) ?? this.#addGroup(item.group);
@@ -95,7 +97,7 @@ export class QueueIndex {
 
   #addGroup(name: string): Group {
     // A hand-written message with an invalid group can never be claimed.
-    const isBusy = !isName(name) || this.#read(oneKey(`${this.#queuePrefix}g/${segmentOf(name)}` as Bytes), 1).kvs.length > 0;
+    const isBusy = !isName(name) || this.#read(oneKey(`${this.#queuePrefix}${PART.groups}${segmentOf(name)}` as Bytes), 1).kvs.length > 0;
     const group = { messages: new PositionSet(), isBusy };
     this.#groups.set(name, group);
     return group;

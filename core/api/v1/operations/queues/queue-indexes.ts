@@ -8,6 +8,7 @@
 import type { Bytes } from "../../../../bytes/bytes.ts";
 import { nameOfSegment } from "../../../../recipes/names.ts";
 import { QUEUES_PREFIX } from "../../../../recipes/push/target-keys.ts";
+import { PART } from "../../../../recipes/queues/queue-keys.ts";
 import type { CandidateFinder, CandidateQuery, Candidates, FoundCandidates } from "../../../../recipes/queues/queue-scan.ts";
 import { keysUnder, readOf } from "../../../../recipes/requests.ts";
 import type { StoreView } from "../../../../store/store-view.ts";
@@ -96,7 +97,7 @@ export class QueueIndexes implements CandidateFinder {
     const queuePrefix = key.slice(0, key.indexOf("/", QUEUES_PREFIX.length) + 1);
     const indexes = this.#queues.get(queuePrefix);
     if (indexes === undefined) return;
-    const groups = `${queuePrefix}g/`;
+    const groups = `${queuePrefix}${PART.groups}`;
     for (const index of indexes.values()) {
       if (key.startsWith(groups)) index.updateGroup(nameOfSegment(key.slice(groups.length)), type === "put");
       else index.updateMessage(key, type === "put");

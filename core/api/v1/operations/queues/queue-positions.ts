@@ -1,9 +1,9 @@
 /** A sorted set of visible messages that needs about 8 bytes for each, because a backlog can have millions. */
 
-/** The start of a key after `i/`, if the store has numbered the message: priority, revision, and position in the revision. */
+/** The start of a key after its state, if the store has numbered the message: priority, revision, and position in the revision. */
 const NUMBERED = /^(\d)\/0{10}(\d{10})(?:\.(?!0000)(\d{4}))?!/;
 
-/** Returns the position of a message: a prefix that identifies its key and sorts like it. @param rest its key after `i/` */
+/** Returns the position of a message: a prefix that identifies its key and sorts like it. @param rest its key after its state */
 export function toPosition(rest: string): string {
   return NUMBERED.exec(rest)?.[0] ?? rest;
 }

@@ -9,7 +9,7 @@ import { errResultNotKept } from "../../../../errors.ts";
 import type { RecipeContext } from "../../../../recipes/client-port.ts";
 import { messageOf } from "../../../../recipes/queues/queue-claim.ts";
 import { receiptIn } from "../../../../recipes/queues/queue-flight.ts";
-import { heldIn, itemIn, queueKey } from "../../../../recipes/queues/queue-keys.ts";
+import { heldIn, itemIn, queueKey, visiblePrefix } from "../../../../recipes/queues/queue-keys.ts";
 import type { Message, TakenMessages } from "../../../../recipes/queues/queue-take.ts";
 import { RECORDED_BYTES_MAX, type TakeNote } from "../../../../recipes/queues/queue-taker.ts";
 import { isCompacted, readKeys } from "../../../../recipes/retry.ts";
@@ -119,7 +119,7 @@ async function bodyOf(
   { id, priority, receipt }: Omit<Message, "body">,
 ): Promise<Bytes | undefined> {
   if (receipt === null) {
-    const { kvs } = await readKeys(context, readOf(keysUnder(queueKey(name, `i/${priority}/${id}`)), { revision }));
+    const { kvs } = await readKeys(context, readOf(keysUnder(queueKey(name, visiblePrefix(priority) + id)), { revision }));
     return kvs.find(({ key }) => itemIn(key)?.id === id)?.value;
   }
   const flight = receiptIn(name, receipt);

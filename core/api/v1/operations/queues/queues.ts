@@ -9,8 +9,8 @@ import {
   rejectMessage,
   returnUndelivered,
 } from "../../../../recipes/queues/queue-flight.ts";
-import { deleteDead, purgeMessages } from "../../../../recipes/queues/queue-cancel.ts";
-import { queueKey } from "../../../../recipes/queues/queue-keys.ts";
+import { cancelDelayed, deleteDead, purgeMessages } from "../../../../recipes/queues/queue-cancel.ts";
+import { STATE, queueKey } from "../../../../recipes/queues/queue-keys.ts";
 import { setQueue, withDefaults } from "../../../../recipes/queues/queue-settings.ts";
 import {
   type Peeked,
@@ -388,7 +388,7 @@ const countOut = z.object({ count: z.int() });
 
 /** @returns the number of messages. A retry counts those that were dead at the first delivery */
 function redrive({ params: { name, id }, store, context, once, signal }: Call<{ name: string; id?: string }>): Promise<number> {
-  const asOf = once && (async () => (await recordStart(store, once, queueKey(name, "x/"))).revision);
+  const asOf = once && (async () => (await recordStart(store, once, queueKey(name, STATE.dead))).revision);
   return redriveDead(context, name, { id, asOf, signal });
 }
 
@@ -476,6 +476,18 @@ const gateIn = z.discriminatedUnion("kind", [
 ]);
 const gateOut = z.looseObject({ kind: z.enum(["manual", "size", "has", "members"]), open: z.boolean(), mode: z.enum(["latch", "cycle"]) });
 
+const cancel = operation("DELETE", `${PATH}/delayed/{id}`, () => ({
+  tag: "queues",
+  summary: "Cancels a message that is delayed or waits for a retry. Returns 404 if there is no such message.",
+  params: z.object({ name: nameParam, id: z.string().min(1).describe("ID of the message.") }),
+  replies: { 204: { description: "The message is deleted." } },
+  replay: () => empty(204),
+  handle: async ({ params: { name, id }, context, signal }) => {
+    if (!(await cancelDelayed(context, name, id, { signal }))) throw errAbsent(`the delayed message ${JSON.stringify(id)}`, { name, id });
+    return empty(204);
+  },
+}));
+
 const readCondition = operation("GET", `${PATH}/condition`, () => ({
   tag: "queues",
   summary: "Returns the condition of a queue, and whether it is met.",
@@ -529,6 +541,7 @@ export const queueOperations = [
   purge,
   removeDead,
   purgeAll,
+  cancel,
   readCondition,
   setCondition,
   removeCondition,

@@ -16,12 +16,13 @@ import {
 } from "../../../../recipes/queues/schedule.ts";
 import { declaredAt } from "../../../../recipes/declare.ts";
 import { prefixOf } from "../../../../recipes/names.ts";
-import { keysUnder, oneKey, putOp, rangeOp, readOf, txnOf } from "../../../../recipes/requests.ts";
+import { keysUnder, putOp, rangeOp, readOf, txnOf } from "../../../../recipes/requests.ts";
 import { targetKeys } from "../../../../recipes/push/target-keys.ts";
 import { commit } from "../../../../recipes/retry.ts";
 import { ROOT } from "../../../../store/auth/auth-store.ts";
 import { objectIn } from "../../../../recipes/stored.ts";
 import type { StoreView } from "../../../../store/store-view.ts";
+import { readKey } from "../../../read-keys.ts";
 import { idempotencyKey } from "../../framework/conditions.ts";
 import { durationField, nameParam } from "../../framework/fields.ts";
 import type { Caller } from "../../../auth/caller.ts";
@@ -117,7 +118,7 @@ function mayReadTarget(store: StoreView, queue: string): boolean {
 /** For runs of earlier releases, which stored none. A run writes the next time, so the last change was a run if one was due before it. */
 function lastRunOf(store: StoreView, { name, modRevision, problem, paused, nextAtMs }: ScheduleState): number | null {
   if (problem !== null || paused || modRevision - 1 < Math.max(1, store.compactedRevision)) return null;
-  const [before] = store.range(readOf(oneKey(scheduleKey(name)), { revision: modRevision - 1 })).kvs;
+  const before = readKey(store, scheduleKey(name), { revision: modRevision - 1 });
   const previous = before && objectIn(before.value);
   const due = previous?.["paused"] === true ? undefined : previous?.["nextAtMs"];
   const { time } = store.origin(modRevision);

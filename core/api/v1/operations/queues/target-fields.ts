@@ -7,16 +7,15 @@ import { secretsKey } from "../../../../recipes/push/target-keys.ts";
 import { type TargetSettings, checkedSettings } from "../../../../recipes/push/target-settings.ts";
 import { type TargetPlan, type TargetSecrets, type TargetState, planTarget, secretsIn } from "../../../../recipes/push/target.ts";
 import { servicePrefix } from "../../../../recipes/registry/services.ts";
-import { keysUnder, oneKey, readOf } from "../../../../recipes/requests.ts";
+import { keysUnder } from "../../../../recipes/requests.ts";
 import type { StoreView } from "../../../../store/store-view.ts";
 import { accessProbe } from "../../../auth/previous-values.ts";
 import { authorOf } from "../../../auth/schedule-author.ts";
+import { readKey } from "../../../read-keys.ts";
 import { contentTypeField, durationField, nameParam } from "../../framework/fields.ts";
 import type { Call } from "../../framework/operation.ts";
 import type { V1Services } from "../../framework/services.ts";
-import { persistentFailure, readHealth } from "../../jobs/push-health.ts";
-import { problemOfRights, refusalOf } from "../../jobs/push-problems.ts";
-import { pauseProblem } from "../../jobs/restore-keys.ts";
+import { diagnoseTarget, refusalOf } from "../../jobs/push-problems.ts";
 
 const DEFAULTS = { timeoutMs: 30_000, concurrency: 10, minMs: 1_000, maxMs: 3_600_000 };
 
@@ -75,20 +74,15 @@ export const targetOut = z.object({
 /** @param viewer the store with the caller's permissions. Without it, the query is redacted */
 export function targetToJson(services: V1Services, target: TargetState, viewer?: StoreView): z.infer<typeof targetOut> {
   const { queue, settings, paused, lastError, author, revision } = target;
-  const stopped =
-    pauseProblem(services.member.store) ?? target.problem ?? problemOfRights(services, target) ?? refusalOf(services, settings);
-  const health = stopped === undefined && !paused ? readHealth(services.member.store, queue) : {};
-  const failure = persistentFailure(health);
-  const failingSince = failure === null ? undefined : health.failing?.sinceMs;
   const secrets = viewer && readableSecrets(viewer, queue);
   const shown = secrets === undefined ? redacted(settings) : withQuery(settings, secrets.access?.query);
-  return { queue, ...shown, paused, lastError, problem: stopped ?? failure, failingSince, by: author.by, revision };
+  return { queue, ...shown, paused, lastError, ...diagnoseTarget(services, target), by: author.by, revision };
 }
 
 /** The secrets of a target; undefined unless the caller manages its queue. */
 export function readableSecrets(viewer: StoreView, queue: string): TargetSecrets | undefined {
   try {
-    return secretsIn(viewer.range(readOf(oneKey(secretsKey(queue)))).kvs[0]);
+    return secretsIn(readKey(viewer, secretsKey(queue)));
   } catch (error) {
     if (!isReason(error, "permissionDenied")) throw error;
     return undefined;

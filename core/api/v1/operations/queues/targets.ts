@@ -1,17 +1,17 @@
 /** Operations for the push targets of queues: see core/recipes/push/target.ts. No record of a request contains a secret. */
 import * as z from "zod";
-import { ascii, successor } from "../../../../bytes/bytes.ts";
+import { ascii } from "../../../../bytes/bytes.ts";
 import { errAbsent, errBadField, isReason } from "../../../../errors.ts";
 import { Signer } from "../../../../recipes/push/signature.ts";
 import { SECRETS, queueOfSecrets, targetKeys } from "../../../../recipes/push/target-keys.ts";
 import { KEEP_MS, readSecret, readTarget, removingTarget, rotateSecret, setPaused } from "../../../../recipes/push/target.ts";
 import { type TargetState, targetIn as storedTarget } from "../../../../recipes/push/target.ts";
-import { cancelDelayed } from "../../../../recipes/queues/queue-cancel.ts";
 import { listServices } from "../../../../recipes/registry/services.ts";
 import { readOf, recordOps, txnOf } from "../../../../recipes/requests.ts";
 import { afterWrite, commit } from "../../../../recipes/retry.ts";
 import type { StoreView } from "../../../../store/store-view.ts";
 import type { ApiReply } from "../../../http/exchange.ts";
+import { scanKeys } from "../../../read-keys.ts";
 import { durationField, nameParam } from "../../framework/fields.ts";
 import { type Call, operation } from "../../framework/operation.ts";
 import { empty, json } from "../../framework/reply.ts";
@@ -132,13 +132,11 @@ const list = operation("GET", "/v1/targets", () => ({
   handle: async ({ context, member, services, signal }) => {
     await commit(context, txnOf([], []), { signal }); // requires a user, and waits until the member is up to date
     const targets: z.infer<typeof targetOut>[] = [];
-    for (let rest = SECRETS; ; await services.scheduler.pause()) {
-      const { kvs, more } = services.member.store.range(readOf(rest, { limit: LIST_PAGE_KEYS, keysOnly: true, skipCount: true }));
+    for await (const { kvs } of scanKeys(services, SECRETS, { limit: LIST_PAGE_KEYS, keysOnly: true })) {
       const found = kvs.flatMap(({ key }) => queueOfSecrets(key) ?? []).flatMap((queue) => readableTarget(member.store, queue) ?? []);
       targets.push(...found.map((target) => targetToJson(services, target, member.store)));
-      if (!more) return json(200, targets);
-      rest = { ...rest, key: successor(kvs.at(-1)!.key) };
     }
+    return json(200, targets);
   },
 }));
 
@@ -214,16 +212,4 @@ const rotate = operation("POST", `${PATH}/rotate`, () => ({
   },
 }));
 
-const cancel = operation("DELETE", "/v1/queues/{name}/delayed/{id}", () => ({
-  tag: "queues",
-  summary: "Cancels a message that is delayed or waits for a retry. Returns 404 if there is no such message.",
-  params: z.object({ name: nameParam, id: z.string().min(1).describe("ID of the message.") }),
-  replies: { 204: { description: "The message is deleted." } },
-  replay: () => empty(204),
-  handle: async ({ params: { name, id }, context, signal }) => {
-    if (!(await cancelDelayed(context, name, id, { signal }))) throw errAbsent(`the delayed message ${JSON.stringify(id)}`, { name, id });
-    return empty(204);
-  },
-}));
-
-export const targetOperations = [cancel, put, read, attempts, check, list, remove, pause, resume, secret, rotate] as const;
+export const targetOperations = [put, read, attempts, check, list, remove, pause, resume, secret, rotate] as const;

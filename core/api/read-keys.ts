@@ -1,0 +1,31 @@
+/** Reads of a member's own store. They wait for no read barrier, so they can be behind the leader. */
+import { type Bytes, successor } from "../bytes/bytes.ts";
+import { oneKey, readOf } from "../recipes/requests.ts";
+import type { KeyRange, KeyValue, RangeRequest } from "../store/command.ts";
+import type { StoreView } from "../store/store-view.ts";
+
+type Readable = Pick<StoreView, "range">;
+
+/** Returns undefined if the key does not exist. */
+export function readKey(store: Readable, key: Bytes, options?: Partial<RangeRequest>): KeyValue | undefined {
+  return store.range(readOf(oneKey(key), options)).kvs[0];
+}
+
+/** Whether a range has a key that passes the filter. Loads no value, and does not count. */
+export function hasKeys(store: Readable, { key, end }: KeyRange, filter?: Partial<RangeRequest>): boolean {
+  return store.range(readOf({ key, end }, { limit: 1, keysOnly: true, skipCount: true, ...filter })).kvs.length > 0;
+}
+
+/** Reads a range in pages of `limit` keys, and yields to the event loop between them. Each page is of the revision that is current then. */
+export async function* scanKeys(
+  { member, scheduler }: { readonly member: { readonly store: Readable }; readonly scheduler: { pause(): Promise<void> } },
+  range: KeyRange,
+  options: { readonly limit: number; readonly keysOnly?: boolean },
+): AsyncGenerator<ReturnType<Readable["range"]>, undefined> {
+  for (let rest = range; ; await scheduler.pause()) {
+    const page = member.store.range(readOf(rest, { ...options, skipCount: true }));
+    yield page;
+    if (!page.more) return;
+    rest = { ...rest, key: successor(page.kvs.at(-1)!.key) };
+  }
+}
