@@ -201,3 +201,11 @@ test("both are quiet on a healthy cluster", async () => {
   await expect.poll(() => doctor(url), POLL).toMatchObject({ code: 0, stdout });
   await expectOverview(url, /^\s*No problems with/);
 });
+
+test("a mistyped namespace is not reported as healthy", async () => {
+  const url = await withShop();
+  const [right, mistyped] = await Promise.all([doctor(`${url}/ns/shop`), doctor(`${url}/ns/shpo`)]);
+  expect(right).toMatchObject({ code: 0, stdout: expect.not.stringContaining("does not exist") });
+  expect(mistyped.stdout).toMatch(/^warning namespace shpo: does not exist.*quorate namespace list/m);
+  expect(mistyped.stdout).not.toContain("Nothing is wrong");
+});

@@ -2,9 +2,9 @@
 import type { ListedNamespace } from "../../../core/api/admin/namespace-admin.ts";
 import { isQuorateError } from "../../../core/errors.ts";
 import { humanBytes } from "../../snapshot/status.ts";
-import type { Cluster, Header } from "../connection/cluster.ts";
-import { callEach } from "../connection/each-endpoint.ts";
-import { listNamespaces, namespaceEndpoint } from "../connection/namespaces.ts";
+import type { Cluster, Header, StatusReply } from "../connection/cluster.ts";
+import { type EndpointResult, callEach } from "../connection/each-endpoint.ts";
+import { listNamespaces, namespaceEndpoint, namespaceIn } from "../connection/namespaces.ts";
 import type { Finding } from "./finding.ts";
 import { metricsAt } from "./metrics.ts";
 
@@ -69,6 +69,13 @@ export function namespaceQuotas(survey: Survey): Finding[] {
   });
   if (full.length > 0 || namespaces.length === 0 || namespaceAlarms(survey).length > 0) return full;
   return [{ what: "namespaces", state: "ok", found: `${counted(namespaces.length)}, none with an alarm or near its quota` }];
+}
+
+/** Warns of endpoints whose namespace may be mistyped. One that does not exist responds like a healthy store at its first revision. */
+export function unusedNamespaces(statuses: readonly EndpointResult<StatusReply>[]): Finding[] {
+  const names = statuses.flatMap((one) => ("reply" in one && one.reply.header?.revision === "1" ? (namespaceIn(one.endpoint) ?? []) : []));
+  const found = "does not exist, or has never had a key. Compare the name in --endpoints with quorate namespace list";
+  return [...new Set(names)].map((name) => ({ what: `namespace ${name}`, state: "warning", found }));
 }
 
 /** The reply to `maintenance/hashkv`. */

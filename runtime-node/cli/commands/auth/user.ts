@@ -104,7 +104,11 @@ function list(): Command {
 }
 
 function remove(): Command {
-  return onCluster(newCommand("delete", "delete a user").argument("<name>", USER), async ({ cluster, print }, [name]) => {
+  const command = newCommand("delete", "delete a user").argument("<name>", USER);
+  command.withNotes(`
+This revokes all tokens that the user has or has issued, including those of apps. To keep such an app running, first have another
+administrator run \`quorate app rotate\`, deploy the new token, and sync the app's jobs with it.`);
+  return onCluster(command, async ({ cluster, print }, [name]) => {
     print.show(changed(await cluster.call<Reply>("auth/user/delete", { name }), `User ${name} deleted`));
   });
 }

@@ -15,7 +15,7 @@ import type { Finding } from "../../doctor/finding.ts";
 import { judgeHistory } from "../../doctor/history.ts";
 import { metricsAt } from "../../doctor/metrics.ts";
 import { endpointFindings, missingReports, viewsOf } from "../../doctor/members.ts";
-import { namespaceAlarms, namespaceQuotas, surveyNamespaces } from "../../doctor/namespaces.ts";
+import { namespaceAlarms, namespaceQuotas, surveyNamespaces, unusedNamespaces } from "../../doctor/namespaces.ts";
 import { readTlsFiles } from "../../../tls/tls-files.ts";
 import { newCommand, onCluster, type Run } from "../../client-command.ts";
 import { certificateLines, diagnose, expiryOf, farClockLines, uncheckedLines, withVerdict } from "../../../../client/diagnosis.ts";
@@ -110,6 +110,7 @@ async function checkCluster({ cluster, settings }: Run, early: boolean): Promise
     ...found,
     ...namespaceAlarms(survey, reported),
     ...namespaceQuotas(survey),
+    ...unusedNamespaces(views.statuses),
     ...[judgeHistory(metrics), judgeBackups(metrics, Date.now()), clock].filter((one) => one !== undefined),
     ...addresses,
   ];
