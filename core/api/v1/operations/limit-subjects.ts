@@ -51,7 +51,7 @@ const reset = operation("DELETE", PATH, () => ({
   replay: () => empty(204),
   handle: async (call) => {
     const { name, subject } = call.params;
-    // The keys alone would allow it to a token for `take`, which writes the subject's key.
+    // A token for `take` also writes the subject's key, but must not reset it.
     if (!(await manages(call, prefixOf("limits", name)))) throw errPermissionDenied();
     await resetLimit(call.context, name, subject, { signal: call.signal });
     return empty(204);
