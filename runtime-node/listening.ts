@@ -15,6 +15,7 @@ import { throttleLog, throttleRefusals } from "./observability/log-throttle.ts";
 import type { MemberApp } from "./member-app.ts";
 import type { LocalMember } from "./open-member.ts";
 import { clock, every } from "./timing.ts";
+import { refuseNamespaceCall } from "./namespaces.ts";
 
 export interface Listeners {
   readonly http: readonly HttpListener[];
@@ -105,7 +106,7 @@ function grpcServer(
     keepAlive: keepAliveTimes(settings),
     certificateNameOf: (socket) => tls?.certificateNameOf(socket),
     refusePage: (request) => served.access.refusePage(request),
-    storeOf: (head) => namespaces?.ofCall(head),
+    storeOf: (head) => (namespaces === undefined ? refuseNamespaceCall(head) : namespaces.ofCall(head)),
     onOther: answerHttp2({ pipeline, buffers, tls }),
     isEndless: ({ method, path }) => pipeline.peek(method, path)?.kind === "stream",
     bodyMs: LISTENER_TIMES.body,

@@ -269,7 +269,19 @@ test("survives a restart, and is not served without the setting", async () => {
   url = without.urls[0]!;
   const off = { status: 404, text: expect.stringContaining("start it with --namespaces") };
   for (const path of ["/v1/txn", "/v3/kv/range", "/health"]) expect(await send("POST", `/ns/kept${path}`, "{}")).toMatchObject(off);
-  expect(await statusOf("GET", "/v1/kv/k", undefined, { "quorate-namespace": "kept" })).toBe(404);
+  expect.soft(await send("PUT", "/v1/kv/k", "lost", { "quorate-namespace": "kept" })).toMatchObject(off);
+  expect(await statusOf("GET", "/health", undefined, { "quorate-namespace": "default" })).toBe(200);
+  const client = new GrpcClient(url);
+  const range = (name: string) =>
+    client.ask(
+      "/etcdserverpb.KV/Range",
+      { request: RANGE_REQUEST, reply: RANGE_RESPONSE },
+      { key: ascii("k") },
+      { "quorate-namespace": name },
+    );
+  await expect(range("kept")).rejects.toThrow("start it with --namespaces");
+  expect((await range("default")).kvs).toEqual([]);
+  client.close();
   await without.close();
   server = await start({ namespaces: "kept" });
   url = server.urls[0]!;

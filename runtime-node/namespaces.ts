@@ -1,5 +1,11 @@
-/** Builds the APIs of a namespace on its first request, and ends them when it is deleted. Only used with `--namespaces`. */
-import { DEFAULT_NAMESPACE, NAMESPACE_HEADER, type NamespaceRules, chooseNamespace } from "../core/api/http/choose-namespace.ts";
+/** Builds the APIs of a namespace on its first request, and ends them when it is deleted. */
+import {
+  DEFAULT_NAMESPACE,
+  NAMESPACE_HEADER,
+  type NamespaceRules,
+  chooseNamespace,
+  namespacesOffMessage,
+} from "../core/api/http/choose-namespace.ts";
 import type { OpenRequests } from "../core/api/http/open-requests.ts";
 import type { HttpStore } from "../core/api/http/pipeline.ts";
 import type { GrpcNamespace } from "../adapters/grpc/grpc-server.ts";
@@ -40,6 +46,12 @@ export interface ServedNamespacesOptions {
   readonly rules: NamespaceRules;
   readonly open: (name: string) => OpenNamespace;
   readonly monotonicMs: () => number;
+}
+
+/** Replaces `ServedNamespaces.ofCall` on a member without `--namespaces`. @returns undefined for the default store */
+export function refuseNamespaceCall(head: { get(name: string): string | undefined }): QuorateError | undefined {
+  if ((head.get(NAMESPACE_HEADER) || DEFAULT_NAMESPACE) === DEFAULT_NAMESPACE) return undefined;
+  return new QuorateError("notFound", "badField", namespacesOffMessage("--namespaces"));
 }
 
 export class ServedNamespaces {

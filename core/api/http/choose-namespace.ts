@@ -12,6 +12,9 @@ const NAME = /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/;
 /** Whether a text can be the name of a namespace. */
 export const isNamespaceName = (text: string): boolean => NAME.test(text);
 
+/** Why a member that serves no namespaces refuses a request for one. */
+export const namespacesOffMessage = (setting: string): string => `this member serves no namespaces: start it with ${setting}`;
+
 /** Which namespaces there are, and how they are addressed. */
 export interface NamespaceRules {
   /** Suffix with a leading dot. null: host names do not select a namespace. */

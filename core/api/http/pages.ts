@@ -6,6 +6,7 @@ import { type Bytes, EMPTY, ascii } from "../../bytes/bytes.ts";
 import { CODES, type QuorateError } from "../../errors.ts";
 import { statusOf } from "./error-table.ts";
 import type { ApiReply } from "./exchange.ts";
+import { namespacesOffMessage } from "./choose-namespace.ts";
 import { faultProblem, problemReply } from "./problem.ts";
 
 const PLAIN = Object.freeze({ "content-type": "text/plain; charset=utf-8", "x-content-type-options": "nosniff" });
@@ -104,7 +105,7 @@ export function namespacesOffReply(path: string, setting: string): ApiReply {
     status: 404,
     code: 5,
     reason: "badField",
-    message: `this member serves no namespaces: start it with ${setting}`,
+    message: namespacesOffMessage(setting),
   });
 }
 

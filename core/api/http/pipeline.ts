@@ -138,7 +138,8 @@ export class Pipeline {
     const { store, namespaces, namespacesSetting } = this.#options;
     if (namespaces === undefined) {
       const path = withoutNamespace(fullPath);
-      return path === fullPath || namespacesSetting === undefined ? store : namespacesOffReply(path, namespacesSetting);
+      const isDefault = path === fullPath && (exchange.header(NAMESPACE_HEADER) || DEFAULT_NAMESPACE) === DEFAULT_NAMESPACE;
+      return isDefault || namespacesSetting === undefined ? store : namespacesOffReply(path, namespacesSetting);
     }
     const from = { header: exchange.header(NAMESPACE_HEADER) ?? null, host: exchange.header("host") ?? "" };
     const chosen = chooseNamespace(fullPath, from, namespaces.rules);
