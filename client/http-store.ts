@@ -274,9 +274,9 @@ export function httpStore({
         callFor: (startRevision, form) => wire.watch({ ...request, startRevision }, form),
         open: async (endpoint, call, form, signal) => {
           if (form !== "socket") {
-            const { body } = await send(endpoint, call, signal);
+            const { body, headers, status } = await send(endpoint, call, signal);
             used = latest;
-            return body;
+            return (status !== 204 && body) || Number(headers.get("quorate-revision"));
           }
           const secret = await unlessAborted(currentToken(), signal);
           return socketBody!(endpoint.url + call.path + (secret && `&token=${encodeURIComponent(secret)}`), signal);

@@ -9,8 +9,8 @@ import type { WatchCall, WatchForm } from "./wire.ts";
 const SILENCE_MS = 6_000;
 /** The same for a stream from an earlier release, which has a comment every 15 s. */
 const UNCONFIRMED_SILENCE_MS = 50_000;
-/** Heartbeat interval of a stream, and duration of a poll. */
-const WAIT = { stream: "2s", poll: "4s", socket: undefined } as const;
+/** Heartbeat interval of a stream, and duration of a poll. For a socket, any value requests `progress` events. */
+const WAIT = { stream: "2s", poll: "4s", socket: "2s" } as const;
 
 /** Each kind of data has fields of its own. */
 interface WatchData {
@@ -30,7 +30,7 @@ export function watchCall<Problem>(request: WatchRequest, form: WatchForm, error
     headers: form === "stream" ? { accept: "text/event-stream" } : {},
     silenceMs: form === "stream" ? UNCONFIRMED_SILENCE_MS : SILENCE_MS,
     // A line is `data: {…}` of server-sent events, `{"event": …, "data": {…}}` of a WebSocket, or the response to a poll.
-    // A comment of a stream can have a batch without events, which advances the revision.
+    // A comment of a stream or a `progress` event can have a batch without events, which advances the revision.
     read: (line: string) => {
       const at = line.indexOf("{");
       if (at < 0) return undefined;

@@ -34,8 +34,8 @@ export interface Watched {
   forms(): readonly WatchForm[];
   /** How to watch from this revision on. */
   callFor(startRevision: number, form: WatchForm): WatchCall;
-  /** @returns null: a poll ended without changes @throws QuorateError if the store rejects it */
-  open(endpoint: Endpoint, call: WatchCall, form: WatchForm, signal: AbortSignal): Promise<ReadableStream<Uint8Array> | null>;
+  /** @returns for a poll without changes, the revision that it has reached, or 0 @throws QuorateError if the store rejects it */
+  open(endpoint: Endpoint, call: WatchCall, form: WatchForm, signal: AbortSignal): Promise<ReadableStream<Uint8Array> | number>;
   /** Whether the next request has a new token, which may help after this error. An etcd refuses a token only in the stream. */
   renews(error: QuorateError): boolean;
 }
@@ -109,8 +109,10 @@ export function watchIterator(
           // The response may be the first to say that the store prefers a WebSocket.
           if (form === "stream" && forms()[0] !== all[0]) continue;
           if (form === "poll" && ++polls % POLLS_MAX === 0) skipped = 0;
-          hasReceived = body === null;
-          const lines = body && linesOf(body, inTime);
+          const isEmpty = typeof body === "number";
+          hasReceived = isEmpty;
+          if (isEmpty && body >= next) next = body + 1;
+          const lines = isEmpty ? null : linesOf(body, inTime);
           while (lines !== null) {
             const line = await lines.next();
             if (line.done) break;

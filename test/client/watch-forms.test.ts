@@ -131,7 +131,7 @@ describe.skipIf(workerd === undefined)("a Durable Object (skipped if workerd is 
     const following = new AbortController();
     const done = follow(q.keys("s/"), seen, following.signal);
     await untilSeen(seen, "0");
-    expect(opened).toEqual([expect.stringMatching(/^ws:.*\/ns\/sockets\/v1\/watch\?prefix=s%2F&after=1$/)]);
+    expect(opened).toEqual([expect.stringMatching(/^ws:.*\/ns\/sockets\/v1\/watch\?prefix=s%2F&after=1&wait=2s$/)]);
     await q.kv.put("s/k", "1");
     await server.kill("SIGKILL");
     server = await startQuorateWorker({ directory: server.dataDir, port: server.port });

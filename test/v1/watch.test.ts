@@ -92,7 +92,7 @@ describe("long polls", () => {
     const [came] = await Promise.all([ask("GET", `/v1/watch?prefix=poll/&after=${before}&wait=30s`), put("poll/b", "2")]);
     expect(came.json).toMatchObject({ events: [{ key: "poll/b" }], revision: before + 1 });
     const none = await ask("GET", `/v1/watch?key=poll/none&wait=10ms&after=${before}`);
-    expect([none.status, none.headers.get("quorate-revision")]).toEqual([204, String(before)]);
+    expect([none.status, none.headers.get("quorate-revision")]).toEqual([204, String(before + 1)]);
   });
 });
 
@@ -111,7 +111,8 @@ function connect(path: string, headers: Readonly<Record<string, string>> = {}): 
   const messages: (Received & { id: string })[] = [];
   let wake = (): void => {};
   socket.on("message", (data: Buffer) => {
-    messages.push(JSON.parse(data.toString("utf8")) as Received & { id: string });
+    const text = data.toString("utf8");
+    messages.push((text === "pong" ? { event: text } : JSON.parse(text)) as Received & { id: string });
     wake();
   });
   const closed = new Promise<number>((resolve) => socket.on("close", resolve));
@@ -132,6 +133,16 @@ function connect(path: string, headers: Readonly<Record<string, string>> = {}): 
 }
 
 describe("a WebSocket", () => {
+  test("reports the progress of a quiet watch only with `wait`", async () => {
+    const [waiting, plain] = [await connect("/v1/watch?key=quiet&wait=2s"), await connect("/v1/watch?key=quiet")];
+    for (const one of [waiting, plain]) await one.next();
+    const revision = Math.max(...(await Promise.all(Array.from({ length: 100 }, () => put("busy", "1")))));
+    for (const one of [waiting, plain]) one.send("ping");
+    expect(await waiting.next()).toEqual({ id: "", event: "progress", data: { events: [], revision } });
+    expect(await plain.next()).toEqual({ event: "pong" });
+    for (const one of [waiting, plain]) one.socket.close();
+  });
+
   test("is closed with the code for a message that is too large, and other requests are served", async () => {
     for (const bytes of [100_000, 10_000_000]) {
       const one = await connect("/v1/watch");

@@ -70,7 +70,7 @@ describe.skipIf(workerd === undefined).concurrent("an object sleeps (skipped whe
   test("and a quiet watch then needs none of the history that it has passed", async () => {
     const q = clientOf("quiet");
     const events: string[] = [];
-    const socket = new WebSocket(`${origin.replace("http", "ws")}/ns/quiet/v1/watch?key=flag`);
+    const socket = new WebSocket(`${origin.replace("http", "ws")}/ns/quiet/v1/watch?key=flag&wait=2s`);
     socket.on("message", (data: Buffer) => events.push((JSON.parse(data.toString()) as { event: string }).event));
     const received = (count: number) => untilTrue(async () => events.length >= count, { what: () => events.join() });
     await received(1);
@@ -80,7 +80,9 @@ describe.skipIf(workerd === undefined).concurrent("an object sleeps (skipped whe
     await nap("quiet", await instanceOf("quiet"));
     await q.kv.put("flag", "on");
     await received(2);
-    expect(events).toEqual(["open", "change"]);
+    await Promise.all(Array.from({ length: 100 }, () => q.kv.put("other", "")));
+    await received(3);
+    expect(events).toEqual(["open", "change", "progress"]);
     socket.close();
   });
 });

@@ -1,7 +1,8 @@
-/** Tracks how far a watch has got while it has no events, so that a host can resume it there instead of at its last event. */
+/** Tracks how far a watch has got while it has no events, so that it can be resumed there instead of at its last event. */
 import type { Member } from "../../../replica/member.ts";
 import type { StoreView } from "../../../store/store-view.ts";
 import type { WatchOptions, Watcher } from "../../../store/watch/watcher.ts";
+import type { Call } from "../framework/operation.ts";
 import type { Watching } from "./watch.ts";
 
 export class WatchProgress {
@@ -41,4 +42,20 @@ export class WatchProgress {
       },
     };
   }
+}
+
+const PROGRESS_MS = 60_000;
+
+/**
+ * Keeps the revision at which a quiet stream resumes ahead of compaction, without sending an event. An `EventSource` takes it from the ID,
+ * and the SDK from the comment.
+ */
+export function progressReports({ services }: Pick<Call, "services">, progress: WatchProgress, after: number): () => string | undefined {
+  let [reported, reportedMs] = [after, services.monotonicMs()];
+  return () => {
+    const { revision } = progress;
+    if (revision === undefined || revision <= reported || services.monotonicMs() - reportedMs < PROGRESS_MS) return undefined;
+    [reported, reportedMs] = [revision, services.monotonicMs()];
+    return `: ${JSON.stringify({ events: [], revision })}\nid: ${revision}\n\n`;
+  };
 }

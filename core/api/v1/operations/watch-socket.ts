@@ -57,7 +57,7 @@ type SocketServices = Pick<V1Services, "onInternalError" | "scheduler" | "memory
 interface OpenWatch {
   asked: WatchParams;
   readonly canceled: AbortController;
-  /** Only on hosts that store watches. */
+  /** Only if the host stores watches, or the client has requested progress. */
   readonly progress: WatchProgress | undefined;
 }
 
@@ -70,6 +70,8 @@ const LARGE_CHARS = 16 * 1024;
 export const SOCKET_WATCHES_MAX = 100;
 /** A socket with more watches cancels them through the scheduler, because hundreds of sockets may close together. */
 const SYNC_CANCEL_MAX = 4;
+/** Interval of `progress` events. Counted in revisions, because a suspended member has no timers. */
+const PROGRESS_REVISIONS = 100;
 const ID_CHARS_MAX = 128;
 /** Maximum UTF-8 bytes per UTF-16 code unit. */
 const BYTES_PER_CHAR_MAX = 3;
@@ -146,14 +148,17 @@ export class WatchSocket {
   /** Otherwise a quiet watch would resume at its last event: it would read all history since, or be reset if that is compacted. */
   #checkpoint(): void {
     let hasMoved = false;
-    for (const watch of this.#watches.values()) {
+    for (const [name, watch] of this.#watches) {
+      const { after = 0, wait } = watch.asked;
       const revision = watch.progress?.revision;
-      if (revision === undefined || revision <= (watch.asked.after ?? 0)) continue;
+      if (revision === undefined || revision <= after) continue;
+      if (wait && Math.floor(revision / PROGRESS_REVISIONS) > Math.floor(after / PROGRESS_REVISIONS))
+        this.#respond(JSON.stringify({ id: name, event: "progress", data: { events: [], revision } }));
       watch.asked = { ...watch.asked, after: revision };
       hasMoved = true;
     }
     try {
-      if (hasMoved) this.#persist();
+      if (hasMoved && !this.#isClosed) this.#persist();
     } catch (error) {
       // Longer revisions may no longer fit. The earlier ones remain stored, and are still correct.
       if (!isQuorateError(error)) this.#services.onInternalError(error);
@@ -181,7 +186,10 @@ export class WatchSocket {
 
   #message(text: string): void {
     if (this.#isClosed) return;
-    if (text === "ping") return this.#respond("pong");
+    if (text === "ping") {
+      if (this.#watches.get("")?.asked.wait) this.#checkpoint();
+      return this.#respond("pong");
+    }
     let name = "";
     try {
       const sent = readMessage(text);
@@ -212,7 +220,7 @@ export class WatchSocket {
    */
   #start(name: string, params: WatchParams, resumed: boolean): void {
     const canceled = new AbortController();
-    const progress = this.#socket.keep && new WatchProgress(this.#watching, () => this.#checkpoint());
+    const progress = this.#socket.keep || params.wait ? new WatchProgress(this.#watching, () => this.#checkpoint()) : undefined;
     this.#watches.set(name, { asked: params, canceled, progress });
     try {
       this.#persist();

@@ -17,7 +17,7 @@ import { requireLeader } from "../framework/require-leader.ts";
 import { type ServerEvent, eventStream, heartbeatFor, lastEventId, wantsEvents, within } from "../framework/waiting.ts";
 import { type Keys, bytesOut, bytesToJson, isOne, keyValueOut, keyValueToJson, rangeIn } from "../framework/wire.ts";
 import { scheduleEvent } from "../framework/scheduled-events.ts";
-import { WatchProgress } from "./watch-progress.ts";
+import { WatchProgress, progressReports } from "./watch-progress.ts";
 
 const changeOut = z.object({
   type: z.enum(["put", "delete"]),
@@ -59,7 +59,7 @@ const watch = operation("GET", "/v1/watch", () => ({
   tag: "watch",
   summary: "Returns changes of keys, at once or as a stream.",
   description:
-    'With `Accept: text/event-stream`, an endless stream, with a comment every 15 s, or as often as `wait` says, down to 1 s. Once a minute, an `id` without data advances the revision at which a quiet stream resumes. Otherwise the changes after `after`; with `wait`, if there are none yet, waits for the next ones. Returns 204 if there are still none. The connection can also be upgraded to a WebSocket. Messages such as `{"id": "a", "watch": {"prefix": "jobs/", "after": 41}}` then start a watch, and `{"id": "a", "cancel": true}` ends it. Changes arrive as `{id, event, data}` with the events of the stream, `error` and `end`. On a member that has had no leader for 3 s, each form ends with the error `no_leader`: continue at another member.',
+    'With `Accept: text/event-stream`, an endless stream, with a comment every 15 s, or as often as `wait` says, down to 1 s. Once a minute, an `id` without data advances the revision at which a quiet stream resumes. Otherwise the changes after `after`; with `wait`, if there are none yet, waits for the next ones. Returns 204 if there are still none. The connection can also be upgraded to a WebSocket. Messages such as `{"id": "a", "watch": {"prefix": "jobs/", "after": 41}}` then start a watch, and `{"id": "a", "cancel": true}` ends it. Changes arrive as `{id, event, data}` with the events of the stream, `error` and `end`. A watch in the query of a WebSocket that has `wait` and sends `ping` also gets `progress` events, with the `revision` after which to resume. On a member that has had no leader for 3 s, each form ends with the error `no_leader`: continue at another member.',
   query: watchQuery,
   replies: {
     200: {
@@ -85,6 +85,8 @@ export interface WatchParams extends Keys {
   readonly noPut: boolean;
   readonly noDelete: boolean;
   readonly prev: boolean;
+  /** In the query of a WebSocket, requests `progress` events. Earlier releases ignore it, but would refuse a new parameter. */
+  readonly wait?: number | undefined;
 }
 
 /** The member and the store of the caller who watches. */
@@ -155,22 +157,6 @@ async function stream(call: WatchCall): Promise<ApiReply> {
   return eventStream(call.services, (signal) => changesOf(progress.watching, params, signal, pingMs), { pingMs, heartbeat });
 }
 
-const PROGRESS_MS = 60_000;
-
-/**
- * Keeps the revision at which a quiet stream resumes ahead of compaction, without sending an event. An `EventSource` takes it from the ID,
- * and the SDK from the comment.
- */
-function progressReports({ services }: WatchCall, progress: WatchProgress, after: number): () => string | undefined {
-  let [reported, reportedMs] = [after, services.monotonicMs()];
-  return () => {
-    const { revision } = progress;
-    if (revision === undefined || revision <= reported || services.monotonicMs() - reportedMs < PROGRESS_MS) return undefined;
-    [reported, reportedMs] = [revision, services.monotonicMs()];
-    return `: ${JSON.stringify({ events: [], revision })}\nid: ${revision}\n\n`;
-  };
-}
-
 /** A watch that starts at most this many revisions back reads them immediately. */
 const RECENT_REVISIONS = 16;
 
@@ -190,10 +176,18 @@ async function poll(call: WatchCall): Promise<ApiReply> {
   const queued = call.member.store.untilEventsQueued?.();
   if (queued !== undefined) await queued;
   let batches: ReturnType<MemberStore["batches"]> | undefined;
-  const first = (signal: AbortSignal) => firstOf((batches = call.store.batches(requestOf(call.query, after + 1, signal))), signal);
+  const progress = new WatchProgress(call);
+  const first = (signal: AbortSignal) =>
+    firstOf((batches = progress.watching.store.batches(requestOf(call.query, after + 1, signal))), signal);
+  let reached = after;
+  // Called when the wait expires, while the watch is still open. Without progress, a quiet poll would fall behind compaction.
+  const isBusy = (): boolean => {
+    reached = Math.max(reached, progress.revision ?? 0);
+    return batches?.isBusy === true;
+  };
   // Existing changes must be returned even if reading them takes longer than `wait`.
-  const batch = await within(call.services, call.query.wait ?? 0, call.signal, first, () => batches?.isBusy === true);
-  if (batch === undefined) return empty(204, after);
+  const batch = await within(call.services, call.query.wait ?? 0, call.signal, first, isBusy);
+  if (batch === undefined) return empty(204, reached);
   const changes = changesToJson(batch);
   // Thousands may have waited for the same write.
   if (!changes.events.isLong)

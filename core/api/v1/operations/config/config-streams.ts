@@ -3,7 +3,7 @@
  * which retains all values.
  */
 import type { Bytes } from "../../../../bytes/bytes.ts";
-import type { RecipeContext } from "../../../../recipes/client-port.ts";
+import type { RecipeContext, Store } from "../../../../recipes/client-port.ts";
 import { type ConfigSnapshot, configPrefix, keyIn, readConfig } from "../../../../recipes/config/config.ts";
 import { byRevision, isHistoryGone } from "../../../../recipes/follow.ts";
 import { isCompacted, readKeys } from "../../../../recipes/retry.ts";
@@ -23,8 +23,13 @@ export interface ConfigStream {
 /**
  * Yields all values, and then the changes of each revision. If history that it needs is gone, it yields all values again.
  * @param after revision as of which the client knows the values
+ * @param watched the store to watch
  */
-export async function* configEvents(stream: ConfigStream, after: number | undefined): AsyncGenerator<ServerEvent, void, void> {
+export async function* configEvents(
+  stream: ConfigStream,
+  after: number | undefined,
+  watched: Pick<Store, "watch">,
+): AsyncGenerator<ServerEvent, void, void> {
   const { context, namespace, signal } = stream;
   const prefix = configPrefix(namespace);
   let known = after !== undefined && (await isInHistory(stream, after)) ? after : undefined;
@@ -35,7 +40,7 @@ export async function* configEvents(stream: ConfigStream, after: number | undefi
       yield all;
     }
     try {
-      for await (const batch of context.store.watch({ ...keysUnder(prefix), startRevision: known + 1, signal })) {
+      for await (const batch of watched.watch({ ...keysUnder(prefix), startRevision: known + 1, signal })) {
         for (const { revision, events } of byRevision(batch.events)) {
           const changes = await inSlices(context.host, events.length, changesIn(prefix, events));
           if (changes.size > 0) yield { event: "change", id: revision, data: await changeToJson(context, revision, changes) };

@@ -17,10 +17,12 @@ import {
 } from "../../../../recipes/config/config.ts";
 import type { AsOf, RecipeContext } from "../../../../recipes/client-port.ts";
 import { declaredAt } from "../../../../recipes/declare.ts";
+import { sharedStore } from "../../../../recipes/registry/parsed-store.ts";
 import { inSlices } from "../../../../flow/steps.ts";
 import { type Rollout, acknowledgeConfig, configRollout, isRolledOut, whenRolledOut } from "../../../../recipes/config/rollout.ts";
 import { ENTRY_BYTES, snapshotToJson, valuesToSet } from "./config-json.ts";
 import { configEvents, newestConfigEvents } from "./config-streams.ts";
+import { WatchProgress, progressReports } from "../watch-progress.ts";
 import { readUnlessKnown } from "./config-tags.ts";
 import { conditionHeaders, idempotencyKey, revisionIn } from "../../framework/conditions.ts";
 import { isJson, textOf, withoutMark } from "../../framework/json-body.ts";
@@ -198,10 +200,17 @@ const list = operation("GET", "/v1/config/{namespace}", () => ({
     } = call;
     const after = lastEventId(request);
     if (wantsEvents(request)) {
-      return eventStream(services, (until) => {
-        const stream = { context, namespace, signal: until };
-        return query.conflate ? newestConfigEvents(stream) : configEvents(stream, after);
-      });
+      const progress = new WatchProgress(call);
+      return eventStream(
+        services,
+        (until) => {
+          const stream = { context, namespace, signal: until };
+          return query.conflate
+            ? newestConfigEvents(stream)
+            : configEvents(stream, after, sharedStore(progress.watching.store, context.host));
+        },
+        { heartbeat: progressReports(call, progress, 0) },
+      );
     }
     if (query.revision !== undefined) {
       const then = await readPastConfig(context, namespace, { revision: query.revision, signal });

@@ -24,6 +24,8 @@ import { BYTES, type Call, operation } from "../../framework/operation.ts";
 import { bytes, empty, etagOf, json } from "../../framework/reply.ts";
 import { type PageOptions, hasGap, readPage } from "./topic-pages.ts";
 import { type ServerEvent, eventStream, lastEventId, wantsEvents, within } from "../../framework/waiting.ts";
+import { WatchProgress, progressReports } from "../watch-progress.ts";
+import { overlay } from "../../../../overlay.ts";
 import { bytesOut, bytesToJson } from "../../framework/wire.ts";
 
 const params = z.object({ name: nameParam });
@@ -127,15 +129,18 @@ async function stream(call: StreamCall): Promise<ApiReply> {
   // Read once before the stream begins, so that a refusal is an error reply and not an event.
   const { revision } = await readEvents(context, name, { limit: 1, signal });
   const after = lastEventId(request) ?? query.after ?? revision;
-  return eventStream(services, async function* (until): AsyncGenerator<ServerEvent> {
+  const progress = new WatchProgress(call);
+  const store = overlay(context.store, { watch: (keys) => progress.watching.store.watch(keys) });
+  const events = async function* (until: AbortSignal): AsyncGenerator<ServerEvent> {
     const read = (_: unknown, __: unknown, options: PageOptions) => readPage(call, name, options);
-    for await (const step of subscribe(context, name, { after, signal: until, read })) {
+    for await (const step of subscribe({ ...context, store }, name, { after, signal: until, read })) {
       // Converted lazily, when the scheduler runs this stream.
       if (step.kind === "event")
         yield { event: "event", id: step.revision, data: { toJSON: () => eventToJson(step) }, isLarge: step.value.length > SLICE_CHARS };
       else yield { event: "reset", id: step.revision, data: { revision: step.revision } };
     }
-  });
+  };
+  return eventStream(services, events, { heartbeat: progressReports(call, progress, after) });
 }
 
 const retentionOut = z.object({ maxAge: z.int().describe("In milliseconds."), maxCount: z.int().nullable() });
