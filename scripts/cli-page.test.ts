@@ -7,7 +7,7 @@ import { CLI_PAGE, cliPage } from "./cli-page.ts";
 import { ClientCommand } from "../runtime-node/cli/client-command.ts";
 import { wordsOf } from "../runtime-node/cli/commands/keys/txn.ts";
 
-test("docs/reference/cli.md is up to date; otherwise run npm run docs:cli", async () => {
+test("docs/reference/cli.md is up to date; otherwise run npm run docs:generate", async () => {
   expect(readFileSync(CLI_PAGE, "utf8")).toBe(await cliPage());
 });
 

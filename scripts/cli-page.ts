@@ -9,7 +9,7 @@ export const CLI_PAGE = fileURLToPath(new URL("../docs/reference/cli.md", import
 
 const HEAD = `# The \`quorate\` command
 
-<!-- Made from runtime-node/cli by \`npm run docs:cli\`; a test compares them. -->
+<!-- Made from runtime-node/cli by \`npm run docs:generate\`; a test compares them. -->
 
 This page lists all commands and flags, with their defaults in parentheses. \`quorate COMMAND --help\` adds details and examples. \`quorate serve\` has [its own page](configuration.md).
 

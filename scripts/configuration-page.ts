@@ -7,7 +7,7 @@ export const CONFIGURATION_PAGE = fileURLToPath(new URL("../docs/reference/confi
 
 const HEAD = `# Server settings
 
-<!-- Made from runtime-node/config/settings.ts by \`npm run docs:configuration\`; a test compares them. -->
+<!-- Made from runtime-node/config/settings.ts by \`npm run docs:generate\`; a test compares them. -->
 
 This page lists all settings of \`quorate serve\`, with their defaults in parentheses. Each can be given as a flag (\`--data-dir DIR\`), a variable (\`QUORATE_DATA_DIR\`) or a line of a file (\`data-dir: DIR\`). A flag takes precedence over a variable, and a variable over the file. Names and meanings are those of [etcd](https://etcd.io/docs/v3.4/op-guide/configuration/). An asterisk marks settings that etcd does not have, and a dagger those that need the same value on each member.
 

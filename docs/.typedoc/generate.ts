@@ -1,4 +1,4 @@
-/** `npm run docs:sdk [-- FOLDER]` writes the SDK reference to docs/reference, or to another folder. It first installs TypeDoc here. */
+/** `node docs/.typedoc/generate.ts [FOLDER]` writes the SDK reference to docs/reference, or to FOLDER. It first installs TypeDoc here. */
 import { existsSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { scriptArguments } from "../../scripts/script-arguments.ts";

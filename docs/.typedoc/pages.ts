@@ -55,7 +55,7 @@ function linkToGuide(path: string): string {
 
 /** The formatter would pad every cell of a table to the width of the longest description. */
 function pageOf(title: string, parts: readonly string[]): string {
-  const notice = "<!-- Generated from the JSDoc by npm run docs:sdk. Do not edit. -->";
+  const notice = "<!-- Generated from the JSDoc by npm run docs:generate. Do not edit. -->";
   return `${[`# ${title}`, notice, "<!-- prettier-ignore-start -->", ...parts, "<!-- prettier-ignore-end -->"].join("\n\n")}\n`;
 }
 

@@ -1,4 +1,4 @@
-/** Generates docs/reference/access.md from access-table.ts: `npm run docs:access`. */
+/** Generates docs/reference/access.md from access-table.ts: `npm run docs:generate`. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { PROJECT_ROOT } from "../helpers/start-quorate.ts";
@@ -16,7 +16,7 @@ const TEXTS: Readonly<Record<Right, string>> = {
 
 const HEAD = `# Required permissions
 
-<!-- Made from test/auth/access-table.ts by \`npm run docs:access\`; a test tries every call with and without the permission. -->
+<!-- Made from test/auth/access-table.ts by \`npm run docs:generate\`; a test tries every call with and without the permission. -->
 
 This page lists the access level that each call needs while authentication is on. While it is off, everybody may do everything. The operations of v1 are listed in the [HTTP API reference](v1.md), and the [console](../operations/console.md) makes the same calls as any other client.
 

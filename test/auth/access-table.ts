@@ -1,7 +1,7 @@
 /**
  * The permission that each operation of each API requires while authentication is on. access.test.ts calls each one anonymously, as a user
  * and with a token that lack the permission, and with the permission named here. An operation that is missing here fails that test. `npm
- * run docs:access` generates docs/reference/access.md from this file.
+ * run docs:generate` generates docs/reference/access.md from this file.
  */
 import { SUBSCRIPTION_DOORS } from "./access-subscriptions.ts";
 

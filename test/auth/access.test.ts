@@ -181,7 +181,7 @@ test("every action of the console is in the table, and nothing else", () => {
   expect([...found].toSorted()).toEqual([...new Set(Object.values(CONSOLE_ACTIONS))].toSorted());
 });
 
-test("docs/reference/access.md is up to date; otherwise run npm run docs:access", () => {
+test("docs/reference/access.md is up to date; otherwise run npm run docs:generate", () => {
   expect(readFileSync(ACCESS_PAGE, "utf8")).toBe(accessPage());
 });
 

@@ -1,4 +1,4 @@
-/** Generates docs/reference/requests.md by counting the requests of each operation of the JavaScript client: `npm run docs:requests`. */
+/** Generates docs/reference/requests.md by counting the requests of each operation of the JavaScript client: `npm run docs:generate`. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { PROJECT_ROOT } from "../helpers/start-quorate.ts";
@@ -21,7 +21,7 @@ const UPSTASH: Readonly<Record<string, string>> = {
 
 const HEAD = `# Requests per operation
 
-<!-- Made by counting: \`npm run docs:requests\`; a test compares them. -->
+<!-- Made by counting: \`npm run docs:generate\`; a test compares them. -->
 
 In a serverless function, every request to the store adds latency and may count towards a platform limit. This table shows how many HTTP requests each operation of the [JavaScript client](../guides/javascript-client.md) sends. The last column shows the equivalent in \`@upstash/redis\`, \`@upstash/lock\` or \`@upstash/ratelimit\`, according to their documentation.
 `;

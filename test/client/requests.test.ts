@@ -53,7 +53,7 @@ test("following a group or a pool takes one read, and a watch from that revision
   await store.run(member.leave());
 });
 
-test("docs/reference/requests.md is up to date; otherwise run npm run docs:requests", async () => {
+test("docs/reference/requests.md is up to date; otherwise run npm run docs:generate", async () => {
   expect(readFileSync(REQUESTS_PAGE, "utf8")).toBe(await requestsPage());
 });
 

@@ -14,7 +14,7 @@ function pagesIn(folder: string): Record<string, string> {
   return Object.fromEntries(names.map((name) => [name, readFileSync(join(folder, name), "utf8")]));
 }
 
-test("the SDK reference is up to date; otherwise run npm run docs:sdk", { timeout: INSTALL_MS }, async () => {
+test("the SDK reference is up to date; otherwise run npm run docs:generate", { timeout: INSTALL_MS }, async () => {
   const folder = tempDir("sdk-pages");
   const { code, stderr } = await runCommand(process.execPath, [join(PROJECT_ROOT, "docs", ".typedoc", "generate.ts"), folder], INSTALL_MS);
   expect(code, stderr).toBe(0);

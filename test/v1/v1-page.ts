@@ -1,4 +1,4 @@
-/** Generates docs/reference/v1.md from the OpenAPI document of the v1 API, and from what each operation needs: `npm run docs:v1`. */
+/** Generates docs/reference/v1.md from the OpenAPI document of the v1 API, and from what each operation needs: `npm run docs:generate`. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { v1Document } from "../../core/api/v1/framework/description.ts";
@@ -38,7 +38,7 @@ interface Document {
 
 const HEAD = `# HTTP API
 
-<!-- Made from the operations in core/api/v1 by \`npm run docs:v1\`; a test compares them. -->
+<!-- Made from the operations in core/api/v1 by \`npm run docs:generate\`; a test compares them. -->
 
 This page lists every operation of v1, Quorate's own HTTP API. For an introduction, see [Choosing an API](../guides/choosing-an-api.md), and for examples, the [recipes](../recipes/README.md). \`GET /v1/openapi.json\` describes the request and response bodies in full, and you can [generate a client](../guides/typed-clients.md) from it.
 
