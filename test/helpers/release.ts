@@ -34,6 +34,7 @@ export const LATER_FORMATS: Readonly<Record<string, string>> = {
   b3af6ee9: "the founding time of the cluster in the metadata of members",
   f92c07ba: "generations of tokens",
   cbcbf09d: "cluster IDs in the directory of a Worker",
+  "42983774": "settings, leases and backups in the facts of peers",
   c2d6415c: "the protocol of targets",
   "69c715c7": "owners of tokens, and restores in their signing key",
   b0fcff3f: "the peer call that holds history for watches",
