@@ -16,6 +16,19 @@ jobs:
       suite: ${{ matrix.suite }}
       nightly: true
 
+  newest-peers:
+    runs-on: ubuntu-latest
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 24
+      - run: npm ci && npm pack . ./quorate-client
+      - run: node test/pack/smoke.ts . --newest-peers
+
   simulation:
     runs-on: ubuntu-latest
     timeout-minutes: 90

@@ -1,13 +1,15 @@
 /**
- * Checks the two tarballs in a folder on this operating system: `node test/pack/smoke.ts FOLDER`.
+ * Checks the two tarballs in a folder on this operating system: `node test/pack/smoke.ts FOLDER [--newest-peers]`.
  *
  * It installs them in an empty project, uses a server with authentication, kills it, and reads the data after a restart and a restore.
  * It needs only Node and npm, not the dependencies of this repository.
+ *
+ * `--newest-peers` also installs the latest release of each peer dependency, and fails if a package does not accept it.
  */
 import assert from "node:assert/strict";
 import { execSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import { copyFileSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { copyFileSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { scriptArguments } from "../../scripts/script-arguments.ts";
@@ -24,7 +26,23 @@ await q.withLock("runs", async (hold) => {
   console.log(runs);
 });`;
 
-const [folder = "."] = scriptArguments(import.meta.filename, { allowPositionals: true }).positionals;
+/** Calls a store that is mounted in the project's own Hono, and loads the middleware. */
+const HONO_APP = `
+import { Hono } from "hono";
+import { startServer } from "quorate";
+import "quorate-client/hono";
+const server = await startServer({ "data-dir": "embedded", "listen-client-urls": [] });
+await server.serving;
+const app = new Hono().route("/store", server.app);
+await app.request("/store/v1/kv/key", { method: "PUT", body: "mounted" });
+console.log(await (await app.request("/store/v1/kv/key")).text());
+await server.close();`;
+
+const { positionals, values } = scriptArguments(import.meta.filename, {
+  allowPositionals: true,
+  options: { "newest-peers": { type: "boolean" } },
+});
+const [folder = "."] = positionals;
 const tarballs = readdirSync(folder).filter((name) => /^quorate-[\w.-]+\.tgz$/.test(name));
 assert.equal(tarballs.length, 2, `${folder} must contain one tarball of quorate and one of quorate-client`);
 
@@ -43,6 +61,17 @@ function run(command: string): string {
 const quorate = (args: string): string => run(`${join("node_modules", ".bin", "quorate")} ${args}`);
 const asRoot = (args: string): string => quorate(`${args} --endpoints ${url} --user root:secret --command-timeout 60s`);
 const runApp = (): string => run("node --env-file=.env app.js");
+
+function installNewestPeers(): void {
+  const peers = ["quorate", "quorate-client"].flatMap((name) => {
+    const manifest = JSON.parse(readFileSync(join(cwd, "node_modules", name, "package.json"), "utf8")) as { peerDependencies?: object };
+    return Object.keys(manifest.peerDependencies ?? {});
+  });
+  const names = [...new Set(peers)];
+  run(`npm install --no-audit --no-fund ${names.map((name) => `${name}@latest`).join(" ")}`);
+  // The installation may only warn of a version outside a peer range, whereas this fails.
+  console.log(run(`npm ls ${names.join(" ")}`));
+}
 
 async function withServer(dataDir: string, use: () => void | Promise<void>): Promise<void> {
   const addresses = ["--listen-client-urls", url, "--advertise-client-urls", url, "--listen-peer-urls", peerUrl];
@@ -71,6 +100,9 @@ try {
   writeFileSync(join(cwd, "package.json"), JSON.stringify({ private: true, type: "module" }));
   writeFileSync(join(cwd, "app.js"), APP);
   run(`npm install --no-audit --no-fund ${tarballs.map((name) => `./${name}`).join(" ")}`);
+  if (values["newest-peers"] === true) installNewestPeers();
+  writeFileSync(join(cwd, "hono-app.js"), HONO_APP);
+  assert.equal(run("node hono-app.js"), "mounted");
   await withServer("data", async () => {
     assert.match(await (await fetch(`${url}/console/`)).text(), /<html/);
     asRoot("app create smoke --out .env");
