@@ -49,6 +49,23 @@ export const RULES: readonly (readonly [suite: Suite, patterns: readonly string[
       "test/helpers/start-server.test.ts",
     ],
   ],
+  // Unit tests that need several seconds of CPU time, mostly for random inputs or long periods of virtual time.
+  [
+    "integration",
+    [
+      "adapters/durable-object-storage/{costs,sql-version-store,tables}.test.ts",
+      "adapters/file-storage/{file-log-storage,mixed-copies,segment-pool,touched-memory}.test.ts",
+      "core/api/v3/watch/watch.test.ts",
+      "core/replica/{cluster,wrong-clocks}.test.ts",
+      "core/store/{memory-state-storage,old-values,snapshot/snapshot,watch/watch-hub.model}.test.ts",
+      "core/store/mvcc/{copied-versions,long-range,memory-version-store}.test.ts",
+      "quorate-client/hono/guarantees.test.ts",
+      "runtime-browser/store.test.ts",
+      "runtime-node/{cli/render/template,snapshot/renewed}.test.ts",
+      "runtime-worker/namespace-member.test.ts",
+      "testing/test-store.test.ts",
+    ],
+  ],
   ["quick", [UNIT_TESTS, "runtime-browser/**/*.test.ts", "test/*.test.ts", "test/{helpers,scenario}/*.test.ts", "test/v1/v1-page.test.ts"]],
   // These call every v1 operation, so they notice a new one that lacks its permission check.
   ["quick", ["test/auth/access.test.ts", "test/v1/log-entries.test.ts"]],
