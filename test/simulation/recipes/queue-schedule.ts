@@ -7,6 +7,7 @@ import { enqueue } from "../../../core/recipes/queues/queue.ts";
 import { acknowledge, extendMessage, rejectMessage } from "../../../core/recipes/queues/queue-flight.ts";
 import { takeMessages } from "../../../core/recipes/queues/queue-take.ts";
 import type { Revision } from "../../../testing/memory-member.ts";
+import { checkQueueKeys } from "../sdk/queue-invariants.ts";
 import { expected, runActors } from "./actors.ts";
 
 const PREFIX = "/quorate/queues/q/";
@@ -88,7 +89,7 @@ export async function runQueue(seed: number): Promise<{ readonly faults: readonl
   const left = lab.keys(PREFIX).filter(({ key }) => !key.startsWith(`${PREFIX}x/`));
   if (left.length > 0) faults.push(`messages remain that no worker receives: ${left.map(({ key }) => key).join(", ")}`);
   if (new Set(acknowledged).size < acknowledged.length) faults.push("a message was acknowledged twice");
-  faults.push(...checkPlaces(lab.history, accepted, acknowledged));
+  faults.push(...checkPlaces(lab.history, accepted, acknowledged), ...checkQueueKeys(lab.history));
   await lab.close();
   return { faults, accepted: accepted.size, acknowledged: acknowledged.length };
 }

@@ -45,6 +45,9 @@ export function serveV1(lab: Lab, id: Id): Handler {
   const clocks = { wallMs: () => STARTED_AT + time.now, monotonicMs: () => time.now };
   const outbound = new TestOutbound(time, member);
   outbound.serve(FUNCTION_URL, (request) => lab.receiver!(request));
+  // On Workers, each request needs a permit. They are not limited here, but the lanes check that they keep none.
+  if (lab.seed % 2 === 1)
+    Object.assign(outbound, { reserve: (_: string, max: number) => Array.from({ length: max }, () => ({ release() {} })) });
   const deps: V1Deps = {
     outbound,
     ...storeOptions(),

@@ -8,6 +8,7 @@ import { VirtualTime } from "../../../testing/virtual-time.ts";
 import { LabCluster } from "../../helpers/lab-cluster.ts";
 import { Lab, type RunOptions } from "./lab.ts";
 import { QUOTA_BYTES } from "./nemesis.ts";
+import { checkQueueKeys } from "./queue-invariants.ts";
 import type { Report } from "./report.ts";
 import { functions } from "./workloads/functions.ts";
 import { holds } from "./workloads/holds.ts";
@@ -52,6 +53,7 @@ export async function simulate(options: RunOptions): Promise<Report> {
       await time.run(Promise.race([WORKLOADS[options.workload]!(lab).catch(lab.onError), time.sleep(STUCK_MS)]));
       report.check("terminates", time.now < STUCK_MS, "a call has not returned, long after the last fault");
       report.checkNone("no-unexpected-error", cluster.differences);
+      report.checkNone("queue-one-state", checkQueueKeys(cluster.history));
     } finally {
       process.off("unhandledRejection", lab.onError);
     }

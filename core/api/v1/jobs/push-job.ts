@@ -3,6 +3,7 @@
  * other. One watch of all queues wakes the lanes; a store without targets has none. Running on two members at once is harmless.
  */
 import type { Bytes } from "../../../bytes/bytes.ts";
+import { verify } from "../../../invariant.ts";
 import { kindPrefix } from "../../../recipes/names.ts";
 import { QUEUES_PREFIX, SECRETS, queueOfSecrets, queueOfSegment, secretsKey, targetKey } from "../../../recipes/push/target-keys.ts";
 import { pendingRanges } from "../../../recipes/queues/queue-bound.ts";
@@ -95,6 +96,7 @@ export class PushJob extends LeaderJob {
   }
 
   protected begin(): void {
+    verify(() => PushLane.check(this.#lanes.values(), this.stats));
     if (this.#watcher === undefined) return this.#activate();
     this.#read();
     if (this.#lanes.size === 0 && !this.isBusy) return this.#suspend();

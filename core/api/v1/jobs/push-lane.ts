@@ -2,10 +2,23 @@
  * Pushes the messages of one queue. It is an ordinary consumer: it takes as many messages as it has free slots, and acknowledges or rejects
  * each. One step runs at a time, and its take also acknowledges everything that was accepted since the previous one.
  *
+ * A lane is in one of these states:
+ *
+ *     idle         No step runs. `wake` starts one, as does the timer for `#dueAtMs` while the host is active.
+ *     stepping     `#isStepping`. A wake-up sets `#needsStep`, so that another step follows. Only this state holds `#permits`.
+ *     reserving    Idle with `#isReserving`: no connection was free. The permits start a step when they arrive.
+ *     backing off  Idle after a failed step. `#dueAtMs` is the time of the retry, which reads the target again.
+ *     gone         The queue has no target and no request is in progress. The job has dropped the lane.
+ *
+ * Requests outlast the step that began them. Each counts in `#requests`, `#inFlight` and `#bytes`, owns its permit, and wakes the lane when
+ * it ends. `PushOutcomes` wraps each request (`run`) to record its result, and each take (`acknowledgeWith`) to add the accepted receipts.
+ * While the host is not active, steps take no messages, and `#cancelHandover` belongs to the timer that abandons the remaining requests.
+ *
  * Nothing here has to survive: a message that is neither acknowledged nor rejected returns after its visibility timeout.
  */
 import type { Bytes } from "../../../bytes/bytes.ts";
 import { QuorateError, isQuorateError, isReason } from "../../../errors.ts";
+import { assert } from "../../../invariant.ts";
 import type { RecipeContext } from "../../../recipes/client-port.ts";
 import { type Arrival, type Decision, take } from "../../../recipes/counters/gcra.ts";
 import type { Permit } from "../../../recipes/push/outbound-port.ts";
@@ -96,6 +109,28 @@ export class PushLane {
     this.#queue = queue;
     this.#host = host;
     this.#outcomes = new PushOutcomes(queue, host);
+  }
+
+  /**
+   * Checks all lanes of a store, for `verify`.
+   * @throws InvariantError
+   */
+  static check(lanes: Iterable<PushLane>, stats: PushStats): void {
+    let [inFlight, bytes] = [0, 0];
+    for (const lane of lanes) {
+      const mayHoldPermits = lane.#isStepping || lane.#host.stopped.aborted;
+      assert(mayHoldPermits || lane.#permits.length === 0, () => `the lane ${lane.#queue} holds permits between steps`);
+      assert(
+        lane.#requests.size === lane.#inFlight,
+        () => `the lane ${lane.#queue} counts ${lane.#inFlight} of ${lane.#requests.size} requests`,
+      );
+      inFlight += lane.#inFlight;
+      bytes += lane.#bytes;
+    }
+    assert(
+      stats.inFlight === inFlight && stats.inFlightBytes === bytes,
+      () => `the store counts ${stats.inFlight} requests with ${stats.inFlightBytes} bytes, its lanes ${inFlight} with ${bytes}`,
+    );
   }
 
   /** When it has work next, by the store's clock; null if only a write can cause any. */

@@ -6,9 +6,16 @@
  * The first run reads all schedules and remembers when each is due. Later runs read only those that are due, or that the history shows to
  * have been written. Without that memory or history, a run reads all again. A schedule whose queue is full has no deadline: a write to
  * that queue makes it due. So does a dead letter, which is recorded as the outcome of its run.
+ *
+ * The job is in one of these states:
+ *
+ *     unloaded  `#dueMs` is undefined, so the next run reads all schedules. `reset` returns here, after an error or a loss of leadership.
+ *     waiting   `#dueMs` has the deadlines as of the revision `#seen`, and `#nextAtMs` is not after any of them. A write sets one to 0.
+ *     firing    `isBusy`. The due schedules have left `#dueMs`, and return with their next deadline. Writes are read afterwards.
  */
 import type { Bytes } from "../../../bytes/bytes.ts";
 import { QuorateError, errPermissionDenied } from "../../../errors.ts";
+import { assert, verify } from "../../../invariant.ts";
 import type { RecipeContext } from "../../../recipes/client-port.ts";
 import { isName, nameOfKey } from "../../../recipes/names.ts";
 import { PART, isDeadKey, isScheduledMessage, itemIn } from "../../../recipes/queues/queue-keys.ts";
@@ -93,12 +100,18 @@ export class ScheduleJob extends LeaderJob {
   protected begin(): void {
     if (this.isBusy) return;
     this.#catchUp();
+    verify(() => this.#check());
     if (this.#nextAtMs === null || this.#nextAtMs > this.#services.host.clockMs()) return;
     this.track(this.#fireDue().catch((error: unknown) => this.restartAfter(error)));
   }
 
   protected reset(): void {
     [this.#dueMs, this.#nextAtMs, this.#busyMs] = [undefined, 0, 0];
+  }
+
+  #check(): void {
+    const firstMs = earliest(this.#dueMs?.values() ?? []) ?? Infinity;
+    assert((this.#nextAtMs ?? Infinity) <= firstMs, () => `a schedule is due at ${firstMs}, but the job waits until ${this.#nextAtMs}`);
   }
 
   async #fireDue(): Promise<void> {
