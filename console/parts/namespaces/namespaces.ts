@@ -33,7 +33,7 @@ interface Session {
 }
 
 /** The session for the admin API: that of the default store, which the tab keeps while it is in a namespace with its own users. */
-function adminSession(): Session {
+export function adminSession(): Session {
   const stored = (what: "token" | "user"): string => sessionStorage.getItem(storageName(what, undefined)) ?? "";
   if (NAMESPACE === undefined || stored("token") === "") return { token: token.value, user: user.value };
   return { token: stored("token"), user: stored("user") };
