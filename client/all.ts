@@ -13,6 +13,7 @@ export * from "./client.ts"; // except `connect` and `fromEnv`, which this file 
 export { FullClient, type ScheduleSpec } from "./full-client.ts";
 export type { JobsConfig } from "./jobs/connection.ts";
 export { type JobContext, type JobDefinition, type JobEvent, type JobOptions, type JobSchedule, job } from "./jobs/job.ts";
+export { PermanentError, RetryAfterError } from "./jobs/job-errors.ts";
 export type { Job, JobSet, Jobs, JobsOptions } from "./jobs/job-set.ts";
 export type { SyncOptions, SyncResult } from "./jobs/sync.ts";
 export type { Election, ElectionCandidate } from "./election.ts";

@@ -4,7 +4,7 @@
  */
 import { type Duration, milliseconds } from "../core/recipes/durations.ts";
 import { utf8Encode } from "../core/bytes/utf8.ts";
-import { errNoResponse, errUnsupported, isQuorateError } from "../core/errors.ts";
+import { errBadField, errNoResponse, errUnsupported, isQuorateError } from "../core/errors.ts";
 import type { CallOptions, ReadOptions, RecipeContext } from "../core/recipes/client-port.ts";
 import { deleteQueue } from "./operations/deletion.ts";
 import { operationStore, withWaitTimeout } from "./operations/operation.ts";
@@ -53,9 +53,11 @@ export interface QueueOptions {
 }
 
 /** Options of `Queue.put` and `Queue.putAll`. */
-export interface PutMessageOptions extends Omit<EnqueueOptions, "delayMs"> {
+export interface PutMessageOptions extends Omit<EnqueueOptions, "delayMs" | "atMs"> {
   /** Time before the message is delivered. Default: none. */
   delay?: Duration | undefined;
+  /** Time of the delivery, instead of `delay`. A past time means now. */
+  at?: Date | undefined;
 }
 
 /** Options of `Queue.take`. */
@@ -167,6 +169,13 @@ export interface ListedMessage<T> extends Peeked {
   value: T | undefined;
 }
 
+/** Validates the option `at`. @throws QuorateError `badField` */
+function deliveryTime(at: unknown, delay: unknown): Date | undefined {
+  if (delay instanceof Date) throw errBadField("delay", "delay must be a duration: pass a Date as the option at");
+  if (at === undefined || (at instanceof Date && !Number.isNaN(at.getTime()))) return at;
+  throw errBadField("at", `at must be a valid Date; it is ${at instanceof Date ? "invalid" : JSON.stringify(at)}`);
+}
+
 /** A queue whose messages have type `T`. */
 export class Queue<T, In = T> implements TxnQueue<In> {
   readonly #context: RecipeContext;
@@ -189,22 +198,25 @@ export class Queue<T, In = T> implements TxnQueue<In> {
 
   /** Adds up to 50 messages, all or none. @returns their IDs, in order @throws QuorateError `queueFull`, `badField` */
   async putAll(values: readonly In[], options: PutMessageOptions = {}): Promise<string[]> {
-    const { delay, priority, group, itemName, idempotencyKey, signal, ...ignored } = options;
+    const { delay, at, priority, group, itemName, idempotencyKey, signal, ...ignored } = options;
     warnIgnored("adding a message", ignored);
+    const atMs = deliveryTime(at, delay)?.getTime();
     const delayMs = delay === undefined ? undefined : parseDurationOption(delay, "delay");
     const bodies = await Promise.all(values.map(async (value) => this.#codec.encode(value)));
-    return enqueue(this.#context, this.#name, bodies, { delayMs, priority, group, itemName, idempotencyKey, signal });
+    return enqueue(this.#context, this.#name, bodies, { delayMs, atMs, priority, group, itemName, idempotencyKey, signal });
   }
 
   /** Returns the operation that adds a message. Call `txn.enqueue` instead. @throws QuorateError `unsupported` with etcd */
-  async enqueueOperation(value: In, { delay = 0, priority, group, ...ignored }: TxnMessageOptions = {}): Promise<Operation> {
+  async enqueueOperation(value: In, { delay = 0, at, priority, group, ...ignored }: TxnMessageOptions = {}): Promise<Operation> {
     warnIgnored("txn.enqueue", ignored);
     if (operationStore(this.#context) === undefined) throw errUnsupported("enqueue in a transaction needs the v1 API of Quorate");
     const names = { queue: utf8Encode(this.#name), group: group === undefined ? undefined : utf8Encode(group) };
+    const time = deliveryTime(at, delay)?.toISOString();
     const operation = {
       op: "enqueue",
       ...names,
       value: await this.#codec.encode(value),
+      at: time && utf8Encode(time),
       delay: formatDuration(parseDurationOption(delay, "delay"), "delay"),
       priority,
     };

@@ -1,5 +1,6 @@
 /** A set of jobs behind one route. Each job is a queue with a push target, and may have a schedule or a subscription. */
 import { errBadField } from "../../core/errors.ts";
+import { BATCH_MAX } from "../../core/recipes/queues/queue.ts";
 import type { FullClient } from "../full-client.ts";
 import type { PutMessageOptions, Queue } from "../queue.ts";
 import type { TxnQueue } from "../txn.ts";
@@ -26,6 +27,12 @@ export interface Job<In> extends TxnQueue<In> {
    * @throws QuorateError `badValue` if the input does not match the schema
    */
   enqueue(input: In, options?: PutMessageOptions): Promise<string>;
+  /**
+   * Adds a run for each of up to 50 inputs, in one request: all or none.
+   * @returns the IDs of their messages, in order
+   * @throws QuorateError `badValue` if an input does not match the schema
+   */
+  enqueueAll(inputs: readonly In[], options?: PutMessageOptions): Promise<string[]>;
 }
 
 /** The functions that a set of jobs has besides its jobs. */
@@ -72,6 +79,10 @@ export function createJobSet<Definitions extends Record<string, JobDefinition>>(
     const job: Job<never> = {
       queue,
       enqueue: (input, options) => withQueue((messages) => messages.put(input, checkOptions(options))),
+      enqueueAll: async (inputs, options) => {
+        checkInputs(inputs);
+        return inputs.length === 0 ? [] : withQueue((messages) => messages.putAll(inputs, checkOptions(options)));
+      },
       enqueueOperation: (input, options) => withQueue((messages) => messages.enqueueOperation(input, checkOptions(options))),
     };
     return [key, job];
@@ -79,10 +90,18 @@ export function createJobSet<Definitions extends Record<string, JobDefinition>>(
   return { ...Object.fromEntries(jobs), ...set } as Jobs<Definitions>;
 }
 
+function checkInputs(inputs: unknown): void {
+  if (!Array.isArray(inputs)) throw errBadField("inputs", "enqueueAll takes an array of inputs");
+  if (inputs.length > BATCH_MAX) throw errBadField("inputs", `enqueueAll takes at most ${BATCH_MAX} inputs; it got ${inputs.length}`);
+}
+
 /** Untyped programs pass a time or a delay in place of the options. */
 function checkOptions<Options>(options: Options): Options | undefined {
   if (!(options instanceof Date) && typeof options !== "string") return options;
-  warnOnce('enqueue ignores a second argument that is not an object of options, such as { delay: "10m" }', "enqueue options");
+  warnOnce(
+    'enqueue ignores a second argument that is not an object of options, such as { delay: "10m" } or { at: date }',
+    "enqueue options",
+  );
   return undefined;
 }
 

@@ -1,6 +1,7 @@
 /** The definition of a job: what starts it, and its handler. */
 import { errBadField } from "../../core/errors.ts";
 import type * as events from "../../core/recipes/push/subscription-events.ts";
+import { checkMaxAttempts } from "../../core/recipes/push/target-settings.ts";
 import type { FullClient, ScheduleSpec } from "../full-client.ts";
 import type { Target } from "../operations/target.ts";
 import { textEvents } from "../text-events.ts";
@@ -10,7 +11,7 @@ import type { PushedMessage } from "../verify-delivery.ts";
 import { warnIgnored } from "../warnings.ts";
 
 /** How a job is delivered. */
-export interface JobOptions extends Pick<Target, "concurrency" | "rate" | "backoff"> {
+export interface JobOptions extends Pick<Target, "concurrency" | "rate" | "backoff" | "maxAttempts"> {
   /** Time after which an attempt has failed, with a unit: at most `1h`, or `15m` if the store runs on Workers. Default `15m`. */
   timeout?: string | undefined;
 }
@@ -99,7 +100,7 @@ export function job(
   options: JobOptions & JobSchedule & { input?: StandardSchema; on?: events.SubscriptionSource },
   handler: (context: never) => unknown,
 ): JobDefinition<unknown> {
-  const { input, on, timeout = "15m", concurrency, rate, backoff, ...schedule } = options;
+  const { input, on, timeout = "15m", concurrency, rate, backoff, maxAttempts, ...schedule } = options;
   if (typeof handler !== "function") throw errBadField("handler", "a job needs options and a handler: job({}, handler)");
   const unknown = Object.keys(schedule).find((name) => !["cron", "every", "tz", "catchUp", "overlap"].includes(name));
   if (unknown !== undefined) throw errBadField(unknown, `a job has no option ${JSON.stringify(unknown)}`);
@@ -111,7 +112,7 @@ export function job(
   const isScheduled = (cron ?? every) !== undefined;
   if (!isScheduled) warnIgnored("a job without cron or every", schedule);
   return {
-    target: { timeout, concurrency, rate, backoff },
+    target: { timeout, concurrency, rate, backoff, maxAttempts: checkMaxAttempts(maxAttempts) },
     schedule: isScheduled ? schedule : undefined,
     source: on,
     codec: input ? json(input) : on ? textEvents : noInput,

@@ -10,8 +10,9 @@ import { type PushedMessage, verifyParts } from "../verify-delivery.ts";
 import { warnOnce } from "../warnings.ts";
 import type { JobsConnection } from "./connection.ts";
 import { describeError } from "./describe-error.ts";
+import { requestedOutcome } from "./job-errors.ts";
 import type { JobContext, JobDefinition } from "./job.ts";
-import { type Result, respond, respondToRun } from "./respond.ts";
+import { type Result, respond, respondToRun, wantsReport } from "./respond.ts";
 
 /** Half of the store's time limit for a check. */
 const ACCESS_TIMEOUT_MS = 5_000;
@@ -43,13 +44,18 @@ export async function receiveJob(
         return request.signal;
       },
     };
-    return await respondToRun(q.host, request, runJob(connection, definition, context, message.value));
+    const run = runJob(connection, definition, context, message.value);
+    // A store of an earlier release does not know the limit.
+    const isLast = !wantsReport(request) && message.deliveries >= (definition.target.maxAttempts ?? Infinity);
+    return await respondToRun(q.host, request, isLast ? run.then(withoutRetry) : run);
   } catch (error) {
     if (isReason(error, "unauthenticated")) return refuse(401, error.message);
     connection.report(error, definition ? queue : "a delivery");
     return respond(request, { status: 500, outcome: "retry", error: describeError(error) });
   }
 }
+
+const withoutRetry = (result: Result): Result => (result.outcome === "retry" ? { ...result, outcome: "dead" } : result);
 
 /** A check is sent without a receipt, so that earlier releases refuse it instead of running the job. */
 function verify(request: Request, secret: string, isCheck: boolean): Promise<PushedMessage<Bytes>> {
@@ -81,7 +87,8 @@ async function runJob(connection: JobsConnection, { codec, run }: JobDefinition,
     return { status: 204, outcome: "done" };
   } catch (error) {
     connection.report(error, queue);
-    if (isDecoded || !isReason(error, "badValue")) return { status: 500, outcome: "retry", error: describeError(error) };
+    if (isDecoded || !isReason(error, "badValue"))
+      return { status: 500, ...requestedOutcome(error, context.q.host.clockMs()), error: describeError(error) };
     // Another release may accept an input that this schema rejects, or need none. But no release enqueues malformed JSON.
     const isMalformed = body !== "" && error.cause instanceof SyntaxError;
     return { status: 422, outcome: isMalformed ? "dead" : "retry", error: { message: error.message.slice(0, ERROR_CHARS_MAX) } };

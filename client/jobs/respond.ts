@@ -15,15 +15,19 @@ export interface Result extends Omit<JobReport, "id"> {
   readonly status: number;
 }
 
-const wantsReport = ({ headers }: Request): boolean => headers.get(PROTOCOL_HEADER) === "jobs";
+/** Whether the store reads reports. One of an earlier release reads only the status and the headers. */
+export const wantsReport = ({ headers }: Request): boolean => headers.get(PROTOCOL_HEADER) === "jobs";
 const serialize = (id: string | null, { status: _, ...report }: Result): string => JSON.stringify({ id, ...report });
 
 /** Responds with a result that is already known. */
 export function respond(request: Request, result: Result): Response {
-  const { status, outcome, error } = result;
+  const { status, outcome, error, retryAfterMs } = result;
   if (outcome === "done") return new Response(null, { status, headers: { [OUTCOME_HEADER]: outcome } });
   if (wantsReport(request)) return new Response(serialize(request.headers.get("webhook-id"), result), { status, headers: REPORT_HEADERS });
-  return new Response(error && formatJobError(error), { status, headers: outcome === "dead" ? { "quorate-retry": "never" } : {} });
+  const headers = new Headers();
+  if (outcome === "dead") headers.set("quorate-retry", "never");
+  else if (retryAfterMs !== undefined) headers.set("retry-after", String(Math.ceil(retryAfterMs / 1_000)));
+  return new Response(error && formatJobError(error), { status, headers });
 }
 
 /**

@@ -71,7 +71,7 @@ export async function syncJobs(
     for (const declaration of declarations) {
       try {
         hasProtocol &&= await declareWithProtocol(writer, declaration);
-        if (!hasProtocol) await declareJob(writer, declaration);
+        if (!hasProtocol) await declareJob(writer, { ...declaration, target: { ...declaration.target, maxAttempts: undefined } });
       } catch (error) {
         log(`! job ${declaration.queue.slice(prefix.length)} could not be declared`);
         throw error;
@@ -82,6 +82,7 @@ export async function syncJobs(
   });
 
   await logUndefinedJobs(q, prefix, jobs, log);
+  if (hasProtocol) await logOverriddenLimits(q, declarations, log);
   const lines = Object.entries({ "+": result.added, "~": result.changed, "-": result.removed }).flatMap(([sign, entries]) =>
     entries.map((entry) => `${sign} ${entry}`),
   );
@@ -95,7 +96,7 @@ export async function syncJobs(
 /** @returns false if the store is of an earlier release, which refuses the field */
 async function declareWithProtocol(writer: RecipeContext, declaration: Declaration): Promise<boolean> {
   try {
-    await declareJob(writer, { ...declaration, target: { ...declaration.target, protocol: "jobs" } });
+    await declareJob(writer, { ...declaration, target: { protocol: "jobs", ...declaration.target } });
     return true;
   } catch (error) {
     if (isReason(error, "badField") && error.message.includes("protocol")) return false;
@@ -106,6 +107,16 @@ async function declareWithProtocol(writer: RecipeContext, declaration: Declarati
 function declareJob(writer: RecipeContext, { queue, target, schedule, source }: Declaration): Promise<unknown> {
   if (schedule) return putSchedule(writer, queue, scheduleOf({ ...schedule, queue, target }));
   return source ? setSubscription(writer, queue, { source, target }) : setTarget(writer, queue, target);
+}
+
+/** The settings of a queue belong to its operator, so they are reported and not changed. */
+async function logOverriddenLimits(q: FullClient, declarations: readonly Declaration[], log: (line: string) => void): Promise<void> {
+  for (const { queue, target } of declarations) {
+    if (target.maxAttempts === undefined) continue;
+    const { maxDeliveries } = (await q.queue(queue).state()).settings;
+    if (maxDeliveries !== target.maxAttempts)
+      log(`! the queue ${queue} sets maxDeliveries to ${maxDeliveries}, which overrides the job's maxAttempts of ${target.maxAttempts}`);
+  }
 }
 
 async function removeUndefined(writer: RecipeContext, declared: Declared, jobs: ReadonlyMap<string, JobDefinition>): Promise<void> {

@@ -42,11 +42,12 @@ export async function enqueue(
   bodies: readonly Bytes[],
   options: EnqueueOptions = {},
 ): Promise<string[]> {
-  const { delayMs: delay, priority, group, itemName: item, idempotencyKey, signal, ...ignored } = options;
+  const { delayMs: delay, atMs, priority, group, itemName: item, idempotencyKey, signal, ...ignored } = options;
   warnIgnored("enqueue", ignored);
   const encoded = bodies.map(asBytes);
   return runOperation("enqueue", local.enqueue, [context, name, encoded, options], async (store) => {
-    const path = pathWith(`${queuePath(name)}/batch`, { delay: formatDuration(delay, "delay"), priority, group, item });
+    const at = atMs === undefined ? undefined : new Date(atMs).toISOString();
+    const path = pathWith(`${queuePath(name)}/batch`, { delay: formatDuration(delay, "delay"), at, priority, group, item });
     const call = callOf<{ ids: string[] }>(
       "POST",
       path,

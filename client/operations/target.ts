@@ -25,6 +25,8 @@ export interface Target {
   rate?: { limit: number; per: Duration } | undefined;
   /** Delay before a retry, which grows from `min` to `max`. Default: 1 s to 1 h. */
   backoff?: { min?: Duration | undefined; max?: Duration | undefined } | undefined;
+  /** Attempts until a message is dead, including the first, unless the queue sets `maxDeliveries`. Default: enough to retry for a day. */
+  maxAttempts?: number | undefined;
   /** `Content-Type` of the requests. Default: JSON, text or bytes, depending on the message. */
   contentType?: string | undefined;
   /** `jobs`, which `jobs.sync` sets: only a reported outcome acknowledges a message. Default: any 2xx response does. */
@@ -53,6 +55,8 @@ export interface TargetSettings {
   rate?: { limit: number; perMs: number };
   /** Delay before a retry, which grows from `minMs` to `maxMs`. */
   backoff: { minMs: number; maxMs: number };
+  /** Attempts until a message is dead, unless the queue sets `maxDeliveries`. */
+  maxAttempts?: number;
   /** `Content-Type` of the requests. */
   contentType?: string;
   /** Set if only a reported outcome acknowledges a message. */

@@ -18,8 +18,8 @@ async function setUp(starting = startTestStore({ allow: ["queues:jobs.*:manage"]
   onTestFinished(() => store[Symbol.asyncDispose]());
   const { q } = store.client();
   const handler = vi.fn<() => unknown>();
-  const define = (sdk = current, input: z.ZodType = z.number()) =>
-    sdk.defineJobs({ mail: sdk.job({ input }, handler) }, { client: q, secret, onError: () => {} });
+  const define = (sdk = current, input: z.ZodType = z.number(), options: current.JobOptions = {}) =>
+    sdk.defineJobs({ mail: sdk.job({ input, ...options }, handler) }, { client: q, secret, onError: () => {} });
   const jobs = define();
   store.serve(url, jobs.fetch);
   const sync = async (set = jobs) => (await store.run(set.sync({ url, log: () => {} }))).problem;
@@ -126,10 +126,46 @@ test("checks add few runs to a job that crashes its platform, and each run count
   expect(deliveries.length).toBeLessThan(15);
 });
 
+/** What must work with the stores of all releases that have jobs. */
+function testRetryControl(start: () => Promise<TestStore> | undefined): void {
+  test.each([0, 1_000])("a run of %i ms can ask for a later retry, or for none", async (durationMs) => {
+    const { store, handler, enqueue, state, attempts } = await setUp(start());
+    const fail = (error: Error) => handler.mockImplementationOnce(() => store.time.sleep(durationMs).then(() => Promise.reject(error)));
+    fail(new current.RetryAfterError("busy", "10m"));
+    fail(new current.RetryAfterError("busy", new Date(store.client().q.host.clockMs() + 20 * MINUTE)));
+    fail(new current.PermanentError("closed", { cause: "410" }));
+    await enqueue(9 * MINUTE);
+    expect(handler).toHaveBeenCalledTimes(1);
+    await store.advance(10 * MINUTE);
+    expect(handler).toHaveBeenCalledTimes(2);
+    await store.advance(2 * MINUTE);
+    expect(await state()).toMatchObject({ ...EMPTY, dead: 1 });
+    expect((await attempts())[0]).toMatchObject({ deliveries: 3, response: "PermanentError: closed\nCaused by: 410" });
+  });
+
+  test("maxAttempts applies until it is removed", async () => {
+    const { store, jobs, handler, define, sync, enqueue, state } = await setUp(start());
+    handler.mockRejectedValue(new Error("broken"));
+    const limited = define(current, z.number(), { maxAttempts: 2 });
+    store.serve(url, limited.fetch);
+    await sync(limited);
+    await enqueue(MINUTE);
+    expect([await state(), handler.mock.calls.length]).toMatchObject([{ ...EMPTY, dead: 1 }, 2]);
+    store.serve(url, jobs.fetch);
+    await sync();
+    await enqueue(MINUTE);
+    expect(await state()).toMatchObject({ delayed: 1, dead: 1 });
+  });
+}
+
+testRetryControl(() => undefined);
+
 const RELEASE = "f4a63fd9";
 describe.skipIf(!hasRelease(RELEASE))(`with the release ${RELEASE} (${NEEDS_HISTORY})`, () => {
   let directory: string | undefined;
   const load = <T>(file: string): Promise<T> => import(join((directory ??= unpackRelease(RELEASE)), file));
+
+  testRetryControl(async () => (await load<{ TestStore: typeof TestStore }>("testing/test-store.ts")).TestStore.start());
 
   test("its route runs jobs that either release has declared, and no check", async () => {
     const { store, handler, define, sync, enqueue, state } = await setUp();

@@ -50,6 +50,55 @@ test("one route runs enqueued, scheduled and subscribed jobs", async () => {
   expect(runs).toEqual(["plain", "key.put", "bo@example.com", ann.email, "03:00:00.000Z"]);
 });
 
+test("a job runs at a given time, or now if that has passed, and once for each idempotency key", async () => {
+  const runs: string[] = [];
+  const { a } = await deploy({ a: job({ input: z.string() }, (run) => runs.push(run.input)) });
+  const at = new Date(q.host.clockMs() + 60_000);
+  const enqueue = (time = at) => store.run(a.enqueue("direct", { at: time, idempotencyKey: "direct" }));
+  const commit = () => store.run(q.txn().enqueue(a, "txn", { at }).commit({ idempotencyKey: "txn" }));
+  const id = await enqueue();
+  await commit();
+  await store.run(a.enqueue("past", { at: new Date(0) }));
+  for (const expected of [["past"], ["direct", "past", "txn"], ["direct", "past", "txn"]]) {
+    await store.advance(50_000);
+    expect(runs.toSorted()).toEqual(expected);
+    expect(await enqueue()).toBe(id);
+    await commit();
+  }
+  await expect(enqueue(new Date(0))).rejects.toMatchObject({ reason: "keyReused" });
+  for (const [options, message] of [
+    [{ at: new Date(Number.NaN) }, "valid Date"],
+    [{ at: new Date("9999-01-01") }, "366 days"],
+    [{ at, delay: "1m" }, "combined"],
+    [{ delay: at as never }, "the option at"],
+  ] as const) {
+    await expect(store.run(a.enqueue("", options))).rejects.toThrow(message);
+    await expect(store.run(q.txn().enqueue(a, "", options).commit())).rejects.toThrow(message);
+  }
+});
+
+test("enqueueAll adds all inputs or none", async () => {
+  const handler = vi.fn(idle);
+  const { a } = await deploy({ a: job({ input }, handler) });
+  const inputs = Array.from({ length: 50 }, () => ann);
+  await expect(store.run(a.enqueueAll([ann, { email: "nobody" }]))).rejects.toMatchObject({ reason: "badValue" });
+  await expect(a.enqueueAll([...inputs, ann])).rejects.toThrow("at most 50 inputs");
+  expect(await a.enqueueAll([])).toEqual([]);
+  expect(await store.run(a.enqueueAll(inputs))).toHaveLength(50);
+  await store.advance(10_000);
+  expect(handler).toHaveBeenCalledTimes(50);
+});
+
+test("sync reports a queue that overrides maxAttempts, and keeps its settings", async () => {
+  expect(() => job({ maxAttempts: 0 }, idle)).toThrow("at least 1");
+  await store.run(q.queue("jobs.a").configure({ maxDeliveries: 7 }));
+  const limited = job({ cron: "@daily", maxAttempts: 2 }, idle);
+  await deploy({ a: limited, b: limited, c: job({ on: { config: "prices" }, maxAttempts: 100 }, idle) });
+  expect(printed.filter((line) => line.includes("overrides"))).toEqual([expect.stringContaining("jobs.a sets maxDeliveries to 7")]);
+  await deploy({ a: job({}, idle) });
+  expect((await store.run(q.queue("jobs.a").state())).settings.maxDeliveries).toBe(7);
+});
+
 test("a job of ten minutes commits its writes and the next job once, although it fails afterwards", async () => {
   const jobs = await deploy({
     slow: job({}, async ({ txn }) => {

@@ -27,6 +27,8 @@ export interface TargetSettings {
   readonly rate?: { readonly limit: number; readonly perMs: number } | undefined;
   /** Delay before a retry, which grows from `minMs` to `maxMs`. */
   readonly backoff: { readonly minMs: number; readonly maxMs: number };
+  /** Replaces the default of the queue's `maxDeliveries`. */
+  readonly maxAttempts?: number | undefined;
   /** Default: chosen by the content of each message. */
   readonly contentType?: string | undefined;
   /** `jobs`: only a reported outcome acknowledges a message. Default: any 2xx response does. */
@@ -57,9 +59,16 @@ export function checkedSettings(settings: TargetSettings): TargetSettings {
     concurrency,
     rate: checked && { limit: checked.limit, perMs: checked.perMs },
     backoff: { minMs: backoff.minMs, maxMs: backoff.maxMs },
+    maxAttempts: checkMaxAttempts(settings.maxAttempts),
     contentType,
     protocol: settings.protocol === "jobs" ? "jobs" : undefined,
   };
+}
+
+/** Validates a limit of attempts. @throws QuorateError `badField` */
+export function checkMaxAttempts(limit: number | undefined): number | undefined {
+  if (limit === undefined || isBetween(limit, 1, Number.MAX_SAFE_INTEGER)) return limit;
+  throw errBadField("maxAttempts", "maxAttempts: must be a whole number of at least 1, because the first attempt counts");
 }
 
 function checkAddress({ url, service, binding, path }: TargetSettings): void {

@@ -1,12 +1,13 @@
 /** The steps that all producers share: puts, transactions, schedules and subscriptions. queue-bound.ts provides their comparisons. */
 import { type Bytes, ascii } from "../../bytes/bytes.ts";
-import { isQuorateError } from "../../errors.ts";
+import { errBadField, isQuorateError } from "../../errors.ts";
 import type { Operation } from "../../store/command.ts";
 import type { RecipeContext } from "../client-port.ts";
 import { appendOp, oneKey, readOf } from "../requests.ts";
 import { readKeys } from "../retry.ts";
 import { isOpenNow } from "./queue-gate.ts";
 import { PRIORITY_DEFAULT, conditionKey, delayedPrefix, queueKey, suffixOf, visiblePrefix } from "./queue-keys.ts";
+import { DELAY_MS_MAX } from "./queue-settings.ts";
 
 /** A message to add. Its delay and priority have been validated. */
 interface NewMessage {
@@ -14,6 +15,8 @@ interface NewMessage {
   readonly body: Bytes;
   /** Time before the delivery, in ms. */
   readonly delay?: number | undefined;
+  /** Time of the delivery in ms since 1970, instead of `delay`. */
+  readonly atMs?: number | undefined;
   readonly priority?: number | undefined;
   readonly group?: string | null | undefined;
   readonly scheduledAt?: number | undefined;
@@ -25,13 +28,21 @@ interface NewMessage {
  * @throws QuorateError `badField`
  */
 export function prepareEnqueue(message: NewMessage, nowMs: number): Extract<Operation, { op: "append" }> {
-  const { queue, body, delay = 0, priority = PRIORITY_DEFAULT, group = null, scheduledAt } = message;
-  const statePrefix = delay === 0 ? visiblePrefix(priority) : delayedPrefix(nowMs + delay, priority);
+  const { queue, body, priority = PRIORITY_DEFAULT, group = null, scheduledAt } = message;
+  const dueMs = dueTime(message, nowMs);
+  const statePrefix = dueMs <= nowMs ? visiblePrefix(priority) : delayedPrefix(dueMs, priority);
   return appendOp(
     queueKey(queue, statePrefix),
     ascii(suffixOf({ putAt: Math.floor(scheduledAt ?? nowMs), scheduledAt, deliveries: 0, group })),
     body,
   );
+}
+
+function dueTime({ delay = 0, atMs }: NewMessage, nowMs: number): number {
+  if (atMs === undefined) return nowMs + delay;
+  if (delay !== 0) throw errBadField("at", "at: cannot be combined with delay");
+  if (!(atMs <= nowMs + DELAY_MS_MAX)) throw errBadField("at", `at: must be at most ${DELAY_MS_MAX / 86_400_000} days from now`);
+  return atMs;
 }
 
 /**

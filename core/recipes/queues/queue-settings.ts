@@ -16,7 +16,7 @@ const PUSH_RETRY_MS = 86_400_000;
 export interface QueueSettings {
   /** Maximum number of messages that are not acknowledged. Further ones are rejected. null: no maximum. */
   maxLength: number | null;
-  /** Deliveries without an acknowledgement until a message is dead. Default: 10, or with a push target enough to retry for a day. */
+  /** Deliveries without an acknowledgement until a message is dead. Default: 10, or what the push target allows. */
   maxDeliveries: number;
   /**
    * `strict`: messages of higher priority always come first. `weighted`: the highest priority comes first in 1 of 2 cases, the next one in
@@ -61,8 +61,9 @@ export function targetOp(name: string): Operation {
  * @param target the result of `targetOp`, if `maxDeliveries` is needed
  */
 export function settingsIn(kv: KeyValue | undefined, target?: KeyValue): QueueSettings {
-  const backoff = (target && objectIn(target.value)?.["backoff"]) ?? {};
-  return { ...SETTINGS, maxDeliveries: defaultDeliveries(backoff), ...(kv && objectIn(kv.value)) };
+  const { backoff, maxAttempts } = (target && objectIn(target.value)) ?? {};
+  const maxDeliveries = typeof maxAttempts === "number" ? maxAttempts : defaultDeliveries(backoff ?? {});
+  return { ...SETTINGS, maxDeliveries, ...(kv && objectIn(kv.value)) };
 }
 
 /** Enough deliveries for `PUSH_RETRY_MS`, even if `retryDelayMs` always returns its shortest delay. */

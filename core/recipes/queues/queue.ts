@@ -21,11 +21,14 @@ import { DELAY_MS_MAX, checkSpan } from "./queue-settings.ts";
 import { commit, withRetries } from "../retry.ts";
 import { createdAt, foundAt, txnOf } from "../requests.ts";
 
-const BATCH_MAX = 50;
+/** The maximum number of messages that are added together. */
+export const BATCH_MAX = 50;
 
 export interface EnqueueOptions extends OnceOptions {
   /** Time before the delivery, in ms. Default: none. */
   delayMs?: number | undefined;
+  /** Time of the delivery in ms since 1970, instead of `delayMs`. A past time means now. */
+  atMs?: number | undefined;
   /** From 0, which is delivered first, to 9. Default 5. */
   priority?: number | undefined;
   /** Group of the message. Messages of a group are delivered in order, one at a time. */
@@ -45,14 +48,15 @@ export async function enqueue(
   bodies: readonly Bytes[],
   options: EnqueueOptions = {},
 ): Promise<string[]> {
-  const { idempotencyKey, signal, itemName } = options;
+  const { idempotencyKey, signal, itemName, atMs } = options;
   if (bodies.length < 1 || bodies.length > BATCH_MAX) throw errBadField("body", `body: must have 1 to ${BATCH_MAX} messages`);
   const priority = checkPriority(options.priority);
   const delay = checkSpan(options.delayMs ?? 0, DELAY_MS_MAX, "delay");
   const now = context.host.clockMs();
-  const puts = bodies.map((body) => prepareEnqueue({ queue: name, body, delay, priority, group: options.group }, now));
+  const puts = bodies.map((body) => prepareEnqueue({ queue: name, body, delay, atMs, priority, group: options.group }, now));
   if (itemName !== undefined) segmentOf(itemName, "name");
-  const request = [bodies, delay, priority, options.group, itemName];
+  // The time identifies the request, because the remaining delay differs with each repetition.
+  const request = [bodies, atMs === undefined ? delay : { atMs }, priority, options.group, itemName];
   return once(context, { kind: "queues", name, key: idempotencyKey, request, signal }, async (parts) =>
     idsAt(await putWithin(context, name, { puts, itemName, parts, signal, isOnce: idempotencyKey !== undefined }), bodies.length),
   );

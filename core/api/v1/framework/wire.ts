@@ -222,9 +222,19 @@ export interface NewMessage {
   readonly body: Bytes;
   /** In ms. */
   readonly delay: number;
+  /** In ms since 1970. */
+  readonly atMs: number | undefined;
   readonly priority: number;
   readonly group?: string | undefined;
 }
+
+/** When a new message is delivered. Parsed to ms since 1970. */
+export const deliveryTimeField = z.iso
+  .datetime({ offset: true, error: "must be a time such as 2030-01-31T09:00:00Z" })
+  // oxlint-disable-next-line no-restricted-globals -- parses text, and reads no clock
+  .transform((text) => Date.parse(text))
+  .optional()
+  .describe("Time of the delivery, such as `2030-01-31T09:00:00Z`, instead of `delay`. A past time means now.");
 
 /** Parsed as an append without a key, because the key depends on the time: see txn-run.ts. */
 const enqueueIn = z
@@ -236,13 +246,14 @@ const enqueueIn = z
       .refine((ms) => ms <= DELAY_MS_MAX, `must be at most ${DELAY_MS_MAX / 86_400_000}d`)
       .optional()
       .describe("Time until the message is delivered."),
+    at: deliveryTimeField,
     priority: z.int().min(0).max(9).default(PRIORITY_DEFAULT).describe("0 is first, 9 is last."),
     group: z.string().min(1).optional().describe("Messages of one group are delivered one at a time, in order."),
   })
   .meta({ id: "EnqueueOperation" })
-  .transform(({ op: _, value: body, delay = 0, ...rest }): StoreOperation & { readonly message: NewMessage } => ({
+  .transform(({ op: _, value: body, delay = 0, at: atMs, ...rest }): StoreOperation & { readonly message: NewMessage } => ({
     ...appendOp(EMPTY, EMPTY, body),
-    message: { ...rest, body, delay },
+    message: { ...rest, body, delay, atMs },
   }));
 
 /** The message of a parsed operation, if it is an `enqueue`. */

@@ -196,8 +196,9 @@ export class PushOutcomes {
     if (outage === undefined || outage.kind === "timeout" || !this.isIdle) return null;
     const [canCheck, isFree] = [target.settings.protocol !== undefined, outage.kind === "unreachable"];
     const settings = this.#local(settingsKey(this.#queue));
+    const limit = (settings && objectIn(settings.value)?.["maxDeliveries"]) ?? target.settings.maxAttempts;
     // An explicit limit is exceeded only when several messages show that the destination is down.
-    const isLimited = !isDown(outage) && settings && objectIn(settings.value)?.["maxDeliveries"] !== undefined;
+    const isLimited = !isDown(outage) && limit !== undefined;
     if (!canCheck && (!isFree || isLimited)) return null;
     const intervalMs = Math.max(PROBE_MS, target.settings.backoff.minMs);
     if (outage.lastMs + intervalMs > this.#nowMs) return outage.lastMs + intervalMs;

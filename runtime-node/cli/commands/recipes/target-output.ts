@@ -54,6 +54,7 @@ export function shownTarget(target: TargetState): Shown {
       ["concurrency", String(concurrency)],
       ["rate", rate && `${rate.limit}/${durationText(rate.perMs)}`],
       ["backoff", `${durationText(backoff.minMs)} to ${durationText(backoff.maxMs)}`],
+      ["maxAttempts", target.maxAttempts?.toString()],
       ["contentType", contentType],
       ["lastError", lastError && `${new Date(lastError.at).toISOString()}, message ${lastError.id}: ${lastError.error}`],
     ],

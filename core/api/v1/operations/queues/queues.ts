@@ -37,20 +37,21 @@ import { QueueTakes } from "./queue-takes.ts";
 import { QueueWaiters } from "./queue-waiters.ts";
 import { empty, json } from "../../framework/reply.ts";
 import type { V1Services } from "../../framework/services.ts";
-import { bytesOut, bytesToJson, valueField } from "../../framework/wire.ts";
+import { bytesOut, bytesToJson, deliveryTimeField, valueField } from "../../framework/wire.ts";
 
 const params = z.object({ name: nameParam });
 const PATH = "/v1/queues/{name}";
 
 const putQuery = z.object({
   delay: durationField.optional().describe("Time until the message is delivered."),
+  at: deliveryTimeField,
   priority: z.coerce.number().pipe(z.int().min(0).max(9)).optional().describe("0 is first, 9 is last. Default: 5."),
   group: z.string().min(1).optional().describe("Messages of one group are delivered one at a time, in order."),
   item: z.string().min(1).optional().describe("Name of the message, for a condition of the kind `has`."),
 });
 
-function putOptions({ delay, priority, group, item }: z.output<typeof putQuery>): Parameters<typeof enqueue>[3] {
-  return { delayMs: delay, priority, group, itemName: item };
+function putOptions({ delay, at, priority, group, item }: z.output<typeof putQuery>): Parameters<typeof enqueue>[3] {
+  return { delayMs: delay, atMs: at, priority, group, itemName: item };
 }
 
 const put = operation("POST", PATH, () => ({
@@ -288,7 +289,7 @@ const configure = operation("PUT", PATH, () => ({
       .int()
       .min(1)
       .exactOptional()
-      .describe("Deliveries after which an unacknowledged message is dead. Default: 10, or with a push target enough to retry for a day."),
+      .describe("Deliveries after which an unacknowledged message is dead. Default: 10, or what the push target allows."),
     fair: z
       .enum(["strict", "weighted"])
       .default("strict")

@@ -36,6 +36,10 @@ export const targetIn = z.strictObject({
     .strictObject({ min: durationField.optional(), max: durationField.optional() })
     .optional()
     .describe("Time until a retry, which doubles from `min` to `max`. Default: 1s to 1h."),
+  maxAttempts: z
+    .int()
+    .optional()
+    .describe("Attempts until a message is dead, unless the queue sets `maxDeliveries`. Default: enough to retry for a day."),
   contentType: contentTypeField.optional().describe("Content type of the requests. Default: JSON, text or bytes, by their content."),
   protocol: z.enum(["jobs"]).optional().describe("`jobs`: only a reported outcome acknowledges a message. Default: any 2xx response does."),
   headers: z.record(z.string(), z.string()).optional().describe("Further request headers, such as credentials. They are never returned."),
@@ -53,6 +57,7 @@ export const targetOut = z.object({
   concurrency: z.int(),
   rate: z.object({ limit: z.int(), perMs: z.int() }).optional(),
   backoff: z.object({ minMs: z.int(), maxMs: z.int() }),
+  maxAttempts: z.int().optional(),
   contentType: z.string().optional(),
   protocol: z.enum(["jobs"]).optional(),
   paused: z.boolean(),
