@@ -38,6 +38,7 @@ export const LATER_FORMATS: Readonly<Record<string, string>> = {
   c2d6415c: "the protocol of targets",
   "69c715c7": "owners of tokens, and restores in their signing key",
   b0fcff3f: "the peer call that holds history for watches",
+  "4e79ed26": "the limit of attempts of targets",
 };
 
 /** For the names of tests that need an earlier release. */
