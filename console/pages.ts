@@ -23,6 +23,7 @@ export interface PageEntry {
     | "config"
     | "services"
     | "locks"
+    | "jobs"
     | "queues"
     | "schedules";
   readonly title: string;
@@ -58,6 +59,7 @@ export const PAGE_GROUPS: Readonly<Record<string, readonly PageEntry[]>> = {
   Coordination: [
     { path: "services", title: "Services", shortcut: "s", view: Services },
     { path: "locks", title: "Locks", shortcut: "l", view: Locks },
+    { path: "jobs", title: "Jobs", shortcut: "j", view: onDemand(async () => (await import("./pages/jobs.tsx")).Jobs) },
     { path: "queues", title: "Queues", shortcut: "q", view: onDemand(async () => (await import("./pages/queues.tsx")).Queues) },
     { path: "schedules", title: "Schedules", shortcut: "d", view: onDemand(async () => (await import("./pages/schedules.tsx")).Schedules) },
   ],

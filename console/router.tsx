@@ -32,6 +32,12 @@ export function goTo(path: string, entry: Entry = {}): void {
   scrollTo(0, 0);
 }
 
+/** Like `goTo`, but replaces the current entry of the history, so that going back skips it. */
+export function redirectTo(path: string): void {
+  history.replaceState({}, "", ROOT + path);
+  currentLocation.value = shownLocation();
+}
+
 /** Goes to the previous page of a list. If the page was opened by a link, goes to the first one. @param start path of the first page */
 export function goToPartBefore(start: string): void {
   if (entryNow().isNextPart === true) history.back();

@@ -26,6 +26,7 @@ const NEEDED: Partial<Readonly<Record<Path, () => Promise<boolean>>>> = {
   config: readsAny("config"),
   services: readsAny("services"),
   locks: readsAny(...Object.keys(KINDS)),
+  jobs: readsAny("queues"),
   queues: readsAny("queues"),
   schedules: readsAny("schedules"),
 };

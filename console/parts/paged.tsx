@@ -14,18 +14,20 @@ interface PagedProps<T> {
   readonly many?: string;
   /** Index of an item on the page that is shown first. */
   readonly startAt?: number;
+  /** Items per page. Default: `ROWS`. */
+  readonly rows?: number;
   /** Shows the items of the page. */
   readonly children: (shown: readonly T[]) => ComponentChildren;
 }
 
-export function Paged<T>({ items, what, many, startAt = 0, children }: PagedProps<T>) {
-  const [wanted, setPage] = useState(Math.floor(startAt / ROWS));
-  const last = Math.max(0, Math.ceil(items.length / ROWS) - 1);
+export function Paged<T>({ items, what, many, startAt = 0, rows = ROWS, children }: PagedProps<T>) {
+  const [wanted, setPage] = useState(Math.floor(startAt / rows));
+  const last = Math.max(0, Math.ceil(items.length / rows) - 1);
   const page = Math.min(wanted, last); // the list may have become shorter
-  const from = page * ROWS;
+  const from = page * rows;
   return (
     <>
-      {children(items.slice(from, from + ROWS))}
+      {children(items.slice(from, from + rows))}
       {last > 0 && (
         <div class="bar">
           <button disabled={page === 0} onClick={() => setPage(page - 1)}>
@@ -35,7 +37,7 @@ export function Paged<T>({ items, what, many, startAt = 0, children }: PagedProp
             Next
           </button>
           <span class="nothing" role="status">
-            {(from + 1).toLocaleString("en")} to {Math.min(from + ROWS, items.length).toLocaleString("en")} of{" "}
+            {(from + 1).toLocaleString("en")} to {Math.min(from + rows, items.length).toLocaleString("en")} of{" "}
             {counted(items.length, what, many)}
           </span>
         </div>

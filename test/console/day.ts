@@ -68,7 +68,7 @@ export function daySuite(lab: () => ConsoleLab): void {
       await flying.getByText("worker-7").waitFor();
       await flying.getByText(/^9 min/).waitFor();
       const dead = page.locator("tr[data-message=Dead]");
-      await lab().confirm(lab().button("Deliver again …", dead.filter({ hasText: "two" })), "Deliver again");
+      await lab().confirm(lab().button("Retry now …", dead.filter({ hasText: "two" })), "Retry now");
       await page.locator("tr[data-message=Next]").getByText("two").waitFor();
       await dead.getByText("one").waitFor();
       expect(await dead.count()).toBe(1);

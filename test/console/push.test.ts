@@ -41,7 +41,7 @@ test.skipIf(chromiumProgram === undefined)(
     await setTarget(q, "mails", { url, rate: { limit: 100, per: "1m" } });
     await mails.put('{"to":"ann@example.com"}');
     await page.goto(`${server.url}/console/queues/mails`);
-    await page.locator("tr[data-message=Dead]").getByText("503").waitFor();
+    await page.locator("[data-failure]").getByText("503").waitFor();
     await fact("error").getByText("HTTP 503").waitFor();
     await page.locator("tr[data-attempt=dead]").getByText("<b>the database is down</b>").waitFor();
     await fact("state").getByText("active").waitFor();
@@ -58,7 +58,8 @@ test.skipIf(chromiumProgram === undefined)(
     await button("Pause").click();
     await fact("state").getByText("paused").waitFor();
     status = 200;
-    await button("Deliver all again").click();
+    await button("Retry all dead …").click();
+    await button("Retry now").click();
     await page.locator("tr[data-message=Next]").waitFor();
     expect(delivered).toBe(0);
     await button("Resume").click();

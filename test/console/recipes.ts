@@ -42,12 +42,12 @@ export function recipesSuite(lab: () => ConsoleLab): void {
       await page.getByRole("link", { name: "mail/out" }).click();
       await page.locator("tr[data-message=Next]").getByText("two").waitFor();
       await page.locator("tr[data-message=Dead]").getByText("one").waitFor();
-      await lab().button("Deliver all again").click();
+      await lab().confirm(lab().button("Retry all dead …"), "Retry now");
       await page.locator("tr[data-message=Next]").getByText("one").waitFor();
       await page.getByText("There are no dead messages.").waitFor();
       const [again] = await jobs.take();
       await again!.nack({ dead: true });
-      await lab().confirm(lab().button("Purge …"), "Purge");
+      await lab().confirm(lab().button("Purge dead …"), "Purge");
       await page.getByText("There are no dead messages.").waitFor();
       await jobs.condition.set({ kind: "manual", open: false, mode: "latch" });
       await page.getByText("Delivery is paused because the queue's condition (manual) is not met.").waitFor();

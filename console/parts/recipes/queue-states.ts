@@ -32,6 +32,13 @@ export async function queueStates(signal: AbortSignal): Promise<{ readonly queue
   return { queues, asOf };
 }
 
+/** Number of the delayed messages that wait for a retry. @returns undefined if the member is of an earlier release */
+export async function countRetries(name: string, { delayed }: QueueState, signal: AbortSignal): Promise<number | undefined> {
+  if (delayed === 0) return 0;
+  const request = send<{ readonly count: number }>(getQueue(`${encodeURIComponent(name)}/retries/count`), signal);
+  return (await request.catch(unlessUnknown))?.count;
+}
+
 /** Ignores the errors of one name, so that it does not hide all others. Other errors concern the whole page. */
 export function unlessUnknown(error: unknown): undefined {
   if (isQuorateError(error) && (error.code === "notFound" || error.code === "invalidArgument")) return undefined;
