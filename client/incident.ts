@@ -44,6 +44,12 @@ export interface Incident {
   readonly jobs?: Listed<IncidentJob>;
   /** Their number in each namespace. Only administrators of the default store get it. */
   readonly namespaceJobs?: readonly { readonly namespace: string; readonly count: number }[];
+  /** Queues with dead letters. */
+  readonly deadLetters?: Listed<{ readonly queue: string; readonly count: number }>;
+  /** The namespaces in which something has failed. Absent if the report does not cover other namespaces. */
+  readonly namespaceFailures?: readonly (FailureCounts & { readonly namespace: string })[];
+  /** Apps whose token was revoked with those of the administrator who issued it. */
+  readonly revokedApps?: readonly { readonly name?: string }[];
   /** Apps with a token that has expired or expires within 30 days. */
   readonly expiringApps?: readonly { readonly name?: string; readonly expiresAt: number }[];
   /** When the upgrade hold ends, in milliseconds since 1970. Absent once the upgrade is complete. */
@@ -81,6 +87,18 @@ export interface IncidentJob {
   /** null if all jobs of this kind are affected. */
   readonly name: string | null;
   readonly problem: string;
+  /** Set if the entry stands for all parts of this queue's job. */
+  readonly queue?: string;
+}
+
+/** What has failed in a namespace. */
+export interface FailureCounts {
+  readonly jobs?: number;
+  readonly deadLetters?: number;
+  readonly criticalServices?: number;
+  /** Whether all these jobs and dead letters belong to `defineJobs`. */
+  readonly onlyDefinedJobs?: boolean;
+  readonly revokedToken?: boolean;
 }
 
 interface Listed<T> {
@@ -107,6 +125,56 @@ export function expiringAppLines({ expiringApps = [], time = 0 }: Partial<Incide
   }));
 }
 
+/** A line for each app that has lost its token. */
+export function revokedAppLines({ revokedApps = [] }: Partial<Incident>): readonly IncidentLine[] {
+  return revokedApps.map(({ name }) => ({
+    what: name === undefined ? "app" : `app ${name}`,
+    state: "bad",
+    found: `its token was revoked with those of the administrator who issued it. Run quorate app rotate ${name ?? "NAME"}, deploy the new token, and sync the app's jobs`,
+  }));
+}
+
+/** Such as "5 dead letters, 1 critical service". Empty if nothing has failed. */
+export function failuresText({ jobs = 0, deadLetters = 0, criticalServices = 0, revokedToken = false }: FailureCounts): string {
+  const counted = (count: number, noun: string): string[] =>
+    count === 0 ? [] : [`${count.toLocaleString("en")} ${noun}${count === 1 ? "" : "s"}`];
+  return [
+    ...(revokedToken ? ["a revoked token"] : []),
+    ...(jobs === 0 ? [] : [failingJobsText(jobs)]),
+    ...counted(deadLetters, "dead letter"),
+    ...counted(criticalServices, "critical service"),
+  ].join(", ");
+}
+
+/** One line for each job or queue of the store that has a problem, dead letters, or both. */
+export function jobLines({ jobs, deadLetters }: Partial<Incident>): readonly (IncidentLine & Partial<IncidentJob>)[] {
+  const failing = jobs?.first ?? [];
+  const dead = new Map(deadLetters?.first.map(({ queue, count }) => [queue, failuresText({ deadLetters: count })]));
+  return [
+    ...failing.map((job) => {
+      const letters = dead.get(job.queue ?? "");
+      return {
+        ...job,
+        what: jobTitle(job),
+        state: "bad" as const,
+        found: letters === undefined ? job.problem : `${job.problem}; ${letters}`,
+      };
+    }),
+    ...[...dead]
+      .filter(([queue]) => !failing.some((job) => job.queue === queue))
+      .map(([queue, found]) => ({ queue, what: `queue ${queue}`, state: "warning" as const, found })),
+  ];
+}
+
+/** The failures of other namespaces, except for tokens, which have their own lines. Earlier releases count only jobs. */
+export function failingNamespaces({
+  namespaceFailures,
+  namespaceJobs = [],
+}: Partial<Incident>): NonNullable<Incident["namespaceFailures"]> {
+  if (namespaceFailures === undefined) return namespaceJobs.map(({ namespace, count }) => ({ namespace, jobs: count }));
+  return namespaceFailures.map((one) => ({ ...one, revokedToken: false })).filter((one) => failuresText(one) !== "");
+}
+
 /** A line on the upgrade hold, if there is one. */
 export function upgradeHoldLines({ upgradeHoldEndsAt: endsAt, time = 0 }: Partial<Incident>): readonly IncidentLine[] {
   if (endsAt === undefined) return [];
@@ -119,7 +187,7 @@ export function upgradeHoldLines({ upgradeHoldEndsAt: endsAt, time = 0 }: Partia
 
 /** All lines of the report: problems first, then general information. */
 export function incidentLines(incident: Incident): readonly IncidentLine[] {
-  const { members, alarms = [], namespaceAlarms = [], failing, held, still, jobs, namespaceJobs = [] } = incident;
+  const { members, alarms = [], namespaceAlarms = [], failing, held, still, jobs, deadLetters } = incident;
   const nameOf = (id: string): string => members.find((one) => one.id === id)?.name ?? BigInt(id).toString(16);
   const lines: readonly IncidentLine[] = [
     { what: "cluster", state: incident.state, found: verdictOf(incident) },
@@ -157,14 +225,16 @@ export function incidentLines(incident: Incident): readonly IncidentLine[] {
       found: `${stalledText(kind, consumer, behind)}${began(since)}`,
     })),
     ...more(still, "consumers stand still"),
-    ...(jobs?.first ?? []).map((job) => ({ what: jobTitle(job), state: "bad" as const, found: job.problem })),
+    ...jobLines(incident),
     ...more(jobs, "jobs have stopped or keep failing"),
+    ...more(deadLetters, "queues have dead letters"),
+    ...revokedAppLines(incident),
     ...expiringAppLines(incident),
     ...upgradeHoldLines(incident),
-    ...namespaceJobs.map(({ namespace, count }) => ({
+    ...failingNamespaces(incident).map(({ namespace, ...failures }) => ({
       what: `namespace ${namespace}`,
-      state: "bad" as const,
-      found: `${failingJobsText(count)}. For details, run quorate doctor --endpoints URL/ns/${namespace}`,
+      state: failures.jobs === 0 ? ("warning" as const) : ("bad" as const),
+      found: `${failuresText(failures)}. For details, run quorate doctor --endpoints URL/ns/${namespace}`,
     })),
   ];
   return lines.map(({ what, state, found }) => ({ what: singleLine(what), state, found: singleLine(found) }));

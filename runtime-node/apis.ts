@@ -21,7 +21,8 @@ import { RequestRate } from "../core/api/http/request-rate.ts";
 import type { Metrics } from "../core/api/metrics-port.ts";
 import { type V1Deps, type V1Services, v1Services } from "../core/api/v1/framework/services.ts";
 import { CLUSTER_POLL_MS, ClusterEventLog } from "../core/api/v1/history/cluster-event-log.ts";
-import { findJobProblems } from "../core/api/v1/jobs/find-problems.ts";
+import { countDeadLetters } from "../core/api/v1/jobs/failure-scans.ts";
+import { findJobProblems, onePerJob } from "../core/api/v1/jobs/find-problems.ts";
 import { createJobs } from "../core/api/v1/jobs/create-jobs.ts";
 import type { V1Sockets } from "../core/api/v1/routes.ts";
 import { StreamSockets } from "../core/api/v3/gateway/stream-sockets.ts";
@@ -88,7 +89,7 @@ export function buildApis(local: LocalMember, metrics: Metrics, cleanup: Cleanup
     routes: [
       ...consoleRoutes(member, files),
       logLevelRoute({ member, authenticator, logger }),
-      ...namespaceAdminRoutes({ replica, authenticator, rules, audit: auditLog?.write }),
+      ...namespaceAdminRoutes({ replica, authenticator, rules, namespaceServices, audit: auditLog?.write }),
       debugVarsRoute({ raft: () => local.consensus.raftStatus(), descriptorsMax: limits.filesMax }),
     ],
   });
@@ -154,7 +155,10 @@ export function buildApis(local: LocalMember, metrics: Metrics, cleanup: Cleanup
     runJobs,
     pushStats: () => [...pushing].map((jobs) => jobs.stats()),
     async *jobProblems() {
-      for (const services of allServices()) yield { namespace: services.namespace, problems: await findJobProblems(services) };
+      for (const services of allServices()) yield { namespace: services.namespace, problems: onePerJob(await findJobProblems(services)) };
+    },
+    async *deadLetters() {
+      for (const services of allServices()) yield { namespace: services.namespace, count: await countDeadLetters(services) };
     },
     http: { ...httpDeps(local), member, metrics },
   };

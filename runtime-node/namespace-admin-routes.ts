@@ -1,6 +1,7 @@
 /** `/admin/namespaces` on Node, for the administrators of the default store. */
 import {
   type DeletedNamespace,
+  type ListedNamespace,
   NAMESPACES_PATH,
   type NamespacePage,
   type NamespaceStatus,
@@ -18,6 +19,8 @@ import { DEFAULT_NAMESPACE, type NamespaceRules, chooseNamespace } from "../core
 import type { ApiReply, ApiRequest, Route } from "../core/api/http/exchange.ts";
 import { problemReply, withCredentialsDetail } from "../core/api/http/problem.ts";
 import { RequestCredentials } from "../core/api/v1/framework/request-credentials.ts";
+import type { V1Services } from "../core/api/v1/framework/services.ts";
+import { countFailures } from "../core/api/v1/jobs/count-failures.ts";
 import { utf8Decode, utf8Encode } from "../core/bytes/utf8.ts";
 import { QuorateError, errUnsupported, isQuorateError } from "../core/errors.ts";
 import type { Keyspace } from "../core/replica/keyspace.ts";
@@ -35,6 +38,7 @@ export interface NamespaceAdminDeps {
   /** undefined if this member serves no namespaces. It can still list and delete those that the cluster has. */
   readonly rules: NamespaceRules | undefined;
   readonly audit: Audit | undefined;
+  readonly namespaceServices: () => readonly V1Services[];
 }
 
 export function namespaceAdminRoutes(deps: NamespaceAdminDeps): Route[] {
@@ -58,10 +62,17 @@ async function list(request: ApiRequest, deps: NamespaceAdminDeps): Promise<Name
   checkAdmin(replica, await callerOf(request, deps));
   const { registry } = replica.defaultKeyspace.store.state;
   const rest = replica.namespaces().filter(({ name }) => name > after);
-  const namespaces = rest.slice(0, limit).map((keyspace) => {
+  const namespaces = rest.slice(0, limit).map((keyspace): ListedNamespace => {
     const { sinceMs } = registry.get(keyspace.name);
     return { ...statusOf(keyspace), since: sinceMs === null ? null : new Date(sinceMs).toISOString() };
   });
+  if (new URLSearchParams(request.query).has("failures")) {
+    const stores = new Map(deps.namespaceServices().map((services) => [services.namespace, services]));
+    for (const [at, listed] of namespaces.entries()) {
+      const services = stores.get(listed.name);
+      if (services !== undefined) namespaces[at] = { ...listed, failures: await countFailures(services) };
+    }
+  }
   return { namespaces, more: rest.length > limit };
 }
 

@@ -1,4 +1,4 @@
-/** The number of background jobs that have stopped or keep failing. */
+/** The number of background jobs that have stopped or keep failing, and of dead letters. */
 import type { JobKind, JobProblem } from "../../core/api/v1/jobs/job-problems.ts";
 import type { Labels, Page } from "./page.ts";
 
@@ -21,6 +21,23 @@ export function addJobProblems(page: Page, stores: () => AsyncIterable<StoreJobP
         if (namespace === undefined) samples.push([{ kind }, count]);
         else if (count > 0) samples.push([{ kind, namespace }, count]);
       }
+    }
+    return samples;
+  });
+}
+
+/** The number of dead letters in all queues of a store. */
+export interface StoreDeadLetters extends Pick<StoreJobProblems, "namespace"> {
+  readonly count: number;
+}
+
+/** Queues are no label, because the page needs no credentials and their number has no limit. */
+export function addDeadLetters(page: Page, stores: () => AsyncIterable<StoreDeadLetters>): void {
+  page.labelled("gauge", "quorate_dead_letters", "Dead letters in all queues of a store.", ["namespace"], async () => {
+    const samples: [Labels, number][] = [];
+    for await (const { namespace, count } of stores()) {
+      if (namespace === undefined) samples.push([{}, count]);
+      else if (count > 0) samples.push([{ namespace }, count]);
     }
     return samples;
   });

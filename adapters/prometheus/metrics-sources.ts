@@ -13,7 +13,7 @@ import type { Histogram } from "../../core/api/histogram.ts";
 import type { BackupStats } from "./backup-metrics.ts";
 import type { LimitSources } from "./limit-metrics.ts";
 import type { Measures } from "./measures.ts";
-import type { StoreJobProblems } from "./job-metrics.ts";
+import type { StoreDeadLetters, StoreJobProblems } from "./job-metrics.ts";
 import type { StorePushStats } from "./push-metrics.ts";
 
 export interface MetricsSources extends LimitSources {
@@ -43,6 +43,7 @@ export interface MetricsSources extends LimitSources {
   readonly watchStreams: () => number;
   readonly pushStats: () => readonly StorePushStats[];
   readonly jobProblems: () => AsyncIterable<StoreJobProblems>;
+  readonly deadLetters: () => AsyncIterable<StoreDeadLetters>;
   readonly certificates: () => readonly CertificateExpiry[];
   /** Undefined without `--backup-to`. */
   readonly backups?: BackupStats | undefined;

@@ -100,6 +100,7 @@ test("the page shows the current values of a member", async () => {
     watchStreams: () => 5,
     pushStats: () => [],
     async *jobProblems() {},
+    async *deadLetters() {},
     certificates: () => [],
     peers: () => [],
     peersRefused: () => ({ "the cluster ID does not match": 2 }),

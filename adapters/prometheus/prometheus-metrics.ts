@@ -22,7 +22,7 @@ import { sharedPage } from "./shared-scrapes.ts";
 import { Page } from "./page.ts";
 import { addProcess } from "./process-usage.ts";
 import type { MetricsSources } from "./metrics-sources.ts";
-import { addJobProblems } from "./job-metrics.ts";
+import { addDeadLetters, addJobProblems } from "./job-metrics.ts";
 import { addPush } from "./push-metrics.ts";
 import { addKeyspaces } from "./keyspace-metrics.ts";
 
@@ -38,6 +38,7 @@ export function prometheusMetrics(sources: MetricsSources, closed?: AbortSignal)
   addKeyspaces(page, sources.replica);
   addPush(page, sources.pushStats);
   addJobProblems(page, sources.jobProblems);
+  addDeadLetters(page, sources.deadLetters);
   addBackups(page, sources.backups);
   addDisk(page, sources.measures);
   addPeers(page, sources);

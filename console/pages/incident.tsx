@@ -9,8 +9,11 @@ import {
   clockSkewText,
   expiringAppLines,
   failingJobsText,
+  failingNamespaces,
+  failuresText,
   incidentText,
-  jobTitle,
+  jobLines,
+  revokedAppLines,
   stalledText,
 } from "../../client/incident.ts";
 import { KINDS } from "../../core/recipes/locks/holders.ts";
@@ -58,10 +61,20 @@ function reader(): (signal: AbortSignal) => Promise<Report> {
 }
 
 /** The fields that a brief report omits. */
-function workIn(report: Report | undefined): Pick<Report, "failing" | "held" | "still" | "jobs" | "namespaceJobs" | "expiringApps"> {
+function workIn(report: Report | undefined): Partial<Report> {
   if (report?.failing === undefined || report.held === undefined || report.still === undefined) return {};
-  const { failing, held, still, jobs, namespaceJobs = [], expiringApps = [] } = report;
-  return { failing, held, still, expiringApps, namespaceJobs, ...(jobs && { jobs }) };
+  const { failing, held, still, jobs, namespaceJobs = [], expiringApps = [], revokedApps = [], deadLetters, namespaceFailures } = report;
+  return {
+    failing,
+    held,
+    still,
+    expiringApps,
+    namespaceJobs,
+    revokedApps,
+    ...(jobs && { jobs }),
+    ...(deadLetters && { deadLetters }),
+    ...(namespaceFailures && { namespaceFailures }),
+  };
 }
 
 export function Incident() {
@@ -135,13 +148,16 @@ const countJobs = ({ jobs, namespaceJobs = [] }: Report): number => namespaceJob
 /** Problems of the applications that use the store. */
 function applicationProblems(report: Report): readonly string[] {
   const { failing, held, still } = report;
+  const others = failingNamespaces(report).filter(({ deadLetters = 0, criticalServices = 0 }) => deadLetters + criticalServices > 0).length;
   const deadlocked = held?.first.filter(({ deadlock }) => deadlock).length ?? 0;
   return [
     ...(failing === undefined || failing.count === 0 ? [] : [failingText(failing.count)]),
     ...(deadlocked === 0 ? [] : [`${counted(deadlocked, "lock")} ${deadlocked === 1 ? "is" : "are"} in a deadlock`]),
     ...(still === undefined || still.count === 0 ? [] : [standingText(still.count)]),
     ...(countJobs(report) === 0 ? [] : [failingJobsText(countJobs(report))]),
-    ...expiringAppLines(report).map(({ what }) => `${what} needs a new token`),
+    ...(report.deadLetters === undefined ? [] : [`${counted(report.deadLetters.count, "queue has", "queues have")} dead letters`]),
+    ...(others === 0 ? [] : [`${counted(others, "namespace has", "namespaces have")} dead letters or critical services`]),
+    ...new Set([...revokedAppLines(report), ...expiringAppLines(report)].map(({ what }) => `${what} needs a new token`)),
   ];
 }
 
@@ -216,7 +232,7 @@ function Details({ report }: { readonly report: Report }) {
       )}
       <h2>Members</h2>
       <Members members={members} />
-      {countJobs(report) > 0 && <Jobs report={report} />}
+      <Failures report={report} />
       {isQuiet && <Nothing>No health check fails, no lock has been held for long, and no consumer stands still.</Nothing>}
       {failing !== undefined && failing.count > 0 && (
         <>
@@ -299,16 +315,17 @@ function Details({ report }: { readonly report: Report }) {
   );
 }
 
-function Jobs({ report }: { readonly report: Report }) {
-  const { jobs, namespaceJobs = [] } = report;
+function Failures({ report }: { readonly report: Report }) {
+  const { jobs, deadLetters } = report;
   const rows = [
-    ...(jobs?.first ?? []).map((job) => [jobTitle(job), job.problem] as const),
-    ...namespaceJobs.map(({ namespace, count }) => [`namespace ${namespace}`, failingJobsText(count)] as const),
+    ...[...revokedAppLines(report), ...jobLines(report)].map(({ what, found }) => [what, found] as const),
+    ...failingNamespaces(report).map((one) => [`namespace ${one.namespace}`, failuresText(one)] as const),
   ];
+  if (rows.length === 0) return null;
   return (
     <>
-      <h2>{failingJobsText(countJobs(report))}</h2>
-      <Table label="Jobs with a problem" columns={["Job", "Problem"]}>
+      <h2>Jobs, queues and apps with a problem</h2>
+      <Table label="Jobs, queues and apps with a problem" columns={["Name", "Problem"]}>
         {rows.map(([title, problem]) => (
           <tr key={title}>
             <th scope="row">
@@ -321,6 +338,7 @@ function Jobs({ report }: { readonly report: Report }) {
         ))}
       </Table>
       {jobs !== undefined && <More list={jobs} />}
+      {deadLetters !== undefined && <More list={deadLetters} />}
     </>
   );
 }

@@ -1,16 +1,10 @@
 /** The namespaces with their usage and limits, and links to their consoles. Only administrators of the cluster can list them. */
 import { useEffect } from "preact/hooks";
+import { failuresText } from "../../client/incident.ts";
 import { NAMESPACE } from "../base.ts";
 import { Empty, Failure, insteadOf } from "../parts/failure.tsx";
-import {
-  DEFAULT_STORE,
-  type ListedNamespace,
-  type NamespacePage,
-  consoleOf,
-  handOverSession,
-  listNamespaces,
-  statusOf,
-} from "../parts/namespaces/namespaces.ts";
+import { DEFAULT_STORE, type ListedNamespace, type NamespacePage, listNamespaces, statusOf } from "../parts/namespaces/namespaces.ts";
+import { StoreLink } from "../parts/namespaces/store-link.tsx";
 import { usePoll } from "../parts/poll.ts";
 import { type Column, Table } from "../parts/table.tsx";
 import { size } from "../parts/units.ts";
@@ -62,7 +56,7 @@ export function Namespaces() {
         Each namespace is a separate store with its own keys, leases and users. Choose one to open its console
         {NAMESPACE !== undefined && (
           <>
-            , or go back to the <StoreLink name={DEFAULT_STORE} text="default store" />
+            , or go back to the <StoreLink name={DEFAULT_STORE}>default store</StoreLink>
           </>
         )}
         .
@@ -99,17 +93,17 @@ function usedOf(used: number | undefined, limit: number | null | undefined, form
 }
 
 function Row({ of }: { readonly of: ListedNamespace }) {
-  const { name, keys, bytes, quotaBytes, leases, watches, limits, authEnabled, alarms } = of;
-  const raised = [...new Set(alarms?.map(({ alarm }) => alarm.toUpperCase()))];
+  const { name, keys, bytes, quotaBytes, leases, watches, limits, authEnabled } = of;
   const rate = limits?.requestsPerSecond ?? undefined;
   return (
     <tr data-row={name}>
       <th scope="row">
-        {/* The admin token of a Worker, which has a disk size for each namespace, is valid in all of them. */}
-        <StoreLink name={name} text={name} hasOwnUsers={authEnabled === true && of.diskBytes === null} />
+        <StoreLink name={name}>{name}</StoreLink>
         {name === (NAMESPACE ?? DEFAULT_STORE) && <small> (you are here)</small>}
       </th>
-      <td>{raised.length > 0 ? <span class="tag bad">{raised.join(", ")}</span> : alarms === undefined ? "unknown" : "ok"}</td>
+      <td>
+        <State of={of} />
+      </td>
       <td class="number">{usedOf(keys, null)}</td>
       <td class="number">{usedOf(bytes, quotaBytes, size)}</td>
       <td class="number">{usedOf(leases, limits?.maxLeases)}</td>
@@ -120,17 +114,18 @@ function Row({ of }: { readonly of: ListedNamespace }) {
   );
 }
 
-interface StoreLinkProps {
-  readonly name: string;
-  readonly text: string;
-  readonly hasOwnUsers?: boolean;
-}
-
-/** Loads another console, so that nothing of this store stays on the page. */
-function StoreLink({ name, text, hasOwnUsers = false }: StoreLinkProps) {
+function State({ of: { name, alarms, failures } }: { readonly of: ListedNamespace }) {
+  const raised = [...new Set(alarms?.map(({ alarm }) => alarm.toUpperCase()))].join(", ");
+  const failed = failures === undefined ? "see its overview" : failuresText(failures);
+  if (raised === "" && failed === "") return <>ok</>;
   return (
-    <a href={consoleOf(name, "keys")} onClick={() => handOverSession(name, hasOwnUsers)}>
-      {text}
-    </a>
+    <>
+      {raised !== "" && <span class="tag bad">{raised}</span>}{" "}
+      {failed !== "" && (
+        <StoreLink name={name} to="overview">
+          <span class={failures === undefined ? "" : "tag bad"}>{failed}</span>
+        </StoreLink>
+      )}
+    </>
   );
 }

@@ -41,7 +41,7 @@ export function lazyMetrics(scheduler: Scheduler, cleanup: CleanupStack, sources
 /** Collects everything that the metrics read. */
 export function metricsSources(
   local: LocalMember,
-  { main, namespaces, pushStats, jobProblems }: Apis,
+  { main, namespaces, pushStats, jobProblems, deadLetters }: Apis,
   listeners: Listeners,
 ): MetricsSources {
   const { replica, measures, limits, version, transport, consensus, pauses } = local;
@@ -67,6 +67,7 @@ export function metricsSources(
     longestPauseMs: () => pauses.longestMs,
     pushStats,
     jobProblems,
+    deadLetters,
     certificates: () => certificatesInUse(local),
     watchStreams: () => stores().reduce((sum, store) => sum + store.grpc.watch.streamCount, 0),
     grpc: () => grpc.counts(),

@@ -4,6 +4,7 @@ import { readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseEnv } from "node:util";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { connectAll } from "../../client/all.ts";
 import { runCommand } from "../helpers/run-command.ts";
 import { QUORATE_SCRIPT, startQuorate } from "../helpers/start-quorate.ts";
 import { startQuorateWorker, workerd } from "../helpers/start-quorate-worker.ts";
@@ -122,7 +123,33 @@ describe.each(["a member", ...(workerd === undefined ? [] : ["a Worker"])])("on 
     expect((await admin("app create used")).stderr).toContain("is not an app");
   });
 
+  test("dead letters are reported until they are deleted", async () => {
+    const env = await app("create failing");
+    const queue = connectAll({ url: env["QUORATE_URL"]!, token: env["QUORATE_TOKEN"]! }).queue("mail");
+    await queue.put("a");
+    for (const message of await queue.take({ max: 1 })) await message.nack({ dead: true });
+    expect((await admin("doctor", "/ns/failing")).stdout).toContain("warning queue mail: 1 dead letter");
+    expect((await admin("namespace list -w table")).stdout).toMatch(isNode ? /failing .* 1 dead letter/ : /failing .* not checked/);
+    if (!isNode) return;
+    expect((await admin("doctor")).stdout).toContain("warning namespace failing: 1 dead letter");
+    const metrics = async () => (await fetch(`${server.url}/metrics`)).text();
+    expect(await metrics()).toContain('quorate_dead_letters{namespace="failing"} 1');
+    await send(env, "queues/mail/dead", "DELETE");
+    expect(await metrics()).not.toContain("quorate_dead_letters{");
+  });
+
   if (!isNode) return;
+
+  test("an app whose token has ended with its administrator is reported until it has a new one", async () => {
+    for (const line of ["user add ann:pw", "user grant-role ann root"]) await admin(line);
+    await run(server.url, "app create of-ann --user ann:pw");
+    const advice = /app of-ann: its token was revoked.*quorate app rotate of-ann/;
+    expect(await admin("user delete ann")).toMatchObject({ code: 0, stdout: "User ann deleted\n", stderr: expect.stringMatching(advice) });
+    expect(await admin("doctor")).toMatchObject({ code: 1, stdout: expect.stringMatching(advice) });
+    expect((await admin("namespace list")).stderr).toContain("of-ann: a revoked token");
+    await app("create of-ann");
+    expect((await admin("doctor")).stdout).not.toContain("of-ann");
+  });
 
   test("a namespace that is in use is not taken over if it has a user root", async () => {
     for (const line of ["put a 1", "user add root:own"]) expect((await admin(line, "/ns/owned")).code).toBe(0);

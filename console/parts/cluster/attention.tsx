@@ -4,15 +4,19 @@ import { type Diagnosis, farClockLines, uncheckedLines } from "../../../client/d
 import {
   type Incident,
   type IncidentJob,
+  type IncidentLine,
   expiringAppLines,
   failingJobsText,
-  jobTitle,
+  failingNamespaces,
+  failuresText,
+  jobLines,
+  revokedAppLines,
   upgradeHoldLines,
 } from "../../../client/incident.ts";
 import { useMemo } from "preact/hooks";
 import { waitQueuesOf, waitsIn, displayName } from "../../../core/recipes/locks/holders.ts";
-import { kindPrefix } from "../../../core/recipes/names.ts";
 import { send } from "../../api.ts";
+import { NAMESPACE } from "../../base.ts";
 import { nameSegment } from "../../key-value.ts";
 import { Link } from "../../router.tsx";
 import { useLive } from "../keys/changes.ts";
@@ -23,16 +27,17 @@ import { healthOf } from "./health.ts";
 import { Icon } from "../icon.tsx";
 import { type Instance, instanceIn } from "../recipes/instances.ts";
 import { Name } from "../name.tsx";
+import { hasNamespaces } from "../namespaces/namespaces.ts";
+import { StoreLink } from "../namespaces/store-link.tsx";
 import { usePoll } from "../poll.ts";
 import { NAMES_MAX } from "../recipes/names-of.ts";
-import { type QueueNow, queueStates } from "../recipes/queue-states.ts";
 import { CONFIG, type Rollout, rolloutsNow, upToDate } from "../recipes/rollouts.ts";
 import { counted } from "../units.ts";
 import { type KeysAt, useKeys } from "../keys/use-keys.ts";
 
-/** Polling interval for queues and rollouts, which need one request per name. */
+/** Polling interval for rollouts, which need one request per name. */
 const PACE_MS = 5_000;
-/** Polling interval for the full incident report, which has the problems of jobs. */
+/** Polling interval for the full incident report, which has the problems of jobs and queues. */
 const REPORT_MS = 10_000;
 const PREFIXES = ["/quorate/services/", "/quorate/locks/", "/quorate/rw/"];
 /** Problems shown. If there are more, they have a common cause, and a longer list would not help to find it. */
@@ -44,8 +49,10 @@ interface Problem {
   readonly name: string;
   readonly text: string;
   /** Page with the details, and the path within it. */
-  readonly page: "incident" | "services" | "locks" | "queues" | "config" | "schedules" | "namespaces";
+  readonly page: "incident" | "services" | "locks" | "queues" | "config" | "schedules" | "jobs" | "overview";
   readonly of?: string;
+  /** Set if the page is in the console of another store. */
+  readonly namespace?: string;
 }
 
 /** Problems of services and locks. */
@@ -60,20 +67,16 @@ function problemsOfKeys([services = [], locks = [], rw = []]: KeysAt["keys"]): r
   ];
 }
 
-function queuesProblems(queues: readonly QueueNow[]): readonly Problem[] {
-  return [
-    ...notAll(queues.length, "queues"),
-    ...queues.flatMap(({ name, state }): Problem[] =>
-      state === undefined || state.dead === 0
-        ? []
-        : [{ tone: "warn", name, text: counted(state.dead, "dead message"), page: "queues", of: name }],
-    ),
-  ];
-}
+const UNCHECKED_ROLLOUTS: Problem = {
+  tone: "warn",
+  name: "Not everything was checked",
+  text: `Only the first ${NAMES_MAX} namespaces are.`,
+  page: "config",
+};
 
 function rolloutsProblems(rollouts: readonly { readonly name: string; readonly rollout: Rollout }[]): readonly Problem[] {
   return [
-    ...notAll(rollouts.length, "config"),
+    ...(rollouts.length < NAMES_MAX ? [] : [UNCHECKED_ROLLOUTS]),
     ...rollouts.flatMap(({ name, rollout }): Problem[] => {
       const { current, all } = upToDate(rollout);
       const text = `${counted(all, "consumer")}: ${all - current} outdated`;
@@ -82,37 +85,46 @@ function rolloutsProblems(rollouts: readonly { readonly name: string; readonly r
   ];
 }
 
-function jobsProblems({ jobs, namespaceJobs = [] }: Partial<Incident>): readonly Problem[] {
-  const unlisted = jobs === undefined ? 0 : jobs.count - jobs.first.length;
-  return [
-    ...(unlisted === 0 ? [] : [{ tone: "bad", name: "Jobs", text: failingJobsText(jobs!.count), page: "incident" } as const]),
-    ...(jobs?.first ?? []).map((job): Problem => ({ tone: "bad", name: jobTitle(job), text: job.problem, ...pageOfJob(job) })),
-    ...namespaceJobs.map(({ namespace, count }): Problem => ({
-      tone: "bad",
-      name: `namespace ${namespace}`,
-      text: failingJobsText(count),
-      page: "namespaces",
-    })),
-  ];
+const problemOf = ({ what, state, found }: IncidentLine): Problem => ({
+  tone: state === "bad" ? "bad" : "warn",
+  name: what,
+  text: found,
+  page: "incident",
+});
+
+function jobsProblems(report: Partial<Incident>): readonly Problem[] {
+  const { jobs, deadLetters } = report;
+  const problems = jobLines(report).map((line): Problem => ({ ...problemOf(line), ...pageOfJob(line) }));
+  if (deadLetters !== undefined && deadLetters.count > deadLetters.first.length)
+    problems.unshift({ tone: "warn", name: "Queues", text: `${counted(deadLetters.count, "queue")} have dead letters`, page: "queues" });
+  if (jobs !== undefined && jobs.count > jobs.first.length)
+    problems.unshift({ tone: "bad", name: "Jobs", text: failingJobsText(jobs.count), page: "incident" });
+  return problems;
 }
 
 /** Subscriptions have no page of their own. */
-function pageOfJob({ kind, name }: IncidentJob): Pick<Problem, "page" | "of"> {
-  if (kind === "target" && name !== null) return { page: "queues", of: name };
+function pageOfJob({ kind, queue }: Partial<IncidentJob>): Pick<Problem, "page" | "of"> {
+  if (queue !== undefined) return { page: "queues", of: queue };
   return { page: kind === "schedule" ? "schedules" : "incident" };
 }
 
-const notAll = (count: number, page: "queues" | "config"): readonly Problem[] =>
-  count < NAMES_MAX
-    ? []
-    : [
+/** Each leads to a page of the namespace that lists all that it counts. */
+function namespacesProblems(report: Partial<Incident>): readonly Problem[] {
+  return failingNamespaces(report)
+    .flatMap(({ namespace, criticalServices = 0, ...ofJobs }): Problem[] => {
+      const place = { name: `namespace ${namespace}`, namespace };
+      return [
         {
-          tone: "warn",
-          name: "Not everything was checked",
-          text: `Only the first ${NAMES_MAX} ${page === "queues" ? "queues" : "namespaces"} are.`,
-          page,
+          ...place,
+          tone: ofJobs.jobs === 0 ? "warn" : "bad",
+          text: failuresText(ofJobs),
+          page: ofJobs.onlyDefinedJobs ? "jobs" : "overview",
         },
+        { ...place, tone: "bad", text: failuresText({ criticalServices }), page: "services" },
       ];
+    })
+    .filter(({ text }) => text !== "");
+}
 
 /** Known problems of the applications that use the store. */
 function useWork(): {
@@ -122,26 +134,21 @@ function useWork(): {
   readonly error: unknown;
 } {
   const keys = useKeys(PREFIXES);
-  const queues = useLive({ prefix: kindPrefix("queues") }, queueStates, { paceMs: PACE_MS });
   const rollouts = useLive({ prefix: CONFIG }, rolloutsNow, { paceMs: PACE_MS });
   const report = usePoll((signal) => send<Incident>({ method: "GET", path: "/v1/incident" }, signal), REPORT_MS);
   const ofKeys = useMemo(() => problemsOfKeys(keys.value?.keys ?? []), [keys.value]);
   return {
     problems: [
       ...ofKeys,
+      ...revokedAppLines(report.value ?? {}).map(problemOf),
       ...jobsProblems(report.value ?? {}),
-      ...expiringAppLines(report.value ?? {}).map(({ what, found }): Problem => ({
-        tone: "warn",
-        name: what,
-        text: found,
-        page: "incident",
-      })),
-      ...queuesProblems(queues.value?.queues ?? []),
+      ...namespacesProblems(report.value ?? {}),
+      ...expiringAppLines(report.value ?? {}).map(problemOf),
       ...rolloutsProblems(rollouts.value?.rollouts ?? []),
     ],
     report: report.value ?? {},
-    isKnown: [keys, queues, rollouts, report].every(({ value, error }) => value !== undefined && error === undefined),
-    error: keys.error ?? queues.error ?? rollouts.error ?? report.error,
+    isKnown: [keys, rollouts, report].every(({ value, error }) => value !== undefined && error === undefined),
+    error: keys.error ?? rollouts.error ?? report.error,
   };
 }
 
@@ -163,8 +170,7 @@ function clusterProblems({ members }: ClusterState, found: Diagnosis | undefined
   const problems: Problem[] = [];
   if (found !== undefined && found.state !== "ok")
     problems.push({ tone: found.state === "bad" ? "bad" : "warn", name: "Cluster", text: found.summary, page: "incident" });
-  for (const line of found === undefined ? [] : [...farClockLines(found), ...uncheckedLines(found)])
-    problems.push({ tone: line.state === "bad" ? "bad" : "warn", name: line.what, text: line.found, page: "incident" });
+  for (const line of found === undefined ? [] : [...farClockLines(found), ...uncheckedLines(found)]) problems.push(problemOf(line));
   if (silent.length > 0) {
     const text = `${silent.length === 1 ? "is" : "are"} not responding to this browser.`;
     problems.push({ tone: "warn", name: silent.map(({ name }) => name).join(", "), text, page: "incident" });
@@ -190,25 +196,46 @@ export function Attention({ cluster }: { readonly cluster: ClusterState }) {
       )}
       {all.length > 0 && (
         <ul>
-          {all.slice(0, SHOWN_MAX).map(({ tone, name, text, page, of }) => (
-            <li key={`${page} ${name}`} class={tone}>
-              <Link to={of === undefined ? page : `${page}/${nameSegment(of)}`}>
-                <Icon name={page} />
-                <strong>
-                  <Name text={name} />
-                </strong>
-                <span>{text}</span>
-              </Link>
-            </li>
+          {all.slice(0, SHOWN_MAX).map((problem) => (
+            <Row key={`${problem.page} ${problem.tone} ${problem.name}`} {...problem} />
           ))}
         </ul>
       )}
       {all.length > SHOWN_MAX && <Nothing>and {counted(all.length - SHOWN_MAX, "more", "more")}</Nothing>}
+      {isKnown && NAMESPACE === undefined && hasNamespaces.value && report.namespaceFailures === undefined && (
+        <Nothing>
+          Other <Link to="namespaces">namespaces</Link> were not checked. Each reports its failures in its own overview.
+        </Nothing>
+      )}
       {upgradeHoldLines(report).map(({ what, found }) => (
         <Nothing key={what}>
           The {what} {found}.
         </Nothing>
       ))}
     </section>
+  );
+}
+
+function Row({ tone, name, text, page, of, namespace }: Problem) {
+  const to = of === undefined ? page : `${page}/${nameSegment(of)}`;
+  const content = (
+    <>
+      <Icon name={page} />
+      <strong>
+        <Name text={name} />
+      </strong>
+      <span>{text}</span>
+    </>
+  );
+  return (
+    <li class={tone}>
+      {namespace === undefined ? (
+        <Link to={to}>{content}</Link>
+      ) : (
+        <StoreLink name={namespace} to={to}>
+          {content}
+        </StoreLink>
+      )}
+    </li>
   );
 }

@@ -1,5 +1,6 @@
 /** The admin API of namespaces, and switching between their consoles. */
 import { signal as valueSignal } from "@preact/signals";
+import type { FailureCounts } from "../../../client/incident.ts";
 import { type ApiCall, endpoints, send } from "../../api.ts";
 import { CLUSTER, NAMESPACE, NAMESPACE_PATH, STORE } from "../../base.ts";
 import { storageName, token, user } from "../../state.ts";
@@ -18,6 +19,7 @@ export interface ListedNamespace {
   readonly diskBytes?: number | null;
   readonly quotaBytes?: number;
   readonly limits?: Readonly<Record<"maxLeases" | "maxWatches" | "requestsPerSecond", number | null>>;
+  readonly failures?: FailureCounts;
   readonly authEnabled?: boolean;
   readonly alarms?: readonly { readonly alarm: string }[];
 }
@@ -48,7 +50,7 @@ function adminCall(path: string): ApiCall {
 
 /** Lists namespaces by name. Members answer from their own state, so this needs no leader. @throws QuorateError */
 export function listNamespaces(after: string, limit: number, signal?: AbortSignal): Promise<NamespacePage> {
-  return send(adminCall(`?after=${encodeURIComponent(after)}&limit=${limit}&serializable`), signal);
+  return send(adminCall(`?after=${encodeURIComponent(after)}&limit=${limit}&serializable&failures`), signal);
 }
 
 /** @throws QuorateError */
@@ -67,16 +69,3 @@ token.subscribe((now) => {
 
 /** URL of a page in the console of a store. */
 export const consoleOf = (name: string, page: string): string => `${CLUSTER}${name === DEFAULT_STORE ? "" : `/ns/${name}`}/console/${page}`;
-
-/**
- * Lets the administrator stay signed in when the tab opens the console of another store.
- * @param hasOwnUsers such a namespace does not accept the session, so the user signs in there
- */
-export function handOverSession(name: string, hasOwnUsers: boolean): void {
-  const session = adminSession();
-  // Passwords are never stored.
-  if (session.token === "" || session.token.startsWith("Basic ")) return;
-  const stores = name === DEFAULT_STORE || hasOwnUsers ? [undefined] : [undefined, name];
-  for (const store of stores)
-    for (const what of ["token", "user"] as const) sessionStorage.setItem(storageName(what, store), session[what]);
-}

@@ -8,6 +8,7 @@ import { LIMIT_NAMES, type LimitName, type NamespaceLimits } from "../../store/n
 import type { NamespaceChange } from "../../store/namespace-change.ts";
 import type { StateMachine } from "../../store/state-machine.ts";
 import type { AuditRecord } from "../auth/audited-member.ts";
+import type { Failures } from "../v1/jobs/count-failures.ts";
 
 export const NAMESPACES_PATH = "/admin/namespaces";
 /** Maximum number of namespaces in a reply. */
@@ -45,6 +46,8 @@ export interface ListedNamespace extends Partial<NamespaceStatus> {
   readonly name: string;
   /** Time of creation, in ISO 8601. null if it was not recorded. */
   readonly since: string | null;
+  /** Only with `?failures`, and from a member that serves namespaces. */
+  readonly failures?: Failures;
 }
 
 /** The reply to `GET /admin/namespaces`, in the order of the names. */

@@ -41,7 +41,7 @@ export interface TokenRequest {
   readonly ttlMs: number;
   readonly act?: AllowedRequest | undefined;
   /** Called once the request has passed all checks. Returns the generation of the token. Default: the current one of its user. */
-  readonly register?: ((expiresAtMs: number) => Promise<number>) | undefined;
+  readonly register?: ((expiresAtMs: number, ownerTag: string) => Promise<number>) | undefined;
   /** Called before `register`. Returns the beginning of the ID: see token-owners.ts. */
   readonly ownerTag?: (() => Promise<string>) | undefined;
 }
@@ -95,7 +95,11 @@ export class TokenIssuer {
       mintToken(key, { sub: user, jti, iat: now, exp, allow, ...(act === undefined ? {} : { act }) });
     // A token that turns out to be too long must not end its predecessors.
     if (register !== undefined) await mint(tokenId(random, exp, Number.MAX_SAFE_INTEGER));
-    const jti = tokenId(random, exp, register === undefined ? readGenerations(member.store, user).current : await register(exp * 1000));
+    const jti = tokenId(
+      random,
+      exp,
+      register === undefined ? readGenerations(member.store, user).current : await register(exp * 1000, tag),
+    );
     const whole = await mint(jti);
     const token = identity?.allow === undefined ? whole : await attenuate(whole, { allow: identity.allow });
     return { id: jti, token, expiresAtMs: exp * 1000 };

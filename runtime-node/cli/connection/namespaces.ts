@@ -36,10 +36,10 @@ export async function listNamespaces(cluster: Cluster, at?: string): Promise<Lis
 }
 
 /** Reads all pages of the list, which on Workers includes `default`. @param at see `listNamespaces` @throws QuorateError */
-export async function allNamespaces(cluster: Cluster, at?: string): Promise<ListedNamespace[]> {
+export async function allNamespaces(cluster: Cluster, at?: string, { withFailures = false } = {}): Promise<ListedNamespace[]> {
   const all: ListedNamespace[] = [];
   for (let more = true; more;) {
-    const path = `${PATH}?after=${all.at(-1)?.name ?? ""}`;
+    const path = `${PATH}?after=${all.at(-1)?.name ?? ""}${withFailures ? "&failures" : ""}`;
     const page = await (at === undefined
       ? cluster.v1<NamespacePage>("GET", path)
       : cluster.v1At<NamespacePage>(at, `${path}&serializable`));

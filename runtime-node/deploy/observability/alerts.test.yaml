@@ -225,6 +225,22 @@ tests:
               summary: A schedule has stopped or keeps failing
               description: Run quorate doctor for its name and the cause.
               runbook: A job has stopped or keeps failing
+  - name: dead letters raise one alert at once, until they are gone
+    interval: 1m
+    input_series:
+      - { series: 'quorate_dead_letters{job="quorate",instance="a"}', values: "0x5" }
+      - { series: 'quorate_dead_letters{job="quorate",instance="a",namespace="shop"}', values: "_ 5 5 stale" }
+      - { series: 'quorate_dead_letters{job="quorate",instance="b",namespace="shop"}', values: "_ 5 5 stale" }
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: QuorateDeadLetters
+        exp_alerts:
+          - exp_labels: { severity: warning, job: quorate, namespace: shop }
+            exp_annotations:
+              summary: "Dead letters: 5"
+              description: They are not delivered again until you retry them. The console's overview leads to their errors.
+              runbook: A job has stopped or keeps failing
+      - { eval_time: 4m, alertname: QuorateDeadLetters, exp_alerts: [] }
   - name: a partition differs from a member that is down
     interval: 1m
     input_series:

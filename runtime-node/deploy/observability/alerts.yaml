@@ -184,6 +184,13 @@ groups:
           summary: "A {{ $labels.kind }} has stopped or keeps failing"
           description: Run quorate doctor for its name and the cause.
           runbook: A job has stopped or keeps failing
+      - alert: QuorateDeadLetters
+        expr: max by (job, release, namespace, exported_namespace) (quorate_dead_letters{job="quorate"}) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "Dead letters: {{ $value }}"
+          description: They are not delivered again until you retry them. The console's overview leads to their errors.
+          runbook: A job has stopped or keeps failing
       - alert: QuorateCertificateExpiresSoon
         expr: quorate_certificate_expiry_timestamp_seconds{job="quorate"} - time() < 14 * 86400 >= 86400
         labels: { severity: warning }

@@ -1,9 +1,10 @@
-/** The part of the incident report that warns before the token of an app expires. */
+/** The part of the incident report that warns before the token of an app expires, and after it was revoked. */
 import * as z from "zod";
 import { APP_USER, isAppNamespace } from "../../auth/app-namespace.ts";
 import { isAdministrator } from "../../auth/before-proposing.ts";
 import { type Caller, nameOf } from "../../auth/caller.ts";
 import { readGenerations } from "../../auth/token-generations.ts";
+import { hasRevokedAppToken } from "../../auth/token-owners.ts";
 import type { V1Services } from "../framework/services.ts";
 
 const WARNING_MS = 30 * 86_400_000;
@@ -13,8 +14,13 @@ export const expiringAppOut = z.object({
   expiresAt: z.int().describe("In milliseconds since 1970."),
 });
 
+interface AppsReport {
+  readonly expiringApps?: z.infer<typeof expiringAppOut>[];
+  readonly revokedApps?: { readonly name: string | undefined }[];
+}
+
 /** Only administrators of the default store learn of other namespaces. */
-export function reportApps(services: V1Services, caller: Caller): { readonly expiringApps?: z.infer<typeof expiringAppOut>[] } {
+export function reportApps(services: V1Services, caller: Caller): AppsReport {
   const isAdmin = caller.scope === undefined && isAdministrator(services.member.store.auth, nameOf(caller));
   const others = isAdmin ? (services.namespaceServices?.() ?? []) : [];
   const expiringApps = [services, ...others].flatMap(({ namespace: name, member: { store } }) => {
@@ -22,5 +28,6 @@ export function reportApps(services: V1Services, caller: Caller): { readonly exp
     const expiresAt = readGenerations(store, APP_USER).expiresAtMs ?? Infinity;
     return expiresAt - services.wallMs() < WARNING_MS ? [{ name, expiresAt }] : [];
   });
-  return expiringApps.length === 0 ? {} : { expiringApps };
+  const revokedApps = [services, ...others].flatMap(({ namespace: name, member }) => (hasRevokedAppToken(member.store) ? { name } : []));
+  return { ...(expiringApps.length > 0 && { expiringApps }), ...(revokedApps.length > 0 && { revokedApps }) };
 }

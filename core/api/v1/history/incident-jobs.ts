@@ -1,18 +1,21 @@
-/** The part of the incident report that covers push targets, schedules, subscriptions and health checks. */
+/** The part of the incident report that covers push targets, schedules, subscriptions, health checks and dead letters. */
 import * as z from "zod";
 import type { Bytes } from "../../../bytes/bytes.ts";
 import { utf8Encode } from "../../../bytes/utf8.ts";
 import { kindPrefix } from "../../../recipes/names.ts";
 import { subscriptionKey } from "../../../recipes/push/subscription.ts";
 import { targetKey } from "../../../recipes/push/target-keys.ts";
+import { STATE, queueKey } from "../../../recipes/queues/queue-keys.ts";
 import { scheduleKey } from "../../../recipes/queues/schedule.ts";
-import { oneKey } from "../../../recipes/requests.ts";
+import { keysUnder, oneKey } from "../../../recipes/requests.ts";
 import type { MemberFacts } from "../../../replica/member-facts.ts";
 import { mayRead } from "../../auth/authorised-member.ts";
 import { isAdministrator } from "../../auth/before-proposing.ts";
 import { type Caller, nameOf } from "../../auth/caller.ts";
 import type { V1Services } from "../framework/services.ts";
-import { findJobProblems } from "../jobs/find-problems.ts";
+import { countFailures, failuresOut } from "../jobs/count-failures.ts";
+import { type DeadLetters, findDeadLetters } from "../jobs/failure-scans.ts";
+import { findJobProblems, onePerJob } from "../jobs/find-problems.ts";
 import type { JobKind, JobProblem } from "../jobs/job-problems.ts";
 import { type Listed, listed } from "./incident-work.ts";
 
@@ -20,11 +23,17 @@ export const jobOut = z.object({
   kind: z.enum(["target", "schedule", "subscription", "check"]),
   name: z.string().nullable().describe("For a target, the name of its queue. null if all jobs of this kind are affected."),
   problem: z.string(),
+  queue: z.string().optional().describe("Set if the entry stands for the job of this queue, with its target, schedule and subscription."),
 });
 
 export const namespaceJobsOut = z.object({ namespace: z.string(), count: z.int() });
 
+/** What has failed in a namespace, with its name. */
+export const namespaceFailuresOut = failuresOut.extend({ namespace: z.string() });
+
 interface JobsReport {
+  readonly deadLetters?: Listed<DeadLetters>;
+  readonly namespaceFailures?: readonly z.infer<typeof namespaceFailuresOut>[];
   readonly jobs: Listed<z.infer<typeof jobOut>>;
   readonly namespaceJobs?: readonly z.infer<typeof namespaceJobsOut>[];
 }
@@ -43,23 +52,26 @@ const KEY_OF: Readonly<Record<JobKind, (name: string) => Bytes>> = {
  */
 export async function reportJobs(services: V1Services, caller: Caller, leader: MemberFacts | undefined): Promise<JobsReport> {
   const { auth } = services.member.store;
-  const problemsIn = (store: V1Services): Promise<JobProblem[]> =>
-    findJobProblems(
-      store,
-      leader?.jobProblems?.flatMap(({ namespace, job, ...rest }) =>
-        namespace === store.namespace && isJobKind(job) ? { job, ...rest } : [],
-      ),
+  const ofLeader = (store: V1Services): JobProblem[] | undefined =>
+    leader?.jobProblems?.flatMap(({ namespace, job, ...rest }) =>
+      namespace === store.namespace && isJobKind(job) ? { job, ...rest } : [],
     );
-  const jobs = (await problemsIn(services))
-    .filter(({ job, subject }) => subject === null || mayRead(auth, caller, oneKey(KEY_OF[job](subject))))
-    .map(({ job, subject, problem }) => ({ kind: job, name: subject, problem }));
+  const readable = (await findJobProblems(services, ofLeader(services))).filter(
+    ({ job, subject }) => subject === null || mayRead(auth, caller, oneKey(KEY_OF[job](subject))),
+  );
+  const jobs = onePerJob(readable).map(({ job, subject, ...rest }) => ({ kind: job, name: subject, ...rest }));
+  const dead = (await findDeadLetters(services)).filter(({ queue }) => mayRead(auth, caller, keysUnder(queueKey(queue, STATE.dead))));
+  const own = { jobs: listed(jobs), ...(dead.length > 0 && { deadLetters: listed(dead) }) };
   const isAdmin = caller.scope === undefined && isAdministrator(auth, nameOf(caller));
+  if (!isAdmin || services.namespaceServices === undefined) return own;
   const namespaceJobs = [];
-  for (const store of isAdmin ? (services.namespaceServices?.() ?? []) : []) {
-    const count = (await problemsIn(store)).length;
-    if (count > 0) namespaceJobs.push({ namespace: store.namespace!, count });
+  const namespaceFailures = [];
+  for (const store of services.namespaceServices()) {
+    const found = { namespace: store.namespace!, ...(await countFailures(store, ofLeader(store))) };
+    if (found.jobs > 0) namespaceJobs.push({ namespace: found.namespace, count: found.jobs });
+    if (found.jobs + found.deadLetters + found.criticalServices > 0 || found.revokedToken) namespaceFailures.push(found);
   }
-  return { jobs: listed(jobs), ...(namespaceJobs.length > 0 && { namespaceJobs }) };
+  return { ...own, namespaceFailures, ...(namespaceJobs.length > 0 && { namespaceJobs }) };
 }
 
 /** A leader of a later release may have more kinds. */

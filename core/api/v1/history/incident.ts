@@ -7,7 +7,7 @@ import { alarmedSince } from "./cluster-event-log.ts";
 import { flagParam } from "../framework/fields.ts";
 import { type IncidentInput, incidentReport, memberOut } from "./incident-report.ts";
 import { expiringAppOut, reportApps } from "./incident-apps.ts";
-import { jobOut, namespaceJobsOut, reportJobs } from "./incident-jobs.ts";
+import { jobOut, namespaceFailuresOut, namespaceJobsOut, reportJobs } from "./incident-jobs.ts";
 import { LISTED_MAX, workOf } from "./incident-work.ts";
 import { operation } from "../framework/operation.ts";
 import { json } from "../framework/reply.ts";
@@ -75,7 +75,11 @@ const incident = operation("GET", "/v1/incident", () => ({
   description:
     "Any member responds from its local state, even without a leader. The report contains no values, and only names that you may read. " +
     "In a namespace, it covers that namespace and the members of the cluster.",
-  query: z.object({ brief: flagParam.describe("Leave out `failing`, `held`, `still`, `jobs`, `namespaceJobs` and `expiringApps`.") }),
+  query: z.object({
+    brief: flagParam.describe(
+      "Leave out `failing`, `held`, `still`, `jobs`, `deadLetters`, `namespaceJobs`, `namespaceFailures`, `expiringApps` and `revokedApps`.",
+    ),
+  }),
   replies: {
     200: {
       description: "The state of the cluster, as this member sees it.",
@@ -100,6 +104,17 @@ const incident = operation("GET", "/v1/incident", () => ({
           .array(namespaceJobsOut)
           .optional()
           .describe("For administrators of the default store: the number of such jobs in each namespace that has any."),
+        deadLetters: listOf(z.object({ queue: z.string(), count: z.int() }))
+          .optional()
+          .describe("Queues with dead letters, if there are any."),
+        namespaceFailures: z
+          .array(namespaceFailuresOut)
+          .optional()
+          .describe("For administrators of the default store: the namespaces in which something has failed. Missing on Workers."),
+        revokedApps: z
+          .array(expiringAppOut.pick({ name: true }))
+          .optional()
+          .describe("Apps with a current token that was revoked with those of the administrator who issued it."),
         expiringApps: z.array(expiringAppOut).optional().describe("Apps with a token that has expired or expires within 30 days."),
         upgradeHoldEndsAt: z
           .int()

@@ -13,39 +13,55 @@ import type { KeyRange, KeyValue } from "../../../store/command.ts";
 import { SCHEDULES } from "../../auth/schedule-author.ts";
 import { scanKeys } from "../../read-keys.ts";
 import type { V1Services } from "../framework/services.ts";
+import { hasFailingMessage } from "./failure-scans.ts";
 import type { JobKind, JobProblem } from "./job-problems.ts";
 import { diagnoseTarget } from "./push-problems.ts";
 import { pauseProblem } from "./restore-keys.ts";
 import { problemOfSchedule } from "./schedule-state.ts";
-import { problemOfSubscription } from "./subscription-state.ts";
+import { feedProblem, problemOfSubscription } from "./subscription-state.ts";
 import { UNDECLARED_JOB, findUndeclaredJobs } from "./undeclared-jobs.ts";
 
 /** Declarations that are checked between two pauses. */
 const PAGE_KEYS = 100;
 
+/** The problem of one part of a job. */
+export interface FoundProblem extends JobProblem {
+  /** The queue whose job this is a part of. Not set for a schedule or subscription that has a name and a problem of its own. */
+  readonly queue?: string | undefined;
+}
+
+/** Keeps the first problem among the parts of each job. */
+export function onePerJob(problems: readonly FoundProblem[]): FoundProblem[] {
+  const seen = new Set<string>();
+  return problems.filter(({ queue }) => queue === undefined || (!seen.has(queue) && seen.add(queue)));
+}
+
 /**
- * Returns one problem for each job that has any. Targets come first, because they cause problems of what feeds them.
+ * Returns one problem for each part of a job that has any. Targets come first, because they cause problems of what feeds them.
  * @param ofLeader what only the leader knows, such as a write that keeps failing. Default: what this member knows
  */
 export async function findJobProblems(
   services: V1Services,
   ofLeader: readonly JobProblem[] = services.jobProblems?.() ?? [],
-): Promise<JobProblem[]> {
+): Promise<FoundProblem[]> {
   const pause = pauseProblem(services.member.store);
   // Other problems date from the backup or follow from the pause.
   if (pause !== null) return [{ job: "target", subject: null, problem: pause }];
-  const found = new Map<string, JobProblem>();
-  const add = (job: JobKind, subject: string | null, problem: string | null): void => {
+  const found = new Map<string, FoundProblem>();
+  const add = (job: JobKind, subject: string | null, problem: string | null, partOf?: string): void => {
     if (job !== "check" && subject !== null && !isName(subject)) return;
     const id = `${job}/${subject ?? ""}`;
-    if (problem !== null && !found.has(id)) found.set(id, { job, subject, problem });
+    const queue = job === "target" ? (subject ?? undefined) : partOf;
+    if (problem !== null && !found.has(id)) found.set(id, { job, subject, problem, queue });
   };
+  const running: string[] = [];
   const jobQueues: string[] = [];
   await forEachKey(services, SECRETS, ({ key }) => {
     const queue = queueOfSecrets(key);
     const target = queue && targetIn(queue, services.member.store.range(readOf(targetKeys(queue))).kvs);
     if (!target) return;
     add("target", target.queue, diagnoseTarget(services, target).problem);
+    if (!target.paused) running.push(target.queue);
     if (target.settings.protocol === "jobs") jobQueues.push(target.queue);
   });
   for (const queue of await findUndeclaredJobs(services, jobQueues)) add("target", queue, UNDECLARED_JOB);
@@ -53,13 +69,22 @@ export async function findJobProblems(
     const schedule = stateIn(kv);
     // The problem of a target is only in its own entry, which not every reader of the schedule may see.
     const problem = problemOfSchedule(services, schedule, () => false);
-    add("schedule", schedule.name, problem);
+    const { name, queue } = schedule;
+    const isPart = name === queue || (!schedule.problem && found.has(`target/${queue}`));
+    add("schedule", name, problem, isPart ? queue : undefined);
   });
   await forEachKey(services, SUBSCRIPTIONS, (kv) => {
     const subscription = subscriptionIn(kv);
-    if (subscription !== undefined) add("subscription", subscription.name, problemOfSubscription(services, subscription, false));
+    if (subscription === undefined) return;
+    const { name, queue } = subscription;
+    const problem = problemOfSubscription(services, subscription, false);
+    if (problem !== null) add("subscription", name, problem, name === queue || !feedProblem(services, subscription) ? queue : undefined);
   });
   for (const { job, subject, problem } of ofLeader) add(job, subject, problem);
+  // Last, so that it hides no part that has stopped.
+  for (const queue of running)
+    if (!found.has(`target/${queue}`) && (await hasFailingMessage(services, queue)))
+      add("target", queue, "some of its messages keep failing");
   return [...found.values()];
 }
 

@@ -16,7 +16,7 @@ export const PROBE_MS = 30_000;
 /** A destination is down when this many different messages find it unavailable, so one or two bad messages slow no others. */
 const DOWN_MESSAGES = 3;
 /** Failures are a problem when there are this many over this time, without a success. So is a long pause. */
-const PERSISTENT = { count: 3, ms: 60_000, pauseMs: 600_000 };
+export const PERSISTENT = { count: 3, ms: 60_000, pauseMs: 600_000 };
 
 const healthSchema = z.object({
   /** The failures since the last success. */

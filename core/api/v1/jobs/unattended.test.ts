@@ -104,7 +104,7 @@ describe("a subscription and a target that a token has declared", () => {
     await write(putOp(ascii("/quorate/targets/s"), ascii("{}")));
     await runAfter(0);
     await write(putOp(ascii("/quorate/schedules/n"), ascii(JSON.stringify({ queue: "s", body: "", nextAtMs: null, problem: null }))));
-    expect(await findJobProblems(services, [])).toEqual([
+    expect(await findJobProblems(services, [])).toMatchObject([
       { job: "target", subject: "s", problem: expect.stringContaining("its secret is missing") },
       { job: "schedule", subject: "n", problem: "the target of its queue s has a problem" },
       { job: "subscription", subject: "s", problem: "its target has a problem" },

@@ -12,7 +12,7 @@ export const UNDECLARED_JOB = "it is missing, so messages wait: run jobs.sync fr
 
 const JOB_QUEUE = /^([\w-]{1,100}\.)[\w-]{1,100}$/;
 /** Queues that are checked between two pauses. */
-const QUEUES_AT_ONCE = 50;
+export const QUEUES_AT_ONCE = 50;
 
 /**
  * Returns the queues with due messages that neither a target nor a consumer takes. Reads a few keys of each queue.
@@ -31,7 +31,7 @@ export async function findUndeclaredJobs(services: V1Services, declared: readonl
 }
 
 /** Yields percent-encoded names. */
-function* queuesUnder(services: V1Services, prefix: string): Generator<string> {
+export function* queuesUnder(services: V1Services, prefix: string): Generator<string> {
   const all = keysUnder((QUEUES_PREFIX + prefix) as Bytes);
   for (let key = firstKey(services, all); key !== undefined;) {
     const slash = key.indexOf("/", QUEUES_PREFIX.length);

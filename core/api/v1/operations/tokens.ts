@@ -12,7 +12,7 @@ import { type Caller, nameOf } from "../../auth/caller.ts";
 import { expiryIn, isRevoked, revokeToken } from "../../auth/revoked-tokens.ts";
 import { rotateGenerations, updateGenerations } from "../../auth/token-generations.ts";
 import { TokenIssuer } from "../../auth/token-issuer.ts";
-import { registerOwner } from "../../auth/token-owners.ts";
+import { isOwnerRevoked, registerOwner } from "../../auth/token-owners.ts";
 import { identifyCaller } from "../framework/callers.ts";
 import type { V1Services } from "../framework/services.ts";
 import { contextAs } from "../jobs/job-context.ts";
@@ -66,7 +66,8 @@ const create = operation("POST", "/v1/tokens", () => ({
       // The limit on the lifetime of an identity's tokens would be lost.
       if (caller.identity !== undefined) throw errBadField("user", "user: cannot be used with the identity of a platform");
     } else if (overlap !== undefined) throw errBadField("overlap", "overlap: requires user");
-    const register = user === undefined ? undefined : (expiresAtMs: number) => registerToken(services, user, { expiresAtMs, overlap });
+    const register =
+      user === undefined ? undefined : (expiresAtMs: number, tag: string) => registerToken(services, user, { expiresAtMs, tag, overlap });
     const ownerTag = (): Promise<string> => recordOwner(services, caller, user);
     const given = await new TokenIssuer(services).issue(user === undefined ? caller : { user }, {
       allow,
@@ -105,15 +106,16 @@ async function recordOwner(services: V1Services, caller: Caller, user: string | 
   return tag;
 }
 
-/** Records the expiry of a token for the incident report, after a rotation if there is an overlap. Returns the token's generation. */
+/** Records expiry and owner of a token for the incident report, after a rotation if there is an overlap. Returns the token's generation. */
 async function registerToken(
   services: V1Services,
   user: string,
-  { expiresAtMs, overlap }: { readonly expiresAtMs: number; readonly overlap: number | undefined },
+  { expiresAtMs, tag, overlap }: { readonly tag: string; readonly expiresAtMs: number; readonly overlap: number | undefined },
 ): Promise<number> {
   const { current } = await updateGenerations(contextAs(services, ROOT), user, (before) => {
     const after = overlap === undefined ? before : rotateGenerations(before, services.wallMs(), overlap);
-    return { ...after, expiresAtMs: Math.min(expiresAtMs, after.expiresAtMs ?? Infinity) };
+    const ownerTags = [...new Set(after.ownerTags).add(tag)].filter((one) => one !== "" && !isOwnerRevoked(services.member.store, one));
+    return { ...after, ownerTags, expiresAtMs: Math.min(expiresAtMs, after.expiresAtMs ?? Infinity) };
   });
   return current;
 }

@@ -7,6 +7,7 @@ import { newCommand, onCluster } from "../../client-command.ts";
 import { listNamespaces, namespaceSettings } from "../../connection/namespaces.ts";
 import { Cluster } from "../../connection/cluster.ts";
 import { CommandError, EXIT } from "../../exit-codes.ts";
+import { warnOfRevokedApps } from "./revoked-apps.ts";
 
 interface TokenFlags {
   readonly allow?: readonly string[];
@@ -72,7 +73,8 @@ those that refuse it. With the endpoint of a namespace, it covers only that one.
       if (allOf !== undefined) {
         if (token !== undefined || all) throw new CommandError("--all-of cannot be combined with a token or --all", EXIT.usage);
         await cluster.v1("POST", REVOKE, { user: allOf });
-        return print.write("All tokens of the user revoked\n");
+        print.write("All tokens of the user revoked\n");
+        return warnOfRevokedApps(cluster);
       }
       if ((token === undefined) !== all) throw new CommandError("name either the token or --all", EXIT.usage);
       if (token === undefined) await revokeEverywhere(cluster, (store) => store.v1("POST", "/v1/tokens/void"));

@@ -6,6 +6,7 @@ import { CommandError, EXIT } from "../../exit-codes.ts";
 import { headerFields } from "../../connection/messages.ts";
 import type { FieldLine, Shown } from "../../output/printer.ts";
 import { promptPasswords, readPassword } from "./password.ts";
+import { warnOfRevokedApps } from "./revoked-apps.ts";
 import { type RoleReply, roleLines } from "./role.ts";
 
 interface Reply {
@@ -110,6 +111,7 @@ This revokes all tokens that the user has or has issued, including those of apps
 administrator run \`quorate app rotate\`, deploy the new token, and sync the app's jobs with it.`);
   return onCluster(command, async ({ cluster, print }, [name]) => {
     print.show(changed(await cluster.call<Reply>("auth/user/delete", { name }), `User ${name} deleted`));
+    await warnOfRevokedApps(cluster);
   });
 }
 

@@ -1,9 +1,11 @@
 /** `quorate namespace`: administers the namespaces of a cluster or of a Worker. */
 import type { Command } from "commander";
+import { failuresText } from "../../../../client/incident.ts";
 import type { DeletedNamespace, ListedNamespace, NamespaceStatus } from "../../../../core/api/admin/namespace-admin.ts";
 import { isNamespaceName } from "../../../../core/api/http/choose-namespace.ts";
 import type { LimitName } from "../../../../core/store/namespace-limits.ts";
 import { parseSize, sizeAdvice } from "../../../config/size.ts";
+import { printError } from "../../../visible-text.ts";
 import { newCommand, onCluster } from "../../client-command.ts";
 import { allNamespaces, namespaceIn, servesAdmin } from "../../connection/namespaces.ts";
 import { CommandError, EXIT } from "../../exit-codes.ts";
@@ -44,16 +46,26 @@ To work inside a namespace, add /ns/NAME to --endpoints of any other command.`);
 }
 
 function listCommand(): Command {
-  return onCluster(newCommand("list", "list the namespaces"), async ({ cluster, print }) => {
+  return onCluster(newCommand("list", "list the namespaces, and what has failed in them"), async ({ cluster, print }) => {
     await checkEndpoints(cluster);
-    const namespaces = await allNamespaces(cluster);
+    const namespaces = await allNamespaces(cluster, undefined, { withFailures: true });
     const columns = ["name", "since", "keys", "bytesInUse", "quotaBytes", "leases"] as const satisfies (keyof ListedNamespace)[];
     print.show({
-      simple: () => namespaces.map(({ name }) => `${name}\n`).join(""),
+      simple: () => {
+        // Scripts read the names from standard output.
+        for (const { name, failures = {} } of namespaces) {
+          const text = failuresText(failures);
+          if (text !== "") printError(`Warning: ${name}: ${text}`);
+        }
+        return namespaces.map(({ name }) => `${name}\n`).join("");
+      },
       json: () => ({ namespaces }),
       table: () => ({
-        heads: ["NAME", "CREATED", "KEYS", "BYTES", "QUOTA", "LEASES"],
-        rows: namespaces.map((one) => columns.map((column) => String(one[column] ?? ""))),
+        heads: ["NAME", "CREATED", "KEYS", "BYTES", "QUOTA", "LEASES", "FAILURES"],
+        rows: namespaces.map((one) => [
+          ...columns.map((column) => String(one[column] ?? "")),
+          one.failures === undefined ? "not checked" : failuresText(one.failures) || "none",
+        ]),
       }),
     });
   });

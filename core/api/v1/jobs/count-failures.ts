@@ -1,0 +1,36 @@
+/** Summarizes a namespace for the administrators of the cluster. It names nothing, because a namespace can have its own users. */
+import * as z from "zod";
+import { targetKeys } from "../../../recipes/push/target-keys.ts";
+import { targetIn } from "../../../recipes/push/target.ts";
+import { readOf } from "../../../recipes/requests.ts";
+import { hasRevokedAppToken } from "../../auth/token-owners.ts";
+import type { V1Services } from "../framework/services.ts";
+import { countCriticalServices, countDeadLetters, findDeadLetters } from "./failure-scans.ts";
+import { findJobProblems, onePerJob } from "./find-problems.ts";
+import type { JobProblem } from "./job-problems.ts";
+
+/** The schema of `Failures`. */
+export const failuresOut = z.object({
+  jobs: z.int().describe("Jobs that have stopped or keep failing."),
+  deadLetters: z.int(),
+  criticalServices: z.int().describe("Services with a critical instance."),
+  onlyDefinedJobs: z.boolean().describe("Whether all these jobs and dead letters belong to `defineJobs`."),
+  revokedToken: z.boolean().describe("Whether it is an app whose token was revoked with those of the administrator who issued it."),
+});
+/** What has failed in a namespace. */
+export type Failures = Readonly<z.infer<typeof failuresOut>>;
+
+/** Reads the member's own store. @param ofLeader see `findJobProblems` */
+export async function countFailures(services: V1Services, ofLeader?: readonly JobProblem[]): Promise<Failures> {
+  const { store } = services.member;
+  const jobs = onePerJob(await findJobProblems(services, ofLeader));
+  return {
+    jobs: jobs.length,
+    deadLetters: await countDeadLetters(services),
+    criticalServices: await countCriticalServices(services),
+    onlyDefinedJobs: [...jobs, ...(await findDeadLetters(services))].every(
+      ({ queue }) => queue !== undefined && targetIn(queue, store.range(readOf(targetKeys(queue))).kvs)?.settings.protocol === "jobs",
+    ),
+    revokedToken: hasRevokedAppToken(store),
+  };
+}
