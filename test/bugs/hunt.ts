@@ -1,6 +1,7 @@
 /**
  * Searches for injected bugs, one at a time: first with all simulation levels that contain the changed code, interleaved, then with the
- * tests next to it, and then with the simulation again. Schedules, checks and seeds are the same for every bug.
+ * tests next to it, and then with the simulation again. Schedules, checks and seeds are the same for every bug. For a mutant that
+ * names its test, only that test runs.
  */
 import { type SpawnOptionsWithoutStdio, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -8,7 +9,7 @@ import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, dirname, join, resolve } from "node:path";
 import { ROOT, bundle, reaches } from "./changed.ts";
-import { type Mutant, writeEdited } from "./mutant.ts";
+import { type Mutant, type TestFilter, writeEdited } from "./mutant.ts";
 
 /** A mutant or a patch file to search for. */
 export interface Bug {
@@ -16,6 +17,7 @@ export interface Bug {
   readonly what: string;
   /** The files that it changes. */
   readonly files: readonly string[];
+  readonly detectedBy?: TestFilter | undefined;
   /** Writes the changed files to a directory. @throws Error if the change does not apply */
   write(directory: string): Promise<void> | void;
 }
@@ -31,8 +33,8 @@ export interface Find {
 }
 
 /** The bug that a mutant adds. */
-export function bugOf({ id, what, edits }: Mutant): Bug {
-  return { name: id, what, files: edits.map(({ file }) => file), write: (directory) => writeEdited(edits, directory) };
+export function bugOf({ id, what, edits, detectedBy }: Mutant): Bug {
+  return { name: id, what, detectedBy, files: edits.map(({ file }) => file), write: (directory) => writeEdited(edits, directory) };
 }
 
 /** @param patch path of a file with the output of `git diff`, after a first line that describes the bug */
@@ -137,14 +139,15 @@ interface TestFile {
 
 const sound = new Map<string, Promise<void>>();
 
-/** Makes sure that a test file passes without any bug. Otherwise it would find every one. */
-function checkSound(file: string): Promise<void> {
-  const known = sound.get(file);
+/** Makes sure that tests pass without any bug. Otherwise they would find every one. @param tests arguments for Vitest */
+function checkSound(tests: readonly string[]): Promise<void> {
+  const key = tests.join(" ");
+  const known = sound.get(key);
   if (known !== undefined) return known;
-  const checked = failingTest("", [file]).then((failing) => {
+  const checked = failingTest("", tests).then((failing) => {
     if (failing !== null) throw new Error(`a test fails without any bug: ${failing.name}`);
   });
-  sound.set(file, checked);
+  sound.set(key, checked);
   return checked;
 }
 
@@ -154,6 +157,7 @@ function checkSound(file: string): Promise<void> {
  */
 export function hunt(bug: Bug, seconds: number, firstSeed: number): Promise<Find | null> {
   return withBug(bug, async (directory) => {
+    if (bug.detectedBy !== undefined) return findByNamedTest(directory, bug.detectedBy);
     const program = join(directory, "simulation.mjs");
     const modules = await bundle(SIMULATION, directory, program);
     const levels = Object.entries(LEVELS).filter(([, module]) => bug.files.some((file) => reaches(modules, module, file)));
@@ -187,12 +191,22 @@ async function simulated(program: string, { levels, seed, seconds }: Search): Pr
   return found.check === null ? null : { level: found.level, check: found.check, runs: found.tried, seconds: found.seconds };
 }
 
+async function findByNamedTest(directory: string, { file, name }: TestFilter): Promise<Find | null> {
+  const tests = [file, "-t", name.replace(/[^\w ]/g, "\\$&")];
+  const began = performance.now();
+  const failing = await failingTest(directory, tests);
+  if (failing === null) return null;
+  if (!failing.name.includes(name)) throw new Error(`${file} fails outside the test "${name}"`);
+  await checkSound(tests);
+  return { level: file, check: failing.name, runs: 1, seconds: (performance.now() - began) / 1000 };
+}
+
 async function findByTests(directory: string, { files }: Bug): Promise<Find | null> {
   for (const area of new Set(files.map((path) => path.split("/").slice(0, 2).join("/")))) {
     const began = performance.now();
     const failing = await failingTest(directory, [`${area}/`, ...(TESTS_ELSEWHERE[area] ?? [])]);
     if (failing === null) continue;
-    await checkSound(failing.file);
+    await checkSound([failing.file]);
     return { level: `tests in ${area}`, check: failing.name, runs: 1, seconds: (performance.now() - began) / 1000 };
   }
   return null;

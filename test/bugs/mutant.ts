@@ -13,12 +13,22 @@ export interface Edit {
   readonly replace: string;
 }
 
+/** Selects tests in one file. */
+export interface TestFilter {
+  /** Relative to the root of the repository. */
+  readonly file: string;
+  /** Plain text that occurs in their names, and in the file. */
+  readonly name: string;
+}
+
 /** A bug that a simulation or test must detect. */
 export interface Mutant {
   readonly id: string;
   /** The faulty behaviour. */
   readonly what: string;
   readonly edits: readonly Edit[];
+  /** If set, `npm run bugs` runs only these tests, and no simulation. */
+  readonly detectedBy?: TestFilter;
 }
 
 /**

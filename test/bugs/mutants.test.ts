@@ -32,6 +32,10 @@ test.each(ALL)("mutant $id still applies: $what", ({ edits }) => {
   }
 });
 
+test.each(BUGS.flatMap(({ detectedBy }) => detectedBy ?? []))("the test that a mutant names still exists: $name", ({ file, name }) => {
+  expect(readFileSync(join(ROOT, file), "utf8").includes(name), file).toBe(true);
+});
+
 test.each(["no such text", "return"])("an edit whose text is missing or ambiguous is an error: %s", (find) => {
   expect(() => applyEdits([{ file: "core/raft/log.ts", find, replace: "" }])).toThrow("expected once");
 });

@@ -1,5 +1,6 @@
 /** The mutants that `npm run bugs` searches for with all simulations and the tests of the changed code. */
 import type { Mutant } from "./mutant.ts";
+import { RECIPE_BUGS } from "./recipe-mutants.ts";
 
 export const BUGS: readonly Mutant[] = [
   {
@@ -961,4 +962,5 @@ export const BUGS: readonly Mutant[] = [
       },
     ],
   },
+  ...RECIPE_BUGS,
 ];

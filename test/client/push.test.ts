@@ -30,6 +30,34 @@ function received<T = string>(options: Partial<Parameters<typeof delivery<T>>[0]
   return messages;
 }
 
+/** Pushes a message to a receiver that fails the first attempt. @returns the headers of each attempt, including later ones */
+async function pushFailingOnce(from: TestStore): Promise<Headers[]> {
+  const attempts: Headers[] = [];
+  from.serve(url, ({ headers }) => new Response(null, { status: attempts.push(headers) === 1 ? 500 : 204 }));
+  const mail = from.client().q.queue("mail");
+  await from.run(mail.pushTo({ url, secret, backoff: { min: "5s" } }));
+  await from.run(mail.put("ann"));
+  await from.advance(1_000);
+  expect(attempts).toHaveLength(1);
+  return attempts;
+}
+
+test("two apps do not share a webhook-id, although their queues and message IDs are the same", async () => {
+  const [first] = await pushFailingOnce(store);
+  await store[Symbol.asyncDispose]();
+  store = await startTestStore({ seed: 2 });
+  const [second] = await pushFailingOnce(store);
+  expect(second!.get("quorate-message")).toBe(first!.get("quorate-message"));
+  expect(second!.get("webhook-id")).not.toBe(first!.get("webhook-id"));
+});
+
+test("a retry keeps its webhook-id when the target is changed", async () => {
+  const attempts = await pushFailingOnce(store);
+  await store.run(q.queue("mail").pushTo({ url, secret, timeout: "2s" }));
+  await store.advance(10_000);
+  expect(attempts.map((headers) => headers.get("webhook-id"))).toEqual(Array(2).fill(attempts[0]!.get("webhook-id")));
+});
+
 test("an effect that acknowledges its message happens once, although the first attempt times out and continues", async () => {
   const outcomes: string[] = [];
   store.serve(url, async (request) => {

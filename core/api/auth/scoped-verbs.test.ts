@@ -268,13 +268,14 @@ describe.each(HOLDERS)("in a %s, a verb allows no more", (holder) => {
   });
 });
 
-const keysOf = async ({ store }: RecipeContext, prefix: string) => (await store.range(readOf(keysUnder(ascii(`/quorate/${prefix}`))))).kvs;
+/** Reads without restrictions. Otherwise a refused read would pass a test that expects a refused write. */
+const keysOf = async (prefix: string) => (await clientOf().store.range(readOf(keysUnder(ascii(`/quorate/${prefix}`))))).kvs;
 
 /** Replaces the first key with a prefix by a compare-and-swap, as recipes do. */
 const swap =
   (prefix: string, change: (value: string) => string, lease?: (context: RecipeContext) => Promise<string>): Action =>
   async (context) => {
-    const [kv] = await keysOf(context, prefix);
+    const [kv] = await keysOf(prefix);
     const put = putOp(kv!.key, ascii(change(kv!.value)), (await lease?.(context)) ?? kv!.lease);
     return context.store.txn(txnOf([modifiedAt(kv!.key, kv!.modRevision)], [put]));
   };
@@ -282,14 +283,14 @@ const withFields = (fields: object) => (value: string) => JSON.stringify({ ...(J
 const revokeLeaseOf =
   (prefix: string): Action =>
   async (context) =>
-    context.store.revoke((await keysOf(context, prefix))[0]!.lease);
+    context.store.revoke((await keysOf(prefix))[0]!.lease);
 const newLease = async (context: RecipeContext): Promise<string> => (await Session.open(context)).id;
 
 const EVENTS = keysUnder(ascii("/quorate/topics/x/e/"));
 const trim =
   (count: number, ...beside: ReturnType<typeof putOp>[]): Action =>
   async (context) => {
-    const kvs = await keysOf(context, "topics/x/e/");
+    const kvs = await keysOf("topics/x/e/");
     return write(deleteOp({ key: EVENTS.key, end: ascii(`${kvs[count - 1]!.key}\0`) }), ...beside)(context);
   };
 const event = appendOp(EVENTS.key, EMPTY, body);
@@ -309,7 +310,7 @@ const fenced: Action = (context) => checkFence(context, "x", 5n);
 const move =
   (value: string, copies = 1): Action =>
   async (context) => {
-    const { key, modRevision } = (await keysOf(context, "queues/x/i/"))[0]!;
+    const { key, modRevision } = (await keysOf("queues/x/i/"))[0]!;
     const puts = Array.from({ length: copies }, (_, at) => putOp(ascii(key.replace("/i/5/", `/i/${at}/`)), ascii(value)));
     return context.store.txn(txnOf([modifiedAt(key, modRevision)], [deleteOp(oneKey(key)), ...puts]));
   };
@@ -360,7 +361,7 @@ describe.each(HOLDERS)("in a %s, a verb allows only the steps of its recipe", (h
     await publishThree(2)(clientOf());
     const [ann, bob] = [clientOf("topics:x:publish"), clientOf("topics:x:publish")];
     for (const client of [ann, bob, ann, ann, bob, bob]) await publish(client, "x", body);
-    expect(await keysOf(clientOf(), "topics/x/e/")).toHaveLength(2);
+    expect(await keysOf("topics/x/e/")).toHaveLength(2);
   });
 });
 

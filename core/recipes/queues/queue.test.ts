@@ -195,6 +195,13 @@ describe("a message in flight", () => {
     expect(await bodies({ max: 5 })).toEqual(["a", "b", "c"]);
   });
 
+  test("releases its group after its visibility timeout", async () => {
+    for (const text of ["a", "b"]) await put(text, { group: "g" });
+    await got({ visibilityMs: 1_000 });
+    await lab.advance(1_001);
+    expect(await got({ max: 5 })).toMatchObject([{ body: "a", deliveries: 2 }]);
+  });
+
   test("counts as dead when its last delivery times out", async () => {
     await lab.run(setQueue(context, "q", { maxDeliveries: 1 }));
     await put("a");
@@ -365,6 +372,17 @@ test("a queue with a maximum length rejects further messages, also from several 
   );
   expect(outcomes.filter(({ status }) => status === "fulfilled")).toHaveLength(3);
   expect(await counts()).toEqual([3, 0, 0, 0]);
+});
+
+test("delayed and in-flight messages count towards the maximum length, and dead letters do not", async () => {
+  await lab.run(setQueue(context, "q", { maxLength: 2 }));
+  await put("a");
+  await put("b", { delayMs: 60_000 });
+  const [message] = await got();
+  await expect(put("c")).rejects.toMatchObject({ reason: "queueFull" });
+  await lab.run(rejectMessage(context, "q", message!.receipt!, { dead: true }));
+  await put("c");
+  expect(await counts()).toEqual([1, 1, 0, 1]);
 });
 
 test("a retry succeeds even if the first attempt has filled the queue", async () => {
