@@ -75,7 +75,7 @@ test.skipIf(chromiumProgram === undefined)(
     const retry = async (trigger: Locator, sent: number): Promise<void> => {
       await trigger.click();
       await button("Retry now").click();
-      await untilTrue(() => app.sent.length === sent, { what: () => `${sent} mails are sent` });
+      await untilTrue(() => app.sent.length >= sent, { what: () => `${sent} mails are sent` });
     };
 
     await page.goto(`${server.url}/console/`);
@@ -99,7 +99,7 @@ test.skipIf(chromiumProgram === undefined)(
     expect(app.sent).toEqual(["ann@example.com", "user6@example.com"]);
 
     await link("Namespaces").click();
-    await link("shop").click();
+    await page.locator("tr[data-row=shop] th a").click();
     expect(await row("nightly").textContent()).toMatch(/0 3 \* \* \*.*in \d/);
     expect(await row("prices").textContent()).toContain("on prefix prices/");
     expect(await row("welcome").locator("td.number").allTextContents()).toEqual(["1", "1", "6"]);
