@@ -123,7 +123,13 @@ function State({ of: { name, alarms, failures } }: { readonly of: ListedNamespac
       {raised !== "" && <span class="tag bad">{raised}</span>}{" "}
       {failed !== "" && (
         <StoreLink name={name} to="overview">
-          <span class={failures === undefined ? "" : "tag bad"}>{failed}</span>
+          {failures === undefined
+            ? failed
+            : failed.split(", ").map((text) => (
+                <div key={text}>
+                  <span class="tag bad">{text}</span>
+                </div>
+              ))}
         </StoreLink>
       )}
     </>
