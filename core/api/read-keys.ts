@@ -16,11 +16,11 @@ export function hasKeys(store: Readable, { key, end }: KeyRange, filter?: Partia
   return store.range(readOf({ key, end }, { limit: 1, keysOnly: true, skipCount: true, ...filter })).kvs.length > 0;
 }
 
-/** Reads a range in pages of `limit` keys, and yields to the event loop between them. Each page is of the revision that is current then. */
+/** Reads a range in pages of `limit` keys, and yields to the event loop between them. By default, each page is of the latest revision. */
 export async function* scanKeys(
   { member, scheduler }: { readonly member: { readonly store: Readable }; readonly scheduler: { pause(): Promise<void> } },
   range: KeyRange,
-  options: { readonly limit: number; readonly keysOnly?: boolean },
+  options: { readonly limit: number; readonly keysOnly?: boolean; readonly revision?: number },
 ): AsyncGenerator<ReturnType<Readable["range"]>, undefined> {
   for (let rest = range; ; await scheduler.pause()) {
     const page = member.store.range(readOf(rest, { ...options, skipCount: true }));

@@ -27,6 +27,8 @@ const SEVERAL_WITH_ID = [
   "POST /v1/queues/{name}/take", // if it waits, it claims the request first
   "POST /v1/queues/{name}/dead/{id}/redrive",
   "POST /v1/queues/{name}/dead/redrive",
+  "POST /v1/queues/{name}/retries/{id}/run",
+  "POST /v1/queues/{name}/retries/run",
   "DELETE /v1/queues/{name}/dead",
   "PUT /v1/barriers/{name}", // if it is closed already, the failed write cannot record the reply
 ];

@@ -1,13 +1,14 @@
 /** Push targets through the v1 API, with the dispatcher of one member and a receiver in the same process. */
 import { inspect } from "node:util";
 import { Webhook } from "standardwebhooks";
-import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { createApp } from "../../core/api/app/create-app.ts";
 import { AuthorisedMember } from "../../core/api/auth/authorised-member.ts";
 import { MemberStore } from "../../core/api/member-store.ts";
 import type { V1Services } from "../../core/api/v1/framework/services.ts";
 import { retryAfterMs } from "../../core/api/v1/jobs/push-failure.ts";
 import { PushJob } from "../../core/api/v1/jobs/push-job.ts";
+import { PushLane } from "../../core/api/v1/jobs/push-lane.ts";
 import { v1Routes } from "../../core/api/v1/routes.ts";
 import { type Bytes, ascii, prefixEnd } from "../../core/bytes/bytes.ts";
 import { errNoSpace, errTimeout } from "../../core/errors.ts";
@@ -79,7 +80,7 @@ const change = async (...changes: AuthChange[]) => {
 const storeOf = (user: string) => new MemberStore(new AuthorisedMember(member, { user }), services);
 const KEY = ascii("/quorate/queues/q/target");
 const stored = () => JSON.parse(member.store.range(readOf(keysUnder(KEY))).kvs[0]!.value) as Record<string, unknown>;
-const tokenWith = async (entry: string) => (await call("POST", "/v1/tokens", { allow: [entry], ttl: "1h" })).json;
+const tokenWith = async (...allow: string[]) => (await call("POST", "/v1/tokens", { allow, ttl: "1h" })).json;
 
 describe("a target", () => {
   test("gets signed messages, and 2xx acknowledges them", async () => {
@@ -430,6 +431,8 @@ describe("delivery", () => {
   test.each([{ inFlight: 4_000 }, { inFlightBytes: 32 * 2 ** 20 }])(
     "is limited to one message while other targets have %j",
     async (load) => {
+      const check = vi.spyOn(PushLane, "check").mockReturnValue(); // no lane accounts for this load
+      onTestFinished(() => check.mockRestore());
       Object.assign(job.stats, load);
       await enqueue("second");
       await Promise.all([hangUntil(1), tick()]);
@@ -595,6 +598,42 @@ describe("credentials and responses", () => {
     expect((await call("GET", `${TARGET}/attempts`, undefined, manager)).json).toMatchObject([{ outcome: "dead", response: "hidden" }]);
     await call("DELETE", TARGET, undefined, manager);
     expect(JSON.stringify(member.store.range(readOf(keysUnder(ascii("/quorate/")))))).not.toContain("hidden");
+  });
+
+  test("stay with a dead letter, for managers only", async () => {
+    const [manager, user] = [await as("manage"), await as("read,put,take")];
+    await declare();
+    respond = () => ({ status: 400, retryAfter: undefined, retry: "never", excerpt: "hidden" });
+    const id = await enqueue("m");
+    await runDue();
+    expect((await call("GET", "/v1/queues/q/dead", undefined, manager)).json).toMatchObject([{ error: "HTTP 400: hidden" }]);
+    expect((await call("GET", "/v1/queues/q/dead", undefined, user)).json[0]).not.toHaveProperty("error");
+    for (const verb of ["read", "manage"]) {
+      const { token } = await tokenWith("queues:reports:manage", `queues:q:${verb}`);
+      await call("PUT", "/v1/queues/reports/target", { url: URL_OK }, { authorization: `Bearer ${token}` });
+      await enqueue(JSON.stringify({ type: "message.dead", queue: "q", id }), `?group=quorate.dead.${id}`, "reports");
+      await runDue();
+    }
+    expect(bodies().map((body) => body.includes("hidden"))).toEqual([false, false, true]);
+  });
+
+  test.each([
+    ["POST", "retries/RETRY/run", ["DEAD"]],
+    ["POST", "dead/redrive", ["RETRY"]],
+    ["DELETE", "delayed/RETRY", ["DEAD"]],
+    ["DELETE", "dead/DEAD", ["RETRY"]],
+    ["DELETE", "dead", ["RETRY"]],
+    ["DELETE", "messages", []],
+  ])("are deleted with their message after %s %s", async (method, path, kept) => {
+    await declare({ backoff: { min: "1h" } });
+    respond = ({ body }) => ({ status: 500, retryAfter: undefined, retry: body === "DEAD" ? "never" : undefined, excerpt: body });
+    const [retry, dead] = [await enqueue("RETRY"), await enqueue("DEAD")];
+    await runDue();
+    respond = () => status(204);
+    await call(method, `/v1/queues/q/${path.replace("RETRY", retry).replace("DEAD", dead)}`);
+    await runDue();
+    const { kvs } = member.store.range(readOf(keysUnder(ascii("/quorate/push-failures/q:"))));
+    expect(kvs.map(({ value }) => value)).toEqual(kept.map((body) => `HTTP 500: ${body}`));
   });
 
   test("stop an earlier release, which would not send them", async () => {

@@ -13,6 +13,17 @@ const withReceipt =
   (act: string, more: object = {}) =>
   async (server: SampleServer): Promise<SampleRequest> => ({ path: `${queue}/${act}`, body: { receipt: await takeOne(server), ...more } });
 
+const withRetry =
+  (rest: string) =>
+  async (server: SampleServer): Promise<SampleRequest> => {
+    const failing = "/v1/queues/failing";
+    await server.call("DELETE", `${failing}/messages`);
+    await server.call("POST", failing, "work");
+    const [{ id, receipt }] = (await server.call("POST", `${failing}/take`)) as unknown as [{ id: string; receipt: string }];
+    await server.call("POST", `${failing}/nack`, { receipt, delay: "1h" });
+    return { path: `${failing}/${rest.replace("{id}", id)}` };
+  };
+
 export const QUEUE_SAMPLES: readonly Sample[] = [
   { method: "PUT", path: QUEUE, status: 200, request: () => ({ path: queue, body: { maxLength: 1000 } }) },
   {
@@ -101,6 +112,10 @@ export const QUEUE_SAMPLES: readonly Sample[] = [
   { method: "POST", path: `${QUEUE}/dead/redrive`, status: 200, request: () => ({ path: `${queue}/dead/redrive` }) },
   { method: "DELETE", path: `${QUEUE}/dead`, status: 200, request: () => ({ path: `${queue}/dead` }) },
   { method: "GET", path: `${QUEUE}/delayed`, status: 200, request: () => ({ path: `${queue}/delayed` }) },
+  { method: "GET", path: `${QUEUE}/retries`, status: 200, request: withRetry("retries") },
+  { method: "GET", path: `${QUEUE}/retries/count`, status: 200, request: withRetry("retries/count") },
+  { method: "POST", path: `${QUEUE}/retries/run`, status: 200, request: withRetry("retries/run") },
+  { method: "POST", path: `${QUEUE}/retries/{id}/run`, status: 204, request: withRetry("retries/{id}/run") },
   { method: "DELETE", path: `${QUEUE}/messages`, status: 204, request: () => ({ path: `${queue}/messages` }) },
   {
     method: "PUT",

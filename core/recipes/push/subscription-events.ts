@@ -86,6 +86,8 @@ export interface MessageDeadEvent<Value = EventBytes> extends EventOf<"message.d
   group: string | null;
   /** Why it is no longer delivered. Missing if `truncated`. */
   reason?: string | undefined;
+  /** Its last error, if it was pushed. Only a push target whose author manages `queue` receives it. */
+  error?: string | undefined;
   /** Body of the message. Missing only if `truncated`. */
   value?: Value;
 }

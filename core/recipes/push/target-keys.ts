@@ -9,12 +9,14 @@
  *     /quorate/queues/<name>/target-health   exists while it fails or is throttled
  *     /quorate/queues/<name>/pushed/<slot>   recent successful attempts
  *     /quorate/push-failures/<name>/<slot>   recent failed attempts, with their responses; no verb includes them
+ *     /quorate/push-failures/<name>:<id>     the last error of a message, as text; earlier releases also treat this prefix as secret
  *     /quorate/targets/<name>                the signing secrets, the headers, and the query of the address
  *
  * The secrets are outside of the queue's prefix, so that permission to use the queue does not include them. Their keys also serve as the
  * list of all targets. Deleting a queue leaves that key behind: it then has no meaning, and the dispatcher removes it.
  */
 import type { Bytes } from "../../bytes/bytes.ts";
+import { utf8Encode } from "../../bytes/utf8.ts";
 import type { KeyRange } from "../../store/command.ts";
 import { segmentOf } from "../names.ts";
 import { queueKey } from "../queues/queue-keys.ts";
@@ -36,6 +38,11 @@ export const healthKey = (queue: string): Bytes => queueKey(queue, "target-healt
 export const successesPrefix = (queue: string): Bytes => queueKey(queue, "pushed/");
 export const failuresPrefix = (queue: string): Bytes => `${FAILURES.key}${segmentOf(queue)}/` as Bytes;
 export const secretsKey = (queue: string): Bytes => (SECRETS_PREFIX + segmentOf(queue)) as Bytes;
+
+/** The key of a message's last error. */
+export const messageErrorKey = (queue: string, id: string): Bytes => `${FAILURES.key}${segmentOf(queue)}:${utf8Encode(id)}` as Bytes;
+/** The last errors of a queue's messages. */
+export const messageErrors = (queue: string): KeyRange => keysUnder(messageErrorKey(queue, ""));
 
 /** All keys of a target, except for its secrets and attempts. */
 export const targetKeys = (queue: string): KeyRange => keysUnder(targetKey(queue));

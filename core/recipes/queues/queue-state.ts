@@ -90,6 +90,8 @@ export interface Peeked {
   priority: number;
   /** For a dead letter: why it is no longer delivered. */
   reason?: string | undefined;
+  /** For a pushed message that is dead or waits for a retry: its last error. Only for those who manage the queue. */
+  error?: string | undefined;
 }
 
 /** Reads the next messages, or the dead ones, without taking them. A list of dead ones continues `after` an ID. */
@@ -131,7 +133,7 @@ export async function peekMessages(
 }
 
 /** A message that a consumer has taken and not acknowledged yet. */
-export interface InFlightMessage extends Omit<Peeked, "reason"> {
+export interface InFlightMessage extends Omit<Peeked, "reason" | "error"> {
   /** Name that the consumer has given itself. */
   consumer?: string | undefined;
   /** When it is delivered again, in ms since 1970. */

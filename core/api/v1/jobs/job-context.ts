@@ -28,11 +28,16 @@ export function contextAs(
  * @throws QuorateError permissionDenied, with a message that can be shown as the `problem`
  */
 export function contextOfAuthor(services: V1Services, author: Author): RecipeContext {
+  return { store: new MemberStore(memberOfAuthor(services, author), services), host: services.host };
+}
+
+/** The member behind `contextOfAuthor`, for local reads. @throws QuorateError permissionDenied */
+export function memberOfAuthor(services: V1Services, author: Author): AuthorisedMember {
   const problem = problemOfAuthor(services, author);
   if (problem !== undefined) throw new QuorateError("permissionDenied", "permissionDenied", problem);
   const { by: user = "", token } = author;
   const caller = token === undefined ? { user } : { user, scope: scopeOf(token)! };
-  return { store: new MemberStore(new AuthorisedMember(services.member, caller), services), host: services.host };
+  return new AuthorisedMember(services.member, caller);
 }
 
 /** Why an author has no rights at all; undefined if the user and the token are valid. */

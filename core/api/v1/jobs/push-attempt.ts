@@ -17,6 +17,7 @@ import type { Message } from "../../../recipes/queues/queue-take.ts";
 import { type Instance, type ServiceList, pickFrom } from "../../../recipes/registry/services.ts";
 import type { StoreView } from "../../../store/store-view.ts";
 import type { V1Services } from "../framework/services.ts";
+import { pushedBody } from "./message-errors.ts";
 import { type Exchange, type Failure, classifyReport, classifyStatus, parseReport } from "./push-failure.ts";
 import { isAddedAfterRestore } from "./restore-keys.ts";
 
@@ -43,14 +44,15 @@ export interface AttemptResult {
   readonly status: number | null;
   /** undefined if the receiver has accepted the request. */
   readonly failure: Failure | undefined;
-  /** After a check: the error that the route has reported, even if it is ready. */
+  /** The error that the route of a job has reported. A route that is ready can have one too. */
   readonly reported?: string | undefined;
 }
 
 /** Sends a message. */
 export async function attempt(services: V1Services, options: Attempt): Promise<AttemptResult> {
   const { target, signer, message, timeoutMs, signal, onHeaders } = options;
-  const { body, group } = message;
+  const { group } = message;
+  const body = pushedBody(services, target, message);
   const id = webhookId(services.member.store, target, message);
   const headers = {
     "quorate-message": message.id,
@@ -63,7 +65,7 @@ export async function attempt(services: V1Services, options: Attempt): Promise<A
   const { status } = exchange.result;
   if (target.settings.protocol === undefined) return { status, failure: classifyStatus(exchange) };
   const failure = classifyReport(exchange, "done");
-  if (failure === undefined || status !== 204) return { status, failure };
+  if (failure === undefined || status !== 204) return { status, failure, reported: failure && reportedError(exchange) };
   // An earlier `jobs.fetch` answers with a bare 204, and so does a route that passes on only the status. Both answer a check differently.
   const check = await checkWithPermit(services, options, signal);
   return { status, failure: check.status === 401 || check.status === REPORT_STATUS ? undefined : failure };
@@ -75,12 +77,16 @@ export async function checkRoute(services: V1Services, route: Route, signal: Abo
   const exchange = await send(services, route, id, { headers: {}, body: EMPTY, timeoutMs: CHECK_TIMEOUT_MS, signal });
   const { result } = exchange;
   if (result.status === null) return { status: null, failure: { kind: "unreachable", error: result.error } };
-  const error = parseReport(result.report, id)?.error;
   return {
     status: result.status,
-    reported: error && formatJobError(error),
+    reported: reportedError(exchange),
     failure: result.excerpt?.endsWith(EARLIER_ANSWER) ? undefined : classifyReport(exchange, "ready"),
   };
+}
+
+function reportedError({ id, result }: Exchange): string | undefined {
+  const error = result.status === null ? undefined : parseReport(result.report, id)?.error;
+  return error && formatJobError(error);
 }
 
 /** `checkRoute` for background work, which shares the platform's connections. */

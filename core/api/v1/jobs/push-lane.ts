@@ -38,6 +38,7 @@ import { readKey } from "../../read-keys.ts";
 import type { V1Services } from "../framework/services.ts";
 import { contextOfAuthor } from "./job-context.ts";
 import type { JobProblems } from "./job-problems.ts";
+import { removeErrorsIfEmpty } from "./message-errors.ts";
 import { type Attempt, attempt, checkWithPermit, connectionKey } from "./push-attempt.ts";
 import { isDown, nextRequestAtMs, persistentFailure } from "./push-health.ts";
 import { removeFailures } from "./push-log.ts";
@@ -259,6 +260,7 @@ export class PushLane {
     const declared = (this.#declared = this.#read());
     if (this.#outcomes.isIdle) this.#outcomes = new PushOutcomes(this.#queue, this.#host);
     if (declared !== null) await this.#outcomes.findOrphans();
+    await removeErrorsIfEmpty(this.#host.services, this.#queue);
     return declared;
   }
 

@@ -4,7 +4,7 @@
  */
 import * as z from "zod";
 import type { Bytes } from "../../../bytes/bytes.ts";
-import { failuresPrefix, successesPrefix, targetKey } from "../../../recipes/push/target-keys.ts";
+import { failuresPrefix, messageErrors, successesPrefix, targetKey } from "../../../recipes/push/target-keys.ts";
 import { type TargetState, jsonValue } from "../../../recipes/push/target.ts";
 import { createdAt, deleteOp, keysUnder, putOp, readOf, txnOf } from "../../../recipes/requests.ts";
 import { commit } from "../../../recipes/retry.ts";
@@ -74,7 +74,13 @@ export function readAttempts(store: StoreView, { queue, nonce }: TargetState): A
 
 /** Deletes the failures of a removed target, to which its manager has no direct access. */
 export async function removeFailures(services: V1Services, queue: string): Promise<void> {
-  const keys = keysUnder(failuresPrefix(queue));
-  if (!hasKeys(services.member.store, keys)) return;
-  await commit(contextAs(services, ROOT), txnOf([createdAt(targetKey(queue), 0)], [deleteOp(keys)]));
+  const ranges = [keysUnder(failuresPrefix(queue)), messageErrors(queue)];
+  if (!ranges.some((range) => hasKeys(services.member.store, range))) return;
+  await commit(
+    contextAs(services, ROOT),
+    txnOf(
+      [createdAt(targetKey(queue), 0)],
+      ranges.map((range) => deleteOp(range)),
+    ),
+  );
 }

@@ -28,6 +28,7 @@ import { objectIn } from "../../../recipes/stored.ts";
 import type { KeyValue, Operation } from "../../../store/command.ts";
 import { readKey } from "../../read-keys.ts";
 import type { V1Services } from "../framework/services.ts";
+import { putErrorOp, removeError } from "./message-errors.ts";
 import type { AttemptResult } from "./push-attempt.ts";
 import type { Failure } from "./push-failure.ts";
 import { type Health, PROBE_MS, healthAfter, isConfirmed, isDown, readHealth } from "./push-health.ts";
@@ -112,8 +113,9 @@ export class PushOutcomes {
       const failure = result.failure && !(await this.#isAcknowledged(receipt)) ? result.failure : undefined;
       const record = { at: this.#nowMs, id, deliveries, durationMs: Math.round(result.durationMs), status: result.status };
       this.#updateHealth(target, id, failure);
-      if (failure === undefined) this.#accepted.push({ receipt, record: { ...record, outcome: "delivered" } });
-      else await this.#reject(target, message, failure, record);
+      if (failure !== undefined) return await this.#reject(target, message, { ...result, failure }, record);
+      this.#accepted.push({ receipt, record: { ...record, outcome: "delivered" } });
+      await removeError(this.#services, this.#queue, id);
     } finally {
       this.#sending.delete(receipt);
       this.#early.delete(id);
@@ -130,10 +132,16 @@ export class PushOutcomes {
   }
 
   /** Writes as root, because the author has no access to the keys of failures. */
-  async #reject(target: TargetState, message: Message, failure: Failure, record: Omit<AttemptRecord, "outcome">): Promise<void> {
+  async #reject(
+    target: TargetState,
+    message: Message,
+    { failure, reported }: AttemptResult & { failure: Failure },
+    record: Omit<AttemptRecord, "outcome">,
+  ): Promise<void> {
     const [queue, root, { kind, error, response }, { at, id, status }] = [this.#queue, this.#root, failure, record];
     const records = (outcome: AttemptRecord["outcome"]): Operation[] => [
       this.#failures.append(target, [{ ...record, outcome, error, response }]),
+      putErrorOp(queue, id, failure, reported),
       putOp(errorKey(queue), jsonValue({ at, status, error, id })),
       ...this.#healthWrites(),
     ];

@@ -2,11 +2,15 @@
 import { toVisible } from "../../../recipes/queues/queue-due.ts";
 import { freed } from "../../../recipes/queues/queue-flight.ts";
 import {
+  type Item,
   STATE,
   type TimedState,
+  backoffEnd,
   deadlineSegment,
   dueSegment,
+  groupKey,
   heldIn,
+  isInFlightKey,
   itemIn,
   queueKey,
   timeDigits,
@@ -20,7 +24,8 @@ import type { V1Services } from "../framework/services.ts";
 export const CONSUMER = "push";
 const PAGE_KEYS = 500;
 
-interface Search {
+/** Selects messages of a queue. */
+export interface Search {
   readonly queue: string;
   /** The range of due times or deadlines. */
   readonly fromMs: number;
@@ -29,30 +34,46 @@ interface Search {
   readonly matches: (kv: KeyValue) => boolean;
 }
 
-/** Yields messages that have been delivered before, from this member's data. */
+/** Yields the keys of messages that have been delivered before, from this member's data. */
 async function* search(services: V1Services, state: TimedState, options: Search): AsyncGenerator<KeyValue> {
   const { queue, fromMs, toMs, matches } = options;
   const range = { key: queueKey(queue, state + timeDigits(fromMs)), end: queueKey(queue, state + timeDigits(toMs + 1)) };
   for await (const { kvs } of scanKeys(services, range, { limit: PAGE_KEYS, keysOnly: true })) {
-    for (const kv of kvs) {
-      const current = matches(kv) && itemIn(kv.key)?.deliveries ? readKey(services.member.store, kv.key) : undefined;
-      if (current !== undefined) yield current;
-    }
+    for (const kv of kvs) if (matches(kv) && itemIn(kv.key)?.deliveries) yield kv;
   }
 }
 
 /** Returns the messages that were taken to be pushed, without their values. */
 export async function findPushed(services: V1Services, options: Search): Promise<Pick<KeyValue, "key" | "modRevision">[]> {
   const found = [];
-  for await (const { key, modRevision, value } of search(services, STATE.inFlight, options)) {
-    if (heldIn(value).held.consumer === CONSUMER) found.push({ key, modRevision });
+  for await (const { key, modRevision } of search(services, STATE.inFlight, options)) {
+    const kv = readKey(services.member.store, key);
+    if (kv !== undefined && heldIn(kv.value).held.consumer === CONSUMER) found.push({ key, modRevision });
   }
   return found;
+}
+
+/** A message that waits for a retry, without its body. */
+export interface RetryKey extends Pick<KeyValue, "key" | "modRevision"> {
+  readonly item: Item;
+  readonly dueMs: number;
+}
+
+/** Yields the messages that wait for a retry, without reading their bodies. */
+export async function* findRetryKeys(services: V1Services, options: Search): AsyncGenerator<RetryKey, undefined> {
+  for await (const { key, modRevision } of search(services, STATE.delayed, options))
+    yield { key, modRevision, item: itemIn(key)!, dueMs: Number(dueSegment(key)) };
+  for await (const { key, modRevision } of search(services, STATE.inFlight, options)) {
+    const [item, due] = [itemIn(key)!, deadlineSegment(key)];
+    const group = item.group === null ? undefined : readKey(services.member.store, groupKey(options.queue, item.group));
+    if (group !== undefined && backoffEnd(group) === due) yield { key, modRevision, item, dueMs: Number(due) };
+  }
 }
 
 export interface WaitingRetry {
   readonly id: string;
   readonly dueMs: number;
+  readonly bodyBytes: number;
   /** Makes it visible now. */
   readonly release: TxnRequest;
 }
@@ -63,18 +84,11 @@ export interface WaitingRetry {
  */
 export async function* findRetries(services: V1Services, options: Search, isFree: boolean): AsyncGenerator<WaitingRetry, undefined> {
   const { queue } = options;
-  for (const state of [STATE.delayed, STATE.inFlight] as const) {
-    const isGrouped = state === STATE.inFlight;
-    for await (const { key, value, modRevision } of search(services, state, options)) {
-      if (isGrouped && !heldIn(value).held.backoff) continue;
-      const item = itemIn(key)!;
-      const visible = toVisible(queue, { key, value }, { ...item, deliveries: item.deliveries - (isFree ? 1 : 0) });
-      const move = [...(isGrouped ? freed(queue, key) : [deleteOp(oneKey(key))]), putOp(visible.key, visible.value)];
-      yield {
-        id: item.id,
-        dueMs: Number(isGrouped ? deadlineSegment(key) : dueSegment(key)),
-        release: txnOf([modifiedAt(key, modRevision)], move),
-      };
-    }
+  for await (const { key, modRevision, item, dueMs } of findRetryKeys(services, options)) {
+    const kv = readKey(services.member.store, key);
+    if (kv === undefined) continue;
+    const visible = toVisible(queue, kv, { ...item, deliveries: item.deliveries - (isFree ? 1 : 0) });
+    const move = [...(isInFlightKey(key) ? freed(queue, key) : [deleteOp(oneKey(key))]), putOp(visible.key, visible.value)];
+    yield { id: item.id, dueMs, bodyBytes: visible.value.length, release: txnOf([modifiedAt(key, modRevision)], move) };
   }
 }

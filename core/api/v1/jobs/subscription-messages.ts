@@ -31,7 +31,7 @@ const GROUP_CHARS_MAX = 85;
  * Starts the group of each report of a dead letter. A report that dies is not reported, so no arrangement of subscriptions can loop. Each
  * has its own group, so that one which keeps failing delays no other.
  */
-const REPORT_GROUP = "quorate.dead.";
+export const REPORT_GROUP = "quorate.dead.";
 
 type Fields<E = SubscriptionEvent | DeadLetterEvent> = E extends unknown ? Omit<E, "subscription" | "revision"> : never;
 

@@ -23,6 +23,7 @@ import {
 } from "../../../../recipes/queues/queue-state.ts";
 import type { TakenMessages } from "../../../../recipes/queues/queue-take.ts";
 import { type Gate, gateAsSet, readGate, removeGate, setGate } from "../../../../recipes/queues/queue-gate.ts";
+import { afterWrite } from "../../../../recipes/retry.ts";
 import { errBadField, errAbsent, errWaitCanceled } from "../../../../errors.ts";
 import type { ApiReply } from "../../../http/exchange.ts";
 import type { MemberTxnOptions } from "../../../member-store.ts";
@@ -35,6 +36,8 @@ import { BYTES, type Call, operation } from "../../framework/operation.ts";
 import { TAKE_REPLY_CODEC, bodyBytes, messageOut, takeReply, takenOf } from "./queue-replies.ts";
 import { QueueTakes } from "./queue-takes.ts";
 import { QueueWaiters } from "./queue-waiters.ts";
+import { countRetries, listRetries, releaseRetries } from "./waiting-retries.ts";
+import { removeError, removeStaleErrors, withErrors } from "../../jobs/message-errors.ts";
 import { empty, json } from "../../framework/reply.ts";
 import type { V1Services } from "../../framework/services.ts";
 import { bytesOut, bytesToJson, deliveryTimeField, valueField } from "../../framework/wire.ts";
@@ -320,6 +323,26 @@ const pageOptions = ({ query: { limit }, signal }: Call<unknown, z.output<typeof
   bytesMax: PAGE_BYTES_MAX,
 });
 
+const pageQuery = limitQuery.extend({
+  after: z
+    .string()
+    .regex(/^\d{20}(\.\d+)?$/, "must be the ID of a message")
+    .optional()
+    .describe("ID of the last message of the previous page."),
+});
+
+const failedOut = peekedOut.extend({
+  error: z.string().optional().describe("Last error of a pushed message. Only for those who manage the queue."),
+});
+const delayedOut = failedOut
+  .omit({ reason: true })
+  .extend({ dueAtMs: z.int().describe("When it becomes visible, in milliseconds since 1970.") });
+
+function listWithErrors(call: Call<{ name: string }, { limit: number }>, read: () => Promise<Peeked[]>): Promise<ApiReply> {
+  const readAll = async (): Promise<readonly Peeked[]> => withErrors(call.services, call.member.store, call.params.name, await read());
+  return countedJson(call, readAll, peekedToJson, (one) => bodyBytes(one) + (one.error?.length ?? 0));
+}
+
 const peek = operation("GET", `${PATH}/messages`, () => ({
   tag: "queues",
   summary: "Returns the next messages without taking them.",
@@ -333,17 +356,11 @@ const dead = operation("GET", `${PATH}/dead`, () => ({
   tag: "queues",
   summary: "Returns the dead messages.",
   params,
-  query: limitQuery.extend({
-    after: z
-      .string()
-      .regex(/^\d{20}(\.\d+)?$/, "must be the ID of a message")
-      .optional()
-      .describe("ID of the last message of the previous page."),
-  }),
-  replies: { 200: { description: "Dead messages.", schema: z.array(peekedOut) } },
+  query: pageQuery,
+  replies: { 200: { description: "Dead messages.", schema: z.array(failedOut) } },
   handle: (call) => {
     const read = () => peekMessages(call.context, call.params.name, { ...pageOptions(call), dead: true, after: call.query.after });
-    return countedJson(call, read, peekedToJson, bodyBytes);
+    return listWithErrors(call, read);
   },
 }));
 
@@ -374,18 +391,49 @@ const delayed = operation("GET", `${PATH}/delayed`, () => ({
   summary: "Returns the messages that are delayed or wait for a retry.",
   params,
   query: limitQuery,
-  replies: {
-    200: {
-      description: "Delayed messages, earliest first.",
-      schema: z.array(
-        peekedOut.omit({ reason: true }).extend({ dueAtMs: z.int().describe("When it becomes visible, in milliseconds since 1970.") }),
-      ),
-    },
-  },
-  handle: (call) => countedJson(call, () => delayedMessages(call.context, call.params.name, pageOptions(call)), peekedToJson, bodyBytes),
+  replies: { 200: { description: "Delayed messages, earliest first.", schema: z.array(delayedOut) } },
+  handle: (call) => listWithErrors(call, () => delayedMessages(call.context, call.params.name, pageOptions(call))),
 }));
 
 const countOut = z.object({ count: z.int() });
+
+const retries = operation("GET", `${PATH}/retries`, () => ({
+  tag: "queues",
+  summary: "Returns the messages that have failed and wait for a retry.",
+  params,
+  query: pageQuery,
+  replies: { 200: { description: "The messages, in the order in which they were added.", schema: z.array(delayedOut) } },
+  handle: (call) => listWithErrors(call, () => listRetries(call, call.query.limit, call.query.after)),
+}));
+
+const retryCount = operation("GET", `${PATH}/retries/count`, () => ({
+  tag: "queues",
+  summary: "Returns how many of the delayed messages wait for a retry.",
+  params,
+  replies: { 200: { description: "Number of messages.", schema: countOut } },
+  handle: async (call) => json(200, { count: await countRetries(call) }),
+}));
+
+const retryAll = operation("POST", `${PATH}/retries/run`, () => ({
+  tag: "queues",
+  summary: "Makes the messages that wait for a retry visible now.",
+  description: "The extra delivery does not count towards `maxDeliveries`. Messages that were added with a delay stay delayed.",
+  params,
+  replies: { 200: { description: "Number of messages.", schema: countOut } },
+  handle: async (call) => json(200, { count: await releaseRetries(call) }),
+}));
+
+const retryOne = operation("POST", `${PATH}/retries/{id}/run`, () => ({
+  tag: "queues",
+  summary: "Makes one message that waits for a retry visible now. Returns 404 if there is no such message.",
+  params: z.object({ name: nameParam, id: z.string().min(1).describe("ID of the message.") }),
+  replies: { 204: { description: "The message is visible." } },
+  handle: async (call) => {
+    const { name, id } = call.params;
+    if ((await releaseRetries(call)) === 0) throw errAbsent(`the waiting retry ${JSON.stringify(id)}`, { name, id });
+    return empty(204);
+  },
+}));
 
 /** @returns the number of messages. A retry counts those that were dead at the first delivery */
 function redrive({ params: { name, id }, store, context, once, signal }: Call<{ name: string; id?: string }>): Promise<number> {
@@ -428,9 +476,11 @@ const purge = operation("DELETE", `${PATH}/dead`, () => ({
   params,
   headers: z.object({ "idempotency-key": idempotencyKey }),
   replies: { 200: { description: "Number of messages.", schema: countOut } },
-  handle: async ({ params: { name }, context, once, signal }) => {
+  handle: async ({ params: { name }, context, services, once, signal }) => {
     const options: MemberTxnOptions = { signal, session: once };
-    return json(200, { count: await purgeDead(context, name, options) });
+    const count = await purgeDead(context, name, options);
+    await afterWrite(() => removeStaleErrors(services, name));
+    return json(200, { count });
   },
 }));
 
@@ -440,8 +490,9 @@ const removeDead = operation("DELETE", `${PATH}/dead/{id}`, () => ({
   params: z.object({ name: nameParam, id: z.string().min(1).describe("ID of the message.") }),
   replies: { 204: { description: "The message is deleted." } },
   replay: () => empty(204),
-  handle: async ({ params: { name, id }, context, signal }) => {
+  handle: async ({ params: { name, id }, context, services, signal }) => {
     if (!(await deleteDead(context, name, id, { signal }))) throw errAbsent(`the dead message ${JSON.stringify(id)}`, { name, id });
+    await afterWrite(() => removeError(services, name, id));
     return empty(204);
   },
 }));
@@ -452,8 +503,9 @@ const purgeAll = operation("DELETE", `${PATH}/messages`, () => ({
   params,
   replies: { 204: { description: "The queue is empty." } },
   replay: () => empty(204),
-  handle: async ({ params: { name }, context, signal }) => {
+  handle: async ({ params: { name }, context, services, signal }) => {
     await purgeMessages(context, name, { signal });
+    await afterWrite(() => removeStaleErrors(services, name));
     return empty(204);
   },
 }));
@@ -483,8 +535,9 @@ const cancel = operation("DELETE", `${PATH}/delayed/{id}`, () => ({
   params: z.object({ name: nameParam, id: z.string().min(1).describe("ID of the message.") }),
   replies: { 204: { description: "The message is deleted." } },
   replay: () => empty(204),
-  handle: async ({ params: { name, id }, context, signal }) => {
+  handle: async ({ params: { name, id }, context, services, signal }) => {
     if (!(await cancelDelayed(context, name, id, { signal }))) throw errAbsent(`the delayed message ${JSON.stringify(id)}`, { name, id });
+    await afterWrite(() => removeError(services, name, id));
     return empty(204);
   },
 }));
@@ -536,6 +589,10 @@ export const queueOperations = [
   peek,
   flight,
   delayed,
+  retries,
+  retryCount,
+  retryAll,
+  retryOne,
   dead,
   redriveAll,
   redriveOne,
