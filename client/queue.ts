@@ -15,10 +15,14 @@ import { enqueue, type takeMessages, takeUntil } from "./operations/queue.ts";
 import {
   type ListDeadOptions,
   type ListMessagesOptions,
+  countRetries,
   deleteDead,
   listDead,
   listDelayed,
+  listRetries,
   purgeMessages,
+  runRetries,
+  runRetry,
 } from "./operations/queue-messages.ts";
 import { purgeDead, queueState, readGate, redriveDead, removeGate, setGate } from "./operations/queue-admin.ts";
 import {
@@ -342,7 +346,7 @@ export class Queue<T, In = T> implements TxnQueue<In> {
   get dead() {
     const [context, name] = [this.#context, this.#name];
     return {
-      /** Lists dead letters with their `reason`, in the order in which they were added. */
+      /** Lists dead letters with their `reason` and `error`, in the order in which they were added. */
       list: async (options?: ListDeadOptions): Promise<ListedMessage<T>[]> => this.#decoded(await listDead(context, name, options)),
       /** Requeues one dead letter. Resolves to false if there is none with this ID. */
       retry: async (id: string, options?: CallOptions) => (await redriveDead(context, name, { ...options, id: id ?? "" })) > 0, // no ID would mean all
@@ -352,6 +356,22 @@ export class Queue<T, In = T> implements TxnQueue<In> {
       redrive: (options?: CallOptions) => redriveDead(context, name, options),
       /** Deletes the dead letters. @returns their number */
       purge: () => purgeDead(context, name),
+    };
+  }
+
+  /** Messages that have failed and wait for their next delivery. An early delivery does not count towards `maxDeliveries`. */
+  get retries() {
+    const [context, name] = [this.#context, this.#name];
+    return {
+      /** Lists them with their `error`, in the order in which they were added. */
+      list: async (options?: ListDeadOptions): Promise<(ListedMessage<T> & DelayedMessage)[]> =>
+        this.#decoded(await listRetries(context, name, options)),
+      /** Counts them. In `state`, they are part of `delayed`. */
+      count: (options?: CallOptions) => countRetries(context, name, options),
+      /** Retries one now. Resolves to false if no message with this ID waits for a retry. */
+      run: (id: string, options?: CallOptions) => runRetry(context, name, id, options),
+      /** Retries all now. @returns their number */
+      runAll: (options?: CallOptions) => runRetries(context, name, options),
     };
   }
 

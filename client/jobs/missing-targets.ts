@@ -1,8 +1,8 @@
 /** Finds jobs whose messages wait because their queue has no target, as after a rollback without a sync. */
 import { within } from "../../core/recipes/scope.ts";
 import type { FullClient } from "../full-client.ts";
-import { pathWith, callOf } from "../operations/operation.ts";
-import { getTarget, pushServer } from "../operations/target.ts";
+import { listQueues } from "../operations/queue-messages.ts";
+import { getTarget } from "../operations/target.ts";
 import { warnOnce } from "../warnings.ts";
 
 const CHECK_INTERVAL_MS = 60_000;
@@ -34,17 +34,4 @@ export async function logUndefinedJobs(
     const waiting = visible + delayed + inFlight;
     if (waiting > 0) log(`! the queue ${queue} keeps ${waiting} waiting ${waiting === 1 ? "message" : "messages"}`);
   }
-}
-
-async function* listQueues(q: FullClient, prefix: string): AsyncGenerator<string> {
-  for (let after: string | undefined = prefix; after?.startsWith(prefix);) {
-    const page: NamesPage = await pushServer(q).call(callOf<NamesPage>("GET", pathWith("/v1/queues", { after }), "names"));
-    yield* page.names.filter((name) => name.startsWith(prefix));
-    after = page.more ? page.names.at(-1) : undefined;
-  }
-}
-
-interface NamesPage {
-  readonly names: readonly string[];
-  readonly more: boolean;
 }

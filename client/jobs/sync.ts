@@ -2,10 +2,11 @@
  * Makes the store match a set of jobs. A job's queue, schedule and subscription have the same name, and its prefix marks them as part of
  * the set. No other record is kept, so an interrupted run is completed by the next one.
  */
-import { errBadField, isReason } from "../../core/errors.ts";
+import { errBadField, isQuorateError, isReason } from "../../core/errors.ts";
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import { segmentOf } from "../../core/recipes/names.ts";
 import { type FullClient, scheduleOf } from "../full-client.ts";
+import { countRetries, runRetries } from "../operations/queue-messages.ts";
 import { listScheduleStatuses, putSchedule } from "../operations/schedule.ts";
 import { deleteSubscription, setSubscription } from "../operations/subscription.ts";
 import { type Target, type TargetState, listTargets, removeTarget, sendCommand, setTarget } from "../operations/target.ts";
@@ -90,7 +91,21 @@ export async function syncJobs(
   const problem = hasProtocol ? await findRouteProblem(q, to.origin + to.pathname, jobs.keys()) : EARLIER_STORE;
   if (problem !== undefined) log(`! ${problem}`);
   else if (lines.length === 0) log("Jobs are up to date.");
+  if (hasProtocol) await retryFailedJobs(q, jobs.keys(), log);
   return { ...result, ...(problem !== undefined && { problem }) };
+}
+
+/** A deployment is usually the fix. An error here does not fail it, because the messages are still retried when they are due. */
+async function retryFailedJobs(q: FullClient, queues: Iterable<string>, log: (line: string) => void): Promise<void> {
+  for (const queue of queues) {
+    try {
+      const count = (await countRetries(q, queue)) === 0 ? 0 : await runRetries(q, queue);
+      if (count > 0) log(`Retrying ${count} failed ${count === 1 ? "message" : "messages"} of ${queue} now.`);
+    } catch (error) {
+      if (!isQuorateError(error)) throw error;
+      log(`! failed messages of ${queue} may still wait for their retry: ${error.message}`);
+    }
+  }
 }
 
 /** @returns false if the store is of an earlier release, which refuses the field */

@@ -143,6 +143,17 @@ test("dead letters are reported, listed, retried and deleted, and a purge keeps 
   expect(await q.queue("failures").target.get()).toMatchObject({ url: `${hooks}/failures` });
 });
 
+test("queues are listed with their failures, which are retried together", async () => {
+  const queue = q.queue("broken");
+  await queue.putAll(["a", "b"]);
+  for (const message of await queue.take({ max: 2 })) await message.nack({ dead: message.value === "a", delay: "1h" });
+  expect(await quorate("queue list")).toContain("broken visible=0 delayed=1 retrying=1 inFlight=0 dead=1\n");
+  expect(JSON.parse(await quorate("queue retries broken -w json"))).toMatchObject([{ body: "b" }]);
+  expect((await attempt("queue dead retry broken")).stderr).toContain("--all");
+  for (const command of ["retry", "dead retry"]) expect(await quorate(`queue ${command} broken --all`)).toBe("1 message requeued\n");
+  expect(await queue.state()).toMatchObject({ visible: 2 });
+});
+
 test("a subscription is declared with its target, shown, listed and deleted", async () => {
   expect(await quorate(`subscription set carts --from-prefix carts/ --queue changes --url ${hooks}/carts --secret-file -`, SECRET)).toBe(
     `Subscription carts feeds the queue changes, whose target is ${hooks}/carts\n`,

@@ -39,6 +39,7 @@ export const LATER_FORMATS: Readonly<Record<string, string>> = {
   "69c715c7": "owners of tokens, and restores in their signing key",
   b0fcff3f: "the peer call that holds history for watches",
   "4e79ed26": "the limit of attempts of targets",
+  "406c7ec2": "the last errors of pushed messages",
 };
 
 /** For the names of tests that need an earlier release. */

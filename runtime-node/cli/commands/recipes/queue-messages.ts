@@ -1,12 +1,23 @@
-/** The commands of `quorate queue` that list, retry and delete messages without taking them. */
+/** The commands of `quorate queue` that list queues, and list, retry and delete messages without taking them. */
 import type { Command } from "commander";
-import { redriveDead } from "../../../../client/operations/queue-admin.ts";
-import { deleteDead, listDead, listDelayed, purgeMessages } from "../../../../client/operations/queue-messages.ts";
+import { queueState, redriveDead } from "../../../../client/operations/queue-admin.ts";
+import {
+  countRetries,
+  deleteDead,
+  listDead,
+  listDelayed,
+  listQueues,
+  listRetries,
+  purgeMessages,
+  runRetries,
+  runRetry,
+} from "../../../../client/operations/queue-messages.ts";
 import { bytesMessage } from "../../../../client/v1-messages.ts";
 import { utf8Decode } from "../../../../core/bytes/utf8.ts";
 import type { Peeked } from "../../../../core/recipes/queues/queue-state.ts";
 import { type ClientCommand, newCommand, onCluster, wholeOf } from "../../client-command.ts";
-import { CommandError } from "../../exit-codes.ts";
+import { CommandError, EXIT } from "../../exit-codes.ts";
+import type { Shown } from "../../output/printer.ts";
 import { shownLine, shownRows } from "./target-output.ts";
 
 /** Length of a body in a row. JSON output has all of it. */
@@ -17,10 +28,14 @@ interface ListFlags {
   readonly after?: string;
 }
 
+interface RetryFlags {
+  readonly all?: boolean;
+}
+
 export function messageCommands(): Command[] {
   const group = newCommand("dead", "list, retry and delete dead letters");
   for (const part of [list(), retry(), remove()]) group.addCommand(part);
-  return [delayed(), group, purge()];
+  return [queues(), delayed(), retries(), retryNow(), group, purge()];
 }
 
 const onQueue = (name: string, description: string): ClientCommand =>
@@ -49,14 +64,60 @@ function list(): Command {
   const command = listing("list", "list dead letters, and why they failed").option("--after <ID>", "continue after this message");
   return onCluster<ListFlags>(command, async ({ cluster, print }, [queue], { limit, after }) => {
     const all = await listDead(cluster.client(), queue!, { limit: wholeOf(limit, "--limit"), after });
-    const rows = all.map((one) => [one.id, String(one.deliveries), one.reason ?? "", previewOf(one)]);
+    const rows = all.map((one) => [one.id, String(one.deliveries), one.error ?? one.reason ?? "", previewOf(one)]);
     print.show(shownRows(["ID", "DELIVERIES", "REASON", "BODY"], rows, all.map(toJson)));
   });
 }
 
+function queues(): Command {
+  return onCluster(newCommand("list", "list the queues with their numbers of messages"), async ({ cluster, print }) => {
+    const client = cluster.client();
+    const all: Record<string, string | number>[] = [];
+    for await (const name of listQueues(client)) {
+      const { visible, delayed, inFlight, dead } = await queueState(client, name);
+      all.push({ name, visible, delayed, retrying: delayed === 0 ? 0 : await countRetries(client, name), inFlight, dead });
+    }
+    const heads = ["NAME", "VISIBLE", "DELAYED", "RETRYING", "IN FLIGHT", "DEAD"];
+    const rows = all.map((one) => Object.values(one).map(String));
+    const labelled = all.map(({ name, ...counts }) => [String(name), ...Object.entries(counts).map((entry) => entry.join("="))]);
+    print.show({ ...shownRows(heads, labelled, all), table: () => ({ heads, rows }) });
+  });
+}
+
+function retries(): Command {
+  const command = listing("retries", "list the messages that wait for a retry, and why they failed");
+  command.option("--after <ID>", "continue after this message");
+  return onCluster<ListFlags>(command, async ({ cluster, print }, [queue], { limit, after }) => {
+    const all = await listRetries(cluster.client(), queue!, { limit: wholeOf(limit, "--limit"), after });
+    const rows = all.map((one) => [one.id, String(one.deliveries), new Date(one.dueAtMs).toISOString(), one.error ?? "", previewOf(one)]);
+    print.show(shownRows(["ID", "DELIVERIES", "DUE", "ERROR", "BODY"], rows, all.map(toJson)));
+  });
+}
+
+const retryCommand = (description: string): ClientCommand =>
+  onQueue("retry", description).argument("[id]", "ID of the message").option("--all", "retry all of them instead of one");
+
+/** An unset shell variable must not select all messages. */
+function selectsAll(id: string | undefined, { all = false }: RetryFlags): boolean {
+  if (all === (id !== undefined)) throw new CommandError("give either the ID of a message or --all", EXIT.usage);
+  return all;
+}
+
+const shownCount = (count: number): Shown => shownLine(`${count} ${count === 1 ? "message" : "messages"} requeued`, { count });
+
+function retryNow(): Command {
+  const command = retryCommand("deliver messages that wait for a retry now, without using up an attempt");
+  return onCluster<RetryFlags>(command, async ({ cluster, print }, [queue, id], flags) => {
+    if (selectsAll(id, flags)) return print.show(shownCount(await runRetries(cluster.client(), queue!)));
+    if (!(await runRetry(cluster.client(), queue!, id!)))
+      throw new CommandError(`${queue} has no message ${id} that waits for a retry. For a dead letter, use: queue dead retry`);
+    print.show(shownLine(`Message ${id} requeued`, { requeued: id }));
+  });
+}
+
 function retry(): Command {
-  const command = onQueue("retry", "return a dead letter to its queue").argument("<id>", "ID of the message");
-  return onCluster(command, async ({ cluster, print }, [queue, id]) => {
+  return onCluster<RetryFlags>(retryCommand("return dead letters to their queue"), async ({ cluster, print }, [queue, id], flags) => {
+    if (selectsAll(id, flags)) return print.show(shownCount(await redriveDead(cluster.client(), queue!)));
     if ((await redriveDead(cluster.client(), queue!, { id })) === 0) throw new CommandError(`${queue} has no dead letter ${id}`);
     print.show(shownLine(`Message ${id} requeued`, { requeued: id }));
   });
