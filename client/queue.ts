@@ -48,7 +48,7 @@ import { type TakeMessagesOptions, VISIBILITY_MS } from "../core/recipes/queues/
 import type { Operation, TxnRequest } from "../core/store/command.ts";
 import type { Guard, TxnMessageOptions, TxnQueue } from "./txn.ts";
 import type { Codec } from "./values.ts";
-import { formatDuration, parseDurationOption, warnIgnored } from "./warnings.ts";
+import { formatDuration, parseDurationOption, warnIgnored, warnOnce } from "./warnings.ts";
 
 /** Options of a `Queue`. */
 export interface QueueOptions {
@@ -176,8 +176,11 @@ export interface ListedMessage<T> extends Peeked {
 /** Validates the option `at`. @throws QuorateError `badField` */
 function deliveryTime(at: unknown, delay: unknown): Date | undefined {
   if (delay instanceof Date) throw errBadField("delay", "delay must be a duration: pass a Date as the option at");
-  if (at === undefined || (at instanceof Date && !Number.isNaN(at.getTime()))) return at;
-  throw errBadField("at", `at must be a valid Date; it is ${at instanceof Date ? "invalid" : JSON.stringify(at)}`);
+  if (at instanceof Date && Number.isNaN(at.getTime())) throw errBadField("at", "at must be a valid Date");
+  if (at === undefined || at instanceof Date) return at;
+  // It is not refused, because earlier releases accepted any value.
+  warnOnce('adding a message ignores the option "at" unless it is a Date', "at");
+  return undefined;
 }
 
 /** A queue whose messages have type `T`. */

@@ -22,6 +22,7 @@ async function nack(options: object): Promise<void> {
 test.each<[string, string, (options: object) => unknown]>([
   ["job.enqueue", "runAt", (options) => defineJobs({ ignoring: job({}, String) }, { client: q }).ignoring.enqueue(undefined, options)],
   ["queue.put", "delayMs", (options) => q.queue("a").put("", options)],
+  ["queue.put", "at", (options) => q.queue("a").put("", options)],
   ["txn.enqueue", "idempotencyKey", (options) => q.txn().enqueue(q.queue("a"), "", options).commit()],
   ["enqueue", "delay", (options) => enqueue(q, "a", [EMPTY], options)],
   ["nack", "delayMs", nack],
