@@ -1,10 +1,7 @@
 /** All pages in the order of the navigation. Each page is one file in `pages/`. */
 import { Keys } from "./pages/keys.tsx";
-import { Leases } from "./pages/leases.tsx";
-import { Locks } from "./pages/locks.tsx";
 import { Members } from "./pages/members.tsx";
 import { Overview } from "./pages/overview.tsx";
-import { Services } from "./pages/services.tsx";
 import { type PageView, onDemand } from "./parts/on-demand.tsx";
 
 export interface PageEntry {
@@ -53,12 +50,12 @@ export const PAGE_GROUPS: Readonly<Record<string, readonly PageEntry[]>> = {
   Data: [
     { path: "keys", title: "Keys", shortcut: "k", view: Keys },
     { path: "past", title: "Time machine", shortcut: "t", view: onDemand(async () => (await import("./pages/past.tsx")).Past) },
-    { path: "leases", title: "Leases", shortcut: "e", view: Leases },
+    { path: "leases", title: "Leases", shortcut: "e", view: onDemand(async () => (await import("./pages/leases.tsx")).Leases) },
     { path: "config", title: "Configuration", shortcut: "c", view: onDemand(async () => (await import("./pages/config.tsx")).Config) },
   ],
   Coordination: [
-    { path: "services", title: "Services", shortcut: "s", view: Services },
-    { path: "locks", title: "Locks", shortcut: "l", view: Locks },
+    { path: "services", title: "Services", shortcut: "s", view: onDemand(async () => (await import("./pages/services.tsx")).Services) },
+    { path: "locks", title: "Locks", shortcut: "l", view: onDemand(async () => (await import("./pages/locks.tsx")).Locks) },
     { path: "jobs", title: "Jobs", shortcut: "j", view: onDemand(async () => (await import("./pages/jobs.tsx")).Jobs) },
     { path: "queues", title: "Queues", shortcut: "q", view: onDemand(async () => (await import("./pages/queues.tsx")).Queues) },
     { path: "schedules", title: "Schedules", shortcut: "d", view: onDemand(async () => (await import("./pages/schedules.tsx")).Schedules) },

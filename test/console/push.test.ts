@@ -87,7 +87,8 @@ test.skipIf(chromiumProgram === undefined)(
     await fetch(`${server.url}/v1/schedules/digest`, { method: "PUT", body: JSON.stringify({ every: "1h", queue: "mails" }) });
     await page.goto(`${server.url}/console/overview`);
     await page.getByRole("link", { name: /push target mails.*--push-hosts/ }).waitFor();
-    await page.getByRole("link", { name: "schedule digest" }).click();
+    await button("Menu").click();
+    await page.getByRole("link", { name: "Schedules", exact: true }).click();
     const row = page.locator("tr[data-schedule=digest]");
     await row.getByText("--push-hosts").waitFor();
     await button("Pause … digest").click();

@@ -17,6 +17,7 @@ const KNOWN = {
   leases: "/quorate/",
   services: "api-2",
   locks: "ci-runner-1",
+  jobs: "There are no jobs",
   queues: "welcome-mails",
   "queues/welcome-mails": "no such mailbox",
   schedules: "nightly",

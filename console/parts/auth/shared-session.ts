@@ -5,7 +5,7 @@
 import { NAMESPACE, STORE } from "../../base.ts";
 import { storageName, token, user } from "../../state.ts";
 
-const PROBE_MS = 3_000;
+const PROBE_MS = 15_000;
 
 /** Keeps a session as that of the default store, for the next console that the tab opens. */
 export function offerSession(session: { readonly token: string; readonly user: string }): void {

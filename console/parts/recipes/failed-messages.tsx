@@ -160,7 +160,7 @@ function Row({ message: { id, deliveries, body, dueAtMs, isDead }, queue, onDone
       <td class="mono long">
         <Name text={bodyText(body)} />
       </td>
-      <td>{dueAtMs === undefined ? "none (dead)" : <When ms={dueAtMs} />}</td>
+      <td>{dueAtMs === undefined ? "never (dead)" : <When ms={dueAtMs} />}</td>
       <td class="does">
         <Confirm
           trigger="Retry now …"
