@@ -24,6 +24,18 @@ interface Globals {
   readonly navigator?: { readonly userAgent?: string };
 }
 
+/** Derives the secret of a queue from the signing secret of its app. @throws QuorateError `badField` if that is unusable */
+export async function deriveSecret(given: unknown, queue: string): Promise<string> {
+  const secret = typeof given === "string" ? given.trim() : "";
+  if (secret.length < SECRET_CHARS_MIN) {
+    const problem = secret === "" ? "is not set" : "is too short";
+    throw errBadField("secret", `QUORATE_SIGNING_SECRET ${problem}: it needs at least ${SECRET_CHARS_MIN} random characters`);
+  }
+  const encoder = new TextEncoder();
+  const key = await crypto.subtle.importKey("raw", encoder.encode(secret), { name: "HMAC", hash: "SHA-256" }, false, ["sign"]);
+  return `whsec_${encodeBase64(fromUint8Array(new Uint8Array(await crypto.subtle.sign("HMAC", key, encoder.encode(queue)))))}`;
+}
+
 export class JobsConnection {
   readonly #connect: (env: object | undefined) => FullClient;
   #config: JobsConfig;
@@ -58,15 +70,7 @@ export class JobsConnection {
    */
   async targetSecret(queue: string): Promise<string> {
     const env: { QUORATE_SIGNING_SECRET?: unknown } = this.#config.env ?? this.#bindings ?? (globalThis as Globals).process?.env ?? {};
-    const given = this.#config.secret ?? env.QUORATE_SIGNING_SECRET;
-    const secret = typeof given === "string" ? given.trim() : "";
-    if (secret.length < SECRET_CHARS_MIN) {
-      const problem = secret === "" ? "is not set" : "is too short";
-      throw errBadField("secret", `QUORATE_SIGNING_SECRET ${problem}: it needs at least ${SECRET_CHARS_MIN} random characters`);
-    }
-    const encoder = new TextEncoder();
-    const key = await crypto.subtle.importKey("raw", encoder.encode(secret), { name: "HMAC", hash: "SHA-256" }, false, ["sign"]);
-    return `whsec_${encodeBase64(fromUint8Array(new Uint8Array(await crypto.subtle.sign("HMAC", key, encoder.encode(queue)))))}`;
+    return await deriveSecret(this.#config.secret ?? env.QUORATE_SIGNING_SECRET, queue);
   }
 
   report(error: unknown, queue: string): void {

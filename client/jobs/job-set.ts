@@ -37,7 +37,7 @@ export interface Job<In> extends TxnQueue<In> {
 
 /** The functions that a set of jobs has besides its jobs. */
 export interface JobSet {
-  /** Verifies a request from the store, and runs its job. On Workers, pass the bindings as `env`. */
+  /** Verifies a request from the store, and runs its job. Also answers `quorate app sync`. On Workers, pass the bindings as `env`. */
   readonly fetch: (request: Request, env?: unknown) => Promise<Response>;
   /** Declares the jobs in the store, removes those that are no longer defined, and prints the difference. It deletes no message. */
   readonly sync: (options: SyncOptions) => Promise<SyncResult>;
@@ -62,7 +62,7 @@ export function createJobSet<Definitions extends Record<string, JobDefinition>>(
   const set: JobSet = {
     fetch: (request, env) => {
       connection.adoptBindings(env);
-      return receiveJob(connection, byQueue, request);
+      return receiveJob(connection, { name, byQueue, sync: set.sync }, request);
     },
     sync: (options) => syncJobs(connection, prefix, byQueue, { ...options }),
     configure: (changes) => connection.configure(changes),

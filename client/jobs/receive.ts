@@ -1,5 +1,6 @@
 /** Runs the job that a pushed request is for. */
 import type { Bytes } from "../../core/bytes/bytes.ts";
+import { utf8Decode } from "../../core/bytes/utf8.ts";
 import { isReason } from "../../core/errors.ts";
 import { CHECK_ID_PREFIX, ERROR_CHARS_MAX, type JobError, REPORT_STATUS } from "../../core/recipes/push/job-protocol.ts";
 import { within } from "../../core/recipes/scope.ts";
@@ -13,24 +14,22 @@ import { describeError } from "./describe-error.ts";
 import { requestedOutcome } from "./job-errors.ts";
 import type { JobContext, JobDefinition } from "./job.ts";
 import { type Result, respond, respondToRun, wantsReport } from "./respond.ts";
+import { SYNC_QUEUE, type ServedJobs, type SyncRequest, answerSyncRequest } from "./sync-request.ts";
 
 /** Half of the store's time limit for a check. */
 const ACCESS_TIMEOUT_MS = 5_000;
 
-/** @param jobs by the name of their queue */
-export async function receiveJob(
-  connection: JobsConnection,
-  jobs: ReadonlyMap<string, JobDefinition>,
-  request: Request,
-): Promise<Response> {
+/** Answers a delivery, a check of the route, or a request to sync. */
+export async function receiveJob(connection: JobsConnection, jobs: ServedJobs, request: Request): Promise<Response> {
   if (request.method !== "POST") return new Response("jobs are delivered with POST", { status: 405, headers: { allow: "POST" } });
   // Percent-encoding changes no character of a job's queue.
   const queue = request.headers.get("quorate-queue") ?? "";
-  const definition = jobs.get(queue);
+  const definition = jobs.byQueue.get(queue);
   const refuse = (status: number, message: string): Response => respond(request, { status, outcome: "retry", error: { message } });
   try {
     const isCheck = request.headers.get("webhook-id")?.startsWith(CHECK_ID_PREFIX) === true;
     const message = await verify(request, await connection.targetSecret(queue), isCheck);
+    if (queue === SYNC_QUEUE) return await answerSyncRequest(jobs, message.webhookId, JSON.parse(utf8Decode(message.value)) as SyncRequest);
     // It is retried, because the next attempt may reach a newer deployment.
     if (definition === undefined) return refuse(404, `this deployment does not define ${queue}`);
     const q = connection.client();

@@ -1,10 +1,13 @@
 /** `quorate app`, on a member and on a Worker. */
 import { execFileSync } from "node:child_process";
+import { once } from "node:events";
 import { readFileSync, statSync, writeFileSync } from "node:fs";
+import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { parseEnv } from "node:util";
+import { serve } from "@hono/node-server";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { connectAll } from "../../client/all.ts";
+import { connectAll, defineJobs, job } from "../../client/all.ts";
 import { runCommand } from "../helpers/run-command.ts";
 import { QUORATE_SCRIPT, startQuorate } from "../helpers/start-quorate.ts";
 import { startQuorateWorker, workerd } from "../helpers/start-quorate-worker.ts";
@@ -118,6 +121,29 @@ describe.each(["a member", ...(workerd === undefined ? [] : ["a Worker"])])("on 
     expect(await create()).toEqual(second);
   });
 
+  test("sync declares the jobs of a running app, and moves them only with --move", async () => {
+    const file = join(tempDir("app"), ".env");
+    await app(`create synced --out ${file}`);
+    let hasRun = false;
+    const jobs = defineJobs({ mail: job({}, () => (hasRun = true)) }, { env: parseEnv(readFileSync(file, "utf8")) });
+    async function listen(): Promise<string> {
+      const fetch = (request: Request) =>
+        request.headers.get("x-key") === "a:b" ? jobs.fetch(request) : new Response("", { status: 401 });
+      const listener = serve({ fetch, hostname: "127.0.0.1", port: 0, overrideGlobalObjects: false });
+      onTestFinished(() => void listener.close());
+      await once(listener, "listening");
+      return `http://127.0.0.1:${(listener.address() as AddressInfo).port}/jobs`;
+    }
+    const sync = (line: string) => run(server.url, `app sync ${line} --from ${file} --header X-Key:a:b`);
+    expect(await sync(await listen())).toEqual({ code: 0, stdout: "+ job mail\n", stderr: "" });
+    await jobs.mail.enqueue();
+    await untilTrue(async () => hasRun, { what: () => "the job has run" });
+    if (!isNode) return;
+    const other = await listen();
+    expect(await sync(other)).toMatchObject({ code: 1, stderr: expect.stringContaining("pass --move") });
+    expect(JSON.parse((await sync(`${other} --move -w json`)).stdout)).toMatchObject({ changed: ["job mail"] });
+  });
+
   test("a namespace that is in use is not taken over", async () => {
     await admin("put a 1", "/ns/used");
     expect((await admin("app create used")).stderr).toContain("is not an app");
@@ -219,10 +245,21 @@ describe.each(["a member", ...(workerd === undefined ? [] : ["a Worker"])])("on 
   });
 });
 
-test("the missing step is named", async () => {
+test("all missing settings are named at once", async () => {
   const server = await startQuorate();
   onTestFinished(async () => await server.stop());
-  expect((await run(server.url, "app create shop")).stderr).toContain("quorate auth enable");
+  const { stderr } = await run(server.url, "app create shop");
+  expect(stderr).toContain("  quorate serve --namespaces '*' --push-hosts 127.0.0.1,localhost\n");
+  expect(stderr).toContain(`  quorate user add root --endpoints ${server.url} && quorate auth enable --endpoints ${server.url}\n`);
+});
+
+test("the suggested settings keep the listed namespaces, and an app needs no --push-hosts", async () => {
+  const server = await startQuorate({ flags: ["--namespaces", "blog"] });
+  onTestFinished(async () => await server.stop());
   await secure(server);
-  expect((await run(server.url, "app create shop --user root:pw")).stderr).toContain("start it with --namespaces");
+  const create = (name: string) => run(server.url, `app create ${name} --user root:pw`);
+  const { stderr } = await create("shop");
+  expect(stderr).toContain("quorate serve --namespaces blog,shop --push-hosts");
+  expect(stderr).not.toContain("auth enable");
+  expect(await create("blog")).toMatchObject({ code: 0, stderr: expect.stringContaining("quorate serve --push-hosts") });
 });

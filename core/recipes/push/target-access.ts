@@ -29,14 +29,17 @@ export const redacted = (settings: TargetSettings): TargetSettings => withQuery(
 export function declaredAccess({ url, path }: TargetSettings, given: TargetAccess["headers"] = {}): TargetAccess | undefined {
   const query = QUERY.exec(url ?? path ?? "")?.[0];
   const headers = Object.entries(given).map(([name, value]) => [name.toLowerCase(), value.trim()] as const);
-  for (const [name, value] of headers) {
-    if (!/^[\w!#$%&'*+.^`|~-]+$/.test(name)) throw errHeaders("a name is empty, or has a character that HTTP does not allow");
-    if (RESERVED.test(name)) throw errHeaders(`${name} is reserved${name === "content-type" ? ": use contentType" : ""}`);
-    if (!/^[\x20-\x7e]+$/.test(value)) throw errHeaders(`the value of ${name} must be printable ASCII, and not empty`);
-  }
+  for (const [name, value] of headers) checkHeader(name, value);
   if (headers.flat().join("").length > HEADERS_CHARS_MAX) throw errHeaders(`must have at most ${HEADERS_CHARS_MAX} characters in all`);
   if (query === undefined && headers.length === 0) return undefined;
   return { query, headers: Object.fromEntries(headers.toSorted(([a], [b]) => (a < b ? -1 : 1))) };
+}
+
+/** Checks a header of a target. @param name in lower case @throws QuorateError `badField`, which never quotes the value */
+export function checkHeader(name: string, value: string): void {
+  if (!/^[\w!#$%&'*+.^`|~-]+$/.test(name)) throw errHeaders("a name is empty, or has a character that HTTP does not allow");
+  if (RESERVED.test(name)) throw errHeaders(`${name} is reserved${name === "content-type" ? ": use contentType" : ""}`);
+  if (!/^[\x20-\x7e]+$/.test(value)) throw errHeaders(`the value of ${name} must be printable ASCII, and not empty`);
 }
 
 const errHeaders = (why: string): Error => errBadField("headers", `headers: ${why}`);

@@ -13,17 +13,6 @@ const ALL_KEYS = { permType: "READWRITE", key: btoa("\0"), range_end: btoa("\0")
 /** The app can write the key, so its value must be checked before it goes into a file or a shell. */
 const SECRET = /^whsec_[A-Za-z0-9+/]{44}$/;
 
-/** In an open store, anybody could back up, delete or prepare an app's namespace. */
-export async function checkSecured(cluster: Cluster): Promise<void> {
-  const replies = await Promise.allSettled(cluster.settings.endpoints.map((endpoint) => cluster.getAt(endpoint, "/v1/locks?limit=1")));
-  if (!replies.some((reply) => reply.status === "fulfilled" && reply.value.ok)) return;
-  // A client certificate may have authenticated those requests.
-  if ((await cluster.call<{ enabled?: boolean }>("auth/status", {}, REPEATABLE)).enabled === true) return;
-  throw new CommandError(
-    'the store is open to everybody. Turn on authentication with "quorate user add root && quorate auth enable", and repeat this command with --user root. On Workers, set ADMIN_TOKEN instead of OPEN, and pass it with --token',
-  );
-}
-
 /** Refuses a namespace that is in use by something else, whose clients would be locked out. */
 export async function checkIsApp(namespace: Cluster, { name, authEnabled, keys }: NamespaceStatus): Promise<void> {
   if (!authEnabled && keys === 0) return;

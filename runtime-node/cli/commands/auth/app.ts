@@ -15,7 +15,9 @@ import { namespaceSettings } from "../../connection/namespaces.ts";
 import { CommandError, EXIT } from "../../exit-codes.ts";
 import { Cluster } from "../../connection/cluster.ts";
 import { pathOf } from "../cluster/namespace.ts";
-import { checkIsApp, checkSecured, currentGeneration, secureNamespace, signingSecret } from "./app-setup.ts";
+import { checkRequirements } from "./app-requirements.ts";
+import { checkIsApp, currentGeneration, secureNamespace, signingSecret } from "./app-setup.ts";
+import { syncCommand } from "./app-sync.ts";
 import { formatVariables, prepareEnvFile, updateEnvFile } from "./env-file.ts";
 
 /** All keys of the namespace, and therefore all recipes. */
@@ -34,9 +36,10 @@ export function command(): Command {
     "app create shop --out .env.local --user root",
     "app create shop-preview --user root",
     "app rotate shop --overlap 7d --out .env.local --user root",
+    "app sync https://shop.example/api/jobs --from .env.production",
   ]);
   group.withNotes(`
-These commands need an administrator of the default store. For a Worker, pass its ADMIN_TOKEN with --token.
+"create" and "rotate" need an administrator of the default store. For a Worker, pass its ADMIN_TOKEN with --token.
 To list, limit or delete apps, use "quorate namespace".`);
   const create = newCommand("create", "create an app unless it exists, and print its environment variables");
   const rotate = newCommand("rotate", "issue a new token, and let the earlier ones expire");
@@ -51,16 +54,16 @@ To list, limit or delete apps, use "quorate namespace".`);
     // Not --env-file: Node takes that flag for itself, wherever it stands.
     part.option("--out <FILE>", "set the variables in this file, such as .env.local, and make Git ignore it");
     part.option("--ttl <DURATION>", "time until the token expires", "365d");
-    group.addCommand(onCluster<AppFlags>(part, (run, [name], flags) => provide(run, name!, flags)));
+    group.addCommand(onCluster<AppFlags>(part, (run, [name], flags) => provide(run, name!, flags, part.optsWithGlobals())));
   }
-  return group;
+  return group.addCommand(syncCommand());
 }
 
-async function provide({ cluster, print }: Run, name: string, flags: AppFlags): Promise<void> {
+async function provide({ cluster, print }: Run, name: string, flags: AppFlags, given: Record<string, unknown>): Promise<void> {
   const { out, overlap, revoke = false } = flags;
   checkArguments(name, flags);
   const path = await pathOf(cluster, name);
-  await checkSecured(cluster);
+  const jobsNote = await checkRequirements(cluster, name, given);
   const saved = out === undefined ? {} : prepareEnvFile(out);
   const status = await (overlap === undefined ? cluster.v1<NamespaceStatus>("PUT", path, {}) : cluster.v1<NamespaceStatus>("GET", path));
   const namespace = await Cluster.open(namespaceSettings(cluster.settings, name));
@@ -85,8 +88,7 @@ async function provide({ cluster, print }: Run, name: string, flags: AppFlags): 
   }
   if (revoke) printError("Note: the app's jobs have stopped. Deploy both new secrets, and then sync or declare the jobs again.");
   else if (overlap !== undefined) printError(`Note: deploy the new token within ${overlap}, when the earlier ones expire.`);
-  else if (!status.authEnabled)
-    printError("Note: to receive jobs, the app's host must be in the store's --push-hosts (on Workers, PUSH_HOSTS).");
+  else if (!status.authEnabled) printError(`Note: ${jobsNote}`);
 }
 
 function checkArguments(name: string, { ttl, overlap }: AppFlags): void {

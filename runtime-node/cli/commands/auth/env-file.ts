@@ -25,10 +25,9 @@ export function prepareEnvFile(path: string): Partial<Variables> {
   const [folder, name] = [dirname(path), basename(path)];
   const git = (...args: string[]): boolean => spawnSync("git", [...args, "--", name], { cwd: folder, stdio: "ignore" }).status === 0;
   if (!existsSync(folder)) throw new CommandError(`the folder of ${path} does not exist`, EXIT.usage);
-  if (existsSync(path) && !statSync(path).isFile()) throw new CommandError(`${path} is not a file`, EXIT.usage);
+  const variables = existsSync(path) ? readEnvFile(path) : {};
   if (git("ls-files", "--error-unmatch"))
     throw new CommandError(`${path} is tracked by Git: choose another file for secrets, such as .env.local`, EXIT.usage);
-  const variables = parseEnv(readLines(path));
   if (!git("check-ignore")) {
     // Also outside a repository, because the folder may become one.
     const [list, pattern] = [join(folder, ".gitignore"), `/${name.replace(/[\\*?[ ]/g, "\\$&")}`];
@@ -38,6 +37,12 @@ export function prepareEnvFile(path: string): Partial<Variables> {
   appendFileSync(path, "", { mode: OWNER_ONLY });
   chmodSync(path, OWNER_ONLY);
   return variables;
+}
+
+/** Reads the variables of a file that must exist. @throws CommandError */
+export function readEnvFile(path: string): Partial<Variables> {
+  if (!statSync(path).isFile()) throw new CommandError(`${path} is not a file`, EXIT.usage);
+  return parseEnv(readLines(path));
 }
 
 /** Sets variables, and keeps all other lines. */
