@@ -1,6 +1,6 @@
 /** Entry point of the page. */
 import { render } from "preact";
-import { adoptSession } from "./parts/auth/shared-session.ts";
+import { adoptSession, offerLinkedSession } from "./parts/auth/shared-session.ts";
 import { startOnJobs } from "./parts/namespaces/start-page.ts";
 import { Shell } from "./shell.tsx";
 import { token } from "./state.ts";
@@ -8,6 +8,7 @@ import { token } from "./state.ts";
 /** Long enough for the first page to finish loading. */
 const PRELOAD_DELAY_MS = 2_000;
 
+offerLinkedSession();
 void adoptSession().then(() => {
   token.subscribe(() => void startOnJobs());
   render(<Shell />, document.getElementById("app")!);

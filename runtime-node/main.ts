@@ -3,7 +3,7 @@
  * codes.
  */
 import { Command, CommanderError, type Option } from "commander";
-import { CATALOGUE } from "./cli/catalogue.ts";
+import { CATALOGUE, COMMAND_GROUPS } from "./cli/catalogue.ts";
 import { globalOptions } from "./cli/connection/client-settings.ts";
 import { EXIT } from "./cli/exit-codes.ts";
 import { ConfigError } from "./config/config-error.ts";
@@ -15,6 +15,8 @@ const EXIT_USAGE = 2;
 
 const EXAMPLES = `
 Examples:
+  quorate dev -- npx next dev
+      develop an app with a local store
   quorate serve
       run one member on 127.0.0.1:2379, with its data in ./quorate.data
   quorate put greeting hello
@@ -71,14 +73,17 @@ export async function programFor(name: string | undefined): Promise<Command> {
     .exitOverride()
     .showHelpAfterError("(see quorate --help)")
     .addHelpText("after", EXAMPLES);
-  for (const [key, entry] of Object.entries(CATALOGUE)) {
-    if (key !== name) program.addCommand(new Command(key).description(entry.summary));
-    else {
-      program.addCommand((await entry.load()).command());
-      if (entry.onCluster === true) for (const option of globalOptions()) program.addOption(option.helpGroup("Cluster:"));
+  for (const [heading, commands] of Object.entries(COMMAND_GROUPS)) {
+    program.commandsGroup(`${heading}:`);
+    for (const [key, entry] of Object.entries(commands)) {
+      if (key !== name) program.addCommand(new Command(key).description(entry.summary));
+      else {
+        program.addCommand((await entry.load()).command());
+        if (entry.onCluster === true) for (const option of globalOptions()) program.addOption(option.helpGroup("Cluster:"));
+      }
     }
   }
-  return program;
+  return program.helpCommand(true); // lists it in the last group
 }
 
 /** The program with all commands loaded, for shell completion and tests. */

@@ -14,6 +14,14 @@ export function offerSession(session: { readonly token: string; readonly user: s
   for (const what of ["token", "user"] as const) sessionStorage.setItem(storageName(what, undefined), session[what]);
 }
 
+/** Takes the session from the link that `quorate dev` prints. Only on loopback, so that no link can replace a session in production. */
+export function offerLinkedSession(): void {
+  const linked = new URLSearchParams(location.hash.slice(1)).get("token");
+  if (linked === null || location.hostname !== "127.0.0.1") return;
+  history.replaceState(null, "", location.pathname + location.search);
+  offerSession({ token: linked, user: "root" });
+}
+
 /** Signs in with the session of the default store, unless the namespace refuses it or has a valid session already. Never throws. */
 export async function adoptSession(): Promise<void> {
   const offered = sessionStorage.getItem(storageName("token", undefined)) ?? "";

@@ -106,7 +106,8 @@ function durationMs(flag: string, text: string): number {
   return ms;
 }
 
-async function issueToken(namespace: Cluster, { ttl, overlap }: AppFlags): Promise<string> {
+/** Issues a token for the app of a namespace. */
+export async function issueToken(namespace: Cluster, { ttl, overlap }: AppFlags): Promise<string> {
   return (await namespace.v1<{ token: string }>("POST", "/v1/tokens", { user: APP_USER, allow: ALLOW, ttl, overlap })).token;
 }
 

@@ -1,0 +1,72 @@
+/** Starts the parts of `quorate dev`, and ends all of them when one ends. */
+import { once } from "node:events";
+import { CleanupStack } from "../../cleanup-stack.ts";
+import { inOneLine } from "../../visible-text.ts";
+import { prepareEnvFile, updateEnvFile } from "../commands/auth/env-file.ts";
+import { inBackground } from "../commands/recipes/job.ts";
+import { CommandError } from "../exit-codes.ts";
+import { killAfterGrace } from "../run/process-group.ts";
+import { SHUTDOWN_SIGNALS } from "../run/program.ts";
+import { DEV_ENV_FILE, startDevStore } from "./dev-store.ts";
+import { keepSynced } from "./keep-synced.ts";
+import { addressesOf, guessAddresses } from "./route-addresses.ts";
+import { logRuns } from "./run-log.ts";
+import { checkNoOtherStore, defaultVariablesFile } from "./variables-file.ts";
+
+/** Time between SIGTERM and SIGKILL. */
+const GRACE_MS = 5_000;
+
+/** The flags of `quorate dev`. */
+export interface DevFlags {
+  readonly url?: readonly string[];
+  readonly out?: string;
+  readonly reset?: true;
+}
+
+const log = (line: string): void => console.log(`[quorate] ${inOneLine(line)}`);
+
+/**
+ * Runs until the command ends or a signal arrives.
+ * @param command empty if the user starts the app
+ * @returns the exit code of the command, or 0 after a signal
+ */
+export async function runDev(command: readonly string[], { url, out = defaultVariablesFile(command), reset }: DevFlags): Promise<number> {
+  const routes = url?.map(addressesOf) ?? [await guessAddresses(command, process.env["PORT"])];
+  if (out !== undefined) {
+    checkNoOtherStore(out);
+    prepareEnvFile(out);
+  }
+  const end = new AbortController();
+  const { signal } = end;
+  const endings = [once(signal, "abort").then(() => 0)];
+  for (const name of [...SHUTDOWN_SIGNALS, "SIGHUP"]) process.on(name, () => end.abort());
+  const cleanup = new CleanupStack();
+  try {
+    const { namespace, variables, consoleUrl, failed } = await startDevStore(reset === true, cleanup);
+    if (out !== undefined) updateEnvFile(out, variables);
+    if (signal.aborted) return 0;
+    log(`Store: ${variables.QUORATE_URL}`);
+    log(`Console: ${consoleUrl}`);
+    log(`Variables: ${DEV_ENV_FILE}${out === undefined ? "" : `, ${out}`}`);
+    if (command.length > 0) {
+      const job = inBackground(command, { ...process.env, ...variables });
+      endings.push(job.ended);
+      cleanup.defer(() => {
+        job.send("SIGTERM");
+        return killAfterGrace(job, GRACE_MS);
+      });
+    }
+    const tasks = Promise.all([
+      failed.then(({ message }) => Promise.reject(new CommandError(`the store cannot continue: ${message}`))),
+      logRuns(namespace, log, signal),
+      ...routes.map((addresses) => keepSynced({ addresses, secret: variables.QUORATE_SIGNING_SECRET, log, signal })),
+    ]);
+    return await Promise.race([...endings, tasks.then(() => 0)]);
+  } catch (error) {
+    if (signal.aborted) return 0;
+    throw error;
+  } finally {
+    end.abort();
+    await cleanup.close();
+  }
+}

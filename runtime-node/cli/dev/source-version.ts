@@ -1,0 +1,24 @@
+/** Detects changes of a project's sources. A recursive `fs.watch` would also watch all of node_modules on Linux. */
+import { readdir, stat } from "node:fs/promises";
+import { join } from "node:path";
+
+const SOURCE = /\.[cm]?[jt]sx?$/;
+const SKIPPED = /^\.|^node_modules$/;
+/** Bounds the work in a large project, whose deepest folders are then left out. */
+const ENTRIES_MAX = 3_000;
+
+/** Returns a text that changes when a source file below `root` is added, written or removed. */
+export async function sourceVersion(root: string): Promise<string> {
+  const folders = [root];
+  const files: string[] = [];
+  for (const folder of folders) {
+    if (folders.length + files.length > ENTRIES_MAX) break;
+    for (const entry of await readdir(folder, { withFileTypes: true }).catch(() => [])) {
+      if (SKIPPED.test(entry.name)) continue;
+      if (entry.isDirectory()) folders.push(join(folder, entry.name));
+      else if (SOURCE.test(entry.name)) files.push(join(folder, entry.name));
+    }
+  }
+  const versions = files.map(async (file) => `${file} ${(await stat(file).catch(() => undefined))?.mtimeMs}`);
+  return (await Promise.all(versions)).join();
+}
