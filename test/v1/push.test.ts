@@ -676,6 +676,18 @@ test("a member that no longer leads abandons its requests after 30 s", async () 
   expect(received[0]!.signal!.aborted).toBe(true);
 });
 
+test("a target that is removed and declared again while it waits for a connection keeps delivering", async () => {
+  let grant!: () => void;
+  const permits = () => [{ release: () => {} }];
+  const late = new Promise((resolve) => (grant = () => resolve(permits())));
+  Object.assign(services.outbound!, { reserve: vi.fn<() => unknown>(permits).mockReturnValueOnce(late) });
+  for (const step of [declare, () => call("DELETE", TARGET), declare, grant, () => enqueue("a")]) {
+    await step();
+    await tick();
+  }
+  await expect.poll(bodies).toEqual(["a"]);
+});
+
 test("a message is taken only when a connection is free", async () => {
   const release = vi.fn();
   let grant!: () => void;

@@ -205,7 +205,8 @@ export class PushLane {
         this.#host.problems.recordSuccess(this.#queue);
         if (this.#needsStep) await scheduler.pause();
       }
-      if (this.#declared === null && this.#inFlight === 0) {
+      // Permits that arrive later cause another step, in which a dropped lane would remove its successor.
+      if (this.#declared === null && this.#inFlight === 0 && !this.#isReserving) {
         this.#dueAtMs = null;
         this.#host.problems.forget(this.#queue);
         this.#host.onGone();
