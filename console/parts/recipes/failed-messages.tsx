@@ -34,7 +34,13 @@ interface FailedMessagesProps extends TotalsProps {
   readonly onMove: (cursors: readonly FailureCursor[]) => void;
 }
 
-const post = (queue: string, path: string): ApiCall => ({ method: "POST", path: `/v1/queues/${encodeURIComponent(queue)}/${path}` });
+function retryCall(queue: string, kind: "dead" | "retrying", id?: string): ApiCall {
+  const path = `/v1/queues/${encodeURIComponent(queue)}`;
+  // The access test finds the console's requests by these literals.
+  if (kind === "dead")
+    return id ? { method: "POST", path: `${path}/dead/${id}/redrive` } : { method: "POST", path: `${path}/dead/redrive` };
+  return id ? { method: "POST", path: `${path}/retries/${id}/run` } : { method: "POST", path: `${path}/retries/run` };
+}
 
 /** Shows one batch of the failures. The buttons above it apply to all. */
 export function FailedMessages({ batch: { groups, next }, cursors, onMove, ...totals }: FailedMessagesProps) {
@@ -75,7 +81,7 @@ function ActionsForAll({ queue, state, retrying = 0, onDone }: TotalsProps) {
           title={`Run the retries of ${inText(queue)} now?`}
           label="Retry now"
           danger={false}
-          call={post(queue, "retries/run")}
+          call={retryCall(queue, "retrying")}
           done="The retries are due now."
           onDone={onDone}
         >
@@ -90,7 +96,7 @@ function ActionsForAll({ queue, state, retrying = 0, onDone }: TotalsProps) {
             title={`Retry the dead messages of ${inText(queue)}?`}
             label="Retry now"
             danger={false}
-            call={post(queue, "dead/redrive")}
+            call={retryCall(queue, "dead")}
             done="Returned the dead messages to the queue."
             onDone={onDone}
           >
@@ -167,7 +173,7 @@ function Row({ message: { id, deliveries, body, dueAtMs, isDead }, queue, onDone
           title={`Retry message ${idText(id)} now?`}
           label="Retry now"
           danger={false}
-          call={post(queue, isDead ? `dead/${id}/redrive` : `retries/${id}/run`)}
+          call={retryCall(queue, isDead ? "dead" : "retrying", id)}
           done="Returned the message to the queue."
           onDone={onDone}
         >
