@@ -3,18 +3,17 @@ import type { Member } from "../../../replica/member.ts";
 import type { StoreView } from "../../../store/store-view.ts";
 import type { WatchOptions, Watcher } from "../../../store/watch/watcher.ts";
 import type { Call } from "../framework/operation.ts";
-import type { Watching } from "./watch.ts";
 
 export class WatchProgress {
   /** To be used for this one watch. Its reader must send each batch before it requests the next. */
-  readonly watching: Watching;
+  readonly watching: Pick<Call, "member" | "store">;
   readonly #store: StoreView;
   /** The watcher, while its reader has sent everything and waits for more. */
   #waiting: Watcher | undefined;
   #onCaughtUp: (() => void) | undefined;
 
   /** @param onCaughtUp called once, when the watch has read the history and waits for the first time. Must not throw */
-  constructor({ member, store }: Watching, onCaughtUp?: () => void) {
+  constructor({ member, store }: WatchProgress["watching"], onCaughtUp?: () => void) {
     this.#store = member.store;
     this.#onCaughtUp = onCaughtUp;
     // A watch uses only these parts of its member.
