@@ -40,6 +40,7 @@ export const LATER_FORMATS: Readonly<Record<string, string>> = {
   b0fcff3f: "the peer call that holds history for watches",
   "4e79ed26": "the limit of attempts of targets",
   "406c7ec2": "the last errors of pushed messages",
+  "2300c422": "owners in the generations of tokens",
 };
 
 /** For the names of tests that need an earlier release. */
