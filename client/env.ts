@@ -40,8 +40,10 @@ export function fromEnv(env?: Variables, options: ConnectOptions = {}): Client {
 }
 
 /** Whether these are the bindings of a Worker that has its own store, and no address of another. */
-export function hasOwnStore({ QUORATE_URL: url, NAMESPACES: binding }: Variables): boolean {
-  return !url && typeof (binding as Partial<ObjectBinding> | undefined)?.idFromName === "function";
+export function hasOwnStore(variables: Variables): boolean {
+  // The environment of a process has no bindings, and Deno would require a permission to read the variable.
+  if (variables.QUORATE_URL || variables === (globalThis as EnvHost).process?.env) return false;
+  return typeof (variables.NAMESPACES as Partial<ObjectBinding> | undefined)?.idFromName === "function";
 }
 
 function bindingIn({ NAMESPACES: binding, JURISDICTION: jurisdiction, LOCATION_HINT: locationHint }: Variables): ConnectOptions {

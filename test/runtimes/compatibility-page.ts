@@ -59,6 +59,20 @@ Deno's TLS implementation cannot support the following flags, so the server refu
 
 Hosts such as Deno Deploy provide neither persistent files nor connections between members. On such a host, run the [relay](../operations/deployment.md#relay), which serves the same APIs by forwarding requests to a cluster elsewhere.
 
+### Permissions
+
+The client needs \`--allow-net\` and \`--allow-env='QUORATE_*'\`. To restrict the server, run \`node_modules/quorate/runtime-node/quorate.js serve\` with \`deno run\` and these permissions:
+
+| Permission                                                       | Purpose                                                                                            |
+| ---------------------------------------------------------------- | -------------------------------------------------------------------------------------------------- |
+| \`--allow-net\`                                                    | Clients, other members and push targets.                                                           |
+| \`--allow-env\`                                                    | Settings. The server lists all variables to find misspelled ones.                                  |
+| \`--allow-read=PROJECT,DENO,PARENT\`                               | The folder in which Quorate is installed, Deno's executable, and the parent of the data directory. |
+| \`--allow-write=DATA\`                                             | The data directory.                                                                                |
+| \`--allow-sys=hostname,networkInterfaces,statfs,systemMemoryInfo\` | The logger, the addresses to advertise, and the disk and memory limits.                            |
+
+Add the paths that your flags name, such as certificates, logs and backups. Deno allows access to most of \`/proc\` only with \`--allow-all\`, which the tasks use. Without it, the server cannot limit its connections to the available file descriptors, detects vanished clients later, and may not recognize a copied data directory.
+
 ## Bun
 
 In a clone of the repository, run \`npm ci\` and then \`bun run start:bun\`. The server provides the v1, v2 and v3 JSON APIs. It can join a cluster with members on Node and Deno, over plain TCP.
