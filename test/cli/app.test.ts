@@ -135,10 +135,15 @@ describe.each(["a member", ...(workerd === undefined ? [] : ["a Worker"])])("on 
       return `http://127.0.0.1:${(listener.address() as AddressInfo).port}/jobs`;
     }
     const sync = (line: string) => run(server.url, `app sync ${line} --from ${file} --header X-Key:a:b`);
-    expect(await sync(await listen())).toEqual({ code: 0, stdout: "+ job mail\n", stderr: "" });
+    const first = await sync(await listen());
+    if (!isNode) {
+      // By default, workerd does not let a Worker reach loopback addresses.
+      expect(first).toMatchObject({ code: 1, stdout: expect.stringMatching(/^\+ job mail\n! .* cannot run jobs.mail/) });
+      return;
+    }
+    expect(first).toEqual({ code: 0, stdout: "+ job mail\n", stderr: "" });
     await jobs.mail.enqueue();
     await untilTrue(async () => hasRun, { what: () => "the job has run" });
-    if (!isNode) return;
     const other = await listen();
     expect(await sync(other)).toMatchObject({ code: 1, stderr: expect.stringContaining("pass --move") });
     expect(JSON.parse((await sync(`${other} --move -w json`)).stdout)).toMatchObject({ changed: ["job mail"] });
