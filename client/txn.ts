@@ -34,6 +34,8 @@ export interface TxnPutOptions {
   readonly lease?: LeaseId | undefined;
   /** Delete the key after this time, at least 1 s. The key gets a lease of its own. */
   readonly ttl?: Duration | undefined;
+  /** Keep the key's lease, and so its time of expiry. The key must exist. Cannot be combined with `lease` or `ttl`. */
+  readonly keepLease?: boolean | undefined;
 }
 
 /** Options of a message that a transaction adds. */
@@ -81,6 +83,8 @@ export interface TxnFound {
   revision: number;
   /** Revision at which the key was created. */
   created: number;
+  /** Number of writes since the key was created, including the first. */
+  version: number;
 }
 
 /** Result of a transaction. */
@@ -118,13 +122,13 @@ export class TxnBranch {
   put(key: string, value: Data, options?: TxnPutOptions): this;
   /** Writes a key of `keys.at`, with a value of its type. `commit` fails with `badValue` if it has another type. */
   put<In>(key: TypedKey<In>, value: NoInfer<In>, options?: TxnPutOptions): this;
-  put(key: AnyKey, value: unknown, { lease, ttl }: TxnPutOptions = {}): this {
+  put(key: AnyKey, value: unknown, { lease, ttl, keepLease }: TxnPutOptions = {}): this {
     const encode = (typeof key === "object" ? key.encode : dataOf) as TypedKey<unknown>["encode"];
-    if (encode === dataOf && ttl === undefined) return this.#add(putOp(keyOf(key), dataOf(value as Data), lease));
+    if (encode === dataOf && ttl === undefined) return this.#add(putOp(keyOf(key), dataOf(value as Data), lease, keepLease));
     const seconds = ttlSecondsOf(ttl, lease);
     return this.#add(
       placeholder(async (context, options) => {
-        const put = putOp(keyOf(key), await encode(value), lease);
+        const put = putOp(keyOf(key), await encode(value), lease, keepLease);
         if (seconds === undefined) return put;
         if (operationStore(context)) return { ...put, ttl: seconds * 1_000 };
         const id = randomLease(context);
@@ -331,8 +335,15 @@ function stepOf(result: OperationResult & { readonly id?: string }): TxnStep {
   }
 }
 
-function foundOf({ key, value, modRevision, createRevision }: KeyValue): TxnFound {
-  return { key: utf8Decode(key), text: utf8Decode(value), bytes: toUint8Array(value), revision: modRevision, created: createRevision };
+function foundOf({ key, value, modRevision, createRevision, version }: KeyValue): TxnFound {
+  return {
+    key: utf8Decode(key),
+    text: utf8Decode(value),
+    bytes: toUint8Array(value),
+    revision: modRevision,
+    created: createRevision,
+    version,
+  };
 }
 
 export function dataOf(data: Data): Bytes {

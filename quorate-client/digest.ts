@@ -13,7 +13,8 @@ export async function digest(texts: readonly string[], rest = new Uint8Array()):
 }
 
 /** Returns a name that the store accepts: the text itself, or the digest of one that is empty or too long. @throws QuorateError `badField` */
-export async function nameFrom(text: string): Promise<string> {
+export async function nameFrom(key: string | number | bigint): Promise<string> {
+  const text = Number.isFinite(key) || typeof key === "bigint" ? `${key}` : key;
   // In JavaScript, a header that is missing is undefined.
   if (typeof text !== "string") throw errBadField("key", `key must be text; it is ${String(text)}`);
   return text === "" || utf8Encode(text).length > NAME_BYTES_MAX ? `sha256-${await digest([text])}` : text;

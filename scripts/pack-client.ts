@@ -26,6 +26,7 @@ const ENTRIES: Readonly<Record<string, string>> = {
   idb: "client/idb-cache",
   hono: "quorate-client/hono/hono",
   "hono-rate-limiter": "quorate-client/stores/rate-limiter",
+  "better-auth": "quorate-client/stores/better-auth",
   keyv: "quorate-client/stores/keyv",
   unstorage: "quorate-client/stores/unstorage",
 };

@@ -47,8 +47,8 @@ export function rangeOp(range: KeyRange, more: Partial<RangeRequest> = {}): Oper
   return { op: "range", ...readOf(range, more) };
 }
 
-export function putOp(key: Bytes, value: Bytes, lease: LeaseId = NO_LEASE): Operation {
-  return { op: "put", key, value, lease, prevKv: false, ignoreValue: false, ignoreLease: false };
+export function putOp(key: Bytes, value: Bytes, lease: LeaseId = NO_LEASE, ignoreLease = false): Operation {
+  return { op: "put", key, value, lease, prevKv: false, ignoreValue: false, ignoreLease };
 }
 
 /** A put at a new key: `prefix`, the revision in 20 digits, and `suffix`. */

@@ -16,6 +16,7 @@ export const ENTRIES: readonly Entry[] = [
   { name: "quorate-client/etcd", source: "client/etcd.ts", summary: "Lets the client connect to etcd." },
   { name: "quorate-client/idb", source: "client/idb-cache.ts", summary: "Saves a `NearCache` in a browser's IndexedDB." },
   { name: "quorate-client/hono-rate-limiter", source: "quorate-client/stores/rate-limiter.ts", summary: "A store for hono-rate-limiter." },
+  { name: "quorate-client/better-auth", source: "quorate-client/stores/better-auth.ts", summary: "Secondary storage for Better Auth." },
   { name: "quorate-client/keyv", source: "quorate-client/stores/keyv.ts", summary: "A store for Keyv." },
   { name: "quorate-client/unstorage", source: "quorate-client/stores/unstorage.ts", summary: "A driver for unstorage." },
   { name: "quorate/testing", source: "testing/test-store.ts", summary: "An in-memory store for tests, with virtual time." },

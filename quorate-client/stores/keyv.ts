@@ -2,18 +2,20 @@
 import type { Client } from "../../client/client.ts";
 import { errBadValue, errUnsupported } from "../../core/errors.ts";
 import { checkPrefix } from "./names-under.ts";
+import { putExpiring } from "./put-expiring.ts";
 
 /** Keyv's storage adapter interface. Keyv builds its other features, such as namespaces, on it. */
 export interface KeyvStore {
   get(key: string): Promise<string | undefined>;
   /** Calls made at the same moment share a request. */
   getMany(keys: readonly string[]): Promise<(string | undefined)[]>;
-  /** @param ttl in milliseconds */
+  /** @param ttl in milliseconds; 0 and `Infinity` mean no expiry, and with a negative one the value has already expired */
   set(key: string, value: unknown, ttl?: number): Promise<void>;
   delete(key: string): Promise<boolean>;
   /** Deletes the keys of the namespace that Keyv 5 has set on this store; without one, all keys under the prefix. */
   clear(): Promise<void>;
-  iterator(): AsyncGenerator<[string, string], void, void>;
+  /** Yields all entries under the prefix, or those of the namespace that Keyv 5 passes. */
+  iterator(namespace?: string): AsyncGenerator<[string, string], void, void>;
 }
 
 /**
@@ -31,28 +33,36 @@ export function keyvStore(client: Client, prefix: string): KeyvStore {
     hasForeignKeys ||= !key.startsWith(namespacePrefix());
     return key;
   };
+  const checkNamespace = (method: string): void => {
+    if (hasForeignKeys)
+      throw errUnsupported(
+        `${method}() cannot tell which keys are its own, because some are outside the namespace ${JSON.stringify(store.namespace)}: ` +
+          "give each Keyv its own keyvStore(), and combine useKeyPrefix: false with namespace: undefined",
+      );
+  };
   const get = async (key: string): Promise<string | undefined> => (await keys.get(tracked(key)))?.value;
-  const store: KeyvStore & { readonly namespace?: string } = {
+  const store: KeyvStore & { readonly namespace?: string; readonly opts: object } = {
+    // Keyv 5 offers `iterator()` only for the dialects on its list.
+    opts: { dialect: "etcd", url: "" },
     get,
     getMany: async (names) => Promise.all(names.map(get)),
     set: async (key, value, ttl) => {
       if (typeof value !== "string") throw errBadValue("the value is not text: leave Keyv its serialization");
-      await keys.put(tracked(key), value, { ttl: ttl === undefined ? undefined : `${ttl}ms` });
+      await putExpiring(keys, tracked(key), value, ttl || Infinity);
     },
     delete: async (key) => keys.delete(tracked(key)),
     clear: async () => {
-      if (hasForeignKeys)
-        throw errUnsupported(
-          `clear() cannot tell which keys to delete, because some are outside the namespace ${JSON.stringify(store.namespace)}: ` +
-            "give each Keyv its own keyvStore(), and combine useKeyPrefix: false with namespace: undefined",
-        );
+      checkNamespace("clear");
       await client
         .txn()
         .deleteAll(prefix + namespacePrefix())
         .commit();
     },
-    iterator: async function* () {
-      for await (const { key, value } of keys.list()) yield [key, value];
+    iterator: async function* (namespace) {
+      if (namespace) checkNamespace("iterator");
+      // The filter of Keyv 5 accepts any key that contains the namespace.
+      const start = namespace ? namespacePrefix() : "";
+      for await (const { key, value } of keys.under(start).list()) yield [start + key, value];
     },
   };
   return store;

@@ -28,7 +28,7 @@ export async function namesUnder({ store }: Client, prefix: string): Promise<Nam
 }
 
 /** Requires a prefix, because a library's `clear()` would otherwise delete the whole keyspace. @throws QuorateError `badField` */
-export function checkPrefix(prefix: string): string {
-  if (prefix === "") throw errBadField("prefix", "prefix: must not be empty, because clear() deletes all keys that begin with it");
+export function checkPrefix(prefix: string, field = "prefix"): string {
+  if (!prefix) throw errBadField(field, `${field}: must be text such as "cache/", because the library owns all keys that begin with it`);
   return prefix;
 }

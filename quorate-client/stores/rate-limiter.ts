@@ -34,20 +34,21 @@ export interface RateLimitStore {
  * @param name the name of the limit in the store
  */
 export function rateLimitStore(client: Client, name: string, options: RateLimitStoreOptions = {}): RateLimitStore {
-  let rule: { readonly limit: number; readonly limiter: Limiter } | undefined;
+  let rule: { readonly limit: number; readonly windowMs: number; readonly limiter: Limiter } | undefined;
   return {
     init: ({ windowMs, limit, skipFailedRequests, skipSuccessfulRequests }) => {
       if (typeof limit !== "number") throw errBadField("limit", "limit: must be a number with this store, not a function");
       if (skipFailedRequests || skipSuccessfulRequests) {
         throw errBadField("skipFailedRequests", "skipFailedRequests and skipSuccessfulRequests: not supported by this store");
       }
-      rule = { limit, limiter: new Limiter(client, name, { ...options, limit, per: `${windowMs}ms` }) };
+      rule = { limit, windowMs, limiter: new Limiter(client, name, { ...options, limit, per: `${windowMs}ms` }) };
     },
     increment: async (key) => {
       if (rule === undefined) throw errUnsupported("this store has to be given to rateLimiter()");
       const { ok, remaining, retryAfterMs } = await rule.limiter.take(await nameFrom(key));
-      // The library compares the hits with the limit, and derives `Retry-After` from `resetTime`.
-      if (ok) return { totalHits: rule.limit - remaining };
+      // The library compares the hits with the limit, and derives `RateLimit-Reset` and `Retry-After` from `resetTime`.
+      const used = rule.limit - remaining;
+      if (ok) return { totalHits: used, resetTime: new Date(Date.now() + (used * rule.windowMs) / rule.limit) };
       return { totalHits: rule.limit + 1, resetTime: new Date(Date.now() + retryAfterMs) };
     },
     decrement: () => {

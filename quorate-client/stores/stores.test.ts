@@ -2,13 +2,14 @@
 import { type Context, Hono } from "hono";
 import { rateLimiter } from "hono-rate-limiter";
 import { Keyv } from "keyv";
+import { Keyv as Keyv5 } from "keyv-5";
 import { createStorage } from "unstorage";
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { startTestStore } from "../../test/helpers/deployed-test-store.ts";
-import type { TestClient, TestStore } from "../../testing/test-store.ts";
+import { type TestClient, TestStore } from "../../testing/test-store.ts";
 import { keyvStore } from "./keyv.ts";
 import { rateLimitStore } from "./rate-limiter.ts";
-import { unstorageDriver } from "./unstorage.ts";
+import nitroDriver, { unstorageDriver } from "./unstorage.ts";
 
 let store: TestStore;
 let client: TestClient;
@@ -76,7 +77,59 @@ describe("Keyv", () => {
   });
 });
 
+describe("Keyv 5", () => {
+  const entriesOf = async (keyv: Keyv5): Promise<unknown[]> => {
+    const all: unknown[] = [];
+    for await (const entry of keyv.iterator!(undefined)) all.push(entry);
+    return all;
+  };
+
+  test("iterates over its own namespace", async () => {
+    const [user, users] = ["user", "users"].map((namespace) => new Keyv5({ store: keyvStore(client.q, "cache/"), namespace }));
+    await store.run(Promise.all([user!.set("a:b", 1), users!.set("c", 2)]));
+    expect(await store.run(entriesOf(user!))).toEqual([["a:b", 1]]);
+  });
+
+  test("refuses to iterate if two namespaces share a store object", async () => {
+    const shared = keyvStore(client.q, "cache/");
+    const [one] = ["one", "two"].map((namespace) => new Keyv5({ store: shared, namespace }));
+    await store.run(one!.set("a", 1));
+    await expect(store.run(entriesOf(one!))).rejects.toThrow("its own keyvStore()");
+  });
+});
+
+test.each([-1, 0, 8e12, Number.MAX_SAFE_INTEGER, Infinity])("Keyv 5 and 6 treat a TTL of %d as they do in memory", async (ttl) => {
+  const outcome = async (keyv: Keyv | Keyv5): Promise<unknown[]> => [
+    await keyv.set("a", 1),
+    await keyv.set("a", 2, ttl),
+    await (keyv as Keyv).get("a"),
+  ];
+  expect(await store.run(outcome(new Keyv5({ store: keyvStore(client.q, "five/") })))).toEqual(await outcome(new Keyv5()));
+  expect(await store.run(outcome(new Keyv({ store: keyvStore(client.q, "six/") })))).toEqual(await outcome(new Keyv()));
+});
+
 describe("unstorage", () => {
+  test.each([-1, Infinity])("keeps an item with a TTL of %d", async (ttl) => {
+    await store.run(createStorage({ driver: unstorageDriver(client.q, "s/", { ttl: "1m" }) }).setItem("a", "1", { ttl }));
+    await store.run(createStorage({ driver: unstorageDriver(client.q, "s/", { ttl }) }).setItem("b", "2"));
+    await store.advance(120_000);
+    expect(store.keys()).toEqual({ "s/a": "1", "s/b": "2" });
+  });
+
+  test("has a default export for Nitro, which reads the environment on first use", async () => {
+    expect(() => nitroDriver({} as never)).toThrow("base: must be");
+    const storage = createStorage().mount("cache", nitroDriver({ base: "nitro/", ttl: 60 }));
+    onTestFinished(() => void vi.unstubAllEnvs().unstubAllGlobals());
+    await store[Symbol.asyncDispose]();
+    store = await TestStore.start();
+    vi.stubEnv("QUORATE_URL", "http://127.0.0.1").stubGlobal("fetch", store.client().network.fetch);
+    await store.run(storage.setItem("cache:a", "1"));
+    await store.advance(50_000);
+    expect(store.keys()).toEqual({ "nitro/a": "1" });
+    await store.advance(20_000);
+    expect(store.keys()).toEqual({});
+  });
+
   test("gets, sets, lists and clears, also bytes", async () => {
     const storage = createStorage({ driver: unstorageDriver(client.q, "sessions/") });
     await store.run(storage.setItem("users:ada", { age: 36 }));
@@ -129,6 +182,7 @@ describe("unstorage", () => {
 describe("hono-rate-limiter", () => {
   interface Choices {
     readonly limit?: number | (() => number);
+    readonly keyGenerator?: () => string;
     readonly skipFailedRequests?: boolean;
   }
   const limited = (limits = rateLimitStore(client.q, "api"), choices: Choices = {}): Hono => {
@@ -149,6 +203,18 @@ describe("hono-rate-limiter", () => {
     await store.advance(20_000);
     expect((await send(one)).status).toBe(200);
     expect((await send(one)).status).toBe(429);
+  });
+
+  test("tells allowed requests when the whole limit is available again", async () => {
+    vi.setSystemTime(Date.now());
+    onTestFinished(() => void vi.useRealTimers());
+    const app = limited();
+    expect([await send(app), await send(app)].map(({ headers }) => headers.get("ratelimit-reset"))).toEqual(["20", "40"]);
+  });
+
+  test("treats a numeric key as its text", async () => {
+    expect((await send(limited(undefined, { keyGenerator: () => 42 as never }))).status).toBe(200);
+    expect((await send(limited(), "42")).headers.get("ratelimit-remaining")).toBe("1");
   });
 
   test("can reset a key", async () => {

@@ -1,6 +1,7 @@
 /** The entry `quorate-client/unstorage`: a driver for unstorage. */
-import type { Client, Duration } from "../../client/client.ts";
+import { type Client, type Duration, type Keys, fromEnv } from "../../client/client.ts";
 import { checkPrefix, namesUnder } from "./names-under.ts";
+import { putExpiring } from "./put-expiring.ts";
 
 /** Options of `unstorageDriver`. */
 export interface UnstorageOptions {
@@ -10,13 +11,21 @@ export interface UnstorageOptions {
   onError?: ((error: unknown) => void) | undefined;
 }
 
+/** Options of a storage mount in the configuration of Nitro. */
+export interface NitroDriverOptions {
+  /** The prefix of its keys, which must not be empty. */
+  base: string;
+  /** Default time after which items are deleted: seconds, as for Nitro's other drivers, or text such as `"1d"`. Default: never. */
+  ttl?: number | string | undefined;
+}
+
 /** The part of unstorage's interface that this driver has. */
 export interface UnstorageDriver {
   /** Always `quorate`. */
   name: string;
   hasItem(key: string): Promise<boolean>;
   getItem(key: string): Promise<string | null>;
-  /** @param options `ttl` in seconds */
+  /** @param options `ttl` in seconds; `-1` and `Infinity` mean no expiry */
   setItem(key: string, value: string, options?: { ttl?: number }): Promise<void>;
   removeItem(key: string): Promise<void>;
   getKeys(base?: string): Promise<string[]>;
@@ -32,26 +41,51 @@ export interface UnstorageDriver {
  * @param prefix the prefix of its keys, which must not be empty @throws QuorateError `badField`
  */
 export function unstorageDriver(client: Client, prefix: string, options: UnstorageOptions = {}): UnstorageDriver {
-  const keys = client.keys(checkPrefix(prefix));
+  return createDriver(() => client, checkPrefix(prefix), options);
+}
+
+/**
+ * The default export, which Nitro calls for a mount such as `{ driver: "quorate-client/unstorage", base: "cache/" }`. It reads
+ * `QUORATE_URL` and `QUORATE_TOKEN` on first use, so a build needs neither.
+ * @throws QuorateError `badField`
+ */
+export function nitroDriver({ base, ttl }: NitroDriverOptions): UnstorageDriver {
+  let client: Client | undefined;
+  const duration = typeof ttl === "number" && !isForever(ttl) ? `${ttl}s` : ttl;
+  return createDriver(() => (client ??= fromEnv()), checkPrefix(base, "base"), { ttl: ttl ? duration : undefined });
+}
+
+export default nitroDriver;
+
+function isForever(ttl: Duration | undefined): boolean {
+  return ttl === -1 || ttl === Infinity;
+}
+
+function createDriver(client: () => Client, prefix: string, options: UnstorageOptions): UnstorageDriver {
+  const keys = (): Keys<string> => client().keys(prefix);
   const watches = new Set<AbortController>();
   return {
     name: "quorate",
-    hasItem: async (key) => (await keys.get(key)) !== null,
-    getItem: async (key) => (await keys.get(key))?.value ?? null,
-    setItem: async (key, value, { ttl } = {}) => void (await keys.put(key, value, { ttl: ttl ? `${ttl}s` : options.ttl })),
-    removeItem: async (key) => void (await keys.delete(key)),
-    getKeys: async (base = "") => (await namesUnder(client, prefix + base)).names.map((name) => base + name),
+    hasItem: async (key) => (await keys().get(key)) !== null,
+    getItem: async (key) => (await keys().get(key))?.value ?? null,
+    setItem: async (key, value, { ttl } = {}) => {
+      if (isForever(ttl || options.ttl)) await keys().put(key, value);
+      else if (ttl) await putExpiring(keys(), key, value, ttl * 1_000);
+      else await keys().put(key, value, { ttl: options.ttl });
+    },
+    removeItem: async (key) => void (await keys().delete(key)),
+    getKeys: async (base = "") => (await namesUnder(client(), prefix + base)).names.map((name) => base + name),
     clear: async (base = "") =>
-      void (await client
+      void (await client()
         .txn()
         .deleteAll(prefix + base)
         .commit()),
     watch: async (callback) => {
       const end = new AbortController();
       watches.add(end);
-      const { revision } = await namesUnder(client, prefix);
+      const { revision } = await namesUnder(client(), prefix);
       const follow = async (): Promise<void> => {
-        for await (const step of keys.watch({ after: revision, signal: end.signal })) {
+        for await (const step of keys().watch({ after: revision, signal: end.signal })) {
           // After a reset, any of the items may have changed.
           if (step.kind === "reset") for (const { key } of step.entries) callback("update", key);
           else for (const { type, key } of step.changes) callback(type === "put" ? "update" : "remove", key);
