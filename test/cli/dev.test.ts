@@ -1,0 +1,133 @@
+/** `quorate dev`, with an app that reloads its jobs as a development server does. */
+import { execFileSync, spawn } from "node:child_process";
+import { once } from "node:events";
+import { readFileSync, renameSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { parseEnv } from "node:util";
+import { expect, onTestFinished, test } from "vitest";
+import { fromEnv } from "../../client/env.ts";
+import { programFor } from "../../runtime-node/main.ts";
+import { chromiumProgram, startChromium } from "../helpers/chromium.ts";
+import { freePort } from "../helpers/free-port.ts";
+import { QUORATE_SCRIPT } from "../helpers/start-quorate.ts";
+import { tempDir } from "../helpers/temp-dir.ts";
+import { untilTrue } from "../helpers/until-ready.ts";
+
+const APP = `
+import { statSync } from "node:fs";
+import { createServer } from "node:http";
+import { buffer } from "node:stream/consumers";
+createServer(async (request, response) => {
+  const { url, method, headers } = request;
+  const { jobs } = await import("./jobs.mjs?" + statSync("jobs.mjs").mtimeMs);
+  if (method === "GET") return response.end(await jobs[url.slice(1)].enqueue());
+  if (url !== "/jobs") return response.writeHead(404).end();
+  const reply = await jobs.fetch(new Request("http://" + headers.host + url, { method, headers, body: await buffer(request) }));
+  response.writeHead(reply.status, Object.fromEntries(reply.headers)).end(await reply.text());
+}).listen(process.env.PORT, "127.0.0.1");`;
+
+function writeJobs(folder: string, definitions: string): void {
+  const client = new URL("../../client/all.ts", import.meta.url).href;
+  writeFileSync(
+    join(folder, "jobs.tmp"),
+    `import { defineJobs, job } from "${client}"; export const jobs = defineJobs({ ${definitions} });`,
+  );
+  renameSync(join(folder, "jobs.tmp"), join(folder, "jobs.mjs")); // the app must not load a partial file
+}
+
+/** PORT keeps the search for the route away from the other servers of this machine. */
+function startDev(cwd: string, port: number, ...args: string[]) {
+  const child = spawn(process.execPath, [QUORATE_SCRIPT, "dev", ...args], { cwd, env: { ...process.env, PORT: String(port) } });
+  let output = "";
+  for (const stream of [child.stdout, child.stderr]) stream.on("data", (chunk) => (output += chunk));
+  const ended = once(child, "close").then(() => ({ code: child.exitCode, output }));
+  const stop = () => {
+    child.kill("SIGINT");
+    return ended;
+  };
+  onTestFinished(async () => void (await stop()));
+  async function printed(pattern: RegExp): Promise<string> {
+    await untilTrue(() => pattern.test(output) || child.exitCode !== null, { what: () => `${pattern} in ${output}` });
+    expect(output).toMatch(pattern);
+    return pattern.exec(output)![0];
+  }
+  return { ended, stop, printed };
+}
+
+const variablesIn = (folder: string, file: string) => parseEnv(readFileSync(join(folder, file), "utf8"));
+
+test("runs an app, syncs a job that is added meanwhile, and ends everything at Ctrl-C", async () => {
+  const [folder, port] = [tempDir("dev"), await freePort()];
+  const git = (...args: string[]): string => execFileSync("git", args, { cwd: folder, encoding: "utf8" });
+  git("init", "-q");
+  writeFileSync(join(folder, "app.mjs"), APP);
+  writeJobs(folder, `broken: job({}, () => { throw new Error("no mail server"); })`);
+  // Like npx, the shell does not pass signals on.
+  const dev = startDev(folder, port, "--", "sh", "-c", '"$0" app.mjs; true', process.execPath);
+  await dev.printed(/Jobs: /);
+  await fetch(`http://127.0.0.1:${port}/broken`);
+  await dev.printed(/jobs.broken failed in \d+ ms \(attempt 1, will be retried\): .*no mail server/);
+
+  writeJobs(folder, "added: job({}, () => {})");
+  await fetch(`http://127.0.0.1:${port}/added`);
+  await dev.printed(/jobs.added done in \d+ ms/);
+
+  const locks = `${variablesIn(folder, ".quorate/.env")["QUORATE_URL"]}/v1/locks`;
+  const authorization = `Bearer ${decodeURIComponent(await dev.printed(/(?<=console#token=)\S+/))}`;
+  expect([(await fetch(locks)).status, (await fetch(locks, { headers: { authorization } })).status]).toEqual([401, 200]);
+  expect(git("status", "--short")).toBe("?? app.mjs\n?? jobs.mjs\n");
+  // The output closes only when the app has ended too.
+  expect(await dev.stop()).toMatchObject({ code: 0 });
+
+  const otherPort = await freePort();
+  const moved = startDev(folder, otherPort, "--url", `http://localhost:${otherPort}/jobs`, "--", process.execPath, "app.mjs");
+  await moved.printed(/~ job added[^]*Jobs: /);
+});
+
+test("keeps the data until --reset, and runs once in each folder", async () => {
+  const [folder, port] = [tempDir("dev"), await freePort()];
+  writeFileSync(join(folder, ".env.local"), "OTHER=kept\n");
+  const first = startDev(folder, port);
+  await first.printed(/Variables: /);
+  const variables = variablesIn(folder, ".env.local");
+  expect(variables["OTHER"]).toBe("kept");
+  await fromEnv(variables).kv.put("a", "1");
+  expect(await startDev(folder, port, "--reset").ended).toEqual({ code: 1, output: expect.stringContaining("already running") });
+  expect(await startDev(tempDir("dev"), port, "--", "sh", "-c", "exit 7").ended).toMatchObject({ code: 7 });
+  await first.stop();
+
+  for (const [args, value] of [
+    [[], "1"],
+    [["--reset"], undefined],
+  ] as const) {
+    const dev = startDev(folder, port, ...args);
+    await dev.printed(/Variables: /);
+    expect((await fromEnv(variablesIn(folder, ".env.local")).kv.get("a"))?.value).toBe(value);
+    await dev.stop();
+  }
+});
+
+test.skipIf(chromiumProgram === undefined)("the link opens the console signed in, and its token leaves the address bar", async () => {
+  const dev = startDev(tempDir("dev"), await freePort());
+  const { context } = await startChromium();
+  onTestFinished(() => context.close());
+  const page = await context.newPage();
+  await page.goto(await dev.printed(/(?<=Console: )\S+/));
+  await page.getByRole("button", { name: "Sign out" }).waitFor();
+  expect(page.url()).not.toContain("token");
+});
+
+test("does not overwrite the credentials of another store in Wrangler's file", async () => {
+  const [folder, text] = [tempDir("dev"), "QUORATE_TOKEN=production\n"];
+  writeFileSync(join(folder, "wrangler.toml"), "");
+  writeFileSync(join(folder, ".dev.vars"), text);
+  const { ended } = startDev(folder, await freePort(), "--", "true");
+  expect(await ended).toEqual({ code: 128, output: expect.stringContaining(".dev.vars has the credentials of another store") });
+  expect(readFileSync(join(folder, ".dev.vars"), "utf8")).toBe(text);
+});
+
+test("the help groups all commands by task, and begins with dev and serve", async () => {
+  const help = (await programFor(undefined)).helpInformation();
+  expect(help).toMatch(/help for command\n\nGet started:\n {2}dev .*\n {2}serve /);
+  expect(help).not.toContain("Commands:");
+});
