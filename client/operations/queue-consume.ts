@@ -11,6 +11,7 @@ import { Delivery } from "./queue-delivery.ts";
 import { VISIBILITY_MS } from "../../core/recipes/queues/queue-take.ts";
 import { withRetries } from "../../core/recipes/retry.ts";
 import { whenAborted } from "../../core/recipes/when-aborted.ts";
+import { describeError } from "../jobs/describe-error.ts";
 
 const CONCURRENCY_MAX = 100;
 
@@ -126,11 +127,18 @@ export async function workOn(
   } catch (error) {
     onError(error, delivery);
     if (!delivery.isOver) {
-      const reason = error instanceof Error ? error.message : String(error);
+      const reason = reasonOf(error);
       await delivery.reject({ reason }).catch((refused: unknown) => onError(refused, delivery));
     }
   } finally {
     delivery.stop();
     await extending;
   }
+}
+
+/** The text of what a handler has thrown. An object without a text of its own is described by its fields. */
+function reasonOf(thrown: unknown): string {
+  if (thrown instanceof Error) return thrown.message;
+  const hasText = typeof (Object(thrown) as object).toString === "function" && !String(thrown).includes("[object ");
+  return hasText ? String(thrown) : describeError(thrown).message;
 }

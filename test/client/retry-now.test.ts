@@ -28,6 +28,18 @@ test("retries are listed in pages and run early, without delayed messages or lat
   expect((await store.run(queue.take({ max: 9 }))).map(({ value }) => value)).toEqual(["first", "one", "two"]);
 });
 
+test("a consumer that throws a plain object leaves a readable reason", async () => {
+  const queue = q.queue("jobs.plain");
+  const thrown: unknown[] = [{ code: 7 }, { message: "no stock" }, { toString: () => "own text" }, Object.create(null)];
+  await store.run(queue.configure({ maxDeliveries: 1 }));
+  await store.run(queue.putAll(thrown.map((_, at) => String(at))));
+  const fail = ({ value }: { value: string }): never => {
+    throw thrown[Number(value)];
+  };
+  await store.run(queue.drain(fail, { onError: () => undefined }));
+  expect((await store.run(queue.dead.list())).map(({ reason }) => reason)).toEqual(['{"code":7}', "no stock", "own text", "{}"]);
+});
+
 test("a sync retries a job without using up its attempts, and the error reaches the job for dead letters", async () => {
   const [url, error] = ["https://app.test/jobs", "TypeError: no VAT number\nCaused by: Error: größe"];
   const events: unknown[] = [];
