@@ -167,6 +167,26 @@ test("a subscription is declared with its target, shown, listed and deleted", as
   expect(await quorate("subscription list")).toBe("db election:db db active\n");
 });
 
+test("finding no failed messages points to a wrong name, or to the other kind of failure", async () => {
+  for (const command of ["retries typo", "dead list typo", "dead retry typo --all"])
+    expect(await attempt(`queue ${command}`)).toMatchObject({ code: 0, stderr: expect.stringContaining("no messages and no target") });
+  await q.queue("given-up").put("a");
+  for (const message of await q.queue("given-up").take()) await message.nack({ dead: true });
+  expect((await attempt("queue retry given-up --all")).stderr).toContain("has dead letters");
+});
+
+test.each(["target set", "schedule set daily --every 24h --queue", "subscription set news --from-topic news --queue"])(
+  "%s keeps the settings that have no flag",
+  async (command) => {
+    const kept = { maxAttempts: 3, protocol: "jobs" } as const;
+    await q.queue("jobs.kept").pushTo({ url: `${hooks}/old`, ...kept });
+    const { stderr } = await attempt(`${command} jobs.kept --url ${hooks}/new`);
+    expect(await q.queue("jobs.kept").target.get()).toMatchObject({ url: `${hooks}/new`, ...kept });
+    expect(stderr).toContain("jobs.sync");
+    if (command.startsWith("schedule")) await quorate("schedule delete daily");
+  },
+);
+
 test.each([
   ["target set a", 128, "exactly one of --url, --service and --binding"],
   ["target set a --service b --binding c", 128, "exactly one of --url, --service and --binding"],

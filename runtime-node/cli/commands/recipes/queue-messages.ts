@@ -12,12 +12,16 @@ import {
   runRetries,
   runRetry,
 } from "../../../../client/operations/queue-messages.ts";
+import { getTarget } from "../../../../client/operations/target.ts";
 import { bytesMessage } from "../../../../client/v1-messages.ts";
 import { utf8Decode } from "../../../../core/bytes/utf8.ts";
+import { isQuorateError } from "../../../../core/errors.ts";
+import type { RecipeContext } from "../../../../core/recipes/client-port.ts";
 import type { Peeked } from "../../../../core/recipes/queues/queue-state.ts";
 import { type ClientCommand, newCommand, onCluster, wholeOf } from "../../client-command.ts";
 import { CommandError, EXIT } from "../../exit-codes.ts";
 import type { Shown } from "../../output/printer.ts";
+import { printError } from "../../../visible-text.ts";
 import { shownLine, shownRows } from "./target-output.ts";
 
 /** Length of a body in a row. JSON output has all of it. */
@@ -51,6 +55,21 @@ function previewOf({ body }: Peeked): string {
   return text.length > PREVIEW_CHARS ? `${text.slice(0, PREVIEW_CHARS)}…` : text;
 }
 
+/** Says why no failed message was found. It is not an error, because an unknown queue cannot be told from an emptied one. */
+async function explainNone(client: RecipeContext, queue: string, searched: "retries" | "dead"): Promise<void> {
+  try {
+    const { visible, delayed: waiting, inFlight, dead } = await queueState(client, queue);
+    if (searched === "retries" && dead > 0) printError('Note: the queue has dead letters. Use "queue dead list" or "queue dead retry".');
+    else if (searched === "dead" && waiting > 0 && (await countRetries(client, queue)) > 0)
+      printError('Note: the queue has messages that wait for a retry. Use "queue retries" or "queue retry".');
+    else if (visible + waiting + inFlight + dead === 0 && (await getTarget(client, queue)) === null)
+      printError(`Note: the queue has no messages and no target. Check its name with "queue list". An app's queues are at URL/ns/NAME.`);
+  } catch (error) {
+    // The command has succeeded, also if the server is too old for these requests.
+    if (!isQuorateError(error)) throw error;
+  }
+}
+
 function delayed(): Command {
   const command = listing("delayed", "list the messages that are delayed or wait for a retry");
   return onCluster<ListFlags>(command, async ({ cluster, print }, [queue], { limit }) => {
@@ -66,6 +85,7 @@ function list(): Command {
     const all = await listDead(cluster.client(), queue!, { limit: wholeOf(limit, "--limit"), after });
     const rows = all.map((one) => [one.id, String(one.deliveries), one.error ?? one.reason ?? "", previewOf(one)]);
     print.show(shownRows(["ID", "DELIVERIES", "REASON", "BODY"], rows, all.map(toJson)));
+    if (all.length === 0 && after === undefined) await explainNone(cluster.client(), queue!, "dead");
   });
 }
 
@@ -91,6 +111,7 @@ function retries(): Command {
     const all = await listRetries(cluster.client(), queue!, { limit: wholeOf(limit, "--limit"), after });
     const rows = all.map((one) => [one.id, String(one.deliveries), new Date(one.dueAtMs).toISOString(), one.error ?? "", previewOf(one)]);
     print.show(shownRows(["ID", "DELIVERIES", "DUE", "ERROR", "BODY"], rows, all.map(toJson)));
+    if (all.length === 0 && after === undefined) await explainNone(cluster.client(), queue!, "retries");
   });
 }
 
@@ -108,7 +129,11 @@ const shownCount = (count: number): Shown => shownLine(`${count} ${count === 1 ?
 function retryNow(): Command {
   const command = retryCommand("deliver messages that wait for a retry now, without using up an attempt");
   return onCluster<RetryFlags>(command, async ({ cluster, print }, [queue, id], flags) => {
-    if (selectsAll(id, flags)) return print.show(shownCount(await runRetries(cluster.client(), queue!)));
+    if (selectsAll(id, flags)) {
+      const count = await runRetries(cluster.client(), queue!);
+      if (count === 0) await explainNone(cluster.client(), queue!, "retries");
+      return print.show(shownCount(count));
+    }
     if (!(await runRetry(cluster.client(), queue!, id!)))
       throw new CommandError(`${queue} has no message ${id} that waits for a retry. For a dead letter, use: queue dead retry`);
     print.show(shownLine(`Message ${id} requeued`, { requeued: id }));
@@ -117,7 +142,11 @@ function retryNow(): Command {
 
 function retry(): Command {
   return onCluster<RetryFlags>(retryCommand("return dead letters to their queue"), async ({ cluster, print }, [queue, id], flags) => {
-    if (selectsAll(id, flags)) return print.show(shownCount(await redriveDead(cluster.client(), queue!)));
+    if (selectsAll(id, flags)) {
+      const count = await redriveDead(cluster.client(), queue!);
+      if (count === 0) await explainNone(cluster.client(), queue!, "dead");
+      return print.show(shownCount(count));
+    }
     if ((await redriveDead(cluster.client(), queue!, { id })) === 0) throw new CommandError(`${queue} has no dead letter ${id}`);
     print.show(shownLine(`Message ${id} requeued`, { requeued: id }));
   });

@@ -74,7 +74,7 @@ Declaring the same schedule again changes nothing, and a paused one stays paused
       body,
       catchUp,
       overlap,
-      target: await targetOf(flags),
+      target: await targetOf(flags, cluster.client(), queue),
     });
     print.show(shownLine(`Schedule ${name} feeds the queue ${queue}`, saved));
   });

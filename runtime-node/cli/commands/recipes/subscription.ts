@@ -64,7 +64,7 @@ Declaring the same subscription again changes nothing.`,
       const sources = "--from-prefix, --from-topic, --from-service, --from-config, --from-election and --from-dead";
       throw new CommandError(`a subscription needs exactly one of ${sources}`, EXIT.usage);
     }
-    const declaration = { source: source as SubscriptionSource, queue, target: await targetOf(flags) };
+    const declaration = { source: source as SubscriptionSource, queue, target: await targetOf(flags, cluster.client(), queue ?? name!) };
     const { secret: _, ...saved } = await setSubscription(cluster.client(), name!, declaration);
     const pushed = saved.target === undefined ? "" : `, whose target is ${destinationOf(saved.target)}`;
     print.show(shownLine(`Subscription ${name} feeds the queue ${saved.queue}${pushed}`, saved));

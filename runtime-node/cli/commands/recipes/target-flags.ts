@@ -1,11 +1,17 @@
 /** The flags that declare a push target, for `quorate target set` and `quorate subscription set`. */
 import { readFile, stat } from "node:fs/promises";
 import type { Command } from "commander";
-import type { Target } from "../../../../client/operations/target.ts";
+import { type Target, getTarget } from "../../../../client/operations/target.ts";
+import type { RecipeContext } from "../../../../core/recipes/client-port.ts";
 import { decodeText } from "../../../config/saved-text.ts";
 import { durationOf, wholeOf } from "../../client-command.ts";
 import { CommandError, EXIT } from "../../exit-codes.ts";
+import { printError } from "../../../visible-text.ts";
 import { readStandardInput } from "../../standard-input.ts";
+
+const JOB_NOTE =
+  "Note: this queue belongs to a job, and keeps its protocol and maxAttempts. Omitted flags, such as --timeout and --headers-file, " +
+  "return to their defaults. The next jobs.sync restores the job's own settings.";
 
 export interface SecretFlags {
   readonly secretFile?: string;
@@ -47,10 +53,10 @@ export function withTargetFlags(command: Command): Command {
 }
 
 /**
- * The target that the flags declare.
+ * The target that the flags declare for a queue. Settings that have no flag keep their current values.
  * @returns undefined if none of its flags is given @throws CommandError
  */
-export async function targetOf(flags: TargetFlags): Promise<Target | undefined> {
+export async function targetOf(flags: TargetFlags, client: RecipeContext, queue: string): Promise<Target | undefined> {
   const { url, service, binding, path, contentType, secretFile, headersFile } = flags;
   const backoff = {
     min: optional(flags.backoffMin, durationOf, "--backoff-min"),
@@ -69,7 +75,10 @@ export async function targetOf(flags: TargetFlags): Promise<Target | undefined> 
   if (secretFile === "-" && headersFile === "-")
     throw new CommandError("only one of --secret-file and --headers-file can be standard input", EXIT.usage);
   const headers = headersFile === undefined ? undefined : await readHeaders(headersFile);
-  return { url, service, binding, ...settings, headers, secret: await secretOf(flags) };
+  const secret = await secretOf(flags);
+  const { maxAttempts, protocol } = (await getTarget(client, queue)) ?? {};
+  if (protocol === "jobs") printError(JOB_NOTE);
+  return { url, service, binding, ...settings, headers, secret, maxAttempts, protocol };
 }
 
 /** Its errors never quote the file's content. */

@@ -55,6 +55,7 @@ export function shownTarget(target: TargetState): Shown {
       ["rate", rate && `${rate.limit}/${durationText(rate.perMs)}`],
       ["backoff", `${durationText(backoff.minMs)} to ${durationText(backoff.maxMs)}`],
       ["maxAttempts", target.maxAttempts?.toString()],
+      ["protocol", target.protocol],
       ["contentType", contentType],
       ["lastError", lastError && `${new Date(lastError.at).toISOString()}, message ${lastError.id}: ${lastError.error}`],
     ],

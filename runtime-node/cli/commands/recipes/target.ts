@@ -38,11 +38,12 @@ const ofQueue = (name: string, description: string): ClientCommand =>
 
 function set(): Command {
   const command = ofQueue("set", "declare where the messages of a queue are sent").withNotes(
-    `Give one of --url, --service and --binding. Omitted settings return to their defaults, but the secret and a pause are kept. Without
---secret-file, a new target gets a random secret, which "quorate target secret" prints. The server must allow the host: see its --push-hosts.`,
+    `Give one of --url, --service and --binding. Omitted settings return to their defaults, but the secret, a pause, maxAttempts and
+protocol are kept. Without --secret-file, a new target gets a random secret, which "quorate target secret" prints.
+The server must allow the host: see its --push-hosts.`,
   );
   return onCluster<TargetFlags>(withTargetFlags(command), async ({ cluster, print }, [queue], flags) => {
-    const target = await targetOf(flags);
+    const target = await targetOf(flags, cluster.client(), queue!);
     if (target === undefined) throw errDestination();
     const { secret: _, ...saved } = await setTarget(cluster.client(), queue!, target);
     print.show(shownLine(`Target of ${queue} is ${destinationOf(saved)}${saved.paused ? " (paused)" : ""}`, saved));
