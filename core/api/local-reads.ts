@@ -10,7 +10,7 @@ import type { ApiRequest } from "./http/exchange.ts";
 /** Name of the query parameter. `?serializable` is short for `?serializable=true`. */
 export const SERIALIZABLE = "serializable";
 
-const SERIALIZABLE_PARAM = new RegExp(`(?:^|&)${SERIALIZABLE}(?:=(?:1|true)?)?(?:&|$)`);
+const SERIALIZABLE_PARAM = new RegExp(`(?:^|&)${SERIALIZABLE}(?:=(?:1|[Tt]rue)?)?(?:&|$)`);
 
 /** Whether a request has `?serializable`. */
 export const isLocalRead = ({ query }: Pick<ApiRequest, "query">): boolean => query !== "" && SERIALIZABLE_PARAM.test(query);

@@ -21,6 +21,7 @@ test("the page lists every client that is tested, and what was tested", () => {
     "metrics.test.ts",
     "openapi.test.ts",
     "pypi.test.ts",
+    "python-guide.test.ts",
     "python.test.ts",
     "rust.test.ts",
     "valkeyrie.test.ts",

@@ -62,7 +62,7 @@ test("openapi-python-client generates every operation, and the client works", { 
   writeFileSync(config, "post_hooks: []\n"); // skips formatting
   const options = [`--url=${server.url}/v1/openapi.json`, `--config=${config}`, `--output-path=${output}`, "--meta=none"];
   await python("-m", "openapi_python_client", "generate", "--fail-on-warning", ...options);
-  expect(globSync("api/*/[a-z]*.py", { cwd: output })).toHaveLength(OPERATIONS.length + 1); // and the document itself
+  expect(globSync("api/*/[a-z]*.py", { cwd: output })).toHaveLength(OPERATIONS.length + 2); // the document itself, and a second lock mode
   await python(join(import.meta.dirname, "openapi", "check.py"), server.url);
 });
 
@@ -77,4 +77,14 @@ test("openapi-typescript accepts the documented requests, and openapi-fetch send
   await tool("tsc", "--project", folder);
   const results: unknown = JSON.parse(await run(process.execPath, join(folder, "main.mjs"), server.url));
   expect(results).toEqual(["blue", ["1"], "bad_field", 204, "job", 204]);
+});
+
+test("OpenAPI Generator's Go client uses queues, sends durations and reads times", { timeout: 2 * INSTALL_MS }, async (context) => {
+  const packages = await pipInstall("openapi-generator-cli==7.26.0").catch((error: Error) => context.skip(error.message));
+  const folder = tempDir("openapi");
+  const jar = join(packages, "openapi_generator_cli", "openapi-generator.jar");
+  const onlyCode = ["--global-property", "apiDocs=false,modelDocs=false,apiTests=false"];
+  await run("java", "-jar", jar, "generate", "-g", "go", "-i", `${server.url}/v1/openapi.json`, "-o", folder, ...onlyCode);
+  await run("go", "-C", folder, "mod", "tidy");
+  expect(await run("go", "-C", folder, "run", join(import.meta.dirname, "openapi", "check.go"), server.url)).toBe("1 true 423\n");
 });

@@ -49,7 +49,7 @@ This page lists every operation of v1, Quorate's own HTTP API. For an introducti
 - **Names** have 1 to 256 bytes, and are percent-encoded in a path. A slash is \`%2F\`, except in the keys of \`/v1/kv\`. Because URLs drop the segments \`.\` and \`..\`, write those as \`%FF.\` and \`%FF..\`.
 - **Durations** are written as \`250ms\`, \`15s\` or \`1h\`. A number without a unit means milliseconds, and gets a \`Quorate-Warning\` header if it looks like seconds.
 - **An earlier state** is given as a revision, as a duration before now, or as a time such as \`2026-01-31T08:00:00Z\`.
-- **Flags** such as \`?prefix\` need no value.
+- **Flags** such as \`?prefix\` need no value. They also accept \`true\`, \`True\` or \`1\`, and \`false\`, \`False\` or \`0\`.
 - **Credentials** go into the header \`Authorization\`, as \`Bearer TOKEN\` or with Basic authentication. A link can have \`?token=\` instead.
 - **Long polling:** send \`wait=20s\`, and the ETag of the last response in \`If-None-Match\`. Status 304 means that nothing has changed in that time.
 - **Event streams:** with \`Accept: text/event-stream\`, the response has the current state and then the changes. Send \`Last-Event-ID\` to resume a stream.
@@ -97,7 +97,7 @@ export function v1Page(): string {
 }
 
 function accessOf(name: string): string {
-  const door = V1_DOORS[name] ?? V1_DOORS[name.replace("{key}", "{key*}")];
+  const door = V1_DOORS[name] ?? V1_DOORS[name.replace("{key}", "{key*}").replace(/\/(read|write)$/, "/{mode}")];
   if (door === undefined) throw new Error(`access-table.ts does not say what ${name} needs`);
   if (door.token === undefined) return LEVELS[door.right];
   const entries = door.withToken === undefined ? [door.token] : [door.token, door.withToken];

@@ -77,7 +77,8 @@ export const objectField = z
 
 /** Like `objectField`, with values of one type. */
 export function objectOf<Out, In>(value: z.ZodType<Out, In>) {
-  return objectField.meta({ type: "object", additionalProperties: z.toJSONSchema(value, { io: "input" }) }).transform((sent, context) => {
+  const additionalProperties = z.toJSONSchema(value, { io: "input", override: ({ jsonSchema }) => setNumberFormat(jsonSchema) });
+  return objectField.meta({ type: "object", additionalProperties }).transform((sent, context) => {
     const checked = Object.entries(sent).map(([name, one]) => {
       const { data, error } = value.safeParse(one, FIELD_MESSAGES);
       for (const { message, path } of error?.issues ?? []) context.addIssue({ code: "custom", message, path: [name, ...path] });
@@ -85,6 +86,12 @@ export function objectOf<Out, In>(value: z.ZodType<Out, In>) {
     });
     return Object.fromEntries(checked);
   });
+}
+
+/** Declares a number as 64 bits wide. OpenAPI Generator otherwise uses 32, which are too few for times and revisions. */
+export function setNumberFormat(schema: z.core.JSONSchema.BaseSchema): void {
+  if (schema.type === "integer") schema.format = "int64";
+  if (schema.type === "number") schema.format = "double";
 }
 
 /** Content type of a value (RFC 9110 section 8.3), stored unchanged. */
@@ -97,8 +104,8 @@ export const contentTypeField = z
 
 export const revisionParam = z.coerce.number().pipe(z.int().min(1));
 
-/** A flag in the query: `true`, `1` or only the name turns it on, `false` and `0` turn it off. */
+/** A flag in the query: `true`, `1` or only the name turns it on, `false` and `0` turn it off. Python sends `True` and `False`. */
 export const flagParam = z
-  .enum(["", "1", "true", "0", "false"], "must be true, false, 1, 0 or empty")
+  .enum(["", "1", "true", "True", "0", "false", "False"], "must be true, false, 1, 0 or empty")
   .optional()
-  .transform((value) => value !== undefined && value !== "0" && value !== "false");
+  .transform((value) => value !== undefined && value !== "0" && value.toLowerCase() !== "false");

@@ -36,3 +36,25 @@ test("every component has a chosen name, and is an object or a union of referenc
     expect(type === "object" || ((oneOf ?? anyOf) as Json[]).every((one) => "$ref" in one), name).toBe(true);
   }
 });
+
+test("no operation has the tag of a webhook", () => {
+  const tagsIn = (part: string): unknown[] => objectsIn(document[part]).flatMap(({ tags }) => tags ?? []);
+  const webhookTags = tagsIn("webhooks");
+  expect(tagsIn("paths").filter((tag) => webhookTags.includes(tag))).toEqual([]);
+});
+
+test("numbers have 64 bits", () => {
+  const formatsOf = (wanted: string) => new Set(objects.filter(({ type }) => [type].flat().includes(wanted)).map(({ format }) => format));
+  expect([...formatsOf("integer"), ...formatsOf("number")]).toEqual(["int64", "double"]);
+});
+
+test("no paths differ only in the names of their parameters", () => {
+  const templates = Object.keys(document["paths"] as Json).map((path) => path.replace(/\{\w+\}/g, "{}"));
+  expect(templates.filter((template, index) => templates.indexOf(template) !== index)).toEqual([]);
+  expect(templates).toEqual(expect.arrayContaining(["/v1/rwlocks/{}/read", "/v1/rwlocks/{}/write", "/v1/rwlocks/{}/{}"]));
+});
+
+test("no parameter is a union", () => {
+  const types = objects.filter((one) => "in" in one).map(({ schema }) => schema as Json);
+  expect(types.filter(({ anyOf, type }) => anyOf !== undefined || Array.isArray(type))).toEqual([]);
+});

@@ -2,7 +2,7 @@
 import * as z from "zod";
 import type { Steps } from "../../../flow/steps.ts";
 import { SERIALIZABLE } from "../../local-reads.ts";
-import { flagParam } from "./fields.ts";
+import { flagParam, setNumberFormat } from "./fields.ts";
 import { BYTES, type LazyOperation, type Operation, type ReplyDoc } from "./operation.ts";
 import { WEBHOOKS } from "./webhooks.ts";
 import { PROBLEM_TYPE, problemSchema } from "../../http/problem.ts";
@@ -14,9 +14,11 @@ type Json = Record<string, unknown>;
 export function* openApiOf(operations: readonly LazyOperation[], version: string): Steps<Json> {
   const paths: Record<string, Json> = {};
   const shared: Json = {};
-  for (const operation of operations) {
-    const path = operation.path.replace("*}", "}");
-    (paths[path] ??= {})[operation.method.toLowerCase()] = operationOf(operation.build(), shared);
+  for (const { build } of operations) {
+    for (const operation of splitByMode(build())) {
+      const path = operation.path.replace("*}", "}");
+      (paths[path] ??= {})[operation.method.toLowerCase()] = operationOf(operation, shared);
+    }
     yield;
   }
   return {
@@ -37,6 +39,13 @@ export function* openApiOf(operations: readonly LazyOperation[], version: string
     },
     security: [{}, { bearer: [] }, { basic: [] }],
   };
+}
+
+/** Gives each mode of a read-write lock its own path, because OpenAPI forbids having both `{name}/{mode}` and `{name}/{lease}`. */
+function splitByMode(operation: Operation): Operation[] {
+  const { mode, ...others } = operation.params?.shape ?? {};
+  if (!(mode instanceof z.ZodEnum)) return [operation];
+  return mode.options.map((value) => ({ ...operation, path: operation.path.replace("{mode}", String(value)), params: z.object(others) }));
 }
 
 /** Whether an operation accepts the common parameter `serializable`: a read that does not declare a parameter of this name itself. */
@@ -90,8 +99,10 @@ export function operationIdOf(method: string, path: string): string {
 
 function fieldsOf(schema: z.ZodObject | undefined, location: "path" | "query" | "header", shared: Json): Json[] {
   return Object.entries(schema?.shape ?? {}).map(([name, field]) => {
-    const { description, const: only, ...rest } = schemaOf(field as z.ZodType, "input", shared);
+    const { description, const: only, anyOf, ...rest } = schemaOf(field as z.ZodType, "input", shared);
     if (only !== undefined) rest["enum"] = [only]; // openapi-python-client rejects `const` in headers
+    // OpenAPI Generator's Go client cannot send a union, such as a duration. Every parameter arrives as text anyway.
+    if (anyOf !== undefined) rest["type"] = "string";
     const omitted = (field as z.ZodType).safeParse(undefined);
     const required = location === "path" || !omitted.success;
     const isFlag = omitted.data === false; // its other spellings would become an enum in generated clients
@@ -152,9 +163,11 @@ function schemaOf(schema: z.ZodType, io: "input" | "output", shared: Json): Json
   return json;
 }
 
-/** Removes internal metadata, and moves a default into the description: openapi-typescript makes fields with `default` required. */
+/** Removes internal metadata, and adjusts a schema for client generators. */
 function adapt(schema: z.core.JSONSchema.BaseSchema): void {
   delete schema["bytes"];
+  setNumberFormat(schema);
+  // openapi-typescript makes fields with `default` required.
   if (schema.default !== undefined && schema.description?.includes("Default") !== true)
     schema.description = `${schema.description ?? ""} Default: ${JSON.stringify(schema.default)}.`.trim();
   delete schema.default;

@@ -8,7 +8,8 @@ export const WEBHOOKS: Readonly<Record<string, object>> = {
   message: {
     post: {
       operationId: "receiveMessage",
-      tags: ["queues"],
+      // OpenAPI Generator writes one file for each tag, and that of a webhook would replace that of the operations.
+      tags: ["webhooks"],
       summary: "A message that the store pushes to the target of its queue, signed as in Standard Webhooks.",
       security: [],
       parameters: [
