@@ -21,9 +21,12 @@ server() { # port, what its log has when it serves, the command
   stop_server "$port"
   (exec "${@:3}") >"$log" 2>&1 &
   servers[$port]=$!
-  until grep -q "$ready" "$log"; do
-    if ! kill -0 "${servers[$port]}"; then
-      cat "$log"
+  until_logged $! "$ready" "$log"
+}
+until_logged() { # process, text, its log
+  until grep -qs "$2" "$3"; do
+    if ! kill -0 "$1"; then
+      cat "$3"
       return 1
     fi
     sleep 0.1
@@ -42,8 +45,29 @@ stream() {
 end_streams() {
   if [ ${#streams[@]} -gt 0 ]; then kill "${streams[@]}" 2>/dev/null || true; fi
   streams=()
-  rm -f "$TERMINALS"/terminal.*
+  rm -f "$TERMINALS"/terminal.[0-9]*
+  if [ -e "$TERMINALS/terminal.dev" ]; then : >"$TERMINALS/terminal.dev"; fi
 }
+
+# Next.js has no environment variable that disables its check for updates.
+quiet_next() { echo 'export default { experimental: { agentUpgrade: false } };' >next.config.mjs; }
+
+# `quorate dev` of the project, which runs until stop_dev. It always gets a port, so that it does not probe the servers of other tests. If it
+# wraps a command, each block shows its new output.
+start_dev() {
+  local flags=() log=$TERMINALS/terminal.dev
+  case "$*" in
+    *next\ dev) quiet_next && flags=(--hostname 127.0.0.1) ;;
+    *wrangler\ dev) flags=(--port "$WORKER_PORT" --inspector-port 0) ;;
+    *--\ *) ;;
+    *) log=$TERMINALS/dev.log ;;
+  esac
+  unset QUORATE_ENDPOINTS
+  PORT=$NEXT_PORT node_modules/.bin/quorate dev "$@" "${flags[@]}" >>"$log" 2>&1 &
+  dev_pid=$!
+  until_logged "$dev_pid" 'Variables:' "$log"
+}
+stop_dev() { kill -INT "$dev_pid" && wait "$dev_pid"; }
 
 # What a page shows may be a refusal. Where it shows nothing and curl is called without options of its own about that, a refusal is a mistake.
 curl() {
@@ -78,32 +102,15 @@ quorate() {
 # Development servers are started without npx, which would not pass on the signal that ends them.
 npx() {
   case "$*" in
+    quorate\ dev*) start_dev "${@:3}" ;;
     quorate*) "$@" ;;
     wrangler\ dev) npx "$@" --port "$WORKER_PORT" ;;
     wrangler\ dev*--port*) server "${*: -1}" 'Ready on' node_modules/.bin/wrangler "${@:2}" --inspector-port 0 ;;
     next\ start) npx "$@" --port "$NEXT_PORT" ;;
     next\ start\ --port*) server "${*: -1}" 'Ready in' node_modules/.bin/next "${@:2}" --hostname 127.0.0.1 ;;
-    next\ build)
-      # Its check for updates has no environment variable.
-      echo 'export default { experimental: { agentUpgrade: false } };' >next.config.mjs
-      stop_server "$NEXT_PORT" && command npx "$@"
-      ;;
+    next\ build) quiet_next && stop_server "$NEXT_PORT" && command npx "$@" ;;
     *) command npx "$@" ;;
   esac
-}
-
-# The real env would bypass the function above.
-env() {
-  if [[ "$*" == *\ npx\ * ]]; then
-    while [[ $1 == *=* ]]; do local -x "$1" && shift; done
-    "$@"
-  else
-    command env "$@"
-  fi
-}
-
-deno() {
-  if [[ "$*" =~ ^serve.*--port\ ([0-9]+) ]]; then server "${BASH_REMATCH[1]}" 'Listening on' deno "$@"; else command deno "$@"; fi
 }
 
 npm() {

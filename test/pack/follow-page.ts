@@ -17,7 +17,7 @@ export interface Setup {
   readonly command?: string;
   /** Paths of other programs that the page needs. */
   readonly programs?: readonly string[];
-  /** URLs of a running cluster, to use instead of a single server. */
+  /** URLs of a running cluster, which the steps in `after` find in `$MEMBERS`. */
   readonly members?: readonly string[];
   /** More steps, to run after those of the page. */
   readonly after?: readonly Block[];
@@ -44,6 +44,9 @@ const QUIET = {
   npm_config_update_notifier: "false",
 };
 
+/** A step for `Setup.after`. */
+export const step = (code: string, prints?: string): Block => ({ code, prints, line: -1 });
+
 export const readPage = (name: string): string => readFileSync(join(PROJECT_ROOT, "docs", "getting-started", name), "utf8");
 
 /** @throws Error if a command fails, or prints something other than the page says */
@@ -58,12 +61,13 @@ export async function followPage(name: string, { tarballs, command, programs = [
 
   const named = [...new Set(["2379", "3000", "8787", ...(text.match(PORT) ?? [])])];
   const free = (await freePorts(named.length)).map(String);
-  if (members !== undefined) free[0] = new URL(members[0]!).port;
   const portOf = (port: string): string => free[named.indexOf(port)]!;
   const here = (code: string): string => code.replace(PORT, portOf).replaceAll("~/quorate", clone);
-  const setup = storeSetupOf(text).filter(({ code }) => members === undefined || !code.startsWith("quorate serve"));
-  const steps = [...blocksOf(text), ...filesOf(text)].filter(({ code }) => !NOT_TYPED.test(code)).toSorted((a, b) => a.line - b.line);
-  const blocks = [...setup, ...steps, ...after].map(({ code, prints, line }) => ({
+  // These pages show their commands first, but tell the reader to save the files before.
+  const ordered = text.includes("quorate dev -- ")
+    ? [...filesOf(text), ...blocksOf(text)]
+    : [...filesOf(text), ...blocksOf(text)].toSorted((a, b) => a.line - b.line);
+  const blocks = [...ordered.filter(({ code }) => !NOT_TYPED.test(code)), ...after].map(({ code, prints, line }) => ({
     code: here(code),
     prints: prints && here(prints),
     line,
@@ -74,7 +78,8 @@ export async function followPage(name: string, { tarballs, command, programs = [
     PATH: `${bin}:${dirname(process.execPath)}:${process.env["PATH"]}`,
     npm_config_prefix: home,
     XDG_CONFIG_HOME: home,
-    QUORATE_ENDPOINTS: members?.join(",") ?? `http://127.0.0.1:${portOf("2379")}`,
+    MEMBERS: members?.join(",") ?? "",
+    QUORATE_ENDPOINTS: `http://127.0.0.1:${portOf("2379")}`,
     STORE_PORT: portOf("2379"),
     NEXT_PORT: portOf("3000"),
     WORKER_PORT: portOf("8787"),
@@ -93,7 +98,7 @@ export async function followPage(name: string, { tarballs, command, programs = [
       .map((file) => readFileSync(join(terminals, file), "utf8"))
       .join("\0");
   try {
-    const timeouts = { commandMs: 600_000, lateMs: WAIT_TIMEOUT_MS };
+    const timeouts = { commandMs: 600_000, lateMs: 4 * WAIT_TIMEOUT_MS };
     await playSession(blocks, { env, cwd: home, before, otherTerminals, mayPrint: true, ...timeouts, ...(show && { show }) });
   } catch (error) {
     if (error instanceof Error) error.message = `${name}:${line}: ${error.message}`;
@@ -110,11 +115,4 @@ function filesOf(page: string): Block[] {
     prints: undefined,
     line: page.slice(0, index).split("\n").length,
   }));
-}
-
-/** The commands that start and secure a store, if the page refers to them. */
-function storeSetupOf(page: string): Block[] {
-  if (!page.includes("(installation.md#start-a-store)")) return [];
-  const [section] = /^## Start a store$[^]*?^## /m.exec(readPage("installation.md"))!;
-  return blocksOf(section);
 }

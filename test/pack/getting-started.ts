@@ -6,9 +6,9 @@ import { FROM_EMPTY_FOLDER } from "../docs/empty-folder-pages.ts";
 import { DEPTH } from "../helpers/depth.ts";
 import { runtime } from "../helpers/runtimes.ts";
 import { Cluster } from "../helpers/start-cluster.ts";
+import { AFTER_GUIDE } from "./after-guides.ts";
 import { followPage, readPage } from "./follow-page.ts";
 import { INSTALL_MS, newProject, packedClient, packedServer } from "./install.ts";
-import { NEXT_CACHING } from "./next-caching.ts";
 
 /** These install Wrangler or Next.js, which are hundreds of megabytes. */
 const LARGE = ["cloudflare-workers.md", "nextjs-vercel.md"];
@@ -26,15 +26,19 @@ describe("getting started", () => {
     await followPage(page, {
       tarballs: [packedServer().tarball, packedClient().tarball],
       ...(page !== "installation.md" && { command: join(newProject(), "node_modules", ".bin", "quorate") }),
-      ...(page === "nextjs-vercel.md" && { members: await startMembers(), after: NEXT_CACHING }),
+      ...(page === "nextjs-vercel.md" && { members: await startMembers() }),
+      after: AFTER_GUIDE[page] ?? [],
       programs: deno !== undefined && isAbsolute(deno) ? [deno] : [],
     });
   });
 
-  test.each(LARGE)("%s builds its app with five commands and 30 lines of TypeScript", (page) => {
-    const [section] = /^## Create the app$[^]*?^## /m.exec(readPage(page))!;
-    expect(blocksOf(section).flatMap(({ code }) => commandsOf(code))).toHaveLength(5);
-    const lines = [...section.matchAll(/^```ts\n.*\n([^]*?)^```$/gm)].flatMap(([, code]) => code!.split("\n").filter(Boolean));
+  test.each([...LARGE, "deno.md"])("%s runs its app with two commands and 30 lines of TypeScript", (page) => {
+    const text = readPage(page);
+    expect(commandsOf(blocksOf(text)[0]!.code)).toEqual([
+      expect.stringMatching(/^npm install /),
+      expect.stringMatching(/^npx quorate dev -- /),
+    ]);
+    const lines = [...text.matchAll(/^```ts\n.*\n([^]*?)^```$/gm)].flatMap(([, code]) => code!.split("\n").filter(Boolean));
     expect(lines.length).toBeGreaterThan(0);
     expect(lines.length).toBeLessThanOrEqual(30);
   });

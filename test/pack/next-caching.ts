@@ -1,5 +1,6 @@
 /** Steps that follow the Next.js guide, in its app. They check with a real build that no read comes from a cache. */
 import type { Block } from "../../docs/examples/session.ts";
+import { step } from "./follow-page.ts";
 
 const APP = "http://127.0.0.1:3000";
 
@@ -22,7 +23,6 @@ export function POST(): Promise<Response> {
 
 const FETCH_CACHES = ["default-cache", "force-cache"];
 
-const step = (code: string, prints?: string): Block => ({ code, prints, line: -1 });
 const save = (path: string, source: string): Block =>
   step(`mkdir -p $(dirname ${path})\ncat > ${path} <<'END_OF_FILE'\n${source}\nEND_OF_FILE`);
 
