@@ -22,7 +22,9 @@ func main() {
 	config.Servers = api.ServerConfigurations{{URL: os.Args[1]}}
 	client, ctx := api.NewAPIClient(config), context.Background()
 
-	must(client.QueuesAPI.PostQueuesName(ctx, "go").Execute())
+	body, err := os.Open("go.mod")
+	must(body, nil, err)
+	must(client.QueuesAPI.PostQueuesName(ctx, "go").Body(body).Execute())
 	messages := must(client.QueuesAPI.PostQueuesNameTake(ctx, "go").Wait("5s").Execute())
 
 	nightly := api.PutSchedulesNameRequest{Cron: api.PtrString("0 3 * * *"), Queue: "go"}
