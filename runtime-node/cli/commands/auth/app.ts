@@ -31,6 +31,7 @@ interface AppFlags {
   readonly revoke?: true;
 }
 
+/** Builds the command with its subcommands. */
 export function command(): Command {
   const group = newCommand("app", "give an application its own namespace and credentials", [
     "app create shop --out .env.local --user root",

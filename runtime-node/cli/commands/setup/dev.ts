@@ -4,6 +4,7 @@ import { newCommand, reportErrors } from "../../client-command.ts";
 import { USUAL_PATHS, USUAL_PORTS } from "../../dev/route-addresses.ts";
 import type { DevFlags } from "../../dev/run-dev.ts";
 
+/** Builds the command. The server is loaded only when it runs. */
 export function command(): Command {
   const command = newCommand("dev", "run your app with a local store, and keep its jobs in sync", [
     "dev -- npx next dev",
