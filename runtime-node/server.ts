@@ -35,6 +35,8 @@ export interface ServerOptions extends AppOptions {
   readonly logger?: Logger;
   /** If authentication is off at the start, enables it with this password for the user `root`. No client is served before that. */
   readonly rootPassword?: string | undefined;
+  /** @internal Schedules and deliveries start only when this resolves. For `quorate dev`, whose app starts after its store. */
+  readonly jobsAfter?: Promise<unknown>;
 }
 
 export interface RunningServer {
@@ -69,6 +71,7 @@ export async function startServer(given: Partial<Settings>, options: ServerOptio
   const {
     logger = createLogger("warn", false),
     rootPassword,
+    jobsAfter,
     ...appOptions
   }: ServerOptions = "warn" in options ? { logger: options } : options;
   checkArguments(given, appOptions, logger);
@@ -92,7 +95,9 @@ export async function startServer(given: Partial<Settings>, options: ServerOptio
     const app = new MemberApp({ ...apis.http, store: apis.main.served, namespaces: apis.namespaces }, appOptions);
     const listening: Promise<Listeners> = openListeners(local, apis, app, cleanup);
     const { clientUrls, allUrls } = await listening;
-    cleanup.defer(onTick(JOB_TICK_MS, apis.runJobs));
+    let runsJobs = jobsAfter === undefined;
+    void jobsAfter?.then(() => (runsJobs = true));
+    cleanup.defer(onTick(JOB_TICK_MS, () => (runsJobs ? apis.runJobs() : undefined)));
     cleanup.defer(() => app.close());
 
     const { replica, tls } = local;

@@ -84,6 +84,17 @@ test("runs an app, syncs a job that is added meanwhile, and ends everything at C
   await moved.printed(/~ job added[^]*Jobs: /);
 });
 
+test("a job that is due at a restart waits until the app listens", async () => {
+  const [folder, port] = [tempDir("dev"), await freePort()];
+  writeFileSync(join(folder, "app.mjs"), APP);
+  writeJobs(folder, 'tick: job({ every: "1s", maxAttempts: 1 }, () => {})');
+  const first = startDev(folder, port, "--", process.execPath, "app.mjs");
+  await first.printed(/Jobs: /);
+  await first.stop();
+  const slow = startDev(folder, port, "--", "sh", "-c", 'sleep 1; "$0" app.mjs', process.execPath);
+  expect(await slow.printed(/[^]*jobs.tick done/)).not.toContain("ECONNREFUSED");
+});
+
 test("keeps the data until --reset, and runs once in each folder", async () => {
   const [folder, port] = [tempDir("dev"), await freePort()];
   writeFileSync(join(folder, ".env.local"), "OTHER=kept\n");

@@ -8,7 +8,7 @@ import { ROOT } from "../../../core/store/auth/auth-store.ts";
 import type { CleanupStack } from "../../cleanup-stack.ts";
 import { readSettings } from "../../config/config.ts";
 import { createLogger } from "../../observability/logger.ts";
-import { type RunningServer, startServer } from "../../server.ts";
+import { type RunningServer, type ServerOptions, startServer } from "../../server.ts";
 import { secureNamespace, signingSecret } from "../commands/auth/app-setup.ts";
 import { issueToken } from "../commands/auth/app.ts";
 import { formatVariables } from "../commands/auth/env-file.ts";
@@ -37,7 +37,7 @@ export interface DevStore extends Pick<RunningServer, "failed"> {
 }
 
 /** Starts the store of the working directory, and creates the app unless it exists. @throws CommandError */
-export async function startDevStore(reset: boolean, cleanup: CleanupStack): Promise<DevStore> {
+export async function startDevStore(reset: boolean, jobsAfter: Promise<unknown>, cleanup: CleanupStack): Promise<DevStore> {
   mkdirSync(FOLDER, { recursive: true, mode: 0o700 });
   writeFileSync(`${FOLDER}/.gitignore`, "*\n");
   const password = readIfExists(PASSWORD_FILE) || randomBytes(24).toString("hex");
@@ -45,7 +45,10 @@ export async function startDevStore(reset: boolean, cleanup: CleanupStack): Prom
   try {
     if (reset) await deleteData(password);
     // With the same port, an app or a terminal that has the earlier variables keeps working.
-    const server = await startMember(devPortOf(parseEnv(readIfExists(DEV_ENV_FILE))["QUORATE_URL"]) ?? 0, password);
+    const server = await startMember(devPortOf(parseEnv(readIfExists(DEV_ENV_FILE))["QUORATE_URL"]) ?? 0, {
+      rootPassword: password,
+      jobsAfter,
+    });
     cleanup.defer(() => server.close());
     await Promise.race([server.serving, server.failed.then((error) => Promise.reject(error))]);
     return await createApp(server, password, cleanup);
@@ -71,7 +74,7 @@ async function deleteData(password: string): Promise<void> {
   rmSync(DATA, { recursive: true, force: true });
 }
 
-async function startMember(port: number, rootPassword: string): Promise<RunningServer> {
+async function startMember(port: number, options: ServerOptions): Promise<RunningServer> {
   const flags = {
     "data-dir": DATA,
     "listen-client-urls": `http://127.0.0.1:${port}`,
@@ -80,10 +83,10 @@ async function startMember(port: number, rootPassword: string): Promise<RunningS
     "auth-token-ttl": String(LOGIN_SECONDS),
   };
   try {
-    return await startServer(readSettings(flags, {}), { logger: createLogger("error", true), rootPassword });
+    return await startServer(readSettings(flags, {}), { logger: createLogger("error", true), ...options });
   } catch (error) {
     if (port === 0 || (error as NodeJS.ErrnoException).code !== "EADDRINUSE") throw error;
-    return startMember(0, rootPassword);
+    return startMember(0, options);
   }
 }
 

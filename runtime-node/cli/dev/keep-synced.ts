@@ -21,6 +21,8 @@ export interface SyncedRoute {
   readonly addresses: readonly URL[];
   readonly secret: string;
   readonly log: (line: string) => void;
+  /** Called while the app is listening, once a sync has been tried. */
+  readonly onListening: () => void;
   readonly signal: AbortSignal;
 }
 
@@ -34,6 +36,7 @@ export async function keepSynced(options: SyncedRoute): Promise<never> {
     if (current !== previous) tick = 0;
     previous = current;
     if (CHECK_TICKS.includes(tick) || tick % IDLE_TICKS === 0) await route.check(open, tick >= REPORT_TICK);
+    if (open.length > 0) options.onListening();
     await sleep(TICK_MS, undefined, { signal: options.signal });
   }
 }

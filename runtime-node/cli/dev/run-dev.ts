@@ -1,5 +1,6 @@
 /** Starts the parts of `quorate dev`, and ends all of them when one ends. */
 import { once } from "node:events";
+import { listTargets } from "../../../client/operations/target.ts";
 import { CleanupStack } from "../../cleanup-stack.ts";
 import { inOneLine } from "../../visible-text.ts";
 import { prepareEnvFile, updateEnvFile } from "../commands/auth/env-file.ts";
@@ -15,6 +16,8 @@ import { checkNoOtherStore, defaultVariablesFile } from "./variables-file.ts";
 
 /** Time between SIGTERM and SIGKILL. */
 const GRACE_MS = 5_000;
+/** How long due jobs wait for the app to start. */
+const APP_START_MS = 30_000;
 
 /** The flags of `quorate dev`. */
 export interface DevFlags {
@@ -41,8 +44,13 @@ export async function runDev(command: readonly string[], { url, out = defaultVar
   const endings = [once(signal, "abort").then(() => 0)];
   for (const name of [...SHUTDOWN_SIGNALS, "SIGHUP"]) process.on(name, () => end.abort());
   const cleanup = new CleanupStack();
+  // Jobs that are due from the last session would otherwise use up their attempts before the app listens.
+  let startJobs = (): void => {};
+  const jobsAfter = new Promise<void>((resolve) => (startJobs = resolve));
   try {
-    const { namespace, variables, consoleUrl, failed } = await startDevStore(reset === true, cleanup);
+    const { namespace, variables, consoleUrl, failed } = await startDevStore(reset === true, jobsAfter, cleanup);
+    const hasTargets = (await listTargets(namespace.client())).length > 0;
+    setTimeout(startJobs, hasTargets ? APP_START_MS : 0).unref();
     if (out !== undefined) updateEnvFile(out, variables);
     if (signal.aborted) return 0;
     log(`Store: ${variables.QUORATE_URL}`);
@@ -59,7 +67,9 @@ export async function runDev(command: readonly string[], { url, out = defaultVar
     const tasks = Promise.all([
       failed.then(({ message }) => Promise.reject(new CommandError(`the store cannot continue: ${message}`))),
       logRuns(namespace, log, signal),
-      ...routes.map((addresses) => keepSynced({ addresses, secret: variables.QUORATE_SIGNING_SECRET, log, signal })),
+      ...routes.map((addresses) =>
+        keepSynced({ addresses, secret: variables.QUORATE_SIGNING_SECRET, log, onListening: startJobs, signal }),
+      ),
     ]);
     return await Promise.race([...endings, tasks.then(() => 0)]);
   } catch (error) {
