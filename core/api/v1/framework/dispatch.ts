@@ -352,6 +352,8 @@ function bodyOf({ body, fastParse }: Operation, request: ApiRequest): unknown {
     return undefined;
   }
   const json = parseJson(request.body, "body");
+  // OpenAPI Generator's Go client sends `null` if an optional body is not set.
+  if (json === null && !body.safeParse(null).success && body.safeParse(undefined).success) return body.parse(undefined);
   return fastParse?.(json) ?? checkedBody(body, json, request.body.length);
 }
 
