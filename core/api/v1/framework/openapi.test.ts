@@ -22,6 +22,7 @@ test("no header parameter is a constant or Content-Type", () => {
 });
 
 test("flags are booleans", () => {
+  expect(objects.filter((one) => [one["enum"]].flat().includes("true"))).toEqual([]);
   expect(objects.find(({ name }) => name === "keysOnly")?.["schema"]).toEqual({ type: "boolean" });
 });
 

@@ -105,7 +105,7 @@ function fieldsOf(schema: z.ZodObject | undefined, location: "path" | "query" | 
     if (anyOf !== undefined) rest["type"] = "string";
     const omitted = (field as z.ZodType).safeParse(undefined);
     const required = location === "path" || !omitted.success;
-    const isFlag = omitted.data === false; // its other spellings would become an enum in generated clients
+    const isFlag = Array.isArray(rest["enum"]) && rest["enum"].includes("True"); // its spellings would become an enum in generated clients
     return {
       name,
       in: location,
