@@ -85,7 +85,9 @@ test("shell commands mean the same in zsh", () => {
 
 /** Indented code blocks would go unchecked. */
 test("every code block is fenced", () => {
-  const wrong = PAGES.flatMap((page) => [...page.text.matchAll(/\n\n {4}(?! *[-*\d])(\S.*)/g)].map(([, line]) => `${page.path}: ${line}`));
+  const wrong = PAGES.flatMap((page) =>
+    [...page.text.replace(/^```[^]*?^```$/gm, "code").matchAll(/\n\n {4}(?! *[-*\d])(\S.*)/g)].map(([, line]) => `${page.path}: ${line}`),
+  );
   expect(wrong).toEqual([]);
 });
 
