@@ -24,7 +24,7 @@ export function syncCommand(): Command {
   command.option(
     "--header <HEADER>",
     'send "Name: value" with this request and with each delivery; can be repeated',
-    (header: string, earlier: string[] = []) => [...earlier, header],
+    (header: string, earlier: string[] | undefined) => [...(earlier ?? []), header],
   );
   command.withNotes("The app contacts the store with its own variables, so the flags that connect to a store have no effect.");
   return command.action((url: string, flags: SyncFlags) => reportErrors(() => sync(new Printer(settingsOf(command)), url, flags)));
