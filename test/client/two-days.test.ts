@@ -83,7 +83,7 @@ test("every healthy job takes effect once, and every failure is reported", async
   await advanceTo(5);
   await store.run(store.compact());
   await advanceTo(8);
-  expect(await problems()).toEqual(["target mail", "target reports", "schedule nightly"]);
+  expect(await problems()).toEqual(["target mail", "target reports"]); // the schedule counts with its target
   expect(await nightly()).toMatchObject({ problem: expect.stringContaining("ECONNREFUSED"), runs: [{ scheduledAt: +FIRST_NIGHT }] });
 
   // It returns, but accepts only ten requests a minute.
