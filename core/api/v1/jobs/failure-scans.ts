@@ -40,6 +40,8 @@ async function cached<T>(services: V1Services, id: string, scan: () => Promise<T
 
 /** Returns the queues that have dead letters. Loads no message. */
 export function findDeadLetters(services: V1Services): Promise<readonly DeadLetters[]> {
+  // A scan yields first, which would put a scrape of the metrics behind all queued reads.
+  if (queuesUnder(services, "").next().done === true) return Promise.resolve([]);
   return cached(services, "dead", async () => {
     const found: DeadLetters[] = [];
     let scanned = 0;
