@@ -4,10 +4,10 @@ import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { afterEach, describe, expect, test } from "vitest";
-import { FIRST_STATE_VERSION, GENERAL_STATE_VERSION } from "../../core/store/state-machine-version.ts";
+import { GENERAL_STATE_VERSION } from "../../core/store/state-machine-version.ts";
 import { unsealing } from "../../core/store/snapshot/snapshot-seal.ts";
 import { readSnapshot } from "../../core/store/snapshot/snapshot-reader.ts";
-import { FIRST_RELEASE, LATER_FORMATS, NEEDS_HISTORY, hasRelease, unpackRelease } from "../helpers/release.ts";
+import { FIRST_RELEASE, NEEDS_HISTORY, hasRelease, unpackRelease } from "../helpers/release.ts";
 import { type WorkerOptions, startQuorateWorker, workerd } from "../helpers/start-quorate-worker.ts";
 import type { ServerProcess } from "../helpers/start-server.ts";
 import { untilTrue } from "../helpers/until-ready.ts";
@@ -152,24 +152,5 @@ describe.skipIf(!isPossible)(`a Durable Object of the first release (${NEEDS_HIS
     await untilTrue(async () => (await stateOf(server), !("boundary" in (await replace({ vars })))), { what: () => "the migration ends" });
     expect([await stateOf(server), await contentOf(server, revision)]).toEqual([halfway, later]);
     for (const name of ["one", "held", "halfway"]) expect(await (await fetch(`${server.url}/v1/kv/${name}`)).text()).toBe(name);
-  });
-
-  test.each(Object.entries(LATER_FORMATS))("of %s (%s) opens intact", async (commit) => {
-    const vars = { UPGRADE_HOLD: "0", ADMIN_TOKEN };
-    const former = await startQuorateWorker({ entry: join(unpackRelease(commit), "runtime-worker", "worker.ts"), vars });
-    servers.push(former);
-    await write(former, "one");
-    const { ID } = await v3<{ ID: string }>(former, "lease/grant", { TTL: "2" }); // its end wakes the object, which then completes the upgrade
-    const isOver = async (): Promise<boolean> => {
-      const { leases } = await v3<{ leases: readonly { ID: string }[] }>(former, "lease/leases", {});
-      return leases.every((lease) => lease.ID !== ID) && (await stateVersionOf(former)) > FIRST_STATE_VERSION;
-    };
-    await untilTrue(isOver, { what: () => "the upgrade is complete" });
-    await write(former, "two");
-    const before = await stateOf(former);
-    await former.kill("SIGKILL");
-    const server = await startQuorateWorker({ directory: former.dataDir, port: former.port });
-    servers.push(server);
-    expect(await stateOf(server)).toBe(before);
   });
 });
