@@ -8,34 +8,11 @@ import { spawnSync } from "node:child_process";
 import { copyFileSync, cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { beforeAll, describe, expect, test } from "vitest";
+import { type SourceFile, readProjectFiles } from "./helpers/project-files.ts";
 import { PROJECT_ROOT } from "./helpers/start-quorate.ts";
 import { tempDir } from "./helpers/temp-dir.ts";
 
-interface SourceFile {
-  readonly path: string;
-  readonly text: string;
-}
-
-const listed = spawnSync("git", ["ls-files", "-z", "--cached", "--deduplicate"], { cwd: PROJECT_ROOT, encoding: "utf8" });
-/** The repository's files cannot be listed if git is not installed, or the sources came without their history. */
-const isClone = listed.status === 0;
-
-/** All tracked text files, with their content in the working tree. */
-function trackedFiles(): SourceFile[] {
-  return listed.stdout
-    .split("\0")
-    .filter((path) => path !== "" && !/\.(png|ico|woff2|bin|t?gz)$/.test(path))
-    .flatMap((path) => {
-      try {
-        return [{ path, text: readFileSync(join(PROJECT_ROOT, path), "utf8") }];
-      } catch (error) {
-        if ((error as NodeJS.ErrnoException).code === "ENOENT") return []; // deleted, but not committed yet
-        throw error;
-      }
-    });
-}
-
-const files = isClone ? trackedFiles() : [];
+const files = readProjectFiles();
 const product = files.filter(
   ({ path }) => /^(core|adapters|runtime-\w+|client|testing)\/.*\.ts$/.test(path) && !/\.(test|d)\.ts$/.test(path),
 );
@@ -50,7 +27,7 @@ function linesWith(pattern: RegExp, among: readonly SourceFile[]): string[] {
 /** This file contains the forbidden words itself. */
 const others = files.filter(({ path }) => path !== "test/tidy.test.ts");
 
-describe.skipIf(!isClone)("tracked files", () => {
+describe("tracked files", () => {
   test("exist", () => {
     console.log(`tidy checked ${files.length} files, ${product.length} of them sources of the product`);
     expect(files.length).toBeGreaterThan(100);
@@ -91,7 +68,7 @@ describe.skipIf(!isClone)("tracked files", () => {
   });
 });
 
-describe.skipIf(!isClone)("the package", () => {
+describe("the package", () => {
   test("has a source file for each of its entries", () => {
     type Entry = { readonly default: string; readonly "quorate-source": string };
     type Entries = Readonly<Record<string, string | Entry>>;
@@ -105,7 +82,7 @@ describe.skipIf(!isClone)("the package", () => {
   });
 });
 
-describe.skipIf(!isClone)("sources of the product", () => {
+describe("sources of the product", () => {
   test("start with a comment that describes the file", () => {
     expect(product.filter(({ text }) => !/^(#!.*\n)?\/\*\*/.test(text)).map(({ path }) => path)).toEqual([]);
   });
@@ -163,7 +140,7 @@ const NO_SUITE: Readonly<Record<string, string>> = {
   "core/api/metrics-port.ts": "returns a single text, which runtime-node/process.test.ts and the conformance cases check",
 };
 
-describe.skipIf(!isClone)("ports", () => {
+describe("ports", () => {
   const ports = files.map(({ path }) => path).filter((path) => /^(core|client)\/.*-port\.ts$/.test(path));
   const suites = files.map(({ path }) => path).filter((path) => /^test\/contract\/[^/]*-port\.ts$/.test(path));
 
