@@ -19,7 +19,7 @@ function isSelective(): boolean {
 }
 
 /** These take minutes, and would finish long after all others if they started in the order of their size. */
-const LONG_RUNNING = /\/test\/(console\/console\.|pack\/pack\.|upgrade\/later-formats\.)/;
+const LONG_RUNNING = /\/test\/(console\/console\.|pack\/pack\.|upgrade\/rolling\.)/;
 
 /** Starts long files first, and those that share a process last: they are short, so every core has work until the end. */
 class LongestFirst extends BaseSequencer {
@@ -54,7 +54,7 @@ export function configOf(suite: Suite | "all", { native = true } = {}): ViteUser
         project("shared process", { isolate: false, restoreMocks: true }),
         project("hono 5", {
           // Vite's module runner resolves imports itself, and would load Hono 4 again.
-          include: native && ["integration", "all"].includes(selected) ? filesOf("all").filter(runsWithHono5) : [],
+          include: native && ["short", "all"].includes(selected) ? filesOf("all").filter(runsWithHono5) : [],
           execArgv: ["--import", new URL("test/helpers/use-hono-5.ts", import.meta.url).href],
           isolate: false,
           restoreMocks: true,

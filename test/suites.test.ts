@@ -16,6 +16,7 @@ test("every test file is in exactly one suite", () => {
   expect(SUITES.flatMap(filesOf).toSorted()).toEqual(all);
   expect(filesOf("all").toSorted()).toEqual(all);
   expect(filesOf("quick").length).toBeGreaterThan(100);
+  expect(filesOf("short").length).toBeGreaterThan(50);
   expect(filesOf("integration").length).toBeGreaterThan(50);
 });
 
@@ -40,24 +41,40 @@ function traceCi(...args: string[]): string[] {
   const env = { PATH: `${bin}:/usr/bin:/bin`, TMPDIR: bin };
   const lines = execFileSync(join(PROJECT_ROOT, ".ci/run"), args, { env, encoding: "utf8", stdio: "pipe" }).trim().split("\n");
   expect(lines.pop()).toContain("closing-report.ts");
-  return lines;
+  return lines.map((line) => line.replace(/\S+\/tmp\.\w+$/, "FOLDER"));
 }
 
-test(".ci/run runs the second command of README.md, the checks and the integration tests, once each", () => {
+test(".ci/run short runs the second command of README.md, the checks, the short suite and the smoke test of the tarballs", () => {
   const second = [...read("README.md").matchAll(/^```sh\n(.*?)\n```$/gms)][1]![1]!;
   expect(second).toBe("npm ci && npm test");
-  expect(traceCi()).toEqual([...second.split(" && "), ...CHECKS, "npm run test:integration"]);
+  const smoke = [expect.stringMatching(/^npm pack /), expect.stringContaining("test/pack/smoke.ts")];
+  expect(traceCi("short")).toEqual([...second.split(" && "), ...CHECKS, "npm run test:short", ...smoke]);
+});
+
+test(".ci/run begins with the short run, and then runs the integration tests", () => {
+  expect(traceCi()).toEqual([...traceCi("short"), "npm run test:integration"]);
+});
+
+test("the short run needs no Git history", () => {
+  const usesHistory = (file: string): boolean => /\b(NEEDS_HISTORY|hasRelease|unpackRelease\w*)[(}]/.test(read(file));
+  expect([...filesOf("quick"), ...filesOf("short")].filter(usesHistory)).toEqual([]);
+  expect(filesOf("integration").filter(usesHistory)).toContain("test/upgrade/rolling.test.ts");
 });
 
 test("the workflows run each part of .ci/run for a change, and every suite at night", () => {
   const readMatrix = (name: string): string[] => /suite: \[(.*)\]/.exec(read(`.github/workflows/${name}.yml`))![1]!.split(", ");
-  const [install, ...commands] = traceCi();
-  const parts = readMatrix("ci");
-  const shards = parts.slice(2).map((_, n, { length }) => [install, `${commands.at(-1)} -- --shard=${n + 1}/${length}`]);
+  const [first, ...parts] = readMatrix("ci");
+  expect(first).toBe("short");
+  const shards = parts.map((_, n) => ["npm ci", `npm run test:integration -- --shard=${n + 1}/${parts.length}`]);
   expect(shards).not.toEqual([]);
-  expect(parts.map((part) => traceCi(part))).toEqual([[install, commands[0]], [install, ...CHECKS], ...shards]);
+  expect(parts.map((part) => traceCi(part))).toEqual(shards);
   expect(traceCi("integration", `1/${shards.length}`)).toEqual(shards[0]);
-  expect(readMatrix("nightly")).toEqual(SUITES);
-  for (const suite of SUITES.slice(1)) expect(traceCi(suite)).toEqual([install, `npm run test:${suite}`]);
+  expect(readMatrix("nightly")).toEqual(SUITES.filter((suite) => suite !== "quick")); // the short run includes it
+});
+
+test("an argument of .ci/run selects one part", () => {
+  expect(traceCi("quick")).toEqual(["npm ci", "npm test"]);
+  expect(traceCi("checks")).toEqual(["npm ci", ...CHECKS]);
+  for (const suite of SUITES.slice(2)) expect(traceCi(suite)).toEqual(["npm ci", `npm run test:${suite}`]);
   for (const part of ["unknown", "integration 0/4", "integration 5/4", "quick 1/2"]) expect(() => traceCi(part)).toThrow("usage:");
 });

@@ -1,24 +1,30 @@
-/** Assigns each test file to one suite. CI runs `quick` and `integration`; docs/internals/contributing.md lists the commands of all suites. */
+/** Assigns each test file to one suite. CI runs `quick`, `short` and `integration`; docs/internals/contributing.md lists the commands of all suites. */
 import { globSync } from "node:fs";
 import { join } from "node:path";
 
-export const SUITES = ["quick", "integration", "clients", "kubernetes", "overload", "mutation"] as const;
+export const SUITES = ["quick", "short", "integration", "clients", "kubernetes", "overload", "mutation"] as const;
 export type Suite = (typeof SUITES)[number];
 
 /** Tests next to their sources. They leave no global state behind, so that many files can share a process. */
 const UNIT_TESTS = "{adapters,bench,client,core,quorate-client,runtime-node,runtime-worker,scripts,testing}/**/*.test.ts";
 
 /** For each suite that CI does not run, the test that stands in for it there. */
-const SMOKE_TESTS: Readonly<Record<Exclude<Suite, "quick" | "integration">, string>> = {
+const SMOKE_TESTS: Readonly<Record<Exclude<Suite, "quick" | "short" | "integration">, string>> = {
   clients: "test/clients/npm-etcd3.test.ts",
   kubernetes: "test/kubernetes/smoke.test.ts",
   overload: "runtime-node/overload/request-burst.test.ts",
   mutation: "test/simulation/mutants.test.ts",
 };
 
+const EXHAUSTIVE_STORAGE_TESTS = [
+  "adapters/durable-object-storage/sql-state-storage.test.ts",
+  "adapters/file-storage/{crash,recovery}.test.ts",
+  "core/store/mvcc/{large-versions,many-keys}.test.ts",
+];
+
 /** A file belongs to the suite of the first rule that matches it. */
 export const RULES: readonly (readonly [suite: Suite, patterns: readonly string[]])[] = [
-  ["integration", [...Object.values(SMOKE_TESTS), "test/clients/clients-page.test.ts"]],
+  ["short", [...Object.values(SMOKE_TESTS), "test/clients/clients-page.test.ts"]],
   ["clients", ["test/{clients,discovery}/*.test.ts", "test/differential/rights.test.ts"]],
   ["kubernetes", ["test/kubernetes/*.test.ts"]],
   [
@@ -26,15 +32,13 @@ export const RULES: readonly (readonly [suite: Suite, patterns: readonly string[
     ["runtime-node/overload/*.test.ts", "test/cluster/small-memory.test.ts", "test/fuzz/*.test.ts", "test/worker/large-restore.test.ts"],
   ],
   ["mutation", ["test/simulation/s2/mutants.test.ts", "test/simulation/store/broken-rules.test.ts"]],
+  ["integration", EXHAUSTIVE_STORAGE_TESTS],
   // Unit tests that start processes or clusters, wait for sockets, or need large data sets.
   [
-    "integration",
+    "short",
     [
-      "adapters/durable-object-storage/sql-state-storage.test.ts",
-      "adapters/file-storage/{crash,recovery}.test.ts",
       "core/api/v1/long-recipes.test.ts",
       "core/api/v3/services/long-reply.test.ts",
-      "core/store/mvcc/{large-versions,many-keys}.test.ts",
       "runtime-node/{config/config-file,one-arena,process,process/v8-tuning}.test.ts",
       "runtime-node/snapshot/{backup-file,force-new-cluster,restore}.test.ts",
       "adapters/grpc/{grpc-server,many-calls}.test.ts",
@@ -51,7 +55,7 @@ export const RULES: readonly (readonly [suite: Suite, patterns: readonly string[
   ],
   // Unit tests that need several seconds of CPU time, mostly for random inputs or long periods of virtual time.
   [
-    "integration",
+    "short",
     [
       "adapters/durable-object-storage/{costs,sql-version-store,tables}.test.ts",
       "adapters/file-storage/{file-log-storage,mixed-copies,segment-pool,touched-memory}.test.ts",
@@ -69,6 +73,17 @@ export const RULES: readonly (readonly [suite: Suite, patterns: readonly string[
   ["quick", [UNIT_TESTS, "runtime-browser/**/*.test.ts", "test/*.test.ts", "test/{helpers,scenario}/*.test.ts", "test/v1/v1-page.test.ts"]],
   // These call every v1 operation, so they notice a new one that lacks its permission check.
   ["quick", ["test/auth/access.test.ts", "test/v1/log-entries.test.ts"]],
+  // The SDK, the API and access, the main simulations, and a sample of the tests with real processes. None may need the Git history.
+  [
+    "short",
+    [
+      "test/{client,v1,auth}/*.test.ts",
+      "test/simulation/{simulation,paper,traps-*,s2/s2,sdk/sdk,sdk/leader-failure}.test.ts",
+      "test/{conformance/one-member,cluster/crash,cluster/push,worker/serve,worker/push}.test.ts",
+      "test/{cli/app,cli/app-sync,cli/dev,bugs/mutants}.test.ts",
+      "test/upgrade/{names,newest-release}.test.ts",
+    ],
+  ],
   ["integration", ["test/**/*.test.ts"]],
 ];
 
@@ -102,12 +117,7 @@ const NEEDS_VITE = ["core/api/v3/services/long-reply.test.ts", "test/helpers/fre
 const EXCLUSIVE = "test/kubernetes/kubernetes.test.ts";
 
 /** These never wait, so they run after the tests with real timers, which would otherwise miss their deadlines. */
-const CPU_BOUND = [
-  "test/{simulation,history}/**/*.test.ts",
-  "adapters/durable-object-storage/sql-state-storage.test.ts",
-  "adapters/file-storage/{crash,recovery}.test.ts",
-  "core/store/mvcc/{large-versions,many-keys}.test.ts",
-];
+const CPU_BOUND = ["test/{simulation,history}/**/*.test.ts", ...EXHAUSTIVE_STORAGE_TESTS];
 
 /** Tests on virtual time that neither change nor observe global state, so that they can share a process like unit tests. */
 const IN_PROCESS = [
@@ -124,7 +134,7 @@ const USES_HONO = [
   "runtime-node/{hono-client,member-app,mounted,server}.test.ts",
 ];
 
-/** Whether a file runs a second time in the integration suite, with Hono 5 instead of Hono 4. */
+/** Whether a file runs a second time in the short suite, with Hono 5 instead of Hono 4. */
 export const runsWithHono5 = (file: string): boolean => matches(file, USES_HONO);
 
 export type Project = "hono 5" | "shared process" | "own process" | "vite" | "cpu-bound" | "exclusive";

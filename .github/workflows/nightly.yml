@@ -10,7 +10,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        suite: [quick, integration, clients, kubernetes, overload, mutation]
+        suite: [short, integration, clients, kubernetes, overload, mutation]
     uses: ./.github/workflows/suite.yml
     with:
       suite: ${{ matrix.suite }}
