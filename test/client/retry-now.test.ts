@@ -28,6 +28,38 @@ test("retries are listed in pages and run early, without delayed messages or lat
   expect((await store.run(queue.take({ max: 9 }))).map(({ value }) => value)).toEqual(["first", "one", "two"]);
 });
 
+test("a message that fails again during runAll is released only once", async () => {
+  // The store searches 500 keys at a time. Messages that fail again are due later, so they appear on a later page.
+  const total = 600;
+  const queue = q.queue("a");
+  for (let n = 0; n < total; n += 50) {
+    await store.run(queue.putAll(Array.from({ length: 50 }, (_, at) => String(n + at))));
+    const messages = await store.run(queue.take({ max: 50 }));
+    await store.run(Promise.all(messages.map((message) => message.nack({ delay: "1h" }))));
+  }
+
+  const rejected: string[] = [];
+  const rejectAll = async (): Promise<void> => {
+    while (rejected.length < total) {
+      const messages = await queue.take({ max: 50, wait: "10s" });
+      await Promise.all(messages.map((message) => message.nack({ delay: "2h" })));
+      rejected.push(...messages.map(({ id }) => id));
+    }
+  };
+  const runAll = async (): Promise<{ released: number; rejectedMeanwhile: number }> => ({
+    released: await queue.retries.runAll(),
+    rejectedMeanwhile: rejected.length,
+  });
+  const [, { released, rejectedMeanwhile }] = await store.run(Promise.all([rejectAll(), runAll()]));
+
+  expect(rejectedMeanwhile, "messages that failed before runAll returned").toBeGreaterThan(0);
+  expect({ released, delivered: new Set(rejected).size, waiting: await store.run(queue.retries.count()) }).toEqual({
+    released: total,
+    delivered: total,
+    waiting: total,
+  });
+});
+
 test("a consumer that throws a plain object leaves a readable reason", async () => {
   const queue = q.queue("jobs.plain");
   const thrown: unknown[] = [{ code: 7 }, { message: "no stock" }, { toString: () => "own text" }, Object.create(null)];

@@ -22,10 +22,14 @@ export function addressesOf(text: string): URL[] {
 }
 
 /** The addresses to try without `--url`. Call it before the command starts. */
-export async function guessAddresses(command: readonly string[], portVariable: string | undefined): Promise<URL[]> {
+export async function guessAddresses(
+  command: readonly string[],
+  portVariable: string | undefined,
+  usualPorts: readonly number[] = USUAL_PORTS,
+): Promise<URL[]> {
   const flag = / (?:--port|-p)[ =](\d+)(?: |$)/.exec(command.join(" "))?.[1];
   const given = [flag, portVariable].map(Number).find((port) => Number.isInteger(port) && port > 0 && port <= PORT_MAX);
-  const ports = given === undefined ? USUAL_PORTS : [given];
+  const ports = given === undefined ? usualPorts : [given];
   const all = ports.flatMap((port) => USUAL_PATHS.flatMap((path) => addressesOf(`http://localhost:${port}${path}`)));
   if (given !== undefined || command.length === 0) return all;
   // A server that is already running belongs to another project, and should get no requests.
