@@ -1,34 +1,12 @@
-/** What acknowledges a job, with pages, proxies and other releases between the store and the handler. */
-import { join } from "node:path";
-import { describe, expect, onTestFinished, test, vi } from "vitest";
+/** What acknowledges a job, with pages and proxies between the store and the handler. test/upgrade/jobs.test.ts adds other releases. */
+import { expect, onTestFinished, test, vi } from "vitest";
 import * as z from "zod";
 import * as current from "../../client/all.ts";
 import { pushServer } from "../../client/operations/target.ts";
 import { errInvalidAuthToken } from "../../core/errors.ts";
-import type { TestStore } from "../../testing/test-store.ts";
-import { startTestStore } from "../helpers/deployed-test-store.ts";
-import { NEEDS_HISTORY, hasRelease, unpackRelease } from "../helpers/release.ts";
+import { EMPTY, MINUTE, secret, setUp, testRetryControl, url } from "../helpers/job-lab.ts";
 
-const [url, secret] = ["https://app.test/jobs", "a signing secret for the tests"];
-const [MINUTE, HOUR] = [60_000, 3_600_000];
-const EMPTY = { visible: 0, delayed: 0, inFlight: 0, dead: 0 };
-
-async function setUp(starting = startTestStore({ allow: ["queues:jobs.*:manage"] })) {
-  const store = await starting;
-  onTestFinished(() => store[Symbol.asyncDispose]());
-  const { q } = store.client();
-  const handler = vi.fn<() => unknown>();
-  const define = (sdk = current, input: z.ZodType = z.number(), options: current.JobOptions = {}) =>
-    sdk.defineJobs({ mail: sdk.job({ input, ...options }, handler) }, { client: q, secret, onError: () => {} });
-  const jobs = define();
-  store.serve(url, jobs.fetch);
-  const sync = async (set = jobs) => (await store.run(set.sync({ url, log: () => {} }))).problem;
-  const problem = await sync();
-  const queue = q.queue("jobs.mail");
-  const enqueue = async (waitMs: number) => (await store.run(jobs.mail.enqueue(1)), store.advance(waitMs));
-  const [state, attempts] = [() => store.run(queue.state()), () => store.run(queue.target.attempts())];
-  return { store, jobs, handler, problem, define, sync, enqueue, state, attempts };
-}
+const HOUR = 60 * MINUTE;
 
 test.each([
   ["a login page", () => new Response("<h1>Sign in</h1>".repeat(2_000)), /HTTP 200 .*Sign in/],
@@ -138,67 +116,4 @@ test("checks add few runs to a job that crashes its platform, and each run count
   expect(deliveries.length).toBeLessThan(15);
 });
 
-/** What must work with the stores of all releases that have jobs. */
-function testRetryControl(start: () => Promise<TestStore> | undefined): void {
-  test.each([0, 1_000])("a run of %i ms can ask for a later retry, or for none", async (durationMs) => {
-    const { store, handler, enqueue, state, attempts } = await setUp(start());
-    const fail = (error: Error) => handler.mockImplementationOnce(() => store.time.sleep(durationMs).then(() => Promise.reject(error)));
-    fail(new current.RetryAfterError("busy", "10m"));
-    fail(new current.RetryAfterError("busy", new Date(store.client().q.host.clockMs() + 20 * MINUTE)));
-    fail(new current.PermanentError("closed", { cause: "410" }));
-    await enqueue(9 * MINUTE);
-    expect(handler).toHaveBeenCalledTimes(1);
-    await store.advance(10 * MINUTE);
-    expect(handler).toHaveBeenCalledTimes(2);
-    await store.advance(2 * MINUTE);
-    expect(await state()).toMatchObject({ ...EMPTY, dead: 1 });
-    expect((await attempts())[0]).toMatchObject({ deliveries: 3, response: "PermanentError: closed\nCaused by: 410" });
-  });
-
-  test("maxAttempts applies until it is removed", async () => {
-    const { store, jobs, handler, define, sync, enqueue, state } = await setUp(start());
-    handler.mockRejectedValue(new Error("broken"));
-    const limited = define(current, z.number(), { maxAttempts: 2 });
-    store.serve(url, limited.fetch);
-    await sync(limited);
-    await enqueue(MINUTE);
-    expect([await state(), handler.mock.calls.length]).toMatchObject([{ ...EMPTY, dead: 1 }, 2]);
-    store.serve(url, jobs.fetch);
-    await sync();
-    await enqueue(MINUTE);
-    expect(await state()).toMatchObject({ delayed: 1, dead: 1 });
-  });
-}
-
 testRetryControl(() => undefined);
-
-const RELEASE = "f4a63fd9";
-describe.skipIf(!hasRelease(RELEASE))(`with the release ${RELEASE} (${NEEDS_HISTORY})`, () => {
-  let directory: string | undefined;
-  const load = <T>(file: string): Promise<T> => import(join((directory ??= unpackRelease(RELEASE)), file));
-
-  testRetryControl(async () => (await load<{ TestStore: typeof TestStore }>("testing/test-store.ts")).TestStore.start());
-
-  test("its route runs jobs that either release has declared, and no check", async () => {
-    const { store, handler, define, sync, enqueue, state } = await setUp();
-    const sdk = await load<typeof current>("client/all.ts");
-    store.serve(url, define(sdk, z.string()).fetch);
-    await enqueue(5_000);
-    store.serve(url, define(sdk).fetch);
-    expect(await sync()).toBeUndefined();
-    await store.advance(MINUTE);
-    expect([await state(), handler.mock.calls.length]).toMatchObject([EMPTY, 1]);
-    await sync(define(sdk));
-    await enqueue(MINUTE);
-    expect([await state(), handler.mock.calls.length]).toMatchObject([EMPTY, 2]);
-  });
-
-  test("its store learns the outcome of a long run from the status, and sync warns", async () => {
-    const earlier = await load<{ TestStore: typeof TestStore }>("testing/test-store.ts");
-    const { store, handler, problem, enqueue, attempts } = await setUp(earlier.TestStore.start());
-    expect(problem).toContain("upgrade");
-    handler.mockImplementationOnce(() => store.time.sleep(20_000).then(() => Promise.reject(new Error("late"))));
-    await enqueue(MINUTE);
-    expect(await attempts()).toMatchObject([{ outcome: "delivered" }, { outcome: "retry", status: 500, response: "Error: late" }]);
-  });
-});

@@ -1,0 +1,109 @@
+/** Jobs run when the app and the store are of different releases. */
+import { join } from "node:path";
+import { describe, expect, test, vi } from "vitest";
+import * as z from "zod";
+import * as current from "../../client/all.ts";
+import { TestStore } from "../../testing/test-store.ts";
+import { EMPTY, MINUTE, secret, setUp, testRetryControl, url } from "../helpers/job-lab.ts";
+import { NEEDS_HISTORY, NEWEST_RELEASE, hasRelease, unpackRelease } from "../helpers/release.ts";
+
+/** The only release that has jobs, but no reports in the responses of its route. */
+const WITHOUT_REPORTS = "f4a63fd9";
+
+const loadSdk = (release: string): Promise<typeof current> => import(join(unpackRelease(release), "client/all.ts"));
+
+async function startStoreOf(release: string): Promise<TestStore> {
+  const earlier: { TestStore: typeof TestStore } = await import(join(unpackRelease(release), "testing/test-store.ts"));
+  return earlier.TestStore.start();
+}
+
+describe.skipIf(!hasRelease(WITHOUT_REPORTS))(`with the release ${WITHOUT_REPORTS} (${NEEDS_HISTORY})`, () => {
+  testRetryControl(() => startStoreOf(WITHOUT_REPORTS));
+
+  test("its route runs jobs that either release has declared, and no check", async () => {
+    const { store, handler, define, sync, enqueue, state } = await setUp();
+    const sdk = await loadSdk(WITHOUT_REPORTS);
+    store.serve(url, define(sdk, z.string()).fetch);
+    await enqueue(5_000);
+    store.serve(url, define(sdk).fetch);
+    expect(await sync()).toBeUndefined();
+    await store.advance(MINUTE);
+    expect([await state(), handler.mock.calls.length]).toMatchObject([EMPTY, 1]);
+    await sync(define(sdk));
+    await enqueue(MINUTE);
+    expect([await state(), handler.mock.calls.length]).toMatchObject([EMPTY, 2]);
+  });
+
+  test("its store learns the outcome of a long run from the status, and sync warns", async () => {
+    const { store, handler, problem, enqueue, attempts } = await setUp(startStoreOf(WITHOUT_REPORTS));
+    expect(problem).toContain("upgrade");
+    handler.mockImplementationOnce(() => store.time.sleep(20_000).then(() => Promise.reject(new Error("late"))));
+    await enqueue(MINUTE);
+    expect(await attempts()).toMatchObject([{ outcome: "delivered" }, { outcome: "retry", status: 500, response: "Error: late" }]);
+  });
+});
+
+describe.skipIf(!hasRelease(NEWEST_RELEASE))(`with the release ${NEWEST_RELEASE} (${NEEDS_HISTORY})`, () => {
+  testRetryControl(() => startStoreOf(NEWEST_RELEASE));
+
+  test("its app runs jobs with the store of this build", async () => {
+    await using store = await TestStore.start();
+    await expectJobsRun(await loadSdk(NEWEST_RELEASE), store);
+  });
+
+  test("its store runs the jobs of an app of this build", async () => {
+    await using store = await startStoreOf(NEWEST_RELEASE);
+    await expectJobsRun(current, store);
+  });
+});
+
+/** Declares and runs a job with input and a cron job. The client and the route both come from `sdk`. */
+async function expectJobsRun(sdk: typeof current, store: TestStore): Promise<void> {
+  const { time } = store;
+  const { q: own, network } = store.client();
+  const q = sdk.connectAll({
+    url: "http://store.test",
+    fetch: network.fetch,
+    platform: {
+      monotonicMs: () => time.now,
+      wallMs: () => own.host.clockMs(),
+      sleep: (ms, signal) => time.sleep(ms, signal),
+      randomBytes: (count) => crypto.getRandomValues(new Uint8Array(count)),
+    },
+  });
+  const runs: { order: string; deliveries: number }[] = [];
+  const scheduled: number[] = [];
+  const onError = vi.fn<() => void>();
+  const jobs = sdk.defineJobs(
+    {
+      ship: sdk.job({ input: z.object({ order: z.string() }) }, async ({ input: { order }, message: { deliveries }, txn }) => {
+        runs.push({ order, deliveries });
+        if (order === "slow") await time.sleep(20_000);
+        if (order === "failing" && deliveries === 1) throw new Error("the first attempt fails");
+        await txn().put(`orders/${order}`, "shipped").commit();
+      }),
+      report: sdk.job({ cron: "*/5 * * * *" }, ({ scheduledAt }) => void scheduled.push(scheduledAt)),
+    },
+    { client: q, secret, onError },
+  );
+  store.serve(url, jobs.fetch);
+  const firstRunAt = (Math.floor(own.host.clockMs() / (5 * MINUTE)) + 1) * 5 * MINUTE;
+  expect((await store.run(jobs.sync({ url, log: () => {} }))).problem).toBeUndefined();
+
+  await store.run(jobs.ship.enqueue({ order: "failing" }));
+  await store.run(jobs.ship.enqueueAll([{ order: "quick" }, { order: "slow" }]));
+  await store.run(q.txn().enqueue(jobs.ship, { order: "transactional" }).commit());
+  await store.advance(firstRunAt + 6 * MINUTE - own.host.clockMs());
+
+  expect(runs.toSorted((a, b) => a.order.localeCompare(b.order))).toEqual([
+    { order: "failing", deliveries: 1 },
+    { order: "failing", deliveries: 2 },
+    { order: "quick", deliveries: 1 },
+    { order: "slow", deliveries: 1 },
+    { order: "transactional", deliveries: 1 },
+  ]);
+  expect(Object.keys(store.keys("orders/"))).toEqual(["orders/failing", "orders/quick", "orders/slow", "orders/transactional"]);
+  expect(scheduled).toEqual([firstRunAt, firstRunAt + 5 * MINUTE]);
+  expect(onError).toHaveBeenCalledOnce();
+  for (const { queue } of [jobs.ship, jobs.report]) expect(await store.run(q.queue(queue).state()), queue).toMatchObject(EMPTY);
+}
