@@ -6,7 +6,6 @@
 import { writeFileSync } from "node:fs";
 import { cpus, totalmem } from "node:os";
 import { scriptArguments } from "../scripts/script-arguments.ts";
-import { chromiumProgram } from "../test/helpers/chromium.ts";
 import { etcdVersion } from "../test/helpers/start-etcd.ts";
 import { builtCommand, contenders } from "./contender.ts";
 import { UNARY_WORKLOADS } from "./load/requests.ts";
@@ -19,30 +18,15 @@ import { table, type NamedRow, type Progress, type Row, type Run } from "./row.t
 import { bystander, bystanderAtExtremes } from "./workloads/bystander.ts";
 import { memoryAndRestart } from "./workloads/memory-and-restart.ts";
 import { clusterThroughput, failover } from "./workloads/cluster.ts";
-import { edge } from "./workloads/edge.ts";
 import { production } from "./workloads/production.ts";
-import { idleSubscriptions } from "./workloads/idle-subscriptions.ts";
 import { jobs } from "./workloads/jobs.ts";
 import { lockedUpdate } from "./workloads/locked-update.ts";
-import { openPage } from "./workloads/open-page.ts";
-import { recipes } from "./workloads/recipes.ts";
-import { hosted } from "./workloads/hosted.ts";
 import { hostedRows } from "./workloads/hosted-rows.ts";
-import { recipeCpu } from "./workloads/recipe-cpu.ts";
-import { leases } from "./workloads/leases.ts";
-import { layers } from "./workloads/layers.ts";
 import { steadyState } from "./workloads/steady-state.ts";
-import { size } from "./workloads/size.ts";
-import { snapshotTransfer } from "./workloads/snapshot-transfer.ts";
-import { snapshotPause } from "./workloads/snapshot-pause.ts";
 import { LARGE_STORE, SMALL_STORE, restore } from "./workloads/restore.ts";
 import { oneConnection, throughput } from "./workloads/throughput.ts";
 import { grpcThroughput } from "./workloads/grpc.ts";
-import { coldStart, goClient } from "./workloads/go-client.ts";
-import { waiters } from "./workloads/waiters.ts";
-import { watchScale } from "./workloads/watch-scale.ts";
 import { workerdBinary } from "../runtime-worker/local/workerd.ts";
-import { worker } from "./workloads/worker.ts";
 import { JSON_FAN_OUTS, grpcFanOut, watchFanOut } from "./workloads/watch-fan-out.ts";
 
 const { values, positionals } = scriptArguments(import.meta.filename, {
@@ -91,39 +75,13 @@ const WORKLOADS: Readonly<Record<string, () => Promise<readonly Row[]>>> = {
   watch: () => watchFanOut(JSON_FAN_OUTS, runOptions),
   grpc: grpcCalls([1, 64]),
   "grpc-512": grpcCalls([512]),
-  "go-client": () => goClient(runOptions),
-  cold: () => coldStart(runOptions),
   "grpc-watch": () => watchFanOut([1, 64].map(grpcFanOut), runOptions),
   "grpc-watch-512": () => watchFanOut([grpcFanOut(512)], runOptions),
-  "watch-scale": () => watchScale(runOptions),
   memory: () => memoryAndRestart(runOptions),
   "steady-state": () => steadyState(builtCommand(), runOptions),
-  size: () => size(runOptions),
   restore: () => restore(SMALL_STORE, runOptions),
   "restore-large": () => restore(LARGE_STORE, runOptions),
-  layers: () => layers(runOptions),
-  recipes: () => recipes(runOptions),
-  "recipe-cpu": ifPresent(
-    () => process.platform === "linux",
-    "processor time is read from /proc, so it is skipped",
-    () => recipeCpu(runOptions),
-  ),
-  subscriptions: () => idleSubscriptions(runOptions),
-  edge: () => edge(runOptions),
-  waiters: () => waiters(runOptions),
-  leases: () => leases(runOptions),
   cluster: () => clusterThroughput(runOptions),
-  transfer: () => snapshotTransfer(runOptions),
-  worker: ifPresent(
-    () => workerdBinary() !== undefined,
-    "workerd is not available for this machine, so the Worker is skipped",
-    () => worker(runOptions),
-  ),
-  hosted: ifPresent(
-    () => workerdBinary() !== undefined,
-    "workerd is not available for this machine, so the hosted store is skipped",
-    () => hosted(runOptions),
-  ),
   "hosted-rows": ifPresent(
     () => workerdBinary() !== undefined,
     "workerd is not available for this machine, so written rows are skipped",
@@ -132,12 +90,6 @@ const WORKLOADS: Readonly<Record<string, () => Promise<readonly Row[]>>> = {
   failover: () => failover(runOptions),
   bystander: () => bystander(runOptions),
   extremes: () => bystanderAtExtremes(runOptions),
-  snapshot: () => snapshotPause(runOptions),
-  console: ifPresent(
-    () => chromiumProgram !== undefined,
-    "chromium is not installed, so the console is skipped",
-    () => openPage(runOptions),
-  ),
 };
 
 /** It takes longer than all others together. */

@@ -11,8 +11,3 @@ export function metric(text: string, name: string): number {
   if (value === undefined) throw new Error(`/metrics has no ${name}`);
   return Number(value);
 }
-
-/** Processor time that a server has taken since its start. */
-export async function cpuSeconds({ url }: { readonly url: string }): Promise<number> {
-  return metric(await readMetrics(url), "process_cpu_seconds_total");
-}

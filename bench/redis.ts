@@ -8,6 +8,9 @@ import { type ServerProcess, startServer } from "../test/helpers/start-server.ts
 import { tempDir } from "../test/helpers/temp-dir.ts";
 import { untilTrue } from "../test/helpers/until-ready.ts";
 
+/** A Lua script that deletes a lock if the caller owns it. */
+export const REDIS_UNLOCK = "if redis.call('GET', KEYS[1]) == ARGV[1] then return redis.call('DEL', KEYS[1]) end";
+
 /** Version of the installed `redis-server`, or undefined if there is none. */
 export const redisVersion = (): string | undefined => /v=(\S+)/.exec(String(spawnSync("redis-server", ["--version"]).stdout))?.[1];
 
@@ -25,7 +28,7 @@ export async function startRedis(more: Readonly<Record<string, string>> = {}): P
 }
 
 /** One connection, for one command at a time. */
-export interface RedisConnection {
+interface RedisConnection {
   /** @returns the values of the reply, with nested lists flattened and without nulls @throws Error if Redis reports one */
   send(...command: readonly (string | number)[]): Promise<string[]>;
   close(): void;

@@ -10,7 +10,7 @@ import { HAS_V2 } from "../test/helpers/start-etcd.ts";
 import { tempDir } from "../test/helpers/temp-dir.ts";
 import type { Defer } from "./cleanup.ts";
 import { type Contender, contenders } from "./contender.ts";
-import { jsonSender } from "./load/json-sender.ts";
+import { type Send, jsonSender } from "./load/json-sender.ts";
 import {
   ETCD_PREFIXES,
   GRANTS,
@@ -19,7 +19,6 @@ import {
   quorateOperations,
   redisOperations,
 } from "./load/production-operations.ts";
-import type { Send } from "./load/recipe-operations.ts";
 import { base64 } from "./load/requests.ts";
 import { importPackage, packageProblem } from "./peers/packages.ts";
 import { redisProblem, startRedis } from "./redis.ts";

@@ -7,7 +7,6 @@
  * parsed.
  */
 import { connect, type Socket } from "node:net";
-import { type CycleName, cycleOf } from "./cycles.ts";
 import { latencies, type LoadResult } from "./load-result.ts";
 import { toBytes, type PlainRequest } from "./requests.ts";
 import { ResponseFramer } from "./response-framer.ts";
@@ -16,8 +15,6 @@ export interface LoadOrder {
   readonly port: number;
   readonly connections: number;
   readonly requests: readonly PlainRequest[];
-  /** Instead of `requests`: operations of several requests, which are counted and timed as one. */
-  readonly cycle?: CycleName;
   /** Duration of the load in seconds. */
   readonly seconds?: number;
   /** Instead of `seconds`: send each request once. */
@@ -36,30 +33,23 @@ export async function generate(order: LoadOrder): Promise<LoadResult> {
   let stopping = false;
   const started = performance.now();
 
-  const connection = async (_: unknown, number: number): Promise<void> => {
+  const connection = async (): Promise<void> => {
     const socket = await open(order.port);
     return new Promise((resolve, reject) => {
       let begun = 0;
-      let cycles = 0;
-      let rest: Buffer[] = [];
       const next = (): void => {
-        if (rest.length > 0) return void socket.write(rest.shift()!);
         if (stopping || (order.once === true && sent >= requests.length)) {
           resolve();
           socket.destroy();
           return;
         }
         begun = performance.now();
-        if (order.cycle === undefined) return void socket.write(requests[sent++ % requests.length]!);
-        rest = cycleOf(order.cycle, number, cycles++).map((request) => toBytes(request, `127.0.0.1:${order.port}`));
-        next();
+        socket.write(requests[sent++ % requests.length]!);
       };
       const framer = new ResponseFramer((status) => {
         if (status >= 400) errors++;
-        if (rest.length === 0) {
-          if (replies < SAMPLES_MAX) times[replies] = performance.now() - begun;
-          replies++;
-        }
+        if (replies < SAMPLES_MAX) times[replies] = performance.now() - begun;
+        replies++;
         next();
       });
       socket.on("data", (packet) => {

@@ -1,5 +1,7 @@
 /** Sends JSON requests with `fetch`. */
-import type { Send } from "./recipe-operations.ts";
+
+/** Sends a request. @returns its JSON @throws Error unless the status is 2xx */
+export type Send = <T = unknown>(method: string, path: string, body?: string | object) => Promise<T>;
 
 /** @param url precedes the path of each request */
 export function jsonSender(url: string, headers: Record<string, string> = {}): Send {

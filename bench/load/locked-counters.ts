@@ -1,9 +1,8 @@
 /** A counter that is read and written under a lock, in each store. Every write checks that the lock is still held. */
 import { type FullClient, connectAll } from "../../client/all.ts";
 import type { Defer } from "../cleanup.ts";
-import { connectRedis } from "../redis.ts";
+import { REDIS_UNLOCK, connectRedis } from "../redis.ts";
 import { jsonSender } from "./json-sender.ts";
-import { REDIS_UNLOCK } from "./recipe-operations.ts";
 import { base64 } from "./requests.ts";
 
 const LOCK = "invoices";

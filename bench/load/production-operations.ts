@@ -3,7 +3,13 @@ import { equal, ok } from "node:assert/strict";
 import type { Etcd3 } from "etcd3";
 import { type Client, Limiter, acquireLock } from "../../client/client.ts";
 import type { RedisClient } from "../peers/packages.ts";
-import { KEYS, REDIS_LIMIT, REDIS_UNLOCK, VALUE } from "./recipe-operations.ts";
+import { REDIS_UNLOCK } from "../redis.ts";
+
+/** How many different keys are written. */
+export const KEYS = 1_000;
+const VALUE = "v".repeat(100);
+/** Counts a request in a fixed window. */
+const REDIS_LIMIT = "local used = redis.call('INCR', KEYS[1]) if used == 1 then redis.call('EXPIRE', KEYS[1], 3600) end return used";
 
 /** `n` is different for every call. */
 type Operation = (n: number) => Promise<unknown>;

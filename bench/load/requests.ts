@@ -6,7 +6,7 @@
 
 /** Number of keys that a workload iterates over. */
 export const KEYS = 2_000;
-export const VALUE_BYTES = 256;
+const VALUE_BYTES = 256;
 
 /** Number of keys in a reply of the workload `list`. */
 export const LISTED_KEYS = 500;

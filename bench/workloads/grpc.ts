@@ -24,7 +24,7 @@ const JUDGED = 64;
 const SINGLE_SLICES = 6;
 const NO_WORSE: Target = { of: "ratio", atMost: 1 };
 
-export interface GrpcWorkload {
+interface GrpcWorkload {
   readonly title: string;
   readonly path: string;
   readonly message: Bytes;
@@ -50,7 +50,7 @@ const txn = {
   failure: [{ ...m.REQUEST_OP.defaults, requestRange: range }],
 };
 
-export const GRPC_WORKLOADS: readonly GrpcWorkload[] = [
+const GRPC_WORKLOADS: readonly GrpcWorkload[] = [
   { title: "gRPC put", path: "/etcdserverpb.KV/Put", message: protobufEncoder(m.PUT_REQUEST)(put), rate: 1.2 },
   { title: "gRPC range", path: "/etcdserverpb.KV/Range", message: protobufEncoder(m.RANGE_REQUEST)(range), rate: 1.5 },
   { title: "gRPC txn", path: "/etcdserverpb.KV/Txn", message: protobufEncoder(m.TXN_REQUEST)(txn) },
@@ -90,12 +90,7 @@ export async function grpcThroughput(concurrencies: readonly number[], { rounds,
 }
 
 /** Loads a server with h2load. @throws Error if the call fails */
-export async function load(
-  server: ServerProcess,
-  { path, message }: GrpcWorkload,
-  concurrency: number,
-  seconds: number,
-): Promise<LoadResult> {
+async function load(server: ServerProcess, { path, message }: GrpcWorkload, concurrency: number, seconds: number): Promise<LoadResult> {
   const client = new GrpcClient(server.url);
   const { status, text } = await client.unary(path, message);
   client.close();

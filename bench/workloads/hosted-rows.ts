@@ -7,7 +7,7 @@ import { type Client, Limiter, Queue, acquireLock, addToCounter, connect, text }
 import { startQuorateWorker } from "../../test/helpers/start-quorate-worker.ts";
 import { untilTrue } from "../../test/helpers/until-ready.ts";
 import type { Row } from "../row.ts";
-import type { HostedOptions } from "./hosted.ts";
+import type { ThroughputOptions } from "./throughput.ts";
 
 const LOAD = join(import.meta.dirname, "..", "load");
 /** Operations for each of `--seconds`. With the default, work that is deferred for hundreds of commits is done several times. */
@@ -61,7 +61,7 @@ const OPERATIONS: readonly Operation[] = [
   },
 ];
 
-export async function hostedRows({ seconds, progress }: HostedOptions): Promise<Row[]> {
+export async function hostedRows({ seconds, progress }: ThroughputOptions): Promise<Row[]> {
   const count = seconds * OPERATIONS_PER_SECOND;
   const rows: Row[] = [];
   for (const operation of OPERATIONS) {

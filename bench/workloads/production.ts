@@ -4,8 +4,7 @@
  */
 import { withCleanup } from "../cleanup.ts";
 import { median } from "../load/load-result.ts";
-import type { Operations } from "../load/production-operations.ts";
-import { KEYS } from "../load/recipe-operations.ts";
+import { KEYS, type Operations } from "../load/production-operations.ts";
 import { cpuMicroseconds } from "../process-cpu.ts";
 import { type Sample, compareInRounds } from "../rounds.ts";
 import type { Row } from "../row.ts";

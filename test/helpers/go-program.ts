@@ -24,7 +24,7 @@ const built = new Map<string, Promise<string>>();
 
 /**
  * Builds a package once.
- * @param source a package, such as `./load`
+ * @param source a package, such as `./mix`
  * @param folder of the module that declares its dependencies
  * @returns the path of the program
  * @throws Error that explains why it is unavailable, for example because Go is not installed
