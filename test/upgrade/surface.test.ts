@@ -1,19 +1,18 @@
 /**
- * Whatever a program, a script or a dashboard of the first release uses is still there: functions and methods, their arguments and types,
- * commands, flags, variables, routes and metrics.
+ * Programs written against the first or the newest release still compile, and the names of the first one are still there. names.test.ts
+ * compares the names of the newest one.
  */
 import { execFile } from "node:child_process";
-import { readFileSync, readdirSync, symlinkSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { cpSync, existsSync, readFileSync, readdirSync, symlinkSync, writeFileSync } from "node:fs";
+import { join, posix } from "node:path";
 import { promisify } from "node:util";
 import { beforeAll, describe, expect, test } from "vitest";
-import { FIRST_RELEASE, NEEDS_HISTORY, hasRelease, unpackRelease } from "../helpers/release.ts";
+import { FIRST_RELEASE, NEEDS_HISTORY, NEWEST_RELEASE, hasRelease, unpackRelease } from "../helpers/release.ts";
 import { PROJECT_ROOT } from "../helpers/start-quorate.ts";
 import { tempDir } from "../helpers/temp-dir.ts";
-import type { Surface } from "./surface.ts";
+import { findMissingNames, listNames } from "./names.ts";
 
 const run = promisify(execFile);
-const SURFACE = join(import.meta.dirname, "surface.ts");
 /** Those of a careful program. The declarations themselves are not checked. */
 const OPTIONS = {
   strict: true,
@@ -26,36 +25,28 @@ const OPTIONS = {
 };
 const TSC = join(PROJECT_ROOT, "node_modules", ".bin", "tsc");
 
-async function surfaceOf(directory: string): Promise<Surface> {
-  const { stdout } = await run(process.execPath, [SURFACE, directory], { maxBuffer: 2 ** 26 });
-  return JSON.parse(stdout.trim().split("\n").at(-1)!) as Surface;
-}
+const RELEASES = [FIRST_RELEASE, NEWEST_RELEASE];
 
-describe.skipIf(!hasRelease(FIRST_RELEASE))(`the first release (${NEEDS_HISTORY})`, () => {
-  let first: string;
-  beforeAll(() => {
-    first = unpackRelease(FIRST_RELEASE);
+describe.skipIf(!RELEASES.every(hasRelease))(`an earlier release (${NEEDS_HISTORY})`, () => {
+  let declarations: string;
+  beforeAll(async () => {
+    declarations = tempDir("declarations");
+    await declare(PROJECT_ROOT, declarations);
   });
 
-  test("has no function, command, setting, route or metric that this build lacks", async () => {
-    const [then, now] = await Promise.all([surfaceOf(first), surfaceOf(PROJECT_ROOT)]);
-    for (const [kind, names] of Object.entries(then)) {
-      expect(names.length, kind).toBeGreaterThan(30);
-      const present = new Set(now[kind as keyof Surface]);
-      expect(names.filter((name) => !present.has(name)), kind).toEqual([]); // prettier-ignore
-    }
+  test(`${FIRST_RELEASE} has no function, command, setting, route or metric that this build lacks`, async () => {
+    const [then, now] = await Promise.all([listNames(unpackRelease(FIRST_RELEASE)), listNames(PROJECT_ROOT)]);
+    for (const [kind, names] of Object.entries(then)) expect(names.length, kind).toBeGreaterThan(30);
+    expect(findMissingNames(then, now)).toEqual([]);
   });
 
-  test("has types that stay compatible with programs written against it", async () => {
-    const directory = tempDir("types");
-    await Promise.all([declare(first, join(directory, "then")), declare(PROJECT_ROOT, join(directory, "now"))]);
-    const { exports } = JSON.parse(readFileSync(join(first, "package.json"), "utf8")) as { exports: Record<string, unknown> };
-    const entries = Object.values(exports).flatMap((entry) => (typeof entry === "object" ? [(entry as { types: string }).types] : []));
+  test.each(RELEASES)("%s has types that stay compatible with programs written against it", async (release) => {
+    const [sources, directory] = [unpackRelease(release), tempDir("types")];
+    await declare(sources, join(directory, "then"));
+    cpSync(declarations, join(directory, "now"), { recursive: true });
+    const entries = entriesOf(sources);
     expect(entries.length).toBeGreaterThan(5);
-    writePrograms(
-      directory,
-      entries.map((entry) => entry.replace("./dist/", "").replace(".d.ts", "")),
-    );
+    writePrograms(directory, entries);
     symlinkSync(join(PROJECT_ROOT, "node_modules"), join(directory, "node_modules"));
     writeFileSync(join(directory, "package.json"), '{ "type": "module" }');
     writeFileSync(join(directory, "tsconfig.json"), JSON.stringify({ compilerOptions: OPTIONS, include: ["*.ts"] }));
@@ -64,10 +55,29 @@ describe.skipIf(!hasRelease(FIRST_RELEASE))(`the first release (${NEEDS_HISTORY}
   });
 });
 
-/** Writes the declarations of a build. Its private fields, which tell classes of different builds apart, are left out. */
+/** The sources of the entries of both packages, without their extension. The first release has only one package. */
+function entriesOf(sources: string): string[] {
+  return ["", "quorate-client"].flatMap((folder) => {
+    const manifest = join(sources, folder, "package.json");
+    if (!existsSync(manifest)) return [];
+    const { exports } = JSON.parse(readFileSync(manifest, "utf8")) as { exports: Record<string, string | Record<string, string>> };
+    return Object.values(exports).flatMap((entry) => {
+      const source = typeof entry === "object" ? entry["quorate-source"] : undefined;
+      // The client package repeats entries of the main one in its top folder.
+      const isOwn = source !== undefined && (folder === "" || posix.dirname(source) !== ".");
+      return isOwn ? [posix.join(folder, source).replace(/\.ts$/, "")] : [];
+    });
+  });
+}
+
+/** Writes the declarations of a build, without what is internal, and without private fields, which tell the classes of two builds apart. */
 async function declare(source: string, into: string): Promise<void> {
-  const options = ["--outDir", into, "--declaration", "--emitDeclarationOnly"];
-  await run(TSC, ["-p", join(source, "tsconfig.build.json"), ...options]);
+  const options = ["--outDir", into, "--declaration", "--emitDeclarationOnly", "--stripInternal"];
+  const project = join(tempDir("project"), "tsconfig.json");
+  const include = entriesOf(source).map((entry) => join(source, `${entry}.ts`));
+  const compilerOptions = { typeRoots: [join(PROJECT_ROOT, "node_modules", "@types")] };
+  writeFileSync(project, JSON.stringify({ extends: join(source, "tsconfig.build.json"), compilerOptions, include }));
+  await run(TSC, ["-p", project, ...options]);
   for (const name of readdirSync(into, { recursive: true, encoding: "utf8" })) {
     if (!name.endsWith(".d.ts")) continue;
     const path = join(into, name);
@@ -107,9 +117,20 @@ function namesIn(path: string): Map<string, Named> {
 const INPUT_ONLY = new Set(["TestNetwork"]);
 
 /**
- * Lets the first release use the public classes of this one, and keeps its own under other names. A program gets its objects from the package
+ * Checks that replace the comparison of a generic signature. TypeScript relates two unresolved conditional types only if their conditions
+ * are identical, so that any new option of a job would count as a change of `Jobs<Definitions>`. With type arguments, it compares the results.
+ */
+const INSTANTIATED: Readonly<Record<string, string>> = {
+  defineJobs: `(
+    definitions: { input: now.JobDefinition<{ id: string }>; cron: now.JobDefinition<void>; on: now.JobDefinition },
+    options?: then.JobsOptions,
+  ) => then.Jobs<{ input: then.JobDefinition<{ id: string }>; cron: then.JobDefinition<void>; on: then.JobDefinition }>`,
+};
+
+/**
+ * Lets the earlier release use the public classes of this one, and keeps its own under other names. A program gets its objects from the package
  * and gives them back to it, so functions of both releases take the same objects.
- * @returns a function for each class, which returns an object of this release as one of the first
+ * @returns a function for each class, which returns an object of this release as one of the earlier one
  */
 function shareClasses(then: ReadonlyMap<string, Named>, now: ReadonlyMap<string, Named>): Map<string, string> {
   const checks = [...then].flatMap(([name, { isType, path }]): [string, string][] => {
@@ -119,18 +140,18 @@ function shareClasses(then: ReadonlyMap<string, Named>, now: ReadonlyMap<string,
     const place = now.get(name)?.path;
     if (isType || found === null || place === undefined) return [];
     const parameters = found[3];
-    const own = text.replace(declared, (_, before: string) => `${before}First${name}${parameters ?? ""}`);
+    const own = text.replace(declared, (_, before: string) => `${before}Earlier${name}${parameters ?? ""}`);
     writeFileSync(path, `import { ${name} } from "${importOf(place)}";\nexport { ${name} };\n${own}`);
     if (INPUT_ONLY.has(name)) return [];
     const any =
       parameters === undefined ? "" : `<${Array.from(parameters.matchAll(/(?:<|, )\w+(?= extends| =|,|>)/g), () => "any").join(", ")}>`;
-    const [here, there] = [`import("${importOf(place)}").${name}${any}`, `import("${importOf(path)}").First${name}${any}`];
+    const [here, there] = [`import("${importOf(place)}").${name}${any}`, `import("${importOf(path)}").Earlier${name}${any}`];
     return [[name, `export const ${name} = (one: ${here}): ${there} => one;`]];
   });
   return new Map(checks);
 }
 
-/** Writes programs that use all names of the first release, with the values of this build where those of the first one are wanted. */
+/** Writes programs that use all names of the earlier release, with the values of this build where those of the release are wanted. */
 function writePrograms(directory: string, entries: readonly string[]): void {
   const of = (build: string, entry: string): Map<string, Named> => namesIn(join(directory, build, `${entry}.d.ts`));
   const all = (build: string): Map<string, Named> => new Map(entries.flatMap((entry) => [...of(build, entry)]));
@@ -144,7 +165,7 @@ function writePrograms(directory: string, entries: readonly string[]): void {
       `import * as now from "./now/${entry}.js";`,
       `import type * as then from "./then/${entry}.js";`,
       `export type { ${types.join(", ")} } from "./now/${entry}.js";`,
-      ...values.map((name) => `export const ${name}: typeof then.${name} = now.${name};`),
+      ...values.map((name) => `export const ${name}: ${INSTANTIATED[name] ?? `typeof then.${name}`} = now.${name};`),
     ];
     writeFileSync(join(directory, `${entry.replaceAll("/", "-")}.ts`), lines.join("\n"));
   }

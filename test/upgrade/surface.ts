@@ -1,9 +1,9 @@
 /**
  * Prints what programs can be written against in a build, except types: `node test/upgrade/surface.ts DIRECTORY`. Each kind of thing is a list
- * of texts, so that whatever a later build lacks can be named.
+ * of texts, so that whatever a later build lacks can be named. Internal methods are included, and end with `(internal)`.
  */
 import { existsSync, readFileSync } from "node:fs";
-import { join, resolve } from "node:path";
+import { join, posix, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import type { Command } from "commander";
 import type { RouteTable } from "../../core/api/http/route-table.ts";
@@ -21,6 +21,10 @@ export type Surface = Readonly<Record<"exports" | "commands" | "settings" | "rou
 const METHODS = ["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE"];
 /** Entries that only a browser can load. The types of all entries are compared elsewhere. */
 const IN_BROWSER = /browser/;
+/** The folder and name of the second package, which the first release lacks. */
+const CLIENT_PACKAGE = "quorate-client";
+/** A documentation comment that marks a method or an accessor as internal, and its name. */
+const INTERNAL_MEMBER = /@internal\b(?:(?!\*\/).)*\*\/\s*(?:(?:async|get|set)\s+)?(\w+)\s*\(/gs;
 /** Where the released builds have the internal modules that are loaded here. */
 const RELEASED_PATHS: Readonly<Record<string, string>> = {
   "core/api/http/route-table.ts": "core/api/route-table.ts",
@@ -38,19 +42,23 @@ export async function surfaceOf(directory: string): Promise<Surface> {
   const { CATALOGUE } = await load<typeof catalogueModule>("runtime-node/cli/catalogue.ts");
   const commands = await Promise.all(Object.values(CATALOGUE).map(async (entry) => namesIn((await entry.load()).command(), [])));
   return {
-    exports: await exportsOf(directory, load),
+    exports: [...(await exportsOf(directory, "", load)), ...(await exportsOf(directory, CLIENT_PACKAGE, load))],
     commands: commands.flat(),
     settings: settings.SETTING_NAMES.flatMap((name) => [`--${name}`, settings.variableOf(name)]),
     ...(await servedBy(load)),
   };
 }
 
-/** The values of all entries of the package. */
-async function exportsOf(directory: string, load: <T>(path: string) => Promise<T>): Promise<string[]> {
-  const { exports } = JSON.parse(readFileSync(join(directory, "package.json"), "utf8")) as { exports: Record<string, unknown> };
-  const entries = Object.entries(exports).filter(([name, entry]) => typeof entry === "object" && !IN_BROWSER.test(name));
-  const found = entries.map(async ([name, entry]) => {
-    const values = await load<Record<string, unknown>>((entry as Record<string, string>)["quorate-source"]!);
+/** The values of all entries of the package in a folder. Of an entry that cannot be loaded here, only the name. */
+async function exportsOf(directory: string, folder: string, load: <T>(path: string) => Promise<T>): Promise<string[]> {
+  const manifest = join(directory, folder, "package.json");
+  if (!existsSync(manifest)) return [];
+  const { exports } = JSON.parse(readFileSync(manifest, "utf8")) as { exports: Record<string, string | Record<string, string>> };
+  const found = Object.entries(exports).map(async ([path, entry]) => {
+    const name = folder === "" ? path : posix.join(folder, path);
+    const source = typeof entry === "object" ? entry["quorate-source"] : undefined;
+    if (source === undefined || IN_BROWSER.test(name)) return [name];
+    const values = await load<Record<string, unknown>>(join(folder, source));
     return Object.entries(values).flatMap(([value, is]) => [
       `${name} ${value}`,
       ...membersOf(is).map((member) => `${name} ${value}.${member}`),
@@ -59,11 +67,14 @@ async function exportsOf(directory: string, load: <T>(path: string) => Promise<T
   return (await Promise.all(found)).flat();
 }
 
-/** The methods of a class. */
+/** The methods of a class. Node keeps the comments when it strips types, so the text of the class shows which are internal. */
 function membersOf(value: unknown): string[] {
   const prototype = typeof value === "function" ? (value.prototype as object | undefined) : undefined;
   if (prototype === undefined) return [];
-  return Object.getOwnPropertyNames(prototype).filter((name) => name !== "constructor");
+  const internal = new Set(Array.from(String(value).matchAll(INTERNAL_MEMBER), (match) => match[1]));
+  return Object.getOwnPropertyNames(prototype)
+    .filter((name) => name !== "constructor")
+    .map((name) => (internal.has(name) ? `${name} (internal)` : name));
 }
 
 /** A command with its arguments and flags, and those of its parts. */
