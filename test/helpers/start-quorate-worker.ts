@@ -46,10 +46,13 @@ interface WorkerdOptions {
   readonly objects?: Readonly<Record<string, string>>;
   /** Modules to replace in the bundle. */
   readonly alias?: Readonly<Record<string, string>>;
+  /** Whether the Worker can send requests to 127.0.0.1, and only there. By default, workerd refuses that address. */
+  readonly callsLoopback?: boolean;
 }
 
 /** Bundles the Worker and writes the configuration. @returns the arguments for workerd */
-async function prepareWorkerd({ directory, port, vars, entry, alias, objects = OBJECTS }: WorkerdOptions): Promise<string[]> {
+async function prepareWorkerd(options: WorkerdOptions): Promise<string[]> {
+  const { directory, port, vars, entry, alias, objects = OBJECTS, callsLoopback = false } = options;
   mkdirSync(join(directory, "objects"), { recursive: true });
   await bundleWorker(entry ?? WORKER, join(directory, "worker.js"), alias);
   const { date, flags } = compatibility();
@@ -67,6 +70,7 @@ const config :Workerd.Config = (
   services = [
     (name = "main", worker = .worker),
     (name = "disk", disk = (path = ${text(join(directory, "objects"))}, writable = true)),
+    ${callsLoopback ? '(name = "internet", network = (allow = ["127.0.0.1/32"])),' : ""}
   ],
   sockets = [(name = "http", address = "127.0.0.1:${port}", http = (), service = "main")],
 );
