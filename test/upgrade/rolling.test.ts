@@ -1,17 +1,19 @@
 /**
- * Members of the first release are replaced by this build one at a time while clients write, go back, and are upgraded for good. Nothing
- * acknowledged is lost, and all members have the same state after every step. Afterwards, the first release is refused by name.
+ * Members of the first and of the newest release are replaced by this build one at a time while clients write, go back, and are upgraded
+ * again. Nothing acknowledged is lost, and all members have the same state after every step. Once the upgrade is complete, the first release
+ * is refused by name.
  */
 import { Agent } from "node:http";
 import { join } from "node:path";
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test } from "vitest";
 import { ask, base64, callV3, callV3Until, changeMembers } from "../cluster/http.ts";
 import { WAIT_TIMEOUT_MS } from "../helpers/wait-timeout.ts";
-import { FIRST_RELEASE, NEEDS_HISTORY, hasRelease, unpackRelease } from "../helpers/release.ts";
+import { FIRST_RELEASE, NEEDS_HISTORY, NEWEST_RELEASE, hasRelease, unpackRelease } from "../helpers/release.ts";
 import { Cluster } from "../helpers/start-cluster.ts";
 import { runCommand } from "../helpers/run-command.ts";
 import { QUORATE_SCRIPT } from "../helpers/start-quorate.ts";
 import { untilTrue } from "../helpers/until-ready.ts";
+import { InvoiceApp } from "./rolling-app.ts";
 
 const agent = new Agent({ keepAlive: true });
 const NAMES = ["m1", "m2", "m3"];
@@ -24,10 +26,18 @@ const TEST_MS_MAX = 10 * WAIT_TIMEOUT_MS;
 const COMPLETE = "the upgrade is complete";
 const TOO_OLD = /newer release|too old for this cluster/;
 
-type Build = "first" | "this";
+type Build = "earlier" | "this";
+
+/** Clients that work while members are replaced. */
+interface Workload {
+  start(): void;
+  /** Resolves when they have made further progress. */
+  more(): Promise<void>;
+  pause(): Promise<void>;
+}
 
 /** Clients that write different kinds of data through any member, and know what was acknowledged. */
-class Load {
+class Load implements Workload {
   readonly #urls: () => readonly string[];
   readonly #acknowledged = new Map<string, string>();
   #isPaused = false;
@@ -102,6 +112,20 @@ async function expectSameState(cluster: Cluster): Promise<void> {
   expect(new Set(hashes).size, `the hashes ${hashes.join()}`).toBe(1);
 }
 
+/** Restarts one member at a time under load. @param install selects the build with which a stopped member starts */
+async function replaceMembers(cluster: Cluster, loads: readonly Workload[], install: (name: string) => void): Promise<void> {
+  for (const name of NAMES) {
+    for (const load of loads) load.start();
+    await cluster.member(name).process.kill("SIGTERM");
+    await Promise.all(loads.map((load) => load.more())); // the other members continue
+    install(name);
+    await cluster.restart(name);
+    await Promise.all(loads.map((load) => load.more()));
+    await Promise.all(loads.map((load) => load.pause()));
+    await expectSameState(cluster);
+  }
+}
+
 /** The metric and `quorate doctor` agree that the hold ends in about 72 hours. */
 async function expectHoldReported(url: string): Promise<void> {
   const readEndMs = async (): Promise<number> => {
@@ -130,22 +154,11 @@ describe.skipIf(!hasRelease(FIRST_RELEASE))(`a cluster of the first release (${N
         env: (name): Record<string, string> => (isFirst(name) ? {} : { QUORATE_UPGRADE_HOLD: hold }),
       });
       const load = new Load(() => cluster.urls);
-      const replaceAll = async (build: Build): Promise<void> => {
-        for (const name of NAMES) {
-          load.start();
-          await cluster.member(name).process.kill("SIGTERM");
-          await load.more(); // the other members continue
-          builds.set(name, build);
-          await cluster.restart(name);
-          await load.more();
-          await load.pause();
-          await expectSameState(cluster);
-        }
-      };
+      const replaceAll = (build: Build): Promise<void> => replaceMembers(cluster, [load], (name) => builds.set(name, build));
       try {
         await replaceAll("this");
         await expectHoldReported(cluster.urls[0]!);
-        await replaceAll("first");
+        await replaceAll("earlier");
         hold = "0s";
         await replaceAll("this");
         load.start();
@@ -157,7 +170,7 @@ describe.skipIf(!hasRelease(FIRST_RELEASE))(`a cluster of the first release (${N
 
         // From now on, the first release cannot follow. It stops with the reason, and this build continues with the same data.
         await cluster.member("m3").process.kill("SIGTERM");
-        builds.set("m3", "first");
+        builds.set("m3", "earlier");
         await cluster.restart("m3", [], false);
         expect((await cluster.member("m3").process.exited).code).not.toBe(0);
         expect(cluster.member("m3").process.output()).toMatch(TOO_OLD);
@@ -179,6 +192,33 @@ describe.skipIf(!hasRelease(FIRST_RELEASE))(`a cluster of the first release (${N
         await load.pause();
         await cluster.stop();
       }
+    },
+    TEST_MS_MAX,
+  );
+});
+
+describe.skipIf(!hasRelease(NEWEST_RELEASE))(`a cluster of the release ${NEWEST_RELEASE} (${NEEDS_HISTORY})`, () => {
+  test(
+    "is upgraded, rolled back and upgraded again while jobs and locks are in use",
+    async () => {
+      const sources = unpackRelease(NEWEST_RELEASE);
+      const builds = new Map<string, Build>();
+      const cluster = await Cluster.start({
+        size: 3,
+        flags: [...FLAGS, "--push-hosts", "127.0.0.1"],
+        script: (name) => (builds.get(name) === "this" ? QUORATE_SCRIPT : join(sources, "runtime-node", "quorate.js")),
+      });
+      onTestFinished(() => cluster.stop());
+      const load = new Load(() => cluster.urls);
+      onTestFinished(() => load.pause());
+      await using app = await InvoiceApp.start(cluster.urls, await import(join(sources, "client", "all.ts")));
+
+      for (const build of ["this", "earlier", "this"] as const)
+        await replaceMembers(cluster, [load, app], (name) => builds.set(name, build));
+
+      await app.expectNothingLostOrRepeated();
+      expect(await load.missingAt(cluster.urls[0]!)).toEqual([]);
+      await expectSameState(cluster);
     },
     TEST_MS_MAX,
   );
