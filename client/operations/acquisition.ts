@@ -12,12 +12,12 @@ import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import { milliseconds } from "../../core/recipes/durations.ts";
 import type { Hold, WaitQueueEntry } from "../../core/recipes/session/hold.ts";
 import { keysUnder, readOf } from "../../core/recipes/requests.ts";
-import { isUnknown } from "../../core/recipes/retry.ts";
 import { within } from "../../core/recipes/scope.ts";
 import { Session, checkLease, leaseFor } from "../../core/recipes/session/session.ts";
 import type { LeaveOptions, Ticket, AcquireOptions, WaitOptions } from "../../core/recipes/locks/acquisition.ts";
 import type { LeaseId } from "../../core/store/command.ts";
 import type { Call, OperationStore } from "../wire.ts";
+import { mustLeave } from "./must-leave.ts";
 import { type Query, callOf, withWaitTimeout, pathWith } from "./operation.ts";
 import { type Waited, poll, waitedIn } from "./polls.ts";
 import { requestId } from "./request-id.ts";
@@ -57,8 +57,6 @@ type AcquireResponse = Waited & (HoldMessage | Ticket);
 const LATE_MS = 400;
 /** Per second of TTL: the health-check interval. The member renews a waiter's lease, so failover must happen before that expires. */
 const CHECK_MS = 200;
-/** Reasons with which a request fails before it joins the wait queue. */
-const REFUSALS = ["badField", "permissionDenied", "noSpace", "unreachable"] as const;
 
 /**
  * Waits for a resource, and leaves the wait queue on timeout.
@@ -122,16 +120,11 @@ async function waitFor<Held extends Hold>(
       await leave();
       throw errHeld(resource.what);
     } catch (error) {
-      // If the caller chose the ID, a retry finds the entry.
-      const isFound = isReason(error, "held") || (session === undefined && id !== undefined);
-      // A refused or aborted call must not release what an earlier call of the same session has acquired.
-      const isEarlier =
-        session && (isReason(error, "conflict") || session.listClaims(resource.prefix).some((key) => key !== resource.prefix));
       // At the timeout, a duplicate of the request may have removed the entry first.
       const isLate = !staysQueued && !over.aborted && isReason(error, "sessionLost") && host.monotonicMs() >= deadline;
-      // Nor what another process holds with that session: a refused first request has added nothing to remove.
-      const isRefused = session && requests <= 1 && !isUnknown(error) && REFUSALS.some((reason) => isReason(error, reason));
-      if (!isFound && !isEarlier && !isRefused) await cleanUp(context, leave(session?.mayBeShared));
+      const isHeldBySession = session?.listClaims(resource.prefix).some((key) => key !== resource.prefix) ?? false;
+      if (mustLeave({ error, lease: session ? "session" : id === undefined ? "generated" : "id", requests, isHeldBySession }))
+        await cleanUp(context, leave(session?.mayBeShared));
       if (isLate) throw errHeld(resource.what);
       throw error;
     }
