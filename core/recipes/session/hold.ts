@@ -4,6 +4,17 @@
  *
  * `fence` increases from holder to holder of a name. Inside the store, `guard` makes writes of former holders fail. An external resource
  * can do the same by rejecting every fence lower than the highest it has seen.
+ *
+ * | State           | `#entered` | `#committing` | `#mayBeCommitted`                                    |
+ * | --------------- | ---------- | ------------- | ---------------------------------------------------- |
+ * | held            | 1 or more  | undefined     | false                                                |
+ * | committing      | unchanged  | pending       | unchanged                                            |
+ * | released        | 0          | undefined     | true if a transaction has released it, or may have   |
+ * | lost            | unchanged  | undefined     | unchanged; only `#lost` and the session show a loss  |
+ * | unknown outcome | 1          | undefined     | true                                                 |
+ *
+ * A commit that is refused returns to the state before it. One that succeeds counts as one `release`, and deletes the key only if it is the
+ * last. A hold that is lost or of unknown outcome still needs its `release`, which after an unknown outcome does not report a missing key.
  */
 import type { Bytes } from "../../bytes/bytes.ts";
 import { errSessionLost, isQuorateError, isReason } from "../../errors.ts";
