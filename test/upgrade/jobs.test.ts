@@ -51,11 +51,35 @@ describe.skipIf(!hasRelease(NEWEST_RELEASE))(`with the release ${NEWEST_RELEASE}
     await expectJobsRun(await loadSdk(NEWEST_RELEASE), store);
   });
 
+  test("its app runs jobs without input behind a check for cross-site forms", async () => {
+    await expectNoForms(await loadSdk(NEWEST_RELEASE));
+  });
+
   test("its store runs the jobs of an app of this build", async () => {
     await using store = await startStoreOf(NEWEST_RELEASE);
     await expectJobsRun(current, store);
   });
 });
+
+test("an app of this build runs jobs without input behind a check for cross-site forms", () => expectNoForms(current));
+
+/** Like SvelteKit and Astro, the app refuses a POST with a type that a form can send, or with none. */
+async function expectNoForms(sdk: typeof current): Promise<void> {
+  await using store = await TestStore.start();
+  const ran = new Set<string>();
+  const jobs = sdk.defineJobs(
+    { refresh: sdk.job({}, () => void ran.add("refresh")), tick: sdk.job({ every: "1m" }, () => void ran.add("tick")) },
+    { client: store.client().q, secret },
+  );
+  const form = /^(?:$|text\/plain|multipart\/form-data|application\/x-www-form-urlencoded)/;
+  store.serve(url, (request) =>
+    form.test(request.headers.get("content-type") ?? "") ? new Response(null, { status: 403 }) : jobs.fetch(request),
+  );
+  expect((await store.run(jobs.sync({ url, log: () => {} }))).problem).toBeUndefined();
+  await store.run(jobs.refresh.enqueue());
+  await store.advance(2 * MINUTE);
+  expect(ran).toEqual(new Set(["refresh", "tick"]));
+}
 
 /** Declares and runs a job with input and a cron job. The client and the route both come from `sdk`. */
 async function expectJobsRun(sdk: typeof current, store: TestStore): Promise<void> {

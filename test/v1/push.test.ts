@@ -468,7 +468,7 @@ describe("delivery", () => {
   });
 
   test.each([
-    [undefined, "text/plain; charset=utf-8"],
+    [undefined, "application/octet-stream"],
     ["text/csv", "text/csv"],
   ])("of text with the contentType %s has the type %s", async (contentType, expected) => {
     await declare({ contentType });

@@ -170,14 +170,15 @@ function urlOf({ url, scheme = "http", address, port }: Instance, path: string |
 
 const STRICT_UTF8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
+/**
+ * Never `text/plain`, and never none: a form can send those, so the CSRF checks of frameworks such as SvelteKit refuse them. An empty body
+ * is not declared as JSON, because body parsers refuse that.
+ */
 function contentTypeOf(body: Bytes): string {
-  let type = "application/octet-stream";
   try {
-    const text = /[\x80-\xff]/.test(body) ? STRICT_UTF8.decode(toUint8Array(body)) : body;
-    type = "text/plain; charset=utf-8";
-    JSON.parse(text);
+    JSON.parse(/[\x80-\xff]/.test(body) ? STRICT_UTF8.decode(toUint8Array(body)) : body);
     return "application/json";
   } catch {
-    return type;
+    return "application/octet-stream";
   }
 }
