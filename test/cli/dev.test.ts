@@ -61,12 +61,17 @@ test("runs an app, syncs a job that is added meanwhile, and ends everything at C
   const git = (...args: string[]): string => execFileSync("git", args, { cwd: folder, encoding: "utf8" });
   git("init", "-q");
   writeFileSync(join(folder, "app.mjs"), APP);
-  writeJobs(folder, `broken: job({}, () => { throw new Error("no mail server"); })`);
+  writeJobs(folder, `broken: job({}, () => { throw new Error("no mail server", { cause: "port closed" }); })`);
   // Like npx, the shell does not pass signals on.
   const dev = startDev(folder, port, "--", "sh", "-c", '"$0" app.mjs; true', process.execPath);
   await dev.printed(/Jobs: /);
   await fetch(`http://127.0.0.1:${port}/broken`);
-  await dev.printed(/jobs.broken failed in \d+ ms \(attempt 1, will be retried\): .*no mail server/);
+  const failure = await dev.printed(/jobs.broken failed in \d+ ms \(attempt 1, will be retried\): .*\n.*\n.*\n/);
+  expect(failure.split("\n").slice(0, 3)).toEqual([
+    expect.stringMatching(/: Error: no mail server$/),
+    "[quorate]   Caused by: port closed",
+    `[quorate]   Console: ${await dev.printed(/(?<=Console: )\S+/)}`,
+  ]);
 
   writeJobs(folder, "added: job({}, () => {})");
   await fetch(`http://127.0.0.1:${port}/added`);
@@ -93,6 +98,33 @@ test("a job that is due at a restart waits until the app listens", async () => {
   await first.stop();
   const slow = startDev(folder, port, "--", "sh", "-c", 'sleep 1; "$0" app.mjs', process.execPath);
   expect(await slow.printed(/[^]*jobs.tick done/)).not.toContain("ECONNREFUSED");
+});
+
+test("after a restart, lists only the jobs that have changed", async () => {
+  const [folder, port] = [tempDir("dev"), await freePort()];
+  writeFileSync(join(folder, "app.mjs"), APP);
+  writeJobs(folder, "same: job({}, () => {}), edited: job({}, () => {})");
+  const first = startDev(folder, port, "--", process.execPath, "app.mjs");
+  await first.printed(/Jobs: /);
+  await first.stop();
+  writeJobs(folder, "same: job({}, () => {}), edited: job({ maxAttempts: 2 }, () => {})");
+  const output = await startDev(folder, port, "--", process.execPath, "app.mjs").printed(/[^]*Jobs: /);
+  expect(output.match(/[+~-] job .*/g)).toEqual(["~ job edited"]);
+});
+
+test("of two apps whose sets have the same name, syncs only one, also after a restart", async () => {
+  const [folder, web, api] = [tempDir("dev"), await freePort(), await freePort()];
+  writeFileSync(join(folder, "app.mjs"), APP);
+  writeJobs(folder, "cleanup: job({}, () => {})");
+  const urls = [web, api].flatMap((port) => ["--url", `http://127.0.0.1:${port}/jobs`]);
+  const first = startDev(folder, web, ...urls, "--", "sh", "-c", `"$0" app.mjs & PORT=${api} "$0" app.mjs`, process.execPath);
+  const synced = new URL(await first.printed(/(?<=Jobs: )\S+/));
+  const refused = new URL(await first.printed(/\S+(?= is not synced.*its own name)/));
+  expect(new Set([synced.port, refused.port])).toEqual(new Set([`${web}`, `${api}`]));
+  expect((await first.stop()).output.match(/Jobs: /g)).toHaveLength(1);
+
+  const second = startDev(folder, Number(refused.port), ...urls, "--", process.execPath, "app.mjs");
+  expect(await second.printed(/is not synced|Jobs: /)).toBe("is not synced");
 });
 
 test("allows health checks of local instances", async () => {

@@ -5,12 +5,13 @@ import { parseEnv } from "node:util";
 import type { NamespaceStatus } from "../../../core/api/admin/namespace-admin.ts";
 import { isReason } from "../../../core/errors.ts";
 import { ROOT } from "../../../core/store/auth/auth-store.ts";
+import { readToken } from "../../../core/tokens/scoped-token.ts";
 import type { CleanupStack } from "../../cleanup-stack.ts";
 import { readSettings } from "../../config/config.ts";
 import { createLogger } from "../../observability/logger.ts";
 import { type RunningServer, type ServerOptions, startServer } from "../../server.ts";
 import { secureNamespace, signingSecret } from "../commands/auth/app-setup.ts";
-import { issueToken } from "../commands/auth/app.ts";
+import { isCurrent, issueToken } from "../commands/auth/app.ts";
 import { formatVariables } from "../commands/auth/env-file.ts";
 import { pathOf } from "../commands/cluster/namespace.ts";
 import { readClientSettings } from "../connection/client-settings.ts";
@@ -26,6 +27,8 @@ const PASSWORD_FILE = `${FOLDER}/root-password`;
 export const DEV_ENV_FILE = ".quorate/.env";
 /** The link to the console must still work after days without use. */
 const LOGIN_SECONDS = 30 * 86_400;
+/** The app's token is replaced long before it expires, so that it outlasts the session. */
+const TOKEN_KEPT_SECONDS = 180 * 86_400;
 
 /** A running store with its app. */
 export interface DevStore extends Pick<RunningServer, "failed"> {
@@ -103,9 +106,16 @@ async function createApp({ urls, failed }: RunningServer, password: string, clea
   if (!authEnabled) await secureNamespace(namespace);
   const variables = {
     QUORATE_URL: namespace.settings.endpoints[0]!,
-    QUORATE_TOKEN: await issueToken(namespace, { ttl: "365d" }),
+    QUORATE_TOKEN: await appToken(namespace),
     QUORATE_SIGNING_SECRET: await signingSecret(namespace, { renew: false }),
   };
   writeFileSync(DEV_ENV_FILE, formatVariables(variables), { mode: 0o600 });
   return { namespace, variables, failed, consoleUrl: `${variables.QUORATE_URL}/console#token=${encodeURIComponent(token)}` };
+}
+
+/** Keeps the token of the last session. A job runs with the token that has declared it, so a new one changes every job. */
+async function appToken(namespace: Cluster): Promise<string> {
+  const saved = parseEnv(readIfExists(DEV_ENV_FILE))["QUORATE_TOKEN"] ?? "";
+  const isKept = (await isCurrent(namespace, saved)) && Date.now() / 1_000 - readToken(saved).root.iat < TOKEN_KEPT_SECONDS;
+  return isKept ? saved : issueToken(namespace, { ttl: "365d" });
 }

@@ -1,6 +1,6 @@
 /** Starts the parts of `quorate dev`, and ends all of them when one ends. */
 import { once } from "node:events";
-import { listTargets } from "../../../client/operations/target.ts";
+import { type TargetState, listTargets } from "../../../client/operations/target.ts";
 import { CleanupStack } from "../../cleanup-stack.ts";
 import { inOneLine } from "../../visible-text.ts";
 import { prepareEnvFile, updateEnvFile } from "../commands/auth/env-file.ts";
@@ -26,7 +26,11 @@ export interface DevFlags {
   readonly reset?: true;
 }
 
-const log = (line: string): void => console.log(`[quorate] ${inOneLine(line)}`);
+/** Further lines, such as the cause of an error, are indented. */
+function log(text: string): void {
+  const lines = text.split(/\r?\n/).map((line, index) => `[quorate] ${index === 0 ? "" : "  "}${inOneLine(line)}`);
+  console.log(lines.join("\n"));
+}
 
 /**
  * Runs until the command ends or a signal arrives.
@@ -49,8 +53,8 @@ export async function runDev(command: readonly string[], { url, out = defaultVar
   const jobsAfter = new Promise<void>((resolve) => (startJobs = resolve));
   try {
     const { namespace, variables, consoleUrl, failed } = await startDevStore(reset === true, jobsAfter, cleanup);
-    const hasTargets = (await listTargets(namespace.client())).length > 0;
-    setTimeout(startJobs, hasTargets ? APP_START_MS : 0).unref();
+    const targets = await listTargets(namespace.client());
+    setTimeout(startJobs, targets.length > 0 ? APP_START_MS : 0).unref();
     if (out !== undefined) updateEnvFile(out, variables);
     if (signal.aborted) return 0;
     log(`Store: ${variables.QUORATE_URL}`);
@@ -64,12 +68,12 @@ export async function runDev(command: readonly string[], { url, out = defaultVar
         return killAfterGrace(job, GRACE_MS);
       });
     }
+    const owners = findOwners(targets, routes.flat());
+    const shared = { isGuessed: url === undefined, owners, secret: variables.QUORATE_SIGNING_SECRET, log, onListening: startJobs, signal };
     const tasks = Promise.all([
       failed.then(({ message }) => Promise.reject(new CommandError(`the store cannot continue: ${message}`))),
-      logRuns(namespace, log, signal),
-      ...routes.map((addresses) =>
-        keepSynced({ addresses, secret: variables.QUORATE_SIGNING_SECRET, log, onListening: startJobs, signal }),
-      ),
+      logRuns(namespace, consoleUrl, log, signal),
+      ...routes.map((addresses) => keepSynced({ ...shared, addresses })),
     ]);
     return await Promise.race([...endings, tasks.then(() => 0)]);
   } catch (error) {
@@ -79,4 +83,10 @@ export async function runDev(command: readonly string[], { url, out = defaultVar
     end.abort();
     await cleanup.close();
   }
+}
+
+/** A set stays with the address of the last session if that is still in use, so that its waiting jobs do not run in another app. */
+function findOwners(targets: readonly TargetState[], addresses: readonly URL[]): Map<string, string> {
+  const served = targets.filter(({ protocol, url }) => protocol === "jobs" && addresses.some(({ href }) => href === url));
+  return new Map(served.map(({ queue, url }) => [queue.split(".")[0]!, url!]));
 }

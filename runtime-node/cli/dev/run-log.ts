@@ -1,4 +1,4 @@
-/** Prints one line for each run of a job. It watches the store's records of attempts, because polling their list would miss some. */
+/** Prints each run of a job. It watches the store's records of attempts, because polling their list would miss some. */
 import { type AttemptRecord, attemptOut } from "../../../core/api/v1/jobs/push-log.ts";
 import type { Bytes } from "../../../core/bytes/bytes.ts";
 import { utf8Decode } from "../../../core/bytes/utf8.ts";
@@ -12,7 +12,7 @@ const RECIPE_KEYS = keysUnder("/quorate/" as Bytes);
 const attemptsSchema = attemptOut.array();
 
 /** Runs until the signal aborts. @param namespace needs an administrator, because the failures are secret */
-export async function logRuns(namespace: Cluster, log: (line: string) => void, signal: AbortSignal): Promise<void> {
+export async function logRuns(namespace: Cluster, consoleUrl: string, log: (line: string) => void, signal: AbortSignal): Promise<void> {
   while (!signal.aborted) {
     const { header } = await namespace.call<StatusReply>("maintenance/status", {}, { repeatable: true, signal });
     try {
@@ -23,7 +23,10 @@ export async function logRuns(namespace: Cluster, log: (line: string) => void, s
           if (queue === undefined) continue;
           for (const attempt of attemptsSchema.safeParse(objectIn(value)?.["attempts"]).data ?? []) {
             const error = written.find((kv) => kv.modRevision === modRevision && kv.key === messageErrorKey(queue, attempt.id));
-            log(formatRun(queue, attempt, error === undefined ? attempt.error : utf8Decode(error.value)));
+            const failure = error === undefined ? attempt.error : utf8Decode(error.value);
+            const hasFailed = attempt.outcome !== "delivered" || failure !== undefined;
+            // The link is repeated, because `node --watch` and other development servers clear the terminal.
+            log(formatRun(queue, attempt, failure) + (hasFailed ? `\nConsole: ${consoleUrl}` : ""));
           }
         }
       }
@@ -38,7 +41,9 @@ function queueOfAttempts(key: Bytes): string | undefined {
   return queue && (key.startsWith(successesPrefix(queue)) || key.startsWith(failuresPrefix(queue))) ? queue : undefined;
 }
 
-function formatRun(queue: string, { outcome, durationMs, deliveries }: AttemptRecord, error = "unknown error"): string {
-  if (outcome === "delivered") return `${queue} done in ${durationMs} ms`;
+function formatRun(queue: string, attempt: AttemptRecord, error = "unknown error"): string {
+  const { outcome, durationMs, deliveries, response } = attempt;
+  if (outcome === "delivered" && attempt.error === undefined) return `${queue} done in ${durationMs} ms`;
+  if (outcome === "delivered") return `${queue} failed in ${durationMs} ms (after its commit, so it is not retried): ${response ?? error}`;
   return `${queue} failed in ${durationMs} ms (attempt ${deliveries}, ${outcome === "dead" ? "now a dead letter" : "will be retried"}): ${error}`;
 }

@@ -113,7 +113,7 @@ export async function issueToken(namespace: Cluster, { ttl, overlap }: AppFlags)
 }
 
 /** Whether a token is valid, and no rotation is about to end it. */
-async function isCurrent(namespace: Cluster, token: string): Promise<boolean> {
+export async function isCurrent(namespace: Cluster, token: string): Promise<boolean> {
   return (await isValid(namespace, token)) && parseGeneration(readToken(token).root.jti) === (await currentGeneration(namespace));
 }
 
