@@ -8,6 +8,17 @@ export interface Extendable {
   pauseExtensions?(isAcknowledged: Promise<boolean>): Promise<unknown>;
 }
 
+/** Learns of the writes that acknowledge a message. See message-writes.ts. */
+export interface WriteObserver {
+  /** One for each transaction: whether it has writes, and was not sent. */
+  readonly uncommitted: (() => boolean)[];
+  /** @returns the promise to give to the handler */
+  watch<T extends { readonly succeeded?: boolean }>(write: Promise<T>): Promise<T>;
+}
+
+/** By message, while its handler runs. */
+export const writeObservers = new WeakMap<object, WriteObserver>();
+
 /**
  * Runs a write while the receipts of the messages cannot change.
  * @param write must read the receipts when it is called. The messages count as acknowledged unless it throws or has `succeeded: false`
@@ -21,11 +32,11 @@ export function acknowledgeWith<T extends { readonly revision: number; readonly 
   const isAcknowledged = new Promise<boolean>((resolve) => (settle = resolve));
   // All in one step, and each only once, so that writes cannot wait for each other in a cycle.
   const paused = [...new Set(guards)].flatMap((guard: Extendable | undefined) => guard?.pauseExtensions?.(isAcknowledged) ?? []);
-  if (paused.length === 0) return write();
-  const written = unlessAborted(Promise.all(paused), signal).then(write);
+  let written = paused.length === 0 ? write() : unlessAborted(Promise.all(paused), signal).then(write);
   written.then(
     ({ succeeded = true }) => settle(succeeded),
     () => settle(false), // the caller gets the error
   );
+  for (const guard of guards) written = writeObservers.get(guard!)?.watch(written) ?? written;
   return written;
 }

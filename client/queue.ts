@@ -6,6 +6,7 @@ import { type Duration, milliseconds } from "../core/recipes/durations.ts";
 import { utf8Encode } from "../core/bytes/utf8.ts";
 import { errBadField, errNoResponse, errUnsupported, isQuorateError } from "../core/errors.ts";
 import type { CallOptions, ReadOptions, RecipeContext } from "../core/recipes/client-port.ts";
+import { handleMessage } from "./message-writes.ts";
 import { deleteQueue } from "./operations/deletion.ts";
 import { operationStore, withWaitTimeout } from "./operations/operation.ts";
 import { type ConsumeOptions, checkHandler, consumeMessages } from "./operations/queue-consume.ts";
@@ -293,7 +294,7 @@ export class Queue<T, In = T> implements TxnQueue<In> {
     const { onError, ...rest } = options;
     const work = async (delivery: Delivery): Promise<void> => {
       const message = await this.#fitting(delivery);
-      if (message !== undefined) await handle(message);
+      if (message !== undefined) await this.#handle(message, handle, onError);
     };
     await consumeMessages(this.#context, this.#name, work, {
       ...rest,
@@ -316,7 +317,7 @@ export class Queue<T, In = T> implements TxnQueue<In> {
     const work = async (delivery: Delivery, signal: AbortSignal): Promise<void> => {
       const message = await this.#fitting(delivery, signal);
       if (message === undefined) undecodable++;
-      else await handle(message);
+      else await this.#handle(message, handle, onError);
     };
     const drained = await drainMessages(this.#context, this.#name, work, {
       ...rest,
@@ -325,6 +326,14 @@ export class Queue<T, In = T> implements TxnQueue<In> {
       onError: onError && ((error, { message }) => onError(error, message.id)),
     });
     return { ...drained, failed: drained.failed + undecodable };
+  }
+
+  /** Without `onError`, the only trace of an error is the message that it returns to the queue, so one that returns none is printed. */
+  #handle(message: QueueMessage<T>, handle: (message: QueueMessage<T>) => unknown, onError: unknown): Promise<unknown> {
+    const onFinalError = (error: unknown): void =>
+      // oxlint-disable-next-line no-console -- see above
+      console.error(`quorate: the handler of ${this.#name} failed after it had acknowledged its message:`, error);
+    return handleMessage(message, this.#name, () => handle(message), onError ? {} : { onFinalError });
   }
 
   /** A condition that must be met before messages are delivered. */

@@ -8,7 +8,7 @@ import { type QuorateError, errBadField, errReceiptExpired, errStaleHolder, errU
 import type { CallOptions, Host, RecipeContext } from "../core/recipes/client-port.ts";
 import type { Duration } from "../core/recipes/durations.ts";
 import { randomLease } from "../core/recipes/session/random-lease.ts";
-import { type Extendable, acknowledgeWith } from "./acknowledge-with.ts";
+import { type Extendable, acknowledgeWith, writeObservers } from "./acknowledge-with.ts";
 import { operationStore } from "./operations/operation.ts";
 import { appendOp, createdAt, deleteOp, isAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp } from "../core/recipes/requests.ts";
 import { bytes } from "./values.ts";
@@ -180,6 +180,7 @@ export class Txn extends TxnBranch {
   readonly #compare: Compare[] = [];
   readonly #guards: AppliedGuard[] = [];
   readonly #otherwise = new TxnBranch();
+  #isSent = false;
 
   /** @param host needed for typed keys, `ttl` and `enqueue` */
   constructor(store: ClientStore, host?: Host) {
@@ -228,6 +229,7 @@ export class Txn extends TxnBranch {
    * `commit` fails with `receiptExpired`, or carries out the operations of `else` if there are any.
    */
   acknowledge(delivery: Guard): this {
+    writeObservers.get(delivery)?.uncommitted.push(() => !this.#isSent && this.#hasOwnWrites());
     return this.#guardedBy(delivery, errReceiptExpired);
   }
 
@@ -240,6 +242,7 @@ export class Txn extends TxnBranch {
   /** The request, for functions that take a transaction. @throws QuorateError `unsupported` with typed values, `ttl` or `enqueue` */
   request(): TxnRequest {
     if (this.#isDeferred()) throw errUnsupported("typed values, ttl and enqueue need commit()");
+    this.#isSent = true; // by the caller
     return { compare: this.#compare, success: this.operations, failure: this.#otherwise.operations };
   }
 
@@ -248,8 +251,10 @@ export class Txn extends TxnBranch {
    * @throws QuorateError `staleHolder` or `receiptExpired` if a guard was lost; if `isUnknown(error)` is true, the transaction may have
    * been applied
    */
-  async commit(options: TxnOptions = {}): Promise<TxnDone> {
+  commit(options: TxnOptions = {}): Promise<TxnDone> {
+    this.#isSent = true;
     const guards = this.#guards.map(({ guard }) => guard);
+    // Not `async`, because the observer of a message must see whether the caller awaits this promise.
     return acknowledgeWith(guards, options.signal, () => this.#send(options));
   }
 
@@ -263,6 +268,10 @@ export class Txn extends TxnBranch {
     // With an `else` branch, a failed guard is not an error: the branch has handled it.
     if (!succeeded && this.#otherwise.operations.length === 0) await this.#checkGuards(options);
     return { succeeded, revision, steps: responses.map(stepOf) };
+  }
+
+  #hasOwnWrites(): boolean {
+    return this.operations.some((one) => one.op !== "range" && !this.#guards.some(({ parts }) => parts.success.includes(one)));
   }
 
   #isDeferred(): boolean {

@@ -3,10 +3,12 @@
 /** Number of requests sent from Next.js. */
 let count = 0;
 
+/** Whether this runs in a server of Next.js. Its releases from 15 set the symbol, which remains if another library wraps `fetch`. */
+export const isNextJs = (): boolean => Symbol.for("next-patch") in globalThis || "__nextPatched" in Object(globalThis.fetch);
+
 /** Returns the options of `fetch` with which a request always reaches the store. */
 export function uncached(init: RequestInit): RequestInit {
-  // Next.js 15 and later set the symbol, which remains if another library wraps `fetch`.
-  const isNext = Symbol.for("next-patch") in globalThis || "__nextPatched" in Object(globalThis.fetch);
+  const isNext = isNextJs();
   // Browsers obey `Cache-Control`, and with `no-store`, Chromium repeats the CORS preflight for every request.
   if (!isNext && "XMLHttpRequest" in globalThis) return init;
   // Workers with a compatibility date before 2024-11-11 reject the option.

@@ -30,7 +30,7 @@ export interface JobContext {
   readonly message: PushedMessage<unknown>;
   /** The signal of the request. On platforms that report disconnections, it fires when the attempt times out. */
   readonly signal: AbortSignal;
-  /** Starts a transaction that also acknowledges the message, so its writes happen once. Commit it as the last step. */
+  /** Starts a transaction that also acknowledges the message, so its writes happen once. Commit only one, as the last step. */
   readonly txn: () => Txn;
 }
 

@@ -5,6 +5,7 @@ import { isReason } from "../../core/errors.ts";
 import { CHECK_ID_PREFIX, ERROR_CHARS_MAX, type JobError, REPORT_STATUS } from "../../core/recipes/push/job-protocol.ts";
 import { within } from "../../core/recipes/scope.ts";
 import type { FullClient } from "../full-client.ts";
+import { handleMessage } from "../message-writes.ts";
 import { getTarget } from "../operations/target.ts";
 import { requestBody } from "../request-parts.ts";
 import { type PushedMessage, verifyParts } from "../verify-delivery.ts";
@@ -46,7 +47,7 @@ export async function receiveJob(connection: JobsConnection, jobs: ServedJobs, r
     const run = runJob(connection, definition, context, message.value);
     // A store of an earlier release does not know the limit.
     const isLast = !wantsReport(request) && message.deliveries >= (definition.target.maxAttempts ?? Infinity);
-    return await respondToRun(q.host, request, isLast ? run.then(withoutRetry) : run);
+    return await respondToRun(q.host, request, isLast ? run.then(withoutRetry) : run, (error) => connection.report(error, queue));
   } catch (error) {
     if (isReason(error, "unauthenticated")) return refuse(401, error.message);
     connection.report(error, definition ? queue : "a delivery");
@@ -80,7 +81,7 @@ async function runJob(connection: JobsConnection, { codec, run }: JobDefinition,
   try {
     Object.assign(context.message, { value: await codec.decode(body) });
     isDecoded = true;
-    const result = await run(context);
+    const result = await handleMessage(context.message, queue, () => run(context));
     if (result instanceof Response && !result.ok)
       warnOnce(`${queue} returned a response with the status ${result.status}, and counts as done. Throw to retry it.`, `${queue} result`);
     return { status: 204, outcome: "done" };

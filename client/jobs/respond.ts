@@ -1,8 +1,17 @@
 /** Builds the response to a delivery. See core/recipes/push/job-protocol.ts. */
 import type { Host } from "../../core/recipes/client-port.ts";
-import { type JobReport, OUTCOME_HEADER, PROTOCOL_HEADER, REPORT_STATUS, formatJobError } from "../../core/recipes/push/job-protocol.ts";
+import {
+  EARLY_RESPONSE_HEADER,
+  type JobReport,
+  OUTCOME_HEADER,
+  PROTOCOL_HEADER,
+  REPORT_STATUS,
+  formatJobError,
+} from "../../core/recipes/push/job-protocol.ts";
+import { describeError } from "./describe-error.ts";
+import { prepareEarlyReturn } from "./next-revalidation.ts";
 
-/** A run that ends within this time needs no stream, and the platform's log shows its real status. */
+/** For a store that has few connections, or is of a release that does not say. */
 const HEADERS_AFTER_MS = 100;
 /** Servers and proxies close silent connections, Bun after only ten seconds. */
 const HEARTBEAT_MS = 5_000;
@@ -31,24 +40,43 @@ export function respond(request: Request, result: Result): Response {
 }
 
 /**
- * Responds to a run that has begun. A long one sends its headers early, because the store on Workers can wait for only six at once.
+ * Responds to a run that has begun. Frameworks end a request's work when its route returns, so the response is returned before the run ends
+ * only if the store needs its headers, or the connection needs a heartbeat.
  * @param run rejects only if `onError` throws
  */
-export async function respondToRun(host: Host, request: Request, run: Promise<Result>): Promise<Response> {
+export async function respondToRun(
+  host: Host,
+  request: Request,
+  run: Promise<Result>,
+  onError: (error: unknown) => void,
+): Promise<Response> {
+  const finishRequest = wantsReport(request) ? prepareEarlyReturn() : undefined;
+  if (finishRequest === undefined) return respond(request, await run);
   const ended = new AbortController();
   const end = (): void => ended.abort(null);
   void run.then(end, end);
-  const waitForResult = (ms: number): Promise<Result | void> => host.sleep(ms, ended.signal).catch(() => run);
-  const quick = await (wantsReport(request) ? waitForResult(HEADERS_AFTER_MS) : run);
+  const waitFor = (result: Promise<Result>, ms: number): Promise<Result | void> => host.sleep(ms, ended.signal).catch(() => result);
+  const quick = await waitFor(run, request.headers.get(EARLY_RESPONSE_HEADER) === "optional" ? HEARTBEAT_MS : HEADERS_AFTER_MS);
   if (quick) return respond(request, quick);
 
+  // Not in `pull`, which is no longer called once the store has disconnected.
+  const finished = run.then((result): Result => {
+    try {
+      finishRequest();
+      return result;
+    } catch (error) {
+      onError(error);
+      return result.outcome === "done" ? { status: 500, outcome: "retry", error: describeError(error) } : result;
+    }
+  });
+  finished.catch(() => {}); // the stream reports it
   const id = request.headers.get("webhook-id");
   const encoder = new TextEncoder();
   const body = new ReadableStream<Uint8Array>({
     // Many servers send the headers only with the first chunk.
     start: (controller) => controller.enqueue(encoder.encode("\n")),
     pull: async (controller) => {
-      const result = await waitForResult(HEARTBEAT_MS);
+      const result = await waitFor(finished, HEARTBEAT_MS);
       controller.enqueue(encoder.encode(result ? serialize(id, result) : "\n"));
       if (result) controller.close();
     },

@@ -13,6 +13,7 @@ import { withRetries } from "../../core/recipes/retry.ts";
 import { openScope } from "../../core/recipes/scope.ts";
 import { whenAborted } from "../../core/recipes/when-aborted.ts";
 import { describeError } from "../jobs/describe-error.ts";
+import { handleMessage } from "../message-writes.ts";
 
 const CONCURRENCY_MAX = 100;
 /** How long a consumer that stops waits for the outcome of its last take. Abandoning that would use up a delivery of each claimed message. */
@@ -140,7 +141,7 @@ export async function workOn(
 ): Promise<void> {
   const extending = delivery.keep();
   try {
-    await handle(delivery);
+    await handleMessage(delivery, delivery.queue, () => handle(delivery));
     if (!delivery.isOver) await done(delivery);
     else if (delivery.signal.aborted) onError(delivery.signal.reason, delivery);
   } catch (error) {

@@ -49,6 +49,11 @@ export class Delivery {
     return this.#over.signal.aborted;
   }
 
+  /** @internal */
+  get queue(): string {
+    return this.#name;
+  }
+
   /** The latest receipt. */
   get receipt(): string {
     return this.#receipt;

@@ -101,7 +101,7 @@ export interface TargetAttempt {
   status: number | null;
   /** What happened to the message. `deferred`: it is retried, and this did not count as a delivery. */
   outcome: "delivered" | "retry" | "deferred" | "dead";
-  /** Why it failed. */
+  /** Why it failed. With `delivered`: the handler failed after it had acknowledged the message, and is not retried. */
   error?: string;
   /** The start of a failure's body, or the location of a redirect. Only for those who manage the queue. */
   response?: string;

@@ -1,6 +1,6 @@
 /** The jobs of an app, one row each, and the page of a single job. */
 import { useEffect, useState } from "preact/hooks";
-import type { Subscription } from "../../client/client.ts";
+import type { Subscription, TargetAttempt } from "../../client/client.ts";
 import { nameAt, nameSegment } from "../key-value.ts";
 import { Empty, Failure, insteadOf } from "../parts/failure.tsx";
 import { Name } from "../parts/name.tsx";
@@ -25,6 +25,9 @@ const COLUMNS: readonly Column[] = [
 
 /** The outcomes of attempts, in the terms of a schedule's runs. */
 const OUTCOMES = { delivered: "finished", retry: "retrying", deferred: "retrying", dead: "failed" } as const;
+
+/** A handler can fail after it has acknowledged its message. */
+const outcomeOf = ({ outcome, error }: TargetAttempt) => (outcome === "delivered" && error !== undefined ? "failed" : OUTCOMES[outcome]);
 
 /** Paths: `jobs`, `jobs/QUEUE`, and `jobs?or=keys`, which shows the keys if there are no jobs. */
 export function Jobs({ rest }: { readonly rest: string }) {
@@ -86,7 +89,7 @@ function Row({ job }: { readonly job: JobSummary }) {
         )}
       </th>
       <td>{schedule ? <Recurrence schedule={schedule} /> : subscription ? <Source of={subscription} /> : "enqueue"}</td>
-      <td>{lastAttempt ? <PastRun at={lastAttempt.at} outcome={OUTCOMES[lastAttempt.outcome]} /> : "none recorded"}</td>
+      <td>{lastAttempt ? <PastRun at={lastAttempt.at} outcome={outcomeOf(lastAttempt)} /> : "none recorded"}</td>
       <td>{isStopped ? "–" : state.visible > 0 ? "due" : <NextRun ms={nextMs} />}</td>
       <Count value={state.visible + Math.max(0, state.delayed - (retrying ?? 0))} />
       <Count value={retrying} tone="warn" />

@@ -1,5 +1,6 @@
 /** Receives the messages that the store pushes. */
 import type { Context, MiddlewareHandler } from "hono";
+import { handleMessage } from "../../client/message-writes.ts";
 import type { Codec } from "../../client/values.ts";
 import { type PushedMessage, type VerifyOptions, verifyParts } from "../../client/verify-delivery.ts";
 import { isReason } from "../../core/errors.ts";
@@ -28,6 +29,7 @@ export function delivery<T = string>(options: DeliveryOptions<T>): MiddlewareHan
       if (isReason(error, "badValue")) throw httpError(422, error.message, { cause: error });
       throw error;
     }
-    return next();
+    const { message } = c.var;
+    await handleMessage(message, message.queue, next, { hasFailed: () => !c.res.ok });
   };
 }

@@ -77,7 +77,7 @@ test("a long run sends its headers and heartbeats first, and then its error with
     const counter = new TransformStream({ transform: (chunk, output) => (chunks++, output.enqueue(chunk)) });
     return new Response(response.body?.pipeThrough(counter), response);
   });
-  await enqueue(12_000);
+  await enqueue(17_000);
   expect(chunks).toBe(3);
   await store.advance(2 * MINUTE);
   expect(await attempts()).toMatchObject([
@@ -89,7 +89,7 @@ test("a long run sends its headers and heartbeats first, and then its error with
 test("a route that passes on only the status acknowledges a run that has ended, and no other", async () => {
   const { store, jobs, handler, enqueue, attempts } = await setUp();
   store.serve(url, async (request) => new Response(null, { status: (await jobs.fetch(request)).status }));
-  handler.mockImplementationOnce(() => store.time.sleep(1_000));
+  handler.mockImplementationOnce(() => store.time.sleep(6_000));
   await enqueue(MINUTE);
   expect(await attempts()).toMatchObject([{ outcome: "delivered" }, { outcome: "retry", error: expect.stringContaining("unchanged") }]);
 });

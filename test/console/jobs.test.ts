@@ -37,8 +37,12 @@ async function startFailingApp(url: string) {
     if (app.error) throw app.error;
     app.sent.push(input);
   });
+  const nightly = job({ cron: "0 3 * * *" }, async ({ txn }) => {
+    await txn().commit();
+    throw new Error("the report is incomplete");
+  });
   const jobs = defineJobs(
-    { welcome, nightly: job({ cron: "0 3 * * *" }, () => {}), prices: job({ on: { prefix: "prices/" } }, () => {}) },
+    { welcome, nightly, prices: job({ on: { prefix: "prices/" } }, () => {}) },
     { client: q, secret: QUORATE_SIGNING_SECRET, onError: () => {} },
   );
   const route = serve({ fetch: (request) => jobs.fetch(request), hostname: "127.0.0.1", port: 0, overrideGlobalObjects: false });
@@ -115,6 +119,13 @@ test.skipIf(chromiumProgram === undefined)(
     await page.goto(`${server.url}/ns/shop/console`);
     await link("nightly").click();
     await button("Run now … jobs.nightly").waitFor();
+
+    // A failure that leaves no message.
+    await app.q.queue("jobs.nightly").put("");
+    const late = page.locator("tr[data-attempt]", { hasText: "the report is incomplete" });
+    expect(await late.locator(".tag").textContent()).toBe("failed");
+    await page.goto(`${server.url}/ns/shop/console/jobs`);
+    expect(await row("nightly").textContent()).toMatch(/is not retried.*failed/);
 
     // More failures than the page reads at once.
     const imports = app.q.queue("imports");

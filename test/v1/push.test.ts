@@ -155,7 +155,8 @@ describe("a target", () => {
     await runDue();
     member.advance(60_000);
     await runDue();
-    expect([bodies(), (await call("GET", TARGET)).json.lastError, await counts()]).toMatchObject([["m"], null, EMPTY_QUEUE]);
+    const lastError = code === 200 ? null : { error: "HTTP 500, after the message was acknowledged" };
+    expect([bodies(), (await call("GET", TARGET)).json.lastError, await counts()]).toMatchObject([["m"], lastError, EMPTY_QUEUE]);
   });
 
   test("keeps its rate when the job is created anew", async () => {

@@ -20,7 +20,11 @@ export function PushAttempts({ attempts }: { readonly attempts: readonly TargetA
             <td class="number">{deliveries}</td>
             <td class="number">{durationMs.toLocaleString("en")} ms</td>
             <td>
-              <span class={`tag ${TONES[outcome]}`}>{outcome}</span>
+              {outcome === "delivered" && error !== undefined ? (
+                <span class="tag bad">failed</span>
+              ) : (
+                <span class={`tag ${TONES[outcome]}`}>{outcome}</span>
+              )}
             </td>
             <td class="long">
               <Name text={error ?? `HTTP ${status}`} />

@@ -5,6 +5,8 @@
 
 /** The store sends this header with the value `jobs` if the target has that protocol. Earlier releases do not, and read only the status. */
 export const PROTOCOL_HEADER = "quorate-protocol";
+/** A store that can wait for any number of responses sends this header with the value `optional`. One on Workers can wait for only six. */
+export const EARLY_RESPONSE_HEADER = "quorate-early-response";
 /** With the value `done`, it stands for the report in a response without a body. */
 export const OUTCOME_HEADER = "quorate-outcome";
 /** Begins the `webhook-id` of a request that checks the route, and runs no job. */

@@ -21,6 +21,7 @@ export const WEBHOOKS: Readonly<Record<string, object>> = {
         header("quorate-deliveries", "Number of this delivery, starting at 1."),
         header("quorate-receipt", "Send it as `Quorate-Ack` to acknowledge the message with a write."),
         header("quorate-protocol", "`jobs` if the target has that protocol, and expects the outcome in the response.", false),
+        header("quorate-early-response", "`optional` if a long job need not send its status at once.", false),
         header("quorate-group", "Group of the message, percent-encoded.", false),
         header("quorate-scheduled-at", "For the run of a schedule: its time, in milliseconds since 1970.", false),
         header("quorate-scheduled-signature", "Signature of that time.", false),

@@ -4,7 +4,13 @@ import { crc32 } from "../../../bytes/crc32.ts";
 import { utf8Encode } from "../../../bytes/utf8.ts";
 import type { Host } from "../../../recipes/client-port.ts";
 import { segmentOf } from "../../../recipes/names.ts";
-import { CHECK_ID_PREFIX, PROTOCOL_HEADER, REPORT_STATUS, formatJobError } from "../../../recipes/push/job-protocol.ts";
+import {
+  CHECK_ID_PREFIX,
+  EARLY_RESPONSE_HEADER,
+  PROTOCOL_HEADER,
+  REPORT_STATUS,
+  formatJobError,
+} from "../../../recipes/push/job-protocol.ts";
 import type { Destination, OutboundRequest } from "../../../recipes/push/outbound-port.ts";
 import { scheduledHeaders } from "../../../recipes/push/scheduled-time.ts";
 import type { Signer } from "../../../recipes/push/signature.ts";
@@ -124,6 +130,7 @@ async function send(
     "webhook-signature": await signer.sign({ id, timestamp, body }, host.clockMs()),
     "quorate-queue": segmentOf(target.queue),
     ...(settings.protocol && { [PROTOCOL_HEADER]: settings.protocol }),
+    ...(settings.protocol && outbound!.reserve === undefined && { [EARLY_RESPONSE_HEADER]: "optional" }),
     ...request.headers,
   };
   const startedMs = monotonicMs();

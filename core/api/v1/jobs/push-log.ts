@@ -26,7 +26,7 @@ export const attemptOut = z.object({
   durationMs: z.int(),
   status: z.int().nullable().describe("null if there was no complete response."),
   outcome: z.enum(["delivered", "retry", "deferred", "dead"]).describe("`deferred`: it is retried, and this did not count as a delivery."),
-  error: z.string().optional(),
+  error: z.string().optional().describe("With `delivered`: the handler failed after it had acknowledged the message, and is not retried."),
   response: z.string().optional().describe("Start of a failure's body, or a redirect's location. Only for those who manage the queue."),
 });
 export type AttemptRecord = z.infer<typeof attemptOut>;

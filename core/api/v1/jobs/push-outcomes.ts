@@ -114,7 +114,10 @@ export class PushOutcomes {
       const record = { at: this.#nowMs, id, deliveries, durationMs: Math.round(result.durationMs), status: result.status };
       this.#updateHealth(target, id, failure);
       if (failure !== undefined) return await this.#reject(target, message, { ...result, failure }, record);
-      this.#accepted.push({ receipt, record: { ...record, outcome: "delivered" } });
+      // Without an answer of the handler, only its acknowledgement is known.
+      if (result.failure?.kind === "rejected" || result.failure?.kind === "permanent")
+        await this.#recordLateFailure(target, result.failure, record);
+      else this.#accepted.push({ receipt, record: { ...record, outcome: "delivered" } });
       await removeError(this.#services, this.#queue, id);
     } finally {
       this.#sending.delete(receipt);
@@ -129,6 +132,16 @@ export class PushOutcomes {
     // After a few failures in a short time, the retries are due soon anyway.
     if (isDown(outage) || (isConfirmed(outage) && nowMs - outage.sinceMs >= PROBE_MS))
       this.#ended.push({ from: outage.revision, to: revision, isFree: outage.kind === "unreachable" });
+  }
+
+  /** Records the error of a handler that had already acknowledged its message, so that nothing is left to retry. */
+  async #recordLateFailure(target: TargetState, failure: Failure, record: Omit<AttemptRecord, "outcome">): Promise<void> {
+    const [{ at, id, status }, error] = [record, `${failure.error}, after the message was acknowledged`];
+    await this.#write([
+      this.#failures.append(target, [{ ...record, outcome: "delivered", error, response: failure.response }]),
+      putOp(errorKey(this.#queue), jsonValue({ at, status, error, id })),
+      ...this.#healthWrites(),
+    ]);
   }
 
   /** Writes as root, because the author has no access to the keys of failures. */

@@ -8,17 +8,33 @@ import { keysUnder, oneKey } from "../../../recipes/requests.ts";
 import type { V1Services } from "../framework/services.ts";
 import { problemOfAuthor } from "./job-context.ts";
 import { persistentFailure, readHealth } from "./push-health.ts";
+import { readAttempts } from "./push-log.ts";
 import { pauseProblem } from "./restore-keys.ts";
+
+const LATE_FAILURE = "a run failed after it had acknowledged its message, and is not retried: its error is in the recent attempts";
+/** How long that is reported: `min` if a later run has succeeded, and otherwise long enough for the failure of a nightly job to be seen. */
+const LATE_FAILURE_MS = { min: 3_600_000, max: 24 * 3_600_000 };
 
 /** Why a target has stopped or keeps failing, and since when it fails. `problem` is null if it works or is only paused. */
 export function diagnoseTarget(services: V1Services, target: TargetState): { problem: string | null; failingSince: number | undefined } {
   const { queue, settings, paused } = target;
   const stopped =
     pauseProblem(services.member.store) ?? target.problem ?? problemOfRights(services, target) ?? refusalOf(services, settings);
-  const health = stopped === undefined && !paused ? readHealth(services.member.store, queue) : {};
+  if (stopped !== undefined || paused) return { problem: stopped ?? null, failingSince: undefined };
+  const health = readHealth(services.member.store, queue);
   const failure = persistentFailure(health);
-  const failingSince = failure === null ? undefined : health.failing?.sinceMs;
-  return { problem: stopped ?? failure, failingSince };
+  if (failure !== null) return { problem: failure, failingSince: health.failing?.sinceMs };
+  const failingSince = findLateFailure(services, target);
+  return { problem: failingSince === undefined ? null : LATE_FAILURE, failingSince };
+}
+
+/** Returns the time of the last recent failure that followed an acknowledgement. It leaves neither a retry nor a dead letter to report. */
+function findLateFailure({ member, host }: V1Services, target: TargetState): number | undefined {
+  const nowMs = host.clockMs();
+  if (target.lastError === null || nowMs - target.lastError.at >= LATE_FAILURE_MS.max) return undefined;
+  const delivered = readAttempts(member.store, target).filter(({ outcome }) => outcome === "delivered");
+  const failed = delivered.find(({ error }) => error !== undefined);
+  return failed && nowMs - failed.at < LATE_FAILURE_MS[failed === delivered[0] ? "max" : "min"] ? failed.at : undefined;
 }
 
 /** Why the operator's settings do not allow a target. The instances of a service are checked with each attempt. */
