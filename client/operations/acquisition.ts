@@ -7,16 +7,16 @@
  */
 import { type Bytes, toUint8Array } from "../../core/bytes/bytes.ts";
 import { errHeld, isReason } from "../../core/errors.ts";
-import { cleanUp } from "../../core/recipes/clean-up.ts";
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import { milliseconds } from "../../core/recipes/durations.ts";
 import type { Hold, WaitQueueEntry } from "../../core/recipes/session/hold.ts";
-import { keysUnder, readOf } from "../../core/recipes/requests.ts";
+import { type Cancel, undoIfFailed, undoUnrenewed } from "../../core/recipes/session/undo.ts";
 import { within } from "../../core/recipes/scope.ts";
 import { Session, checkLease, leaseFor } from "../../core/recipes/session/session.ts";
 import type { LeaveOptions, Ticket, AcquireOptions, WaitOptions } from "../../core/recipes/locks/acquisition.ts";
 import type { LeaseId } from "../../core/store/command.ts";
 import type { Call, OperationStore } from "../wire.ts";
+import { type CancellableRequest, cancellableRequest } from "./cancel-request.ts";
 import { mustLeave } from "./must-leave.ts";
 import { type Query, callOf, withWaitTimeout, pathWith } from "./operation.ts";
 import { type Waited, poll, waitedIn } from "./polls.ts";
@@ -91,50 +91,49 @@ async function waitFor<Held extends Hold>(
   const { session, id, signal, wait } = options;
   session?.check();
   signal?.throwIfAborted();
-  const seenBefore = store.seen;
   const { lease, ttlSeconds } = leaseFor(context, options);
-  const leave = async (keepsOlder = false): Promise<void> => {
-    // The request may outlast this call, and must not remove the entry of the session's next one.
-    const unclaim = session?.claim(resource.prefix);
-    try {
-      if (keepsOlder && (await hadEntry(context, resource, lease, seenBefore))) return;
-      await releaseByLease(context, store, resource, lease, { keepsLease: session !== undefined });
-    } finally {
-      unclaim?.();
-    }
-  };
+  const { prefix } = resource;
+  const leave = (): Promise<void> => releaseByLease(context, store, resource, lease, { keepsLease: session !== undefined });
   const { host } = context;
   const deadline = host.monotonicMs() + (milliseconds(wait ?? 0, "wait") || Infinity);
   const checkMs = ttlSeconds * CHECK_MS;
   let requests = 0;
+  let joining: CancellableRequest | undefined;
   const next = (waitMs: number, isLast: boolean): Call<AcquireResponse> => {
     if (requests++ > 0) return { ...waitCall(resource, lease, waitMs), checkMs };
     const { at, join = "", query, body } = resource;
     const path = pathWith(at + join, { id: lease, ttl: `${ttlSeconds}s`, ...query, wait: waitMs, queue: staysQueued || !isLast });
-    return callAt(path, waitMs, { ...requestId(host), checkMs, ...(body !== undefined && { body: toUint8Array(body) }) });
+    joining = cancellableRequest(context, store, at);
+    return callAt(path, waitMs, { headers: joining.headers, checkMs, ...(body !== undefined && { body: toUint8Array(body) }) });
   };
-  return within(context.host, [signal, session?.signal], undefined, async (over) => {
-    try {
+  const cancelAfter = (error: unknown): Cancel | undefined => {
+    const isHeldBySession = session?.listClaims(prefix).some((key) => key !== prefix) ?? false;
+    const source = session ? "session" : id === undefined ? "generated" : "id";
+    if (!mustLeave({ error, lease: source, requests, isHeldBySession })) return undefined;
+    // Only the first request joins the wait queue, and a second one follows its response.
+    return requests > 1 ? async () => true : joining?.cancel;
+  };
+  const acquire = (): Promise<Held | Ticket> =>
+    within(host, [signal, session?.signal], undefined, async (over) => {
       const found = await untilGranted(context, store, resource, { wait, signal: over }, next, session, id !== undefined);
       if (staysQueued || !("position" in found)) return found;
       await leave();
       throw errHeld(resource.what);
-    } catch (error) {
-      // At the timeout, a duplicate of the request may have removed the entry first.
-      const isLate = !staysQueued && !over.aborted && isReason(error, "sessionLost") && host.monotonicMs() >= deadline;
-      const isHeldBySession = session?.listClaims(resource.prefix).some((key) => key !== resource.prefix) ?? false;
-      if (mustLeave({ error, lease: session ? "session" : id === undefined ? "generated" : "id", requests, isHeldBySession }))
-        await cleanUp(context, leave(session?.mayBeShared));
-      if (isLate) throw errHeld(resource.what);
-      throw error;
-    }
-  });
-}
-
-/** Whether the lease has an entry that already existed at a revision, and so is not from a later call. */
-async function hadEntry({ store }: RecipeContext, { prefix }: Resource<Hold>, lease: LeaseId, revision: number): Promise<boolean> {
-  const { kvs } = await store.range(readOf(keysUnder(prefix), { keysOnly: true }));
-  return kvs.some((kv) => kv.lease === lease && kv.createRevision <= revision);
+    });
+  let isLate = false;
+  const failed = (error: unknown): Cancel | undefined => {
+    // At the timeout, a duplicate of the request may have removed the entry first.
+    const isAborted = signal?.aborted || session?.signal.aborted;
+    isLate = !staysQueued && !isAborted && isReason(error, "sessionLost") && host.monotonicMs() >= deadline;
+    return cancelAfter(error);
+  };
+  try {
+    return await (session ? undoIfFailed(context, { session, prefix, signal }, acquire, failed) : acquire());
+  } catch (error) {
+    const cancel = session ? undefined : failed(error);
+    if (cancel) await undoUnrenewed(context, ttlSeconds, async () => (await cancel()) && leave());
+    throw isLate ? errHeld(resource.what) : error;
+  }
 }
 
 /** Resumes the wait or the hold of another process, and renews it. @throws QuorateError `sessionLost` */

@@ -60,6 +60,8 @@ export class LockReader {
   #query: string | undefined;
   /** What the latest response has carried. */
   #granted: readonly KeyValue[] | undefined;
+  /** For the headers of a request that was sent again without the keys, its new ID. */
+  readonly #newIds = new Map<Call<unknown>["headers"], ReturnType<typeof requestId>>();
 
   /** @throws QuorateError `badField` */
   constructor(context: RecipeContext, read: LockRead, options: LockOptions) {
@@ -87,7 +89,11 @@ export class LockReader {
       get seen() {
         return store.seen;
       },
-      call: (call, signal) => (this.#query && call.method === "POST" ? this.#send(store, call, signal) : store.call(call, signal)),
+      call: (call, signal) => {
+        if (this.#query && call.method === "POST") return this.#send(store, call, signal);
+        // The cancellation of a request must have the ID with which that was sent last.
+        return store.call({ ...call, ...this.#newIds.get(call.headers) }, signal);
+      },
     };
   }
 
@@ -104,7 +110,8 @@ export class LockReader {
     // A server of an earlier release. The request differs, so it needs a new ID; its lease still makes it idempotent.
     this.#query = this.#granted = undefined;
     await this.checkPermission();
-    return store.call(resumedCall({ ...call, ...(call.headers && requestId(host)) }, host.monotonicMs() - sentMs), signal);
+    if (call.headers) this.#newIds.set(call.headers, requestId(host));
+    return store.call(resumedCall({ ...call, ...this.#newIds.get(call.headers) }, host.monotonicMs() - sentMs), signal);
   }
 
   /** Returns the decoded entries by name. @throws QuorateError `badValue`, `permissionDenied`, `sessionLost` */

@@ -5,6 +5,7 @@ import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import { Hold, whileHeld } from "../../core/recipes/session/hold.ts";
 import { type LockEntry, type LockOptions, type LockTicket, breakLock as breakHere } from "../../core/recipes/locks/lock.ts";
 import { prefixOf, segmentOf } from "../../core/recipes/names.ts";
+import { lastSeen, undoUnrenewed } from "../../core/recipes/session/undo.ts";
 import { randomLease } from "../../core/recipes/session/session.ts";
 import type { LeaveOptions, WaitOptions } from "../../core/recipes/locks/acquisition.ts";
 import type { LeaseId } from "../../core/store/command.ts";
@@ -46,15 +47,28 @@ function acquireAndRead(
   return acquireSeparately(context, "locks", name, options, async (own) => {
     const reader = own.read === undefined ? undefined : new LockReader(context, own.read, own);
     if (reader) await reader.checkPermission();
+    const seenBefore = lastSeen(context);
     const hold = await acquire(own, reader);
     if (hold === null) return null;
     try {
       return new LockHold(context, hold, strictValues(reader ? await reader.values(hold) : {}));
     } catch (error) {
-      await cleanUp(context, hold.release());
+      await undoHold(context, hold, seenBefore);
       throw error;
     }
   });
+}
+
+/** Releases the hold of a call that fails, unless it is older than the call, which has then only found it by its lease. */
+async function undoHold(context: RecipeContext, hold: Hold, seenBefore: number): Promise<void> {
+  const { session, ownSession, created } = hold.entry;
+  if (created <= seenBefore) {
+    hold.handOver();
+    if (ownSession) session.detach();
+  } else if (ownSession && !session.mayBeShared) {
+    session.detach();
+    await undoUnrenewed(context, session.ttlSeconds, () => context.store.revoke(session.id));
+  } else await cleanUp(context, hold.release());
 }
 
 /**

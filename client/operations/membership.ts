@@ -1,5 +1,4 @@
 /** Membership in a group, which begins, changes and ends with one request each. See core/recipes/registry/groups.ts. */
-import { cleanUp } from "../../core/recipes/clean-up.ts";
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import {
   type Member,
@@ -58,7 +57,7 @@ export class Membership {
     try {
       return new Membership(context, name, registration, await readUnder(context, target.prefix, { signal: options.signal }));
     } catch (error) {
-      await cleanUp(context, registration.leave()); // if this fails, the entry expires
+      await registration.undo();
       throw error;
     }
   }

@@ -11,6 +11,8 @@ test.each<[string, Partial<FailedAcquisition>, boolean]>([
   ["a generated lease, aborted", { lease: "generated" }, true],
   ["a generated lease, refused", { lease: "generated", error: invalid }, true],
   ["a generated lease, timed out in the wait queue", { lease: "generated", error: errHeld("it") }, false],
+  ["a generated lease whose first request was not sent", { lease: "generated", error: unreachable }, false],
+  ["a generated lease whose second request was not sent", { lease: "generated", error: unreachable, requests: 2 }, true],
   ["the caller's ID, aborted", { lease: "id" }, false],
   ["a session, aborted", {}, true],
   ["a session, without a response", { error: errNoResponse({ url: "http://store.test" }) }, true],

@@ -20,7 +20,8 @@ export interface FailedAcquisition {
 export function mustLeave({ error, lease, requests, isHeldBySession }: FailedAcquisition): boolean {
   // The wait has timed out, and the entry is already removed.
   if (isReason(error, "held")) return false;
-  if (lease === "generated") return true;
+  // Any request that has arrived may have granted the lease. Retries for one that has not would only keep the process from exiting.
+  if (lease === "generated") return requests > 1 || isUnknown(error) || !isReason(error, "unreachable");
   // A retry with the same ID finds the entry.
   if (lease === "id") return false;
   // The entry belongs to an earlier call.

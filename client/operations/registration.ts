@@ -7,20 +7,20 @@
  */
 import type { Bytes } from "../../core/bytes/bytes.ts";
 import { type QuorateError, errSessionLost, isReason } from "../../core/errors.ts";
-import { cleanUp } from "../../core/recipes/clean-up.ts";
 import type { CallOptions, RecipeContext } from "../../core/recipes/client-port.ts";
-import type { Duration } from "../../core/recipes/durations.ts";
+import { type Duration, holdTtlSeconds } from "../../core/recipes/durations.ts";
 import type { RegisterOptions, Registered, RegistryEntryId } from "../../core/recipes/registry/registration.ts";
-import { REFUSED_MS, isTransient, withRetries } from "../../core/recipes/retry.ts";
+import { REFUSED_MS, isTransient, isUnknown, withRetries } from "../../core/recipes/retry.ts";
 import { oneKey } from "../../core/recipes/requests.ts";
 import { type Value, randomSecret, registryKey } from "../../core/recipes/registry/registry.ts";
 import { openScope } from "../../core/recipes/scope.ts";
 import { Session, finished, leaseFor, randomLease } from "../../core/recipes/session/session.ts";
+import { type Cancel, undoUnrenewed } from "../../core/recipes/session/undo.ts";
 import type { LeaseId } from "../../core/store/command.ts";
 import { jsonText } from "../values.ts";
 import * as local from "../recipes-here.ts";
-import { runOperation, parseResponse, callOf, pathWith } from "./operation.ts";
-import { requestId } from "./request-id.ts";
+import { runOperation, operationStore, parseResponse, callOf, pathWith } from "./operation.ts";
+import { cancellableRequest } from "./cancel-request.ts";
 
 const RETRY_MS = 1_000;
 /** Fraction of the TTL after which the entry is watched: about the first renewal. Short-lived programs need no watch. */
@@ -82,17 +82,25 @@ export class Registration {
     const target = { ...at, secret: secret ?? randomSecret(context) };
     registryKey(at.prefix, at.id); // reports an invalid ID before anything is sent
     const id = randomLease(context);
+    const cancels: Cancel[] = [];
     try {
       return new Registration(
         context,
         target,
         ttl,
         value,
-        await enter(context, target, value, { ttl, id, signal, replaces: secret === undefined }),
+        await enter(context, target, value, { ttl, id, signal, replaces: secret === undefined }, cancels),
       );
     } catch (error) {
-      // The registration may have succeeded anyway. If this fails too, the entry expires.
-      if (isTransient(error) || signal?.aborted) await cleanUp(context, leave(context, target, id));
+      // The registration may have succeeded anyway, or still be on its way.
+      if (isUnknown(error) || (isTransient(error) && !isReason(error, "unreachable")) || signal?.aborted) {
+        await undoUnrenewed(context, holdTtlSeconds(ttl), async () => {
+          await Promise.all(cancels.map((cancel) => cancel()));
+          await leave(context, target, id);
+          // A plain transaction cannot be cancelled, but fails without its lease.
+          if (operationStore(context) === undefined) await context.store.revoke(id);
+        });
+      }
       throw error;
     }
   }
@@ -152,6 +160,17 @@ export class Registration {
         if (!isTransient(error)) throw error;
       }
     });
+  }
+
+  /** Like `leave`, for a call that fails after it has registered. Retries in the background, and never rejects. */
+  undo(): Promise<void> {
+    this.#left.abort();
+    return undoUnrenewed(this.#context, this.#session.ttlSeconds, () =>
+      this.#write(() => {
+        this.#session.detach();
+        return leave(this.#context, this.#target, this.#session.id);
+      }),
+    );
   }
 
   /** Like `leave`, but does not wait if the host finishes background work. */
@@ -226,8 +245,8 @@ export class Registration {
   }
 }
 
-/** Creates or updates an entry. Temporary errors are retried. */
-function enter(context: RecipeContext, target: Target, value: Value, options: RegisterOptions): Promise<Registered> {
+/** Creates or updates an entry. Temporary errors are retried. @param cancels collects one for each request */
+function enter(context: RecipeContext, target: Target, value: Value, options: RegisterOptions, cancels?: Cancel[]): Promise<Registered> {
   return runOperation("register", local.register, [context, target, value, options], async (store) => {
     const { session, former, replaces, signal } = options;
     const own = leaseFor(context, options);
@@ -243,7 +262,9 @@ function enter(context: RecipeContext, target: Target, value: Value, options: Re
     const put = async (): Promise<Registered> => {
       let sentMs = context.host.monotonicMs();
       const onDequeue = (): void => void (sentMs = context.host.monotonicMs());
-      const entry = await store.call({ ...call, ...requestId(context.host), lane: "acquire", onDequeue }, signal);
+      const { headers, cancel } = cancellableRequest(context, store);
+      cancels?.push(cancel);
+      const entry = await store.call({ ...call, headers, lane: "acquire", onDequeue }, signal);
       return { session: session ?? Session.renewedAt(context, own, sentMs), entry };
     };
     return withRetries(context, put, { signal });

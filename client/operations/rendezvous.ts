@@ -1,16 +1,16 @@
 /** Rendezvous, in which the store waits for the other parties on behalf of the client. See core/recipes/locks/rendezvous.ts. */
-import { isReason } from "../../core/errors.ts";
-import { cleanUp } from "../../core/recipes/clean-up.ts";
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
-import { segmentOf } from "../../core/recipes/names.ts";
+import { prefixOf, segmentOf } from "../../core/recipes/names.ts";
 import { type Met, type RendezvousTicket, errIncomplete, errOthersInside, isMet } from "../../core/recipes/locks/rendezvous.ts";
 import { within } from "../../core/recipes/scope.ts";
 import { Session, checkLease, leaseFor } from "../../core/recipes/session/session.ts";
+import { type Cancel, undoIfFailed, undoUnrenewed } from "../../core/recipes/session/undo.ts";
 import type { AcquireOptions, WaitOptions } from "../../core/recipes/locks/acquisition.ts";
 import type { LeaseId } from "../../core/store/command.ts";
 import * as local from "../recipes-here.ts";
 import { runOperation, operationStore, parseResponse, callOf, withWaitTimeout, pathWith } from "./operation.ts";
-import { requestId } from "./request-id.ts";
+import { type CancellableRequest, cancellableRequest } from "./cancel-request.ts";
+import { mustLeave } from "./must-leave.ts";
 import { type Waited, poll, waitedIn } from "./polls.ts";
 import type { OperationStore } from "../wire.ts";
 
@@ -104,7 +104,7 @@ interface RoundResponse extends RendezvousTicket, Omit<Waited, "lease"> {
 }
 
 /** @param leaves whether to leave the round on timeout. The store then fails with `held`. */
-function enter(
+async function enter(
   context: RecipeContext,
   store: OperationStore,
   name: string,
@@ -117,25 +117,37 @@ function enter(
   const own = leaseFor(context, options);
   const { lease } = own;
   let ticket: RendezvousTicket | undefined;
-  return within(context.host, [signal, session?.signal], undefined, async (over) => {
-    try {
+  let latest: CancellableRequest | undefined;
+  let requests = 0;
+  const meet = (): Promise<Met | RendezvousTicket> =>
+    within(context.host, [signal, session?.signal], undefined, async (over) => {
       const met = await poll(context, options.wait, async (waitMs, isLast, sentMs) => {
         const query = { parties, id: lease, ttl: `${own.ttlSeconds}s`, wait: waitMs, leave: isLast && leaves };
         const path = pathWith(`/v1/rendezvous/${segmentOf(name)}`, query);
-        const call = callOf("POST", path, undefined, undefined, { ...requestId(context.host), waitMs, decode: waitedIn<RoundResponse> });
+        requests++;
+        latest = cancellableRequest(context, store);
+        const call = callOf("POST", path, undefined, undefined, { headers: latest.headers, waitMs, decode: waitedIn<RoundResponse> });
         const { generation, members, waitedMs } = await store.call({ ...call, lane: ticket ? "renew" : "acquire" }, over);
         ticket = { generation, lease };
         if (members === undefined) return undefined;
         return { ...ticket, session: session ?? Session.renewedAt(context, own, sentMs + waitedMs), ownSession: session === undefined };
       });
       return met ?? ticket!;
-    } catch (error) {
-      // If the caller chose the ID, a retry finds the entry. If cleanup fails, the entry expires, as does the lease of a party that left.
-      const hasLeft = isReason(error, "held");
-      if (!hasLeft && session === undefined && id === undefined) await cleanUp(context, context.store.revoke(lease));
-      throw error;
-    }
-  });
+    });
+  const cancelAfter = (error: unknown): Cancel | undefined => {
+    const source = session ? "session" : id === undefined ? "generated" : "id";
+    if (!mustLeave({ error, lease: source, requests, isHeldBySession: false })) return undefined;
+    // Each request enters the round if the party is not in it.
+    return async () => (await latest?.cancel()) === true || requests > 1;
+  };
+  if (session) return undoIfFailed(context, { session, prefix: prefixOf("rendezvous", name), signal }, meet, cancelAfter);
+  try {
+    return await meet();
+  } catch (error) {
+    const cancel = cancelAfter(error);
+    if (cancel) await undoUnrenewed(context, own.ttlSeconds, async () => (await cancel()) && context.store.revoke(lease));
+    throw error;
+  }
 }
 
 /** @param endsLease whether the server-side operation also revokes the lease, because nothing else depends on it */

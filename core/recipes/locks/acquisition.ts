@@ -2,14 +2,14 @@
 import type { Bytes } from "../../bytes/bytes.ts";
 import { type QuorateError, errSessionLost, isReason } from "../../errors.ts";
 import type { Compare, KeyValue, LeaseId, Operation, TxnExtras, TxnRequest, TxnResult } from "../../store/command.ts";
-import { cleanUp } from "../clean-up.ts";
 import type { AsOf, CallOptions, RecipeContext, Store } from "../client-port.ts";
 import type { Duration } from "../durations.ts";
-import { type WaitQueueEntry, ownKey, removeEntry, removeEventually } from "../session/hold.ts";
-import { commit, withRetries } from "../retry.ts";
+import { type WaitQueueEntry, ownKey, removeEntry } from "../session/hold.ts";
+import { commit, mayHaveSucceeded, withRetries } from "../retry.ts";
 import { createdAt, deleteOp, foundAt, oneKey, rangeOp, recordOps, txnOf } from "../requests.ts";
 import { within } from "../scope.ts";
 import { Session, type SessionOptions, checkLease, openSession } from "../session/session.ts";
+import { type Cancel, undoIfFailed, undoUnrenewed } from "../session/undo.ts";
 import { untilOneGone } from "../until-event.ts";
 import { commitAndRevoke, mayRevoke, prepareTimeoutRevocation } from "../session/revocation.ts";
 
@@ -71,10 +71,26 @@ export async function withSession<T>(
     if (session.isDeferred !== false && !session.isOver) await session.grant();
     return result;
   } catch (error) {
-    if (options.id === undefined && !keepsLease?.(error)) await cleanUp(context, session.end());
-    else session.detach();
+    session.detach();
+    if (options.id === undefined && !keepsLease?.(error) && session.isDeferred !== true)
+      await undoUnrenewed(context, session.ttlSeconds, () => context.store.revoke(session.id));
     throw error;
   }
+}
+
+/** Like `withSession`, but also removes the entry of a shared session if `use` fails. @param prefix of the resource's keys */
+export function withEntry<T>(
+  context: RecipeContext,
+  prefix: Bytes,
+  options: AcquireOptions,
+  use: (session: Session, ownSession: boolean) => Promise<T>,
+): Promise<T> {
+  const { session, signal } = options;
+  if (session === undefined) return withSession(context, options, use);
+  const { writes } = session;
+  // The call has awaited its writes, so there is no request to cancel.
+  const cancelAfter = (): Cancel | undefined => (session.writes === writes ? undefined : async () => true);
+  return undoIfFailed(context, { session, prefix, signal }, () => use(session, false), cancelAfter);
 }
 
 /**
@@ -112,8 +128,14 @@ export async function putForSession(
     }
   };
   try {
-    return await withRetries(context, attempt, { signal });
+    const counted = async (isAgain: boolean): Promise<TxnResult & AsOf> => {
+      const result = await attempt();
+      if (result.succeeded || isAgain) session.writes++;
+      return result;
+    };
+    return await withRetries(context, counted, { signal });
   } catch (error) {
+    if (mayHaveSucceeded(error)) session.writes++;
     if (!isReason(error, "leaseNotFound")) throw error;
     session.lose("its lease expired or was revoked");
     throw errSessionLost("its lease expired or was revoked", { lease: session.id });
@@ -124,25 +146,19 @@ export async function putForSession(
  * Calls `until` with a signal that fires when the session is lost, the caller aborts, or the wait times out.
  * @returns false on timeout; the entry stays queued
  */
-async function waitForGrant(
+function waitForGrant(
   context: RecipeContext,
   entry: WaitQueueEntry,
   { wait, signal }: WaitOptions,
   until: (signal: AbortSignal) => Promise<void>,
 ): Promise<boolean> {
-  const { session, ownSession } = entry;
+  const { session } = entry;
   const awaitGrant = async (over: AbortSignal): Promise<boolean> => {
     await until(over);
     session.check();
     return true;
   };
-  try {
-    return await within(context.host, [session.signal, signal], wait, awaitGrant, () => false);
-  } catch (error) {
-    // A shared session would keep the entry alive, and nobody would release it once it is granted.
-    if (!ownSession) await cleanUp(context, removeEventually(context, entry));
-    throw error;
-  }
+  return within(context.host, [session.signal, signal], wait, awaitGrant, () => false);
 }
 
 /** The result of joining a wait queue. */
@@ -187,7 +203,7 @@ export type Queued<More = object> = { readonly entry: WaitQueueEntry } | (Ticket
 
 /** Joins a wait queue and waits for the grant. On timeout, leaves the queue and returns null. */
 export function acquireOrLeave(context: RecipeContext, queue: WaitQueue, options: AcquireOptions): Promise<WaitQueueEntry | null> {
-  return withSession(context, options, async (session, ownSession) => {
+  return withEntry(context, queue.prefix, options, async (session, ownSession) => {
     const { entry, granted, untilGranted } = await queue.join(session, ownSession);
     if (granted || (await waitForGrant(context, entry, options, untilGranted))) return entry;
     if (options.id === undefined) await removeEntry(context, entry);
@@ -202,7 +218,7 @@ export function acquireOrLeave(context: RecipeContext, queue: WaitQueue, options
 
 /** Like `acquireOrLeave`, but on timeout stays queued as long as the session is renewed. */
 export function acquireOrQueue<More>(context: RecipeContext, queue: WaitQueue<More>, options: AcquireOptions): Promise<Queued<More>> {
-  return withSession(context, options, async (session, ownSession) =>
+  return withEntry(context, queue.prefix, options, async (session, ownSession) =>
     waitIn(context, queue, await queue.join(session, ownSession), options),
   );
 }

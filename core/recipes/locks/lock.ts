@@ -29,7 +29,7 @@ import {
   acquireOrQueue,
   resumeAcquisition,
   acquireOrLeave,
-  withSession,
+  withEntry,
 } from "./acquisition.ts";
 import { withJson } from "../with-json.ts";
 
@@ -73,7 +73,7 @@ export async function acquireLockUnder(context: RecipeContext, prefix: Bytes, op
 /** Acquires a lock without waiting. Returns null if it is held or has waiters. @throws QuorateError `sessionLost`, `badField` */
 export async function tryLock(context: RecipeContext, name: string, options: LockOptions = {}): Promise<Hold | null> {
   const prefix = prefixOf(KIND, name);
-  return withSession(context, options, async (session, ownSession) => {
+  return withEntry(context, prefix, options, async (session, ownSession) => {
     const entry = await joinIfEmpty(context, prefix, ownerValue(context, { owner: options.owner }), session, ownSession);
     if (entry !== undefined) return new Hold(context, entry);
     await abandonSession(session, options);

@@ -18,7 +18,7 @@ import { createdAt, deleteOp, foundAt, isAt, keysUnder, modifiedAt, oneKey, putO
 import { within } from "../scope.ts";
 import { type Session, checkLease } from "../session/session.ts";
 import { storedIn } from "../stored.ts";
-import { type AcquireOptions, type WaitOptions, abandonSession, entryGone, putForSession, withSession } from "./acquisition.ts";
+import { type AcquireOptions, type WaitOptions, abandonSession, entryGone, putForSession, withEntry } from "./acquisition.ts";
 import { untilEvent } from "../until-event.ts";
 import { commitAndRevoke, mayRevoke, prepareTimeoutRevocation } from "../session/revocation.ts";
 
@@ -52,7 +52,7 @@ export function isMet(found: Met | RendezvousTicket): found is Met {
  */
 export async function enterRendezvous(context: RecipeContext, name: string, parties: number, options: AcquireOptions = {}): Promise<Met> {
   const round = checkParties(name, parties);
-  const met = await withSession(context, options, async (session, ownSession) => {
+  const met = await withEntry(context, round.prefix, options, async (session, ownSession) => {
     const { generation, isReady } = await join(context, round, session);
     const ready = isReady || (await untilReady(context, round, session, ownSession, generation, options));
     // At the timeout, the round may just have become complete. Then this party is in it.
@@ -74,7 +74,7 @@ export async function queueForRendezvous(
   options: AcquireOptions = {},
 ): Promise<Met | RendezvousTicket> {
   const round = checkParties(name, parties);
-  return withSession(context, options, async (session, ownSession) => {
+  return withEntry(context, round.prefix, options, async (session, ownSession) => {
     const { generation, isReady } = await join(context, round, session);
     if (isReady || (await untilReady(context, round, session, ownSession, generation, options))) {
       return { generation, lease: session.id, session, ownSession };

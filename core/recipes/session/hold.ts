@@ -248,7 +248,7 @@ export class Hold {
   }
 
   /** @internal Marks this hold as replaced by another one. */
-  protected handOver(): void {
+  handOver(): void {
     this.#entered = 0;
     this.#unclaim();
   }
@@ -405,7 +405,7 @@ async function endLease(context: RecipeContext, session: Session): Promise<void>
 }
 
 /** Removes the entry of a shared session as soon as the store responds. Never rejects: the entry otherwise ends with the session. */
-export async function removeEventually(context: RecipeContext, entry: WaitQueueEntry): Promise<void> {
+async function removeEventually(context: RecipeContext, entry: WaitQueueEntry): Promise<void> {
   const { session, key } = entry;
   const unclaim = session.claim(key);
   await withRetries(context, () => removeEntry(context, entry), { signal: session.over, until: Infinity }).then(unclaim, unclaim);

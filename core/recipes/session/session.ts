@@ -65,6 +65,8 @@ export class Session {
   isDeferred: boolean | "unknown" = false;
   /** @internal Set while a request may revoke the lease on purpose. Renewals continue, but a missing lease does not count as lost. */
   mayBeEnding = false;
+  /** @internal Number of calls of `putForSession` that may have written. */
+  writes = 0;
   readonly #context: RecipeContext;
   readonly #lost = new AbortController();
   /** Fires when the session is no longer kept alive. */
