@@ -89,6 +89,16 @@ test("runs an app, syncs a job that is added meanwhile, and ends everything at C
   await moved.printed(/~ job added[^]*Jobs: /);
 });
 
+test("prints the error of a job that fails after its commit", async () => {
+  const [folder, port] = [tempDir("dev"), await freePort()];
+  writeFileSync(join(folder, "app.mjs"), APP);
+  writeJobs(folder, 'late: job({}, async ({ txn }) => { await txn().commit(); throw new Error("no mail server"); })');
+  const dev = startDev(folder, port, "--", process.execPath, "app.mjs");
+  await dev.printed(/Jobs: /);
+  await fetch(`http://127.0.0.1:${port}/late`);
+  expect(await dev.printed(/jobs.late (?:done|failed) .*\n/)).toContain("(after its commit, so it is not retried): Error: no mail server");
+});
+
 test("a job that is due at a restart waits until the app listens", async () => {
   const [folder, port] = [tempDir("dev"), await freePort()];
   writeFileSync(join(folder, "app.mjs"), APP);
