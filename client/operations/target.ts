@@ -27,7 +27,7 @@ export interface Target {
   backoff?: { min?: Duration | undefined; max?: Duration | undefined } | undefined;
   /** Attempts until a message is dead, including the first, unless the queue sets `maxDeliveries`. Default: enough to retry for a day. */
   maxAttempts?: number | undefined;
-  /** `Content-Type` of the requests. Default: `application/json` for JSON, otherwise `application/octet-stream`. */
+  /** `Content-Type` of the requests. Default: JSON, text or bytes, depending on the message. */
   contentType?: string | undefined;
   /** `jobs`, which `jobs.sync` sets: only a reported outcome acknowledges a message. Default: any 2xx response does. */
   protocol?: "jobs" | undefined;

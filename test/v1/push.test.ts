@@ -469,12 +469,25 @@ describe("delivery", () => {
   });
 
   test.each([
-    [undefined, "application/octet-stream"],
+    [undefined, "text/plain; charset=utf-8"],
     ["text/csv", "text/csv"],
   ])("of text with the contentType %s has the type %s", async (contentType, expected) => {
     await declare({ contentType });
     await runDue();
     expect(received).toMatchObject([{ headers: { "content-type": expected } }]);
+  });
+
+  test.each([
+    { body: "text", refused: "text/plain; charset=utf-8", code: 403, accepted: "application/octet-stream" },
+    { body: "", refused: "application/octet-stream", code: 415, accepted: "text/plain; charset=utf-8" },
+  ])("of $body is repeated at once as $accepted after a $code for $refused", async ({ body, refused, code, accepted }) => {
+    await call("PUT", "/v1/queues/other/target", { url: URL_OK });
+    await enqueue(body, "", "other");
+    respond = ({ headers }) => status(headers["content-type"] === refused ? code : 204);
+    await runDue();
+    const sent = received.filter(({ headers }) => headers["quorate-queue"] === "other");
+    expect(sent.map(({ headers }) => headers["content-type"])).toEqual([refused, accepted]);
+    expect((await call("GET", "/v1/queues/other")).json).toMatchObject(EMPTY_QUEUE);
   });
 
   test("ends with leadership, and resumes with it", async () => {

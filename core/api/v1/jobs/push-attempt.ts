@@ -24,6 +24,7 @@ import { type Instance, type ServiceList, pickFrom } from "../../../recipes/regi
 import type { StoreView } from "../../../store/store-view.ts";
 import type { V1Services } from "../framework/services.ts";
 import { pushedBody } from "./message-errors.ts";
+import { contentTypesOf } from "./push-content-type.ts";
 import { type Exchange, type Failure, classifyReport, classifyStatus, parseReport } from "./push-failure.ts";
 import { isAddedAfterRestore } from "./restore-keys.ts";
 
@@ -122,9 +123,10 @@ async function send(
   if (typeof destination === "string")
     return { id, result: { status: null, error: destination, isUnsent: true }, durationMs: 0, wallMs: wallMs() };
   const timestamp = String(Math.floor(wallMs() / 1_000));
+  const { first, fallback } = contentTypesOf(settings, body);
   const headers = {
     ...access?.headers,
-    "content-type": settings.contentType ?? contentTypeOf(body),
+    "content-type": first,
     "webhook-id": id,
     "webhook-timestamp": timestamp,
     "webhook-signature": await signer.sign({ id, timestamp, body }, host.clockMs()),
@@ -134,7 +136,11 @@ async function send(
     ...request.headers,
   };
   const startedMs = monotonicMs();
-  const result = await outbound!.send({ ...destination, ...request, headers });
+  let result = await outbound!.send({ ...destination, ...request, headers });
+  // Both requests share the timeout, for which the message is claimed.
+  const timeoutMs = request.timeoutMs - Math.ceil(monotonicMs() - startedMs);
+  if (fallback !== undefined && result.status === fallback.status && timeoutMs > 0)
+    result = await outbound!.send({ ...destination, ...request, timeoutMs, headers: { ...headers, "content-type": fallback.type } });
   return { id, result, durationMs: monotonicMs() - startedMs, wallMs: wallMs() };
 }
 
@@ -173,19 +179,4 @@ function urlOf({ url, scheme = "http", address, port }: Instance, path: string |
   // The URL of a function may have its access code in the query.
   joined.search = [base.search, joined.search].flatMap((query) => query.slice(1) || []).join("&");
   return joined;
-}
-
-const STRICT_UTF8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
-
-/**
- * Never `text/plain`, and never none: a form can send those, so the CSRF checks of frameworks such as SvelteKit refuse them. An empty body
- * is not declared as JSON, because body parsers refuse that.
- */
-function contentTypeOf(body: Bytes): string {
-  try {
-    JSON.parse(/[\x80-\xff]/.test(body) ? STRICT_UTF8.decode(toUint8Array(body)) : body);
-    return "application/json";
-  } catch {
-    return "application/octet-stream";
-  }
 }

@@ -40,7 +40,7 @@ export const targetIn = z.strictObject({
     .int()
     .optional()
     .describe("Attempts until a message becomes a dead letter, unless the queue sets `maxDeliveries`. Default: enough to retry for a day."),
-  contentType: contentTypeField.optional().describe("Content type of the requests. Default: JSON or bytes, by their content."),
+  contentType: contentTypeField.optional().describe("Content type of the requests. Default: JSON, text or bytes, by their content."),
   protocol: z.enum(["jobs"]).optional().describe("`jobs`: only a reported outcome acknowledges a message. Default: any 2xx response does."),
   headers: z.record(z.string(), z.string()).optional().describe("Further request headers, such as credentials. They are never returned."),
   secret: secretField.optional().describe("Signing secret: `whsec_` and 24 to 64 bytes in base64. Default: generated once, and kept."),
