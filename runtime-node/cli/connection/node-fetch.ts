@@ -20,7 +20,7 @@ export interface NodeFetch {
 
 /** The part of a `Response` that client commands use. */
 interface Reply extends Pick<Response, "ok" | "status" | "body" | "text"> {
-  readonly headers: Pick<Headers, "get">;
+  readonly headers: Pick<Headers, "get" | "has">;
 }
 
 type Send = (url: string, options: RequestOptions, answered: (reply: IncomingMessage) => void) => ClientRequest;
@@ -65,7 +65,7 @@ function replyOf(reply: IncomingMessage): Reply {
   return {
     status,
     ok: status >= 200 && status < 300,
-    headers: { get: (name) => reply.headers[name.toLowerCase()]?.toString() ?? null },
+    headers: { get: (name) => reply.headers[name.toLowerCase()]?.toString() ?? null, has: (name) => name.toLowerCase() in reply.headers },
     get body() {
       return process.getBuiltinModule("node:stream").Readable.toWeb(reply) as ReadableStream<Uint8Array<ArrayBuffer>>;
     },
