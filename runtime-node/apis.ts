@@ -37,6 +37,7 @@ import { fetchMemberFacts } from "./cluster/member-facts.ts";
 import { minLeaseTtlSeconds, watchProgressMs } from "./config/config.ts";
 import type { Settings } from "./config/settings.ts";
 import { consoleFiles } from "./console-files.ts";
+import type { Deliveries } from "./drain.ts";
 import { namespaceAdminRoutes } from "./namespace-admin-routes.ts";
 import { type OpenNamespace, ServedNamespaces } from "./namespaces.ts";
 import { NotesFile } from "./observability/cluster-event-file.ts";
@@ -121,6 +122,7 @@ export function buildApis(local: LocalMember, metrics: Metrics, cleanup: Cleanup
       onNotice: (level, message, details) => onNotice(level, message, { namespace: name, ...details }),
     });
     pushing.add(jobs);
+    if (local.draining.signal.aborted) jobs.drain();
     ofNamespaces.add(jobServices);
     return {
       tick,
@@ -149,7 +151,16 @@ export function buildApis(local: LocalMember, metrics: Metrics, cleanup: Cleanup
     store.tick();
     namespaces?.tick();
   };
+  const deliveries: Deliveries = {
+    drain: () => {
+      local.draining.abort();
+      for (const jobs of pushing) jobs.drain();
+    },
+    hasDeliveries: () => [...pushing].some((jobs) => jobs.hasDeliveries()),
+    abandonDeliveries: () => pushing.forEach((jobs) => jobs.abandonDeliveries()),
+  };
   return {
+    deliveries,
     member,
     main,
     namespaces,
@@ -278,8 +289,9 @@ function sharedV1Deps(local: LocalMember, cleanup: CleanupStack): SharedV1Deps {
   };
 }
 
-function httpDeps({ settings, logger }: LocalMember) {
+function httpDeps({ settings, logger, draining }: LocalMember) {
   return {
+    isDraining: () => draining.signal.aborted,
     access: { corsOrigins: settings.cors, hosts: settings["host-whitelist"] },
     bodyBytesMax: bodyBytesMaxFor(settings["max-request-bytes"]),
     monotonicMs: () => clock.monotonicMs(),

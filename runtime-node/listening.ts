@@ -6,6 +6,7 @@ import type { Apis } from "./apis.ts";
 import type { CleanupStack } from "./cleanup-stack.ts";
 import { advertised, type ClientUrl, addressesOf } from "./config/client-url.ts";
 import { keepAliveTimes } from "./config/config.ts";
+import { untilWritesEnd } from "./drain.ts";
 import { hostOf, servesGrpc } from "./host.ts";
 import { HttpListener, type HttpListenerOptions } from "../adapters/node-http/http-listener.ts";
 import { answerHttp2 } from "../adapters/node-http/http2-requests.ts";
@@ -34,7 +35,7 @@ export async function openListeners(local: LocalMember, apis: Apis, app: MemberA
   const listeners: HttpListener[] = [];
   const grpc = grpcServer(local, apis, pipeline);
   local.shedders.push(grpc, { shed: () => listeners.reduce((ended, listener) => ended + listener.tracker.shed(), 0) });
-  cleanup.defer(() => Promise.all([grpc.close(), ...listeners.map((listener) => listener.close())]));
+  cleanup.defer(() => Promise.all([grpc.close(() => untilWritesEnd(local)), ...listeners.map((listener) => listener.close())]));
   const webSockets = new WebSockets({ pipeline, scheduler, buffers, every });
   cleanup.defer(() => webSockets.close());
   const onRefused = throttleRefusals(

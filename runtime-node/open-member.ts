@@ -154,6 +154,8 @@ export async function openMember(settings: Settings, limits: MemberLimits, logge
     facts,
     failed,
     removed,
+    /** Aborted when the member begins to drain. */
+    draining: new AbortController(),
     /** Publishes the client URLs to the cluster. */
     advertise: (urls: readonly string[]): void => void (clientUrls = urls),
     /** Adds the record of backups to the facts that other members ask for. */

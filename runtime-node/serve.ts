@@ -18,8 +18,8 @@ import { SETTING_NAMES, type Settings } from "./config/settings.ts";
 import { notifyReady } from "./process/systemd.ts";
 import { limitYoungGeneration, tuneForRequests } from "./process/v8-tuning.ts";
 
-/** Time for a graceful shutdown. After it, the process exits regardless. */
-const END_MS = 15_000;
+/** Time for a graceful shutdown. After it, the process exits regardless. The files in deploy/ allow 30 s. */
+const END_MS = 29_000;
 
 /**
  * Signals that follow the first one this quickly are duplicates of it: Ctrl-C reaches the whole process group, and `npm` and `deno --watch`
@@ -152,25 +152,31 @@ function tlsFlags(settings: Settings, dataDirectory: string): string {
   return `--cacert ${trusted}${needsClientCert ? " --cert CLIENT.pem --key CLIENT.key" : ""}`;
 }
 
-/** The first signal shuts the server down gracefully, the second ends it at once. */
+/** The first signal shuts the server down gracefully. The second ends it once its abandoned deliveries are recorded, the third at once. */
 function endOnSignals(server: RunningServer, logger: Logger): void {
-  let endingSinceMs: number | null = null;
+  let lastSignalMs: number | null = null;
+  const waiting = new AbortController();
   for (const [signal, number] of [
     ["SIGTERM", 15],
     ["SIGINT", 2],
   ] as const) {
     process.on(signal, () => {
-      if (endingSinceMs !== null) {
-        if (performance.now() - endingSinceMs > SAME_SIGNAL_MS) process.exit(128 + number);
-        return;
+      const isFirst = lastSignalMs === null;
+      if (lastSignalMs !== null && performance.now() - lastSignalMs <= SAME_SIGNAL_MS) return;
+      lastSignalMs = performance.now();
+      if (!isFirst) {
+        const exit = (): never => process.exit(128 + number);
+        if (waiting.signal.aborted) exit();
+        waiting.abort();
+        return void server.drain().then(exit, exit);
       }
-      endingSinceMs = performance.now();
       logger.info({ signal }, "shutting down");
       setTimeout(() => {
         logger.error("the shutdown took too long");
         process.exit(1);
       }, END_MS).unref();
-      server.close().then(
+      const closed = server.drain(waiting.signal).then(() => server.close());
+      closed.then(
         () => {
           logger.info("shut down");
           process.exit(0);

@@ -12,6 +12,7 @@ import { formatUrl } from "./config/client-url.ts";
 import { readSettings } from "./config/config.ts";
 import { ConfigError } from "./config/config-error.ts";
 import { SETTING_NAMES, type Settings } from "./config/settings.ts";
+import { DRAIN_MS, drain } from "./drain.ts";
 import { hostOf, missingFeatures, refuseOn } from "./host.ts";
 import { type Listeners, openListeners } from "./listening.ts";
 import { type AppOptions, MemberApp } from "./member-app.ts";
@@ -55,7 +56,13 @@ export interface RunningServer {
   readonly removed: Promise<void>;
   /** Checks the certificate files now instead of with the next connection, and reopens the audit log if its file was moved. */
   refresh(): void;
-  /** Finishes running requests, ends streams, and closes the storage. */
+  /**
+   * Prepares for `close`, while clients are still served: fails `/readyz`, begins no more deliveries, hands over leadership, and waits up to
+   * 20 seconds for running jobs and pushed messages. The remaining ones return to their queues. Later calls wait for the first.
+   * @param signal ends the wait early
+   */
+  drain(signal?: AbortSignal): Promise<void>;
+  /** Finishes running requests, ends streams, and closes the storage. Without `drain` before it, running deliveries get 2 seconds. */
   close(): Promise<void>;
 }
 
@@ -100,6 +107,10 @@ export async function startServer(given: Partial<Settings>, options: ServerOptio
     cleanup.defer(onTick(JOB_TICK_MS, () => (runsJobs ? apis.runJobs() : undefined)));
     cleanup.defer(() => app.close());
 
+    let drained: Promise<void> | undefined;
+    const drainFor = (limitMs: number, signal?: AbortSignal): Promise<void> => (drained ??= drain(local, apis.deliveries, limitMs, signal));
+    cleanup.defer(() => drainFor(DRAIN_MS.brief));
+
     const { replica, tls } = local;
     return {
       urls: clientUrls.map(formatUrl),
@@ -118,6 +129,7 @@ export async function startServer(given: Partial<Settings>, options: ServerOptio
         tls?.refresh();
         local.peerTls?.refresh();
       },
+      drain: (signal) => drainFor(DRAIN_MS.deliveries, signal),
       close: () => cleanup.close(),
     };
   } catch (error) {

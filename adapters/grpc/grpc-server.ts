@@ -8,6 +8,7 @@
  */
 import type { Socket } from "node:net";
 import { performance } from "node:perf_hooks";
+import { setTimeout as sleep } from "node:timers/promises";
 import type { Service } from "../../core/api/v3/services/services.ts";
 import { type QuorateError, errNoLeader, errTooManyRequests, isQuorateError } from "../../core/errors.ts";
 import type { ApiReply } from "../../core/api/http/exchange.ts";
@@ -75,6 +76,8 @@ const CLIENT_VERSIONS_MAX = 16;
 const UNKNOWN_VERSION = "unknown";
 /** How long `close` waits for replies in progress. */
 const CLOSE_GRACE_MS = 5_000;
+/** Time for the calls that clients have sent before they learn of a shutdown. */
+const GOAWAY_MS = 50;
 
 const OVERDUE = statusOf("deadlineExceeded", "context deadline exceeded");
 const STOPPED = statusOf("unavailable", "etcdserver: server stopped");
@@ -102,6 +105,7 @@ export class GrpcServer {
   readonly #calls: MemoryBudget;
   #leaderless = 0;
   #closing = false;
+  #refusesCalls = false;
 
   constructor(options: GrpcServerOptions) {
     this.#options = options;
@@ -170,18 +174,26 @@ export class GrpcServer {
     return behind.length;
   }
 
-  /** Refuses new calls, ends streaming ones, and gives replies in progress some time to finish. */
-  async close(): Promise<void> {
+  /**
+   * Refuses new calls, ends the open ones, and gives replies in progress some time to finish.
+   * @param untilWritesEnd awaited before that, once clients have been told to reconnect, so that their writes are answered
+   */
+  async close(untilWritesEnd?: () => Promise<void>): Promise<void> {
     this.#closing = true;
     for (const timer of this.#timers) clearInterval(timer);
-    const closed = [...this.#connections].map((connection) => {
-      for (const call of connection.calls.all()) call.finish(STOPPED);
-      connection.http2.close();
-      return connection.untilClosed;
-    });
+    const closed = [...this.#connections].map(({ untilClosed }) => untilClosed);
     const timeout = setTimeout(() => {
       for (const { http2 } of this.#connections) http2.socket.destroy();
     }, CLOSE_GRACE_MS);
+    if (untilWritesEnd !== undefined && closed.length > 0) {
+      for (const { http2 } of this.#connections) http2.close();
+      await Promise.race([Promise.all(closed), sleep(GOAWAY_MS).then(untilWritesEnd)]);
+    }
+    this.#refusesCalls = true;
+    for (const connection of this.#connections) {
+      for (const call of connection.calls.all()) call.finish(STOPPED);
+      connection.http2.close();
+    }
     await Promise.all(closed);
     clearTimeout(timeout);
   }
@@ -225,7 +237,7 @@ export class GrpcServer {
     if (method === undefined) return call.finish(this.#unknown(head.path));
     method.started++;
     this.#countClient(head.get("client-api-version") ?? UNKNOWN_VERSION, method.type);
-    if (this.#closing) return call.finish(STOPPED);
+    if (this.#refusesCalls) return call.finish(STOPPED);
     if (!isAdmitted) return call.fail(errTooManyRequests());
     if (!this.#admit(call)) return;
     const store = this.#options.storeOf?.(head);

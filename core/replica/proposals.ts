@@ -69,6 +69,8 @@ interface Forwarded {
 
 /** Proposes commands and reports their outcomes. */
 export class Proposals {
+  /** While set, a leader proposes nothing. Commands wait as they do during a transfer of leadership. */
+  isHeld = false;
   readonly #options: ProposalsOptions;
   readonly #waiters = new LatestValues<Waiter>();
   /** Forwarded commands that the leader has applied, but this member has not. */
@@ -90,6 +92,11 @@ export class Proposals {
   /** Number of commands proposed on this member and not applied yet. */
   get pending(): number {
     return this.#waiters.size;
+  }
+
+  /** Number of commands that wait for a leader, or for its response. */
+  get forwarding(): number {
+    return this.#forwarding;
   }
 
   /** See `Member.propose`. */
@@ -132,7 +139,7 @@ export class Proposals {
     const inner = unwrap(body);
     store.cost.check(inner, body.session);
     store.cost.admitForWatchers(inner);
-    if (!time.isKnown) return null;
+    if (!time.isKnown || this.isHeld) return null;
     const command = { ...body, time: time.stamp(body) } as Command;
     lessor.admit(inner);
     // A follower may not know yet what was deleted.

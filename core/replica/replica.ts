@@ -110,7 +110,7 @@ export class Replica implements Member {
       leaderlessBytesMax: options.leaderlessBytesMax ?? Infinity,
       onNewLeader: () => void this.stats.leaderChanges++,
       // A stopping leader transfers leadership, which need not be logged.
-      onNotice: (...entry) => void (this.#stopping || options.onNotice(...entry)),
+      onNotice: (...entry) => void (this.#stopping || this.#proposals.isHeld || options.onNotice(...entry)),
     });
     const callLeader = (request: unknown, here: () => Promise<unknown>, signal?: AbortSignal): Promise<unknown> =>
       this.#leadership.call(request, here, 0, signal);
@@ -582,6 +582,16 @@ export class Replica implements Member {
 
   reconfigure(change: ClusterChange): Promise<PeerInfo | undefined> {
     return this.#membership.reconfigure(change);
+  }
+
+  /** The numbers of unfinished commands: those in this member's log, and those that wait for another member. */
+  get writesInProgress(): { readonly proposed: number; readonly forwarded: number } {
+    return { proposed: this.#proposals.pending, forwarded: this.#proposals.forwarding };
+  }
+
+  /** Makes new commands wait, so that none is pending when this member hands over leadership. */
+  holdProposals(isHeld: boolean): void {
+    this.#proposals.isHeld = isHeld;
   }
 
   /** Refuses new requests, finishes the writes in progress, and closes the storage. */

@@ -23,7 +23,7 @@ VOLUME /var/lib/quorate
 EXPOSE 2379 2380 2381
 HEALTHCHECK --interval=10s --timeout=3s --start-period=30s --retries=3 \
   CMD ["node", "-e", "fetch('http://127.0.0.1:2381/health').then(({ ok }) => process.exit(ok ? 0 : 1), () => process.exit(1))"]
-# On SIGTERM, the member finishes running requests, transfers leadership and exits.
+# On SIGTERM, the member transfers leadership, finishes running jobs and requests, and exits. Allow it 30 s (--stop-timeout 30).
 STOPSIGNAL SIGTERM
 ENTRYPOINT ["quorate"]
 CMD ["serve"]

@@ -712,6 +712,28 @@ test("a member that no longer leads abandons its requests after 30 s", async () 
   expect(received[0]!.signal!.aborted).toBe(true);
 });
 
+test("a member that no longer leads retries an acknowledgement that has failed", async () => {
+  await declare({ timeout: "1h" });
+  await enqueue("m");
+  let answer!: (result: OutboundResult) => void;
+  respond = () => new Promise((resolve) => (answer = resolve));
+  await tick();
+  await expect.poll(bodies).toEqual(["m"]);
+  const asFollower = { ...member.status(), leaderId: "1" };
+  vi.spyOn(member, "status").mockReturnValue(asFollower);
+  await tick();
+  const after = vi.spyOn(services, "after");
+  const propose = vi.spyOn(member, "propose").mockRejectedValue(errNoSpace());
+  answer(status(204));
+  await expect.poll(() => after.mock.calls.some(([ms]) => ms <= 250)).toBe(true);
+  expect(job.hasDeliveries).toBe(true);
+  propose.mockRestore();
+  member.advance(1_000);
+  after.mock.calls.findLast(([ms]) => ms <= 250)![1]();
+  await expect.poll(() => job.hasDeliveries).toBe(false);
+  expect([bodies(), await counts()]).toMatchObject([["m"], EMPTY_QUEUE]);
+});
+
 test("a target that is removed and declared again while it waits for a connection keeps delivering", async () => {
   let grant!: () => void;
   const permits = () => [{ release: () => {} }];

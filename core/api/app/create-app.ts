@@ -37,6 +37,8 @@ export interface AppDeps extends Pick<PipelineOptions, "bodyBytesMax" | "onError
   readonly counting?: RouteTable;
   /** Counters shared with another store. Default: new ones. */
   readonly healthCounts?: HealthCounts;
+  /** Whether the member is about to stop, so that `/readyz` fails. */
+  readonly isDraining?: () => boolean;
   /** The etcd release whose JSON `/health` and `/version` emulate. Default: 3.4. */
   readonly release?: GatewayRelease | undefined;
 }
@@ -56,7 +58,7 @@ export function createApp(deps: AppDeps): App {
   const healthCounts: HealthCounts = deps.healthCounts ?? { success: 0, failures: 0, checks: [] };
   const routes = [
     ...deps.routes,
-    ...healthRoutes(deps.member, healthCounts, deps.release),
+    ...healthRoutes(deps.member, healthCounts, deps.release, deps.isDraining),
     versionRoute(deps.release),
     ...(deps.metrics === undefined ? [] : [metricsRoute(deps.metrics)]),
   ];

@@ -16,6 +16,8 @@ type Check = (member: Member) => Promise<void> | void;
 
 const FIRST_KEY = readOf({ key: ZERO, end: ZERO }, { limit: 1, keysOnly: true });
 
+const DRAINING = "[-]shutdown failed: the member is shutting down\n";
+
 const serializableRead: Check = (member) => void member.store.range(FIRST_KEY);
 
 const linearizableRead: Check = async (member) => {
@@ -59,8 +61,11 @@ export interface HealthCounts {
   readonly checks: CheckCount[];
 }
 
-/** @param release the etcd release whose JSON `/health` emulates */
-export function healthRoutes(member: Member, counts: HealthCounts, release: GatewayRelease = "3.4"): Route[] {
+/**
+ * @param release the etcd release whose JSON `/health` emulates
+ * @param isDraining whether the member is about to stop. etcd has no such check, so it is listed only when it fails
+ */
+export function healthRoutes(member: Member, counts: HealthCounts, release: GatewayRelease = "3.4", isDraining?: () => boolean): Route[] {
   // Scripts compare the whole response body, so the field added by later releases is omitted.
   const healthy = ascii(release === "3.4" ? '{"health":"true"}' : '{"health":"true","reason":""}');
   const handle = onlyGet((request) => health(member, request, counts, healthy));
@@ -75,7 +80,9 @@ export function healthRoutes(member: Member, counts: HealthCounts, release: Gate
       return { check, count };
     });
     const add = (path: string, requested: typeof checks): void => {
-      routes.push({ method: "*", path, kind: "unary", handle: onlyGet((request) => report(member, request, requested)) });
+      const answer: Route["handle"] = (request) =>
+        path === "/readyz" && isDraining?.() === true ? textPage(503, DRAINING) : report(member, request, requested);
+      routes.push({ method: "*", path, kind: "unary", handle: onlyGet(answer) });
     };
     add(`/${type}`, checks);
     for (const one of checks) add(`/${type}/${one.count.name}`, [one]);

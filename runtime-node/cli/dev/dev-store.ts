@@ -31,7 +31,7 @@ const LOGIN_SECONDS = 30 * 86_400;
 const TOKEN_KEPT_SECONDS = 180 * 86_400;
 
 /** A running store with its app. */
-export interface DevStore extends Pick<RunningServer, "failed"> {
+export interface DevStore extends Pick<RunningServer, "failed" | "drain"> {
   /** An administrator's connection to the app's namespace. */
   readonly namespace: Cluster;
   readonly variables: Readonly<Record<"QUORATE_URL" | "QUORATE_TOKEN" | "QUORATE_SIGNING_SECRET", string>>;
@@ -96,7 +96,7 @@ async function startMember(port: number, options: ServerOptions): Promise<Runnin
   }
 }
 
-async function createApp({ urls, failed }: RunningServer, password: string, cleanup: CleanupStack): Promise<DevStore> {
+async function createApp({ urls, failed, drain }: RunningServer, password: string, cleanup: CleanupStack): Promise<DevStore> {
   const cluster = await Cluster.open(readClientSettings({ endpoints: urls[0], user: ROOT, password, commandTimeout: "30s" }, {}));
   cleanup.defer(() => cluster.close());
   const { token } = await cluster.call<{ token: string }>("auth/authenticate", { name: ROOT, password });
@@ -110,7 +110,7 @@ async function createApp({ urls, failed }: RunningServer, password: string, clea
     QUORATE_SIGNING_SECRET: await signingSecret(namespace, { renew: false }),
   };
   writeFileSync(DEV_ENV_FILE, formatVariables(variables), { mode: 0o600 });
-  return { namespace, variables, failed, consoleUrl: `${variables.QUORATE_URL}/console#token=${encodeURIComponent(token)}` };
+  return { namespace, variables, failed, drain, consoleUrl: `${variables.QUORATE_URL}/console#token=${encodeURIComponent(token)}` };
 }
 
 /** Keeps the token of the last session. A job runs with the token that has declared it, so a new one changes every job. */

@@ -52,7 +52,14 @@ export async function runDev(command: readonly string[], { url, out = defaultVar
   let startJobs = (): void => {};
   const jobsAfter = new Promise<void>((resolve) => (startJobs = resolve));
   try {
-    const { namespace, variables, consoleUrl, failed } = await startDevStore(reset === true, jobsAfter, cleanup);
+    const { namespace, variables, consoleUrl, failed, drain } = await startDevStore(reset === true, jobsAfter, cleanup);
+    // No job begins while the app stops, and none is waited for afterwards: it continues in the next session.
+    const appEnded = new AbortController();
+    const drained = endings[0]!.then(() => drain(appEnded.signal));
+    cleanup.defer(() => {
+      appEnded.abort();
+      return drained;
+    });
     const targets = await listTargets(namespace.client());
     setTimeout(startJobs, targets.length > 0 ? APP_START_MS : 0).unref();
     if (out !== undefined) updateEnvFile(out, variables);

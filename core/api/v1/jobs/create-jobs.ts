@@ -26,6 +26,12 @@ export interface Jobs {
   readonly all: readonly LeaderJob[];
   /** Calls `tick` of each job. */
   tick(): void;
+  /** Begins no more deliveries, because the member will shut down. The other jobs continue: the next leader resumes them from the store. */
+  drain(): void;
+  /** Whether a delivery is running, or its outcome is not stored yet. */
+  hasDeliveries(): boolean;
+  /** Ends the deliveries that have outlasted the drain, and returns their messages to the queues. */
+  abandonDeliveries(): void;
   /** Abandons all work, when the member shuts down. */
   stop(): void;
   stats(): { readonly push: PushStats; readonly subscriptions: SubscriptionStats };
@@ -41,6 +47,9 @@ export function createJobs(services: V1Services, { toleranceMs, hasChecks = true
   return {
     all,
     tick: () => all.forEach((job) => job.tick()),
+    drain: () => push.drain(),
+    hasDeliveries: () => push.hasDeliveries,
+    abandonDeliveries: () => push.abandonDeliveries(),
     stop: () => all.forEach((job) => job.stop()),
     stats: () => ({ push: push.stats, subscriptions: subscriptions.stats }),
     problems: () => all.flatMap((job) => job.problems.list()),

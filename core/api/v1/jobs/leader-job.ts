@@ -32,6 +32,7 @@ export abstract class LeaderJob {
   #retryAtMs: number | null = null;
   /** Whether the job was reset because it is paused. */
   #isSuspended = false;
+  #isDraining = false;
   /** Ends the current wait of `runDue`. */
   #endWait: (() => void) | undefined;
 
@@ -89,7 +90,7 @@ export abstract class LeaderJob {
   /** For long-lived processes. Begins due work while this member leads, and resets the job when it no longer does. Never throws. */
   tick(): void {
     const { member } = this.#services;
-    if (member.status().leaderId !== member.memberId) return this.#resign();
+    if (this.#isDraining || member.status().leaderId !== member.memberId) return this.#resign();
     this.#running = this.stopped;
     this.beginDue();
   }
@@ -123,6 +124,12 @@ export abstract class LeaderJob {
     this.#endWait?.();
   }
 
+  /** For long-lived processes, before `stop`: begins no more work, even while this member leads. Work in progress continues. */
+  drain(): void {
+    this.#isDraining = true;
+    this.#resign();
+  }
+
   /** Abandons all work and timers, when the member shuts down. */
   stop(): void {
     this.#stopping.abort();
@@ -132,6 +139,11 @@ export abstract class LeaderJob {
   /** Fires when the member shuts down. */
   protected get stopped(): AbortSignal {
     return this.#stopping.signal;
+  }
+
+  /** Whether the job is driven by `tick`, so that its timers still fire when no new work may begin. */
+  protected get isLongLived(): boolean {
+    return this.#driver === "timer";
   }
 
   /** Whether new work may begin. */

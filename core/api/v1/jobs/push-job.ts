@@ -54,9 +54,20 @@ export class PushJob extends LeaderJob {
       problems: this.problems,
       stopped: this.stopped,
       isActive: () => this.#watcher !== undefined && this.mayBegin,
+      isLongLived: () => this.isLongLived,
       track: (work) => this.track(work),
       backOff: (queue, error) => this.backOff(queue, error),
     };
+  }
+
+  /** Whether a delivery is running, or its outcome is not stored yet. */
+  get hasDeliveries(): boolean {
+    return [...this.#lanes.values()].some((lane) => lane.hasDeliveries);
+  }
+
+  /** After `drain`: ends the running requests, and returns their messages. `hasDeliveries` is false when that is stored. */
+  abandonDeliveries(): void {
+    for (const lane of this.#lanes.values()) lane.abandon();
   }
 
   isConcernedBy(record: RevisionRecord): boolean {

@@ -13,6 +13,7 @@
  * Requests outlast the step that began them. Each counts in `#requests`, `#inFlight` and `#bytes`, owns its permit, and wakes the lane when
  * it ends. `PushOutcomes` wraps each request (`run`) to record its result, and each take (`acknowledgeWith`) to add the accepted receipts.
  * While the host is not active, steps take no messages, and `#cancelHandover` belongs to the timer that abandons the remaining requests.
+ * Their outcomes are still stored, through the next leader. A member that shuts down waits for that (`hasDeliveries`).
  *
  * Nothing here has to survive: a message that is neither acknowledged nor rejected returns after its visibility timeout.
  */
@@ -42,7 +43,7 @@ import { removeErrorsIfEmpty } from "./message-errors.ts";
 import { type Attempt, attempt, checkWithPermit, connectionKey } from "./push-attempt.ts";
 import { isDown, nextRequestAtMs, persistentFailure } from "./push-health.ts";
 import { removeFailures } from "./push-log.ts";
-import { BATCH_MAX, HANDOVER_MS, PushOutcomes } from "./push-outcomes.ts";
+import { ABANDONED, BATCH_MAX, HANDOVER_MS, PushOutcomes } from "./push-outcomes.ts";
 import { lackOfRights, problemOfRights, refusalOf } from "./push-problems.ts";
 import { CONSUMER } from "./push-recovery.ts";
 import type { PushStats } from "./push-stats.ts";
@@ -70,6 +71,8 @@ export interface LaneHost {
   readonly stopped: AbortSignal;
   /** Whether new work may begin. */
   isActive(): boolean;
+  /** Whether timers may be set while the host is not active. */
+  isLongLived(): boolean;
   /** Registers work in progress, and reports its errors. */
   track(work: Promise<unknown>): void;
   /** Records a failed step, and returns when to try again. */
@@ -105,6 +108,9 @@ export class PushLane {
   /** One for each request in progress. */
   readonly #requests = new Set<AbortController>();
   #cancelHandover: (() => void) | undefined;
+  /** Number of takes, deliveries and acknowledgements in progress. */
+  #unfinished = 0;
+  #isAbandoned = false;
 
   constructor(queue: string, host: LaneHost) {
     this.#queue = queue;
@@ -139,6 +145,17 @@ export class PushLane {
     return this.#dueAtMs;
   }
 
+  /** Whether stopping now could leave a message in flight. */
+  get hasDeliveries(): boolean {
+    return this.#unfinished > 0 || this.#outcomes.hasAccepted;
+  }
+
+  /** Ends the requests in progress because the member shuts down. Their outcomes are stored as usual. */
+  abandon(): void {
+    this.#isAbandoned = true;
+    for (const request of this.#requests) request.abort();
+  }
+
   /** Call when the target, or the rights of its author, may have changed. */
   reload(): void {
     this.#declared = undefined;
@@ -158,13 +175,15 @@ export class PushLane {
     if (!this.#isStepping) this.updateTimer();
   }
 
-  /** Sets the timer for `dueAtMs` while the host is active, and removes it otherwise. */
+  /** Sets the timer for `dueAtMs` while the host is active or an acknowledgement has to be retried, and removes it otherwise. */
   updateTimer(): void {
     const { host, after } = this.#host.services;
     this.#updateHandover();
     this.#cancelTimer?.();
     this.#cancelTimer = undefined;
-    if (this.#dueAtMs === null || !this.#host.isActive()) return;
+    // The next leader would repeat a message that has succeeded.
+    const mustAcknowledge = this.#outcomes.hasAccepted && this.#host.isLongLived() && !this.#host.stopped.aborted;
+    if (this.#dueAtMs === null || !(this.#host.isActive() || mustAcknowledge)) return;
     const delayMs = Math.min(TIMER_MS_MAX, Math.max(1, Math.ceil(this.#dueAtMs - host.clockMs())));
     this.#cancelTimer = after(delayMs, () => this.wakeIfDue());
   }
@@ -361,7 +380,7 @@ export class PushLane {
     const instances = service === undefined ? undefined : await listServices(context, service, {}, { serializable: true });
     const { host } = context;
     [this.#mayHaveMessages, this.#dueAtMs] = [false, null];
-    const taken = await this.#outcomes.acknowledgeWith(
+    const taking = this.#outcomes.acknowledgeWith(
       target,
       (acknowledge, beside) =>
         new Promise<TakenMessages>((resolve, reject) => {
@@ -370,6 +389,7 @@ export class PushLane {
           takeFor(context, this.#queue, [request], options).catch(reject);
         }),
     );
+    const taken = await this.#finish(taking);
     if (taken === undefined) return this.wake();
     const { messages, nextAtMs } = taken;
     if (nextAtMs !== null) this.wakeAt(nextAtMs);
@@ -382,16 +402,27 @@ export class PushLane {
       return this.wakeAt(probeAtMs ?? Infinity);
     }
     const next = this.#rateDecision(target, messages.length)?.next;
-    if (next) await this.#saveRate(next);
-    for (const message of messages) this.#host.track(this.#deliver(context, { ...declared, instances, message }));
+    if (next) await this.#finish(this.#saveRate(next));
+    for (const message of messages) this.#host.track(this.#finish(this.#deliver(context, { ...declared, instances, message })));
     this.#releasePermits();
   }
 
   async #acknowledge(context: RecipeContext, target: TargetState | undefined): Promise<void> {
-    await this.#outcomes.acknowledgeWith(
+    const acknowledging = this.#outcomes.acknowledgeWith(
       target,
       async (receipts, beside) => receipts.length > 0 && acknowledgeAll(context, this.#queue, receipts, { beside }),
     );
+    await this.#finish(acknowledging);
+  }
+
+  /** Counts work for `hasDeliveries`. */
+  async #finish<T>(work: Promise<T>): Promise<T> {
+    this.#unfinished++;
+    try {
+      return await work;
+    } finally {
+      this.#unfinished--;
+    }
   }
 
   async #deliver(context: RecipeContext, delivery: Omit<Attempt, "timeoutMs" | "signal">): Promise<void> {
@@ -399,8 +430,8 @@ export class PushLane {
     const { target, message } = delivery;
     const deadlineMs = Number(deadlineSegment(receiptIn(this.#queue, message.receipt!).key));
     const timeoutMs = Math.min(target.settings.timeoutMs, Math.floor(deadlineMs - SETTLE_MS - services.host.clockMs()));
-    // The store was so slow that no time is left for an attempt.
-    if (timeoutMs <= 0) return returnUndelivered(context, this.#queue, [message]);
+    // The take was so slow that no time is left for an attempt.
+    if (timeoutMs <= 0 || this.#isAbandoned) return returnUndelivered(context, this.#queue, [message]);
     const [permit, request] = [this.#permits.pop(), new AbortController()];
     this.#requests.add(request);
     this.#count(1, message);
@@ -411,7 +442,9 @@ export class PushLane {
         if (stopped.aborted) return undefined;
         const durationMs = services.monotonicMs() - startedMs;
         stats.count(result.failure === undefined ? "delivered" : result.status === null ? "failed" : "rejected", durationMs / 1_000);
-        return { ...result, durationMs };
+        if (!request.signal.aborted || result.status !== null || !this.#host.isLongLived()) return { ...result, durationMs };
+        const error = this.#isAbandoned ? ABANDONED.stopped : ABANDONED.leaderChanged;
+        return { status: null, failure: { kind: "interrupted", error }, durationMs, isAbandoned: true };
       });
     } catch (error) {
       this.#declared = undefined; // the message is now an orphan

@@ -43,6 +43,19 @@ export const BATCH_MAX = 100;
  */
 export const HANDOVER_MS = { abandon: 30_000, repeat: 40_000 };
 
+/** The errors of attempts that the store has ended. */
+export const ABANDONED = {
+  stopped: "the store stopped during the delivery; the handler may have succeeded",
+  leaderChanged: "the store's leader changed during the delivery; the handler may have succeeded",
+};
+
+/** An attempt that has ended. */
+export interface SentAttempt extends AttemptResult {
+  readonly durationMs: number;
+  /** The store has ended it. It counts, because the handler may have run, but says nothing about the target and needs no backoff. */
+  readonly isAbandoned?: boolean;
+}
+
 /** While a destination is down, a retry waits this many times the outage's age, so that the next probes use other messages. */
 const OUTAGE_DELAY_FACTOR = 8;
 
@@ -97,11 +110,7 @@ export class PushOutcomes {
    * Makes an attempt, and rejects its message or keeps it for `acknowledgeWith`.
    * @param send returns undefined if the member shuts down
    */
-  async run(
-    target: TargetState,
-    message: Message,
-    send: () => Promise<(AttemptResult & { durationMs: number }) | undefined>,
-  ): Promise<void> {
+  async run(target: TargetState, message: Message, send: () => Promise<SentAttempt | undefined>): Promise<void> {
     const { id, deliveries } = message;
     const receipt = message.receipt!;
     const { outage } = this.#health;
@@ -112,7 +121,7 @@ export class PushOutcomes {
       if (result === undefined) return;
       const failure = result.failure && !(await this.#isAcknowledged(receipt)) ? result.failure : undefined;
       const record = { at: this.#nowMs, id, deliveries, durationMs: Math.round(result.durationMs), status: result.status };
-      this.#updateHealth(target, id, failure);
+      if (failure === undefined || !result.isAbandoned) this.#updateHealth(target, id, failure);
       if (failure !== undefined) return await this.#reject(target, message, { ...result, failure }, record);
       // Without an answer of the handler, only its acknowledgement is known.
       if (result.failure?.kind === "rejected" || result.failure?.kind === "permanent")
@@ -148,7 +157,7 @@ export class PushOutcomes {
   async #reject(
     target: TargetState,
     message: Message,
-    { failure, reported }: AttemptResult & { failure: Failure },
+    { failure, reported, isAbandoned }: SentAttempt & { failure: Failure },
     record: Omit<AttemptRecord, "outcome">,
   ): Promise<void> {
     const [queue, root, { kind, error, response }, { at, id, status }] = [this.#queue, this.#root, failure, record];
@@ -164,7 +173,8 @@ export class PushOutcomes {
       return this.#withRecords(records("deferred"), (beside) => returnUndelivered(root, queue, [message], beside));
     const settings = settingsIn(this.#local(settingsKey(queue)), this.#local(targetKey(queue)));
     const dead = kind === "permanent" || message.deliveries >= settings.maxDeliveries;
-    const move = rejecting(queue, { kv, settings }, at, { dead, delayMs: this.#delayMs(target, message, failure), reason: error });
+    const delayMs = isAbandoned ? 0 : this.#delayMs(target, message, failure);
+    const move = rejecting(queue, { kv, settings }, at, { dead, delayMs, reason: error });
     await this.#withRecords(records(dead ? "dead" : this.#early.get(id)?.isFree ? "deferred" : "retry"), (beside) =>
       endReceipt(root, queue, kv, { operations: [...move, ...beside], outcome: { kind: "rejected" } }),
     );
@@ -251,7 +261,7 @@ export class PushOutcomes {
     for (const { key, modRevision } of await this.#orphans(this.#nowMs + 1)) {
       if (modRevision > orphans.revision) continue;
       try {
-        await rejectMessage(this.#root, this.#queue, receiptOf(key, modRevision), { delayMs: 0, reason: "the delivery was abandoned" });
+        await rejectMessage(this.#root, this.#queue, receiptOf(key, modRevision), { delayMs: 0, reason: ABANDONED.stopped });
       } catch (error) {
         if (!isReason(error, "receiptExpired")) throw error; // its handler has just acknowledged it
       }
