@@ -12,6 +12,7 @@ import type { StoreView } from "../../store/store-view.ts";
 import { isAdministrator } from "./before-proposing.ts";
 import type { Caller } from "./caller.ts";
 import { generationEndMs, readGenerations } from "./token-generations.ts";
+import { noteRefusal } from "./revoked-token-use.ts";
 import { isOwnerRevoked } from "./token-owners.ts";
 
 /** Tolerated clock skew between members. */
@@ -47,8 +48,9 @@ export function prepareRevocationCheck(member: { readonly store: StoreView }, id
   return (wallMs) => {
     const { store } = member;
     if (readAt !== store.revision) {
-      endMs =
-        store.range(request).count > 0 || isOwnerRevoked(store, id) ? -Infinity : generationEndMs(readGenerations(store, user), generation);
+      const hasLostOwner = isOwnerRevoked(store, id);
+      if (hasLostOwner) noteRefusal(store, id, user);
+      endMs = hasLostOwner || store.range(request).count > 0 ? -Infinity : generationEndMs(readGenerations(store, user), generation);
       readAt = store.revision;
     }
     return wallMs >= endMs;

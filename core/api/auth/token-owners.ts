@@ -14,7 +14,10 @@ import { type Generations, type TokenOwner, readGenerations, updateGenerations }
 
 const TAG_CHARS = 8;
 
-const recordName = (id: string): string => `:owner:${id.slice(0, TAG_CHARS)}`;
+/** The tag with which the ID of a token begins. */
+export const tagOf = (id: string): string => id.slice(0, TAG_CHARS);
+
+const recordName = (id: string): string => `:owner:${tagOf(id)}`;
 const readRecord = (store: StoreView, id: string): Generations => readGenerations(store, recordName(id));
 
 /** Returns the name of who obtained the token with this ID; undefined if that was its own user. */
