@@ -4,7 +4,8 @@
  *
  * It retries calls that change nothing or are safe to repeat, and writes that certainly did not happen. If the outcome of a write is
  * unknown, the caller has to decide what to do: the call fails with `connectionLost`, `timeout`, `stopped` or `leaderChanged`.
- * A write with a request ID is also retried if there are several endpoints, or at a Durable Object, which every deployment restarts.
+ * A write with a request ID is also retried if there are several endpoints, if the only one reports a cluster that recognizes the repeat
+ * (it may be a load balancer), or at a Durable Object, which every deployment restarts.
  * Nothing is retried at a Durable Object that is overloaded, because that would add to its load.
  */
 import {
@@ -36,7 +37,8 @@ import type { Call, HttpRequest, HttpWire, OperationStore, ClientStore } from ".
 export interface RetryOptions {
   /**
    * Maximum number of requests for a call. Default: two per endpoint, and at least six. Retries also stop once a call has lasted one
-   * timeout per endpoint (at least two timeouts).
+   * timeout per endpoint (at least two, or three at one address of a cluster). By default, requests that a member without a leader
+   * refuses do not count.
    */
   attempts?: number;
   /** Timeout of each attempt, in milliseconds. Default 5 s. */
@@ -116,6 +118,8 @@ export function httpStore({
   let latest: Promise<string> | undefined;
   /** Whether the store is known to be a Durable Object. */
   let isHosted = hibernates === true;
+  /** Whether the latest response came from a cluster that recognizes repeated requests. undefined: the store has not responded yet. */
+  let hasFailover: boolean | undefined;
   /** When to call the token function again if it has not returned. A Worker drops the call if the request that made it ends. */
   let tokenOverdueAtMs = Infinity;
 
@@ -176,6 +180,7 @@ export function httpStore({
     host.warn?.(response.headers.get("quorate-warning") ?? undefined);
     clock.learn(response.headers, sentMs, endpoint.url);
     isHosted ||= response.headers.get("quorate-watch") === "websocket";
+    if (response.headers.has("quorate-time")) hasFailover = response.headers.has("quorate-failover");
     if (socketBody && response.headers.has("quorate-time")) store.hibernates ||= response.headers.get("quorate-watch") === "websocket";
     if (response.ok) return response;
     const text = await response.text();
@@ -212,7 +217,9 @@ export function httpStore({
     // A member that restarts must not end a long wait.
     const waitsUntil = retry?.attempts ? 0 : now + waitMs;
     const key = call.headers?.["idempotency-key"];
-    const mayRepeat = (): boolean => call.repeatable || (key !== undefined && (health !== undefined || isHosted));
+    const mayRepeat = (): boolean => call.repeatable || (key !== undefined && (health !== undefined || isHosted || hasFailover === true));
+    /** The first call of a client has to ask the store whether it may be repeated. */
+    const mustAsk = (): boolean => key !== undefined && hasFailover === undefined && !mayRepeat();
     /** A later refusal does not show that this attempt had no effect. */
     let unknown: QuorateError | undefined;
     health?.recheck();
@@ -228,6 +235,11 @@ export function httpStore({
       };
       health?.untilUnresponsive(endpoint, attempt, scope.signal).then(abandon, () => {}); // rejects when the attempt is over
       try {
+        if (unknown && mustAsk()) {
+          await probe(endpoint, scope.signal);
+          hasFailover ??= false;
+        }
+        if (unknown && !mayRepeat()) throw unknown;
         const response = await send(endpoint, attempt, scope.signal);
         const result = decodeResponse(attempt, endpoint.url, response, await response.text());
         // etcd reports the revision only in the body.
@@ -252,15 +264,20 @@ export function httpStore({
         const isSlow = host.monotonicMs() - sentMs >= OVERDUE_MS;
         if (health && isSlow) endpoints.suspend(endpoint);
         if (isUnknown(error)) {
-          unknown = error;
+          // The failure of a probe says nothing about the write.
+          if (!unknown || mayRepeat()) unknown = error;
           call.onUnknown?.();
         }
         // A member that restarts does not respond, whereas a wrong path gets a status.
         const isDown = isReason(error, "unreachable") && !error.details["httpStatus"];
-        if ((isAbandoned || isDown) && host.monotonicMs() < waitsUntil) count--;
-        const sent = host.monotonicMs() < until && !isOverloaded(error) ? count : attempts;
+        // Such a refusal is immediate, so the attempts would be used up before a leader is elected or a load balancer picks another member.
+        const isLeaderless = isReason(error, "noLeader") && hasFailover === true && !retry?.attempts;
+        if (isLeaderless || ((isAbandoned || isDown) && host.monotonicMs() < waitsUntil)) count--;
+        // A load balancer can pick the same member again before that one knows that it is cut off.
+        const extraMs = store.mayBeBalanced() && !isLeaderless ? attemptMs : 0;
+        const sent = host.monotonicMs() < until + extraMs && !isOverloaded(error) ? count : attempts;
         // Not `>=`: an unset variable can make `attempts` NaN, which would retry forever.
-        if (!(sent < attempts) || (isUnknown(error) && !mayRepeat())) {
+        if (!(sent < attempts) || (unknown && !mayRepeat() && !mustAsk())) {
           requestsFor.set(unknown ?? error, { sent, max: attempts });
           throw unknown ?? error;
         }
@@ -278,6 +295,7 @@ export function httpStore({
   const store = {
     recipes: wire.methods ? undefined : (wire.recipes ?? (true as const)),
     seen: 0,
+    mayBeBalanced: (): boolean => health === undefined && hasFailover === true,
     identity: async () => [...origin, await currentToken()],
     hibernates: socketBody ? (hibernates as boolean | undefined) : false,
     call: async <T>(call: Call<T>, signal?: AbortSignal): Promise<T> => {

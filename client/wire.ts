@@ -103,6 +103,8 @@ export interface WatchCall extends Omit<StreamCall, "read"> {
 export interface OperationStore {
   /** Newest revision in any response so far. */
   seen: number;
+  /** @internal Whether one address stands for several members, so that the client cannot check the member at which a request waits. */
+  mayBeBalanced?(): boolean;
   call<T>(call: Call<T>, signal?: AbortSignal): Promise<T>;
 }
 

@@ -17,7 +17,7 @@ import type { BufferHolder } from "./connections/connection-buffers.ts";
 import { parseHead, withCrlf } from "./fast-path-request.ts";
 import { type Http1Context, Http1Exchange, type RequestHead } from "./http1-exchange.ts";
 import { LISTENER_TIMES } from "./limits.ts";
-import { encodeHead } from "./reply-head.ts";
+import { encodeHead, sendsClientElsewhere } from "./reply-head.ts";
 
 /** Longer heads and bodies go to `node:http`, which has limits and timeouts for them. */
 const HEAD_BYTES_MAX = 16 * 1024;
@@ -253,7 +253,7 @@ class FastPathExchange extends Http1Exchange {
     const connection = this.#connection;
     connection.releasePermit();
     this.stopWatching?.();
-    const isLast = connection.context.tracker.isDraining;
+    const isLast = connection.context.tracker.isDraining || sendsClientElsewhere(status, headers);
     const head = encodeHead(status, headers, this.path) + (isLast ? "Connection: close\r\n" : KEEP_ALIVE);
     if (typeof body === "string") {
       const rest = isBodiless(this.method, status) ? "\r\n" : `Content-Length: ${body.length}\r\n\r\n${body}`;

@@ -26,6 +26,18 @@ test("missing and incomplete handshakes are disconnected and logged", async () =
   expect(clients.map(({ received }) => received).join("")).not.toContain("HTTP");
 });
 
+test.each(["end", "resetAndDestroy"] as const)("a TCP health check is neither logged nor counted as an error (%s)", async (close) => {
+  const refusals = await fixture.startTls();
+  const [check, incomplete] = [open(), open().send(HALF_A_HELLO)];
+  await expect.poll(() => fixture.listener.acceptor.connections()).toBe(2);
+  check.socket[close]();
+  await expect.poll(() => fixture.listener.acceptor.connections()).toBe(1);
+  expect(refusals).toEqual([]);
+  expect(fixture.listener.tracker.counts.clientErrors).toBe(0);
+  incomplete.socket.end();
+  await expect.poll(() => refusals).toHaveLength(1);
+});
+
 test.each(["", UNUSUAL])("a client that half-closes the connection after a request gets the reply (%j)", async (more) => {
   await fixture.startTls();
   const socket = connectTls({ port: fixture.port, host: "127.0.0.1", rejectUnauthorized: false });

@@ -14,7 +14,7 @@ import { Reservation } from "../../core/flow/memory-budget.ts";
 import { type Http1Context, Http1Exchange, headOf } from "./http1-exchange.ts";
 import { LINGER_MS } from "./limits.ts";
 import type { PipelineOrder } from "./pipeline-order.ts";
-import { casedHeaders } from "./reply-head.ts";
+import { casedHeaders, sendsClientElsewhere } from "./reply-head.ts";
 
 export interface NodeContext extends Http1Context {
   readonly order: PipelineOrder;
@@ -144,6 +144,7 @@ export class NodeExchange extends Http1Exchange {
     this.#releasePermit?.();
     if (this.#keepsOrder) this.#startNext();
     if (tracker.isDraining || (socket.readableEnded && (queued.get(socket) ?? 0) === 0)) response.shouldKeepAlive = false;
+    if (sendsClientElsewhere(status, headers)) response.shouldKeepAlive = false;
     const head = casedHeaders(headers, this.path);
     if (typeof body !== "string") {
       response.on("error", () => this.abort());

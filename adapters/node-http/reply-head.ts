@@ -1,6 +1,7 @@
 /** Encodes the head of a reply. */
 import { STATUS_CODES } from "node:http";
 import type { HeaderList } from "../../core/api/http/reply-headers.ts";
+import { FAILOVER } from "../../core/api/v1/framework/reply.ts";
 
 /** On these paths, HTTP/1 header names are capitalised as in etcd, because scripts search replies for `X-Etcd-Index` as plain text. */
 const ETCD_PATH = /^\/(?:v2|v3|v3beta|version|health|metrics)(?:\/|$)/;
@@ -31,6 +32,11 @@ export function encodeHead(status: number, headers: HeaderList, path: string): s
     if (Object.isFrozen(headers)) cache.set(headers, lines);
   }
   return `HTTP/1.1 ${status} ${STATUS_CODES[status] ?? "Unknown"}\r\n${lines}Date: ${httpDate()}\r\n`;
+}
+
+/** Whether a reply says that this member cannot serve. A TCP load balancer can choose another member only for a new connection. */
+export function sendsClientElsewhere(status: number, headers: HeaderList): boolean {
+  return status === 503 && headers.includes(FAILOVER);
 }
 
 let dateAtMs = 0;

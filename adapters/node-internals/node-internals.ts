@@ -207,7 +207,12 @@ export function throttleHandshakes(server: Server, { scheduler, timeoutMs, onFai
       onFailed(socket, reason);
       socket.on("error", () => {}).destroy();
     };
-    const hungUp = (): void => fail("socket hang up");
+    const hungUp = (): void => {
+      if (received.length > 0) return fail("socket hang up");
+      // The TCP health check of a load balancer connects and disconnects without sending anything.
+      detach();
+      socket.on("error", () => {}).destroy();
+    };
     const start = (): void => {
       if (socket.destroyed) return;
       detach();

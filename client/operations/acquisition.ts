@@ -18,7 +18,7 @@ import type { LeaseId } from "../../core/store/command.ts";
 import type { Call, OperationStore } from "../wire.ts";
 import { type CancellableRequest, cancellableRequest } from "./cancel-request.ts";
 import { mustLeave } from "./must-leave.ts";
-import { type Query, callOf, withWaitTimeout, pathWith } from "./operation.ts";
+import { type Query, callOf, operationStore, withWaitTimeout, pathWith } from "./operation.ts";
 import { type Waited, poll, waitedIn } from "./polls.ts";
 import { requestId } from "./request-id.ts";
 import { revokeWithMethod } from "./revoke-with.ts";
@@ -57,6 +57,8 @@ type AcquireResponse = Waited & (HoldMessage | Ticket);
 const LATE_MS = 400;
 /** Per second of TTL: the health-check interval. The member renews a waiter's lease, so failover must happen before that expires. */
 const CHECK_MS = 200;
+/** Longest wait of a request behind a load balancer. If its member vanishes, it times out before a lease with the default TTL expires. */
+const BALANCED_POLL_MS = 4_000;
 
 /**
  * Waits for a resource, and leaves the wait queue on timeout.
@@ -178,7 +180,7 @@ async function untilGranted<Held extends Hold>(
   mayBeShared = true,
 ): Promise<Held | Ticket> {
   let ticket: Ticket | undefined;
-  const granted = await poll(context, wait, async (waitMs, isLast, firstMs) => {
+  const request = async (waitMs: number, isLast: boolean, firstMs: number): Promise<Held | undefined> => {
     let sentMs = firstMs;
     let response = await store.call(next(waitMs, isLast), signal);
     const nowMs = context.host.monotonicMs();
@@ -207,7 +209,8 @@ async function untilGranted<Held extends Hold>(
       },
       fence,
     );
-  });
+  };
+  const granted = await poll(context, wait, request, () => (operationStore(context)?.mayBeBalanced?.() ? BALANCED_POLL_MS : Infinity));
   return granted ?? ticket!;
 }
 

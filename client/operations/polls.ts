@@ -23,18 +23,21 @@ export function waitedIn<T extends Waited>(body: string, headers: Pick<Headers, 
  * Calls `request` with the time for which the store may wait, until it returns a result or the wait times out.
  * @param wait default: no timeout
  * @param request also gets the current time, on the host's monotonic clock
+ * @param longestMs returns the longest wait of the next request
  * @returns undefined on timeout
  */
 export async function poll<T extends object | true>(
   { host }: RecipeContext,
   wait: Duration | undefined,
   request: (waitMs: number, isLast: boolean, nowMs: number) => Promise<T | undefined>,
+  longestMs = (): number => POLL_MS,
 ): Promise<T | undefined> {
   const until = wait === undefined ? Infinity : host.monotonicMs() + milliseconds(wait, "wait");
   for (;;) {
     const nowMs = host.monotonicMs();
-    const isLast = until - nowMs <= POLL_MS;
-    const answer = await request(Math.ceil(Math.max(0, Math.min(POLL_MS, until - nowMs))), isLast, nowMs);
+    const pollMs = Math.min(POLL_MS, longestMs());
+    const isLast = until - nowMs <= pollMs;
+    const answer = await request(Math.ceil(Math.max(0, Math.min(pollMs, until - nowMs))), isLast, nowMs);
     if (answer || isLast) return answer;
   }
 }

@@ -7,6 +7,7 @@ import {
   errBehind,
   errInternal,
   errMethodNotAllowed,
+  errNoLeader,
   errNothingThere,
   errRequestTooLarge,
   isQuorateError,
@@ -22,6 +23,7 @@ import { CheckedCall } from "./checked-call.ts";
 import type { Steps } from "../../../flow/steps.ts";
 import { FIELD_MESSAGES, badField } from "./field-messages.ts";
 import { isDense, parseJson, parseJsonInSteps } from "./json-body.ts";
+import { alwaysNeedsLeader, isLeaderless, withoutWaiting } from "./leaderless.ts";
 import { limitLists } from "./long-lists.ts";
 import { checkTxnsSize, limitFields } from "./long-txns.ts";
 import { withMissingGrant } from "./missing-grant.ts";
@@ -36,7 +38,7 @@ import { Deduplicator } from "../idempotency/deduplicator.ts";
 import { idempotencyKeyOf } from "../idempotency/idempotency-key.ts";
 import { RepeatAwareMember } from "../idempotency/repeat-aware-member.ts";
 import { wantsEvents } from "./waiting.ts";
-import { REVISION, TIME } from "./reply.ts";
+import { FAILOVER, REVISION, TIME } from "./reply.ts";
 import type { V1Services } from "./services.ts";
 import { scheduleSteps } from "../../scheduled-reads.ts";
 import { WARNING_HEADER } from "../../../recipes/unit-warning.ts";
@@ -97,6 +99,7 @@ export class Dispatcher {
       "cache-control": "no-store",
       ...reply.headers,
     };
+    if (member.store.recordsRequests === true && member.members().length > 1) headers[FAILOVER] = "true";
     // The same URL serves every namespace, so a cache must not give one the response of another.
     if (headers["cache-control"] !== "no-store")
       headers["vary"] = "vary" in headers ? `${headers["vary"]}, ${NAMESPACE_HEADER}` : NAMESPACE_HEADER;
@@ -127,7 +130,8 @@ export class Dispatcher {
     if (request.body.length > this.#services.maxRequestBytes && operation.inSteps === undefined) throw errRequestTooLarge();
     const isLong = request.body.length > shortBytesOf(operation, this.#services.maxRequestBytes);
     if (isLong) request.keepOrder?.();
-    const { caller, permissionsKey, member: allowed } = await resolveCaller(this.#services, request);
+    const { caller, permissionsKey, member: resolved } = await resolveCaller(this.#services, request);
+    const allowed = isLeaderless(this.#services.member) ? withoutWaiting(resolved) : resolved;
     const member = entry.readsLocally ? withReadConsistency(allowed, request) : allowed;
     const params = check(operation.params, paramsOf(entry, request.path), "path");
     const query = checkedQuery(entry, request);
@@ -144,6 +148,7 @@ export class Dispatcher {
 
   async #call(entry: Entry, head: Head, body: unknown): Promise<ApiReply> {
     try {
+      if (alwaysNeedsLeader(entry.operation, head.request) && isLeaderless(this.#services.member)) throw errNoLeader();
       await this.#catchUp(head.request);
       if (entry.operation.needsTxnExtras?.(body as never) === true) await this.#awaitTxnExtras();
       const key = idempotencyKeyOf(head.request);
@@ -226,6 +231,7 @@ export class Dispatcher {
     const { member } = this.#services;
     const wanted = Number(text);
     if (member.store.revision >= wanted) return;
+    if (isLeaderless(member)) throw errNoLeader();
     await member.readBarrier();
     if (member.store.revision >= wanted) return;
     const details = { revision: member.store.revision, minRevision: wanted };

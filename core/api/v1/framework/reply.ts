@@ -7,6 +7,8 @@ import type { ApiReply } from "../../http/exchange.ts";
 export const REVISION = "quorate-revision";
 /** The store's clock when the reply was created, in milliseconds since 1970. `Date` has only whole seconds. */
 export const TIME = "quorate-time";
+/** Present if the store has several members that all recognize a repeated request, so that a client may retry behind a load balancer. */
+export const FAILOVER = "quorate-failover";
 
 type Headers = Readonly<Record<string, string>>;
 

@@ -1,0 +1,77 @@
+/** One address stands for three members. All times are virtual. */
+import { describe, expect, test } from "vitest";
+import { outcomeOf } from "../../client/client.ts";
+import type { Fetch } from "../../client/http-store.ts";
+import { IDS, type Id } from "../helpers/lab-cluster.ts";
+import { threeMembers, urlOf } from "./three-members.ts";
+
+const FAULT_MS = 120_000;
+
+/** Starts a cluster, and a client whose requests go to the members in `route`, and then to the leader. */
+async function balanced(change: (response: Response) => void = () => {}) {
+  const lab = await threeMembers();
+  const route: Id[] = [];
+  const balancer: Fetch = async (url, init) => {
+    const response = await lab.fetch(url.replace(urlOf("1"), urlOf(route.shift() ?? lab.leader)), init);
+    change(response);
+    return response;
+  };
+  const cutOff = async (...ids: Id[]): Promise<void> => {
+    for (const id of ids) lab.cluster.isolate(id, FAULT_MS);
+    await lab.time.advance(10_000);
+  };
+  return { ...lab, route, cutOff, q: lab.client(["1"], balancer) };
+}
+
+describe.each(["first", "later"])("the %s call of a client", (which) => {
+  test("is repeated after a lost response, and takes effect once", async () => {
+    const { q, time, route, networks, follower } = await balanced();
+    if (which === "later") await time.run(q.kv.get("a"));
+    networks[follower].fault = () => "loseReply";
+    route.push(follower);
+    await time.run(q.counter("a").add(1));
+    expect(await time.run(q.counter("a").get())).toBe(1n);
+  });
+
+  test("is not repeated at a server that does not say that it recognizes the repeat", async () => {
+    const { q, time, route, networks, follower } = await balanced(({ headers }) => headers.delete("quorate-failover"));
+    if (which === "later") await time.run(q.kv.get("a"));
+    networks[follower].fault = () => "loseReply";
+    route.push(follower);
+    expect(await time.run(outcomeOf(q.kv.put("a", "1")))).toMatchObject({ kind: "unknown", error: { reason: "connectionLost" } });
+    expect(IDS.flatMap((id) => networks[id].requests).filter(({ body }) => body.includes("put"))).toHaveLength(1);
+  });
+});
+
+test("a call outlasts more refusals of a cut-off member than it has attempts", async () => {
+  const { q, time, route, follower, cutOff } = await balanced();
+  await cutOff(follower);
+  for (const call of [() => q.kv.put("a", "1"), () => q.kv.get("a"), () => q.lockState("a")]) {
+    route.push(...Array.from({ length: 8 }, () => follower));
+    expect(await time.run(outcomeOf<unknown>(call()))).toMatchObject({ kind: "done" });
+  }
+});
+
+test("without a quorum, a write fails with a known outcome, and local reads work", async () => {
+  const { q, time, follower, other, cutOff } = await balanced();
+  await time.run(q.kv.put("a", "1"));
+  await cutOff(follower, other);
+  expect(await time.run(outcomeOf(q.kv.put("a", "2")))).toMatchObject({ kind: "failed", error: { reason: "noLeader" } });
+  expect(await time.run(q.kv.get("a", { serializable: true }))).toMatchObject({ value: "1" });
+});
+
+test("a waiter keeps its position if its member vanishes", async () => {
+  const { q, client, time, route, networks, cluster, leader, follower } = await balanced();
+  const rival = client([leader]);
+  const first = await time.run(rival.lock("a"));
+  await time.run(q.kv.get("a"));
+  route.push(follower);
+  const second = q.lock("a");
+  await time.advance(1_000);
+  const { line } = await time.run(rival.lockState("a"));
+  networks[follower].partition();
+  cluster.isolate(follower, FAULT_MS);
+  await time.advance(30_000);
+  await time.run(first.release());
+  expect((await time.run(second)).fence).toBe(line[0]!.fence);
+});
