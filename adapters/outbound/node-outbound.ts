@@ -6,6 +6,7 @@ import type { LookupFunction } from "node:net";
 import type { Destination, Outbound, OutboundRequest, OutboundResult } from "../../core/recipes/push/outbound-port.ts";
 import { EXCERPT_MS_MAX, ResponseBuffer } from "../../core/recipes/push/response-buffer.ts";
 import { isSuccess } from "../../core/recipes/push/response.ts";
+import { watchConnection } from "./connection-watch.ts";
 import { type Resolve, guardedLookup, reasonOf } from "./guarded-lookup.ts";
 import type { HostGuard } from "./host-guard.ts";
 
@@ -40,11 +41,13 @@ export class NodeOutbound implements Outbound {
       let outgoing: ClientRequest | undefined;
       /** Once the status of a failure has arrived, it is the result, whatever happens to the body. */
       let rejection: (() => OutboundResult) | undefined;
+      let stopWatching: (() => void) | undefined;
       let hasResponse = false;
       let isOver = false;
       const finish = (result: OutboundResult): void => {
         isOver = true;
         clearTimeout(timer);
+        stopWatching?.();
         signal?.removeEventListener("abort", abort);
         resolve(result);
       };
@@ -77,6 +80,8 @@ export class NodeOutbound implements Outbound {
       const start = (mayRepeat: boolean): void => {
         try {
           const sent = (outgoing = this.#open(request).on("response", onResponse));
+          stopWatching?.();
+          stopWatching = watchConnection(sent, (reason) => cut({ status: null, error: reason }));
           sent.on("upgrade", (_response, socket) => (socket.destroy(), cut({ status: 101, retryAfter: undefined })));
           sent.on("error", (failure: NodeJS.ErrnoException) => {
             // The target may close an idle connection just as it is used again. That must not count as a failed delivery.

@@ -75,7 +75,7 @@ export class DeadPeers {
   }
 }
 
-/** Shared by all listeners, as the kernel's table is. */
+/** Shared by all listeners and outgoing requests, as the kernel's table is. */
 export const deadPeers = new DeadPeers();
 
 const hex = (digits: string): number => Number.parseInt(digits, 16);

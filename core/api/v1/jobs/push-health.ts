@@ -13,6 +13,10 @@ import type { Failure } from "./push-failure.ts";
 
 /** The longest interval between probes, and the longest pause after a 429 without `Retry-After`. */
 export const PROBE_MS = 30_000;
+/** A probe of a silent host takes up to 10 seconds to fail, and the next one must still begin within `PROBE_MS` of the host's return. */
+const SILENT_PROBE_MS = 15_000;
+/** The errors of a host that does not answer at all. Each follows several seconds of retransmissions. */
+const SILENT_HOST = /^(?:read |write )?E(?:TIMEDOUT|HOSTUNREACH)$/;
 /** A destination is down when this many different messages find it unavailable, so one or two bad messages slow no others. */
 const DOWN_MESSAGES = 3;
 /** Failures are a problem when there are this many over this time, without a success. So is a long pause. */
@@ -81,6 +85,9 @@ const pauseEnd = ({ pause }: Health, { revision }: TargetState): number => (paus
 const intervalMs = ({ settings }: TargetState, elapsedMs: number): number =>
   Math.min(PROBE_MS, Math.max(settings.backoff.minMs, Math.ceil(elapsedMs / 4)));
 
+/** The longest time from the end of one probe to the next. */
+export const probeIntervalMs = ({ failing }: Health): number => (SILENT_HOST.test(failing?.error ?? "") ? SILENT_PROBE_MS : PROBE_MS);
+
 export const isDown = (outage: Outage | undefined): boolean => outage?.ids.length === DOWN_MESSAGES;
 
 /** Whether the destination is the likely cause, and not the messages. */
@@ -91,14 +98,15 @@ export function nextRequestAtMs(health: Health, target: TargetState): number {
   const { outage } = health;
   return Math.max(
     pauseEnd(health, target),
-    outage && isDown(outage) ? outage.lastMs + intervalMs(target, outage.lastMs - outage.sinceMs) : 0,
+    outage && isDown(outage) ? outage.lastMs + Math.min(probeIntervalMs(health), intervalMs(target, outage.lastMs - outage.sinceMs)) : 0,
   );
 }
 
-/** The problem of a target that keeps failing; null if it does not. */
+/** The problem of a target that keeps failing, or whose host is silent; otherwise null. */
 export function persistentFailure({ failing, pause }: Health): string | null {
   if (failing === undefined) return null;
   const { sinceMs, lastMs, count, error } = failing;
+  if (SILENT_HOST.test(error)) return `its host does not respond (${error}): check the machine, its address and the network`;
   const isPersistent = count >= PERSISTENT.count && lastMs - sinceMs >= PERSISTENT.ms;
   return isPersistent || (pause?.untilMs ?? 0) - sinceMs >= PERSISTENT.pauseMs ? `it keeps failing: ${error}` : null;
 }

@@ -31,7 +31,7 @@ import type { V1Services } from "../framework/services.ts";
 import { putErrorOp, removeError } from "./message-errors.ts";
 import type { AttemptResult } from "./push-attempt.ts";
 import type { Failure } from "./push-failure.ts";
-import { type Health, PROBE_MS, healthAfter, isConfirmed, isDown, readHealth } from "./push-health.ts";
+import { type Health, PROBE_MS, healthAfter, isConfirmed, isDown, probeIntervalMs, readHealth } from "./push-health.ts";
 import { AttemptLog, type AttemptRecord } from "./push-log.ts";
 import { type WaitingRetry, findPushed, findRetries } from "./push-recovery.ts";
 
@@ -88,8 +88,9 @@ export class PushOutcomes {
     this.#queue = queue;
     this.#services = services;
     this.#root = root;
-    this.#successes = new AttemptLog(store, successesPrefix(queue));
-    this.#failures = new AttemptLog(store, failuresPrefix(queue));
+    const isShared = (): boolean => services.member.members().length > 1;
+    this.#successes = new AttemptLog(store, successesPrefix(queue), isShared);
+    this.#failures = new AttemptLog(store, failuresPrefix(queue), isShared);
     this.#health = readHealth(store, queue);
   }
 
@@ -231,7 +232,7 @@ export class PushOutcomes {
     // An explicit limit is exceeded only when several messages show that the destination is down.
     const isLimited = !isDown(outage) && limit !== undefined;
     if (!canCheck && (!isFree || isLimited)) return null;
-    const intervalMs = Math.max(PROBE_MS, target.settings.backoff.minMs);
+    const intervalMs = Math.max(probeIntervalMs(this.#health), target.settings.backoff.minMs);
     if (outage.lastMs + intervalMs > this.#nowMs) return outage.lastMs + intervalMs;
     const rejected = { from: outage.revision, to: this.#services.member.store.revision, isFree };
     const { value: retry } = await this.#retries(target, rejected).next();
