@@ -69,17 +69,19 @@ export function newCommand(name: string, description: string, examples: readonly
  * Sets the action of a command that needs a cluster.
  * @param action gets the positional arguments and the command's own options
  * @param runsProgram whether these arguments run a program whose exit code is returned. Failures then have the codes of `RUNNER_EXIT`
+ * @param readSettings for a command whose own options affect the connection
  */
 export function onCluster<Flags extends object>(
   command: Command,
   action: (run: Run, args: readonly string[], flags: Flags) => Promise<void>,
   runsProgram: (args: readonly string[]) => boolean = () => false,
+  readSettings: (command: Command) => ClientSettings = settingsOf,
 ): Command {
   return command.action(async () => {
     const exitCode = (code: number, error: unknown): number => (runsProgram(command.args) ? runnerExit(code, error) : code);
     await reportErrors(async () => {
-      const settings = settingsOf(command);
-      const cluster = await Cluster.open(settings);
+      const cluster = await Cluster.open(readSettings(command));
+      const { settings } = cluster;
       const end = new AbortController();
       try {
         await action({ settings, cluster, print: new Printer(settings), signal: end.signal }, command.args, command.opts<Flags>());
@@ -95,10 +97,10 @@ export function onCluster<Flags extends object>(
 }
 
 /** Reads the settings from flags, variables and the context. @throws CommandError for invalid ones */
-export function settingsOf(command: Command): ClientSettings {
+export function settingsOf(command: Command, defaultEndpoint?: string): ClientSettings {
   const flags = command.optsWithGlobals<GivenSettings>();
   const named = typeof flags.context === "string" ? flags.context : undefined;
-  return readClientSettings(flags, process.env, contextValues(named, process.env));
+  return readClientSettings(flags, process.env, contextValues(named, process.env), defaultEndpoint);
 }
 
 /**

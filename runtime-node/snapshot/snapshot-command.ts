@@ -13,8 +13,8 @@ import type { SourceOptions } from "../backup/backup-source.ts";
 import { addSourceFlags, addStorageFlags } from "../backup/source-flags.ts";
 import { type NamedMember, parseInitialCluster } from "../cluster/initial-cluster.ts";
 import { newCommand, settingsOf, reportErrors } from "../cli/client-command.ts";
-import { isSecure, urlOf, withPassword } from "../cli/connection/client-settings.ts";
-import { tlsOf } from "../cli/connection/cluster.ts";
+import { isSecure, urlOf } from "../cli/connection/client-settings.ts";
+import { Cluster, tlsOf } from "../cli/connection/cluster.ts";
 import { Printer } from "../cli/output/printer.ts";
 import { Progress } from "../cli/output/progress.ts";
 import { ConfigError } from "../config/config-error.ts";
@@ -84,7 +84,9 @@ function saveCommand(): Command {
   return command.action((file: string) =>
     reportErrors(async () => {
       const { format } = command.opts<{ format: SnapshotFormat }>();
-      const settings = await withPassword(settingsOf(command));
+      const cluster = await Cluster.open(settingsOf(command));
+      cluster.close(); // only needed to complete the settings: the password and the ports
+      const { settings } = cluster;
       const { endpoints, login, token } = settings;
       const { saveSnapshot } = await import("./save.ts");
       const interrupted = new AbortController();

@@ -98,7 +98,7 @@ test("explains a lost quorum in one sentence, and what still works", async () =>
     for (const { process: member } of others) process.kill(member.pid, "SIGCONT");
     expect(suspended).toContain("Quorum lost");
     expect(suspended).toMatch(new RegExp(`^warning member ${one!.name}: .*without a majority`, "m"));
-    expect(suspended).toMatch(/^warning addresses of the members: all accept connections .*, but \S+ and \S+ do not answer/m);
+    expect(suspended).toMatch(/^warning addresses of the members: .* accept connections .*, but \S+ and \S+ do not answer/m);
     await Promise.all(others.map(({ process: member }) => member.kill("SIGKILL")));
     const found = async (): Promise<string> => (await doctor("--endpoints", one!.url, "--user", "root:pw")).stdout;
     await untilTrue(async () => / and \S+ cannot be reached/.test(await found()), { what: () => "the last member misses the others" });

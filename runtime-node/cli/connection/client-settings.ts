@@ -35,7 +35,7 @@ const ROWS = {
     flags: "--endpoints <URLS>",
     variable: "QUORATE_ENDPOINTS",
     description:
-      "addresses of the members, separated by commas: HOST, HOST:PORT, URLs or unix://PATH; QUORATE_URL is the fallback unless a context or credentials other than QUORATE_TOKEN are given (default: 127.0.0.1:2379)",
+      "addresses of the members, separated by commas: HOST, HOST:PORT, URLs or unix://PATH; a URL without a port or path uses 2379 if that is reachable, and otherwise a store on 443 or 80; QUORATE_URL is the fallback unless a context or credentials other than QUORATE_TOKEN are given (default: 127.0.0.1:2379)",
   },
   user: {
     flags: "--user <NAME[:PASSWORD]>",
@@ -91,7 +91,7 @@ export interface ClientSettings {
   readonly hex: boolean;
 }
 
-const DEFAULT_PORT = 2379;
+export const DEFAULT_PORT = 2379;
 export const DEFAULT_ENDPOINT = `127.0.0.1:${DEFAULT_PORT}`;
 
 /** Flags for etcdctl's gRPC connections. They are accepted without effect, so that existing scripts keep working. */
@@ -111,6 +111,7 @@ export function readClientSettings(
   flags: GivenSettings,
   environment: Readonly<Record<string, string | undefined>>,
   context: ContextValues = NO_CONTEXT,
+  defaultEndpoint: string = DEFAULT_ENDPOINT,
 ): ClientSettings {
   /** The values of a setting, by precedence. */
   const valuesOf = (name: Name): SettingValue[] => {
@@ -150,7 +151,7 @@ export function readClientSettings(
   const secure = isSecure({ cacert, cert, insecureSkipTlsVerify });
   // QUORATE_URL belongs with QUORATE_TOKEN. A context or other credentials were meant for the default endpoint, and must not go elsewhere.
   const hasOwnSettings = context !== NO_CONTEXT || [text("user"), text("tokenFile"), flags.token, cert].some((one) => one !== undefined);
-  const endpoints = (text("endpoints") ?? (hasOwnSettings ? undefined : readAppUrls(environment)) ?? DEFAULT_ENDPOINT)
+  const endpoints = (text("endpoints") ?? (hasOwnSettings ? undefined : readAppUrls(environment)) ?? defaultEndpoint)
     .split(",")
     .map((one) => one.trim())
     .filter((one) => one !== "");
@@ -240,7 +241,7 @@ export function isSecure(settings: {
 
 /**
  * The URL of an endpoint that may lack a scheme and a port. The default port is 2379, except for an endpoint with a path: that is not a
- * member but a gateway, and has the port of its scheme.
+ * member but a gateway, and has the port of its scheme. See also `choosePorts`.
  */
 export function urlOf(endpoint: string, secure: boolean): string {
   const ofSocket = urlOfSocket(endpoint);

@@ -14,6 +14,7 @@ import { v1Wire } from "../../../client/v1.ts";
 import type { Call, HttpWire } from "../../../client/wire.ts";
 import { QuorateError, errNoLeader, errTimeout, isQuorateError } from "../../../core/errors.ts";
 import { printError } from "../../visible-text.ts";
+import { choosePorts } from "./choose-ports.ts";
 import { fetchFromHealthy } from "./healthy-members.ts";
 import { type ClientSettings, isSecure, urlOf, withPassword } from "./client-settings.ts";
 import { type NodeFetch, nodeFetch } from "./node-fetch.ts";
@@ -48,7 +49,7 @@ export class Cluster {
     const complete = await withPassword(settings);
     const tls = await tlsOf(settings);
     const net = nodeFetch(tls);
-    return new Cluster(complete, tls.cert === undefined ? net : ignoringCertificate(net));
+    return new Cluster(await choosePorts(complete, net.fetch), tls.cert === undefined ? net : ignoringCertificate(net));
   }
 
   private constructor(settings: ClientSettings, net: NodeFetch) {

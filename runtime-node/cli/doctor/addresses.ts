@@ -3,11 +3,19 @@
  * reachable.
  */
 import { readFileSync, readdirSync, readlinkSync } from "node:fs";
-import { type Socket, connect, createServer } from "node:net";
+import { createServer } from "node:net";
 import type { Settings } from "../../config/settings.ts";
+import { connectError } from "../connection/choose-ports.ts";
 import type { Finding } from "./finding.ts";
 
 const LISTENERS = ["listen-client-urls", "listen-peer-urls", "listen-metrics-urls"] as const;
+
+/** Whether a process already listens on one of the member's client addresses. */
+export async function isListening(settings: Settings): Promise<boolean> {
+  const addresses = settings["listen-client-urls"].filter((url) => !url.startsWith("unix")).map(hostAndPort);
+  for (const { host, port } of addresses) if ((await listenError(host, port)) === "EADDRINUSE") return true;
+  return false;
+}
 
 /** Checks each address on which a member with these settings would listen. */
 export async function listenAddresses(settings: Settings): Promise<Finding[]> {
@@ -85,42 +93,34 @@ function readOr<T>(read: () => T): T | undefined {
 }
 
 /**
- * Checks whether the peer URLs of all members accept connections from this machine. Not needed for a single member.
- * @param silent names of the members that answer nobody. The operating system still accepts connections for a suspended process
+ * Tries the peer URLs of the members that another member cannot reach. Those of the others prove nothing from this machine, because a
+ * firewall should open them only to members.
+ * @param missing names of the members that another one cannot reach
+ * @param isPartitioned whether they are known to run. Otherwise they may be suspended, and the operating system still accepts connections
  */
 export async function peerAddresses(
   members: readonly { readonly name?: string; readonly peerURLs?: readonly string[] }[],
   timeoutMs: number,
-  silent: readonly string[],
+  { missing, isPartitioned }: { readonly missing: readonly string[]; readonly isPartitioned: boolean },
 ): Promise<Finding[]> {
-  if (members.length <= 1) return [];
-  const urls = members.flatMap(({ name = "", peerURLs = [] }) => peerURLs.map((url) => ({ name, url })));
-  const tried = await Promise.all(urls.map(async ({ name, url }) => ({ name, url, why: await whyNotReached(url, timeoutMs) })));
+  const urls = members.flatMap(({ name = "", peerURLs = [] }) => (missing.includes(name) ? peerURLs.map((url) => ({ name, url })) : []));
+  const tried = await Promise.all(
+    urls.map(async ({ name, url }) => {
+      const { host, port } = hostAndPort(url);
+      return { name, url, why: await connectError(host, port, timeoutMs) };
+    }),
+  );
   const missed = tried.filter(({ why }) => why !== undefined);
-  if (missed.length === 0) {
-    const [what, found] = ["addresses of the members", "all accept connections from this machine"];
-    if (silent.length === 0) return [{ what, state: "ok", found }];
-    const who = `${new Intl.ListFormat("en").format(silent)} ${silent.length === 1 ? "does" : "do"} not answer`;
-    return [{ what, state: "warning", found: `${found}, but ${who}: look for a suspended or overloaded process, or a blocked network` }];
-  }
-  return missed.map(({ name, url, why }) => ({
-    what: `address ${url} of member ${name}`,
-    state: "warning",
-    found: `not reachable from this machine (${why}). Other members must be able to reach it: check firewalls and --initial-advertise-peer-urls`,
-  }));
-}
-
-function whyNotReached(url: string, timeoutMs: number): Promise<string | undefined> {
-  return new Promise((resolve) => {
-    const socket: Socket = connect({ ...hostAndPort(url), timeout: timeoutMs });
-    const end = (why?: string): void => {
-      socket.destroy();
-      resolve(why);
-    };
-    socket.once("connect", () => end());
-    socket.once("timeout", () => end(`no answer within ${timeoutMs / 1_000} s`));
-    socket.once("error", (error: NodeJS.ErrnoException) => end(error.code ?? error.message));
-  });
+  if (missed.length > 0)
+    return missed.map(({ name, url, why }) => ({
+      what: `address ${url} of member ${name}`,
+      state: "warning",
+      found: `not reachable from this machine either (${why}). If the member is running, check that its --initial-advertise-peer-urls are right and open to the other members`,
+    }));
+  if (tried.length === 0 || isPartitioned) return [];
+  const who = `${new Intl.ListFormat("en").format(missing)} ${missing.length === 1 ? "does" : "do"} not answer`;
+  const found = `those that were tried accept connections from this machine, but ${who}: look for a suspended or overloaded process, or a blocked network`;
+  return [{ what: "addresses of the members", state: "warning", found }];
 }
 
 function hostAndPort(url: string): { readonly host: string; readonly port: number } {

@@ -96,12 +96,12 @@ export async function missingReports(cluster: Cluster, { statuses, failures }: V
 
 /**
  * A finding for each of --endpoints.
- * @param early whether the member on this machine may not have been started yet
+ * @param unstarted the endpoints of the member on this machine, if it has never been started
  * @param isPartitioned whether the verdict has already explained why members have no leader
  */
 export function endpointFindings(
   { statuses, reports }: Views,
-  { early, isPartitioned }: { early: boolean; isPartitioned: boolean },
+  { unstarted, isPartitioned }: { unstarted: readonly string[]; isPartitioned: boolean },
 ): Finding[] {
   const leaderless = isPartitioned ? "has no leader, because of the network partition" : LEADERLESS;
   const each = statuses.map((one): Finding => {
@@ -113,8 +113,12 @@ export function endpointFindings(
       if (report !== undefined) return { what, state: "bad", found: `responds, but its status is unknown: ${one.error}` };
       if (/authentication failed|user name is empty|invalid auth token|permission denied/.test(one.error))
         return { what, state: "bad", found: `responds, but refuses the request: ${one.error}. Check --user or --token` };
-      return early
-        ? { what, state: "warning", found: `no response, which is expected before its first start: ${one.error}` }
+      return unstarted.includes(one.endpoint)
+        ? {
+            what,
+            state: "warning",
+            found: `no response, which is expected before its first start (its data directory is empty): ${one.error}`,
+          }
         : { what, state: "bad", found: `no response: ${one.error}. Check that the member is running and that --endpoints has its address` };
     }
     const { errors = [] } = one.reply;

@@ -8,16 +8,19 @@ import { dirname, join, resolve } from "node:path";
 import type { Command } from "commander";
 import { readSettings } from "../../../config/config.ts";
 import { readConfigFile } from "../../../config/config-file.ts";
-import { listenAddresses, peerAddresses } from "../../doctor/addresses.ts";
+import type { Settings } from "../../../config/settings.ts";
+import type { ClientSettings } from "../../connection/client-settings.ts";
+import { isListening, listenAddresses, peerAddresses } from "../../doctor/addresses.ts";
 import { judgeBackups } from "../../doctor/backups.ts";
 import { clocks } from "../../doctor/clocks.ts";
 import type { Finding } from "../../doctor/finding.ts";
 import { judgeHistory } from "../../doctor/history.ts";
+import { clientUrlsOf, endpointsOfMember, isUnused, withAuthorityOf } from "../../doctor/local-member.ts";
 import { metricsAt } from "../../doctor/metrics.ts";
 import { endpointFindings, missingReports, viewsOf } from "../../doctor/members.ts";
 import { namespaceAlarms, namespaceQuotas, surveyNamespaces, unusedNamespaces } from "../../doctor/namespaces.ts";
 import { readTlsFiles } from "../../../tls/tls-files.ts";
-import { newCommand, onCluster, type Run } from "../../client-command.ts";
+import { newCommand, onCluster, type Run, settingsOf } from "../../client-command.ts";
 import { certificateLines, diagnose, expiryOf, farClockLines, uncheckedLines, withVerdict } from "../../../../client/diagnosis.ts";
 import { incidentLines, lineText } from "../../../../client/incident.ts";
 import { utf8Encode } from "../../../../core/bytes/utf8.ts";
@@ -43,17 +46,34 @@ export function command(): Command {
   command.option("--config-file <FILE>", "settings file of a member");
   command.option("--data-dir <DIR>", "data directory of a member");
   command.withNotes(`
+With --config-file, the default endpoint is that member's, and the authority in the file that issued its certificate is trusted.
 The other members are asked too, at the client URLs that they advertise, to tell a network partition from members that are down.
 The exit code is 1 if a check finds a problem that needs action (bad).`);
-  return onCluster<DoctorFlags>(command, async (run, _, flags) => {
-    const findings = [...(await checkMachine(run, flags)), ...narrowVerdict(await checkCluster(run, flags.configFile !== undefined))];
+  const check = async (run: Run, _: readonly string[], flags: DoctorFlags): Promise<void> => {
+    const member = memberOf(flags);
+    const dataDir = flags.dataDir ?? member?.["data-dir"];
+    const isNew = member !== undefined && isUnused(dataDir!) && !(await isListening(member));
+    const unstarted = isNew ? endpointsOfMember(run.settings, member) : [];
+    const findings = [...(await checkMachine(run, member, dataDir)), ...narrowVerdict(await checkCluster(run, unstarted))];
     run.print.show({
       simple: () => utf8Encode(findings.map((finding) => `${lineText(finding)}\n`).join("")),
       json: () => findings,
       table: () => ({ heads: ["CHECK", "STATE", "FOUND"], rows: findings.map(({ what, state, found }) => [what, state, found]) }),
     });
     if (findings.some(({ state }) => state === "bad")) throw new CommandError("");
-  });
+  };
+  return onCluster<DoctorFlags>(command, check, undefined, connectionOf);
+}
+
+/** @throws ConfigError for an invalid settings file */
+function memberOf({ configFile }: DoctorFlags): Settings | undefined {
+  return configFile === undefined ? undefined : readSettings({}, process.env, readConfigFile(configFile));
+}
+
+/** Whoever names the settings of a member means that member, and not whatever listens on the default endpoint. */
+function connectionOf(command: Command): ClientSettings {
+  const member = memberOf(command.opts<DoctorFlags>());
+  return member === undefined ? settingsOf(command) : withAuthorityOf(settingsOf(command, clientUrlsOf(member)[0]), member);
 }
 
 /** The members' verdict does not cover the other checks, so it must not say that nothing is wrong if one of them disagrees. */
@@ -63,10 +83,7 @@ function narrowVerdict(findings: readonly Finding[]): readonly Finding[] {
   return findings.map((one) => (one.what === "cluster" && one.state === "ok" ? { ...one, found } : one));
 }
 
-/** @throws ConfigError for an invalid settings file */
-async function checkMachine({ settings }: Run, { dataDir, configFile }: DoctorFlags): Promise<Finding[]> {
-  const member = configFile === undefined ? undefined : readSettings({}, process.env, readConfigFile(configFile));
-  const directory = dataDir ?? member?.["data-dir"];
+async function checkMachine({ settings }: Run, member: Settings | undefined, directory: string | undefined): Promise<Finding[]> {
   const certificates = [settings.cacert, settings.cert, ...CERTIFICATE_SETTINGS.map((name) => member?.[name])];
   return [
     ...(directory === undefined ? [] : [disk(directory)]),
@@ -76,11 +93,12 @@ async function checkMachine({ settings }: Run, { dataDir, configFile }: DoctorFl
   ];
 }
 
-/** @param early whether the member on this machine may not have been started yet */
-async function checkCluster({ cluster, settings }: Run, early: boolean): Promise<Finding[]> {
+/** @param unstarted the endpoints of the member on this machine, if it has never been started */
+async function checkCluster({ cluster, settings }: Run, unstarted: readonly string[]): Promise<Finding[]> {
   const views = await viewsOf(cluster);
   const reports = [...views.reports.values()];
   const diagnosis = reports.length === 0 ? undefined : diagnose(reports);
+  const isPartitioned = diagnosis?.isPartitioned === true;
   // Only the reports of --endpoints cover services, locks and consumers.
   const incident =
     diagnosis === undefined
@@ -91,19 +109,15 @@ async function checkCluster({ cluster, settings }: Run, early: boolean): Promise
           ...farClockLines(diagnosis),
           ...uncheckedLines(diagnosis),
         ];
-  const found = [
-    ...incident,
-    ...(await missingReports(cluster, views)),
-    ...endpointFindings(views, { early, isPartitioned: diagnosis?.isPartitioned === true }),
-  ];
+  const found = [...incident, ...(await missingReports(cluster, views)), ...endpointFindings(views, { unstarted, isPartitioned })];
   const answering = views.statuses.flatMap((one) => ("reply" in one ? [one.endpoint] : []));
   if (answering.length === 0) return found;
-  const silent = diagnosis?.isPartitioned === false ? diagnosis.members.flatMap(({ name, reachable }) => (reachable ? [] : [name])) : [];
+  const missing = new Set(reports.flatMap(({ members }) => members.flatMap(({ name, reachable }) => (reachable ? [] : [name]))));
   const clock = await clocks(cluster, answering);
   const [survey, metrics, addresses] = await Promise.all([
     surveyNamespaces(cluster, answering[0]!),
     metricsAt(cluster, answering[0]!),
-    peerAddresses(views.members, settings.commandTimeoutMs, silent),
+    peerAddresses(views.members, settings.dialTimeoutMs, { missing: [...missing], isPartitioned }),
   ]);
   const reported = diagnosis?.namespaceAlarms?.flatMap(({ namespace }) => namespace ?? []);
   return [
