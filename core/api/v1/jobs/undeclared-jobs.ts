@@ -5,23 +5,28 @@ import { dueIn } from "../../../recipes/queues/queue-due.ts";
 import { STATE, queueKey } from "../../../recipes/queues/queue-keys.ts";
 import { keysUnder, oneKey, readOf } from "../../../recipes/requests.ts";
 import type { KeyRange } from "../../../store/command.ts";
+import { isAppNamespace } from "../../auth/app-namespace.ts";
 import { hasKeys } from "../../read-keys.ts";
 import type { V1Services } from "../framework/services.ts";
 
 export const UNDECLARED_JOB = "it is missing, so messages wait: run jobs.sync from a release that defines this job, or delete the queue";
 
+const DEFAULT_SET_PREFIX = "jobs.";
 const JOB_QUEUE = /^([\w-]{1,100}\.)[\w-]{1,100}$/;
 /** Queues that are checked between two pauses. */
 export const QUEUES_AT_ONCE = 50;
 
 /**
  * Returns the queues with due messages that neither a target nor a consumer takes. Reads a few keys of each queue.
- * @param declared the queues of declared jobs. Only their sets are searched, because other queues need no target.
+ * @param declared the queues of declared jobs. Only their sets are searched, because other queues need no target. In an app, the default
+ * set is searched too, which has no declared job until its first sync.
  */
 export async function findUndeclaredJobs(services: V1Services, declared: readonly string[]): Promise<string[]> {
   const found: string[] = [];
   let count = 0;
-  for (const prefix of new Set(declared.flatMap((queue) => JOB_QUEUE.exec(queue)?.[1] ?? []))) {
+  const prefixes = new Set(declared.flatMap((queue) => JOB_QUEUE.exec(queue)?.[1] ?? []));
+  if (isAppNamespace(services.member.store.auth)) prefixes.add(DEFAULT_SET_PREFIX);
+  for (const prefix of prefixes) {
     for (const queue of queuesUnder(services, prefix)) {
       if (JOB_QUEUE.test(queue) && isUnattended(services, queue)) found.push(queue);
       if (++count % QUEUES_AT_ONCE === 0) await services.scheduler.pause();
