@@ -157,10 +157,22 @@ function certificatesOf({ members, time = 0 }: Incident) {
 }
 
 const RENEW = "Replace the file; the member reloads it without a restart. Remove an authority that is no longer used from its file.";
+const CORRECT = "Correct the files before the member restarts, because it then loads them as they are.";
 
 /** A certificate is the verdict only if nothing else is as bad. */
 function withCertificates(view: Incident): Verdict {
-  const [first] = certificatesOf(view);
+  const all = certificatesOf(view);
+  const [first] = all;
+  const kept = all.find(({ refused }) => refused !== undefined);
+  if (kept !== undefined && view.state !== "bad" && first!.state !== "bad") {
+    const own = `${kept.name} keeps its previous certificate in --${kept.setting}, and refuses the changed files: ${kept.refused}.`;
+    return {
+      state: "bad",
+      summary: view.state === "ok" ? own : `${own} ${view.summary}`,
+      works: view.works,
+      next: [CORRECT, ...view.next],
+    };
+  }
   if (first === undefined || SEVERITY[first.state] <= SEVERITY[view.state]) return view;
   const isExpired = first.state === "bad";
   const own = `The certificate in --${first.setting} of ${first.name} ${isExpired ? "" : "is only "}${first.found}.`;
@@ -175,13 +187,19 @@ function withCertificates(view: Incident): Verdict {
 /** A line for each certificate that needs attention, or else one for the certificate that expires first. None without TLS. */
 export function certificateLines(view: Incident): readonly IncidentLine[] {
   const all = certificatesOf(view);
-  const due = all.filter(({ state }) => state !== "ok");
-  if (due.length > 0)
-    return due.map(({ name, setting, subject, state, found }) => ({
-      what: `certificate in --${setting} of member ${name}`,
-      state,
-      found: `${subject} ${state === "bad" ? "" : "is "}${found}. ${RENEW}`,
-    }));
+  const due = all.flatMap(({ name, setting, subject, state, found, refused }): IncidentLine[] => {
+    const what = `certificate in --${setting} of member ${name}`;
+    if (refused !== undefined)
+      return [
+        {
+          what,
+          state: "bad",
+          found: `the changed files are refused: ${refused}. The previous certificate stays in use (${found}). ${CORRECT}`,
+        },
+      ];
+    return state === "ok" ? [] : [{ what, state, found: `${subject} ${state === "bad" ? "" : "is "}${found}. ${RENEW}` }];
+  });
+  if (due.length > 0) return due;
   return all.slice(0, 1).map(({ name, setting, found }) => ({
     what: "certificates",
     state: "ok",

@@ -79,7 +79,13 @@ export interface IncidentMember {
   readonly slowestWriteMs?: number;
   readonly aheadMs?: number;
   readonly startedAt?: number;
-  readonly certificates?: readonly { readonly setting: string; readonly subject: string; readonly expiresAt: number }[];
+  readonly certificates?: readonly {
+    readonly setting: string;
+    readonly subject: string;
+    readonly expiresAt: number;
+    /** Why the member keeps this certificate although its files have changed. */
+    readonly refused?: string | undefined;
+  }[];
 }
 
 export interface IncidentJob {

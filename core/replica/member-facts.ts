@@ -11,6 +11,8 @@ export interface CertificateExpiry {
   readonly subject: string;
   /** In milliseconds since 1970. */
   readonly expiresAt: number;
+  /** Why the changed files of this certificate are not in use. Earlier releases omit it. */
+  readonly refused?: string | undefined;
 }
 
 /** A background job that has stopped or keeps failing. */
@@ -79,7 +81,10 @@ const isJobFact = (one: Partial<JobFact> | null): boolean =>
   typeof one?.job === "string" && typeof one.problem === "string" && (one.subject === null || typeof one.subject === "string");
 
 const isExpiry = (one: Partial<CertificateExpiry> | null): boolean =>
-  typeof one?.setting === "string" && typeof one.subject === "string" && Number.isFinite(one.expiresAt);
+  typeof one?.setting === "string" &&
+  typeof one.subject === "string" &&
+  Number.isFinite(one.expiresAt) &&
+  typeof (one.refused ?? "") === "string";
 
 /** `MemberFacts` with the timing that the requester measured. */
 export interface SeenFacts extends MemberFacts {

@@ -1,4 +1,5 @@
 /** Reads names from the certificate of the other side of a connection. */
+import type { X509Certificate } from "node:crypto";
 import { type Socket, isIP } from "node:net";
 import type { TLSSocket } from "node:tls";
 
@@ -7,9 +8,7 @@ export function isTls(socket: Socket): socket is TLSSocket {
 }
 
 /** Whether a host name or IP address is one of the certificate's alternative names, which may contain wildcards. */
-function isNamed(socket: TLSSocket, name: string): boolean {
-  const certificate = socket.getPeerX509Certificate();
-  if (certificate === undefined) return false;
+export function isFor(certificate: X509Certificate, name: string): boolean {
   return isIP(name) === 0 ? certificate.checkHost(name, { subject: "never" }) !== undefined : certificate.checkIP(name) !== undefined;
 }
 
@@ -23,7 +22,8 @@ export function commonNameOf(socket: TLSSocket): string {
 
 /** Whether the certificate is for one of several host names or IP addresses, separated by commas. */
 export function isNamedAny(socket: TLSSocket, names: string): boolean {
-  return partsOf(names).some((name) => isNamed(socket, name));
+  const certificate = socket.getPeerX509Certificate();
+  return certificate !== undefined && partsOf(names).some((name) => isFor(certificate, name));
 }
 
 /** Whether a common name is one of several, separated by commas. One that contains commas itself can be allowed alone. */
@@ -31,7 +31,8 @@ export function isOneOf(names: string, commonName: string): boolean {
   return names === commonName || partsOf(names).includes(commonName);
 }
 
-const partsOf = (names: string): string[] =>
+/** Splits a list of names at its commas. */
+export const partsOf = (names: string): string[] =>
   names
     .split(",")
     .map((name) => name.trim())

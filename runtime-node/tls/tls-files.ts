@@ -7,6 +7,7 @@ import { readFileSync } from "node:fs";
 import { type SecureContextOptions, createSecureContext } from "node:tls";
 import type { CertificateExpiry } from "../../core/replica/member-facts.ts";
 import { ConfigError } from "../config/config-error.ts";
+import type { Certificates } from "./certificate-checks.ts";
 import { type PemBlock, derAsPem, isDer, pemBlocks } from "./pem.ts";
 
 /** A file, and the name of its flag without dashes. */
@@ -25,7 +26,7 @@ export interface TlsFiles {
   readonly crl?: TlsFile | undefined;
 }
 
-export interface TlsMaterial {
+export interface TlsMaterial extends Certificates {
   readonly options: SecureContextOptions;
   /** Problems that are not errors, such as an expired certificate. */
   readonly warnings: readonly string[];
@@ -44,6 +45,8 @@ export function readTlsFiles(files: TlsFiles, base: SecureContextOptions, nowMs:
   const options: SecureContextOptions = { ...base };
   const warnings: string[] = [];
   const expiries: CertificateExpiry[] = [];
+  let chain: readonly X509Certificate[] = [];
+  let authorities: readonly X509Certificate[] = [];
   let leaf: X509Certificate | undefined;
   const found = files.cert === undefined ? [] : certificatesOf(files.cert);
   const key = files.key === undefined ? undefined : privateKey(files.key);
@@ -51,13 +54,14 @@ export function readTlsFiles(files: TlsFiles, base: SecureContextOptions, nowMs:
     leaf = key === undefined ? found[0]! : found.find((one) => one.checkPrivateKey(key));
     if (leaf === undefined)
       throw refusal(files.key!, `which is not the key of the certificate in --${files.cert.flag} ${quoted(files.cert.path)}`);
-    options.cert = chainOf(leaf, found).join("");
+    chain = chainOf(leaf, found);
+    options.cert = chain.join("");
     warnings.push(...ageOf(leaf, files.cert, nowMs));
     expiries.push(firstToExpire(found, files.cert));
   }
   if (key !== undefined) options.key = key.export({ format: "pem", type: "pkcs8" });
   if (files.ca !== undefined) {
-    const authorities = certificatesOf(files.ca);
+    authorities = certificatesOf(files.ca);
     options.ca = authorities.map((one) => one.toString());
     // As in Go: an intermediate authority is trusted without the one that issued its certificate. Servers of Node ignore the option.
     options.allowPartialTrustChain = true;
@@ -74,10 +78,19 @@ export function readTlsFiles(files: TlsFiles, base: SecureContextOptions, nowMs:
   }
   return {
     options,
+    chain,
+    authorities,
     warnings,
     expiries,
     ...(leaf === undefined ? {} : { certificate: { subject: lineOf(leaf.subject), validTo: leaf.validTo } }),
   };
+}
+
+/** The certificate and key of `own`, with the authorities and revocation lists of `rest`. */
+export function withCertificateOf(own: TlsMaterial, rest: TlsMaterial): TlsMaterial {
+  const { cert, key } = own.options;
+  const expiries = [...own.expiries.slice(0, 1), ...rest.expiries.slice(1)];
+  return { ...own, options: { ...rest.options, cert, key }, authorities: rest.authorities, expiries };
 }
 
 const quoted = (text: string): string => JSON.stringify(text);

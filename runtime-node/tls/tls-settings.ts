@@ -4,6 +4,7 @@ import type { SecureContextOptions, SecureVersion } from "node:tls";
 import { parseClientUrl } from "../config/client-url.ts";
 import { ConfigError } from "../config/config-error.ts";
 import type { SettingName, Settings } from "../config/settings.ts";
+import type { CertificateUse } from "./certificate-checks.ts";
 import { opensslNames } from "./cipher-suites.ts";
 import { ListenerTls } from "./listener-tls.ts";
 import { MemberTls } from "./member-tls.ts";
@@ -40,7 +41,12 @@ export async function clientTls(settings: Settings, host: TlsHost): Promise<List
   if (settings["auto-tls"]) files = { ...files, ...(await selfSignedFiles(settings, host, "auto-tls", files)) };
   if (files.cert === undefined)
     throw new ConfigError(`--${secure.flag} has ${secure.url}, which requires --cert-file and --key-file, or --auto-tls`);
-  const source = new TlsSource({ name: "clients", files, base: baseOf(settings), log: host.log, nowMs: host.nowMs });
+  // --trusted-ca-file is for the certificates of clients, and says nothing about the authorities that they trust.
+  const use: CertificateUse = {
+    purposes: ["serverAuth"],
+    hosts: secureHosts(settings["advertise-client-urls"] ?? settings["listen-client-urls"]),
+  };
+  const source = new TlsSource({ name: "clients", files, use, base: baseOf(settings), log: host.log, nowMs: host.nowMs });
   return new ListenerTls(source, settings);
 }
 
@@ -67,10 +73,25 @@ export async function memberTls(settings: Settings, host: TlsHost): Promise<Memb
     throw new ConfigError("--listen-peer-urls is https, which requires --peer-cert-file and --peer-key-file, or --peer-auto-tls");
   }
   if (files.cert === undefined && files.ca === undefined) return undefined;
-  const sourceOf = (name: string, of: TlsFiles): TlsSource =>
-    new TlsSource({ name, files: of, base: baseOf(settings), log: host.log, nowMs: host.nowMs });
-  const client = clientFiles.cert === undefined ? undefined : sourceOf("connections to members", clientFiles);
-  return new MemberTls({ source: sourceOf("members", files), client }, settings, isSelfMade);
+  const sourceOf = (name: string, of: TlsFiles, use: CertificateUse): TlsSource =>
+    new TlsSource({ name, files: of, use: isSelfMade ? { purposes: [] } : use, base: baseOf(settings), log: host.log, nowMs: host.nowMs });
+  const rules = {
+    isForMembers: true,
+    allowedCommonNames: settings["peer-cert-allowed-cn"],
+    allowedHostnames: settings["peer-cert-allowed-hostname"],
+  };
+  // Without authorities, members do not ask each other for a client certificate.
+  const asClient = files.ca === undefined ? [] : (["clientAuth"] as const);
+  const client =
+    clientFiles.cert === undefined ? undefined : sourceOf("connections to members", clientFiles, { ...rules, purposes: asClient });
+  const hosts = secureHosts(settings["initial-advertise-peer-urls"]);
+  const source = sourceOf("members", files, { ...rules, hosts, purposes: ["serverAuth", ...(client === undefined ? asClient : [])] });
+  return new MemberTls({ source, client }, settings, isSelfMade);
+}
+
+/** The hosts of the https addresses. */
+function secureHosts(urls: readonly string[] = []): string[] {
+  return urls.filter((url) => url.startsWith("https:")).flatMap((url) => parseClientUrl(url).host || []);
 }
 
 /** The files that are set. @throws ConfigError if only one of certificate and key is set */

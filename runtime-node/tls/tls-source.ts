@@ -1,13 +1,17 @@
 /**
  * The certificates in use. The files are checked with each connection, as in etcd, and periodically in between. A renewed certificate
- * applies to the next connection, and open ones continue. If the new files are invalid, that is logged once, and the previous ones stay in
- * use.
+ * applies to the next connection, and open ones continue. If the new files are invalid, or would break connections that the previous ones
+ * allow, the previous ones stay in use. That is logged once, and reported with the expiries.
  */
 import { statSync } from "node:fs";
 import type { SecureContextOptions } from "node:tls";
 import { errorCode } from "../../adapters/file-storage/file-system.ts";
 import type { CertificateExpiry } from "../../core/replica/member-facts.ts";
-import { type TlsFile, type TlsFiles, type TlsMaterial, readTlsFiles } from "./tls-files.ts";
+import { type CertificateUse, DATES, certificateProblems } from "./certificate-checks.ts";
+import { type TlsFile, type TlsFiles, type TlsMaterial, readTlsFiles, withCertificateOf } from "./tls-files.ts";
+
+/** How often a refused certificate is checked again: it may have become valid, or the one in use may have expired. */
+const RECHECK_MS = 1_000;
 
 export type TlsLog = (level: "info" | "warn" | "error", message: string, details?: Record<string, unknown>) => void;
 
@@ -17,6 +21,8 @@ export interface TlsSourceOptions {
   readonly files: TlsFiles;
   /** TLS versions and cipher suites. */
   readonly base: SecureContextOptions;
+  /** Default: only the dates of a renewed certificate are checked. */
+  readonly use?: CertificateUse;
   readonly log: TlsLog;
   readonly nowMs: () => number;
 }
@@ -26,13 +32,15 @@ export class TlsSource {
   #material: TlsMaterial;
   /** State of the files when they were last read, whether they were valid or not. */
   #seen: string;
+  /** Set while the files are not in use. `material` is missing if they cannot be read. */
+  #refused: { readonly reason: string; readonly material?: TlsMaterial; readonly atMs: number } | undefined;
 
   /** @throws ConfigError for an unusable file */
   constructor(options: TlsSourceOptions) {
     this.#options = options;
     this.#seen = this.#fingerprint();
     this.#material = readTlsFiles(options.files, options.base, options.nowMs());
-    for (const warning of this.#material.warnings) options.log("warn", warning);
+    this.#logWarnings();
   }
 
   /** Options for the next connection. The same object as long as the files are unchanged. */
@@ -41,26 +49,79 @@ export class TlsSource {
     return this.#material.options;
   }
 
-  /** When the certificates that the next connection would use expire. */
+  /** When the certificates that the next connection would use expire. The first entry also says why changed files are not in use. */
   expiries(): readonly CertificateExpiry[] {
     this.refresh();
-    return this.#material.expiries;
+    const refused = this.#refused?.reason;
+    return this.#material.expiries.map((one, at) => (at === 0 && refused !== undefined ? { ...one, refused } : one));
   }
 
   /** Reloads the files if one of them has changed. */
   refresh(): void {
     const seen = this.#fingerprint();
-    if (seen === this.#seen) return;
+    if (seen === this.#seen) return this.#recheck();
     this.#seen = seen;
-    const { files, base, name, log, nowMs } = this.#options;
+    const { files, base, nowMs } = this.#options;
+    let material: TlsMaterial;
     try {
-      this.#material = readTlsFiles(files, base, nowMs());
+      material = readTlsFiles(files, base, nowMs());
     } catch (error) {
-      log("error", `cannot use the changed certificates for ${name}, keeping the previous ones: ${(error as Error).message}`);
-      return;
+      // The error has paths, which not every reader of the report may see.
+      this.#refused = { reason: "they are incomplete or invalid, and the member's log says why", atMs: nowMs() };
+      return this.#logRefusal((error as Error).message);
     }
-    log("info", `reloaded the certificates for ${name}`, this.#material.certificate === undefined ? {} : { ...this.#material.certificate });
+    const reason = this.#offer(material);
+    if (reason === undefined) return;
+    this.#logRefusal(reason);
+    // A revocation or a new authority must not wait for a usable certificate.
+    const mixed = withCertificateOf(this.#material, material);
+    if (this.#regression(mixed) === undefined) this.#material = mixed;
+  }
+
+  #recheck(): void {
+    if (this.#refused?.material !== undefined && Math.abs(this.#options.nowMs() - this.#refused.atMs) >= RECHECK_MS)
+      this.#offer(this.#refused.material);
+  }
+
+  /** Uses the material, or returns why not. */
+  #offer(material: TlsMaterial): string | undefined {
+    const { name, log, nowMs } = this.#options;
+    const reason = this.#regression(material);
+    this.#refused = reason === undefined ? undefined : { reason, material, atMs: nowMs() };
+    if (reason !== undefined) return reason;
+    this.#material = material;
+    log("info", `reloaded the certificates for ${name}`, { ...material.certificate });
+    this.#logWarnings();
+    return undefined;
+  }
+
+  /**
+   * The problems that the material in use does not have. One that it has too evidently does no harm in this set-up, and keeping an expired
+   * certificate would help nobody.
+   */
+  #regression(material: TlsMaterial): string | undefined {
+    const [before, after] = [this.#problemsOf(this.#material), this.#problemsOf(material)];
+    const added = [...after].flatMap(([check, problem]) => (before.has(check) ? [] : problem));
+    return added.length === 0 || before.has(DATES) ? undefined : added.join("; ");
+  }
+
+  #problemsOf(material: TlsMaterial): ReturnType<typeof certificateProblems> {
+    const { use = { purposes: [] }, nowMs } = this.#options;
+    return certificateProblems(material, use, nowMs());
+  }
+
+  #logRefusal(reason: string): void {
+    const { name, log } = this.#options;
+    log("error", `cannot use the changed certificates for ${name}, keeping the previous ones: ${reason}`);
+  }
+
+  #logWarnings(): void {
+    const { name, use, log } = this.#options;
     for (const warning of this.#material.warnings) log("warn", warning);
+    // Clients may use other names than the advertised ones, and report a refusal themselves.
+    if (use?.isForMembers !== true) return;
+    for (const [check, problem] of this.#problemsOf(this.#material))
+      if (check !== DATES) log("warn", `other members may refuse the certificate for ${name}: ${problem}`);
   }
 
   /** Identifies the state of the files. It also changes if a symbolic link is switched to another file, as Kubernetes does with secrets. */

@@ -48,3 +48,19 @@ test.skipIf(!hasOpenssl())("every certificate has a metric, doctor warns of the 
     await cluster.stop();
   }
 });
+
+test.skipIf(!hasOpenssl())("doctor fails while a member refuses its renewed certificate", async () => {
+  const authority = new Authority(tempDir("tls"));
+  const { cert, key } = authority.issue("member");
+  const flags = ["--peer-cert-file", cert, "--peer-key-file", key, "--peer-trusted-ca-file", authority.cert];
+  const cluster = await Cluster.start({ size: 1, scheme: "https", flags });
+  try {
+    authority.issue("member", { extensions: ["extendedKeyUsage=serverAuth"] });
+    const { code, stdout } = await runCommand(process.execPath, [QUORATE_SCRIPT, "doctor", "--endpoints", cluster.member("m1").url]);
+    expect(stdout).toMatch(/^bad +certificate in --peer-cert-file of member m1: the changed files are refused: .*clientAuth/m);
+    expect(stdout).toContain("m1 keeps its previous certificate");
+    expect(code).toBe(1);
+  } finally {
+    await cluster.stop();
+  }
+});

@@ -70,7 +70,14 @@ export const memberOut = z.object({
   aheadMs: figure("How far its clock is ahead of this member's."),
   startedAt: figure("In milliseconds since 1970."),
   certificates: z
-    .array(z.object({ setting: z.string(), subject: z.string(), expiresAt: z.number().describe("In milliseconds since 1970.") }))
+    .array(
+      z.object({
+        setting: z.string(),
+        subject: z.string(),
+        expiresAt: z.number().describe("In milliseconds since 1970."),
+        refused: z.string().optional().describe("Why the member keeps this certificate although its files have changed."),
+      }),
+    )
     .optional()
     .describe("For each of its TLS settings, such as `peer-cert-file`, the certificate that expires first."),
   settings: z
