@@ -32,10 +32,16 @@ export function acknowledgeWith<T extends { readonly revision: number; readonly 
   const isAcknowledged = new Promise<boolean>((resolve) => (settle = resolve));
   // All in one step, and each only once, so that writes cannot wait for each other in a cycle.
   const paused = [...new Set(guards)].flatMap((guard: Extendable | undefined) => guard?.pauseExtensions?.(isAcknowledged) ?? []);
-  let written = paused.length === 0 ? write() : unlessAborted(Promise.all(paused), signal).then(write);
-  written.then(
-    ({ succeeded = true }) => settle(succeeded),
-    () => settle(false), // the caller gets the error
+  // The caller gets the promise of `then`, so that a failure which nobody handles is still reported by the runtime.
+  let written = (paused.length === 0 ? write() : unlessAborted(Promise.all(paused), signal).then(write)).then(
+    (result) => {
+      settle(result.succeeded ?? true);
+      return result;
+    },
+    (error: unknown) => {
+      settle(false);
+      throw error;
+    },
   );
   for (const guard of guards) written = writeObservers.get(guard!)?.watch(written) ?? written;
   return written;

@@ -1,10 +1,13 @@
 /** A message counts as processed only when its handler's writes are done, and an error after them is reported. */
+import { spawnSync } from "node:child_process";
 import { Hono } from "hono";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { type FullClient, type JobContext, type Txn, defineJobs, job } from "../../client/all.ts";
 import { delivery } from "../../quorate-client/hono/delivery.ts";
 import { TestStore } from "../../testing/test-store.ts";
+import { freePort } from "../helpers/free-port.ts";
 import { EMPTY, MINUTE, secret, url } from "../helpers/job-lab.ts";
+import { PROJECT_ROOT } from "../helpers/start-quorate.ts";
 
 type Handler = (txn: () => Txn) => unknown;
 type Serve = (store: TestStore, q: FullClient, name: string, handler: Handler) => Promise<unknown>;
@@ -127,4 +130,10 @@ describe("an error after the commit", () => {
   test("of a consumer without onError is printed", async () => {
     expect((await run(RECEIVERS.consume, commitTwice)).printed).toEqual([expect.stringContaining("failed after it had acknowledged")]);
   });
+});
+
+test("a failed commit that nobody awaits, and that acknowledges no message, is an unhandled rejection", async () => {
+  const program = `import { connect } from "./client/all.ts"; connect("http://127.0.0.1:${await freePort()}", { retry: { attempts: 1 } }).txn().put("k", "v").commit();`;
+  const { status, stderr } = spawnSync(process.execPath, ["--input-type=module", "-e", program], { cwd: PROJECT_ROOT, encoding: "utf8" });
+  expect({ status, stderr }).toEqual({ status: 1, stderr: expect.stringContaining("unreachable") });
 });
