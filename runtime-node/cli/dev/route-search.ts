@@ -29,6 +29,12 @@ export class RouteSearch {
   readonly #misses = new Map<string, Miss>();
   /** Addresses at which `jobs.fetch` has answered. Their failures are those of the jobs route, so they are asked again. */
   readonly #confirmed = new Set<string>();
+  readonly #isGuessed: boolean;
+
+  /** @param isGuessed false if the user has given the address. Only a success without jobs then shows that it is another route */
+  constructor(isGuessed: boolean) {
+    this.#isGuessed = isGuessed;
+  }
 
   /** Like `describeRoute`, but throws the earlier error if the request must not be repeated. @throws RouteError */
   async describe(route: JobsRoute): Promise<Description> {
@@ -46,18 +52,20 @@ export class RouteSearch {
       return description;
     } catch (error) {
       if (!(error instanceof RouteError) || (error.kind !== "notJobs" && error.kind !== "unreachable")) throw error;
-      if (isOneOf(error.status, UNROUTED) || (this.#confirmed.has(key) && !isSuccess(error.status))) throw error;
+      const isExpectedHere = !this.#isGuessed || this.#confirmed.has(key);
+      if (isOneOf(error.status, UNROUTED) || (isExpectedHere && !isSuccess(error.status))) throw error;
       this.#confirmed.delete(key);
-      const next = await classifyMiss(route, error, (miss?.attempts ?? 0) + 1);
+      const next = await classifyMiss(route, error, (miss?.attempts ?? 0) + 1, this.#isGuessed);
       this.#misses.set(key, next);
       throw next.error;
     }
   }
 }
 
-async function classifyMiss(route: JobsRoute, error: RouteError, attempts: number): Promise<Miss> {
+async function classifyMiss(route: JobsRoute, error: RouteError, attempts: number, isGuessed: boolean): Promise<Miss> {
   const { kind, status } = error;
-  if (attempts < ATTEMPTS_MAX && !isSuccess(status)) {
+  // At a given address, a success may come from a catch-all page, until the route is added.
+  if (attempts < ATTEMPTS_MAX && !(isGuessed && isSuccess(status))) {
     if (status === undefined || RELOADING.includes(status)) return { error, attempts, isResolved: (now) => !RELOADING.includes(now) };
     // A build error or a login affects every method.
     if ((await statusOfGet(route)) === status) return { error, attempts, isResolved: (now) => now !== status };

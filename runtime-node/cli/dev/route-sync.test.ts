@@ -104,3 +104,11 @@ test("syncs a second app as soon as either set is renamed", async () => {
   for (const { checkOften } of [first, second]) await checkOften();
   expect(second.lines.at(-1)).toBe(`Jobs: ${api.first.href}`);
 });
+
+test("posts only once to a given address that is another route of the app", async () => {
+  const app = await serve((method) => (method === "POST" ? 201 : 404));
+  const { lines, checkOften } = startSync([app.first], false);
+  await checkOften();
+  expect(app.posts).toHaveLength(1);
+  expect(lines).toEqual([expect.stringMatching(/another route of the app.* Check --url$/)]);
+});

@@ -1,5 +1,5 @@
 /** Syncs the jobs of one app, and never replaces them with those of another. */
-import { RouteError, describeRoute, syncRoute } from "../commands/auth/jobs-route.ts";
+import { RouteError, syncRoute } from "../commands/auth/jobs-route.ts";
 import { type Description, RouteSearch } from "./route-search.ts";
 
 /** A server that does not answer must not delay the syncs of the app for long. */
@@ -21,7 +21,7 @@ export interface RouteSyncOptions {
 /** The state of one `--url`, or of the search that replaces it. */
 export class RouteSync {
   readonly #options: RouteSyncOptions;
-  readonly #search: RouteSearch | undefined;
+  readonly #search: RouteSearch;
   #found: URL | undefined;
   /** The address and version of the last successful sync. */
   #synced: string | undefined;
@@ -34,7 +34,7 @@ export class RouteSync {
 
   constructor(options: RouteSyncOptions) {
     this.#options = options;
-    this.#search = options.isGuessed ? new RouteSearch() : undefined;
+    this.#search = new RouteSearch(options.isGuessed);
   }
 
   /** Syncs the route if it has changed. @param open the addresses whose port is open */
@@ -53,9 +53,8 @@ export class RouteSync {
     if (failure !== undefined) return this.#report(`! ${failure.message}`);
     if (!reportsAbsence) return;
     const closest = errors.find(({ status }) => status !== 404) ?? errors[0];
-    this.#report(
-      `! Waiting for the jobs route (${closest?.message ?? "no app is listening"}). If it is elsewhere, pass its address with --url`,
-    );
+    const advice = this.#options.isGuessed ? "If it is elsewhere, pass its address with --url" : "Check --url";
+    this.#report(`! Waiting for the jobs route (${closest?.message ?? "no app is listening"}). ${advice}`);
   }
 
   /** While the app's port is open, no other is tried. The last address of the route comes first, even from an earlier session. */
@@ -69,7 +68,7 @@ export class RouteSync {
   async #sync(address: URL): Promise<void> {
     const { secret, signal, log } = this.#options;
     const route = { url: address.href, secret, signal };
-    const described = await (this.#search?.describe(route) ?? describeRoute(route));
+    const described = await this.#search.describe(route);
     this.#found = address;
     if (!this.#claim(described, address)) return;
     if (this.#synced === `${route.url} ${described.version}`) return;
@@ -100,7 +99,7 @@ export class RouteSync {
 
   async #reportOtherApps(found: URL, open: readonly URL[]): Promise<void> {
     const { secret, signal, log, owners } = this.#options;
-    if (this.#search === undefined) return;
+    if (!this.#options.isGuessed) return;
     for (const address of open) {
       if (address.port === found.port || this.#otherApps.has(address.port) || this.#withoutJobs.includes(address)) continue;
       try {
