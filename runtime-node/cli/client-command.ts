@@ -151,7 +151,9 @@ function adviceFor(error: Error): string {
   if (isQuorateError(error) && error.details["outcome"] === "unknown") return ". The request may or may not have been applied";
   if (/user name is empty|no credentials were sent|needs a login/.test(error.message))
     return ": authenticate with --user NAME:PASSWORD or --token";
-  if (/ECONNREFUSED|ENOTFOUND/.test(error.message)) return ". Check that the member is running and that --endpoints has its address";
+  // `app sync` also calls the app, and has its own advice for that.
+  if (/ECONNREFUSED|ENOTFOUND/.test(error.message) && !/Check that the app/.test(error.message))
+    return ". Check that the member is running and that --endpoints has its address";
   return error.message.includes("HTTP request to an HTTPS server") ? " Use https:// in --endpoints" : "";
 }
 
