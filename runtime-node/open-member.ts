@@ -93,6 +93,7 @@ export async function openMember(settings: Settings, limits: MemberLimits, logge
   /** Set if backups are scheduled. */
   let backupRecord: () => BackupRecord | undefined = () => undefined;
   let jobProblems: () => readonly JobFact[] = () => [];
+  let refusedApps: () => readonly string[] = () => [];
   const scheduler = nodeScheduler();
   const replica: Replica = new Replica({
     consensus: new MeasuredConsensus(tracing.consensus(consensus), measures),
@@ -109,7 +110,7 @@ export async function openMember(settings: Settings, limits: MemberLimits, logge
     onRemoved: () => onRemoved(),
     onNotice,
     diskBytes: () => storage.sizeBytes(),
-    facts: async () => withRecord({ ...(await facts()), jobProblems: jobProblems() }, backupRecord()),
+    facts: async () => withRecord({ ...(await facts()), jobProblems: jobProblems(), refusedApps: refusedApps() }, backupRecord()),
     logReserve: () => storage.reserve(),
   });
   const address: LearnerAddress = new LearnerAddress({ settings, consensus, transport, replica, logger });
@@ -162,6 +163,8 @@ export async function openMember(settings: Settings, limits: MemberLimits, logge
     shareBackupRecord: (read: () => BackupRecord | undefined): void => void (backupRecord = read),
     /** Adds the problems of background jobs to those facts. */
     shareJobProblems: (read: () => readonly JobFact[]): void => void (jobProblems = read),
+    /** Adds the apps that still send a revoked token. */
+    shareRefusedApps: (read: () => readonly string[]): void => void (refusedApps = read),
   };
 }
 

@@ -47,6 +47,8 @@ export interface MemberFacts {
   readonly fingerprintsHeaders?: boolean;
   /** What it has seen while it leads. Earlier releases omit it. */
   readonly jobProblems?: readonly JobFact[];
+  /** The apps whose revoked token it has refused since its start. Earlier releases omit it. */
+  readonly refusedApps?: readonly string[];
   /** Earlier releases omit this and the following fields. */
   readonly settings?: SharedSettings;
   /** The leases of all stores, their limit, and the namespace that has the most, unless the default store has. */
@@ -61,7 +63,7 @@ const NUMBERS = ["clockMs", "startedAt", "raftIndex", "appliedIndex", "diskBytes
 export function parseMemberFacts(response: unknown): MemberFacts | undefined {
   if (typeof response !== "object" || response === null) return undefined;
   const facts = response as Partial<MemberFacts>;
-  const { version, problems, freeBytes, certificates = [], jobProblems = [], settings, leases, backups } = facts;
+  const { version, problems, freeBytes, certificates = [], jobProblems = [], refusedApps = [], settings, leases, backups } = facts;
   const isValid =
     typeof version === "string" &&
     Array.isArray(problems) &&
@@ -70,6 +72,7 @@ export function parseMemberFacts(response: unknown): MemberFacts | undefined {
     certificates.every(isExpiry) &&
     Array.isArray(jobProblems) &&
     jobProblems.every(isJobFact) &&
+    Array.isArray(refusedApps) &&
     Object.values(settings ?? {}).every((value) => typeof value === "string") &&
     (leases === undefined || [leases?.used, leases?.max].every(Number.isFinite)) &&
     (backups === undefined || [backups?.succeededMs, backups?.attempts, backups?.everyMs].every(Number.isFinite)) &&
