@@ -808,3 +808,26 @@ test("calls are counted by method and status, and timed unless they stream or wa
     ["Watch", undefined],
   ]);
 });
+
+test("a shutdown answers a write in progress, and then ends the streams", async () => {
+  const client = open();
+  const watch = client.call("/etcdserverpb.Watch/Watch");
+  watch.send(grpcMessage(watchOf("other")));
+  await watch.until(1);
+  const [arrived, released] = [gate(), gate()];
+  const propose = member.propose.bind(member);
+  member.propose = async (...command) => {
+    arrived.resolve();
+    await released.promise;
+    return propose(...command);
+  };
+  const put = client.ask(KV_PUT, PUT, { key: ascii("k"), value: ascii("v") });
+  await arrived.promise;
+  const closed = grpc.close(async () => {
+    released.resolve();
+    await put;
+  });
+  expect(await put).toHaveProperty("header");
+  expect(await watch.outcome).toMatchObject({ status: 14, text: "etcdserver: server stopped" });
+  await closed;
+});

@@ -5,6 +5,7 @@ import { readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseEnv } from "node:util";
 import { expect, onTestFinished, test } from "vitest";
+import { connectAll } from "../../client/all.ts";
 import { fromEnv } from "../../client/env.ts";
 import { programFor } from "../../runtime-node/main.ts";
 import { chromiumProgram, startChromium } from "../helpers/chromium.ts";
@@ -108,6 +109,23 @@ test("a job that is due at a restart waits until the app listens", async () => {
   await first.stop();
   const slow = startDev(folder, port, "--", "sh", "-c", 'sleep 1; "$0" app.mjs', process.execPath);
   expect(await slow.printed(/[^]*jobs.tick done/)).not.toContain("ECONNREFUSED");
+});
+
+test("Ctrl-C does not wait for a running job, which continues in the next session", async () => {
+  const [folder, port] = [tempDir("dev"), await freePort()];
+  writeFileSync(join(folder, "app.mjs"), APP);
+  writeJobs(folder, 'slow: job({}, () => new Promise(() => console.log("job began")))');
+  const first = startDev(folder, port, "--", process.execPath, "app.mjs");
+  await first.printed(/Jobs: /);
+  await fetch(`http://127.0.0.1:${port}/slow`);
+  await first.printed(/job began/);
+  expect(await first.stop()).toMatchObject({ code: 0 });
+  writeJobs(folder, "slow: job({}, () => {})");
+  await startDev(folder, port, "--", process.execPath, "app.mjs").printed(/jobs.slow done/);
+  // A message that had stayed in flight would return without a record of its first attempt.
+  const { QUORATE_URL: url, QUORATE_TOKEN: token } = variablesIn(folder, ".quorate/.env");
+  const queue = connectAll({ endpoints: [url!], token: token! }).queue("jobs.slow");
+  expect(await queue.target.attempts()).toMatchObject([{ outcome: "delivered" }, { outcome: "retry", deliveries: 1 }]);
 });
 
 test("after a restart, lists only the jobs that have changed", async () => {

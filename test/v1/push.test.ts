@@ -9,11 +9,14 @@ import type { V1Services } from "../../core/api/v1/framework/services.ts";
 import { retryAfterMs } from "../../core/api/v1/jobs/push-failure.ts";
 import { PushJob } from "../../core/api/v1/jobs/push-job.ts";
 import { PushLane } from "../../core/api/v1/jobs/push-lane.ts";
+import { AttemptLog, readAttempts } from "../../core/api/v1/jobs/push-log.ts";
 import { v1Routes } from "../../core/api/v1/routes.ts";
 import { type Bytes, ascii, prefixEnd } from "../../core/bytes/bytes.ts";
 import { errNoSpace, errTimeout } from "../../core/errors.ts";
 import type { OutboundRequest, OutboundResult } from "../../core/recipes/push/outbound-port.ts";
 import { retryDelayMs } from "../../core/recipes/push/retry-delay.ts";
+import { failuresPrefix, targetKeys } from "../../core/recipes/push/target-keys.ts";
+import { targetIn } from "../../core/recipes/push/target.ts";
 import { deleteOp, keysUnder, putOp, readOf, txnOf } from "../../core/recipes/requests.ts";
 import type { AuthChange } from "../../core/store/auth/auth-change.ts";
 import { LATEST_STATE_VERSION } from "../../core/store/state-machine-version.ts";
@@ -732,6 +735,17 @@ test("a member that no longer leads retries an acknowledgement that has failed",
   after.mock.calls.findLast(([ms]) => ms <= 250)![1]();
   await expect.poll(() => job.hasDeliveries).toBe(false);
   expect([bodies(), await counts()]).toMatchObject([["m"], EMPTY_QUEUE]);
+});
+
+test("a previous leader and its successor do not overwrite each other's records of attempts", async () => {
+  await declare();
+  const target = targetIn("q", member.store.range(readOf(targetKeys("q"))).kvs)!;
+  const [previous, successor] = [0, 1].map(() => new AttemptLog(member.store, failuresPrefix("q"), () => true));
+  for (const [at, log] of [previous!, successor!, previous!, successor!].entries()) {
+    const record = { at, id: String(at), deliveries: 1, durationMs: 1, status: null, outcome: "retry" } as const;
+    await storeOf("root").txn(txnOf([], [log.append(target, [record])]));
+  }
+  expect(readAttempts(member.store, target).map(({ id }) => id)).toEqual(["3", "2", "1", "0"]);
 });
 
 test("a target that is removed and declared again while it waits for a connection keeps delivering", async () => {

@@ -12,7 +12,7 @@ import { objectIn } from "../../../recipes/stored.ts";
 import { ROOT } from "../../../store/auth/auth-store.ts";
 import type { KeyValue, Operation } from "../../../store/command.ts";
 import type { StoreView } from "../../../store/store-view.ts";
-import { hasKeys } from "../../read-keys.ts";
+import { hasKeys, readKey } from "../../read-keys.ts";
 import type { V1Services } from "../framework/services.ts";
 import { contextAs } from "./job-context.ts";
 
@@ -42,9 +42,14 @@ function newestFirst(store: StoreView, prefix: Bytes, keysOnly: boolean): KeyVal
 export class AttemptLog {
   readonly #store: StoreView;
   readonly #prefix: Bytes;
+  readonly #isShared: () => boolean;
   #slot: number | undefined;
+  /** The store's revision at the last `append`. */
+  #revision = Infinity;
 
-  constructor(store: StoreView, prefix: Bytes) {
+  /** @param isShared whether another member may write too: a previous leader records its last attempts beside those of its successor */
+  constructor(store: StoreView, prefix: Bytes, isShared: () => boolean) {
+    this.#isShared = isShared;
     this.#store = store;
     this.#prefix = prefix;
   }
@@ -52,7 +57,12 @@ export class AttemptLog {
   /** Returns the write that replaces the oldest key. */
   append({ nonce }: TargetState, attempts: readonly AttemptRecord[]): Operation {
     this.#slot ??= Number(newestFirst(this.#store, this.#prefix, true)[0]?.key.slice(this.#prefix.length)) || 0;
-    this.#slot = (this.#slot + 1) % ATTEMPTS_MAX;
+    for (let skipped = 0; skipped < ATTEMPTS_MAX; skipped++) {
+      this.#slot = (this.#slot + 1) % ATTEMPTS_MAX;
+      const kv = this.#isShared() ? readKey(this.#store, `${this.#prefix}${this.#slot}` as Bytes, { keysOnly: true }) : undefined;
+      if (kv === undefined || kv.modRevision <= this.#revision) break;
+    }
+    this.#revision = this.#store.revision;
     return putOp(`${this.#prefix}${this.#slot}` as Bytes, jsonValue({ nonce, attempts: attempts.slice(-ATTEMPTS_MAX) }));
   }
 }
