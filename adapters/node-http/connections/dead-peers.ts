@@ -17,7 +17,7 @@ const TABLES = ["/proc/net/tcp", "/proc/net/tcp6"];
 /** Local port, remote address and port, and the number of timeouts, of an established connection that has any. */
 const RETRANSMITTING = /^ *\d+: \w+:(\w{4}) (\w+):(\w{4}) 01 \S+ \S+ (?!0{8})(\w{8}) /;
 
-type Connection = Pick<Socket, "localPort" | "remoteAddress" | "remotePort"> & { destroy(): void };
+type Connection = { readonly [Field in "localPort" | "remoteAddress" | "remotePort"]?: Socket[Field] | undefined } & { destroy(): void };
 
 interface Monitored {
   readonly socket: Connection;
