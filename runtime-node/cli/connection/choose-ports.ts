@@ -36,13 +36,14 @@ export async function choosePorts(settings: ClientSettings, fetch: Fetch, ports:
   return { ...settings, endpoints: await Promise.all(settings.endpoints.map(choose)) };
 }
 
-/** A member and etcd report their version to anyone. A closed Worker asks for its token instead. */
+/** A member and etcd report their version to anyone. A closed Worker is recognised by the error format of the v1 API. */
 async function whyNoStore(fetch: Fetch, url: string, timeoutMs: number): Promise<string | undefined> {
   try {
-    const reply = await fetch(`${url}/version`, { signal: AbortSignal.timeout(timeoutMs) });
-    const body = await reply.text();
-    const isStore = body.includes('"etcdserver"') || (reply.status === 401 && body.includes("Bearer ADMIN_TOKEN"));
-    return isStore || reply.headers.get("quorate-time") !== null ? undefined : `its response (HTTP ${reply.status}) is not that of a store`;
+    const signal = AbortSignal.timeout(timeoutMs);
+    const reply = await fetch(`${url}/version`, { signal });
+    if ((await reply.text()).includes('"etcdserver"')) return undefined;
+    const refusal = reply.status === 401 ? await (await fetch(`${url}/v1/incident`, { signal })).text() : "";
+    return refusal.includes('"code":"unauthenticated"') ? undefined : `its response (HTTP ${reply.status}) is not that of a store`;
   } catch (error) {
     return (error as Error).message;
   }
