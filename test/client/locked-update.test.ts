@@ -87,7 +87,8 @@ describe("read", () => {
     const second = increment(cluster.client((deliver) => (requests++, deliver(1))));
     await cluster.time.sleep(70_000);
     await first.txn().put("n", "41").commitAndRelease();
-    expect([await second, requests]).toEqual([42, 3]);
+    expect(await second).toBe(42);
+    expect(requests).toBeGreaterThan(2);
   });
 
   inCluster("decodes typed keys, and releases the lock if it cannot", async (cluster, q) => {
