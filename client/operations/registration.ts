@@ -191,7 +191,13 @@ export class Registration {
     this.#value = value;
     try {
       const options = { session, ttl: this.#ttl, id: this.#nextLease, former: this.#session.id };
-      ({ session: this.#session, entry: this.#entry } = await enter(this.#context, this.#target, value, options));
+      const entered = enter(this.#context, this.#target, value, options).catch((error: unknown) => {
+        // An entry that is older than this one's last write is no takeover: a restore has brought it back.
+        const isRestored = isReason(error, "conflict") && Number(error.details["modRevision"]) < this.#entry.revision;
+        if (!isRestored) throw error;
+        return enter(this.#context, this.#target, value, { ...options, former: undefined, replaces: true });
+      });
+      ({ session: this.#session, entry: this.#entry } = await entered);
       this.#nextLease = undefined;
     } catch (error) {
       if (isReason(error, "conflict")) this.#lose(error);

@@ -210,7 +210,7 @@ export async function enroll(
     } else if (known) {
       current = undefined; // a caller without write permission is refused by the write, rather than told of a conflict
     } else {
-      throw errConflict(`${JSON.stringify(id)} belongs to another client`, { id });
+      throw errConflict(`${JSON.stringify(id)} belongs to another client`, { id, modRevision: kv.modRevision });
     }
   }
 }
