@@ -150,6 +150,8 @@ function applicationProblems(report: Report): readonly string[] {
   const { failing, held, still } = report;
   const others = failingNamespaces(report).filter(({ deadLetters = 0, criticalServices = 0 }) => deadLetters + criticalServices > 0).length;
   const deadlocked = held?.first.filter(({ deadlock }) => deadlock).length ?? 0;
+  const revokedApps = (onlyJobs: boolean) =>
+    revokedAppLines({ revokedApps: (report.revokedApps ?? []).filter((one) => (one.onlyJobs ?? false) === onlyJobs) });
   return [
     ...(failing === undefined || failing.count === 0 ? [] : [failingText(failing.count)]),
     ...(deadlocked === 0 ? [] : [`${counted(deadlocked, "lock")} ${deadlocked === 1 ? "is" : "are"} in a deadlock`]),
@@ -157,7 +159,8 @@ function applicationProblems(report: Report): readonly string[] {
     ...(countJobs(report) === 0 ? [] : [failingJobsText(countJobs(report))]),
     ...(report.deadLetters === undefined ? [] : [`${counted(report.deadLetters.count, "queue has", "queues have")} dead letters`]),
     ...(others === 0 ? [] : [`${counted(others, "namespace has", "namespaces have")} dead letters or critical services`]),
-    ...new Set([...revokedAppLines(report), ...expiringAppLines(report)].map(({ what }) => `${what} needs a new token`)),
+    ...new Set([...revokedApps(false), ...expiringAppLines(report)].map(({ what }) => `${what} needs a new token`)),
+    ...revokedApps(true).map(({ what }) => `${what} needs to sync its jobs`),
   ];
 }
 

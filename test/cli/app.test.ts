@@ -182,6 +182,32 @@ describe.each(["a member", ...(workerd === undefined ? [] : ["a Worker"])])("on 
     expect((await admin("doctor")).stdout).not.toContain("of-ann");
   });
 
+  test("deleting an administrator names the apps whose jobs an earlier token has declared, until they are declared again", async () => {
+    for (const line of ["user add bea:pw", "user grant-role bea root"]) await admin(line);
+    const jobs = { ...JOBS, "subscriptions/changes": { source: { prefix: "orders/" } } };
+    const declare = async (env: Env, [path, body]: [string, object]) => expect((await send(env, path, "PUT", body)).ok).toBe(true);
+    const apps = [];
+    for (const [at, declaration] of Object.entries(jobs).entries()) {
+      await declare(parseEnv((await run(server.url, `app create of-bea-${at} --user bea:pw`)).stdout), declaration);
+      apps.push({ env: await app(`rotate of-bea-${at}`), declaration });
+    }
+    const { code, stderr } = await admin("user delete bea");
+    const named = Array.from(stderr.matchAll(/app (of-bea-\d): jobs have stopped.*quorate app sync/g), ([, name]) => name);
+    expect([code, named.toSorted()]).toEqual([0, ["of-bea-0", "of-bea-1", "of-bea-2"]]);
+    expect((await admin("doctor")).stdout).toContain("app of-bea-0: jobs have stopped");
+    for (const { env, declaration } of apps) await declare(env, declaration);
+    expect((await admin("doctor")).stdout).not.toContain("app of-bea");
+  });
+
+  test("deleting a user names the jobs that it has declared in the store", async () => {
+    for (const line of ["user add cy:pw", "user grant-role cy root"]) await admin(line);
+    const url = `${server.url}/v1/schedules/of-cy`;
+    const headers = { authorization: `Basic ${btoa("cy:pw")}` };
+    expect((await fetch(url, { method: "PUT", headers, body: JSON.stringify(JOBS["schedules/nightly"]) })).ok).toBe(true);
+    onTestFinished(async () => void (await fetch(url, { method: "DELETE", headers: { authorization: `Basic ${btoa("root:pw")}` } })));
+    expect((await admin("user delete cy")).stderr).toMatch(/schedule of-cy: its author cy no longer exists/);
+  });
+
   test("a namespace that is in use is not taken over if it has a user root", async () => {
     for (const line of ["put a 1", "user add root:own"]) expect((await admin(line, "/ns/owned")).code).toBe(0);
     expect((await admin("app create owned")).stderr).toContain("is not an app");

@@ -90,8 +90,8 @@ test("a member of an earlier release prevents a revocation, and one that is down
 test("only administrators learn of expiring tokens in other namespaces", async () => {
   await issue({ user: "app" });
   const main = { ...services, namespaceServices: () => [{ ...services, namespace: "shop" }] };
-  const seesShop = (user: string) => reportApps(main, { user }).expiringApps?.some(({ name }) => name === "shop");
-  expect([seesShop("root"), seesShop("ann")]).toEqual([true, false]);
+  const seesShop = async (user: string) => (await reportApps(main, { user })).expiringApps?.some(({ name }) => name === "shop");
+  expect([await seesShop("root"), await seesShop("ann")]).toEqual([true, false]);
 });
 
 test("merging keeps the revocations and rotations of both stores, in any order and when repeated", () => {

@@ -1,4 +1,4 @@
-/** The part of the incident report that warns before the token of an app expires, and after it was revoked. */
+/** The part of the incident report that warns before the token of an app expires, and after it, or that of its jobs, was revoked. */
 import * as z from "zod";
 import { APP_USER, isAppNamespace } from "../../auth/app-namespace.ts";
 import { isAdministrator } from "../../auth/before-proposing.ts";
@@ -6,6 +6,7 @@ import { type Caller, nameOf } from "../../auth/caller.ts";
 import { readGenerations } from "../../auth/token-generations.ts";
 import { hasRevokedAppToken } from "../../auth/token-owners.ts";
 import type { V1Services } from "../framework/services.ts";
+import { hasJobOfRevokedOwner } from "../jobs/revoked-owner-jobs.ts";
 
 const WARNING_MS = 30 * 86_400_000;
 
@@ -14,13 +15,17 @@ export const expiringAppOut = z.object({
   expiresAt: z.int().describe("In milliseconds since 1970."),
 });
 
+export const revokedAppOut = expiringAppOut.pick({ name: true }).extend({
+  onlyJobs: z.boolean().optional().describe("Set if it needs no new token, but has to declare its jobs again."),
+});
+
 interface AppsReport {
   readonly expiringApps?: z.infer<typeof expiringAppOut>[];
-  readonly revokedApps?: { readonly name: string | undefined }[];
+  readonly revokedApps?: z.infer<typeof revokedAppOut>[];
 }
 
 /** Only administrators of the default store learn of other namespaces. */
-export function reportApps(services: V1Services, caller: Caller): AppsReport {
+export async function reportApps(services: V1Services, caller: Caller): Promise<AppsReport> {
   const isAdmin = caller.scope === undefined && isAdministrator(services.member.store.auth, nameOf(caller));
   const others = isAdmin ? (services.namespaceServices?.() ?? []) : [];
   const expiringApps = [services, ...others].flatMap(({ namespace: name, member: { store } }) => {
@@ -28,6 +33,13 @@ export function reportApps(services: V1Services, caller: Caller): AppsReport {
     const expiresAt = readGenerations(store, APP_USER).expiresAtMs ?? Infinity;
     return expiresAt - services.wallMs() < WARNING_MS ? [{ name, expiresAt }] : [];
   });
-  const revokedApps = [services, ...others].flatMap(({ namespace: name, member }) => (hasRevokedAppToken(member.store) ? { name } : []));
+  const revokedApps: z.infer<typeof revokedAppOut>[] = [];
+  for (const one of [services, ...others]) {
+    const { namespace: name, member } = one;
+    // The jobs of the reporting store are listed one by one, but those of other namespaces are only counted.
+    const isApp = one !== services || isAppNamespace(member.store.auth);
+    if (hasRevokedAppToken(member.store)) revokedApps.push({ name });
+    else if (isApp && (await hasJobOfRevokedOwner(one))) revokedApps.push({ name, onlyJobs: true });
+  }
   return { ...(expiringApps.length > 0 && { expiringApps }), ...(revokedApps.length > 0 && { revokedApps }) };
 }

@@ -6,7 +6,7 @@ import { type Caller, nameOf } from "../../auth/caller.ts";
 import { alarmedSince } from "./cluster-event-log.ts";
 import { flagParam } from "../framework/fields.ts";
 import { type IncidentInput, incidentReport, memberOut } from "./incident-report.ts";
-import { expiringAppOut, reportApps } from "./incident-apps.ts";
+import { expiringAppOut, reportApps, revokedAppOut } from "./incident-apps.ts";
 import { jobOut, namespaceFailuresOut, namespaceJobsOut, reportJobs } from "./incident-jobs.ts";
 import { LISTED_MAX, workOf } from "./incident-work.ts";
 import { operation } from "../framework/operation.ts";
@@ -112,9 +112,11 @@ const incident = operation("GET", "/v1/incident", () => ({
           .optional()
           .describe("For administrators of the default store: the namespaces in which something has failed. Missing on Workers."),
         revokedApps: z
-          .array(expiringAppOut.pick({ name: true }))
+          .array(revokedAppOut)
           .optional()
-          .describe("Apps with a current token that was revoked with those of the administrator who issued it."),
+          .describe(
+            "Apps whose current token, or the token that declared one of their jobs, was revoked with those of the administrator who issued it.",
+          ),
         expiringApps: z.array(expiringAppOut).optional().describe("Apps with a token that has expired or expires within 30 days."),
         upgradeHoldEndsAt: z
           .int()
@@ -164,7 +166,7 @@ const incident = operation("GET", "/v1/incident", () => ({
         : {
             ...(await workOf(services, caller, signal)),
             ...(await reportJobs(services, caller, leader)),
-            ...reportApps(services, caller),
+            ...(await reportApps(services, caller)),
           }),
       upgradeHoldEndsAt: member.status().upgradeHoldEndsAt,
       unchecked: asked.filter(({ id }) => reported.get(id)?.settings === undefined).map(({ name }) => name),

@@ -24,6 +24,7 @@ import { keysUnder, readOf } from "../../../recipes/requests.ts";
 import type { StoreView } from "../../../store/store-view.ts";
 import { hasKeys, readKey } from "../../read-keys.ts";
 import type { V1Services } from "../framework/services.ts";
+import { problemOfAuthor } from "./job-context.ts";
 import { diagnoseTarget } from "./push-problems.ts";
 import { pauseProblem } from "./restore-keys.ts";
 
@@ -111,6 +112,9 @@ export function problemOfSchedule(services: V1Services, schedule: ScheduleState,
   const { queue, paused } = schedule;
   const problem = pauseProblem(services.member.store) ?? schedule.problem;
   if (problem !== null || paused === true || !isName(queue)) return problem ?? null;
+  // The schedule only stops at its next run, which may be weeks away.
+  const lostAuthor = schedule.by === undefined ? undefined : problemOfAuthor(services, { by: schedule.by });
+  if (lostAuthor !== undefined) return lostAuthor;
   const target = targetIn(queue, services.member.store.range(readOf(targetKeys(queue))).kvs);
   const cause = target && diagnoseTarget(services, target).problem;
   return cause ? `the target of its queue ${queue} has a problem${mayReadTarget() ? `: ${cause}` : ""}` : problemOfRuns(services, schedule);

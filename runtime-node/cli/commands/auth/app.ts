@@ -88,7 +88,10 @@ async function provide({ cluster, print }: Run, name: string, flags: AppFlags, g
     namespace.close();
   }
   if (revoke) printError("Note: the app's jobs have stopped. Deploy both new secrets, and then sync or declare the jobs again.");
-  else if (overlap !== undefined) printError(`Note: deploy the new token within ${overlap}, when the earlier ones expire.`);
+  else if (overlap !== undefined)
+    printError(
+      `Note: deploy the new token within ${overlap}, when the earlier ones expire. Then sync the jobs, which until then depend on the administrator who issued their token.`,
+    );
   else if (!status.authEnabled) printError(`Note: ${jobsNote}`);
 }
 
