@@ -2,8 +2,8 @@
 import { QuorateError, errBadField } from "../core/errors.ts";
 import { OWNER_ADDRESS } from "../core/owner-address.ts";
 import { whenAborted } from "../core/recipes/when-aborted.ts";
-import type { Fetch, OpenSocket } from "./http-store.ts";
-import { type MessageSocket, messagesOf } from "./socket-body.ts";
+import type { Fetch, OpenSocket } from "./transport/http-store.ts";
+import { type MessageSocket, messagesOf } from "./transport/socket-body.ts";
 
 /** A binding to Durable Objects, as the platform gives it to a Worker. */
 export interface ObjectBinding {

@@ -7,7 +7,7 @@ export { Client, connect, type ConnectOptions } from "./connect.ts";
 export { fromEnv } from "./env.ts";
 export { type ShardCallOptions, type Shards, type ShardsOptions, connectShards, shardOf } from "./shards.ts";
 export type { Platform } from "./host.ts";
-export type { Fetch, RetryOptions, Token } from "./http-store.ts";
+export type { Fetch, RetryOptions, Token } from "./transport/http-store.ts";
 export type { ClientStore, TxnOptions } from "./wire.ts";
 export {
   type Change,

@@ -7,12 +7,12 @@
 import { errBadField } from "../core/errors.ts";
 import type { Host, RecipeContext } from "../core/recipes/client-port.ts";
 import { type ObjectBinding, throughBinding } from "./binding.ts";
-import { endpointsOf } from "./endpoints.ts";
+import { endpointsOf } from "./transport/endpoints.ts";
 import { type Platform, platform } from "./host.ts";
-import { type Fetch, type HttpStore, type HttpStoreOptions, type RetryOptions, type Token, httpStore } from "./http-store.ts";
+import { type Fetch, type HttpStore, type HttpStoreOptions, type RetryOptions, type Token, httpStore } from "./transport/http-store.ts";
 import { Keys } from "./keys.ts";
-import { socketBody } from "./socket-body.ts";
-import { storeClock } from "./store-clock.ts";
+import { socketBody } from "./transport/socket-body.ts";
+import { storeClock } from "./transport/store-clock.ts";
 import { Txn } from "./txn.ts";
 import { type Codec, text } from "./values.ts";
 import { v1Wire } from "./v1.ts";

@@ -14,7 +14,7 @@
  */
 import { type Duration, milliseconds } from "../core/recipes/durations.ts";
 import { storeUrl } from "./store-url.ts";
-import { uncached } from "./uncached.ts";
+import { uncached } from "./transport/uncached.ts";
 
 /** Options of `edgeReplica`. */
 export interface EdgeOptions {

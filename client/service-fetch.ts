@@ -6,7 +6,7 @@ import { gatewayFailure } from "../core/recipes/push/response.ts";
 import { type Instance, matchesFilter, statusesToPick } from "../core/recipes/registry/services.ts";
 import { openScope } from "../core/recipes/scope.ts";
 import { whenAborted } from "../core/recipes/when-aborted.ts";
-import { neverSent } from "./http-store.ts";
+import { neverSent } from "./transport/http-store.ts";
 import { instanceUrl } from "./operations/pick.ts";
 import { isCanceled } from "./service-cache.ts";
 import { sharedCache } from "./shared-service-caches.ts";

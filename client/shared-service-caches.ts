@@ -1,7 +1,7 @@
 /** Shares the cache of a service between all clients with the same store and credentials, because Workers create a client per request. */
 import type { RecipeContext, Store } from "../core/recipes/client-port.ts";
 import { unlessAborted, within } from "../core/recipes/scope.ts";
-import type { HttpStore } from "./http-store.ts";
+import type { HttpStore } from "./transport/http-store.ts";
 import { ServiceCache } from "./service-cache.ts";
 
 const CACHES_MAX = 1_000;

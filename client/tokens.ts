@@ -3,9 +3,9 @@ import { errConnectionLost } from "../core/errors.ts";
 import type { Duration } from "../core/recipes/durations.ts";
 import { attenuate } from "../core/tokens/scoped-token.ts";
 
-import type { Fetch } from "./http-store.ts";
-import { timeAt } from "./store-clock.ts";
-import { uncached } from "./uncached.ts";
+import type { Fetch } from "./transport/http-store.ts";
+import { timeAt } from "./transport/store-clock.ts";
+import { uncached } from "./transport/uncached.ts";
 import { parseProblem } from "./v1.ts";
 import { parseDurationOption } from "./warnings.ts";
 

@@ -10,7 +10,7 @@ import { unlessAborted } from "../core/recipes/scope.ts";
 import type { RangeResult, TxnRequest, TxnResult } from "../core/store/command.ts";
 import { parseResponse, callOf, minRevisionOf, pathWith } from "./operations/operation.ts";
 import { keyOrRequestId, requestId } from "./operations/request-id.ts";
-import { batched } from "./batcher.ts";
+import { batched } from "./transport/batcher.ts";
 import { type TxnMessage, messageJson, txnMessage, txnResultOf } from "./v1-messages.ts";
 import { watchCall } from "./v1-watch.ts";
 import type { Call, HttpWire, OperationStore, TxnOptions } from "./wire.ts";

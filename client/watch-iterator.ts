@@ -6,9 +6,9 @@ import { type QuorateError, isQuorateError } from "../core/errors.ts";
 import type { Host, WatchBatch, WatchRequest } from "../core/recipes/client-port.ts";
 import { isTransient, jittered } from "../core/recipes/retry.ts";
 import { openScope } from "../core/recipes/scope.ts";
-import type { Endpoint, Endpoints } from "./endpoints.ts";
+import type { Endpoint, Endpoints } from "./transport/endpoints.ts";
 import { linesOf } from "./lines.ts";
-import { isPrerenderInterrupt } from "./uncached.ts";
+import { isPrerenderInterrupt } from "./transport/uncached.ts";
 import type { WatchCall, WatchForm } from "./wire.ts";
 
 /** Timeout for the beginning of the response. */

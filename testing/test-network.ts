@@ -2,7 +2,7 @@
  * The network between one client and the test store: a `fetch` without sockets, and the faults that can occur. Requests, responses and
  * streams can be lost, delayed or refused, and none of it takes real time.
  */
-import type { Fetch } from "../client/http-store.ts";
+import type { Fetch } from "../client/transport/http-store.ts";
 import type { VirtualTime } from "./virtual-time.ts";
 
 /**

@@ -3,7 +3,7 @@
  * also applies those of `after` callbacks, so late calls are moved into one. This package cannot import `next/server`, so it uses the state
  * of the request that Next.js attaches to `fetch`.
  */
-import { isNextJs } from "../uncached.ts";
+import { isNextJs } from "../transport/uncached.ts";
 
 /** The second is the name in early releases of Next.js 15. */
 const TAG_LISTS = ["pendingRevalidatedTags", "revalidatedTags"] as const;

@@ -9,7 +9,7 @@ import { commit } from "../../core/recipes/retry.ts";
 import type { Hold } from "../../core/recipes/session/hold.ts";
 import type { KeyValue, Operation } from "../../core/store/command.ts";
 import type { Entry } from "../keys.ts";
-import { resumedCall } from "../resumed-call.ts";
+import { resumedCall } from "../transport/resumed-call.ts";
 import type { TypedKey } from "../txn.ts";
 import { type KeyValueMessage, keyValueOf } from "../v1-messages.ts";
 import type { Call, OperationStore } from "../wire.ts";

@@ -2,7 +2,7 @@
 import { errReceiptExpired, isQuorateError } from "../../core/errors.ts";
 import type { AsOf } from "../../core/recipes/client-port.ts";
 import { unlessAborted } from "../../core/recipes/scope.ts";
-import { type Part, batched } from "../batcher.ts";
+import { type Part, batched } from "../transport/batcher.ts";
 import type { OperationStore } from "../wire.ts";
 import { callOf, parseResponse } from "./operation.ts";
 

@@ -5,7 +5,7 @@ import type { Queueing } from "../../core/recipes/queueing.ts";
 import { BATCH_MAX, type EnqueueOptions } from "../../core/recipes/queues/queue.ts";
 import { mayHaveSucceeded, withUnknownOutcome } from "../../core/recipes/retry.ts";
 import { unlessAborted } from "../../core/recipes/scope.ts";
-import { type Part, batched } from "../batcher.ts";
+import { type Part, batched } from "../transport/batcher.ts";
 import { bytesMessage } from "../v1-messages.ts";
 import type { OperationStore } from "../wire.ts";
 import { callOf } from "./operation.ts";

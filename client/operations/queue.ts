@@ -10,7 +10,7 @@ import { within } from "../../core/recipes/scope.ts";
 import { type BytesMessage, bytesOf } from "../v1-messages.ts";
 import type { Call } from "../wire.ts";
 import * as local from "../recipes-here.ts";
-import { resumedCall } from "../resumed-call.ts";
+import { resumedCall } from "../transport/resumed-call.ts";
 import { runOperation, parseResponse, callOf, pathWith } from "./operation.ts";
 import { asBytes } from "./as-bytes.ts";
 import { POLL_MS } from "./polls.ts";

@@ -2,7 +2,7 @@
  * Watches over the connection that all tabs of the browser share. Browsers without shared workers, such as some on phones, open a connection
  * for each watch.
  */
-import { socketBody } from "../../client/socket-body.ts";
+import { socketBody } from "../../client/transport/socket-body.ts";
 import type { FromTab, OpenWatch, ToTab } from "./connections.ts";
 
 /** Name of the worker's script, in the same folder as this one. Set by scripts/build-console.ts. */

@@ -1,4 +1,4 @@
-/** Hints for a store that queues calls when too many are in progress: see client/call-queue.ts. Other stores ignore them. */
+/** Hints for a store that queues calls when too many are in progress: see client/transport/call-queue.ts. Other stores ignore them. */
 import type { CallOptions } from "./client-port.ts";
 
 /** How a call is queued. */

@@ -9,8 +9,8 @@
  * is unknown, and the reply says so in the format of the API.
  */
 import { platform } from "../../client/host.ts";
-import { type Endpoint, type Endpoints, endpointsOf } from "../../client/endpoints.ts";
-import { neverSent } from "../../client/http-store.ts";
+import { type Endpoint, type Endpoints, endpointsOf } from "../../client/transport/endpoints.ts";
+import { neverSent } from "../../client/transport/http-store.ts";
 import { Access } from "../../core/api/http/access.ts";
 import type { ApiReply } from "../../core/api/http/exchange.ts";
 import { pathAndQuery, readBody, toResponse } from "../../core/api/http/exchange-fetch.ts";

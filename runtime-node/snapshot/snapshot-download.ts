@@ -8,7 +8,7 @@
 import { type IncomingMessage, request as requestHttp } from "node:http";
 import { request as requestHttps } from "node:https";
 import type { SecureContextOptions } from "node:tls";
-import type { Token } from "../../client/http-store.ts";
+import type { Token } from "../../client/transport/http-store.ts";
 import { SNAPSHOT_FORMAT, type SnapshotFormat } from "../../core/api/v3/services/snapshot-format.ts";
 import { QuorateError, isQuorateError } from "../../core/errors.ts";
 import type { Login } from "../cli/connection/credentials.ts";

@@ -1,7 +1,7 @@
 /** Three members behind the v1 API in virtual time, each of which can be black-holed or cut off from its peers. */
 import { onTestFinished } from "vitest";
 import { type FullClient, connectAll } from "../../client/all.ts";
-import type { Fetch } from "../../client/http-store.ts";
+import type { Fetch } from "../../client/transport/http-store.ts";
 import { createApp } from "../../core/api/app/create-app.ts";
 import { v1Routes } from "../../core/api/v1/routes.ts";
 import { Xoshiro128 } from "../../core/raft/prng.ts";

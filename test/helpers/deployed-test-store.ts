@@ -1,5 +1,5 @@
 /** The test store in the configuration of deployment.ts. */
-import type { Fetch } from "../../client/http-store.ts";
+import type { Fetch } from "../../client/transport/http-store.ts";
 import { TestStore, type TestStoreOptions } from "../../testing/test-store.ts";
 import { Credentials, type DeploymentOptions, NAMESPACE, PASSWORD, enableAuthentication } from "./deployment.ts";
 

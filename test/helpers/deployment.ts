@@ -4,7 +4,7 @@
  * That token has the verbs that applications use, but neither `manage` nor direct access to the keys of recipes, either of which would
  * bypass the checks of the verbs. A request gets stronger credentials only if the access reference says that its operation needs them.
  */
-import type { Fetch } from "../../client/http-store.ts";
+import type { Fetch } from "../../client/transport/http-store.ts";
 import { ZERO, ascii } from "../../core/bytes/bytes.ts";
 import type { AuthChange } from "../../core/store/auth/auth-change.ts";
 import { parseEntry, textsOf } from "../../core/tokens/entry.ts";

@@ -1,5 +1,5 @@
 /** Real servers in the configuration of deployment.ts. */
-import type { RetryOptions } from "../../client/http-store.ts";
+import type { RetryOptions } from "../../client/transport/http-store.ts";
 import { APP, Credentials, type DeploymentOptions, NAMESPACE, PASSWORD, listPermissions } from "./deployment.ts";
 import { type WorkerOptions, startQuorateWorker } from "./start-quorate-worker.ts";
 import { type QuorateOptions, startQuorate } from "./start-quorate.ts";

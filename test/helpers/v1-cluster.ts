@@ -1,7 +1,7 @@
 /** The v1 API of three members in virtual time, for tests that choose where and how often each request is delivered. */
 import { nextTick } from "../../adapters/cron/next-tick.ts";
 import { type FullClient, connectAll } from "../../client/all.ts";
-import type { Fetch } from "../../client/http-store.ts";
+import type { Fetch } from "../../client/transport/http-store.ts";
 import { createApp } from "../../core/api/app/create-app.ts";
 import { serveFetch } from "../../core/api/http/exchange-fetch.ts";
 import { Pipeline } from "../../core/api/http/pipeline.ts";

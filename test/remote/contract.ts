@@ -1,7 +1,7 @@
 /** The tests that main.ts runs. Each begins by deleting the keys of the namespace that main.ts has created. */
 import { beforeEach, expect, test } from "vitest";
 import { connectAll } from "../../client/all.ts";
-import type { Fetch } from "../../client/http-store.ts";
+import type { Fetch } from "../../client/transport/http-store.ts";
 import { ZERO, ascii, prefixEnd } from "../../core/bytes/bytes.ts";
 import { deleteOp, txnOf } from "../../core/recipes/requests.ts";
 import { TestStore } from "../../testing/test-store.ts";

@@ -2,7 +2,7 @@
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { connectAll } from "../../client/all.ts";
-import type { Fetch } from "../../client/http-store.ts";
+import type { Fetch } from "../../client/transport/http-store.ts";
 import { PROGRAMS, PROGRAM_ENTRIES } from "../client/programs.ts";
 import { startTestStore } from "../helpers/deployed-test-store.ts";
 import { type DeployedStore, deployOnWorker, startClosedWorker } from "../helpers/start-deployed.ts";

@@ -3,7 +3,7 @@
  * rely on 2379. So 2379 is used if it accepts a connection, and the port of the scheme only if a store answers there.
  */
 import { connect } from "node:net";
-import type { Fetch } from "../../../client/http-store.ts";
+import type { Fetch } from "../../../client/transport/http-store.ts";
 import { printError } from "../../visible-text.ts";
 import { type ClientSettings, DEFAULT_PORT } from "./client-settings.ts";
 

@@ -4,7 +4,7 @@
  */
 import { readFileSync } from "node:fs";
 import { Option } from "commander";
-import type { Token } from "../../../client/http-store.ts";
+import type { Token } from "../../../client/transport/http-store.ts";
 import { parseDuration } from "../../../core/recipes/durations.ts";
 import type { ClientVariable } from "./client-variables.ts";
 import { withoutQuotes } from "../../config/quotes.ts";

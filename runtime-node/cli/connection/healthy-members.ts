@@ -2,7 +2,7 @@
  * Chooses a healthy member if there are several endpoints. A member that is down would delay a command until its timeout, and one without a
  * leader cannot serve it. So all members are probed concurrently, and the command uses the first healthy one.
  */
-import type { Fetch } from "../../../client/http-store.ts";
+import type { Fetch } from "../../../client/transport/http-store.ts";
 
 const STATUS = "/v3/maintenance/status";
 

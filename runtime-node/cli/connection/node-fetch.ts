@@ -1,11 +1,11 @@
 /**
  * `fetch` on top of `node:http`. The built-in `fetch` would need another library for custom certificates and for closing connections on
  * exit. Also, loading it (or `Response` and `Headers`) doubles the run time of a short command, so responses are plain objects with only
- * the members that `client/http-store.ts` and the commands use.
+ * the members that `client/transport/http-store.ts` and the commands use.
  */
 import type { Agent as HttpAgent, ClientRequest, IncomingMessage, RequestOptions } from "node:http";
 import type { Agent as HttpsAgent, AgentOptions } from "node:https";
-import type { Fetch } from "../../../client/http-store.ts";
+import type { Fetch } from "../../../client/transport/http-store.ts";
 import { connectionProblem } from "./connection-problem.ts";
 import { destinationOf } from "./socket-endpoint.ts";
 

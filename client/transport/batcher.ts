@@ -2,9 +2,9 @@
  * Batches concurrent calls into one request. Reads, which are safe to retry, are batched separately from writes. Each call gets its own
  * result or error.
  */
-import { type QuorateError, isQuorateError, isReason } from "../core/errors.ts";
-import type { QueuedCallOptions, Queueing } from "../core/recipes/queueing.ts";
-import { isTransient, isUnknown } from "../core/recipes/retry.ts";
+import { type QuorateError, isQuorateError, isReason } from "../../core/errors.ts";
+import type { QueuedCallOptions, Queueing } from "../../core/recipes/queueing.ts";
+import { isTransient, isUnknown } from "../../core/recipes/retry.ts";
 
 /** Limit of the server. It rejects larger batches. */
 const BATCH_MAX = 128;

@@ -7,11 +7,11 @@
  * A Worker drops the fetches and timers of a request that has ended. Slots therefore expire, each queued call has its own timer, and a
  * call whose timer is overdue is skipped.
  */
-import { errUnreachable } from "../core/errors.ts";
-import type { Host } from "../core/recipes/client-port.ts";
-import { jittered } from "../core/recipes/retry.ts";
-import { openScope } from "../core/recipes/scope.ts";
-import type { Call } from "./wire.ts";
+import { errUnreachable } from "../../core/errors.ts";
+import type { Host } from "../../core/recipes/client-port.ts";
+import { jittered } from "../../core/recipes/retry.ts";
+import { openScope } from "../../core/recipes/scope.ts";
+import type { Call } from "../wire.ts";
 
 /** Per lane. Enough for 4,000 requests a second at 30 ms, and few enough for a store that serves 30 a second to meet the default timeout. */
 const SLOTS = 128;

@@ -3,9 +3,9 @@
  * failed endpoint is banned with exponential backoff. If all are banned, the one whose ban expires first is used. A suspended endpoint,
  * whose failures cost a timeout, is the last choice until it responds again: see health-checks.ts.
  */
-import { errBadField } from "../core/errors.ts";
-import type { Host } from "../core/recipes/client-port.ts";
-import { storeUrl } from "./store-url.ts";
+import { errBadField } from "../../core/errors.ts";
+import type { Host } from "../../core/recipes/client-port.ts";
+import { storeUrl } from "../store-url.ts";
 
 const FIRST_BAN_MS = 500;
 const BAN_MS_MAX = 30_000;

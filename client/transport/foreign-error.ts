@@ -1,5 +1,5 @@
 /** Classifies responses that are not in the store's protocol. */
-import { QuorateError, errConnectionLost } from "../core/errors.ts";
+import { QuorateError, errConnectionLost } from "../../core/errors.ts";
 
 /** The error for a response from a proxy or middleware. Rejected credentials are not an outage, so no retry or fallback applies. */
 export function foreignError(url: string, { status, headers }: Response, body: string): QuorateError {

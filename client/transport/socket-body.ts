@@ -1,5 +1,5 @@
 /** Reads a WebSocket like the body of a response, with each message as a line. */
-import { whenAborted } from "../core/recipes/when-aborted.ts";
+import { whenAborted } from "../../core/recipes/when-aborted.ts";
 
 /** Detects an unresponsive member within seconds. The host of a hibernating store responds to pings without waking it. */
 const PING_MS = 2_000;

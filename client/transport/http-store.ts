@@ -16,12 +16,12 @@ import {
   errUnreachable,
   isQuorateError,
   isReason,
-} from "../core/errors.ts";
-import type { AsOf, Host, WatchRequest } from "../core/recipes/client-port.ts";
-import { isTransient, isUnknown, jittered, requestsFor, withUnknownOutcome } from "../core/recipes/retry.ts";
-import { REQUEST_ID_PREFIX } from "../core/recipes/request-id.ts";
-import { openScope, unlessAborted } from "../core/recipes/scope.ts";
-import { callOf } from "./operations/operation.ts";
+} from "../../core/errors.ts";
+import type { AsOf, Host, WatchRequest } from "../../core/recipes/client-port.ts";
+import { isTransient, isUnknown, jittered, requestsFor, withUnknownOutcome } from "../../core/recipes/retry.ts";
+import { REQUEST_ID_PREFIX } from "../../core/recipes/request-id.ts";
+import { openScope, unlessAborted } from "../../core/recipes/scope.ts";
+import { callOf } from "../operations/operation.ts";
 import { callMethods } from "./call-methods.ts";
 import { callQueue } from "./call-queue.ts";
 import type { Endpoint, Endpoints } from "./endpoints.ts";
@@ -30,8 +30,8 @@ import { OVERDUE_MS, healthChecks } from "./health-checks.ts";
 import { resumedCall } from "./resumed-call.ts";
 import type { StoreClock } from "./store-clock.ts";
 import { isPrerenderInterrupt, uncached } from "./uncached.ts";
-import { type Watched, isOverloaded, watchIterator } from "./watch-iterator.ts";
-import type { Call, HttpRequest, HttpWire, OperationStore, ClientStore } from "./wire.ts";
+import { type Watched, isOverloaded, watchIterator } from "../watch-iterator.ts";
+import type { Call, HttpRequest, HttpWire, OperationStore, ClientStore } from "../wire.ts";
 
 /** How the client retries a request that fails. */
 export interface RetryOptions {

@@ -1,8 +1,8 @@
 /** Implements the methods of a store on a `Wire` that describes one request per call. */
-import { isReason } from "../core/errors.ts";
-import type { QueuedCallOptions, Queueing } from "../core/recipes/queueing.ts";
-import { unless } from "./operations/operation.ts";
-import type { Call, HttpWire, OperationStore, ClientStore, TxnOptions } from "./wire.ts";
+import { isReason } from "../../core/errors.ts";
+import type { QueuedCallOptions, Queueing } from "../../core/recipes/queueing.ts";
+import { unless } from "../operations/operation.ts";
+import type { Call, HttpWire, OperationStore, ClientStore, TxnOptions } from "../wire.ts";
 
 /** @param store sends the requests */
 export function callMethods(wire: HttpWire, store: OperationStore): Omit<ClientStore, "watch"> {
