@@ -49,7 +49,12 @@ export interface Incident {
   /** The namespaces in which something has failed. Absent if the report does not cover other namespaces. */
   readonly namespaceFailures?: readonly (FailureCounts & { readonly namespace: string })[];
   /** Apps whose token, or with `onlyJobs` that of their jobs, was revoked with those of the administrator who issued it. */
-  readonly revokedApps?: readonly { readonly name?: string; readonly onlyJobs?: boolean }[];
+  readonly revokedApps?: readonly {
+    readonly name?: string;
+    readonly onlyJobs?: boolean;
+    /** It has another token, and nothing has used the revoked one. */
+    readonly unused?: boolean;
+  }[];
   /** Apps with a token that has expired or expires within 30 days. */
   readonly expiringApps?: readonly { readonly name?: string; readonly expiresAt: number }[];
   /** When the upgrade hold ends, in milliseconds since 1970. Absent once the upgrade is complete. */
@@ -131,15 +136,17 @@ export function expiringAppLines({ expiringApps = [], time = 0 }: Partial<Incide
   }));
 }
 
-/** A line for each app that has lost its token, or the one that declared its jobs. */
+/** A line for each app that has lost its token, or the one that declared its jobs, unless nothing uses it. */
 export function revokedAppLines({ revokedApps = [] }: Partial<Incident>): readonly IncidentLine[] {
-  return revokedApps.map(({ name, onlyJobs }) => ({
-    what: name === undefined ? "app" : `app ${name}`,
-    state: "bad",
-    found: onlyJobs
-      ? "jobs have stopped, because the token that declared them was revoked with those of the administrator who issued it. Run quorate app sync with the app's current token, or declare them again"
-      : `its token was revoked with those of the administrator who issued it. Run quorate app rotate ${name ?? "NAME"}, deploy the new token, and sync the app's jobs`,
-  }));
+  return revokedApps
+    .filter(({ unused }) => unused !== true)
+    .map(({ name, onlyJobs }) => ({
+      what: name === undefined ? "app" : `app ${name}`,
+      state: "bad",
+      found: onlyJobs
+        ? "jobs have stopped, because the token that declared them was revoked with those of the administrator who issued it. Run quorate app sync with the app's current token, or declare them again"
+        : `its token was revoked with those of the administrator who issued it. Run quorate app rotate ${name ?? "NAME"}, deploy the new token, and sync the app's jobs`,
+    }));
 }
 
 /** Such as "5 dead letters, 1 critical service". Empty if nothing has failed. */

@@ -1,8 +1,10 @@
 /** The part of the incident report that warns before the token of an app expires, and after it, or that of its jobs, was revoked. */
 import * as z from "zod";
+import type { MemberFacts } from "../../../replica/member-facts.ts";
 import { APP_USER, isAppNamespace } from "../../auth/app-namespace.ts";
 import { isAdministrator } from "../../auth/before-proposing.ts";
 import { type Caller, nameOf } from "../../auth/caller.ts";
+import { hasOtherAppToken, hasRefusedAppToken } from "../../auth/revoked-token-use.ts";
 import { readGenerations } from "../../auth/token-generations.ts";
 import { hasRevokedAppToken } from "../../auth/token-owners.ts";
 import type { V1Services } from "../framework/services.ts";
@@ -17,6 +19,7 @@ export const expiringAppOut = z.object({
 
 export const revokedAppOut = expiringAppOut.pick({ name: true }).extend({
   onlyJobs: z.boolean().optional().describe("Set if it needs no new token, but has to declare its jobs again."),
+  unused: z.boolean().optional().describe("Set if it has another token, and neither a job nor a request has used the revoked one."),
 });
 
 interface AppsReport {
@@ -24,8 +27,15 @@ interface AppsReport {
   readonly revokedApps?: z.infer<typeof revokedAppOut>[];
 }
 
-/** Only administrators of the default store learn of other namespaces. */
-export async function reportApps(services: V1Services, caller: Caller): Promise<AppsReport> {
+/**
+ * Only administrators of the default store learn of other namespaces.
+ * @param facts of each other member; undefined for one that has not responded
+ */
+export async function reportApps(
+  services: V1Services,
+  caller: Caller,
+  facts: readonly (MemberFacts | undefined)[] = [],
+): Promise<AppsReport> {
   const isAdmin = caller.scope === undefined && isAdministrator(services.member.store.auth, nameOf(caller));
   const others = isAdmin ? (services.namespaceServices?.() ?? []) : [];
   const expiringApps = [services, ...others].flatMap(({ namespace: name, member: { store } }) => {
@@ -38,8 +48,15 @@ export async function reportApps(services: V1Services, caller: Caller): Promise<
     const { namespace: name, member } = one;
     // The jobs of the reporting store are listed one by one, but those of other namespaces are only counted.
     const isApp = one !== services || isAppNamespace(member.store.auth);
-    if (hasRevokedAppToken(member.store)) revokedApps.push({ name });
+    if (hasRevokedAppToken(member.store)) revokedApps.push({ name, ...((await isUnused(one, facts)) && { unused: true }) });
     else if (isApp && (await hasJobOfRevokedOwner(one))) revokedApps.push({ name, onlyJobs: true });
   }
   return { ...(expiringApps.length > 0 && { expiringApps }), ...(revokedApps.length > 0 && { revokedApps }) };
+}
+
+/** Whether an app works without its revoked token. A member that cannot tell may have refused it. */
+async function isUnused(app: V1Services, facts: readonly (MemberFacts | undefined)[]): Promise<boolean> {
+  const { store } = app.member;
+  const isSent = hasRefusedAppToken(store) || facts.some((one) => one?.refusedApps?.includes(app.namespace ?? "") ?? true);
+  return !isSent && hasOtherAppToken(store) && !(await hasJobOfRevokedOwner(app));
 }

@@ -166,7 +166,11 @@ const incident = operation("GET", "/v1/incident", () => ({
         : {
             ...(await workOf(services, caller, signal)),
             ...(await reportJobs(services, caller, leader)),
-            ...(await reportApps(services, caller)),
+            ...(await reportApps(
+              services,
+              caller,
+              members.filter(({ id }) => id !== member.memberId).map(({ id }) => reported.get(id)),
+            )),
           }),
       upgradeHoldEndsAt: member.status().upgradeHoldEndsAt,
       unchecked: asked.filter(({ id }) => reported.get(id)?.settings === undefined).map(({ name }) => name),

@@ -14,7 +14,9 @@ export async function warnOfRevokedApps(cluster: Cluster): Promise<void> {
   try {
     const report = await cluster.v1<Incident>("GET", "/v1/incident");
     const stopped = jobLines(report).filter(({ found }) => LOST_AUTHOR.test(found));
-    for (const { what, found } of [...revokedAppLines(report), ...stopped]) printError(`Warning: ${what}: ${found}`);
+    // A token that was revoked a moment ago has had no time to be refused.
+    const revokedApps = (report.revokedApps ?? []).map((app) => ({ ...app, unused: false }));
+    for (const { what, found } of [...revokedAppLines({ revokedApps }), ...stopped]) printError(`Warning: ${what}: ${found}`);
   } catch (error) {
     if (!isQuorateError(error)) throw error;
     printError(`Warning: could not check whether an app has lost its token (${error.message}). Run quorate doctor as an administrator`);
