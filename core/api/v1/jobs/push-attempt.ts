@@ -1,5 +1,5 @@
 /** The signed requests to a target: an attempt to push a message, and a check of the route of its jobs. */
-import { type Bytes, EMPTY, toUint8Array } from "../../../bytes/bytes.ts";
+import { EMPTY, toUint8Array } from "../../../bytes/bytes.ts";
 import { crc32 } from "../../../bytes/crc32.ts";
 import { utf8Encode } from "../../../bytes/utf8.ts";
 import type { Host } from "../../../recipes/client-port.ts";
