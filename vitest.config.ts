@@ -19,7 +19,7 @@ function isSelective(): boolean {
 }
 
 /** These take minutes, and would finish long after all others if they started in the order of their size. */
-const LONG_RUNNING = /\/test\/(console\/console\.|pack\/pack\.|upgrade\/rolling\.)/;
+const LONG_RUNNING = /\/test\/(console\/console\.|operations\/routine|pack\/pack\.|upgrade\/rolling\.)/;
 
 /** Starts long files first, and those that share a process last: they are short, so every core has work until the end. */
 class LongestFirst extends BaseSequencer {
