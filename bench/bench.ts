@@ -15,6 +15,7 @@ import { packageVersion } from "./peers/packages.ts";
 import { postgresVersion } from "./postgres.ts";
 import { redisVersion } from "./redis.ts";
 import { table, type NamedRow, type Progress, type Row, type Run } from "./row.ts";
+import { busyApp } from "./workloads/app.ts";
 import { bystander, bystanderAtExtremes } from "./workloads/bystander.ts";
 import { memoryAndRestart } from "./workloads/memory-and-restart.ts";
 import { clusterThroughput, failover } from "./workloads/cluster.ts";
@@ -59,6 +60,11 @@ const grpcCalls = (concurrencies: readonly number[]): (() => Promise<readonly Ro
 
 /** In the order in which they run. */
 const WORKLOADS: Readonly<Record<string, () => Promise<readonly Row[]>>> = {
+  app: ifPresent(
+    () => process.platform === "linux",
+    "processor time is read from /proc, so the app is skipped",
+    () => busyApp(runOptions),
+  ),
   production: ifPresent(
     () => process.platform === "linux",
     "processor time is read from /proc, so the production path is skipped",

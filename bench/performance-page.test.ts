@@ -1,8 +1,9 @@
 import { expect, test } from "vitest";
-import { headlineBars } from "./headlines.ts";
+import { HEADLINES, MORE_HEADLINES, headlineBars } from "./headlines.ts";
 import { withFigures } from "./performance-page.ts";
 import { ratioChart } from "./ratio-chart.ts";
 import type { NamedRow, Run } from "./row.ts";
+import { withRun } from "./stored-runs.ts";
 
 const pageOf = (contents: string): string => `Text.\n\n<!-- figures: ${contents} -->\n\n| old |\n| --- |\n| 1   |\n\nMore.\n`;
 const row = (name: string, ours: number, measure = "requests/s") => ({ name, workload: `v3 ${name}`, measure, ours, etcd: 100 });
@@ -16,65 +17,82 @@ const runOf = (...rows: readonly NamedRow[]): Run => ({
 });
 
 test("a table gets the rows that its comment names, with the better figure in bold", () => {
-  const page = withFigures(pageOf("put one"), runOf(row("put", 250), row("watch", 7), row("put", 300, "p99 ms"), row("one", 50)));
+  const page = withFigures(pageOf("put one"), [runOf(row("put", 250), row("watch", 7), row("put", 300, "p99 ms"), row("one", 50))]);
   expect(page).toContain(
     [
       "| v3 put | requests/s | **250** | 100 |",
       "|  | p99 ms | 300 | **100** |",
-      "| v3 one | requests/s | 50.0 | **100** |\n\nMore.\n",
+      "| v3 one | requests/s | 50.0 | **100** |\n\n_From run 1._\n\nMore.\n",
     ].join("\n"),
   );
   expect(page).not.toMatch(/old|watch/);
 });
 
 test("neither figure of a tie is bold", () => {
-  expect(withFigures(pageOf("put"), runOf(row("put", 110)))).toContain("| 110 | 100 |");
+  expect(withFigures(pageOf("put"), [runOf(row("put", 110))])).toContain("| 110 | 100 |");
 });
 
 test("each system has a column, with a dash where it has no figure", () => {
   const limit = { ...row("limit", 200), etcd: undefined, others: { Redis: 50 } };
-  const page = withFigures(pageOf("put limit"), runOf({ ...row("put", 200), others: { Redis: 900 } }, limit));
+  const page = withFigures(pageOf("put limit"), [runOf({ ...row("put", 200), others: { Redis: 900 } }, limit)]);
   expect(page).toContain("| Quorate | etcd | Redis |\n");
   expect(page).toContain("| 200 | 100 | **900** |\n| v3 limit | requests/s | **200** | – | 50.0 |\n");
 });
 
-test("a run that lacks a workload is refused, so that a page never mixes runs", () => {
-  expect(() => withFigures(pageOf("put one"), runOf(row("put", 250)))).toThrow("lacks the workload one");
-  expect(() => withFigures(pageOf("headlines"), runOf(row("put", 250)))).toThrow("Writes, 16 callers");
+test("a table is refused if a workload is missing, or if its workloads are from different runs", () => {
+  const runs = [runOf(row("put", 250)), runOf(row("watch", 7))];
+  expect(() => withFigures(pageOf("put one"), runs)).toThrow('no run has the workload "one"');
+  expect(() => withFigures(pageOf("headlines"), runs)).toThrow("app, get");
+  expect(() => withFigures(pageOf("put watch"), runs)).toThrow("measure them in one run: put; watch");
 });
 
-const headlineRun = (jobPeers: Record<string, number>): Run => {
-  const of = (workload: string, measure: string, ours: number, others = {}): NamedRow => ({
-    ...row("any", ours, measure),
-    workload,
-    others,
-  });
-  return runOf(
-    ...["put, 16 callers", "get, 16 callers"].flatMap((title) => [
-      of(title, "operations/s", 200, { Redis: 800 }),
-      of(title, "median ms", 8, { Redis: 2 }),
-    ]),
+test("a new run replaces only its workloads, and each table names its run", () => {
+  const runs = withRun([runOf(row("put", 250), row("watch", 7))], { ...runOf(row("put", 900)), seconds: 5 });
+  const page = withFigures(["setup", "put", "watch"].map(pageOf).join("\n"), runs);
+  expect(page).toMatch(/\| 1 \| Hardware.*--seconds 5.*\| 2 \| Hardware.*--seconds 2/s);
+  expect(page).toContain("| **900** | 100 |\n\n_From run 1._");
+  expect(page).toContain("| 7.00 | **100** |\n\n_From run 2, an earlier one._");
+  expect(withFigures(page, runs)).toBe(page);
+});
+
+test("a run is removed when all its workloads have been measured again", () => {
+  const [put, watch] = [runOf(row("put", 900)), runOf(row("watch", 8))];
+  expect(withRun(withRun([runOf(row("put", 250), row("watch", 7))], put), watch)).toEqual([watch, put]);
+});
+
+const of = (workload: string, measure: string, ours: number, others = {}): NamedRow => ({ ...row("any", ours, measure), workload, others });
+
+const appRun = runOf(
+  ...HEADLINES.flatMap(({ workload, measure }) => [of(workload, measure, 200, { Redis: 800 }), of(workload, "median ms", 8, { Redis: 2 })]),
+);
+
+const otherRun = (jobPeers: Record<string, number>): Run =>
+  runOf(
     of("locked update, 20 callers", "updates/s", 300, { Redis: 100 }),
     of("steady load", "jobs/s", 400, jobPeers),
     of("three members, leader killed", "ms without writes", 10),
     of("100,000 keys of 256 B", "memory MB", 150),
   );
-};
 
-test("the headlines name their peers, and a later run replaces the caption", () => {
-  const run = headlineRun({ BullMQ: 800, "Graphile Worker": 900 });
-  const page = withFigures(withFigures(pageOf("headlines"), run), { ...run, machine: "8 cores" });
-  expect(page).toContain("| 200 (8.00) | 100 (100) | **800** (2.00) |");
+test("the headlines show a dash for a peer that lacks the operation, and a later run replaces the caption", () => {
+  const page = withFigures(withFigures(pageOf("headlines"), [appRun]), [{ ...appRun, machine: "8 cores" }]);
+  expect(page).toContain("| App reads a key | requests/s (median ms) | 200 (8.00) | 100 (100) | **800** (2.00) |");
+  expect(page).toContain("| 200 (8.00) | – | **800** (2.00) |");
+  expect(page).toContain("|\n\n_One run with rounds of 2 s on 8 cores, with Node 24.0.0._\n\nMore.");
+});
+
+test("the headlines name their peers, and say if their run is an earlier one", () => {
+  const page = withFigures(pageOf("more-headlines"), [appRun, otherRun({ BullMQ: 800, "Graphile Worker": 900 })]);
   expect(page).toContain("| jobs/s | 400 | – | **800** with BullMQ |");
-  expect(page).toContain("|\n\n_One run on 8 cores, with Node 24.0.0._\n\nMore.");
+  expect(page).toContain("_An earlier run with");
 });
 
 test("a run that skipped a peer of the headlines is refused", () => {
-  expect(() => withFigures(pageOf("headlines"), headlineRun({}))).toThrow("no figure of BullMQ");
+  expect(() => withFigures(pageOf("more-headlines"), [otherRun({})])).toThrow("no figure of BullMQ");
 });
 
 test("the chart draws a lower rate and a higher cost on the peer's side", () => {
-  const chart = ratioChart(headlineBars(headlineRun({ BullMQ: 800 })).slice(-3));
+  const chart = ratioChart(headlineBars(MORE_HEADLINES, [otherRun({ BullMQ: 800 })]).slice(-3));
   const numbers = [...chart.matchAll(/text-anchor="(\w+)">([\d.]+×)/g)].map(([, anchor, number]) => `${anchor} ${number}`);
   expect(numbers).toEqual(["end 2.0×", "start 10.0×", "end 1.5×"]);
 });

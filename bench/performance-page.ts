@@ -1,16 +1,17 @@
 /**
- * Writes the figures of one run into the performance page, its chart and the README: `npm run docs:performance -- FILE`, with a file that
- * `npm run bench -- --json FILE` has written. The file is kept as bench/results.json. Each generated part follows a comment that says
- * what it contains.
+ * Writes the figures of a run into the performance page, its chart and the README: `npm run docs:performance -- FILE`, with a file that
+ * `npm run bench -- --json FILE` has written. The run is added to bench/results.json, from which the other workloads keep their figures.
+ * Each generated part follows a comment that says what it contains.
  */
 import { execFileSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { scriptArguments } from "../scripts/script-arguments.ts";
 import { comparisonTable } from "./comparison.ts";
-import { headlineBars, headlineTable } from "./headlines.ts";
+import { HEADLINES, MORE_HEADLINES, headlineBars, headlineTable } from "./headlines.ts";
 import { ratioChart } from "./ratio-chart.ts";
 import type { Run } from "./row.ts";
+import { runWith, withRun } from "./stored-runs.ts";
 
 const ROOT = join(import.meta.dirname, "..");
 const PAGES = [join(ROOT, "docs", "reference", "performance.md"), join(ROOT, "README.md")];
@@ -22,33 +23,34 @@ const GENERATED = /^(<!-- figures: (.+) -->\n\n)(?:\|.*\n)+(?:\n_.*_\n)?/gm;
 const OMITTED = /^p50 ms|^all three/;
 
 /**
- * Replaces the generated tables of a page. A comment names `headlines`, `setup`, or workloads.
- * @throws Error if the run lacks a workload, because a page must not mix figures of several runs
+ * Replaces the generated tables of a page. A comment names `headlines`, `more-headlines`, `setup`, or workloads.
+ * @param runs the latest first
+ * @throws Error if no single run has all workloads of a table
  */
-export function withFigures(page: string, run: Run): string {
-  return page.replaceAll(GENERATED, (_, comment: string, contents: string) => `${comment}${tableOf(contents, run)}\n`);
+export function withFigures(page: string, runs: readonly Run[]): string {
+  return page.replaceAll(GENERATED, (_, comment: string, contents: string) => `${comment}${tableOf(contents, runs)}\n`);
 }
 
-function tableOf(contents: string, run: Run): string {
-  if (contents === "headlines") return headlineTable(run);
-  if (contents === "setup") return setupTable(run);
-  const rows = contents.split(" ").flatMap((name) => {
-    const found = run.rows.filter((row) => row.name === name);
-    if (found.length === 0) throw new Error(`the run lacks the workload ${name}`);
-    return found;
+function tableOf(contents: string, runs: readonly Run[]): string {
+  if (contents === "headlines") return headlineTable(HEADLINES, runs);
+  if (contents === "more-headlines") return headlineTable(MORE_HEADLINES, runs);
+  if (contents === "setup") return setupTable(runs);
+  const names = contents.split(" ");
+  const run = runWith(runs, "name", names);
+  const rows = names.flatMap((name) => run.rows.filter((row) => row.name === name && !OMITTED.test(row.measure)));
+  return `${comparisonTable(rows)}\n\n_From run ${runs.indexOf(run) + 1}${run === runs[0] ? "" : ", an earlier one"}._`;
+}
+
+function setupTable(runs: readonly Run[]): string {
+  const lines = runs.flatMap(({ command, machine, versions, rounds, seconds }, at) => {
+    const programs = Object.entries(versions).map((entry) => entry.join(" "));
+    return [
+      `| ${at + 1} | Hardware | ${machine} |`,
+      `| | Versions | ${programs.join(", ")} |`,
+      `| | Command | \`npm run bench -- ${command} --rounds ${rounds} --seconds ${seconds}\` |`,
+    ];
   });
-  return comparisonTable(rows.filter(({ measure }) => !OMITTED.test(measure)));
-}
-
-function setupTable({ command, machine, versions, rounds, seconds }: Run): string {
-  const programs = Object.entries(versions).map((entry) => entry.join(" "));
-  return [
-    "| Setup | |",
-    "| --- | --- |",
-    `| Hardware | ${machine} |`,
-    `| Versions | ${programs.join(", ")} |`,
-    `| Command | \`npm run bench -- ${command} --rounds ${rounds} --seconds ${seconds}\` |`,
-  ].join("\n");
+  return ["| Run | Setup | |", "| --- | --- | --- |", ...lines].join("\n");
 }
 
 if (import.meta.main) {
@@ -56,9 +58,10 @@ if (import.meta.main) {
   if (positionals.length !== 1) throw new Error("expected one file, written by: npm run bench -- --json FILE");
   const run = JSON.parse(readFileSync(positionals[0]!, "utf8")) as Run;
   if (run.rows.length === 0) throw new Error("the run has no results");
-  const pages = PAGES.map((path) => [path, withFigures(readFileSync(path, "utf8"), run)] as const);
-  writeFileSync(CHART, ratioChart(headlineBars(run)));
-  writeFileSync(RESULTS, `${JSON.stringify(run, null, 2)}\n`);
+  const runs = withRun(JSON.parse(readFileSync(RESULTS, "utf8")) as Run[], run);
+  const pages = PAGES.map((path) => [path, withFigures(readFileSync(path, "utf8"), runs)] as const);
+  writeFileSync(CHART, ratioChart(headlineBars(HEADLINES, runs)));
+  writeFileSync(RESULTS, `${JSON.stringify(runs, null, 2)}\n`);
   for (const [path, text] of pages) writeFileSync(path, text);
   execFileSync("npm", ["run", "format", "--", ...PAGES, RESULTS], { cwd: ROOT, stdio: "inherit" });
 }

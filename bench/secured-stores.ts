@@ -2,8 +2,6 @@
 import { rejects } from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import tls from "node:tls";
-import { Etcd3 } from "etcd3";
-import { connect } from "../client/client.ts";
 import { Authority, type Issued } from "../test/helpers/authority.ts";
 import { freePort } from "../test/helpers/free-port.ts";
 import { HAS_V2 } from "../test/helpers/start-etcd.ts";
@@ -11,18 +9,12 @@ import { tempDir } from "../test/helpers/temp-dir.ts";
 import type { Defer } from "./cleanup.ts";
 import { type Contender, contenders } from "./contender.ts";
 import { type Send, jsonSender } from "./load/json-sender.ts";
-import {
-  ETCD_PREFIXES,
-  GRANTS,
-  type Operations,
-  etcdOperations,
-  quorateOperations,
-  redisOperations,
-} from "./load/production-operations.ts";
+import { ETCD_PREFIXES, GRANTS } from "./load/production-operations.ts";
 import { base64 } from "./load/requests.ts";
-import { importPackage, packageProblem } from "./peers/packages.ts";
+import { packageProblem } from "./peers/packages.ts";
 import { redisProblem, startRedis } from "./redis.ts";
 import type { Progress } from "./row.ts";
+import type { Access } from "./secured-clients.ts";
 
 const NAMESPACE = "shop";
 const USER = "app";
@@ -32,20 +24,20 @@ const PASSWORD = "password of the benchmark";
 export interface SecuredStore {
   readonly name: string;
   readonly pid: number;
-  /** Creates a client. */
-  readonly open: () => Operations;
+  /** The access for one more client. In Quorate, each has its own token, so that the calls of two clients never share a request. */
+  readonly newAccess: () => Promise<Access>;
 }
 
 interface Setup extends Issued {
   /** The authority's certificate. */
-  readonly ca: Buffer;
+  readonly ca: string;
   readonly defer: Defer;
 }
 
 /** @returns Quorate, and the peers that are installed */
 export async function startSecuredStores(defer: Defer, progress: Progress): Promise<SecuredStore[]> {
   const authority = new Authority(tempDir("certificates"));
-  const setup: Setup = { ...authority.issue("server"), ca: readFileSync(authority.cert), defer };
+  const setup: Setup = { ...authority.issue("server"), ca: readFileSync(authority.cert, "utf8"), defer };
   // fetch has no option for the authority.
   const trusted = tls.getCACertificates();
   tls.setDefaultCACertificates([setup.ca]);
@@ -80,8 +72,11 @@ async function securedQuorate(contender: Contender, setup: Setup): Promise<Secur
   const url = `${secure}/ns/${NAMESPACE}`;
   await enableAuthentication(url, (send) => send("POST", `/v1/roles/${USER}/grant`, { allow: GRANTS }));
   const asUser = jsonSender(url, { authorization: `Basic ${base64(`${USER}:${PASSWORD}`)}` });
-  const { token } = await asUser<{ token: string }>("POST", "/v1/tokens", { allow: GRANTS, ttl: "1d" });
-  return { name: contender.name, pid, open: () => quorateOperations(connect({ url, token })) };
+  const newAccess = async (): Promise<Access> => {
+    const { token } = await asUser<{ token: string }>("POST", "/v1/tokens", { allow: GRANTS, ttl: "1d" });
+    return { api: "quorate", url, ca: setup.ca, secret: token };
+  };
+  return { name: contender.name, pid, newAccess };
 }
 
 async function securedEtcd(contender: Contender, setup: Setup): Promise<SecuredStore> {
@@ -92,21 +87,12 @@ async function securedEtcd(contender: Contender, setup: Setup): Promise<SecuredS
       await send("POST", "/v3/auth/role/grant", { name: USER, perm });
     }
   });
-  const open = (): Operations => {
-    const client = new Etcd3({
-      hosts: secure.replace("127.0.0.1", "localhost"), // a TLS server name must not be an IP address
-      credentials: { rootCertificate: setup.ca },
-      auth: { username: USER, password: PASSWORD },
-      grpcOptions: { "grpc.use_local_subchannel_pool": 1 }, // a connection for each client
-    });
-    setup.defer(() => client.close());
-    return etcdOperations(client);
-  };
-  return { name: contender.name, pid, open };
+  const access: Access = { api: "etcd", url: secure, ca: setup.ca, user: USER, secret: PASSWORD };
+  return { name: contender.name, pid, newAccess: async () => access };
 }
 
 async function securedRedis({ cert, key, ca, defer }: Setup): Promise<SecuredStore> {
-  const [{ Redis }, port] = [await importPackage("ioredis"), await freePort()];
+  const port = await freePort();
   const server = await startRedis({
     requirepass: PASSWORD,
     "tls-port": `${port}`,
@@ -115,12 +101,8 @@ async function securedRedis({ cert, key, ca, defer }: Setup): Promise<SecuredSto
     "tls-auth-clients": "no",
   });
   defer(() => server.stop());
-  const open = (): Operations => {
-    const client = new Redis({ host: "127.0.0.1", port, password: PASSWORD, tls: { ca } });
-    defer(() => client.disconnect());
-    return redisOperations(client);
-  };
-  return { name: "Redis", pid: server.pid, open };
+  const access: Access = { api: "redis", url: `rediss://127.0.0.1:${port}`, ca, secret: PASSWORD };
+  return { name: "Redis", pid: server.pid, newAccess: async () => access };
 }
 
 /**

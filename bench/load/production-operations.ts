@@ -1,7 +1,7 @@
 /** What an application does most, through the usual JavaScript client of each store. */
 import { equal, ok } from "node:assert/strict";
 import type { Etcd3 } from "etcd3";
-import { type Client, Limiter, acquireLock } from "../../client/client.ts";
+import { type Client, Limiter, acquireLock, withLock } from "../../client/client.ts";
 import type { RedisClient } from "../peers/packages.ts";
 import { REDIS_UNLOCK } from "../redis.ts";
 
@@ -19,6 +19,8 @@ export interface Operations {
   readonly put: Operation;
   readonly get: Operation;
   readonly "lock + release": Operation;
+  /** Adds 1 to one of `KEYS` balances, under its lock. */
+  readonly "locked update": Operation;
   /** etcd has none. */
   readonly "rate limit"?: Operation;
 }
@@ -29,12 +31,22 @@ export const GRANTS = ["kv:key*:read,write", "limits:api:take", "locks:lock*:acq
 export const ETCD_PREFIXES = ["key", "lock"];
 
 const keyOf = (n: number): string => `key${n % KEYS}`;
+const balanceOf = (n: number): string => `${keyOf(n)}/balance`;
+const lockOf = (n: number): string => `lock-balance${n % KEYS}`;
+const incremented = (balance: unknown): string => `${Number(balance ?? 0) + 1}`;
 
 /** Through the SDK and the v1 API. */
 export const quorateOperations = (q: Client): Operations => ({
   put: (n) => q.kv.put(keyOf(n), VALUE),
   get: async (n) => equal((await q.kv.get(keyOf(n)))?.value, VALUE),
   "lock + release": async (n) => (await acquireLock(q, `lock${n}`)).release(),
+  "locked update": (n) =>
+    withLock(q, lockOf(n), { read: [balanceOf(n)] }, (hold, { values }) =>
+      hold
+        .txn()
+        .put(balanceOf(n), incremented(values[balanceOf(n)]?.value))
+        .commitAndRelease(),
+    ),
   "rate limit": async (n) => {
     const result = await new Limiter(q, "api", { limit: 10_000, per: "1h", timeout: "20s" }).take(`subject${n % KEYS}`);
     // A refusal writes nothing, so it would make the figure too good.
@@ -47,6 +59,11 @@ export const etcdOperations = (etcd: Etcd3): Operations => ({
   put: (n) => etcd.put(keyOf(n)).value(VALUE).exec(),
   get: async (n) => equal(await etcd.get(keyOf(n)).string(), VALUE),
   "lock + release": async (n) => (await etcd.lock(`lock${n}`).acquire()).release(),
+  "locked update": (n) =>
+    etcd.lock(lockOf(n)).do(async () => {
+      const balance = await etcd.get(balanceOf(n)).string();
+      await etcd.put(balanceOf(n)).value(incremented(balance)).exec();
+    }),
 });
 
 /** Through ioredis. */
@@ -56,6 +73,12 @@ export const redisOperations = (redis: RedisClient): Operations => ({
   "lock + release": async (n) => {
     equal(await redis.set(`lock${n}`, `${n}`, "NX", "EX", 60), "OK");
     await redis.eval(REDIS_UNLOCK, 1, `lock${n}`, `${n}`);
+  },
+  "locked update": async (n) => {
+    let reply = null;
+    while (reply === null) reply = await redis.set(lockOf(n), `${n}`, "NX", "EX", 60);
+    await redis.set(balanceOf(n), incremented(await redis.get(balanceOf(n))));
+    await redis.eval(REDIS_UNLOCK, 1, lockOf(n), `${n}`);
   },
   "rate limit": (n) => redis.eval(REDIS_LIMIT, 1, `subject${n % KEYS}`),
 });

@@ -1,5 +1,5 @@
 /**
- * The requests of a deployed application, with authentication and TLS. Each store is called through its usual JavaScript client, whose CPU
+ * Separate clients, which cannot batch their calls, with authentication and TLS. Each store is called through its usual JavaScript client, whose CPU
  * time is reported too, because a client can limit the rate. Only on Linux.
  */
 import { withCleanup } from "../cleanup.ts";
@@ -8,6 +8,7 @@ import { KEYS, type Operations } from "../load/production-operations.ts";
 import { cpuMicroseconds } from "../process-cpu.ts";
 import { type Sample, compareInRounds } from "../rounds.ts";
 import type { Row } from "../row.ts";
+import { openClient } from "../secured-clients.ts";
 import { startSecuredStores } from "../secured-stores.ts";
 import type { ThroughputOptions } from "./throughput.ts";
 
@@ -16,15 +17,19 @@ const CALLERS = 16;
 const WARM_UP = { calls: 5_000, seconds: 4 };
 
 interface Load {
+  readonly name: string;
   readonly pid: number;
   readonly clients: readonly Operations[];
 }
 
 export function production(options: ThroughputOptions): Promise<Row[]> {
   return withCleanup(async (defer) => {
-    // Separate clients, as in separate processes: a shared one would batch concurrent calls into one request.
-    const started = await startSecuredStores(defer, options.progress);
-    const stores = started.map((store) => ({ ...store, clients: Array.from({ length: CALLERS }, store.open) }));
+    const stores: Load[] = [];
+    for (const { name, pid, newAccess } of await startSecuredStores(defer, options.progress)) {
+      const clients: Operations[] = [];
+      while (clients.length < CALLERS) clients.push(await openClient(await newAccess(), defer));
+      stores.push({ name, pid, clients });
+    }
     // This writes every key, and warms up the code that all operations share.
     for (const store of stores) await measure(store, "put", { calls: 5 * KEYS });
     const { seconds } = options;
@@ -35,8 +40,8 @@ export function production(options: ThroughputOptions): Promise<Row[]> {
       rows.push(...(await compareInRounds(`${name}, ${CALLERS} callers`, able, options, (store) => measure(store, name, { seconds }))));
     }
     for (const name of ["put", "get"] as const) {
-      const alone = await compareInRounds(`${name}, 1 caller`, stores, options, ({ pid, clients }) =>
-        measure({ pid, clients: clients.slice(0, 1) }, name, { seconds: seconds / 2 }),
+      const alone = await compareInRounds(`${name}, 1 caller`, stores, options, (store) =>
+        measure({ ...store, clients: store.clients.slice(0, 1) }, name, { seconds }),
       );
       rows.push(...alone.filter((row) => row.measure === "median ms"));
     }
