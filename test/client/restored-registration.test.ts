@@ -11,7 +11,8 @@ test.each([undefined, "chosen"])("a running instance replaces the older entry of
   earlier.network.partition();
 
   let { network } = original.client();
-  const q = connectAll({ url: "http://store.test", fetch: (url, init) => network.fetch(url, init), platform: original.client().q.host });
+  const platform = { ...original.client().q.host, wallMs: () => original.time.now };
+  const q = connectAll({ url: "http://store.test", fetch: (url, init) => network.fetch(url, init), platform });
   for (const key of ["a", "b", "c"]) await original.run(q.kv.put(key, ""));
   const { signal } = await original.run(q.services.register("api", "1", { address: "10.0.0.2" }, { secret }));
   network.breakConnections();
