@@ -3,7 +3,7 @@ import type { CallOptions } from "./client-port.ts";
 
 /** How a call is queued. */
 export interface Queueing {
-  /** What the call does to a lease or to a taken message. It is not queued behind calls of other lanes. Default: none of these. */
+  /** What the call does to a lease or to a taken message. Renewals and releases go first, acquisitions last. Default: none of these. */
   lane?: "acquire" | "renew" | "release" | undefined;
   /** Called just before a call that was queued is sent. If it throws, the call fails with that error and is not sent. */
   onDequeue?: (() => void) | undefined;

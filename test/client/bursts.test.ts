@@ -1,5 +1,5 @@
 /** A burst of calls takes longer, but does not time out or make other calls lose their leases. */
-import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
+import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { type FullClient, connectAll, job } from "../../client/all.ts";
 import type { ConnectOptions } from "../../client/connect.ts";
 import type { Platform } from "../../client/host.ts";
@@ -16,6 +16,8 @@ let store: TestStore;
 let q: FullClient;
 let connect: (options?: ConnectOptions) => FullClient;
 let requests: string[];
+/** Requests with a request ID, which excludes probes. */
+let writes: number;
 /** Runs before each request reaches the store. */
 let delay: () => Promise<unknown>;
 let replaceResponse: (() => Response) | undefined;
@@ -24,7 +26,7 @@ let workerRequest: number;
 
 beforeEach(async () => {
   store = await TestStore.start();
-  [requests, workerRequest, replaceResponse] = [[], 0, undefined];
+  [requests, writes, workerRequest, replaceResponse] = [[], 0, 0, undefined];
   delay = () => store.time.sleep(400);
   const { network, q: direct } = store.client();
   const bind = <T>(work: Promise<T>, owner = workerRequest): Promise<T> =>
@@ -32,6 +34,7 @@ beforeEach(async () => {
   const platform: Platform = { ...direct.host, wallMs: () => store.time.now, sleep: (ms, signal) => bind(store.time.sleep(ms, signal)) };
   const fetch = async (url: string, init: RequestInit): Promise<Response> => {
     requests.push(`${init.method} ${url}`);
+    if (new Headers(init.headers).has("idempotency-key")) writes++;
     await bind(unlessAborted(delay(), init.signal!));
     const response = await network.fetch(url, init);
     const replace = replaceResponse;
@@ -46,6 +49,13 @@ afterEach(() => store[Symbol.asyncDispose]());
 const times = <T>(length: number, call: (n: number) => Promise<T>): Promise<T[]> => Promise.all(Array.from({ length }, (_, n) => call(n)));
 /** Each call has its own client, so none are batched. */
 const burst = (length: number): Promise<unknown[]> => times(length, () => connect().kv.get("a"));
+
+/** @param workMs how long the lock is held before the commit */
+const lockedUpdate = (n: number, workMs = 0): Promise<unknown> =>
+  connect().withLock(`l${n}`, { read: [`k/${n}`] }, async (hold) => {
+    if (workMs > 0) await store.time.sleep(workMs);
+    return hold.txn().put(`k/${n}`, "v").commitAndRelease();
+  });
 
 /** Makes the store serve one request at a time. */
 function serveEvery(ms: number): void {
@@ -64,6 +74,15 @@ describe("a burst", () => {
     serveEvery(8);
     await store.run(times(700, (n) => q.withLock(`l${n}`, (hold) => q.txn().ifHeld(hold).put(`k/${n}`, "v").commit())));
     expect(Object.keys(store.keys("k/"))).toHaveLength(700);
+  });
+
+  test.each([
+    [400, 30, 0],
+    [500, 15, 6_000],
+  ])("of %i locked updates succeeds if a request takes %i ms and the work %i ms", async (count, requestMs, workMs) => {
+    serveEvery(requestMs);
+    await store.run(times(count, (n) => lockedUpdate(n, workMs)));
+    expect(Object.keys(store.keys("k/"))).toHaveLength(count);
   });
 
   test("of locks is not sent to a store that has stalled", async () => {
@@ -88,7 +107,7 @@ describe("a burst", () => {
     delay = () => NEVER;
     const outcomes = await store.run(times(5 * SLOTS, () => outcomeOf(connect().kv.put("k", "v"))));
     expect(outcomes.at(-1)).toMatchObject({ kind: "failed", error: { reason: "unreachable" } });
-    expect(outcomes.filter(({ kind }) => kind === "unknown")).toHaveLength(requests.length);
+    expect(outcomes.filter(({ kind }) => kind === "unknown")).toHaveLength(writes);
   });
 
   test("does not delay the calls of holders and consumers", async () => {
@@ -136,20 +155,49 @@ describe("a burst", () => {
     expect(Object.keys(store.keys("k/"))).toEqual(["k/kept"]);
   });
 
-  test("is not queued in a Worker whose requests cannot wake each other", async () => {
-    vi.stubGlobal("Cloudflare", { compatibilityFlags: { handle_cross_request_promise_resolution: false } });
-    onTestFinished(() => void vi.unstubAllGlobals());
-    const calls = burst(SLOTS + 1);
+  test("has one timer for all queued calls", async () => {
+    const sleep = vi.spyOn(store.time, "sleep");
+    const calls = burst(5 * SLOTS);
     await store.advance(1);
-    expect(requests).toHaveLength(SLOTS + 1);
+    // Each request has its delay and its timeout.
+    expect(sleep).toHaveBeenCalledTimes(2 * SLOTS + 1);
     await store.run(calls);
   });
 
-  test("of a Worker's request that has ended does not block later requests", async () => {
+  test("that is never answered or aborted gives up its slots", async () => {
+    const platform = { ...q.host, wallMs: () => store.time.now };
+    for (let n = 0; n < SLOTS; n++) void connect({ platform, fetch: () => NEVER }).kv.get("a");
+    await store.advance(11_000);
+    expect(await store.run(connect({ platform }).kv.get("a"))).toBeNull();
+  });
+});
+
+describe("in a Worker", () => {
+  beforeEach(() => void vi.stubGlobal("WebSocketPair", class {}));
+  afterEach(() => void vi.unstubAllGlobals());
+
+  test("the calls of a request that has ended do not delay later requests", async () => {
     void burst(5 * SLOTS);
     await store.advance(1);
     workerRequest++;
-    expect(await store.run(q.kv.get("a"))).toBeNull();
+    requests = [];
+    const read = q.kv.get("a");
+    await store.advance(1);
+    expect(requests).toHaveLength(1);
+    expect(await store.run(read)).toBeNull();
+  });
+
+  test("a burst of one request is queued", async () => {
+    serveEvery(15);
+    await store.run(times(400, (n) => lockedUpdate(n)));
+    expect(Object.keys(store.keys("k/"))).toHaveLength(400);
+  });
+
+  test("a burst of calls that wait is sent", async () => {
+    const takes = times(SLOTS + 1, (n) => q.queue(`q${n}`).take({ wait: "8s" }));
+    await store.advance(4_000);
+    expect(requests.filter((request) => request.includes("/take"))).toHaveLength(SLOTS + 1);
+    await store.run(takes);
   });
 });
 
