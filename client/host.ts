@@ -10,10 +10,40 @@ export interface Platform {
   /** Rejects with the signal's reason if the signal fires. */
   sleep(ms: number, signal?: AbortSignal): Promise<void>;
   randomBytes(count: number): Uint8Array;
+  /** Like `setImmediate`. With it, clients that have the same `fetch` batch their calls as those of a busy process do. */
+  defer?: ((task: () => void) => void) | undefined;
 }
 
 /** The longest delay that timers support on every host. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
+
+/** Enough for about 80 request IDs. */
+const POOL_BYTES = 1_024;
+/**
+ * Processes that are restored from one memory snapshot have the same pool. They must not use it, or the store would take their writes for
+ * repeats of each other. Taking and restoring a snapshot lasts longer than this.
+ */
+const POOL_MS = 10;
+/** Longer values are keys, which should not stay in memory. */
+const POOLED_BYTES_MAX = 16;
+
+/** Filled on first use, because Workers forbid random values at module scope. */
+let pool: Uint8Array | undefined;
+let poolOffset = 0;
+let poolFilledMs = 0;
+
+/** Fetching random bytes costs about the same for a few as for a pool. Each byte is used once, so values stay unpredictable. */
+function randomBytes(count: number): Uint8Array {
+  if (count > POOLED_BYTES_MAX) return crypto.getRandomValues(new Uint8Array(count));
+  // The monotonic clock may not advance between a snapshot and its restore.
+  const now = Date.now();
+  if (pool === undefined || poolOffset + count > POOL_BYTES || Math.abs(now - poolFilledMs) >= POOL_MS) {
+    pool = crypto.getRandomValues(new Uint8Array(POOL_BYTES));
+    poolOffset = 0;
+    poolFilledMs = now;
+  }
+  return pool.slice(poolOffset, (poolOffset += count));
+}
 
 export const platform: Platform = {
   monotonicMs: () => performance.now(),
@@ -30,5 +60,5 @@ export const platform: Platform = {
         reject(signal!.reason as Error);
       });
     }),
-  randomBytes: (count) => crypto.getRandomValues(new Uint8Array(count)),
+  randomBytes,
 };

@@ -5,6 +5,7 @@ import type { CallOptions, RecipeContext } from "../../core/recipes/client-port.
 import { type RejectOptions, acknowledgedBy } from "../../core/recipes/queues/queue-flight.ts";
 import type { Message } from "../../core/recipes/queues/queue-take.ts";
 import { withUnknownOutcome } from "../../core/recipes/retry.ts";
+import { abortQuietly } from "../../core/recipes/when-aborted.ts";
 import { acknowledge, extendMessage, rejectMessage } from "./queue.ts";
 
 /** Extensions per visibility timeout. This leaves time for two more attempts if the first one fails. */
@@ -139,18 +140,18 @@ export class Delivery {
 
   /** Stops extending the visibility timeout. Unless acknowledged, the message is redelivered when that expires. */
   stop(): void {
-    this.#over.abort();
+    abortQuietly(this.#over);
   }
 
   async #ended(operation: () => Promise<unknown>): Promise<void> {
     await this.#move(operation);
-    this.#over.abort();
+    abortQuietly(this.#over);
   }
 
   #lose(reason: QuorateError): void {
     // A write that this signal aborts fails with the reason, and may have been applied.
     this.#lost.abort(withUnknownOutcome(reason));
-    this.#over.abort();
+    abortQuietly(this.#over);
   }
 
   #move<T>(operation: () => Promise<T>): Promise<T> {

@@ -3,7 +3,11 @@ import { toUint8Array } from "./bytes.ts";
 import { utf8Encode } from "./utf8.ts";
 
 export function hexOf(data: Uint8Array): string {
-  return Array.from(data, (byte) => byte.toString(16).padStart(2, "0")).join("");
+  // Every request ID passes through here, and `toString(16)` is several times slower.
+  const digits = "0123456789abcdef";
+  let hex = "";
+  for (const byte of data) hex += digits[byte >> 4]! + digits[byte & 15]!;
+  return hex;
 }
 
 /** The SHA-256 of a text in UTF-8, as hexadecimal digits. */

@@ -12,6 +12,14 @@ export interface Scope {
   close(): void;
 }
 
+const errWaitOver = (): QuorateError => new QuorateError("deadlineExceeded", "waitOver", "timed out");
+
+/**
+ * The reason of a signal that only stops timers and requests that are no longer needed. It is shared, because every successful call ends
+ * that way, and a new error would collect a stack trace.
+ */
+const NO_LONGER_NEEDED: QuorateError = /* @__PURE__ */ errWaitOver();
+
 /** @param waitMs undefined: no time limit */
 export function openScope(host: Host, signals: readonly (AbortSignal | undefined)[], waitMs?: number): Scope {
   const all = new AbortController();
@@ -20,10 +28,11 @@ export function openScope(host: Host, signals: readonly (AbortSignal | undefined
   const unlink = signals.map((signal) => whenAborted(signal, () => all.abort(signal!.reason)));
   const close = (): void => {
     for (const one of unlink) one();
-    all.abort(new QuorateError("deadlineExceeded", "waitOver", "timed out"));
+    all.abort(NO_LONGER_NEEDED);
   };
   const expire = (): void => {
     timedOut = !over.aborted;
+    if (timedOut) all.abort(errWaitOver());
     close();
   };
   // Rejects only if the scope closes first.

@@ -1,4 +1,4 @@
-/** Subscribes to an optional abort signal that may already have fired. */
+/** Small helpers for abort signals. */
 
 /** Calls `listener` when the signal fires, or at once if it has. @returns a function that unsubscribes */
 export function whenAborted(signal: AbortSignal | undefined, listener: () => void): () => void {
@@ -6,4 +6,13 @@ export function whenAborted(signal: AbortSignal | undefined, listener: () => voi
   signal?.addEventListener("abort", listener);
   if (signal?.aborted) listener();
   return () => signal?.removeEventListener("abort", listener);
+}
+
+let sharedReason: unknown;
+
+/** Like `abort()`, for the normal end of some work. All calls share one `AbortError`, because each new one collects a stack trace. */
+export function abortQuietly(controller: AbortController): void {
+  if (controller.signal.aborted) return;
+  controller.abort(sharedReason);
+  sharedReason ??= controller.signal.reason;
 }

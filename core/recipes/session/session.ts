@@ -16,7 +16,7 @@ import { type Duration, type LongestTtl, holdTtlSeconds } from "../durations.ts"
 import type { QueuedCallOptions } from "../queueing.ts";
 import { isTransient, jittered, withRetries } from "../retry.ts";
 import { randomLease } from "./random-lease.ts";
-import { whenAborted } from "../when-aborted.ts";
+import { abortQuietly, whenAborted } from "../when-aborted.ts";
 import { unitWarning } from "../unit-warning.ts";
 
 export { randomLease };
@@ -94,7 +94,7 @@ export class Session {
   #observe(): void {
     if (this.#isObserved) return;
     this.#isObserved = true;
-    if (this.#isOver) return this.#over.abort();
+    if (this.#isOver) return abortQuietly(this.#over);
     const { host } = this.#context;
     host.background(this.#untilInvalid());
     host.background(this.#keepAlive());
@@ -235,7 +235,7 @@ export class Session {
   detach(): void {
     this.#isOver = true;
     for (const child of this.#children ?? []) child.detach();
-    if (this.#isObserved) this.#over.abort();
+    if (this.#isObserved) abortQuietly(this.#over);
   }
 
   /** Revokes the session's lease and deletes its keys. If the store does not respond, they expire after the TTL. */

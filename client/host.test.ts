@@ -1,0 +1,27 @@
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { platform } from "./host.ts";
+import { newRequestId } from "./operations/request-id.ts";
+
+beforeEach(() => void vi.useFakeTimers({ toFake: ["Date"] }));
+afterEach(() => {
+  vi.useRealTimers();
+  vi.restoreAllMocks();
+});
+
+test("request IDs are distinct, and many share one fetch of random bytes", () => {
+  const fetches = vi.spyOn(crypto, "getRandomValues");
+  const ids = new Set(Array.from({ length: 1_000 }, () => newRequestId(platform)));
+  expect(ids.size).toBe(1_000);
+  for (const id of ids) expect(id).toMatch(/^quorate-request-[\da-f]{24}$/);
+  expect(fetches.mock.calls.length).toBeLessThan(20);
+});
+
+test.each([1_000, -1_000])("random bytes from before a memory snapshot are not used once the clock has moved by %i ms", (ms) => {
+  vi.setSystemTime(Date.now() + 60_000);
+  platform.randomBytes(12);
+  vi.setSystemTime(Date.now() + ms);
+  const fetches = vi.spyOn(crypto, "getRandomValues");
+  const bytes = platform.randomBytes(12);
+  expect(fetches).toHaveBeenCalledOnce();
+  expect(bytes).toEqual((fetches.mock.results[0]!.value as Uint8Array).slice(0, 12));
+});
