@@ -11,6 +11,8 @@ import { endpointsOf } from "./transport/endpoints.ts";
 import { type Platform, platform } from "./host.ts";
 import { type Fetch, type HttpStore, type HttpStoreOptions, type RetryOptions, type Token, httpStore } from "./transport/http-store.ts";
 import { Keys } from "./keys.ts";
+import { processBatches } from "./transport/process-batches.ts";
+import { hostDefer } from "./transport/request-context.ts";
 import { socketBody } from "./transport/socket-body.ts";
 import { storeClock } from "./transport/store-clock.ts";
 import { Txn } from "./txn.ts";
@@ -118,7 +120,10 @@ export function openStore(
     carriesOn: waitUntil !== undefined,
     endsWork: true,
   };
+  // A custom `fetch` may add the credentials or the trace of the current incoming request, so it gets each call by itself.
+  const defer = given.platform ? given.platform.defer : given.fetch || bound ? undefined : hostDefer();
   const store = httpStore({
+    batches: defer && processBatches(given.fetch ?? place, defer, () => place.monotonicMs()),
     wire: given.wire ?? v1Wire(),
     endpoints: endpointsOf(endpoints, host),
     // Wrapped, because some hosts refuse to call `fetch` as a method of another object.

@@ -281,7 +281,10 @@ export class Keys<T, In = T> {
         ...(ifRevision !== undefined && { "if-match": `"${ifRevision}"` }),
         ...(ack && { "quorate-ack": ack.receipt }),
       };
-      return store.call(callOf<AsOf>("PUT", path, "revision", undefined, { ...once, headers, body: toUint8Array(value) }), signal);
+      return store.call(
+        callOf<AsOf>("PUT", path, "revision", undefined, { ...once, headers, body: toUint8Array(value), batchable: true }),
+        signal,
+      );
     };
     try {
       return (await acknowledgeWith([ack], signal, send)).revision;

@@ -46,10 +46,10 @@ type Done = TxnMessage & AsOf;
 export function v1Wire(): HttpWire {
   return {
     methods: methodsOf,
-    grant: (id, ttlSeconds) => secondsOf("POST", "/v1/leases", "ttl", { id, ttl: `${ttlSeconds}s` }),
+    grant: (id, ttlSeconds) => ({ ...secondsOf("POST", "/v1/leases", "ttl", { id, ttl: `${ttlSeconds}s` }), batchable: true }),
     keepAlive: (id) => secondsOf("PUT", `/v1/leases/${id}`, "ttl"),
     remaining: (id) => secondsOf("GET", `/v1/leases/${id}`, "remaining"),
-    revoke: (id) => callOf("DELETE", `/v1/leases/${id}`),
+    revoke: (id) => callOf("DELETE", `/v1/leases/${id}`, undefined, undefined, { batchable: true }),
     watchForms: ["socket", "stream", "poll"],
     watch: (request, form) => watchCall(request, form, errorIn),
     authorization: (token) => `Bearer ${token}`,
@@ -75,6 +75,7 @@ function methodsOf(store: OperationStore, host: Host): ReturnType<NonNullable<Ht
         path: "/v1/batch",
         body: `{"txns":[${txns.join()}]}`,
         repeatable,
+        batchable: true,
         decode,
         ...queueing,
         onUnknown: () => void (mayBeApplied = !repeatable),
@@ -98,10 +99,9 @@ function methodsOf(store: OperationStore, host: Host): ReturnType<NonNullable<Ht
       const once = repeatable && idempotencyKey === undefined ? undefined : keyOrRequestId(host, idempotencyKey);
       const own = { ...once, headers: { ...((serializable || minRevision) && minRevisionOf(store, options).headers), ...once?.headers } };
       const decode = (body: string) => doneOf(store, JSON.parse(body) as Done);
-      return store.call(
-        { method: "POST", path: pathWith("/v1/txn", { serializable }), body: message, repeatable, decode, lane, ...own },
-        signal,
-      );
+      const path = pathWith("/v1/txn", { serializable });
+      // A member without a leader refuses a whole batch, but serves a serializable read.
+      return store.call({ method: "POST", path, body: message, repeatable, batchable: !serializable, decode, lane, ...own }, signal);
     };
     return isUnbatched ? alone() : unlessAborted(together({ message, repeatable, alone, lane, signal }), signal);
   };

@@ -22,6 +22,8 @@ export interface HttpRequest {
 export interface Call<T> extends HttpRequest, Queueing {
   /** Whether the call is safe to repeat, and so can be retried when its outcome is unknown. */
   repeatable: boolean;
+  /** @internal Whether a busy process may send it to `/v1/calls`, which accepts only the short calls of apps. Ignored if it waits. */
+  batchable?: boolean;
   /** Duration of a server-side wait, which is added to the timeout. */
   waitMs?: number;
   /** With several endpoints: interval of health checks while the response is outstanding. Default and maximum: 2 s. */
@@ -105,6 +107,8 @@ export interface OperationStore {
   seen: number;
   /** @internal Whether one address stands for several members, so that the client cannot check the member at which a request waits. */
   mayBeBalanced?(): boolean;
+  /** @internal Announces a call. @returns whether the process is so busy that the call is batched, unless it waits */
+  expectCall?(): boolean;
   call<T>(call: Call<T>, signal?: AbortSignal): Promise<T>;
 }
 

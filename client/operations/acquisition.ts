@@ -106,7 +106,12 @@ async function waitFor<Held extends Hold>(
     const { at, join = "", query, body } = resource;
     const path = pathWith(at + join, { id: lease, ttl: `${ttlSeconds}s`, ...query, wait: waitMs, queue: staysQueued || !isLast });
     joining = cancellableRequest(context, store, at);
-    return callAt(path, waitMs, { headers: joining.headers, checkMs, ...(body !== undefined && { body: toUint8Array(body) }) });
+    return callAt(path, waitMs, {
+      headers: joining.headers,
+      checkMs,
+      batchable: true,
+      ...(body !== undefined && { body: toUint8Array(body) }),
+    });
   };
   const cancelAfter = (error: unknown): Cancel | undefined => {
     const isHeldBySession = session?.listClaims(prefix).some((key) => key !== prefix) ?? false;
@@ -117,7 +122,9 @@ async function waitFor<Held extends Hold>(
   };
   const acquire = (): Promise<Held | Ticket> =>
     within(host, [signal, session?.signal], undefined, async (over) => {
-      const found = await untilGranted(context, store, resource, { wait, signal: over }, next, session, id !== undefined);
+      // Only a request that does not wait can be batched. If the resource is not free, it joins the wait queue, and the next one waits.
+      const triesFirst = operationStore(context)?.expectCall?.();
+      const found = await untilGranted(context, store, resource, { wait, signal: over, triesFirst }, next, session, id !== undefined);
       if (staysQueued || !("position" in found)) return found;
       await leave();
       throw errHeld(resource.what);
@@ -174,7 +181,7 @@ async function untilGranted<Held extends Hold>(
   context: RecipeContext,
   store: OperationStore,
   { beside, held }: Resource<Held>,
-  { wait, signal }: WaitOptions,
+  { wait, signal, triesFirst }: WaitOptions & { readonly triesFirst?: boolean | undefined },
   next: (waitMs: number, isLast: boolean) => Call<AcquireResponse>,
   shared?: Session,
   mayBeShared = true,
@@ -210,7 +217,8 @@ async function untilGranted<Held extends Hold>(
       fence,
     );
   };
-  const granted = await poll(context, wait, request, () => (operationStore(context)?.mayBeBalanced?.() ? BALANCED_POLL_MS : Infinity));
+  const longestMs = (): number => (triesFirst && !ticket ? 0 : operationStore(context)?.mayBeBalanced?.() ? BALANCED_POLL_MS : Infinity);
+  const granted = await poll(context, wait, request, longestMs);
   return granted ?? ticket!;
 }
 
@@ -236,6 +244,10 @@ export function releaseByLease(
   { keepsLease }: LeaveOptions,
 ): Promise<void> {
   return store.call(
-    callOf("DELETE", pathWith(`${at}/${lease}`, { keep: keepsLease }), undefined, undefined, { ...requestId(host), lane: "release" }),
+    callOf("DELETE", pathWith(`${at}/${lease}`, { keep: keepsLease }), undefined, undefined, {
+      ...requestId(host),
+      lane: "release",
+      batchable: true,
+    }),
   );
 }

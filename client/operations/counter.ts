@@ -20,13 +20,10 @@ export function addToCounter(context: RecipeContext, name: string, n: bigint, op
   return runOperation("addToCounter", local.addToCounter, [context, name, n, options], async (store) => {
     const { min, max, shards, idempotencyKey, signal } = options;
     const message = { add: `${n}`, min: min?.toString(), max: max?.toString(), shards };
-    const call = callOf<{ value: number | string } & AsOf>(
-      "POST",
-      `/v1/counters/${segmentOf(name)}`,
-      "value",
-      message,
-      keyOrRequestId(context.host, idempotencyKey),
-    );
+    const call = callOf<{ value: number | string } & AsOf>("POST", `/v1/counters/${segmentOf(name)}`, "value", message, {
+      ...keyOrRequestId(context.host, idempotencyKey),
+      batchable: true,
+    });
     const { value, revision } = await store.call(call, signal);
     return withJson({ value: BigInt(value), revision });
   });

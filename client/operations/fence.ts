@@ -14,7 +14,13 @@ export function checkFence(context: RecipeContext, name: string, fence: bigint, 
     let highest = fence;
     try {
       await store.call(
-        callOf<{ fence: unknown }>("POST", `/v1/fences/${segmentOf(name)}`, "fence", { fence: jsonNumber(fence) }, requestId(context.host)),
+        callOf<{ fence: unknown }>(
+          "POST",
+          `/v1/fences/${segmentOf(name)}`,
+          "fence",
+          { fence: jsonNumber(fence) },
+          { ...requestId(context.host), batchable: true },
+        ),
         options.signal,
       );
     } catch (error) {

@@ -33,6 +33,7 @@ export function takeFromLimit(context: RecipeContext, name: string, subject: str
     const call = callOf<Taken>("POST", pathWith(path, { n, reserve, ...given }), undefined, undefined, {
       ...keyOrRequestId(context.host, idempotencyKey),
       repeatable: true,
+      batchable: true,
       decode: (body, headers: Pick<Headers, "get">) => ({
         ...parseResponse<Pick<Taken, "taken" | "remaining" | "resetMs" | "limit">>(body, "taken"),
         ok: true,

@@ -156,7 +156,7 @@ async function sendGuarded(
     return { ...(responses[0] as TxnResult), revision };
   }
   const headers = { ...repeatableKey(context.host, options.idempotencyKey).headers, "quorate-guard": hold.guardHeader };
-  const call = { method: "POST", headers, body: messageJson(txnMessage(request)), repeatable: true, decode: parseResult };
+  const call = { method: "POST", headers, body: messageJson(txnMessage(request)), repeatable: true, batchable: true, decode: parseResult };
   const send = (release: boolean) => store.call({ ...call, ...QUEUEING, path: pathWith("/v1/txn", { release }) }, options.signal);
   try {
     return await send(endsLease);

@@ -46,5 +46,5 @@ function post(store: OperationStore, path: string, message: object, signal?: Abo
     parseResponse<void>(text);
     return { revision: Number(headers.get("quorate-revision")) };
   };
-  return store.call(callOf("POST", path, undefined, message, { decode, lane: "release" }), signal);
+  return store.call(callOf("POST", path, undefined, message, { decode, lane: "release", batchable: true }), signal);
 }

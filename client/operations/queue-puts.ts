@@ -36,7 +36,7 @@ export async function sendMessages(store: OperationStore, host: Host, put: Put):
   const { queue, path, bodies, idempotencyKey, itemName, signal } = put;
   signal?.throwIfAborted();
   const post = async (messages: string, queueing?: Queueing & { repeatable: boolean }, over?: AbortSignal): Promise<string[]> => {
-    const more = { body: `{"messages":[${messages}]}`, ...keyOrRequestId(host, idempotencyKey), ...queueing };
+    const more = { body: `{"messages":[${messages}]}`, ...keyOrRequestId(host, idempotencyKey), ...queueing, batchable: true };
     return (await store.call(callOf<{ ids: string[] }>("POST", path, "ids", undefined, more), over)).ids;
   };
   const postBatch = async (messages: readonly string[], _repeatable: boolean, queueing: Queueing): Promise<string[][]> => {

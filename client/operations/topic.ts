@@ -25,7 +25,9 @@ export async function publish(context: RecipeContext, name: string, value: Bytes
   const bytes = asBytes(value);
   return runOperation("publish", local.publish, [context, name, bytes, options], async (store) => {
     const more = { ...keyOrRequestId(context.host, idempotencyKey), body: toUint8Array(bytes) };
-    return (await store.call(callOf<AsOf>("POST", `/v1/topics/${segmentOf(name)}`, "revision", undefined, more), signal)).revision;
+    return (
+      await store.call(callOf<AsOf>("POST", `/v1/topics/${segmentOf(name)}`, "revision", undefined, { ...more, batchable: true }), signal)
+    ).revision;
   });
 }
 

@@ -1,8 +1,9 @@
 /** Classifies responses that are not in the store's protocol. */
 import { QuorateError, errConnectionLost } from "../../core/errors.ts";
+import type { CallResponse } from "./process-batches.ts";
 
 /** The error for a response from a proxy or middleware. Rejected credentials are not an outage, so no retry or fallback applies. */
-export function foreignError(url: string, { status, headers }: Response, body: string): QuorateError {
+export function foreignError(url: string, { status, headers }: CallResponse, body: string): QuorateError {
   const text = `response ${status} ${body.slice(0, 200)}`;
   if (status === 403) return new QuorateError("permissionDenied", "permissionDenied", `${url} denied access: ${text}`);
   if (status === 413) return new QuorateError("invalidArgument", "requestTooLarge", `the request is too large for ${url}: ${text}`);

@@ -27,6 +27,7 @@ import { callQueue } from "./call-queue.ts";
 import type { Endpoint, Endpoints } from "./endpoints.ts";
 import { foreignError } from "./foreign-error.ts";
 import { OVERDUE_MS, healthChecks } from "./health-checks.ts";
+import type { CallResponse, ProcessBatches } from "./process-batches.ts";
 import { resumedCall } from "./resumed-call.ts";
 import type { StoreClock } from "./store-clock.ts";
 import { isPrerenderInterrupt, uncached } from "./uncached.ts";
@@ -73,7 +74,12 @@ export interface HttpStoreOptions {
   readonly origin: readonly unknown[];
   /** Clients of a store that have the same object here share the limit on concurrent calls. */
   readonly queueOwner: object;
+  /** undefined if the calls of this client never share a request with those of others. */
+  readonly batches?: ProcessBatches | undefined;
 }
+
+/** Gets the response to one request. @param secret the token; empty if there is none */
+type Transmit<R> = (endpoint: Endpoint, secret: string, request: HttpRequest, signal: AbortSignal) => Promise<R>;
 
 const ATTEMPT_MS = 5_000;
 /**
@@ -111,6 +117,7 @@ export function httpStore({
   retry,
   origin,
   queueOwner,
+  batches,
 }: HttpStoreOptions): HttpStore {
   const attemptMs = retry?.attemptMs ?? ATTEMPT_MS;
   const callMs = attemptMs * Math.max(2, endpoints.count);
@@ -154,26 +161,40 @@ export function httpStore({
     return true;
   };
 
-  /**
-   * Sends a request once, and again with a new token if the store rejects the current one.
-   * @throws QuorateError `unreachable` if the request certainly did not arrive; the store's error; otherwise the error of `fetch`
-   */
-  const send = async (endpoint: Endpoint, request: HttpRequest, signal: AbortSignal, isAgain = false): Promise<Response> => {
-    const { method, path, headers, body } = request;
-    const used = currentToken();
-    const secret = await unlessAborted(used, signal);
-    // `fetch` would reject the header with an error that looks like a network failure.
-    if (/[^\t\n\r -\xff]|[\n\r]\s*\S/.test(secret)) throw errBadField("token", "token has characters that a header cannot contain");
+  const fetchAlone: Transmit<Response> = async ({ url }, secret, { method, path, headers, body }, signal) => {
     const all = {
       ...(typeof body === "string" && { "content-type": "application/json" }),
       ...(secret && { authorization: wire.authorization(secret) }),
       ...headers,
     };
+    const response = await fetch(url + path, uncached({ method, headers: all, ...(body !== undefined && { body }), signal }));
+    batches?.learn(url, response.headers);
+    return response;
+  };
+
+  const fetchBatched: Transmit<CallResponse> = (endpoint, secret, request, signal) =>
+    batches!.send({ url: endpoint.url, token: secret, request, signal, fetch: (one, over) => fetchAlone(endpoint, secret, one, over) });
+
+  /**
+   * Sends a request once, and again with a new token if the store rejects the current one.
+   * @throws QuorateError `unreachable` if the request certainly did not arrive; the store's error; otherwise the error of `fetch`
+   */
+  const send = async <R extends CallResponse>(
+    transmit: Transmit<R>,
+    endpoint: Endpoint,
+    request: HttpRequest,
+    signal: AbortSignal,
+    isAgain = false,
+  ): Promise<R> => {
+    const { method, path, headers, body } = request;
+    const used = currentToken();
+    const secret = await unlessAborted(used, signal);
+    // `fetch` would reject the header with an error that looks like a network failure.
+    if (/[^\t\n\r -\xff]|[\n\r]\s*\S/.test(secret)) throw errBadField("token", "token has characters that a header cannot contain");
     const sentMs = host.monotonicMs();
-    const init = { method, headers: all, ...(body !== undefined && { body }), signal };
-    let response: Response;
+    let response: R;
     try {
-      response = await fetch(endpoint.url + path.replace(DOTS, "/%FF"), uncached(init));
+      response = await transmit(endpoint, secret, { method, path: path.replace(DOTS, "/%FF"), ...(headers && { headers }), body }, signal);
     } catch (error) {
       throw !signal.aborted && neverSent(error) ? errUnreachable(endpoint.url, error) : error;
     }
@@ -186,7 +207,7 @@ export function httpStore({
     const text = await response.text();
     const error = wire.errorOf(response.status, text, path) ?? foreignError(endpoint.url, response, text);
     if (isAgain || !renews(error, used)) throw error;
-    return send(endpoint, request, signal, true);
+    return send(transmit, endpoint, request, signal, true);
   };
 
   /** A read that needs a quorum but no permissions. etcd serves an empty transaction without its leader, but not a lease lookup. */
@@ -194,7 +215,7 @@ export function httpStore({
   const probe = async (endpoint: Endpoint, signal: AbortSignal): Promise<void> => {
     const call = probeCall();
     try {
-      const response = await send(endpoint, call, signal);
+      const response = await send(fetchAlone, endpoint, call, signal);
       call.decode(await response.text(), response.headers);
     } catch (error) {
       if (signal.aborted || !isQuorateError(error) || isTransient(error)) throw error; // any other error shows that it serves
@@ -210,6 +231,8 @@ export function httpStore({
   /** @param onResponse called if the call ends with a result or a final error */
   const sendWithRetries = async <T>(call: Call<T>, signal: AbortSignal | undefined, onResponse: () => void): Promise<T> => {
     const { waitMs = 0 } = call;
+    // A call that waits needs a connection of its own: closing that is how the store learns that the caller has given up.
+    const transmit = batches && call.batchable && waitMs === 0 ? fetchBatched : fetchAlone;
     const attempts = retry?.attempts ?? Math.max(6, 2 * endpoints.count);
     const tried = new Set<Endpoint>();
     const now = host.monotonicMs();
@@ -240,7 +263,7 @@ export function httpStore({
           hasFailover ??= false;
         }
         if (unknown && !mayRepeat()) throw unknown;
-        const response = await send(endpoint, attempt, scope.signal);
+        const response = await send(transmit, endpoint, attempt, scope.signal);
         const result = decodeResponse(attempt, endpoint.url, response, await response.text());
         // etcd reports the revision only in the body.
         const { revision = 0 } = Object(result) as Partial<AsOf>;
@@ -296,6 +319,7 @@ export function httpStore({
     recipes: wire.methods ? undefined : (wire.recipes ?? (true as const)),
     seen: 0,
     mayBeBalanced: (): boolean => health === undefined && hasFailover === true,
+    expectCall: (): boolean => batches?.expect(endpoints.all) === true,
     identity: async () => [...origin, await currentToken()],
     hibernates: socketBody ? (hibernates as boolean | undefined) : false,
     call: async <T>(call: Call<T>, signal?: AbortSignal): Promise<T> => {
@@ -327,7 +351,7 @@ export function httpStore({
         callFor: (startRevision, form) => wire.watch({ ...request, startRevision }, form),
         open: async (endpoint, call, form, signal) => {
           if (form !== "socket") {
-            const { body, headers, status } = await send(endpoint, call, signal);
+            const { body, headers, status } = await send(fetchAlone, endpoint, call, signal);
             used = latest;
             return (status !== 204 && body) || Number(headers.get("quorate-revision"));
           }
@@ -343,7 +367,7 @@ export function httpStore({
 }
 
 /** Decodes a response with a 2xx status. @throws QuorateError if it does not come from the store; the errors of `call.decode` */
-function decodeResponse<T>(call: Call<T>, url: string, response: Response, body: string): T {
+function decodeResponse<T>(call: Call<T>, url: string, response: CallResponse, body: string): T {
   // The store uses 204 for no content, so an empty 200 comes from a proxy.
   if (response.status === 200 && body === "") throw foreignError(url, response, body);
   try {

@@ -32,6 +32,7 @@ export const V1_DOORS: Readonly<Record<string, Door>> = {
   "GET /v1/revision": { right: "user" },
   "POST /v1/txn": { right: "keys" },
   "POST /v1/batch": { right: "keys" },
+  "POST /v1/calls": { right: "keys" },
   "GET /v1/watch": { right: "keys" },
   "POST /v1/leases": { right: "user" },
   "PUT /v1/leases/{lease}": { right: "keys" },

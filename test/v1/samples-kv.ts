@@ -51,6 +51,12 @@ export const KV_SAMPLES: readonly Sample[] = [
       },
     }),
   },
+  {
+    method: "POST",
+    path: "/v1/calls",
+    status: 200,
+    request: () => ({ path: "/v1/calls", body: { calls: [{ method: "PUT", path: "/v1/kv/samples/c", body: "1" }] } }),
+  },
   { method: "GET", path: "/v1/incident", status: 200, request: () => ({ path: "/v1/incident" }) },
   { method: "GET", path: "/v1/timeline", status: 200, request: () => ({ path: "/v1/timeline?since=1h&limit=10" }) },
   { method: "GET", path: "/v1/revision", status: 200, request: () => ({ path: "/v1/revision?at=1h" }) },

@@ -24,6 +24,8 @@ export interface ConnectionInfo {
   /** Opens a WebSocket, after the request has passed all checks. Omitted if the host cannot. */
   readonly upgrade?: ((onSocket: (socket: TextSocket) => void) => Response | Promise<Response>) | undefined;
   readonly listener?: ListenerLink;
+  /** Whether the request certainly has passed no middleware: see `ApiRequest.subrequests`. */
+  readonly isDirect?: boolean;
 }
 
 /** Carries what `Request` and `Response` cannot, between one of the server's own listeners and the store behind the middleware. */
@@ -75,7 +77,7 @@ export function withBase(response: Response, base: string): Response {
 /** Answers a request. @param connection what the host knows about it, if anything */
 export async function serveFetch(pipeline: Pipeline, request: Request | DeferredRequest, connection?: ConnectionInfo): Promise<Response> {
   const exchange = new FetchExchange(request, connection);
-  const destination = pipeline.routeToStore(exchange);
+  const destination = connection?.isDirect === true ? pipeline.route(exchange) : pipeline.routeToStore(exchange);
   if ("status" in destination) pipeline.reply(exchange, destination);
   else {
     const refusal = destination.kind === "stream" ? exchange.streamBody() : await exchange.readBody(pipeline.bodyBytesMax);

@@ -89,6 +89,21 @@ export interface ApiRequest extends Credentials {
   readonly whenReading?: (() => Promise<void> | undefined) | undefined;
   /** For the incomplete messages of a streaming route. Left out if the host has no limit. */
   readonly requestBudget?: MemoryBudget | undefined;
+  /**
+   * Serves requests that are contained in this one. They count for metrics and rate limits in its place. Left out if this request may have
+   * passed middleware, which would not see them.
+   */
+  readonly subrequests?: ((requests: readonly Subrequest[]) => void) | undefined;
+}
+
+/** A request in the body of another one, whose credentials and namespace it has. */
+export interface Subrequest extends Required<Pick<ApiRequest, "method" | "body" | "onHangUp">> {
+  /** Path and query. */
+  readonly target: string;
+  /** Names in lower case. */
+  readonly headers: Readonly<Record<string, string | undefined>>;
+  /** Called once. */
+  onReply(reply: ApiReply): void;
 }
 
 /** Receives a streaming reply. */

@@ -10,13 +10,14 @@ import { EMPTY } from "../../bytes/bytes.ts";
 import { isQuorateError } from "../../errors.ts";
 import type { Access } from "./access.ts";
 import { DEFAULT_NAMESPACE, NAMESPACE_HEADER, type NamespaceRules, chooseNamespace, withoutNamespace } from "./choose-namespace.ts";
-import type { ApiReply, ApiRequest, Route } from "./exchange.ts";
+import type { ApiReply, ApiRequest, Route, Subrequest } from "./exchange.ts";
 import type { OpenRequests } from "./open-requests.ts";
 import { errorReply, internalErrorReply, namespacesOffReply, textPage, unknownPathPage } from "./pages.ts";
 import { faultProblem } from "./problem.ts";
 import { type HeaderList, ReplyHeaders } from "./reply-headers.ts";
 import type { RequestRate } from "./request-rate.ts";
 import { type RouteTable, type TableRoute, countReply, withinBudget } from "./route-table.ts";
+import { SubrequestExchange, inheritedFields } from "./subrequest.ts";
 import type { TextSocket } from "./text-socket.ts";
 import type { Exchange } from "./transport.ts";
 import { decodePath, redirectUnclean } from "./url-path.ts";
@@ -99,7 +100,20 @@ export class Pipeline {
   /** Decides where a request from a listener goes. @returns a destination for `handle`, or a reply that needs no request body */
   route(exchange: Exchange): Destination | ApiReply {
     const { interceptor } = this.#options;
-    return interceptor?.isActive() === true ? this.#intercept(exchange, interceptor) : this.routeToStore(exchange);
+    if (interceptor?.isActive() === true) return this.#intercept(exchange, interceptor);
+    exchange.subrequests = (requests) => this.#serveSubrequests(exchange, requests);
+    return this.routeToStore(exchange);
+  }
+
+  #serveSubrequests(parent: Exchange, requests: readonly Subrequest[]): void {
+    parent.route = undefined; // only the subrequests are counted
+    const inherited = inheritedFields(parent);
+    for (const [at, request] of requests.entries()) {
+      const exchange = new SubrequestExchange(parent, inherited, request);
+      const destination = this.routeToStore(exchange, at === 0);
+      if ("status" in destination) this.reply(exchange, destination);
+      else this.handle(exchange, destination);
+    }
   }
 
   #intercept(exchange: Exchange, interceptor: Interceptor): Destination {
@@ -113,8 +127,11 @@ export class Pipeline {
     return { path, kind, handle };
   }
 
-  /** Like `route`, for a request that has already passed the application's middleware. */
-  routeToStore(exchange: Exchange): Destination | ApiReply {
+  /**
+   * Like `route`, for a request that has already passed the application's middleware.
+   * @param isAdmitted whether the rate limit has already counted it, as its parent
+   */
+  routeToStore(exchange: Exchange, isAdmitted = false): Destination | ApiReply {
     const { store: main, namespaces } = this.#options;
     const { method, path: fullPath } = exchange;
     if (!fullPath.startsWith("/") && method !== "OPTIONS") return textPage(400, "400 Bad Request\n"); // such as the target of CONNECT
@@ -129,7 +146,7 @@ export class Pipeline {
     const { rate, open } = store;
     if ((rate === undefined && open === undefined) || "status" in destination) return destination;
     const { path, kind, handle } = destination;
-    const refusal = API_PATH.test(path) ? rate?.admit() : undefined;
+    const refusal = API_PATH.test(path) && !isAdmitted ? rate?.admit() : undefined;
     if (refusal !== undefined) return errorReply(exchange.path, refusal);
     return open === undefined ? destination : { path, kind, handle: (request) => open.run(request, handle) };
   }

@@ -17,6 +17,8 @@ export abstract class Exchange implements ApiRequest {
   route: TableRoute | undefined;
   /** Set by the pipeline: whether the request goes to the interceptor. */
   isIntercepted = false;
+  /** Set by the pipeline. */
+  subrequests: ApiRequest["subrequests"];
 
   /** @param target path and query as sent, or an absolute URL (RFC 9112 section 3.2) */
   constructor(method: string, target: string) {

@@ -1,6 +1,7 @@
 /** Lists all operations of v1, in the order of the reference page. */
 import type { LazyOperation } from "./framework/operation.ts";
 import { barrierOperations, fenceOperations, rendezvousOperations } from "./operations/locks/barriers.ts";
+import { callsOperation } from "./operations/calls.ts";
 import { configOperations } from "./operations/config/config.ts";
 import { deletionOperations } from "./history/deletions.ts";
 import { electionOperations } from "./operations/locks/elections.ts";
@@ -41,6 +42,7 @@ const GROUPS = [
   undoOperations,
   revisionOperations,
   txnOperations,
+  [callsOperation],
   watchOperations,
   leaseOperations,
   lockOperations,

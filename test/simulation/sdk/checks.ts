@@ -24,6 +24,7 @@ export const GUARANTEES = {
     "ack-repeatable",
     "limit-charged-once",
   ],
+  "a batched call behaves as if sent alone": ["batched-own-result"],
   "a function may be frozen after its response": ["frozen-holds-nothing", "frozen-response-saved"],
   "idempotent requests": ["idempotent-runs-once", "idempotent-own-response"],
   "redeclaration changes nothing": ["health-check-kept", "schedule-keeps-interval", "changed-limit-applies"],

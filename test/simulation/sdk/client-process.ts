@@ -33,6 +33,7 @@ export class ClientProcess {
         wallMs: () => STARTED_AT + lab.now,
         sleep: (ms, signal) => lab.time.sleep(ms, signal).then(() => this.#thawed),
         randomBytes: (count) => randomBytes(prng, count),
+        defer: (task) => void lab.time.sleep(0).then(task),
       },
     });
   }

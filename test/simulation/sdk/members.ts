@@ -80,5 +80,5 @@ export function serveV1(lab: Lab, id: Id): Handler {
   runJobs();
   const access = { corsOrigins: [], hosts: ["*"] };
   const { app } = createApp({ member, routes: v1Routes(deps), access, bodyBytesMax: BODY_BYTES_MAX, onError });
-  return (request) => app.fetch(request);
+  return (request) => app.fetch(request, { isSecure: false, isDirect: true });
 }

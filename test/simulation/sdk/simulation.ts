@@ -10,6 +10,7 @@ import { Lab, type RunOptions } from "./lab.ts";
 import { QUOTA_BYTES } from "./nemesis.ts";
 import { checkQueueKeys } from "./queue-invariants.ts";
 import type { Report } from "./report.ts";
+import { busy } from "./workloads/busy.ts";
 import { functions } from "./workloads/functions.ts";
 import { holds } from "./workloads/holds.ts";
 import { limits } from "./workloads/limits.ts";
@@ -31,6 +32,7 @@ export const WORKLOADS: Readonly<Record<string, (lab: Lab) => Promise<void>>> = 
   services,
   schedules,
   push,
+  busy,
 };
 
 /** Virtual time after which a workload is stuck. */

@@ -38,7 +38,7 @@ import { Deduplicator } from "../idempotency/deduplicator.ts";
 import { idempotencyKeyOf } from "../idempotency/idempotency-key.ts";
 import { RepeatAwareMember } from "../idempotency/repeat-aware-member.ts";
 import { wantsEvents } from "./waiting.ts";
-import { FAILOVER, REVISION, TIME } from "./reply.ts";
+import { CALLS, FAILOVER, REVISION, TIME } from "./reply.ts";
 import type { V1Services } from "./services.ts";
 import { scheduleSteps } from "../../scheduled-reads.ts";
 import { WARNING_HEADER } from "../../../recipes/unit-warning.ts";
@@ -100,6 +100,7 @@ export class Dispatcher {
       ...reply.headers,
     };
     if (member.store.recordsRequests === true && member.members().length > 1) headers[FAILOVER] = "true";
+    if (request.subrequests !== undefined) headers[CALLS] = "true";
     // The same URL serves every namespace, so a cache must not give one the response of another.
     if (headers["cache-control"] !== "no-store")
       headers["vary"] = "vary" in headers ? `${headers["vary"]}, ${NAMESPACE_HEADER}` : NAMESPACE_HEADER;

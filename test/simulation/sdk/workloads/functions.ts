@@ -45,7 +45,8 @@ async function lock(lab: Lab, instance: Instance): Promise<void> {
   await lab.time.sleep(500); // members notice closed connections
   // The middleware limits how long a response waits for the store, so during an outage the TTL may have to do the release.
   if (!instance.isFrozen || lab.nemesis.wasActive(OUTAGES, from)) return;
-  const isOwn = (lease: string): boolean => network.sent.some((one) => one.at >= from && one.path.includes(lease));
+  const isOwn = (lease: string): boolean =>
+    network.sent.some((one) => one.at >= from && (one.path === "/v1/calls" ? (one.init.body as string) : one.path).includes(lease));
   const left = lab.cluster.keys("/quorate/locks/job/").filter(({ lease }) => isOwn(lease));
   const message = `${name} answered ${path} with ${status} at ${answeredAt} ms, and left lease ${left[0]?.lease} at the lock`;
   lab.report.check("frozen-holds-nothing", left.length === 0, message);

@@ -1,0 +1,37 @@
+/** Finds out whether a call may leave the incoming request that has made it, and be sent with the `fetch` of another. */
+import { isNextJs } from "./uncached.ts";
+
+/** Runs a task once the event loop has handled the I/O that is ready. */
+export type Defer = (task: () => void) => void;
+
+/** The parts of OpenTelemetry's global API that are used. */
+interface TracingApi {
+  readonly context?: { active(): { getValue(key: symbol): Span | undefined } };
+}
+
+interface Span {
+  spanContext(): { readonly traceId: string; readonly spanId: string; readonly traceFlags: number };
+}
+
+const globals = globalThis as { readonly setImmediate?: Defer } & Record<symbol, TracingApi | undefined>;
+/** Kept from the first client, because fake timers that a test installs later would hold back its calls. */
+let immediate: Defer | undefined;
+
+/** Returns `setImmediate`; undefined in browsers, and on Workers and similar hosts, which end a `fetch` with its incoming request. */
+export function hostDefer(): Defer | undefined {
+  if ("WebSocketPair" in globals || "EdgeRuntime" in globals) return undefined;
+  const { setImmediate: current } = immediate ? {} : globals;
+  // Fake timers have a `clock`.
+  return (immediate ??= current && !("clock" in current) ? current : undefined);
+}
+
+/** Returns the headers that keep a batched call in the current trace; undefined if the call needs a `fetch` of its own. */
+export function traceHeaders(): Readonly<Record<string, string>> | undefined {
+  // Next.js learns from the `fetch` that a page is dynamic. Datadog's tracer keeps its context to itself.
+  if (isNextJs() || "_ddtrace" in globals) return undefined;
+  const context = globals[Symbol.for("opentelemetry.js.api.1")]?.context?.active();
+  const span = context?.getValue(Symbol.for("OpenTelemetry Context Key SPAN"))?.spanContext();
+  if (span === undefined) return {};
+  // A sampled trace should have the span of its `fetch`.
+  return span.traceFlags & 1 ? undefined : { traceparent: `00-${span.traceId}-${span.spanId}-00` };
+}
