@@ -62,7 +62,7 @@ export const CONTENTS: readonly PageContents[] = [
     sections: [
       {
         title: "Connecting",
-        modules: /^client\/(all|full-client|connect|env|host|http-store|binding)$/,
+        modules: /^client\/(all|full-client|connect|env|host|transport\/http-store|binding)$/,
         first: ["fromEnv", "connect", "connectAll", "FullClient"],
         introduction:
           "`quorate-client` also exports `fromEnv` and `connect`. They take the same arguments, but return a [Client](#client), which has methods only for keys and transactions. The methods of both clients are listed [by topic](sdk.md#contents).",
