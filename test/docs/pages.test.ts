@@ -24,6 +24,7 @@ const LANGUAGES: Readonly<Record<string, (code: string) => void>> = {
   sh: () => {}, // sessions.test.ts runs them
   ts: () => {}, // compiled below, together
   python: () => {}, // test/clients/python-guide.test.ts runs them
+  nginx: () => {}, // test/operations runs them
   text: () => {},
   "": (code) => {
     if (/^(\$ |npm |npx |quorate |curl )/m.test(code)) throw new Error("commands stand in blocks of sh");
