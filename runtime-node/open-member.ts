@@ -193,7 +193,7 @@ function replicaSettings(settings: Settings, { shares, quota, namespaceQuota, ma
 
 /** Loads certificates and token keys, and opens the audit log. */
 async function openSecurity(settings: Settings, directory: string, logger: Logger, cleanup: CleanupStack) {
-  const tlsHost = { directory, log: logCallback(logger), nowMs: () => clock.wallMs() };
+  const tlsHost = { directory, sources: [], log: logCallback(logger), nowMs: () => clock.wallMs() };
   const tls = await clientTls(settings, tlsHost);
   const peerTls = await memberTls(settings, tlsHost);
   const signedTokens = await signedTokensOf(settings["auth-token"], () => clock.wallMs());

@@ -11,6 +11,8 @@ export interface CertificateUse {
   readonly purposes: readonly (keyof typeof PURPOSES)[];
   /** The names and addresses under which this side is reached. */
   readonly hosts?: readonly string[];
+  /** Whether it may also be reached under any other name of its certificate, as through a load balancer. */
+  readonly keepsNames?: boolean;
   /** Whether the other side is a member, and so is expected to trust the same authorities. */
   readonly isForMembers?: boolean;
   /** The value of `--peer-cert-allowed-cn`. */
@@ -67,6 +69,18 @@ export function certificateProblems({ chain, authorities }: Certificates, use: C
   }
   return new Map([...problems, ...nameProblems(leaf, use)]);
 }
+
+/** The host names and addresses of a certificate for which its successor is not valid. */
+export function lostNames({ chain: [before] }: Certificates, { chain: [after] }: Certificates): string[] {
+  if (before === undefined || after === undefined) return [];
+  // A wildcard is not a host name, so it is compared as text.
+  const kept = new Set(namesOf(after));
+  return namesOf(before).filter((name) => !kept.has(name) && !isFor(after, name));
+}
+
+/** Node quotes a name with special characters, and escapes its commas. Such a name is no host name. */
+const namesOf = ({ subjectAltName = "" }: X509Certificate): string[] =>
+  subjectAltName.split(", ").flatMap((entry) => /^(?:DNS|IP Address):([^"]+)$/.exec(entry)?.[1]?.toLowerCase() ?? []);
 
 function* nameProblems(leaf: X509Certificate, use: CertificateUse): Generator<[string, string]> {
   const { hosts = [], allowedCommonNames, allowedHostnames } = use;

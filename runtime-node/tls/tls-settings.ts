@@ -15,6 +15,8 @@ import { type TlsLog, TlsSource } from "./tls-source.ts";
 export interface TlsHost {
   /** The data directory. */
   readonly directory: string;
+  /** Collects the sources, so that they agree on a certificate that they share. */
+  readonly sources?: TlsSource[];
   readonly log: TlsLog;
   readonly nowMs: () => number;
 }
@@ -44,9 +46,10 @@ export async function clientTls(settings: Settings, host: TlsHost): Promise<List
   // --trusted-ca-file is for the certificates of clients, and says nothing about the authorities that they trust.
   const use: CertificateUse = {
     purposes: ["serverAuth"],
+    keepsNames: true,
     hosts: secureHosts(settings["advertise-client-urls"] ?? settings["listen-client-urls"]),
   };
-  const source = new TlsSource({ name: "clients", files, use, base: baseOf(settings), log: host.log, nowMs: host.nowMs });
+  const source = new TlsSource({ ...host, name: "clients", files, use, base: baseOf(settings) });
   return new ListenerTls(source, settings);
 }
 
@@ -74,7 +77,7 @@ export async function memberTls(settings: Settings, host: TlsHost): Promise<Memb
   }
   if (files.cert === undefined && files.ca === undefined) return undefined;
   const sourceOf = (name: string, of: TlsFiles, use: CertificateUse): TlsSource =>
-    new TlsSource({ name, files: of, use: isSelfMade ? { purposes: [] } : use, base: baseOf(settings), log: host.log, nowMs: host.nowMs });
+    new TlsSource({ ...host, name, files: of, use: isSelfMade ? { purposes: [] } : use, base: baseOf(settings) });
   const rules = {
     isForMembers: true,
     allowedCommonNames: settings["peer-cert-allowed-cn"],

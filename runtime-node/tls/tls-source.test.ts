@@ -31,10 +31,11 @@ async function setUp(port: "peer" | "client", more: (authority: Authority) => Pa
     directory,
     log: (level: string, line: string) => void logged.push(`${level} ${line}`),
     nowMs: () => Date.now() + clock.aheadMs,
+    sources: [],
   };
   const tls = (await (port === "peer" ? memberTls : clientTls)(settings, host))!;
   const state = () => ({ isRenewed: text(cert).startsWith(String(tls.current().cert)), refused: tls.expiries()[0]!.refused });
-  return { directory, authority, cert, ca, tls, logged, clock, state };
+  return { directory, authority, cert, ca, tls, logged, clock, state, settings, host };
 }
 const ACCEPTED = { isRenewed: true, refused: undefined };
 const refusal = (words: string) => ({ isRenewed: false, refused: expect.stringContaining(words) });
@@ -64,6 +65,30 @@ describe.skipIf(!hasOpenssl())("a renewed certificate", () => {
     expect([peer.state(), client.state()]).toEqual([refusal("--peer-trusted-ca-file"), ACCEPTED]);
     writeFileSync(peer.ca, text(peer.authority.cert) + text(next!.cert));
     expect(peer.state()).toEqual(ACCEPTED);
+  });
+
+  test("that drops a name is refused until the next start, unless a wildcard covers the name", async () => {
+    const names = (more: string): CertificateOptions => ({ alternativeNames: `IP:127.0.0.1,${more}` });
+    const { authority, state, settings, host } = await setUp("client", undefined, names("DNS:store.example.com,IP:::1"));
+    for (const more of ["DNS:*.example.com,IP:::1", "DNS:*.example.com,IP:::1,DNS:added.test"]) {
+      authority.issue("member", names(more));
+      expect(state()).toEqual(ACCEPTED);
+    }
+    const { cert } = authority.issue("member", names("DNS:other.example.com"));
+    expect(state()).toEqual(refusal("no longer has *.example.com, 0:0:0:0:0:0:0:1"));
+    expect(text(cert)).toContain((await clientTls(settings, host))!.current().cert);
+  });
+
+  test("in one file for clients and members is used for both or for neither", async () => {
+    const { directory, authority, ca, tls, state, settings, host } = await setUp("client");
+    const peer = (await memberTls(settings, host))!;
+    const next = new Authority(directory, "next");
+    next.issue("member");
+    expect(state()).toEqual(refusal("--peer-trusted-ca-file"));
+    writeFileSync(ca, text(authority.cert) + text(next.cert));
+    expect([state(), peer.current().cert]).toEqual([ACCEPTED, tls.current().cert]);
+    next.issue("member", { alternativeNames: "IP:127.0.0.1" });
+    expect([peer.current().cert, state()]).toEqual([tls.current().cert, refusal("no longer has localhost")]);
   });
 
   test("from an intermediate authority needs that one's certificate", async () => {

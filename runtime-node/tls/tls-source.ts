@@ -7,7 +7,7 @@ import { statSync } from "node:fs";
 import type { SecureContextOptions } from "node:tls";
 import { errorCode } from "../../adapters/file-storage/file-system.ts";
 import type { CertificateExpiry } from "../../core/replica/member-facts.ts";
-import { type CertificateUse, DATES, certificateProblems } from "./certificate-checks.ts";
+import { type CertificateUse, DATES, certificateProblems, lostNames } from "./certificate-checks.ts";
 import { type TlsFile, type TlsFiles, type TlsMaterial, readTlsFiles, withCertificateOf } from "./tls-files.ts";
 
 /** How often a refused certificate is checked again: it may have become valid, or the one in use may have expired. */
@@ -23,6 +23,8 @@ export interface TlsSourceOptions {
   readonly base: SecureContextOptions;
   /** Default: only the dates of a renewed certificate are checked. */
   readonly use?: CertificateUse;
+  /** All sources of the member, to which this one adds itself. A certificate that one of them refuses is used by none. */
+  readonly sources?: TlsSource[] | undefined;
   readonly log: TlsLog;
   readonly nowMs: () => number;
 }
@@ -32,14 +34,17 @@ export class TlsSource {
   #material: TlsMaterial;
   /** State of the files when they were last read, whether they were valid or not. */
   #seen: string;
-  /** Set while the files are not in use. `material` is missing if they cannot be read. */
-  #refused: { readonly reason: string; readonly material?: TlsMaterial; readonly atMs: number } | undefined;
+  /** The content of valid files that are not in use. */
+  #pending: TlsMaterial | undefined;
+  /** Set while the files are not in use. */
+  #refused: { readonly reason: string; readonly atMs: number } | undefined;
 
   /** @throws ConfigError for an unusable file */
   constructor(options: TlsSourceOptions) {
     this.#options = options;
     this.#seen = this.#fingerprint();
     this.#material = readTlsFiles(options.files, options.base, options.nowMs());
+    options.sources?.push(this);
     this.#logWarnings();
   }
 
@@ -58,41 +63,55 @@ export class TlsSource {
 
   /** Reloads the files if one of them has changed. */
   refresh(): void {
+    if (this.#pending === undefined && this.#fingerprint() === this.#seen) return;
+    const { sources = [this], nowMs } = this.#options;
+    const changed = sources.filter((one) => one.#read());
+    if (changed.length === 0 && Math.abs(nowMs() - (this.#refused?.atMs ?? 0)) < RECHECK_MS) return;
+    // All are judged before any is used, because clients and members often share one file.
+    const offers = sources.flatMap((source) => {
+      const material = source.#pending;
+      if (material === undefined) return [];
+      const { cert } = material.options;
+      return { source, material, renewed: cert === source.#material.options.cert ? undefined : cert, reason: source.#regression(material) };
+    });
+    for (const { source, material, renewed, reason: own } of offers) {
+      const reason = own ?? offers.find((one) => renewed !== undefined && one.renewed === renewed && one.reason !== undefined)?.reason;
+      if (reason === undefined) source.#accept(material);
+      else source.#refuse(material, reason, changed.includes(source));
+    }
+  }
+
+  /** Reads the files if one of them has changed, and returns whether one has. */
+  #read(): boolean {
     const seen = this.#fingerprint();
-    if (seen === this.#seen) return this.#recheck();
+    if (seen === this.#seen) return false;
     this.#seen = seen;
     const { files, base, nowMs } = this.#options;
-    let material: TlsMaterial;
     try {
-      material = readTlsFiles(files, base, nowMs());
+      this.#pending = readTlsFiles(files, base, nowMs());
     } catch (error) {
+      this.#pending = undefined;
       // The error has paths, which not every reader of the report may see.
       this.#refused = { reason: "they are incomplete or invalid, and the member's log says why", atMs: nowMs() };
-      return this.#logRefusal((error as Error).message);
+      this.#logRefusal((error as Error).message);
     }
-    const reason = this.#offer(material);
-    if (reason === undefined) return;
+    return true;
+  }
+
+  #accept(material: TlsMaterial): void {
+    const { name, log } = this.#options;
+    [this.#material, this.#pending, this.#refused] = [material, undefined, undefined];
+    log("info", `reloaded the certificates for ${name}`, { ...material.certificate });
+    this.#logWarnings();
+  }
+
+  #refuse(material: TlsMaterial, reason: string, isNew: boolean): void {
+    this.#refused = { reason, atMs: this.#options.nowMs() };
+    if (!isNew) return;
     this.#logRefusal(reason);
     // A revocation or a new authority must not wait for a usable certificate.
     const mixed = withCertificateOf(this.#material, material);
     if (this.#regression(mixed) === undefined) this.#material = mixed;
-  }
-
-  #recheck(): void {
-    if (this.#refused?.material !== undefined && Math.abs(this.#options.nowMs() - this.#refused.atMs) >= RECHECK_MS)
-      this.#offer(this.#refused.material);
-  }
-
-  /** Uses the material, or returns why not. */
-  #offer(material: TlsMaterial): string | undefined {
-    const { name, log, nowMs } = this.#options;
-    const reason = this.#regression(material);
-    this.#refused = reason === undefined ? undefined : { reason, material, atMs: nowMs() };
-    if (reason !== undefined) return reason;
-    this.#material = material;
-    log("info", `reloaded the certificates for ${name}`, { ...material.certificate });
-    this.#logWarnings();
-    return undefined;
   }
 
   /**
@@ -102,6 +121,9 @@ export class TlsSource {
   #regression(material: TlsMaterial): string | undefined {
     const [before, after] = [this.#problemsOf(this.#material), this.#problemsOf(material)];
     const added = [...after].flatMap(([check, problem]) => (before.has(check) ? [] : problem));
+    const lost = this.#options.use?.keepsNames === true ? lostNames(this.#material, material) : [];
+    if (lost.length > 0)
+      added.push(`the certificate no longer has ${lost.join(", ")}, which clients may use (to drop a name on purpose, restart the member)`);
     return added.length === 0 || before.has(DATES) ? undefined : added.join("; ");
   }
 
