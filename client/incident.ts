@@ -52,6 +52,8 @@ export interface Incident {
   readonly revokedApps?: readonly {
     readonly name?: string;
     readonly onlyJobs?: boolean;
+    /** A rotation has replaced the revoked token. */
+    readonly replaced?: boolean;
     /** It has another token, and nothing has used the revoked one. */
     readonly unused?: boolean;
   }[];
@@ -140,12 +142,14 @@ export function expiringAppLines({ expiringApps = [], time = 0 }: Partial<Incide
 export function revokedAppLines({ revokedApps = [] }: Partial<Incident>): readonly IncidentLine[] {
   return revokedApps
     .filter(({ unused }) => unused !== true)
-    .map(({ name, onlyJobs }) => ({
+    .map(({ name, onlyJobs, replaced }) => ({
       what: name === undefined ? "app" : `app ${name}`,
       state: "bad",
       found: onlyJobs
-        ? "jobs have stopped, because the token that declared them was revoked with those of the administrator who issued it. Run quorate app sync with the app's current token, or declare them again"
-        : `its token was revoked with those of the administrator who issued it. Run quorate app rotate ${name ?? "NAME"}, deploy the new token, and sync the app's jobs`,
+        ? "jobs have stopped, because the token that declared them was revoked with those of the administrator who issued it. If the app still uses that token, deploy its current one. Then run quorate app sync with the current token, or declare the jobs again"
+        : replaced
+          ? "its token from before the last rotation was revoked with those of the administrator who issued it. Deploy the current token wherever the earlier one is still in use, and sync the app's jobs"
+          : `its token was revoked with those of the administrator who issued it. Run quorate app rotate ${name ?? "NAME"}, deploy the new token, and sync the app's jobs`,
     }));
 }
 

@@ -85,7 +85,9 @@ export function buildApis(local: LocalMember, metrics: Metrics, cleanup: Cleanup
       .flatMap(({ namespace, jobProblems }) => jobProblems!().map((problem) => ({ ...problem, namespace })))
       .slice(0, SHARED_PROBLEMS_MAX),
   );
-  local.shareRefusedApps(() => [...ofNamespaces].flatMap((one) => (hasRefusedAppToken(one.member.store) ? one.namespace! : [])));
+  local.shareRefusedApps(() =>
+    [...ofNamespaces].flatMap((one) => (hasRefusedAppToken(one.member.store, one.wallMs()) ? one.namespace! : [])),
+  );
   const files = consoleFiles();
   const rules = namespaceRules(settings);
   const main = store.serve({

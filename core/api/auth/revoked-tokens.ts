@@ -44,15 +44,15 @@ export function isRevoked(store: StoreView, id: string): boolean {
 export function prepareRevocationCheck(member: { readonly store: StoreView }, id: string, user: string): (wallMs: number) => boolean {
   const request = readOf(oneKey(keyOf(id)), { countOnly: true });
   const generation = parseGeneration(id);
-  let [readAt, endMs] = [-1, Infinity];
+  let [readAt, endMs, hasLostOwner] = [-1, Infinity, false];
   return (wallMs) => {
     const { store } = member;
     if (readAt !== store.revision) {
-      const hasLostOwner = isOwnerRevoked(store, id);
-      if (hasLostOwner) noteRefusal(store, id, user);
+      hasLostOwner = isOwnerRevoked(store, id);
       endMs = hasLostOwner || store.range(request).count > 0 ? -Infinity : generationEndMs(readGenerations(store, user), generation);
       readAt = store.revision;
     }
+    if (hasLostOwner) noteRefusal(store, id, user, wallMs);
     return wallMs >= endMs;
   };
 }

@@ -21,8 +21,9 @@ let app: ReturnType<typeof createApp>["app"];
 
 beforeEach(async () => {
   member = new LocalMember();
-  for (const name of ["root", "app", "ann"]) await member.propose({ kind: "auth", change: { op: "userAdd", name, hash: "plain:pw" } });
-  for (const name of ["root", "app"]) await member.propose({ kind: "auth", change: { op: "userGrant", name, role: "root" } });
+  for (const name of ["root", "app", "ann", "bob"])
+    await member.propose({ kind: "auth", change: { op: "userAdd", name, hash: "plain:pw" } });
+  for (const name of ["root", "app", "bob"]) await member.propose({ kind: "auth", change: { op: "userGrant", name, role: "root" } });
   await member.propose({ kind: "auth", change: { op: "roleAdd", name: APP_OWNER_ROLE } });
   await member.propose({ kind: "auth", change: { op: "userGrant", name: "root", role: APP_OWNER_ROLE } });
   await member.propose({ kind: "auth", change: { op: "enable" } });
@@ -92,6 +93,21 @@ test("only administrators learn of expiring tokens in other namespaces", async (
   const main = { ...services, namespaceServices: () => [{ ...services, namespace: "shop" }] };
   const seesShop = async (user: string) => (await reportApps(main, { user })).expiringApps?.some(({ name }) => name === "shop");
   expect([await seesShop("root"), await seesShop("ann")]).toEqual([true, false]);
+});
+
+test("a replaced token that is revoked with its administrator's is reported during its overlap, as in use while it is refused", async () => {
+  const reported = async () => (await reportApps(services, { user: "root" })).revokedApps;
+  const replaced = await issue({ user: "app" }, "bob");
+  await issue({ user: "app", overlap: "2h" });
+  expect(await reported()).toBeUndefined();
+  await post("tokens/revoke", { user: "bob" });
+  for (let round = 0; round < 2; round++) {
+    expect(await reported()).toEqual([{ replaced: true, unused: true }]);
+    expect(await statuses(replaced)).toEqual([401]);
+    expect(await reported()).toEqual([{ replaced: true }]);
+    member.advance(HOUR);
+  }
+  expect(await reported()).toBeUndefined();
 });
 
 test("merging keeps the revocations and rotations of both stores, in any order and when repeated", () => {

@@ -22,8 +22,8 @@ export interface Generations {
   readonly current: number;
   /** Tokens of lower generations are revoked, which also stops their jobs. */
   readonly revokedBelow: number;
-  /** Tokens of lower generations expire at these times. Their jobs keep running. */
-  readonly deadlines: readonly { readonly below: number; readonly atMs: number }[];
+  /** Tokens of lower generations expire at these times. Their jobs keep running. `ownerTags` are those that the rotation has replaced. */
+  readonly deadlines: readonly { readonly below: number; readonly atMs: number; readonly ownerTags?: readonly string[] }[];
   /** The earliest expiry among the current tokens that an administrator has issued for the user. Any of them may be in use. */
   readonly expiresAtMs?: number;
   /** The tags of those administrators: see token-owners.ts. A revoked tag stays until the next token is issued. */
@@ -74,10 +74,11 @@ export function revokeGenerations({ current }: Generations, nowMs: number): Gene
 }
 
 /** Lets all tokens issued so far expire after the overlap, unless an earlier rotation ends them sooner. */
-export function rotateGenerations({ current, revokedBelow, deadlines }: Generations, nowMs: number, overlapMs: number): Generations {
+export function rotateGenerations(before: Generations, nowMs: number, overlapMs: number): Generations {
+  const { current, revokedBelow, deadlines, ownerTags = [] } = before;
   // The last deadline that has passed covers all before it.
   const passed = deadlines.findLastIndex(({ atMs }) => atMs <= nowMs);
-  const added = { below: nextGeneration(current, nowMs), atMs: Math.floor(nowMs + overlapMs) };
+  const added = { below: nextGeneration(current, nowMs), atMs: Math.floor(nowMs + overlapMs), ...(ownerTags.length > 0 && { ownerTags }) };
   return { current: added.below, revokedBelow, deadlines: [...deadlines.slice(Math.max(0, passed)), added] };
 }
 

@@ -115,7 +115,7 @@ const incident = operation("GET", "/v1/incident", () => ({
           .array(revokedAppOut)
           .optional()
           .describe(
-            "Apps whose current token, or the token that declared one of their jobs, was revoked with those of the administrator who issued it.",
+            "Apps whose current token, one within its overlap, or the token that declared one of their jobs, was revoked with those of the administrator who issued it.",
           ),
         expiringApps: z.array(expiringAppOut).optional().describe("Apps with a token that has expired or expires within 30 days."),
         upgradeHoldEndsAt: z

@@ -112,9 +112,11 @@ async function registerToken(
   user: string,
   { expiresAtMs, tag, overlap }: { readonly tag: string; readonly expiresAtMs: number; readonly overlap: number | undefined },
 ): Promise<number> {
-  const { current } = await updateGenerations(contextAs(services, ROOT), user, (before) => {
+  const isValid = (one: string): boolean => one !== "" && !isOwnerRevoked(services.member.store, one);
+  const { current } = await updateGenerations(contextAs(services, ROOT), user, (stored) => {
+    const before = { ...stored, ownerTags: (stored.ownerTags ?? []).filter(isValid) };
     const after = overlap === undefined ? before : rotateGenerations(before, services.wallMs(), overlap);
-    const ownerTags = [...new Set(after.ownerTags).add(tag)].filter((one) => one !== "" && !isOwnerRevoked(services.member.store, one));
+    const ownerTags = [...new Set(after.ownerTags).add(tag)].filter(isValid);
     return { ...after, ownerTags, expiresAtMs: Math.min(expiresAtMs, after.expiresAtMs ?? Infinity) };
   });
   return current;
