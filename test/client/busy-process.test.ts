@@ -259,6 +259,13 @@ test.each(["POST /v1/tokens", "POST /v3/auth/disable", "DELETE /v1/queues/mail",
   },
 );
 
+test.each(["idempotency-key", "quorate-guard"])("the store refuses %s for a whole batch", async (name) => {
+  const body = JSON.stringify({ calls: [{ method: "PUT", path: "/v1/kv/a" }] });
+  const headers = { authorization: ROOT, [name]: name === "quorate-guard" ? "a@1" : "a" };
+  const reply = await realFetch(`${server.urls[0]}/v1/calls`, { method: "POST", headers, body });
+  expect(await reply.json()).toMatchObject({ field: name, detail: expect.stringContaining("each call") as string });
+});
+
 test.each<[string, PropertyKey]>([
   ["on Workers", "WebSocketPair"],
   ["under Next.js", Symbol.for("next-patch")],

@@ -77,6 +77,9 @@ export const callsOperation = operation("POST", "/v1/calls", () => {
     },
     handle: async ({ request, body: { calls }, services }) => {
       if (request.subrequests === undefined) throw errUnsupported("this store can have middleware, so send each call by itself");
+      // Ignoring one of these would run the calls without the protection that the client expects.
+      for (const name of ["idempotency-key", "quorate-guard"])
+        if (request.header(name) !== undefined) throw errBadField(name, `${name}: must be in the headers of each call`);
       for (const [index, call] of calls.entries()) checkCall(call, index);
       const replies = new Replies(calls.length);
       request.onHangUp?.((why) => replies.hangUp(why));
