@@ -1,5 +1,5 @@
 /** The `doctor` commands of the manual, on a cluster that is set up as the manual says: TLS with an own authority, users and apps. */
-import { writeFileSync } from "node:fs";
+import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseEnv } from "node:util";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
@@ -50,6 +50,7 @@ describe.skipIf(!hasOpenssl())("on three members", () => {
         "peer-transport-security": { "cert-file": cert, "key-file": key, "client-cert-auth": true, "trusted-ca-file": ca },
       };
       writeFileSync(fileOf(name), JSON.stringify(settings));
+      writeFileSync(fileOf(`${name}-join`), JSON.stringify({ ...settings, join: urls.join() }));
     }
   });
   afterAll(() => Promise.all(members.map((member) => member.kill("SIGKILL"))));
@@ -59,6 +60,12 @@ describe.skipIf(!hasOpenssl())("on three members", () => {
     const { code, stdout } = await root(`doctor --config-file ${fileOf("a")}`);
     expect(stdout).toContain(`bad     member ${urls[1]}: no response`);
     expect(code).toBe(1);
+  });
+
+  test("before the first start, the members that found the cluster together may be absent too", async () => {
+    const { stdout } = await root(`doctor --config-file ${fileOf("a-join")}`);
+    expect(stdout).toContain(`warning member ${urls[1]}: no response, which is expected`);
+    expect(stdout).not.toMatch(/^bad +member/m);
   });
 
   test("the settings file alone leads to its member", async () => {
@@ -121,11 +128,27 @@ describe.skipIf(!hasOpenssl())("on three members", () => {
     expect((await root("doctor")).stdout).not.toContain("blog");
   });
 
+  test("so is a token that a rotation has replaced, and deleting its administrator names the app", async () => {
+    for (const line of ["user add bob:pw", "user grant-role bob root"]) await root(line);
+    const { QUORATE_TOKEN } = parseEnv((await at(urls.join(), "app create pay --user bob:pw")).stdout);
+    await root("app rotate pay");
+    expect((await root("user delete bob")).stderr).toMatch(/app pay: .*Deploy the current token/);
+    await at(`${urls[2]}/ns/pay`, `get a --token ${QUORATE_TOKEN}`);
+    const named = { code: 1, stdout: expect.stringMatching(/^bad +app pay: .*Deploy the current token/m) };
+    for (const url of [urls[0]!, `${urls[0]}/ns/pay`]) await expect.poll(() => at(url, "doctor --user root:pw"), POLL).toMatchObject(named);
+  });
+
   test("without a quorum, it fails on the machine of a running member and on that of a stopped one", async () => {
     await Promise.all(members.slice(1).map((member) => member.kill("SIGKILL")));
     const lost = { code: 1, stdout: expect.stringMatching(/^bad +cluster: Quorum lost: b and c cannot be reached/m) };
     await expect.poll(() => onMachine("a"), POLL).toMatchObject(lost);
     expect(await root("doctor")).toMatchObject(lost);
     expect(await onMachine("b")).toMatchObject({ code: 1, stdout: expect.stringContaining(`bad     member ${urls[1]}: no response`) });
+    rmSync(join(folder, "c"), { recursive: true });
+    const [emptied, withoutJoin] = await Promise.all([onMachine("c-join"), onMachine("c")]);
+    expect(emptied).toMatchObject(lost);
+    expect(emptied.stdout).toContain(`bad     member ${urls[1]}: no response`);
+    expect(emptied.stdout).toMatch(/^bad +data directory: .*has already run/m);
+    expect(withoutJoin.stdout).toMatch(/^warning +cluster: not checked, although a already/m);
   });
 });

@@ -123,7 +123,8 @@ export async function peerAddresses(
   return [{ what: "addresses of the members", state: "warning", found }];
 }
 
-function hostAndPort(url: string): { readonly host: string; readonly port: number } {
+/** The address of a URL, for a socket. */
+export function hostAndPort(url: string): { readonly host: string; readonly port: number } {
   const { hostname, port, protocol } = new URL(url);
   return { host: hostname.replace(/^\[|\]$/g, ""), port: Number(port) || (protocol === "https:" ? 443 : 80) };
 }

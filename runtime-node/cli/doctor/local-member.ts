@@ -15,17 +15,36 @@ export function clientUrlsOf(member: Settings): string[] {
   return parsed.map((url) => formatUrl({ ...url, host: LOOPBACK_OF[url.host] ?? url.host }));
 }
 
-/** The endpoints that lead to the member. */
-export function endpointsOfMember(settings: ClientSettings, member: Settings): string[] {
+/** The endpoints that are among the URLs. */
+function endpointsAmong(settings: ClientSettings, urls: readonly string[]): string[] {
   const normalize = (endpoint: string): string => urlOf(endpoint, isSecure(settings)).replace("//localhost:", "//127.0.0.1:");
-  const own = new Set(clientUrlsOf(member).map(normalize));
-  return settings.endpoints.filter((endpoint) => own.has(normalize(endpoint)));
+  const wanted = new Set(urls.map(normalize));
+  return settings.endpoints.filter((endpoint) => wanted.has(normalize(endpoint)));
 }
 
-/** Trusts the authority in the member's files that has issued its certificate, if only that member is asked and no other trust is set. */
+/** The endpoints that lead to the member. */
+export const endpointsOfMember = (settings: ClientSettings, member: Settings): string[] => endpointsAmong(settings, clientUrlsOf(member));
+
+/** The endpoints of the members that found a cluster together with this one: those of a `join` that lists the member itself. */
+export function endpointsOfFounders(settings: ClientSettings, member: Settings): string[] {
+  const { join: endpoints = [], "initial-cluster-state": state } = member;
+  const isFounder = state !== "existing" && endpointsOfMember({ ...settings, endpoints }, member).length > 0;
+  return isFounder ? endpointsAmong(settings, endpoints) : [];
+}
+
+/** Adds the members of `join` if only a member without data would be asked, which cannot tell whether its cluster exists. */
+export function withJoinedMembers(settings: ClientSettings, member: Settings): ClientSettings {
+  const { endpoints } = settings;
+  if (!isUnused(member["data-dir"]) || endpointsOfMember(settings, member).length < endpoints.length) return settings;
+  const joined = member.join ?? [];
+  const own = endpointsOfMember({ ...settings, endpoints: joined }, member);
+  return { ...settings, endpoints: [...endpoints, ...joined.filter((url) => !own.includes(url))] };
+}
+
+/** Trusts the authority in the member's files that has issued its certificate, if its settings name all endpoints and no other trust is set. */
 export function withAuthorityOf(settings: ClientSettings, member: Settings): ClientSettings {
   const { endpoints, cacert, insecureSkipTlsVerify } = settings;
-  const isOwn = endpointsOfMember(settings, member).length === endpoints.length;
+  const isOwn = endpointsAmong(settings, [...clientUrlsOf(member), ...(member.join ?? [])]).length === endpoints.length;
   if (cacert !== undefined || insecureSkipTlsVerify || !isOwn || !endpoints.every((one) => /^(https|unixs):/.test(one))) return settings;
   const served = member["cert-file"] ?? join(member["data-dir"], "fixtures", "client", "cert.pem"); // that of --auto-tls
   const chain = certificatesIn(served);

@@ -96,7 +96,7 @@ export async function missingReports(cluster: Cluster, { statuses, failures }: V
 
 /**
  * A finding for each of --endpoints.
- * @param unstarted the endpoints of the member on this machine, if it has never been started
+ * @param unstarted the endpoints of members that are not expected to run yet
  * @param isPartitioned whether the verdict has already explained why members have no leader
  */
 export function endpointFindings(
@@ -117,7 +117,7 @@ export function endpointFindings(
         ? {
             what,
             state: "warning",
-            found: `no response, which is expected before its first start (its data directory is empty): ${one.error}`,
+            found: `no response, which is expected before its first start (the data directory on this machine is empty): ${one.error}`,
           }
         : { what, state: "bad", found: `no response: ${one.error}. Check that the member is running and that --endpoints has its address` };
     }

@@ -13,9 +13,10 @@ import type { ClientSettings } from "../../connection/client-settings.ts";
 import { isListening, listenAddresses, peerAddresses } from "../../doctor/addresses.ts";
 import { judgeBackups } from "../../doctor/backups.ts";
 import { clocks } from "../../doctor/clocks.ts";
+import { judgeEmptyMember } from "../../doctor/empty-member.ts";
 import type { Finding } from "../../doctor/finding.ts";
 import { judgeHistory } from "../../doctor/history.ts";
-import { clientUrlsOf, endpointsOfMember, isUnused, withAuthorityOf } from "../../doctor/local-member.ts";
+import { clientUrlsOf, isUnused, withAuthorityOf, withJoinedMembers } from "../../doctor/local-member.ts";
 import { metricsAt } from "../../doctor/metrics.ts";
 import { endpointFindings, missingReports, viewsOf } from "../../doctor/members.ts";
 import { namespaceAlarms, namespaceQuotas, surveyNamespaces, unusedNamespaces } from "../../doctor/namespaces.ts";
@@ -53,8 +54,7 @@ The exit code is 1 if a check finds a problem that needs action (bad).`);
     const member = memberOf(flags);
     const dataDir = flags.dataDir ?? member?.["data-dir"];
     const isNew = member !== undefined && isUnused(dataDir!) && !(await isListening(member));
-    const unstarted = isNew ? endpointsOfMember(run.settings, member) : [];
-    const findings = [...(await checkMachine(run, member, dataDir)), ...narrowVerdict(await checkCluster(run, unstarted))];
+    const findings = [...(await checkMachine(run, member, dataDir)), ...narrowVerdict(await checkCluster(run, isNew ? member : undefined))];
     run.print.show({
       simple: () => utf8Encode(findings.map((finding) => `${lineText(finding)}\n`).join("")),
       json: () => findings,
@@ -73,7 +73,8 @@ function memberOf({ configFile }: DoctorFlags): Settings | undefined {
 /** Whoever names the settings of a member means that member, and not whatever listens on the default endpoint. */
 function connectionOf(command: Command): ClientSettings {
   const member = memberOf(command.opts<DoctorFlags>());
-  return member === undefined ? settingsOf(command) : withAuthorityOf(settingsOf(command, clientUrlsOf(member)[0]), member);
+  if (member === undefined) return settingsOf(command);
+  return withAuthorityOf(withJoinedMembers(settingsOf(command, clientUrlsOf(member)[0]), member), member);
 }
 
 /** The members' verdict does not cover the other checks, so it must not say that nothing is wrong if one of them disagrees. */
@@ -93,9 +94,10 @@ async function checkMachine({ settings }: Run, member: Settings | undefined, dir
   ];
 }
 
-/** @param unstarted the endpoints of the member on this machine, if it has never been started */
-async function checkCluster({ cluster, settings }: Run, unstarted: readonly string[]): Promise<Finding[]> {
+/** @param empty the member on this machine, if it has no data and is not running */
+async function checkCluster({ cluster, settings }: Run, empty: Settings | undefined): Promise<Finding[]> {
   const views = await viewsOf(cluster);
+  const { unstarted = [], findings = [] } = empty === undefined ? {} : await judgeEmptyMember(empty, settings, views);
   const reports = [...views.reports.values()];
   const diagnosis = reports.length === 0 ? undefined : diagnose(reports);
   const isPartitioned = diagnosis?.isPartitioned === true;
@@ -109,7 +111,12 @@ async function checkCluster({ cluster, settings }: Run, unstarted: readonly stri
           ...farClockLines(diagnosis),
           ...uncheckedLines(diagnosis),
         ];
-  const found = [...incident, ...(await missingReports(cluster, views)), ...endpointFindings(views, { unstarted, isPartitioned })];
+  const found = [
+    ...incident,
+    ...findings,
+    ...(await missingReports(cluster, views)),
+    ...endpointFindings(views, { unstarted, isPartitioned }),
+  ];
   const answering = views.statuses.flatMap((one) => ("reply" in one ? [one.endpoint] : []));
   if (answering.length === 0) return found;
   const missing = new Set(reports.flatMap(({ members }) => members.flatMap(({ name, reachable }) => (reachable ? [] : [name]))));
