@@ -35,6 +35,15 @@ test.each([
   expect(outcome).toContain(message || code);
 });
 
+test.each([
+  ["<html>\r\n<head><title>502 Bad Gateway</title></head>\r\n<body>\r\n</body>\r\n</html>\r\n", "Bad Gateway"],
+  ["no healthy\nupstream\n", "no healthy upstream"],
+])("the page %j of a proxy is shown in one line", async (body, line) => {
+  const outcome = await outcomeWith(async () => new Response(body, { status: 502 }));
+  expect(outcome).toContain(`response 502 ${line}`);
+  expect(outcome).not.toMatch(/[\r\n<]/);
+});
+
 test("a wrong path ends the wait for a lock", async () => {
   const q = connect({ url, fetch: async () => new Response(NO_ROUTE, { status: 404 }) });
   await expect(acquireLock(q, "l", { wait: "1h" })).rejects.toThrow("is the address of the store");

@@ -4,7 +4,9 @@ import type { CallResponse } from "./process-batches.ts";
 
 /** The error for a response from a proxy or middleware. Rejected credentials are not an outage, so no retry or fallback applies. */
 export function foreignError(url: string, { status, headers }: CallResponse, body: string): QuorateError {
-  const text = `response ${status} ${body.slice(0, 200)}`;
+  // The title of an HTML page says enough, and often repeats the status.
+  const summary = /<title>(?:\d{3} )?([^<]+)/i.exec(body)?.[1] ?? body;
+  const text = `response ${status} ${summary.slice(0, 200).replace(/\s+/g, " ").trim()}`;
   if (status === 403) return new QuorateError("permissionDenied", "permissionDenied", `${url} denied access: ${text}`);
   if (status === 413) return new QuorateError("invalidArgument", "requestTooLarge", `the request is too large for ${url}: ${text}`);
   // A malformed bearer token gets 400 with a challenge (RFC 6750).
