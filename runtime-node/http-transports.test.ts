@@ -23,8 +23,8 @@ interface Received {
 
 const HOST = "store.test";
 const PAGE = "https://page.example";
-/** Framing, and headers that depend on the time or on the server. */
-const IGNORED = /^(:status|connection|content-length|date|keep-alive|transfer-encoding|quorate-time|x-etcd-cluster-id|x-raft-.*)$/;
+/** Framing, and headers that depend on the time, the server, or whether it can have middleware. */
+const IGNORED = /^(:status|connection|content-length|date|keep-alive|transfer-encoding|quorate-(calls|time)|x-etcd-cluster-id|x-raft-.*)$/;
 
 let plain: RunningServer;
 let noFastPath: RunningServer;

@@ -125,7 +125,7 @@ test.each<[string, (q: FullClient, n: number) => Promise<unknown>]>([
 });
 
 test("releases and guarded transactions are batched", async () => {
-  const holds = await times(20, (n) => client().lock(`r${n}`));
+  const holds = await times(20, (n) => client().lock(`r${n}`, { read: [`r${n}`] }));
   await expectBatched((n) => holds[n]!.txn().put(`r${n}`, "1").commitAndRelease());
   await expectBatched((n) => holds[10 + n]!.release());
 });
@@ -142,8 +142,8 @@ test("two tokens never share a request, and each call has its own permissions", 
 
 test("a call that waits for a lock delays no other", async () => {
   const held = await client().lock("taken");
-  const first = client().withLock("free", () => {});
-  const waiter = client().withLock("taken", { read: ["own/1"] }, (_hold, { values }) => Object.keys(values));
+  const first = client().withLock("free", async () => {});
+  const waiter = client().withLock("taken", { read: ["own/1"] }, async (_hold, { values }) => Object.keys(values));
   await Promise.all([first, times(5, (n) => client().kv.put(`beside/${n}`, "1"))]);
   expect(batches()[0]!.calls.map(({ path }) => path)).toContainEqual(expect.stringContaining("/v1/locks/taken"));
   await held.release();
