@@ -7,8 +7,8 @@ import { DEPTH } from "../helpers/depth.ts";
 import { PROJECT_ROOT } from "../helpers/start-quorate.ts";
 import { tempDir } from "../helpers/temp-dir.ts";
 
-/** Packing compiles the project, and installing may download packages, which takes minutes on a slow connection. */
-export const INSTALL_MS = 240_000;
+/** Packing compiles the project, and installing may download packages. That takes minutes beside the other long tests. */
+export const INSTALL_MS = 900_000;
 
 /** The environment of a normal shell, with the Node of this test first on the PATH, and without npm's variables. */
 export const SHELL: NodeJS.ProcessEnv = {
