@@ -14,8 +14,9 @@ import { QUORATE_SCRIPT, type QuorateOptions, startQuorate } from "../helpers/st
 import type { ServerProcess } from "../helpers/start-server.ts";
 import { tempDir } from "../helpers/temp-dir.ts";
 import { untilTrue } from "../helpers/until-ready.ts";
+import { WAIT_TIMEOUT_MS } from "../helpers/wait-timeout.ts";
 
-const POLL = { timeout: 30_000, interval: 250 };
+const POLL = { timeout: WAIT_TIMEOUT_MS, interval: 250 };
 const NAMESPACES = ["--namespaces", "*"];
 const SLOW_CLOCK = "const now = Date.now; Date.now = () => now() - 600000";
 const FULL_DISK =
