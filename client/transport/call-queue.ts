@@ -30,7 +30,7 @@ const LANES = ["renew", "release", "renewPoll", "releasePoll", "default", "acqui
 const SLOTS = 128;
 /** In a Worker, the calls that follow those of a burst, such as the commits under its locks, are not counted and need the other half. */
 const WORKER_SLOTS = SLOTS / 2;
-/** For renewals while releases are queued. A release saves all later renewals of its lease, so renewals must not crowd releases out. */
+/** For renewals while releases are queued. A release saves all later renewals of its lease, so renewals must not starve releases. */
 const CONTESTED_RENEWALS_MAX = SLOTS / 4;
 /** Calls that a lane may have in progress regardless of the others. */
 const LANE_CALLS_MIN = 8;
