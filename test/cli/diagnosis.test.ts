@@ -69,8 +69,9 @@ async function withoutFollower(size: number): Promise<string> {
   return started.member(leader).url;
 }
 
+/** Leaves 95 % of the quota in use. At 90 % or less, the store would disarm its alarm after a while. */
 async function fill(store: string): Promise<void> {
-  for (let n = 0; n < 5; n++) await send("PUT", `${store}/v1/kv/large-${n}`, "x".repeat(400_000));
+  for (let n = 0; n < 5; n++) await send("PUT", `${store}/v1/kv/large-${n}`, "x".repeat(475_000));
 }
 
 async function expectOverview(url: string, text: RegExp): Promise<void> {
