@@ -353,6 +353,9 @@ describe("limits", () => {
       await fixture.start({ bodyBytesMax: LARGE_REQUEST_BYTES_MAX, connectionsMax: 300 });
       vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
       onTestFinished(() => void vi.useRealTimers());
+      // A request is charged for the time that it blocks, which includes time that a busy machine gives to other processes.
+      const now = vi.spyOn(performance, "now").mockReturnValue(performance.now());
+      onTestFinished(() => now.mockRestore());
       open().send(post("/later", LARGE_REQUEST_BYTES_MAX));
       while (fixture.release.length === 0) await turnOfLoop();
     }
