@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { type Block, playSession } from "../../docs/examples/session.ts";
 import { parseName } from "../../runtime-node/backup/backup-names.ts";
-import { PRACTICE_CLUSTER, RECOVERY_DRILL } from "../docs/practice-cluster.ts";
+import { COMMAND_MS, PRACTICE_CLUSTER, RECOVERY_DRILL, withLongerWait } from "../docs/practice-cluster.ts";
 import { freePorts } from "../helpers/free-port.ts";
 import { PROJECT_ROOT } from "../helpers/start-quorate.ts";
 import { isInstalled } from "../helpers/start-s3.ts";
@@ -52,14 +52,14 @@ test(
     const free = await freePorts(named.length);
     let printed = "";
     await playSession(
-      blocks.map((block) => ({ ...block, code: block.code.replace(PORT, (port) => String(free[named.indexOf(port)])) })),
+      blocks.map((block) => ({ ...block, code: withLongerWait(block.code).replace(PORT, (port) => String(free[named.indexOf(port)])) })),
       {
         cwd: home,
         env: { PATH: `${join(PROJECT_ROOT, "node_modules", ".bin")}:${process.env["PATH"]}`, HOME: home },
         show: (text) => void (printed += text),
         seen: (text) => text.replace(PORT, (port) => named[free.indexOf(Number(port))] ?? port),
         mayPrint: true,
-        commandMs: 4 * WAIT_TIMEOUT_MS,
+        commandMs: COMMAND_MS,
       },
     );
 

@@ -1,6 +1,13 @@
 /** The sections of the manual that tests play apart from their page. */
 import { type Block, blocksOf } from "../../docs/examples/session.ts";
+import { WAIT_TIMEOUT_MS } from "../helpers/wait-timeout.ts";
 import { PAGES } from "./pages.ts";
+
+/** Timeout of a command in a session. It exceeds the wait for a cluster, so that the command can report which member is missing. */
+export const COMMAND_MS = 4 * WAIT_TIMEOUT_MS;
+
+/** Beside other tests, a cluster can need more than the minute that the manual waits for it. */
+export const withLongerWait = (code: string): string => code.replace(/(?<=endpoint health .*--wait )1m\b/g, `${3 * WAIT_TIMEOUT_MS}ms`);
 
 /** The shell blocks under a second-level heading. */
 function blocksUnder(path: string, heading: string): Block[] {

@@ -18,7 +18,7 @@ import { removeTempDir, tempDir } from "../helpers/temp-dir.ts";
 import { untilReady } from "../helpers/until-ready.ts";
 import { FROM_EMPTY_FOLDER } from "./empty-folder-pages.ts";
 import { PAGES } from "./pages.ts";
-import { sessionOf } from "./practice-cluster.ts";
+import { COMMAND_MS, sessionOf, withLongerWait } from "./practice-cluster.ts";
 
 /** Beginnings of commands that are run elsewhere, and where. A block that has one is left out whole. */
 const ELSEWHERE: Readonly<Record<string, string>> = {
@@ -85,7 +85,7 @@ test.concurrent.for(played)("$path", { timeout: 10 * WAIT_TIMEOUT_MS }, async ({
     const files = readdirSync(home).filter((name) => name.startsWith("terminal."));
     return files.map((name) => readFileSync(join(home, name), "utf8")).join("\0");
   };
-  const typed = blocks.map((block) => ({ ...block, code: here(block.code) }));
+  const typed = blocks.map((block) => ({ ...block, code: withLongerWait(here(block.code)) }));
   const show = (text: string): void => void (process.env["SHOW_SESSIONS"] !== undefined && process.stdout.write(there(text)));
   try {
     await playSession(typed, {
@@ -96,16 +96,22 @@ test.concurrent.for(played)("$path", { timeout: 10 * WAIT_TIMEOUT_MS }, async ({
       otherTerminals,
       seen: there,
       mayPrint: true,
-      commandMs: 120_000,
+      commandMs: COMMAND_MS,
       lateMs: WAIT_TIMEOUT_MS,
     });
   } catch (error) {
-    if (error instanceof Error) error.message = `${path}:${line}: ${there(error.message)}`;
+    if (error instanceof Error) error.message = `${path}:${line}: ${there(error.message + memberLogs(home))}`;
     throw error;
   } finally {
     removeTempDir(home);
   }
 });
+
+/** The last lines of the logs that a page has redirected to files. */
+function memberLogs(home: string): string {
+  const names = readdirSync(home).filter((name) => name.endsWith(".log"));
+  return names.map((name) => `\n${name}:\n${readFileSync(join(home, name), "utf8").split("\n").slice(-8).join("\n")}`).join("");
+}
 
 /** A directory with all that a clone has, where the files that a page makes do no harm. */
 function clone(): string {
