@@ -9,6 +9,7 @@ import { runCommand } from "../helpers/run-command.ts";
 import { QUORATE_SCRIPT } from "../helpers/start-quorate.ts";
 import { type ServerProcess, startServer } from "../helpers/start-server.ts";
 import { tempDir } from "../helpers/temp-dir.ts";
+import { WAIT_TIMEOUT_MS } from "../helpers/wait-timeout.ts";
 
 const NAMES = ["a", "b", "c"];
 const POLL = { timeout: 60_000, interval: 250 };
@@ -82,7 +83,7 @@ describe.skipIf(!hasOpenssl())("on three members", () => {
         }),
       ),
     );
-    expect(await root("endpoint health --wait 1m")).toMatchObject({ code: 0 });
+    expect(await root(`endpoint health --wait ${WAIT_TIMEOUT_MS}ms`)).toMatchObject({ code: 0 });
     await expect.poll(async () => (await at(urls.join(), "get a")).stderr, POLL).toContain("--user");
     await expect.poll(complaints, POLL).toEqual([]);
     const { stdout } = await onMachine("b");
