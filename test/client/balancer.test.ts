@@ -8,8 +8,8 @@ import { threeMembers, urlOf } from "./three-members.ts";
 const FAULT_MS = 120_000;
 
 /** Starts a cluster, and a client whose requests go to the members in `route`, and then to the leader. */
-async function balanced(change: (response: Response) => void = () => {}) {
-  const lab = await threeMembers();
+async function balanced(change: (response: Response) => void = () => {}, isBatching = false) {
+  const lab = await threeMembers({ isBatching });
   const route: Id[] = [];
   const balancer: Fetch = async (url, init) => {
     const response = await lab.fetch(url.replace(urlOf("1"), urlOf(route.shift() ?? lab.leader)), init);
@@ -50,6 +50,16 @@ test("a call outlasts more refusals of a cut-off member than it has attempts", a
     route.push(...Array.from({ length: 8 }, () => follower));
     expect(await time.run(outcomeOf<unknown>(call()))).toMatchObject({ kind: "done" });
   }
+});
+
+test("the calls of a batch that reaches a cut-off member are repeated, and take effect once", async () => {
+  const { q, time, route, networks, follower, cutOff } = await balanced(undefined, true);
+  await time.run(q.kv.get("a"));
+  await cutOff(follower);
+  route.push(follower, follower);
+  const totals = await time.run(Promise.all(Array.from({ length: 5 }, () => q.counter("a").add(1))));
+  expect(networks[follower].requests.filter(({ path }) => path.endsWith("/v1/calls"))).toHaveLength(1);
+  expect(new Set(totals)).toEqual(new Set([1n, 2n, 3n, 4n, 5n]));
 });
 
 test("without a quorum, a write fails with a known outcome, and local reads work", async () => {

@@ -17,8 +17,14 @@ const BODY_BYTES_MAX = 1 << 20;
 
 export const urlOf = (id: Id): string => `http://m${id}.test`;
 
+interface Options extends DeploymentOptions {
+  readonly quotaBytes?: number;
+  /** Whether concurrent calls share requests to `/v1/calls`, as those of a Node process do. */
+  readonly isBatching?: boolean;
+}
+
 /** Starts a cluster in the deployed configuration, which ends with the test. */
-export async function threeMembers(options: DeploymentOptions & { readonly quotaBytes?: number } = {}) {
+export async function threeMembers({ isBatching = false, ...options }: Options = {}) {
   const time = new VirtualTime();
   const cluster = await LabCluster.start(time, 1, { ...options, namespace: NAMESPACE });
   const prng = new Xoshiro128(1, "three members");
@@ -34,6 +40,7 @@ export async function threeMembers(options: DeploymentOptions & { readonly quota
     wallMs: () => STARTED_AT + time.now,
     sleep: (ms: number, signal?: AbortSignal) => time.sleep(ms, signal),
     randomBytes: (count: number) => randomBytes(prng, count),
+    ...(isBatching && { defer: (task: () => void) => void time.sleep(0).then(task) }),
   };
   const serve = (id: Id): TestNetwork => {
     const member = cluster.keyspace(id);
@@ -49,7 +56,11 @@ export async function threeMembers(options: DeploymentOptions & { readonly quota
       nextTick: () => null,
     });
     const { app } = createApp({ member, routes, access: { corsOrigins: [], hosts: ["*"] }, bodyBytesMax: BODY_BYTES_MAX, onError });
-    return new TestNetwork(time, app.fetch, () => ({}));
+    return new TestNetwork(
+      time,
+      (request) => app.fetch(request, { isSecure: false, isDirect: isBatching }),
+      () => ({}),
+    );
   };
   const networks = { "1": serve("1"), "2": serve("2"), "3": serve("3") };
   const send: Fetch = (url, init) =>
