@@ -11,8 +11,11 @@ import { bytesMessage } from "../v1-messages.ts";
 import type { HttpRequest } from "../wire.ts";
 import { type Defer, traceHeaders } from "./request-context.ts";
 
-/** Limit of the server. */
-const CALLS_MAX = 128;
+/**
+ * A full batch is sent at once, so that the store works on it while this process prepares the next. With one batch for all calls, each side
+ * would be idle while the other works. The server accepts 128.
+ */
+const CALLS_MAX = 24;
 /** The server parses a body of up to 64 KiB in one step. */
 const BATCH_CHARS_MAX = 60_000;
 /** For a larger call, a request of its own is a small part of the cost. */
@@ -81,9 +84,9 @@ function createBatches(defer: Defer, monotonicMs: () => number): ProcessBatches 
   const flush = (key: string): void => {
     let batch: Gathered[] = [];
     let chars = 0;
-    for (const call of gathering.get(key)!) {
+    for (const call of gathering.get(key) ?? []) {
       if (call.signal.aborted) continue;
-      if (batch.length === CALLS_MAX || chars + call.message.length > BATCH_CHARS_MAX) {
+      if (chars + call.message.length > BATCH_CHARS_MAX) {
         void sendBatch(batch);
         [batch, chars] = [[], 0];
       }
@@ -142,8 +145,9 @@ function createBatches(defer: Defer, monotonicMs: () => number): ProcessBatches 
         gathering.set(key, []);
         defer(() => flush(key));
       }
-      gathering.get(key)!.push({ ...attempt, message: messageOf(request, trace), resolve, reject });
+      const count = gathering.get(key)!.push({ ...attempt, message: messageOf(request, trace), resolve, reject });
       whenAborted(signal, () => reject(signal.reason as Error)); // the signal ends with the attempt
+      if (count === CALLS_MAX) flush(key);
     });
 
   return {

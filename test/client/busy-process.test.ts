@@ -101,6 +101,14 @@ test("calls of separate clients share a request, and each gets its own result", 
   expect(sent).toHaveLength(4);
 });
 
+test("a full batch is sent before the iteration of the event loop ends", async () => {
+  const early = new Promise((resolve) => setImmediate(() => resolve(batches().length)));
+  await times(60, () => client().counter("full").add(1));
+  expect(await early).toBe(2);
+  expect(batches().map(({ calls }) => calls.length)).toEqual([24, 24, 11]);
+  expect(await client().counter("full").get()).toBe(60n);
+});
+
 test("a lone call is sent in the same iteration of the event loop, and sequential calls are never batched", async () => {
   const next = new Promise((resolve) => setImmediate(() => resolve(sent.length)));
   await client().kv.put("lone", "1");
