@@ -10,6 +10,7 @@ import type { JobDefinition } from "./job.ts";
 import { createTargetCheck } from "./missing-targets.ts";
 import { receiveJob } from "./receive.ts";
 import { type SyncOptions, type SyncResult, syncJobs } from "./sync.ts";
+import { isRequest, refuseArgument } from "./wrong-request.ts";
 
 /** Options of `defineJobs`. */
 export interface JobsOptions extends JobsConfig {
@@ -61,6 +62,7 @@ export function createJobSet<Definitions extends Record<string, JobDefinition>>(
   const byQueue = new Map(Object.entries(definitions).map(([key, definition]) => [prefix + checkName(key), definition]));
   const set: JobSet = {
     fetch: (request, env) => {
+      if (!isRequest(request)) return refuseArgument(connection, request, env);
       connection.adoptBindings(env);
       return receiveJob(connection, { name, byQueue, sync: set.sync }, request);
     },

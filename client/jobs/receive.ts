@@ -7,7 +7,6 @@ import { within } from "../../core/recipes/scope.ts";
 import type { FullClient } from "../full-client.ts";
 import { handleMessage } from "../message-writes.ts";
 import { getTarget } from "../operations/target.ts";
-import { requestBody } from "../request-parts.ts";
 import { type PushedMessage, verifyParts } from "../verify-delivery.ts";
 import { warnOnce } from "../warnings.ts";
 import type { JobsConnection } from "./connection.ts";
@@ -16,6 +15,7 @@ import { requestedOutcome } from "./job-errors.ts";
 import type { JobContext, JobDefinition } from "./job.ts";
 import { type Result, respond, respondToRun, wantsReport } from "./respond.ts";
 import { SYNC_QUEUE, type ServedJobs, type SyncRequest, answerSyncRequest } from "./sync-request.ts";
+import { readUnusedBody } from "./wrong-request.ts";
 
 /** Half of the store's time limit for a check. */
 const ACCESS_TIMEOUT_MS = 5_000;
@@ -61,7 +61,8 @@ const withoutRetry = (result: Result): Result => (result.outcome === "retry" ? {
 function verify(request: Request, secret: string, isCheck: boolean): Promise<PushedMessage<Bytes>> {
   const headers = isCheck ? new Headers(request.headers) : request.headers;
   if (isCheck) for (const name of ["quorate-receipt", "quorate-message", "quorate-deliveries"]) headers.set(name, "0");
-  return verifyParts(headers, () => requestBody(request), { secret, codec: { decode: (body) => body } }) as Promise<PushedMessage<Bytes>>;
+  const message = verifyParts(headers, () => readUnusedBody(request), { secret, codec: { decode: (body) => body } });
+  return message as Promise<PushedMessage<Bytes>>;
 }
 
 /** A failure does not make the route unready, because not every handler uses the store. */

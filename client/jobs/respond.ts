@@ -24,12 +24,17 @@ export interface Result extends Omit<JobReport, "id"> {
   readonly status: number;
 }
 
+/** A request, of which only the headers are read. */
+interface WithHeaders {
+  readonly headers: Pick<Headers, "get">;
+}
+
 /** Whether the store reads reports. One of an earlier release reads only the status and the headers. */
-export const wantsReport = ({ headers }: Request): boolean => headers.get(PROTOCOL_HEADER) === "jobs";
+export const wantsReport = ({ headers }: WithHeaders): boolean => headers.get(PROTOCOL_HEADER) === "jobs";
 const serialize = (id: string | null, { status: _, ...report }: Result): string => JSON.stringify({ id, ...report });
 
 /** Responds with a result that is already known. */
-export function respond(request: Request, result: Result): Response {
+export function respond(request: WithHeaders, result: Result): Response {
   const { status, outcome, error, retryAfterMs } = result;
   if (outcome === "done") return new Response(null, { status, headers: { [OUTCOME_HEADER]: outcome } });
   if (wantsReport(request)) return new Response(serialize(request.headers.get("webhook-id"), result), { status, headers: REPORT_HEADERS });
