@@ -47,5 +47,6 @@ async function built(names: readonly string[], options: BuildOptions): Promise<R
     outdir: "/",
     write: false,
   });
-  return new Map(outputFiles.map(({ path, contents }) => [path.slice(1), contents]));
+  // The names are parts of URLs, whereas esbuild returns absolute paths, with a drive and backslashes on Windows.
+  return new Map(outputFiles.map(({ path, contents }) => [`assets/${basename(path)}`, contents]));
 }
