@@ -1,6 +1,7 @@
-import { existsSync, statSync, symlinkSync, writeFileSync } from "node:fs";
+import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { NOT_A_DIRECTORY, isOwnerOnly, linkDirectory } from "../test/helpers/platform.ts";
 import { tempDir } from "../test/helpers/temp-dir.ts";
 import { makeFolder } from "./make-folder.ts";
 
@@ -8,14 +9,14 @@ test("creates a folder with its parents, unless it exists", () => {
   const path = join(tempDir("folder"), "a", "b", "c");
   makeFolder(path, 0o700);
   makeFolder(path);
-  expect([path, join(path, "..")].map((one) => statSync(one).mode & 0o777)).toEqual([0o700, 0o700]);
+  expect([path, join(path, "..")].map(isOwnerOnly)).toEqual([true, true]);
 });
 
 test("fails where no folder can be created", () => {
   const dir = tempDir("folder");
   writeFileSync(join(dir, "file"), "");
-  symlinkSync(join(dir, "nowhere", "else"), join(dir, "link"));
-  expect(() => makeFolder(join(dir, "file", "a"))).toThrow("ENOTDIR");
+  linkDirectory(join(dir, "nowhere", "else"), join(dir, "link"));
+  expect(() => makeFolder(join(dir, "file", "a"))).toThrow(NOT_A_DIRECTORY);
   expect(() => makeFolder(join(dir, "link", "a"))).toThrow("EEXIST");
   expect(existsSync(join(dir, "nowhere"))).toBe(false);
 });

@@ -9,6 +9,7 @@ import { existsSync, readFileSync, readdirSync } from "node:fs";
 import { join, relative } from "node:path";
 import { stripVTControlCharacters } from "node:util";
 import { isExpectedSkip } from "./expected-skips.ts";
+import { withSlashes } from "./helpers/with-slashes.ts";
 import { filesOf } from "./suites.ts";
 
 /** The parts of the runner's report that count here. */
@@ -73,7 +74,7 @@ function describeTimings(outcomes: readonly CommandOutcome[]): string[] {
   const files: Timing[] = [];
   const tests: Timing[] = [];
   for (const { name, startTime = 0, endTime = 0, assertionResults } of outcomes.flatMap(({ report }) => report?.testResults ?? [])) {
-    const file = relative(join(import.meta.dirname, ".."), name);
+    const file = withSlashes(relative(join(import.meta.dirname, ".."), name));
     files.push({ name: file, ms: endTime - startTime });
     if (quick.has(file)) tests.push(...assertionResults.map((one) => ({ name: `${file} > ${one.fullName}`, ms: one.duration ?? 0 })));
   }

@@ -3,8 +3,10 @@ import { execFileSync } from "node:child_process";
 import { globSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { IS_WINDOWS } from "./helpers/platform.ts";
 import { PROJECT_ROOT } from "./helpers/start-quorate.ts";
 import { tempDir } from "./helpers/temp-dir.ts";
+import { withSlashes } from "./helpers/with-slashes.ts";
 import { RULES, SUITES, filesOf, findTests } from "./suites.ts";
 
 const CHECKS = ["npm run types", "npm run lint", "npm run format:check"];
@@ -12,7 +14,9 @@ const CHECKS = ["npm run types", "npm run lint", "npm run format:check"];
 const read = (path: string): string => readFileSync(join(PROJECT_ROOT, path), "utf8");
 
 test("every test file is in exactly one suite", () => {
-  const all = globSync("**/*.test.ts", { cwd: PROJECT_ROOT, exclude: ["**/node_modules", "dist"] }).toSorted();
+  const all = globSync("**/*.test.ts", { cwd: PROJECT_ROOT, exclude: ["**/node_modules", "dist"] })
+    .map(withSlashes)
+    .toSorted();
   expect(SUITES.flatMap(filesOf).toSorted()).toEqual(all);
   expect(filesOf("all").toSorted()).toEqual(all);
   expect(filesOf("quick").length).toBeGreaterThan(100);
@@ -33,6 +37,9 @@ test.each([...SUITES.filter((suite) => suite !== "quick"), "all"])("npm run test
   expect(read("docs/internals/contributing.md")).toContain(`\`npm run test:${suite}\``);
 });
 
+/** `.ci/run` is a shell script. */
+const testOfCi = test.skipIf(IS_WINDOWS);
+
 /** Runs `.ci/run` with mocks of the programs that install and test, and returns its npm commands before the closing report. */
 function traceCi(...args: string[]): string[] {
   const bin = tempDir("ci");
@@ -44,14 +51,14 @@ function traceCi(...args: string[]): string[] {
   return lines.map((line) => line.replace(/\S+\/tmp\.\w+$/, "FOLDER"));
 }
 
-test(".ci/run short runs the second command of README.md, the checks, the short suite and the smoke test of the tarballs", () => {
+testOfCi(".ci/run short runs the second command of README.md, the checks, the short suite and the smoke test of the tarballs", () => {
   const second = [...read("README.md").matchAll(/^```sh\n(.*?)\n```$/gms)][1]![1]!;
   expect(second).toBe("npm ci && npm test");
   const smoke = [expect.stringMatching(/^npm pack /), expect.stringContaining("test/pack/smoke.ts")];
   expect(traceCi("short")).toEqual([...second.split(" && "), ...CHECKS, "npm run test:short", ...smoke]);
 });
 
-test(".ci/run begins with the short run, and then runs the integration tests", () => {
+testOfCi(".ci/run begins with the short run, and then runs the integration tests", () => {
   expect(traceCi()).toEqual([...traceCi("short"), "npm run test:integration"]);
 });
 
@@ -61,7 +68,7 @@ test("the short run needs no Git history", () => {
   expect(filesOf("integration").filter(usesHistory)).toContain("test/upgrade/rolling.test.ts");
 });
 
-test("the workflows run each part of .ci/run for a change, and every suite at night", () => {
+testOfCi("the workflows run each part of .ci/run for a change, and every suite at night", () => {
   const readMatrix = (name: string): string[] => /suite: \[(.*)\]/.exec(read(`.github/workflows/${name}.yml`))![1]!.split(", ");
   const [first, ...parts] = readMatrix("ci");
   expect(first).toBe("short");
@@ -72,7 +79,7 @@ test("the workflows run each part of .ci/run for a change, and every suite at ni
   expect(readMatrix("nightly")).toEqual(SUITES.filter((suite) => suite !== "quick")); // the short run includes it
 });
 
-test("an argument of .ci/run selects one part", () => {
+testOfCi("an argument of .ci/run selects one part", () => {
   expect(traceCi("quick")).toEqual(["npm ci", "npm test"]);
   expect(traceCi("checks")).toEqual(["npm ci", ...CHECKS]);
   for (const suite of SUITES.slice(2)) expect(traceCi(suite)).toEqual(["npm ci", `npm run test:${suite}`]);

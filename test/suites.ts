@@ -1,6 +1,7 @@
 /** Assigns each test file to one suite. CI runs `quick`, `short` and `integration`; docs/internals/contributing.md lists the commands of all suites. */
 import { globSync } from "node:fs";
 import { join } from "node:path";
+import { withSlashes } from "./helpers/with-slashes.ts";
 
 export const SUITES = ["quick", "short", "integration", "clients", "kubernetes", "overload", "mutation"] as const;
 export type Suite = (typeof SUITES)[number];
@@ -89,11 +90,11 @@ export const RULES: readonly (readonly [suite: Suite, patterns: readonly string[
 
 const filesByPattern = new Map<string, readonly string[]>();
 
-/** The test files that match a pattern, relative to the project's root. */
+/** The test files that match a pattern, relative to the project's root. They have forward slashes, because Vitest reads them as patterns. */
 export function findTests(pattern: string): readonly string[] {
   const files =
     filesByPattern.get(pattern) ??
-    globSync(pattern, { cwd: join(import.meta.dirname, ".."), exclude: (path) => path.endsWith("node_modules") });
+    globSync(pattern, { cwd: join(import.meta.dirname, ".."), exclude: (path) => path.endsWith("node_modules") }).map(withSlashes);
   filesByPattern.set(pattern, files);
   return files;
 }

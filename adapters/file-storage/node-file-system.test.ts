@@ -1,5 +1,6 @@
-import { existsSync, statSync, symlinkSync, writeFileSync } from "node:fs";
+import { existsSync, writeFileSync } from "node:fs";
 import { expect, test } from "vitest";
+import { IS_WINDOWS, isOwnerOnly, linkDirectory } from "../../test/helpers/platform.ts";
 import { tempDir } from "../../test/helpers/temp-dir.ts";
 import { NodeFileSystem } from "./node-file-system.ts";
 
@@ -7,10 +8,13 @@ test("makeDirectory() creates missing parents, only for the owner, and accepts e
   const directory = `${tempDir("made")}/a/b/c`;
   await new NodeFileSystem().makeDirectory(directory);
   await new NodeFileSystem().makeDirectory(directory);
-  expect(statSync(directory).mode & 0o777).toBe(0o700);
+  expect(isOwnerOnly(directory)).toBe(true);
   writeFileSync(`${directory}/file`, "");
   await expect(new NodeFileSystem().makeDirectory(`${directory}/file`)).rejects.toMatchObject({ code: "EEXIST" });
-  await expect(new NodeFileSystem().makeDirectory(`${directory}/file/d`)).rejects.toMatchObject({ code: "ENOTDIR" });
+  // Windows reports a missing parent, which then cannot be created.
+  await expect(new NodeFileSystem().makeDirectory(`${directory}/file/d`)).rejects.toMatchObject({
+    code: IS_WINDOWS ? "EEXIST" : "ENOTDIR",
+  });
 });
 
 test.skipIf(!existsSync("/proc/self"))("makeDirectory() fails where no directory can be created, instead of retrying forever", async () => {
@@ -19,7 +23,7 @@ test.skipIf(!existsSync("/proc/self"))("makeDirectory() fails where no directory
 
 test("a directory cannot be locked a second time through a link to it", async () => {
   const directory = tempDir("lock");
-  symlinkSync(".", `${directory}/link`);
+  linkDirectory(directory, `${directory}/link`);
   const fileSystem = new NodeFileSystem();
   const release = await fileSystem.lock(`${directory}/lock`);
   expect(await fileSystem.lock(`${directory}/link/lock`)).toBeUndefined();

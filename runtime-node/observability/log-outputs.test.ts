@@ -20,7 +20,7 @@ test("log lines go to all files, and to a new one after the old one was moved", 
       .split("\n")
       .map((line) => (JSON.parse(line) as { message: string }).message);
   expect([messages(moved), messages(a), messages(b)]).toEqual([["first"], ["second"], ["first", "second"]]);
-  expect(() => new LogOutputs([directory])).toThrow("cannot write to the file in --log-outputs");
+  expect(() => new LogOutputs([join(b, "below-a-file.log")])).toThrow("cannot write to the file in --log-outputs");
   expect(() => new LogOutputs(["systemd/journal"])).not.toThrow();
   expect([new LogOutputs(["stdout"]).hasStandardOutput, new LogOutputs(["default"]).hasStandardOutput]).toEqual([true, false]);
 });

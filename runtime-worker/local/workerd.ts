@@ -26,8 +26,7 @@ export function compatibility(): Compatibility {
 /** Path of the workerd program. undefined: the package does not support this machine. */
 export function workerdBinary(): string | undefined {
   try {
-    const { resolve } = createRequire(createRequire(import.meta.url).resolve("workerd/package.json"));
-    return resolve(`@cloudflare/workerd-${process.platform}-${process.arch === "x64" ? "64" : process.arch}/bin/workerd`);
+    return (createRequire(import.meta.url)("workerd") as { readonly default: string }).default;
   } catch {
     return undefined;
   }

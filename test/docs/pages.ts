@@ -2,6 +2,7 @@
 import { readFileSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { PROJECT_ROOT } from "../helpers/start-quorate.ts";
+import { withSlashes } from "../helpers/with-slashes.ts";
 
 export interface Page {
   /** From the top of the repository. */
@@ -9,7 +10,7 @@ export interface Page {
   readonly text: string;
 }
 
-const names = readdirSync(join(PROJECT_ROOT, "docs"), { recursive: true, encoding: "utf8" });
+const names = readdirSync(join(PROJECT_ROOT, "docs"), { recursive: true, encoding: "utf8" }).map(withSlashes);
 
 export const PAGES: readonly Page[] = [
   "README.md",

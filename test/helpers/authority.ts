@@ -23,7 +23,8 @@ export interface CertificateOptions {
 
 const OF_AUTHORITY = ["basicConstraints=critical,CA:TRUE", "keyUsage=critical,keyCertSign,cRLSign"];
 
-const EC = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes"];
+/** LibreSSL, the `openssl` of macOS, would write the curve's parameters instead of its name, which TLS does not allow. */
+const EC = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-pkeyopt", "ec_param_enc:named_curve", "-nodes"];
 
 export function hasOpenssl(): boolean {
   try {

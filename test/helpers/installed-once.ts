@@ -1,5 +1,5 @@
 /** Packages that only some tests need. They are installed on first use. */
-import { execFileSync } from "node:child_process";
+import { execSync } from "node:child_process";
 import { existsSync, mkdirSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 
@@ -18,8 +18,12 @@ export function installOnce(folder: string): void {
   while (!isDone() && !begins(lock)) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, POLL_MS);
   if (isDone()) return;
   try {
-    const npm = process.platform === "win32" ? "npm.cmd" : "npm";
-    execFileSync(npm, ["ci", "--fetch-retries=1"], { cwd: folder, stdio: "ignore", timeout: INSTALL_MS_MAX });
+    // On Windows, npm is a batch file, which only a shell can start. Elsewhere, `exec` lets the timeout end npm instead of the shell.
+    execSync(`${process.platform === "win32" ? "" : "exec "}npm ci --fetch-retries=1`, {
+      cwd: folder,
+      stdio: "ignore",
+      timeout: INSTALL_MS_MAX,
+    });
   } catch {
     // The caller reports a missing package.
   } finally {

@@ -2,9 +2,10 @@
  * Runs before every suite but the quick one. They start hundreds of servers, and the packaged server needs a third less CPU time to start.
  * It is also what users install; the quick suite runs the sources.
  */
-import { execFileSync } from "node:child_process";
-import { cpSync, readFileSync, symlinkSync } from "node:fs";
+import { execSync } from "node:child_process";
+import { cpSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { linkDirectory } from "./platform.ts";
 import { PROJECT_ROOT } from "./start-quorate.ts";
 import { tempDir } from "./temp-dir.ts";
 
@@ -16,11 +17,11 @@ export function setup(): void {
 
 /** A copy, because some tests build the package again. */
 function packedCommand(): string {
-  execFileSync("npm", ["run", "build"], { cwd: PROJECT_ROOT, stdio: ["ignore", "ignore", "inherit"] });
+  execSync("npm run build", { cwd: PROJECT_ROOT, stdio: ["ignore", "ignore", "inherit"] });
   const folder = tempDir("packed");
   const { files } = JSON.parse(readFileSync(join(PROJECT_ROOT, "package.json"), "utf8")) as { readonly files: readonly string[] };
   for (const path of ["package.json", ...files.filter((pattern) => !pattern.startsWith("!"))])
     cpSync(join(PROJECT_ROOT, path), join(folder, path), { recursive: true });
-  symlinkSync(join(PROJECT_ROOT, "node_modules"), join(folder, "node_modules"));
+  linkDirectory(join(PROJECT_ROOT, "node_modules"), join(folder, "node_modules"));
   return join(folder, "runtime-node", "quorate.js");
 }

@@ -1,7 +1,7 @@
 /** The project's own text files, in a Git clone as well as in a source archive. */
 import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync, readdirSync } from "node:fs";
-import { join, matchesGlob } from "node:path/posix";
+import { join, posix } from "node:path";
 import { PROJECT_ROOT } from "./start-quorate.ts";
 
 export interface SourceFile {
@@ -20,8 +20,8 @@ function listTracked(): string[] | undefined {
 /** The paths below a directory, except those that the root's .gitignore names. */
 function listUnignored(directory: string, ignored: readonly string[]): string[] {
   return readdirSync(join(PROJECT_ROOT, directory), { withFileTypes: true }).flatMap((entry) => {
-    const path = join(directory, entry.name);
-    if (ignored.some((pattern) => matchesGlob(pattern.includes("/") ? path : entry.name, pattern))) return [];
+    const path = posix.join(directory, entry.name);
+    if (ignored.some((pattern) => posix.matchesGlob(pattern.includes("/") ? path : entry.name, pattern))) return [];
     return entry.isDirectory() ? listUnignored(path, ignored) : entry.isFile() ? [path] : [];
   });
 }

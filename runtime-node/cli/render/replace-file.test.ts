@@ -3,12 +3,13 @@ import { linkSync, lstatSync, readFileSync, symlinkSync, writeFileSync } from "n
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { canLinkFiles } from "../../../test/helpers/platform.ts";
 import { tempDir } from "../../../test/helpers/temp-dir.ts";
 import { replaceFile } from "./replace-file.ts";
 
 const folder = tempDir("replace-file");
 
-test("a symbolic link is preserved, and its target gets the content", async () => {
+test.runIf(canLinkFiles())("a symbolic link is preserved, and its target gets the content", async () => {
   const [file, link] = [join(folder, "file"), join(folder, "link")];
   writeFileSync(file, "old");
   symlinkSync(file, link);
