@@ -6,6 +6,8 @@ import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { setTimeout as pause } from "node:timers/promises";
 import { atEnd } from "../../test/helpers/at-end.ts";
+import { OWN_GROUP, killTree } from "../../test/helpers/kill-tree.ts";
+import { findBash } from "./bash.ts";
 
 export interface Block {
   /** As written on the page, including line breaks. */
@@ -42,7 +44,7 @@ export function commandsOf(code: string): string[] {
 function isWhole(command: string): boolean {
   if (command.endsWith("\\")) return false;
   if (!/[({'"`]|<<|\b(do|then|in)\b/.test(command)) return true;
-  const { status, stderr } = spawnSync("bash", ["-n"], { input: command, encoding: "utf8" });
+  const { status, stderr } = spawnSync(findBash(), ["-n"], { input: command, encoding: "utf8" });
   return status === 0 && stderr === ""; // an unterminated here-document (<<) causes only a warning
 }
 
@@ -79,15 +81,16 @@ export interface SessionOptions {
 export async function playSession(blocks: readonly Block[], options: SessionOptions): Promise<void> {
   const { env, cwd, show = () => {}, before = () => ":", otherTerminals = () => "", seen = (text) => text, mayPrint = false } = options;
   const { commandMs = Number.POSITIVE_INFINITY, lateMs = 0 } = options;
-  const shell = spawn("bash", ["-euo", "pipefail", "-s"], {
+  const shell = spawn(findBash(), ["-euo", "pipefail", "-s"], {
     ...(cwd === undefined ? {} : { cwd }),
     env: { ...process.env, ...env },
     stdio: ["pipe", "pipe", "inherit"],
-    detached: true, // a separate process group, for all processes that the page starts
+    detached: OWN_GROUP, // for all processes that the page starts
   });
-  const endAll = (): void => endGroup(shell.pid!);
+  // Windows finds descendants only through living parents, and reuses process IDs at once. A survivor would keep the output open.
+  const endAll = (): void => (OWN_GROUP || shell.exitCode === null ? killTree(shell.pid!) : undefined);
   const forget = atEnd(endAll);
-  const closed = once(shell, "close");
+  const closed = once(shell, OWN_GROUP ? "close" : "exit");
   shell.stdin.on("error", () => {}); // after a failed command the shell has exited, and its output shows why
   let output = "";
   shell.stdout.setEncoding("utf8").on("data", (text: string) => (output += text));
@@ -143,14 +146,7 @@ export async function playSession(blocks: readonly Block[], options: SessionOpti
   } finally {
     endAll();
     await closed;
+    shell.stdout.destroy();
     forget();
-  }
-}
-
-function endGroup(pid: number): void {
-  try {
-    process.kill(-pid, "SIGKILL");
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== "ESRCH") throw error;
   }
 }
