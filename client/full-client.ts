@@ -18,7 +18,19 @@ import { type JoinOptions, Membership } from "./operations/membership.ts";
 import type { Hold, HoldJson } from "../core/recipes/session/hold.ts";
 import { resumeHold } from "./operations/hold.ts";
 import { Limiter, type LimiterOptions } from "./operations/limiter.ts";
-import { type LockWork, acquireLock, breakLock, queueForLock, releaseLock, resumeLock, tryLock, withLock } from "./operations/lock.ts";
+import {
+  type LockWork,
+  type MeantFirst,
+  type MeantLockOptions,
+  type MeantRest,
+  acquireLock,
+  breakLock,
+  queueForLock,
+  releaseLock,
+  resumeLock,
+  tryLock,
+  withLock,
+} from "./operations/lock.ts";
 import type { LockHold } from "./operations/lock-hold.ts";
 import type { LockRead, LockReadOptions, LockValues } from "./operations/lock-reads.ts";
 import { acquireLocks } from "./operations/locks.ts";
@@ -61,6 +73,7 @@ import { type Election, electionOf } from "./election.ts";
 import { Config, type ConfigOptions } from "./config.ts";
 import type { Keys } from "./keys.ts";
 import { NearCache, type NearCacheOptions } from "./near-cache.ts";
+import type { GivenAs, IfGiven, PlainOptions } from "./overloads.ts";
 import { Queue, type QueueOptions } from "./queue.ts";
 import { type Task, taskOf } from "./task.ts";
 import { Topic } from "./topic.ts";
@@ -109,6 +122,8 @@ export class FullClient extends Client {
   lock<const Read extends LockRead>(name: string, options: LockReadOptions<Read>): Promise<LockHold<LockValues<Read>>>;
   /** Waits for a lock and acquires it. See `acquireLock`. */
   lock(name: string, options?: LockOptions): Promise<Hold>;
+  /** @hidden Makes the compiler name the wrong option: see client/overloads.ts. */
+  lock<Given, const Read extends LockRead>(name: string, options?: MeantLockOptions<Given, Read>): Promise<Hold>;
   lock(name: string, options?: LockOptions): Promise<Hold> {
     return acquireLock(this, name, options);
   }
@@ -117,6 +132,8 @@ export class FullClient extends Client {
   tryLock<const Read extends LockRead>(name: string, options: LockReadOptions<Read>): Promise<LockHold<LockValues<Read>> | null>;
   /** Acquires a lock without waiting. Returns null if it is held or has waiters. */
   tryLock(name: string, options?: LockOptions): Promise<Hold | null>;
+  /** @hidden Makes the compiler name the wrong option: see client/overloads.ts. */
+  tryLock<Given, const Read extends LockRead>(name: string, options?: MeantLockOptions<Given, Read>): Promise<Hold | null>;
   tryLock(name: string, options?: LockOptions): Promise<Hold | null> {
     return tryLock(this, name, options);
   }
@@ -148,6 +165,12 @@ export class FullClient extends Client {
    * ```
    */
   withLock<T>(name: string, work: (hold: LockHold) => Promise<T>, options?: LockOptions): Promise<T>;
+  /** @hidden Makes the compiler name the wrong option: see client/overloads.ts. */
+  withLock<Given, T, const Read extends LockRead>(
+    name: string,
+    first: MeantFirst<Given, T, Read>,
+    ...rest: MeantRest<Given, T, Read>
+  ): Promise<T>;
   withLock<T>(name: string, ...rest: unknown[]): Promise<T> {
     return withLock(this, name, ...(rest as [LockOptions, LockWork<T, []>])); // it accepts both orders
   }
@@ -226,6 +249,12 @@ export class FullClient extends Client {
   config(namespace: string, options?: ConfigOptions): Config<unknown>;
   /** A configuration namespace whose values have the type of the codec. */
   config<T, In>(namespace: string, codec: Codec<T, In>, options?: ConfigOptions): Config<T, In>;
+  /** @hidden Makes the compiler name the wrong option: see client/overloads.ts. */
+  config<Given, T, In>(
+    namespace: string,
+    first: GivenAs<Given, PlainOptions, ConfigOptions, Codec<T, In>>,
+    options?: IfGiven<Given, PlainOptions, never, ConfigOptions>,
+  ): Config<T, In>;
   config(namespace: string, codec: Codec<unknown> | ConfigOptions = {}, options: ConfigOptions = {}): Config<unknown> {
     if ("decode" in codec) return new Config(this, namespace, codec, options);
     return new Config(this, namespace, json(), codec);
@@ -323,6 +352,12 @@ export class FullClient extends Client {
   queue(name: string, options?: QueueOptions): Queue<string>;
   /** A queue whose messages have the type of the codec. */
   queue<T, In>(name: string, codec: Codec<T, In>, options?: QueueOptions): Queue<T, In>;
+  /** @hidden Makes the compiler name the wrong option: see client/overloads.ts. */
+  queue<Given, T, In>(
+    name: string,
+    first: GivenAs<Given, PlainOptions, QueueOptions, Codec<T, In>>,
+    options?: IfGiven<Given, PlainOptions, never, QueueOptions>,
+  ): Queue<T, In>;
   queue(name: string, codec: Codec<unknown> | QueueOptions = {}, options: QueueOptions = {}): Queue<unknown> {
     if ("decode" in codec) return new Queue(this, name, codec, options);
     return new Queue(this, name, text as Codec<unknown>, codec);

@@ -10,6 +10,7 @@ import type { Duration } from "../core/recipes/durations.ts";
 import { randomLease } from "../core/recipes/session/random-lease.ts";
 import { type Extendable, acknowledgeWith, writeObservers } from "./acknowledge-with.ts";
 import { operationStore } from "./operations/operation.ts";
+import type { GivenAs, IfGiven } from "./overloads.ts";
 import { appendOp, createdAt, deleteOp, isAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp } from "../core/recipes/requests.ts";
 import { bytes } from "./values.ts";
 import type { Compare, KeyValue, LeaseId, Operation, OperationResult, TxnRequest } from "../core/store/command.ts";
@@ -126,6 +127,12 @@ export class TxnBranch {
   put(key: string, value: Data, options?: TxnPutOptions): this;
   /** Writes a key of `keys.at`, with a value of its type. `commit` fails with `badValue` if it has another type. */
   put<In>(key: TypedKey<In>, value: NoInfer<In>, options?: TxnPutOptions): this;
+  /** @hidden Makes the compiler name the wrong option: see client/overloads.ts. */
+  put<Given, In>(
+    key: GivenAs<Given, string, string, TypedKey<In>>,
+    value: NoInfer<IfGiven<Given, string, Data, In>>,
+    options?: TxnPutOptions,
+  ): this;
   put(key: AnyKey, value: unknown, { lease, ttl, keepLease }: TxnPutOptions = {}): this {
     const encode = (typeof key === "object" ? key.encode : dataOf) as TypedKey<unknown>["encode"];
     if (encode === dataOf && ttl === undefined) return this.#add(putOp(keyOf(key), dataOf(value as Data), lease, keepLease));

@@ -4,6 +4,7 @@ import type * as events from "../../core/recipes/push/subscription-events.ts";
 import { checkMaxAttempts } from "../../core/recipes/push/target-settings.ts";
 import type { FullClient, ScheduleSpec } from "../full-client.ts";
 import type { Target } from "../operations/target.ts";
+import type { GivenAs, IfGiven } from "../overloads.ts";
 import { textEvents } from "../text-events.ts";
 import type { Txn } from "../txn.ts";
 import { type Codec, type StandardSchema, json, text } from "../values.ts";
@@ -55,7 +56,9 @@ interface SourceEvents {
 }
 
 /** What a job with the option `on` receives from its source. Keys and values are text. */
-export type JobEvent<Source> = Source extends unknown ? SourceEvents[keyof Source & keyof SourceEvents] | events.ResetEvent : never;
+export type JobEvent<Source> = Source extends unknown
+  ? SourceEvents[keyof Source & keyof SourceEvents] | (events.ResetEvent & ("dead" extends keyof Source ? { error?: undefined } : unknown))
+  : never;
 
 /** The result of `job`, for `defineJobs`. `In` is what `enqueue` takes. */
 export interface JobDefinition<In = never> {
@@ -120,6 +123,23 @@ export function job<Source extends events.SubscriptionSource>(
  * ```
  */
 export function job(options: JobOptions & JobSchedule, handler: JobHandler<{ scheduledAt: number }>): JobDefinition<void>;
+/** @hidden Makes the compiler name the wrong option: see client/overloads.ts. */
+export function job<Given, In, Out, Source extends events.SubscriptionSource>(
+  options: GivenAs<
+    Given,
+    { input: unknown },
+    JobOptions & { input: StandardSchema<In, Out> },
+    IfGiven<Given, { on: unknown }, JobOptions & { on: Source }, JobOptions & JobSchedule>
+  >,
+  handler: JobHandler<
+    IfGiven<
+      Given,
+      { input: unknown },
+      { input: Out },
+      IfGiven<Given, { on: unknown }, { event: JobEvent<Source> }, { scheduledAt: number }>
+    >
+  >,
+): JobDefinition<void>;
 /** Splits the options into those of the target and those of the trigger. @throws QuorateError `badField` */
 export function job(
   options: JobOptions & JobSchedule & { input?: StandardSchema; on?: events.SubscriptionSource },

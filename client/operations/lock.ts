@@ -10,6 +10,7 @@ import { randomLease } from "../../core/recipes/session/session.ts";
 import type { LeaveOptions, WaitOptions } from "../../core/recipes/locks/acquisition.ts";
 import type { LeaseId } from "../../core/store/command.ts";
 import { withJson } from "../../core/recipes/with-json.ts";
+import type { GivenAs, IfGiven, PlainOptions } from "../overloads.ts";
 import * as local from "../recipes-here.ts";
 import { warnOnce } from "../warnings.ts";
 import { runOperation, operationStore, parseResponse, callOf, withWaitTimeout, pathWith, unless } from "./operation.ts";
@@ -34,6 +35,25 @@ export type LockWork<T, Read extends LockRead> = (
   hold: LockHold<LockValues<Read>>,
   grant: { readonly values: LockValues<Read> },
 ) => Promise<T>;
+
+/** The options of the overload of `acquireLock` or `tryLock` that a call has meant. */
+export type MeantLockOptions<Given, Read extends LockRead> = GivenAs<Given, { read: unknown }, LockReadOptions<Read>, LockOptions>;
+
+/** The parameter after the name, in the overload of `withLock` that a call has meant. */
+export type MeantFirst<Given, T, Read extends LockRead> = GivenAs<
+  Given,
+  PlainOptions,
+  Partial<LockReadOptions<Read>>,
+  (hold: LockHold) => Promise<T>
+>;
+
+/** The parameters after `MeantFirst`. */
+export type MeantRest<Given, T, Read extends LockRead> = IfGiven<
+  Given,
+  PlainOptions,
+  [work: LockWork<T, Read>],
+  [options?: LockOptions | undefined]
+>;
 
 type AnyLockOptions = Partial<LockReadOptions<LockRead>>;
 
@@ -85,6 +105,12 @@ export function acquireLock<const Read extends LockRead>(
  * @throws QuorateError `held` on timeout, `sessionLost`, `badField`; the signal's reason
  */
 export function acquireLock(context: RecipeContext, name: string, options?: LockOptions): Promise<Hold>;
+/** @hidden Makes the compiler name the wrong option: see client/overloads.ts. */
+export function acquireLock<Given, const Read extends LockRead>(
+  context: RecipeContext,
+  name: string,
+  options?: MeantLockOptions<Given, Read>,
+): Promise<Hold>;
 export function acquireLock(context: RecipeContext, name: string, options: LockOptions = {}): Promise<Hold | null> {
   return acquireAndRead(context, name, options, (own, reader) =>
     withWaitTimeout(context, own, (given) =>
@@ -103,6 +129,12 @@ export function tryLock<const Read extends LockRead>(
 ): Promise<LockHold<LockValues<Read>> | null>;
 /** Acquires a lock without waiting. Returns null if it is held or has waiters. @throws QuorateError `sessionLost`, `badField` */
 export function tryLock(context: RecipeContext, name: string, options?: LockOptions): Promise<Hold | null>;
+/** @hidden Makes the compiler name the wrong option: see client/overloads.ts. */
+export function tryLock<Given, const Read extends LockRead>(
+  context: RecipeContext,
+  name: string,
+  options?: MeantLockOptions<Given, Read>,
+): Promise<Hold | null>;
 export function tryLock(context: RecipeContext, name: string, options: LockOptions = {}): Promise<Hold | null> {
   return acquireAndRead(context, name, options, (own, reader) =>
     runOperation("tryLock", local.tryLock, [context, name, own], (store) =>
@@ -186,6 +218,13 @@ export function withLock<T, const Read extends LockRead = []>(
  * ```
  */
 export function withLock<T>(context: RecipeContext, name: string, work: (hold: LockHold) => Promise<T>, options?: LockOptions): Promise<T>;
+/** @hidden Makes the compiler name the wrong option: see client/overloads.ts. */
+export function withLock<Given, T, const Read extends LockRead>(
+  context: RecipeContext,
+  name: string,
+  first: MeantFirst<Given, T, Read>,
+  ...rest: MeantRest<Given, T, Read>
+): Promise<T>;
 export async function withLock<T>(context: RecipeContext, name: string, first: unknown, second?: unknown): Promise<T> {
   const isWorkFirst = typeof first === "function";
   const [work, options] = (isWorkFirst ? [first, second] : [second, first]) as [
