@@ -3,7 +3,7 @@
  * tree-shakeable functions of `quorate/client`.
  */
 import { type ConnectOptions, connect as connectBasic } from "./connect.ts";
-import { type Variables, fromEnv as basicFromEnv } from "./env.ts";
+import { type Variables, clientFromEnv } from "./env.ts";
 import { FullClient } from "./full-client.ts";
 import type { JobDefinition } from "./jobs/job.ts";
 import { type Jobs, type JobsOptions, createJobSet } from "./jobs/job-set.ts";
@@ -33,7 +33,7 @@ export function connect(options: ConnectOptions | string): FullClient {
  * that has its own store uses the binding `NAMESPACES`.
  * @param env the environment of the process by default; in a Worker, pass its bindings
  * @param options can also be the context of an edge function, which has `waitUntil`
- * @throws QuorateError `badField` if there is no address
+ * @throws QuorateError `badField` if there is no address. While Next.js or SvelteKit builds, only its requests do
  * @example
  * ```ts
  * import { fromEnv } from "quorate-client/all";
@@ -43,8 +43,7 @@ export function connect(options: ConnectOptions | string): FullClient {
  * ```
  */
 export function fromEnv(env?: Variables, options?: ConnectOptions): FullClient {
-  const { store, host } = basicFromEnv(env, options);
-  return new FullClient(store, host);
+  return clientFromEnv(FullClient, env, options);
 }
 
 /** Another name for the `connect` of this entry. */

@@ -1,7 +1,9 @@
 /** Creates a client from environment variables, on hosts that have them: Node, Deno, Bun, and Workers through their bindings. */
-import { errBadField } from "../core/errors.ts";
+import { type QuorateError, errBadField } from "../core/errors.ts";
 import type { ObjectBinding } from "./binding.ts";
-import { type Client, type ConnectOptions, connect } from "./connect.ts";
+import { isBuilding, stopPrerendering } from "./build-phase.ts";
+import { Client, type ConnectOptions, connect } from "./connect.ts";
+import { testEnv } from "./test-env.ts";
 
 /** The variables that are read. */
 export interface Variables {
@@ -27,7 +29,7 @@ interface EnvHost {
  * Worker that has its own store uses the binding `NAMESPACES`, with `JURISDICTION` and `LOCATION_HINT`.
  * @param env the environment of the process by default; in a Worker, pass its bindings
  * @param options can also be the context of an edge function, which has `waitUntil`
- * @throws QuorateError `badField` if there is no address
+ * @throws QuorateError `badField` if there is no address. While Next.js or SvelteKit builds, only its requests do
  * @example
  * ```ts
  * import { fromEnv } from "quorate-client";
@@ -37,13 +39,51 @@ interface EnvHost {
  * ```
  */
 export function fromEnv(env?: Variables, options: ConnectOptions = {}): Client {
-  const variables = env ?? (globalThis as EnvHost).process?.env ?? {};
-  return connect({
-    ...(hasOwnStore(variables) ? bindingIn(variables) : addressIn(variables)),
-    ...options,
-    // The method needs its context as `this`, and spreading does not copy it.
-    waitUntil: options.waitUntil && ((work) => options.waitUntil!(work)),
+  return clientFromEnv(Client, env, options);
+}
+
+/** Implements `fromEnv` for a class of clients. */
+export function clientFromEnv<C extends Client>(
+  Class: new (store: Client["store"], host: Client["host"]) => C,
+  env: Variables | undefined,
+  options: ConnectOptions = {},
+): C {
+  // The method needs its context as `this`, and spreading does not copy it.
+  const waitUntil = options.waitUntil && ((work: Promise<unknown>) => options.waitUntil!(work));
+  let target = testEnv()?.target;
+  const open = (): Client =>
+    connect({ ...(target ? { retry: options.retry, ...target.connection } : connectionIn(env, options)), waitUntil });
+  let opened = open();
+  // A client at the top of a module is older than the store of a test, and outlives it.
+  const current = (): Client => {
+    if (testEnv()?.target !== target) {
+      target = testEnv()?.target;
+      opened = open();
+    }
+    return opened;
+  };
+  return Object.defineProperties(new Class(opened.store, opened.host), {
+    store: { get: () => current().store },
+    host: { get: () => current().host },
   });
+}
+
+function connectionIn(env: Variables | undefined, options: ConnectOptions): ConnectOptions {
+  const processEnv = (globalThis as EnvHost).process?.env;
+  const variables = env ?? processEnv ?? {};
+  if (hasOwnStore(variables)) return { ...bindingIn(variables), ...options };
+  const address = addressIn(variables);
+  if (address) return { ...address, ...options };
+  // Builds and tests import modules without running them. Any other program should fail at its start.
+  if (isBuilding() || (testEnv() && variables === processEnv)) return { url: "http://unset.invalid", fetch: refuseRequest };
+  throw errNoAddress();
+}
+
+const errNoAddress = (): QuorateError => errBadField("QUORATE_URL", "QUORATE_URL must be the address of the store");
+
+async function refuseRequest(): Promise<never> {
+  await stopPrerendering();
+  throw errNoAddress();
 }
 
 /** Whether these are the bindings of a Worker that has its own store, and no address of another. */
@@ -57,7 +97,7 @@ function bindingIn({ NAMESPACES: binding, JURISDICTION: jurisdiction, LOCATION_H
   return { binding, jurisdiction, locationHint } as ConnectOptions; // `connect` checks the values
 }
 
-function addressIn({ QUORATE_URL: url, QUORATE_TOKEN: token }: Variables): ConnectOptions {
-  if (typeof url !== "string" || url === "") throw errBadField("QUORATE_URL", "QUORATE_URL must be the address of the store");
+function addressIn({ QUORATE_URL: url, QUORATE_TOKEN: token }: Variables): ConnectOptions | undefined {
+  if (typeof url !== "string" || url === "") return undefined;
   return { endpoints: url.split(",").map((one) => one.trim()), ...(typeof token === "string" && token !== "" && { token }) };
 }

@@ -54,9 +54,9 @@ export function serviceFetch(
   const freshness = { maxAgeMs: parseOption("maxAge", maxAge), staleIfErrorMs: parseOption("staleIfError", staleIfError) };
   const timeoutMs = parseOption("attemptTimeout", attemptTimeout);
   if (timeoutMs < 1) throw errBadField("attemptTimeout", "attemptTimeout must be at least 1ms");
-  const { host } = context;
 
   return async (input, given) => {
+    const { host } = context;
     const { url, init, signal, isSafe } = await prepareRequest(input, given);
     const cache = await sharedCache(context, name, signal);
     let untried = (await cache.list(context, freshness, signal)).filter((instance) => isUsable(instance, tag));

@@ -19,7 +19,7 @@ import type { WatchEvent } from "../core/store/watch/watcher.ts";
 import type { VirtualTime } from "./virtual-time.ts";
 import { instantScheduler } from "./instant-scheduler.ts";
 
-/** Wall clock time at the start. */
+/** Default wall clock time at the start. */
 export const STARTED_AT = Date.UTC(2026, 0, 1);
 const TICK_MS = 100;
 export const storeOptions = (): MemberStoreOptions => ({ maxTxnOps: 128, minLeaseTtlSeconds: 2, scheduler: instantScheduler() });
@@ -44,7 +44,7 @@ export class MemoryMember {
   readonly #time: VirtualTime;
   #stopTicks: (() => void) | undefined;
 
-  private constructor(time: VirtualTime, seed: number, namespace: string | undefined) {
+  private constructor(time: VirtualTime, seed: number, namespace: string | undefined, startedAt: number) {
     this.#time = time;
     const prng = new Xoshiro128(seed, "member");
     this.replica = new Replica({
@@ -53,7 +53,7 @@ export class MemoryMember {
         newIdentity: () => ({ clusterId: "7", memberId: "1", diskId: "5" }),
         meta: { name: "memory", peerUrls: [], clientUrls: [] },
       }),
-      clock: { wallMs: () => STARTED_AT + time.now, monotonicMs: () => time.now },
+      clock: { wallMs: () => startedAt + time.now, monotonicMs: () => time.now },
       randomBytes: (count) => randomBytes(prng, count),
       pause: () => Promise.resolve(),
       tickMs: TICK_MS,
@@ -75,8 +75,8 @@ export class MemoryMember {
   }
 
   /** @param seed for all random bytes */
-  static async start(time: VirtualTime, seed: number, namespace?: string): Promise<MemoryMember> {
-    const member = new MemoryMember(time, seed, namespace);
+  static async start(time: VirtualTime, seed: number, namespace?: string, startedAt = STARTED_AT): Promise<MemoryMember> {
+    const member = new MemoryMember(time, seed, namespace, startedAt);
     await member.replica.start();
     await member.replica.propose({ kind: "rules", rules: LATEST_STATE_VERSION }); // as in a new cluster
     member.#record();

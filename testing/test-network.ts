@@ -74,12 +74,14 @@ export class TestNetwork {
   readonly #time: VirtualTime;
   readonly #handler: Handler;
   readonly #headers: () => Record<string, string>;
+  readonly #sleep: VirtualTime["sleep"];
   #link = new Link();
   #cut: Promise<void> | undefined;
   #heal = (): void => {};
 
-  /** @param headers added to every response */
-  constructor(time: VirtualTime, handler: Handler, headers: () => Record<string, string>) {
+  /** @param headers added to every response @param sleep waits for the latency */
+  constructor(time: VirtualTime, handler: Handler, headers: () => Record<string, string>, sleep = time.sleep.bind(time)) {
+    this.#sleep = sleep;
     this.#time = time;
     this.#handler = handler;
     this.#headers = headers;
@@ -142,7 +144,7 @@ export class TestNetwork {
   async #travel(request: TestRequest, link: Link, ended: AbortSignal): Promise<void> {
     ended.throwIfAborted();
     const ms = this.latencyMs(request);
-    if (ms > 0) await this.#time.sleep(ms, ended);
+    if (ms > 0) await this.#sleep(ms, ended);
     await this.#untilConnected(link, ended);
   }
 

@@ -5,11 +5,13 @@ import type { Outbound, OutboundRequest, OutboundResult } from "../core/recipes/
 import { unlessAborted } from "../core/recipes/scope.ts";
 import type { Member } from "../core/replica/member.ts";
 import { signedNow } from "./real-time-signature.ts";
+import { RunningDeliveries } from "./running-deliveries.ts";
 import type { Handler } from "./test-network.ts";
 import type { VirtualTime } from "./virtual-time.ts";
 
 /** Allows every destination. One without a handler refuses the connection. */
 export class TestOutbound implements Outbound {
+  readonly running: RunningDeliveries;
   readonly #time: VirtualTime;
   readonly #member: Member;
   /** By origin, or by the name of a binding. */
@@ -18,6 +20,7 @@ export class TestOutbound implements Outbound {
   constructor(time: VirtualTime, member: Member) {
     this.#member = member;
     this.#time = time;
+    this.running = new RunningDeliveries(time);
   }
 
   /** @param address a URL, of which only the origin matters, or the name of a binding @returns a function that removes the handler */
@@ -38,15 +41,18 @@ export class TestOutbound implements Outbound {
     const timeout = new AbortController();
     const cancel = this.#time.after(timeoutMs, () => timeout.abort(new Error(`no response within ${timeoutMs} ms`)));
     const over = AbortSignal.any([timeout.signal, ...(signal ? [signal] : [])]);
+    let onEnd: (() => void) | undefined;
     try {
       const headers = await signedNow(this.#member, sent);
       const request = new Request(url, { method: "POST", headers, body: toUint8Array(body), signal: over });
+      onEnd = this.running.add(request);
       const response = await unlessAborted(Promise.resolve(handler(request)), over);
       return await readResponse(sent, response, over, (ms, action) => this.#time.after(ms, action));
     } catch (error) {
       return { status: null, error: error instanceof Error ? error.message : String(error), isTimeout: timeout.signal.aborted };
     } finally {
       cancel();
+      onEnd?.();
     }
   }
 }

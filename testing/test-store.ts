@@ -4,6 +4,7 @@
  */
 import { type FullClient, connectAll } from "../client/all.ts";
 import type { ConnectOptions } from "../client/connect.ts";
+import type { Platform } from "../client/host.ts";
 import { Authenticator } from "../core/api/auth/authenticator.ts";
 import { createApp } from "../core/api/app/create-app.ts";
 import { nextTick } from "../adapters/cron/next-tick.ts";
@@ -14,6 +15,7 @@ import { utf8Decode } from "../core/bytes/utf8.ts";
 import { Xoshiro128 } from "../core/raft/prng.ts";
 import type { AuthChange } from "../core/store/auth/auth-change.ts";
 import type { LeaseId } from "../core/store/command.ts";
+import { redirectEnv } from "./env-target.ts";
 import { MemoryMember, STARTED_AT, storeOptions, randomBytes } from "./memory-member.ts";
 import { type Handler, TestNetwork } from "./test-network.ts";
 import { TestOutbound } from "./test-outbound.ts";
@@ -24,6 +26,8 @@ export { VirtualTime } from "./virtual-time.ts";
 
 const URL_OF_TESTS = "http://store.test";
 const BODY_BYTES_MAX = 2 * 1024 * 1024;
+/** Real milliseconds for which a store that `fromEnv` uses waits for running handlers when it stops. */
+const STOP_MS = 1_000;
 
 /** Where the requests of clients go, and their default token. */
 interface Endpoint {
@@ -41,6 +45,10 @@ export interface TestClient {
 
 /** Options of `TestStore.start`. */
 export interface TestStoreOptions {
+  /** Whether every client of `fromEnv`, and every set of jobs, uses this store instead of the variables. Default false. */
+  readonly fromEnv?: boolean;
+  /** Where the clock starts, in ms since 1970. Default: `Date.now()` with `fromEnv`, otherwise 1 January 2026. */
+  readonly now?: number;
   /** Seed for all random bytes. A different one gives a different run. Default 1. */
   readonly seed?: number;
   /** Stub for service health checks: returns null if the URL is healthy, or an error message. Default: all checks are refused. */
@@ -51,22 +59,27 @@ export interface TestStoreOptions {
 export class TestStore implements AsyncDisposable {
   /** The virtual clock of the store and its clients. */
   readonly time: VirtualTime;
+  /** The network of the clients of `fromEnv`. */
+  readonly network: TestNetwork;
   readonly #member: MemoryMember;
+  readonly #startedAt: number;
   readonly #seed: number;
   #endpoint: Endpoint;
   readonly #outbound: TestOutbound;
   readonly #jobs: Jobs;
   readonly #bugs: unknown[] = [];
   #clients = 0;
+  #releaseEnv: (() => void) | undefined;
 
-  private constructor(time: VirtualTime, member: MemoryMember, { seed = 1, probe }: TestStoreOptions) {
+  private constructor(time: VirtualTime, member: MemoryMember, { seed = 1, probe, now = STARTED_AT }: TestStoreOptions) {
+    this.#startedAt = now;
     this.time = time;
     this.#member = member;
     this.#seed = seed;
     this.#outbound = new TestOutbound(time, member.keyspace);
     const onBug = (error: unknown): void => void this.#bugs.push(error);
     const prng = new Xoshiro128(seed, "api");
-    const wallMs = (): number => STARTED_AT + time.now;
+    const wallMs = (): number => now + time.now;
     const monotonicMs = (): number => time.now;
     const authenticator = new Authenticator({
       member: member.keyspace,
@@ -97,6 +110,7 @@ export class TestStore implements AsyncDisposable {
     const access = { corsOrigins: [], hosts: ["*"] };
     const { app } = createApp({ member: member.keyspace, routes, access, bodyBytesMax: BODY_BYTES_MAX, onError: onBug });
     this.#endpoint = { handler: (request) => app.fetch(request) };
+    this.network = this.#newNetwork();
   }
 
   #startJobs(clockMs: () => number): void {
@@ -112,8 +126,17 @@ export class TestStore implements AsyncDisposable {
 
   /** Starts an empty store. */
   static async start(options: TestStoreOptions = {}): Promise<TestStore> {
+    const { seed = 1, fromEnv = false, now = fromEnv ? Date.now() : STARTED_AT } = options;
+    if (!Number.isSafeInteger(now)) throw new TypeError(`now must be whole milliseconds since 1970, such as Date.now(); it is ${now}`);
     const time = new VirtualTime();
-    return new TestStore(time, await MemoryMember.start(time, options.seed ?? 1), options);
+    const store = new TestStore(time, await MemoryMember.start(time, seed, undefined, now), { ...options, now });
+    try {
+      if (fromEnv) store.#releaseEnv = redirectEnv({ url: URL_OF_TESTS, fetch: store.network.fetch, platform: store.#newPlatform("env") });
+    } catch (error) {
+      await store[Symbol.asyncDispose]();
+      throw error;
+    }
+    return store;
   }
 
   /** @internal Serves a namespace, in which `setUp` can turn authentication on. Only for this project's tests. */
@@ -123,7 +146,7 @@ export class TestStore implements AsyncDisposable {
     setUp: (changeAuth: (change: AuthChange) => Promise<unknown>, handler: Handler, url: string) => Promise<Endpoint>,
   ): Promise<TestStore> {
     const time = new VirtualTime();
-    const store = new TestStore(time, await MemoryMember.start(time, options.seed ?? 1, namespace), options);
+    const store = new TestStore(time, await MemoryMember.start(time, options.seed ?? 1, namespace, options.now), options);
     const changeAuth = (change: AuthChange): Promise<unknown> => store.#member.keyspace.propose({ kind: "auth", change });
     store.#endpoint = await time.run(setUp(changeAuth, store.#endpoint.handler, URL_OF_TESTS));
     return store;
@@ -134,17 +157,26 @@ export class TestStore implements AsyncDisposable {
    * machine is ahead of the store's.
    */
   client({ clockOffMs = 0, ...options }: Omit<ConnectOptions, "platform" | "fetch"> & { readonly clockOffMs?: number } = {}): TestClient {
-    const { time } = this;
-    const prng = new Xoshiro128(this.#seed, `client ${this.#clients++}`);
-    const { handler, ...credentials } = this.#endpoint;
-    const network = new TestNetwork(time, handler, () => ({ date: new Date(STARTED_AT + time.now).toUTCString() }));
-    const platform = {
-      monotonicMs: () => time.now,
-      wallMs: () => STARTED_AT + time.now + clockOffMs,
-      sleep: (ms: number, signal?: AbortSignal) => time.sleep(ms, signal),
-      randomBytes: (count: number) => randomBytes(prng, count),
-    };
+    const { handler: _, ...credentials } = this.#endpoint;
+    const network = this.#newNetwork();
+    const platform = this.#newPlatform(`client ${this.#clients++}`, clockOffMs);
     return { q: connectAll({ url: URL_OF_TESTS, ...credentials, ...options, fetch: network.fetch, platform }), network };
+  }
+
+  #newNetwork(): TestNetwork {
+    const headers = (): Record<string, string> => ({ date: new Date(this.#startedAt + this.time.now).toUTCString() });
+    return new TestNetwork(this.time, this.#endpoint.handler, headers, (ms, signal) => this.#outbound.running.awaitedSleep(ms, signal));
+  }
+
+  /** @param name selects the sequence of random bytes */
+  #newPlatform(name: string, clockOffMs = 0): Platform {
+    const prng = new Xoshiro128(this.#seed, name);
+    return {
+      monotonicMs: () => this.time.now,
+      wallMs: () => this.#startedAt + this.time.now + clockOffMs,
+      sleep: (ms, signal) => this.#outbound.running.sleep(ms, signal),
+      randomBytes: (count) => randomBytes(prng, count),
+    };
   }
 
   /**
@@ -157,13 +189,32 @@ export class TestStore implements AsyncDisposable {
   }
 
   /** Advances virtual time until the work settles. @throws what the work throws, or Error if it can never finish */
-  run<T>(work: Promise<T>): Promise<T> {
-    return this.time.run(work);
+  run<T>(work: T | Promise<T>): Promise<T> {
+    // Hono's `app.request` may respond synchronously, and so may be passed here with either type.
+    return this.time.run(Promise.resolve(work));
   }
 
   /** Advances virtual time by `ms` milliseconds, and fires due timers in order. Idle periods are skipped. */
   advance(ms: number): Promise<void> {
     return this.time.advance(ms);
+  }
+
+  /** Runs the jobs that are due within `ms` milliseconds, and waits until they have ended, also if they do real I/O. */
+  async runJobs(ms = 0): Promise<void> {
+    const until = this.time.now + ms;
+    await this.#runDueJobs();
+    await this.time.advanceWith(Math.max(0, until - this.time.now), () => this.#outbound.running.finish());
+    await this.#runDueJobs();
+  }
+
+  /** A write can make more work due, such as a job that follows a key. */
+  async #runDueJobs(): Promise<void> {
+    for (let seen = -1; seen !== this.revision;) {
+      seen = this.revision;
+      this.#jobs.tick();
+      await this.time.settle();
+      await this.#outbound.running.finish();
+    }
   }
 
   /** The keys that begin with `prefix`, with their values as text. */
@@ -193,6 +244,12 @@ export class TestStore implements AsyncDisposable {
 
   /** Stops the store. @throws errors inside the store, which are bugs */
   async [Symbol.asyncDispose](): Promise<void> {
+    if (this.#releaseEnv) {
+      // A handler that calls `fromEnv` later would reach the store of the next test.
+      this.#jobs.drain();
+      await this.#outbound.running.finishWithin(STOP_MS);
+      this.#releaseEnv();
+    }
     this.#jobs.stop();
     await this.#member.close();
     this.time.close();

@@ -81,15 +81,21 @@ export class VirtualTime {
   }
 
   /** Advances time by `ms` milliseconds. */
-  async advance(ms: number): Promise<void> {
+  advance(ms: number): Promise<void> {
+    return this.advanceWith(ms);
+  }
+
+  /** @internal Like `advance`. @param afterStep awaited before time moves on; it may advance time itself, also beyond `ms` */
+  async advanceWith(ms: number, afterStep?: () => Promise<void>): Promise<void> {
     const until = this.#now + ms;
     await this.settle();
     this.#busyUntil = this.#now + BUSY_MS;
     while ((this.#next?.at ?? Infinity) <= until) {
       if (this.#now > this.#busyUntil) this.#skipIdleTicks(until);
       await this.#step();
+      if (afterStep) await afterStep();
     }
-    this.#now = until;
+    this.#now = afterStep ? Math.max(this.#now, until) : until;
     await this.settle();
   }
 

@@ -2,9 +2,10 @@
 import { encodeBase64 } from "../../core/bytes/base64.ts";
 import { utf8Encode } from "../../core/bytes/utf8.ts";
 import { errBadField } from "../../core/errors.ts";
-import type { FullClient } from "../full-client.ts";
+import { FullClient } from "../full-client.ts";
 import { hasOwnStore } from "../env.ts";
 import { platformHmac } from "../hmac.ts";
+import { testEnv } from "../test-env.ts";
 
 const SECRET_CHARS_MIN = 24;
 
@@ -60,6 +61,11 @@ export class JobsConnection {
   client(): FullClient {
     const { client, env = this.#bindings } = this.#config;
     if (client !== undefined) return client;
+    if (testEnv()?.target) {
+      // A handler that outlasts its test must not follow `fromEnv` to the store of the next one.
+      const { store, host } = (this.#processClient ??= this.#connect(undefined));
+      return new FullClient(store, host);
+    }
     // In a Worker, a request must not use the connections of another one.
     if (env !== undefined || (globalThis as Globals).navigator?.userAgent === "Cloudflare-Workers") return this.#briefClient(env);
     return (this.#processClient ??= this.#connect(undefined));
@@ -80,7 +86,7 @@ export class JobsConnection {
    */
   async targetSecret(queue: string): Promise<string> {
     const env: { QUORATE_SIGNING_SECRET?: unknown } = this.#config.env ?? this.#bindings ?? (globalThis as Globals).process?.env ?? {};
-    return await deriveSecret(this.#config.secret ?? env.QUORATE_SIGNING_SECRET, queue);
+    return await deriveSecret(this.#config.secret ?? testEnv()?.target?.signingSecret ?? env.QUORATE_SIGNING_SECRET, queue);
   }
 
   report(error: unknown, queue: string): void {

@@ -1,0 +1,23 @@
+/** Some frameworks import every route while they build an application, usually without the variables of its deployment. */
+import { isNextJs, uncached } from "./transport/uncached.ts";
+
+interface Globals {
+  readonly process?: { readonly env?: Readonly<Record<string, string | undefined>> };
+  readonly Deno?: { readonly permissions?: { querySync?(permission: { name: "env" }): { readonly state: string } } };
+}
+
+/** Whether this code has been imported by the build of Next.js or SvelteKit. */
+export function isBuilding(): boolean {
+  const { process, Deno } = globalThis as Globals;
+  // Deno would ask for a permission to read the variables.
+  if ((Deno?.permissions?.querySync?.({ name: "env" }).state ?? "granted") !== "granted") return false;
+  return process?.env?.["NEXT_PHASE"] === "phase-production-build" || process?.env?.["SVELTEKIT_FORK"] !== undefined;
+}
+
+/**
+ * Next.js tries to prerender each page, and leaves it to the server at its first uncached request. This has the same effect, without a network.
+ * @throws the error with which Next.js stops prerendering
+ */
+export async function stopPrerendering(): Promise<void> {
+  if (isNextJs()) await fetch("data:,", uncached({}));
+}

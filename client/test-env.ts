@@ -1,0 +1,33 @@
+/**
+ * How `quorate/testing` takes over `fromEnv`. The application and the test store usually have separate copies of the client, so they
+ * communicate through a global symbol.
+ */
+import type { ConnectOptions } from "./connect.ts";
+
+/** Exists once `quorate/testing` has been imported. */
+export interface TestEnv {
+  /** What every client of `fromEnv` uses instead of the variables. Each test store sets another object. */
+  target?: TestTarget;
+}
+
+/** Replaces the variables of an app. */
+export interface TestTarget {
+  readonly connection: Pick<ConnectOptions, "url" | "fetch" | "platform">;
+  readonly signingSecret: string;
+}
+
+const TEST_ENV = /* @__PURE__ */ Symbol.for("quorate.testEnv");
+
+interface Globals {
+  [TEST_ENV]?: TestEnv;
+}
+
+/** Returns undefined outside of tests. */
+export function testEnv(): TestEnv | undefined {
+  return (globalThis as Globals)[TEST_ENV];
+}
+
+/** Marks this process as one that runs tests. */
+export function openTestEnv(): TestEnv {
+  return ((globalThis as Globals)[TEST_ENV] ??= {});
+}
