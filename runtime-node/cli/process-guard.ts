@@ -1,6 +1,6 @@
 /**
  * Terminates a command if this process dies without cleanup (SIGKILL, out of memory, a crash). The command gets no signal in that case, but
- * the OS closes the pipe to a watchdog shell, which then kills it.
+ * the OS closes the pipe to a watchdog shell, which then kills it. For Windows, see windows/supervised-job.ts.
  */
 import { spawn } from "node:child_process";
 import type { Socket } from "node:net";
@@ -19,13 +19,13 @@ export interface Guard {
   close(): void;
 }
 
-/** Starts the shell, before the command. Without a shell, as on Windows, the command is not guarded. */
+/** Starts the shell, before the command. Without a shell, as in a minimal container, the command is not guarded. */
 export function startGuard(): Guard {
   // In a separate process group, so that signals to ours do not kill it.
   const shell = spawn("sh", ["-c", SHELL], { stdio: ["pipe", "ignore", "ignore"], detached: true });
   shell.on("error", () => {});
   shell.stdin.on("error", () => {});
   shell.unref();
-  (shell.stdin as Socket).unref();
+  (shell.stdin as Partial<Socket>).unref?.(); // on Bun, it is not a socket
   return { watch: (group) => void shell.stdin.write(`${group}\n`), close: () => void shell.stdin.end("over\n") };
 }
