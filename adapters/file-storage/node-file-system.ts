@@ -11,6 +11,7 @@ import { dirname } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { errorCode } from "./file-system.ts";
 import type { FileSystem, OpenFile, OpenMode } from "./file-system.ts";
+import { retryRename } from "./retry-rename.ts";
 
 const DSYNC_IS_HONEST = process.platform === "linux" && typeof fs.constants.O_DSYNC === "number";
 
@@ -124,7 +125,7 @@ export class NodeFileSystem implements FileSystem {
   }
 
   rename(from: string, to: string): Promise<void> {
-    return call((done) => fs.rename(from, to, done));
+    return retryRename(() => call((done) => fs.rename(from, to, done)));
   }
 
   remove(path: string): Promise<void> {

@@ -79,7 +79,8 @@ async function withTemporaryFolder<T>(parent: string, use: (folder: string) => P
   };
   const onSignal = (signal: NodeJS.Signals): void => {
     remove();
-    if (process.listenerCount(signal) === 0) process.kill(process.pid, signal);
+    // Windows reports a closed console as SIGHUP, but cannot send that signal.
+    if (process.listenerCount(signal) === 0) process.kill(process.pid, process.platform === "win32" ? "SIGTERM" : signal);
   };
   for (const signal of signals) process.prependListener(signal, onSignal);
   try {

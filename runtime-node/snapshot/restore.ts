@@ -89,6 +89,7 @@ export async function restoreSnapshot(options: RestoreOptions): Promise<Restored
   const isNew = !existsSync(directory);
   await refuseUsed(directory, file);
   await fileSystem.makeDirectory(directory);
+  let afterUnlock = (): Promise<void> => Promise.resolve();
   return whileLocked(fileSystem, directory, async () => {
     await refuseUsed(directory, file); // a member may have run in the meantime
     const wasInterrupted = existsSync(folder);
@@ -106,11 +107,17 @@ export async function restoreSnapshot(options: RestoreOptions): Promise<Restored
       return restored;
     } catch (error) {
       await clear(directory);
-      if (!wasInterrupted) for (const one of [RESTORE_FOLDER, ...LOCK_FILES]) await removeTree(join(directory, one));
-      if (isNew) await rmdir(directory).catch(() => undefined); // another program has put files there
+      if (!wasInterrupted) await removeTree(folder);
+      const removeRest = async (): Promise<void> => {
+        if (!wasInterrupted) for (const one of LOCK_FILES) await removeTree(join(directory, one));
+        if (isNew) await rmdir(directory).catch(() => undefined); // another program has put files there
+      };
+      // Windows cannot remove a lock file that is open, so it also keeps one that another process has opened since.
+      if (process.platform === "win32") afterUnlock = () => removeRest().catch(() => undefined);
+      else await removeRest();
       throw error;
     }
-  });
+  }).finally(() => afterUnlock());
 }
 
 /** Keeps a member that is about to join a drill from writing scheduled backups. One that already has data is left alone. */

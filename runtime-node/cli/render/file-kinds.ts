@@ -34,7 +34,9 @@ export const KIND_NAMES = Object.keys(KINDS);
 export function insertFor(file: string, explicit: string | undefined): Insert {
   if (explicit !== undefined && !Object.hasOwn(KINDS, explicit))
     throw new CommandError(`--as is ${JSON.stringify(explicit)}; expected one of ${KIND_NAMES.join(", ")}`, EXIT.usage);
-  const found = explicit === undefined ? Object.values(KINDS).find(({ path }) => path.test(resolve(file))) : KINDS[explicit];
+  // The patterns have slashes, and Windows ignores case.
+  const absolute = process.platform === "win32" ? resolve(file).replaceAll("\\", "/").toLowerCase() : resolve(file);
+  const found = explicit === undefined ? Object.values(KINDS).find(({ path }) => path.test(absolute)) : KINDS[explicit];
   if (found !== undefined) return found.insert;
   throw new CommandError(`${file}: cannot infer the file type from the name. Add --as with one of ${KIND_NAMES.join(", ")}`, EXIT.usage);
 }

@@ -3,6 +3,7 @@ import { randomUUID } from "node:crypto";
 import type { Stats } from "node:fs";
 import { type FileHandle, open, realpath, rename, rm, stat, writeFile } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
+import { retryRename } from "../../../adapters/file-storage/retry-rename.ts";
 
 const unlessAbsent = (error: NodeJS.ErrnoException): undefined => {
   if (error.code === "ENOENT") return undefined;
@@ -16,7 +17,7 @@ export interface ReplaceOptions {
   readonly inPlace?: boolean;
 }
 
-/** The file is a mount point (EBUSY), its directory is not writable, or a new file cannot be given its owner. */
+/** The file is a mount point (EBUSY), its directory is not writable, a new file cannot be given its owner, or it is open on Windows. */
 const NOT_REPLACEABLE = new Set(["EBUSY", "EROFS", "EACCES", "EPERM"]);
 
 /**
@@ -73,12 +74,13 @@ async function renameOver(path: string, content: string, former: Stats | undefin
     if (former !== undefined) await takeOver(file, former);
     await file.sync();
     await file.close();
-    await rename(temporary, target);
+    await retryRename(() => rename(temporary, target));
   } catch (error) {
     await file.close().catch(() => {});
     await rm(temporary, { force: true });
     throw error;
   }
+  if (process.platform === "win32") return; // directories cannot be synced on Windows, and NTFS journals their entries
   const parent = await open(directory, "r");
   await parent.sync().finally(() => parent.close());
 }
