@@ -6,6 +6,7 @@ import { Command, CommanderError, type Option } from "commander";
 import { CATALOGUE, COMMAND_GROUPS } from "./cli/catalogue.ts";
 import { globalOptions } from "./cli/connection/client-settings.ts";
 import { EXIT } from "./cli/exit-codes.ts";
+import { SUPERVISOR_FLAG } from "./cli/windows/supervisor-protocol.ts";
 import { ConfigError } from "./config/config-error.ts";
 import { packageVersion } from "./package-version.ts";
 import { printError } from "./visible-text.ts";
@@ -30,6 +31,7 @@ Run quorate COMMAND --help for the flags of a command.`;
 
 /** Runs the command line of the process and sets the exit code. @param given the arguments after `quorate` */
 export async function main(given: readonly string[]): Promise<void> {
+  if (given[0] === SUPERVISOR_FLAG) return (await import("./cli/windows/supervisor.ts")).supervise();
   const args = asFlags(given);
   const name = nameIn(args);
   process.stdout.on("error", (error: NodeJS.ErrnoException) => {

@@ -13,7 +13,9 @@ const POLL_MS = 50;
 /** Waits until all processes of a command have ended, and kills those that remain after `graceMs`. The caller has asked them to end. */
 export async function killAfterGrace(job: BackgroundJob, graceMs: number): Promise<void> {
   const { pid } = job;
-  if (pid === undefined || !hasProcesses(pid)) return;
+  // Without a process group, the command has not started, or it runs on Windows, where the request to end terminates all processes.
+  if (pid === undefined) return void (await job.ended.catch(() => {}));
+  if (!hasProcesses(pid)) return;
   // The job's own guard ends with its first process.
   const guard = startGuard();
   guard.watch(pid);

@@ -19,6 +19,8 @@ import { END, rangeOf } from "./key-range.ts";
 import { type KeyValue, headerFields, kvFields, kvLines } from "../../connection/messages.ts";
 import { type FieldLine, type Printer, bytesOf } from "../../output/printer.ts";
 import { type SplitArguments, splitArguments } from "../../separator.ts";
+import type { Environment } from "../../windows/installed.ts";
+import { requireShell } from "../../windows/unsupported-flags.ts";
 import { wordsOf } from "./txn.ts";
 
 interface WatchFlags {
@@ -79,6 +81,7 @@ function watchedOf({ before: keys, behind: command }: SplitArguments, flags: Wat
   if (keys.length === 0 || keys.length > 2) {
     throw new CommandError("bad number of arguments: expected a key, or a key and the end of a range", EXIT.usage);
   }
+  if (flags.exec !== undefined) requireShell("--exec");
   const line = flags.exec === undefined ? [] : ["sh", "-c", flags.exec];
   return { key: keys[0]!, end: keys[1], command: command ?? line, flags };
 }
@@ -198,12 +201,23 @@ async function runFor(command: readonly string[], revision: number, event: Event
     ETCD_WATCH_KEY: goQuote(event.kv.key),
     ETCD_WATCH_VALUE: goQuote(event.kv.value),
   };
-  const child = spawn(command[0]!, command.slice(1), { stdio: "inherit", env });
-  const why = await new Promise<string | undefined>((resolve) => {
-    child.once("error", ({ message }) => resolve(message));
-    child.once("exit", (code, signal) => resolve(code === 0 ? undefined : signal === null ? `exit status ${code}` : `signal: ${signal}`));
-  });
+  const why = await failureOf(command, env);
   if (why === undefined) return;
   printError(`command ${JSON.stringify(command)} error (${why})`);
   throw new CommandError("", EXIT.failed);
+}
+
+/** Runs a command. @returns why it has failed, or undefined if it has succeeded */
+async function failureOf(command: readonly string[], env: Environment): Promise<string | undefined> {
+  if (process.platform === "win32") {
+    const { startProgram } = await import("../../windows/start-program.ts");
+    const outcome = await startProgram(command, env, process.cwd()).ended;
+    if ("failure" in outcome) return outcome.failure.message;
+    return outcome.exitCode === 0 ? undefined : `exit status ${outcome.exitCode}`;
+  }
+  const child = spawn(command[0]!, command.slice(1), { stdio: "inherit", env });
+  return new Promise((resolve) => {
+    child.once("error", ({ message }) => resolve(message));
+    child.once("exit", (code, signal) => resolve(code === 0 ? undefined : signal === null ? `exit status ${code}` : `signal: ${signal}`));
+  });
 }

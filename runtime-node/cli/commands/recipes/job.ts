@@ -9,28 +9,30 @@ import { createInterface } from "node:readline";
 import type { Duplex } from "node:stream";
 import { startGuard } from "../../process-guard.ts";
 import { CommandError, RUNNER_EXIT } from "../../exit-codes.ts";
+import type { Environment } from "../../windows/installed.ts";
+import type { StartFailure } from "../../windows/start-program.ts";
+import { startSupervised } from "../../windows/supervised-job.ts";
 
 export interface Job {
   /** Whether the command is the foreground job of the terminal and gets ctrl-C and ctrl-Z directly. */
   readonly hasTerminal: boolean;
   /** The exit code, or 128 plus the number of the signal that ended it. Rejects with CommandError if it cannot be started. */
   readonly ended: Promise<number>;
-  /** Sends a signal to all processes of the command, if there are any left. */
+  /** Sends a signal to all processes of the command, if there are any left. On Windows, all signals but SIGINT terminate them. */
   send(signal: NodeJS.Signals): void;
 }
 
 export interface BackgroundJob extends Job {
-  /** The ID of the command's first process and of its process group. Undefined if it could not be started. */
+  /** The ID of the command's first process and of its process group. Undefined if it could not be started, and on Windows. */
   readonly pid: number | undefined;
   /** Sends a signal to the first process only, if it still runs. */
   sendToMain(signal: NodeJS.Signals): void;
 }
 
-type Environment = Readonly<Record<string, string | undefined>>;
-
 /** Starts a command. @param beforeResume is awaited before the command resumes after ctrl-Z, which stops this process too */
 export function startJob(command: readonly string[], env: Environment, beforeResume: () => Promise<void>): Job {
-  return process.stdin.isTTY && hasTerminal() ? atTerminal(command, env, beforeResume) : inBackground(command, env);
+  const needsJobControl = process.platform !== "win32" && process.stdin.isTTY && hasTerminal();
+  return needsJobControl ? atTerminal(command, env, beforeResume) : inBackground(command, env);
 }
 
 /** Whether this process belongs to the foreground job of the terminal. */
@@ -42,7 +44,7 @@ function hasTerminal(): boolean {
       .replace(/^.*\) /s, "")
       .split(" ");
   } catch {
-    [group, foreground] = execFileSync("ps", ["-o", "pgid=,tpgid=", "-p", String(process.pid)], { encoding: "utf8" })
+    [group, foreground] = execFileSync("ps", ["-o", "pgid=", "-o", "tpgid=", "-p", String(process.pid)], { encoding: "utf8" })
       .trim()
       .split(/\s+/);
   }
@@ -51,6 +53,9 @@ function hasTerminal(): boolean {
 
 /** Starts a command that does not use the terminal. @param input what it reads from standard input. Default: that of this process */
 export function inBackground(command: readonly string[], env: Environment, input?: Uint8Array): BackgroundJob {
+  // For example `quorate lock NAME -- "$JOB"` with the variable unset.
+  if (command[0] === "") throw new CommandError("the name of the program to run is empty", RUNNER_EXIT.notFound);
+  if (process.platform === "win32") return onWindows(command, env, input);
   const guard = startGuard();
   const stdin = input === undefined ? "inherit" : "pipe";
   const child = started(command[0]!, () =>
@@ -70,6 +75,19 @@ export function inBackground(command: readonly string[], env: Environment, input
     send: (signal) => sendTo(child.pid, signal),
     sendToMain: (signal) => void child.kill(signal),
   };
+}
+
+/** The command shares the console of this process, if there is one. */
+function onWindows(command: readonly string[], env: Environment, input: Uint8Array | undefined): BackgroundJob {
+  const supervised = startSupervised(command, env, input);
+  const ended = supervised.ended.then(
+    (outcome) => {
+      if ("failure" in outcome) throw notStarted(command[0]!, outcome.failure);
+      return "signal" in outcome ? codeOf(null, outcome.signal) : outcome.exitCode;
+    },
+    ({ message }: Error) => Promise.reject(new CommandError(`${command[0]} cannot be run: ${message}`, RUNNER_EXIT.failed)),
+  );
+  return { hasTerminal: false, ended, pid: undefined, send: supervised.send, sendToMain: supervised.send };
 }
 
 /**
@@ -121,8 +139,17 @@ function sendTo(group: number | undefined, signal: NodeJS.Signals): void {
   try {
     if (group !== undefined) process.kill(-group, signal);
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== "ESRCH") throw error; // the processes have ended
+    const { code } = error as NodeJS.ErrnoException;
+    // macOS reports EPERM for a group whose processes have all ended, until their parents have collected them.
+    const hasEnded = code === "ESRCH" || (code === "EPERM" && process.platform === "darwin" && !hasRunningProcess(group!));
+    if (!hasEnded) throw error;
   }
+}
+
+function hasRunningProcess(group: number): boolean {
+  const table = execFileSync("ps", ["-A", "-o", "pgid=", "-o", "stat="], { encoding: "utf8" });
+  // Z is a process that has ended, and the flag E one that is exiting.
+  return [...table.matchAll(/^ *(\d+) +(\S+)/gm)].some(([, id, state]) => Number(id) === group && !/^Z|E/.test(state!));
 }
 
 /** The exit code that a shell would report. */
@@ -134,8 +161,6 @@ const codeOf = (status: number | null, signal: NodeJS.Signals | null): number =>
  * @throws CommandError
  */
 function started<Child>(program: string, start: () => Child): Child {
-  // For example `quorate lock NAME -- "$JOB"` with the variable unset.
-  if (program === "") throw new CommandError("the name of the program to run is empty", RUNNER_EXIT.notFound);
   try {
     return start();
   } catch (error) {
@@ -144,9 +169,9 @@ function started<Child>(program: string, start: () => Child): Child {
 }
 
 /** The error for a program that cannot be started, with the exit code that a shell would report. */
-function notStarted(program: string, { code, message }: NodeJS.ErrnoException): CommandError {
+function notStarted(program: string, { code, message }: StartFailure): CommandError {
   const isAbsent = code === "ENOENT";
-  const denied = code === "EACCES" ? "permission denied; chmod +x makes a file executable" : message;
+  const denied = code === "EACCES" && process.platform !== "win32" ? "permission denied; chmod +x makes a file executable" : message;
   const why = isAbsent ? "program not found" : denied;
   return new CommandError(`${program} cannot be started: ${why}`, isAbsent ? RUNNER_EXIT.notFound : RUNNER_EXIT.notExecutable);
 }

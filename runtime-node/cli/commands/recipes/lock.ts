@@ -37,7 +37,9 @@ Signals are passed on to the command. If the lock is lost or taken away, the com
 SIGKILL 0.4 s later. The same happens if this process is killed. Processes that the command leaves in the background when it ends are not
 stopped, and run without the lock. A command that ctrl-Z has stopped keeps the lock for --ttl; it continues only if nobody else has held the
 lock in the meantime. If this process itself is suspended in another way (SIGSTOP), it cannot end the command before it continues. To be safe,
-let the systems that the command writes to reject any QUORATE_FENCE lower than the last one they have seen.`;
+let the systems that the command writes to reject any QUORATE_FENCE lower than the last one they have seen.
+
+On Windows, the processes are terminated at once instead of getting signals. One whose parent has already exited is not found.`;
 
 export function command(): Command {
   const command = newCommand("lock", "hold a lock while a command runs", [

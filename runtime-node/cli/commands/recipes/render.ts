@@ -13,6 +13,7 @@ import { durationOf, newCommand, onCluster } from "../../client-command.ts";
 import { CommandError, EXIT } from "../../exit-codes.ts";
 import { shutdownSignal } from "./hold-command.ts";
 import { splitArguments } from "../../separator.ts";
+import { requireShell } from "../../windows/unsupported-flags.ts";
 
 interface RenderFlags {
   readonly as?: string;
@@ -65,6 +66,7 @@ export function command(): Command {
       const timeoutMs = (timeout !== undefined && durationOf(timeout, "--timeout")) || Infinity;
       const retryMs = durationOf(retry, "--retry") || Infinity;
       requirePathIn(check);
+      if (check !== undefined && !dryRun) requireShell("--check");
       const write = (text: string): void => print.write(Buffer.from(text).toString("latin1"));
       const follows = !once && !dryRun;
       const signal = follows ? shutdownSignal(SHUTDOWN_SIGNALS) : shutdownSignal();

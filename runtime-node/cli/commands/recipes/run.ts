@@ -14,6 +14,7 @@ import { durationOf, newCommand, onCluster, wholeOf } from "../../client-command
 import { CommandError, EXIT } from "../../exit-codes.ts";
 import { shutdownSignal, acquireWithRetry } from "./hold-command.ts";
 import { splitArguments } from "../../separator.ts";
+import { requireSignals } from "../../windows/unsupported-flags.ts";
 
 interface RunFlags {
   readonly config?: readonly string[];
@@ -36,7 +37,9 @@ After a change the program is ended with SIGTERM and started again. If it ends w
 the next change. With --at-once, it holds its restart permit meanwhile, which halts the rollout to the remaining instances.
 
 If the program ends by itself, this command ends with its exit code. SIGTERM, SIGINT and SIGQUIT are passed on to all of its processes. Other
-signals, and that of --signal, go to its main process only, so a start script should run the server with exec.`;
+signals, and that of --signal, go to its main process only, so a start script should run the server with exec.
+
+On Windows, a restart terminates the program at once, and --signal, --signal-all and --grace are refused.`;
 
 const collect = (one: string, before: readonly string[] | undefined): readonly string[] => [...(before ?? []), one];
 
@@ -67,6 +70,9 @@ export function command(): Command {
       const both = kept.find((name) => overridden.includes(name));
       if (both !== undefined) throw new CommandError(`--override and --keep both name ${both}; choose one`, EXIT.usage);
       const [steadyMs, graceMs] = [durationOf(flags.steady, "--steady"), durationOf(flags.grace, "--grace")];
+      if (flags.signal !== undefined) requireSignals("--signal");
+      if (flags.signalAll === true) requireSignals("--signal-all");
+      if (graceMs > 0 && syntax.getOptionValueSource("grace") !== "default") requireSignals("--grace");
       const reload = signalOf(flags.signal);
       const signal = shutdownSignal(SHUTDOWN_SIGNALS);
       const context = cluster.client();
