@@ -5,12 +5,14 @@
  * reported.
  */
 import { spawnSync } from "node:child_process";
-import { copyFileSync, cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { copyFileSync, cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { beforeAll, describe, expect, test } from "vitest";
+import { linkDirectory } from "./helpers/platform.ts";
 import { type SourceFile, readProjectFiles } from "./helpers/project-files.ts";
 import { PROJECT_ROOT } from "./helpers/start-quorate.ts";
 import { tempDir } from "./helpers/temp-dir.ts";
+import { withSlashes } from "./helpers/with-slashes.ts";
 
 const files = readProjectFiles();
 const product = files.filter(
@@ -55,6 +57,20 @@ describe("tracked files", () => {
     const wanted = Object.values(packages).flatMap(({ optionalDependencies }) => Object.keys(optionalDependencies ?? {}));
     expect(wanted.length).toBeGreaterThan(20);
     expect(wanted.filter((name) => packages[`node_modules/${name}`] === undefined)).toEqual([]);
+  });
+
+  // The tests and examples contain `using`, which the oldest supported Node cannot parse.
+  test.each(["linux x64", "linux arm64", "darwin x64", "darwin arm64", "win32 x64"])("make npm ci install Node 24 on %s", (platform) => {
+    type Locked = Readonly<Record<string, { version: string; os?: string; cpu?: string; bin?: { node?: string } }>>;
+    const { packages } = JSON.parse(readFileSync(join(PROJECT_ROOT, "package-lock.json"), "utf8")) as { packages: Locked };
+    const nodes = Object.values(packages).filter(({ bin, os, cpu }) => bin?.node !== undefined && `${os} ${cpu}` === platform);
+    expect(nodes.map(({ version }) => version)).toEqual([expect.stringMatching(/^24\./)]);
+  });
+
+  test("have names that Windows and case-insensitive file systems can check out", () => {
+    const paths = files.map(({ path }) => path.toLowerCase());
+    expect(new Set(paths).size).toBe(paths.length);
+    expect(paths.filter((path) => /[<>:"|?*\\]|(^|\/)(con|prn|aux|nul|com\d|lpt\d)([./]|$)/.test(path))).toEqual([]);
   });
 
   test("pin every dependency to one version", () => {
@@ -218,12 +234,17 @@ function plant(given: readonly (readonly [path: string, text: string, ...rest: u
   copyFileSync(join(PROJECT_ROOT, "oxlint.config.ts"), join(dir, "oxlint.config.ts"));
   copyFileSync(join(PROJECT_ROOT, "tsconfig.base.json"), join(dir, "tsconfig.base.json"));
   writeFileSync(join(dir, "package.json"), '{ "type": "module" }\n');
-  symlinkSync(join(PROJECT_ROOT, "node_modules"), join(dir, "node_modules"));
+  linkDirectory(join(PROJECT_ROOT, "node_modules"), join(dir, "node_modules"));
   for (const [path, text] of given) {
     mkdirSync(join(dir, dirname(path)), { recursive: true });
     writeFileSync(join(dir, path), text);
   }
   return dir;
+}
+
+/** Runs a script in node_modules. Its command in `.bin` would need a shell on Windows. */
+function runTool(cwd: string, script: string, ...args: string[]): { readonly stdout: string; readonly stderr: string } {
+  return spawnSync(process.execPath, [join(PROJECT_ROOT, "node_modules", script), ...args], { cwd, encoding: "utf8" });
 }
 
 describe("oxlint", () => {
@@ -237,16 +258,9 @@ describe("oxlint", () => {
   beforeAll(() => {
     const dir = plant([...PLANTS, ...CLEAN]);
     writeFileSync(join(dir, "tsconfig.json"), '{ "extends": "./tsconfig.base.json", "include": ["**/*.ts"] }\n');
-    const { stdout, stderr } = spawnSync(
-      join(PROJECT_ROOT, "node_modules", ".bin", "oxlint"),
-      ["--format=json", "core", "adapters", "runtime-node", "client"],
-      {
-        cwd: dir,
-        encoding: "utf8",
-      },
-    );
+    const { stdout, stderr } = runTool(dir, "oxlint/bin/oxlint", "--format=json", "core", "adapters", "runtime-node", "client");
     expect(stdout, stderr).toContain('"diagnostics"');
-    reports = (JSON.parse(stdout) as { diagnostics: Report[] }).diagnostics;
+    reports = (JSON.parse(stdout) as { diagnostics: Report[] }).diagnostics.map((one) => ({ ...one, filename: withSlashes(one.filename) }));
   });
 
   test.each(PLANTS)("reports the violation in %s", (path, _text, words) => {
@@ -268,11 +282,7 @@ describe("the compiler", () => {
       copyFileSync(join(PROJECT_ROOT, config), join(dir, config));
     }
     cpSync(join(PROJECT_ROOT, "core", "globals.d.ts"), join(dir, "core", "globals.d.ts"));
-    const tsc = join(PROJECT_ROOT, "node_modules", ".bin", "tsc");
-    const { stdout, stderr } = spawnSync(tsc, ["-p", join(dir, dirname(path)), "--noEmit", "--composite", "false"], {
-      cwd: dir,
-      encoding: "utf8",
-    });
+    const { stdout, stderr } = runTool(dir, "typescript/bin/tsc", "-p", join(dir, dirname(path)), "--noEmit", "--composite", "false");
     return stdout + stderr;
   }
 

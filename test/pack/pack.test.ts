@@ -112,7 +112,7 @@ describe("the package", () => {
 
   test("does not include the repository's own copy of Node", () => {
     expect(existsSync(join(folder, "node_modules", ".bin", "node"))).toBe(false);
-    expect(readdirSync(join(folder, "node_modules")).filter((name) => /^node-(linux|win|darwin)|toolchain/.test(name))).toEqual([]);
+    expect(readdirSync(join(folder, "node_modules")).filter((name) => /^node-(bin|linux|win|darwin)|toolchain/.test(name))).toEqual([]);
   });
 
   test("npx quorate serve starts, stores a key, and exits after a signal", async () => {
