@@ -81,7 +81,7 @@ test.each<[string, string, NodeRoute]>([
   const jobs = defineJobs({}, { secret, onError: () => {} });
   const routes: Promise<unknown>[] = [];
   const server = createServer((request, response) => void routes.push(route(jobs.fetch as Fetch, request, response)));
-  onTestFinished(() => void server.close().closeAllConnections());
+  onTestFinished(() => server.close().closeAllConnections());
   await once(server.listen(0, "127.0.0.1"), "listening");
   const address = `http://127.0.0.1:${(server.address() as AddressInfo).port}/api/jobs`;
   await expect(describeRoute({ url: address, secret })).rejects.toMatchObject({ kind: "failed", message: expect.stringContaining(advice) });
