@@ -11,9 +11,10 @@ test("docs/reference/etcd-clients.md is up to date with the tests (to update it:
 
 test("the page lists every client that is tested, and what was tested", () => {
   const named = CLIENTS.flatMap(({ files }) => files);
-  // The test of the page, tests of tools, and tests that run programs in other languages.
+  // The test of the page, tests of tools and frameworks, and tests that run programs in other languages.
   const own = [
     "clients-page.test.ts",
+    "frameworks.test.ts",
     "go.test.ts",
     "grpc-tools.test.ts",
     "h2spec.test.ts",
