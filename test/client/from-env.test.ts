@@ -125,7 +125,7 @@ describe("runJobs", () => {
     await using store = await TestStore.start({ fromEnv: true, now: Date.UTC(2030, 0, 1) });
     const runs: unknown[] = [];
     await deploy(store, {
-      nightly: job({ cron: "0 3 * * *" }, async ({ message, scheduledAt }) =>
+      nightly: job({ cron: "0 3 * * *", timeout: "1s" }, async ({ message, scheduledAt }) =>
         runs.push(await realSleep(200, [scheduledAt, message.deliveries])),
       ),
     });
@@ -133,7 +133,7 @@ describe("runJobs", () => {
     expect(runs).toEqual([[Date.UTC(2030, 0, 1, 3), 1]]);
   });
 
-  test("leaves retries for later, and skips the latency of the network", async () => {
+  test("leaves retries for later, also on a network with latency", async () => {
     await using store = await TestStore.start({ fromEnv: true });
     const jobs = await deploy(store, {
       flaky: job({ backoff: { min: "1h", max: "1h" } }, async ({ q, message }) => {
