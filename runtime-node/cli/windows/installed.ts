@@ -5,12 +5,12 @@ import { whichCommandSync } from "which-command";
 /** The variables of a process. */
 export type Environment = Readonly<Record<string, string | undefined>>;
 
-/** Whether a program exists for a process with these variables. */
-export function isInstalled(program: string, env: Environment, cwd: string): boolean {
+/** The path of a program for a process with these variables, or undefined if it is not installed. */
+export function findProgram(program: string, env: Environment, cwd: string): string | undefined {
   // Names ignore case. If `PATH` has been added to an inherited `Path`, Node passes on the first in sort order.
   const names = Object.keys(env).toSorted();
   const valueOf = (wanted: string): string | undefined => env[names.find((name) => name.toUpperCase() === wanted) ?? wanted];
   // The program's own extension counts too, because Execa runs a script with the interpreter in its first line.
   const pathExt = `${extname(program)};${valueOf("PATHEXT") || ".COM;.EXE;.BAT;.CMD"}`;
-  return whichCommandSync(program, { cwd, path: valueOf("PATH") ?? "", pathExt }) !== undefined;
+  return whichCommandSync(program, { cwd, path: valueOf("PATH") ?? "", pathExt });
 }

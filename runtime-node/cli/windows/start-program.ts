@@ -3,7 +3,8 @@
  * and escapes their arguments so that cmd.exe does not interpret them. Load this module on demand: other systems do not need Execa.
  */
 import { execa } from "execa";
-import { type Environment, isInstalled } from "./installed.ts";
+import { type Environment, findProgram } from "./installed.ts";
+import { referencedVariable } from "./variable-references.ts";
 
 /** Why a program could not be started. */
 export interface StartFailure {
@@ -25,8 +26,11 @@ export interface StartedProgram {
 /** Starts a program with the standard streams of this process. @param env all of its variables */
 export function startProgram([program = "", ...args]: readonly string[], env: Environment, cwd: string): StartedProgram {
   const failed = (failure: StartFailure): StartedProgram => ({ pid: undefined, ended: Promise.resolve({ failure }) });
+  const path = findProgram(program, env, cwd);
   // Execa would leave this to cmd.exe, whose exit code does not differ from that of a program that has failed.
-  if (!isInstalled(program, env, cwd)) return failed({ code: "ENOENT", message: "program not found" });
+  if (path === undefined) return failed({ code: "ENOENT", message: "program not found" });
+  const variable = /\.(exe|com)$/i.test(path) ? undefined : referencedVariable(args, env);
+  if (variable !== undefined) return failed({ message: `cmd.exe would replace %${variable}% in its arguments with that variable` });
   try {
     const child = execa(program, args, { stdio: "inherit", env, extendEnv: false, cwd, reject: false, cleanup: false, windowsHide: false });
     const ended = child.then(({ exitCode, isTerminated, code, originalMessage = "" }): Outcome => {

@@ -32,9 +32,11 @@ export async function supervise(): Promise<void> {
 
 /** Blocks, so that the program's handle stays open and Windows cannot give its ID to another process. */
 function terminateTree(taskkill: string, pid: number): void {
-  const { status, error, stderr } = spawnSync(taskkill, ["/pid", String(pid), "/t", "/f"], { encoding: "utf8", windowsHide: true });
-  if (status !== 0 && status !== NOT_FOUND)
-    printError(`processes that the program has started may still run, because taskkill failed: ${error?.message ?? stderr.trim()}`);
+  const { status, error, stdout, stderr } = spawnSync(taskkill, ["/pid", String(pid), "/t", "/f"], { encoding: "utf8", windowsHide: true });
+  if (status !== 0 && status !== NOT_FOUND) {
+    const reason = error?.message ?? (stderr || stdout).trim();
+    printError(`processes that the program has started may still run, because taskkill failed: ${reason}`);
+  }
   try {
     process.kill(pid, "SIGKILL");
   } catch (failure) {

@@ -1,6 +1,6 @@
 /** Refuses flags that cannot work on Windows, before a command has done anything. */
 import { CommandError, EXIT } from "../exit-codes.ts";
-import { isInstalled } from "./installed.ts";
+import { findProgram } from "./installed.ts";
 
 /** For a flag that depends on a signal which the program can handle. @throws CommandError on Windows */
 export function requireSignals(flag: string): void {
@@ -10,6 +10,6 @@ export function requireSignals(flag: string): void {
 
 /** For a flag whose value is a script for `sh`. @throws CommandError on Windows, unless it is installed */
 export function requireShell(flag: string): void {
-  if (process.platform !== "win32" || isInstalled("sh", process.env, process.cwd())) return;
+  if (process.platform !== "win32" || findProgram("sh", process.env, process.cwd()) !== undefined) return;
   throw new CommandError(`${flag} needs sh, which is not on the PATH. Git for Windows includes it`, EXIT.usage);
 }
