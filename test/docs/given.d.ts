@@ -1,5 +1,7 @@
 /** Ambient declarations for the code samples in docs/. */
+import type { Hono } from "hono";
 import type { Client } from "quorate/client";
+import type { JobSet } from "quorate/client/all";
 import type { TestStore } from "quorate/testing";
 
 declare global {
@@ -14,6 +16,10 @@ declare global {
     waitUntil(work: Promise<unknown>): void;
   }
   const Deno: { serve(handler: (request: Request) => Promise<Response> | Response): void };
+  /** Of the README's app. */
+  const app: Hono;
+  const jobs: JobSet;
+  function nextInvoice(): Promise<number>;
   /** Of the reader's own program. */
   const request: Request;
   const secret: string;

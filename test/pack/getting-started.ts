@@ -1,14 +1,16 @@
 /** The pages of docs/getting-started that begin in an empty folder. Runs as part of pack.test.ts, so that each package is built once. */
 import { isAbsolute, join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { blocksOf, commandsOf } from "../../docs/examples/session.ts";
+import { type Block, blocksOf, commandsOf } from "../../docs/examples/session.ts";
 import { FROM_EMPTY_FOLDER } from "../docs/empty-folder-pages.ts";
 import { DEPTH } from "../helpers/depth.ts";
 import { runtime } from "../helpers/runtimes.ts";
 import { Cluster } from "../helpers/start-cluster.ts";
+import { PAGES, codeBlocks } from "../docs/pages.ts";
 import { AFTER_GUIDE } from "./after-guides.ts";
 import { followPage, readPage, step } from "./follow-page.ts";
 import { INSTALL_MS, newProject, packedClient, packedServer } from "./install.ts";
+import { save } from "./next-caching.ts";
 
 /** These install Wrangler or Next.js, which are hundreds of megabytes. */
 const LARGE = ["cloudflare-workers.md", "nextjs-vercel.md"];
@@ -17,6 +19,18 @@ async function startMembers(): Promise<readonly string[]> {
   const cluster = await Cluster.start({ size: 3, flags: ["--namespaces", "*", "--push-hosts", "127.0.0.1"] });
   onTestFinished(() => cluster.stop());
   return cluster.urls;
+}
+
+/** Runs the guide's tests without variables, and with those of the running app, whose store they must not touch. */
+function testsOfGuide(): Block[] {
+  const blocks = codeBlocks(PAGES.find(({ path }) => path === "docs/guides/testing.md")!);
+  const run = "node --test --test-reporter=tap app.test.ts";
+  return [
+    save("app.test.ts", blocks.map(({ code }) => code).join("\n")),
+    step(run, "…# pass 3\n# fail 0…"),
+    step(`export $(cat .quorate/.env)\n${run}`, "…# pass 3\n# fail 0…"),
+    step("npx quorate get last-invoice --print-value-only", "1"),
+  ];
 }
 
 describe("getting started", () => {
@@ -32,10 +46,10 @@ describe("getting started", () => {
     });
   });
 
-  test("the app of the README works as written", { timeout: 4 * INSTALL_MS }, () =>
+  test("the app of the README works as written, and passes the tests of the testing guide", { timeout: 4 * INSTALL_MS }, () =>
     followPage("../../README.md", {
       tarballs: [packedServer().tarball, packedClient().tarball],
-      after: [step("curl -XPOST http://127.0.0.1:3000/orders", '{"invoice":1}…sending invoice 1…')],
+      after: [step("curl -XPOST http://127.0.0.1:3000/orders", '{"invoice":1}…sending invoice 1…'), ...testsOfGuide()],
     }),
   );
 
