@@ -138,19 +138,23 @@ describe("the origin file", () => {
     expect(await use({ fileSystem, directory: `${base}/c` })).toMatchObject({ hard: { amnesiac: true }, intact: true });
   });
 
-  test("real files: a copy of a directory of the first release is noticed if it has the times of the original", async () => {
-    const fileSystem = new NodeFileSystem();
-    const base = tempDir("first");
-    await use({ fileSystem, directory: `${base}/a` });
-    rmSync(`${base}/a/origin`);
-    rmSync(`${base}/a/log/latest`);
-    cpSync(`${base}/a`, `${base}/b`, { recursive: true });
-    const hourAgo = Date.now() / 1000 - 3600;
-    utimesSync(`${base}/b/identity`, hourAgo, hourAgo);
-    const copy = await use({ fileSystem, directory: `${base}/b` });
-    expect(copy).toMatchObject({ hard: { amnesiac: true }, intact: true, starts: [{ boot: copy.boot }] });
-    expect((await use({ fileSystem, directory: `${base}/a` })).hard.amnesiac).toBeUndefined();
-  });
+  // On other systems, tools also copy the time of birth, so the times prove nothing.
+  test.runIf(process.platform === "linux")(
+    "real files: a copy of a directory of the first release is noticed if it has the times of the original",
+    async () => {
+      const fileSystem = new NodeFileSystem();
+      const base = tempDir("first");
+      await use({ fileSystem, directory: `${base}/a` });
+      rmSync(`${base}/a/origin`);
+      rmSync(`${base}/a/log/latest`);
+      cpSync(`${base}/a`, `${base}/b`, { recursive: true });
+      const hourAgo = Date.now() / 1000 - 3600;
+      utimesSync(`${base}/b/identity`, hourAgo, hourAgo);
+      const copy = await use({ fileSystem, directory: `${base}/b` });
+      expect(copy).toMatchObject({ hard: { amnesiac: true }, intact: true, starts: [{ boot: copy.boot }] });
+      expect((await use({ fileSystem, directory: `${base}/a` })).hard.amnesiac).toBeUndefined();
+    },
+  );
 
   test("real files: writing to a file does not change its marks", async () => {
     const path = `${tempDir("marks")}/file`;
