@@ -9,7 +9,7 @@ import { installOnce } from "../helpers/installed-once.ts";
 const ROOT = join(import.meta.dirname, "..", "..");
 const VERSIONS = join(import.meta.dirname, "node-versions");
 /** The certificate guard's tests cover `trustPartialChains` and `deferVerification`. */
-const TESTS = ["adapters/node-internals", "adapters/node-tls/certificate-guard"];
+const TESTS = ["adapters/node-internals", "adapters/node-tls/certificate-guard", "adapters/node-http/connection-upgrade"];
 const hasBinaries = process.platform === "linux" && process.arch === "x64";
 
 test("the oldest pinned Node is the one that package.json requires", () => {
