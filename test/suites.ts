@@ -26,7 +26,7 @@ const EXHAUSTIVE_STORAGE_TESTS = [
 /** A file belongs to the suite of the first rule that matches it. */
 export const RULES: readonly (readonly [suite: Suite, patterns: readonly string[]])[] = [
   ["short", [...Object.values(SMOKE_TESTS), "test/clients/clients-page.test.ts"]],
-  ["clients", ["test/{clients,discovery}/*.test.ts", "test/differential/rights.test.ts"]],
+  ["clients", ["test/{clients,discovery}/*.test.ts", "test/differential/rights.test.ts", "test/pack/git-install.test.ts"]],
   ["kubernetes", ["test/kubernetes/*.test.ts"]],
   [
     "overload",
