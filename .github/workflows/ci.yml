@@ -16,6 +16,42 @@ jobs:
     with:
       suite: ${{ matrix.suite }}
 
+  # The commands of the README in a clone. They begin with the oldest Node that it allows.
+  clone:
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [macos-latest, windows-latest]
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 30
+    defaults:
+      run:
+        shell: bash
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v6
+        with:
+          node-version: "22.18"
+      # Git's Bash would add its POSIX tools to the PATH, which users of other shells do not have.
+      - if: runner.os == 'Windows'
+        shell: cmd
+        run: npm ci && npm test
+      - if: runner.os != 'Windows'
+        run: npm ci && npm test
+      - run: npm run example -- lock
+      - run: npm pack . ./quorate-client && node test/pack/smoke.ts
+      # This step is last, because the server runs until the job ends.
+      - name: npm ci && npm start
+        run: |
+          npm ci
+          npm start >server.log 2>&1 &
+          trap 'cat server.log' EXIT
+          curl --fail --retry 60 --retry-delay 1 --retry-connrefused http://127.0.0.1:2379/v1/kv/message -XPUT -d hello
+          script="$(curl --fail --location http://127.0.0.1:2379/console | grep -o 'assets/main-[A-Z0-9]*\.js')"
+          curl --fail --output /dev/null "http://127.0.0.1:2379/console/$script"
+
   pack:
     runs-on: ubuntu-latest
     timeout-minutes: 15

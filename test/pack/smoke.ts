@@ -2,7 +2,7 @@
  * Checks the two tarballs in a folder on this operating system: `node test/pack/smoke.ts FOLDER [--newest-peers]`.
  *
  * It installs them in an empty project, uses a server with authentication, kills it, and reads the data after a restart and a restore.
- * It needs only Node and npm, not the dependencies of this repository.
+ * Then it runs the app of the README. It needs only Node and npm, not the dependencies of this repository.
  *
  * `--newest-peers` also installs the latest release of each peer dependency, and fails if a package does not accept it.
  */
@@ -15,6 +15,7 @@ import { join } from "node:path";
 import { scriptArguments } from "../../scripts/script-arguments.ts";
 import { freePort } from "../helpers/free-port.ts";
 import { untilTrue } from "../helpers/until-ready.ts";
+import { checkReadmeApp } from "./readme-app.ts";
 
 /** Prints how many times it has run. */
 const APP = `
@@ -104,7 +105,8 @@ try {
   writeFileSync(join(cwd, "hono-app.js"), HONO_APP);
   assert.equal(run("node hono-app.js"), "mounted");
   await withServer("data", async () => {
-    assert.match(await (await fetch(`${url}/console/`)).text(), /<html/);
+    const [script] = /assets\/main-\w+\.js/.exec(await (await fetch(`${url}/console/`)).text()) ?? assert.fail("the console has no script");
+    assert.match((await fetch(`${url}/console/${script}`, { method: "HEAD" })).headers.get("content-type") ?? "", /javascript/);
     asRoot("app create smoke --out .env");
     assert.equal(runApp(), "1");
   });
@@ -114,6 +116,7 @@ try {
   });
   quorate("snapshot restore backup.snap --data-dir restored");
   await withServer("restored", () => assert.equal(runApp(), "3"));
+  await checkReadmeApp(cwd, env);
   console.log(`The packages work on ${process.platform} with Node ${process.version}.`);
 } finally {
   rmSync(cwd, { recursive: true, force: true, maxRetries: 5 });
