@@ -56,9 +56,7 @@ interface SourceEvents {
 }
 
 /** What a job with the option `on` receives from its source. Keys and values are text. */
-export type JobEvent<Source> = Source extends unknown
-  ? SourceEvents[keyof Source & keyof SourceEvents] | (events.ResetEvent & ("dead" extends keyof Source ? { error?: undefined } : unknown))
-  : never;
+export type JobEvent<Source> = Source extends unknown ? SourceEvents[keyof Source & keyof SourceEvents] | events.ResetEvent : never;
 
 /** The result of `job`, for `defineJobs`. `In` is what `enqueue` takes. */
 export interface JobDefinition<In = never> {

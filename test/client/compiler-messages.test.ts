@@ -43,8 +43,8 @@ const WRONG: Readonly<Record<string, string>> = {
 };
 
 const CORRECT = [
-  'job({ on: { dead: "jobs.welcome" } }, ({ event }) => true satisfies Same<typeof event.error, string | undefined>);',
-  'job({ on: { dead: "jobs.welcome" } }, ({ event }) => event.type === "message.dead" && event.id.length);',
+  'job({ on: { dead: "jobs.welcome" } }, ({ event }) => "error" in event && event.id.length);',
+  'job({ on: { dead: "jobs.welcome" } }, ({ event }) => event.type === "message.dead" && event.error);',
   "const typed = job({ input }, ({ input }) => input.toFixed()); true satisfies Same<typeof typed, JobDefinition<string>>;",
   'const count = await q.withLock("a", { read: ["a"] }, async (_, { values }) => values.a?.version); true satisfies Same<typeof count, number | undefined>;',
   '(await q.lock("a", { read: ["a"], ttl: "5s" })).values.a?.value.length;',
