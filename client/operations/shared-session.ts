@@ -9,6 +9,7 @@ import type { AcquireOptions, Ticket } from "../../core/recipes/locks/acquisitio
 import { prefixOf } from "../../core/recipes/names.ts";
 import { within } from "../../core/recipes/scope.ts";
 import type { Hold } from "../../core/recipes/session/hold.ts";
+import { warnOnce } from "../warnings.ts";
 
 /**
  * Calls `acquire` with options under which it cannot get the entry of another call.
@@ -22,7 +23,9 @@ export async function acquireSeparately<O extends AcquireOptions, T extends Hold
   options: O,
   acquire: (options: O) => Promise<T>,
 ): Promise<T> {
-  const { session } = options;
+  const { session, timeout } = options as O & { readonly timeout?: unknown };
+  // Every acquisition passes here. Without a type check, this mistake would make it wait forever.
+  if (timeout !== undefined) warnOnce('acquiring ignores the option "timeout": use "wait"');
   if (session === undefined) return acquire(options);
   const prefix = prefixOf(kind, name);
   if (session.listClaims(prefix).length === 0) {

@@ -27,6 +27,7 @@ test.each<[string, string, (options: object) => unknown]>([
   ["enqueue", "delay", (options) => enqueue(q, "a", [EMPTY], options)],
   ["nack", "delayMs", nack],
   ["publish", "delay", (options) => q.topic("a", text).publish("", options)],
+  ["withLock", "timeout", (options) => q.withLock("a", options, async () => {})],
   ["job", "overlap", (options) => job(options, String)],
 ])("%s warns once that it ignores %s", async (_, option, call) => {
   using warn = vi.spyOn(console, "warn").mockReturnValue();
