@@ -49,6 +49,11 @@ test("the signature covers the address", async () => {
 test.each<[string, string, Parameters<typeof serve>[0]]>([
   ["refused", "QUORATE_SIGNING_SECRET of that deployment", (request) => define("@daily", `${route.secret}2`).fetch(request)],
   ["failed", "QUORATE_SIGNING_SECRET is not set", (request) => define("@daily", "").fetch(request)],
+  [
+    "failed",
+    "Check that the app can reach the store at its QUORATE_URL",
+    ({ headers }) => Response.json({ id: headers.get("webhook-id"), jobs: [], lines: [], error: { message: "connect ECONNREFUSED" } }),
+  ],
   ["outdated", "earlier release", () => new Response("this deployment does not define sync", { status: 404 })],
   ["notJobs", "not from jobs.fetch", () => Response.json({ jobs: [] })],
   ["notJobs", "redirect to https://app.test/login.", () => Response.redirect("https://app.test/login?key=1")],

@@ -53,7 +53,9 @@ export async function syncRoute(
   const reply = await callRoute(route, { sync: { url: route.url, headers: route.headers, move } });
   for (const line of reply.lines) log(line);
   if (reply.result !== undefined) return { ...reply.result, version: versionOf(reply) };
-  throw new RouteError("failed", `the app could not sync its jobs: ${reply.error?.message.replace(/pass move: true$/, "pass --move")}`);
+  const message = reply.error?.message.replace(/pass move: true$/, "pass --move") ?? "";
+  const advice = /ECONNREFUSED|ENOTFOUND/.test(message) ? ". Check that the app can reach the store at its QUORATE_URL" : "";
+  throw new RouteError("failed", `the app could not sync its jobs: ${message}${advice}`);
 }
 
 const versionOf = ({ jobs }: SyncReply): string => createHash("sha256").update(JSON.stringify(jobs)).digest("hex");
