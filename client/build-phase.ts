@@ -6,12 +6,15 @@ interface Globals {
   readonly Deno?: { readonly permissions?: { querySync?(permission: { name: "env" }): { readonly state: string } } };
 }
 
+/** Reads a variable of the process, unless Deno would ask for a permission. */
+export function optionalVariable(name: string): string | undefined {
+  const { process, Deno } = globalThis as Globals;
+  return (Deno?.permissions?.querySync?.({ name: "env" }).state ?? "granted") === "granted" ? process?.env?.[name] : undefined;
+}
+
 /** Whether this code has been imported by the build of Next.js or SvelteKit. */
 export function isBuilding(): boolean {
-  const { process, Deno } = globalThis as Globals;
-  // Deno would ask for a permission to read the variables.
-  if ((Deno?.permissions?.querySync?.({ name: "env" }).state ?? "granted") !== "granted") return false;
-  return process?.env?.["NEXT_PHASE"] === "phase-production-build" || process?.env?.["SVELTEKIT_FORK"] !== undefined;
+  return optionalVariable("NEXT_PHASE") === "phase-production-build" || optionalVariable("SVELTEKIT_FORK") !== undefined;
 }
 
 /**

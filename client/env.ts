@@ -3,7 +3,7 @@ import { type QuorateError, errBadField } from "../core/errors.ts";
 import type { ObjectBinding } from "./binding.ts";
 import { isBuilding, stopPrerendering } from "./build-phase.ts";
 import { Client, type ConnectOptions, connect } from "./connect.ts";
-import { testEnv } from "./test-env.ts";
+import { adviceForTests, testEnv } from "./test-env.ts";
 
 /** The variables that are read. */
 export interface Variables {
@@ -79,7 +79,7 @@ function connectionIn(env: Variables | undefined, options: ConnectOptions): Conn
   throw errNoAddress();
 }
 
-const errNoAddress = (): QuorateError => errBadField("QUORATE_URL", "QUORATE_URL must be the address of the store");
+const errNoAddress = (): QuorateError => errBadField("QUORATE_URL", `QUORATE_URL must be the address of the store${adviceForTests()}`);
 
 async function refuseRequest(): Promise<never> {
   await stopPrerendering();

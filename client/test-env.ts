@@ -2,6 +2,7 @@
  * How `quorate/testing` takes over `fromEnv`. The application and the test store usually have separate copies of the client, so they
  * communicate through a global symbol.
  */
+import { optionalVariable } from "./build-phase.ts";
 import type { ConnectOptions } from "./connect.ts";
 
 /** Exists once `quorate/testing` has been imported. */
@@ -25,6 +26,12 @@ interface Globals {
 /** Returns undefined outside of tests. */
 export function testEnv(): TestEnv | undefined {
   return (globalThis as Globals)[TEST_ENV];
+}
+
+/** What a test should do about a missing variable, to append to the error. Empty outside of tests. */
+export function adviceForTests(): string {
+  const isTest = (testEnv() ?? optionalVariable("NODE_TEST_CONTEXT") ?? optionalVariable("VITEST")) !== undefined;
+  return isTest ? ". In a test, import quorate/testing before the app, and call TestStore.start({ fromEnv: true })" : "";
 }
 
 /** Marks this process as one that runs tests. */

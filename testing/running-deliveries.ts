@@ -2,21 +2,11 @@
  * Waits for the handlers of pushed messages. Virtual time would pass their timeouts long before real I/O ends, so it stands still, except
  * for handlers that wait for it.
  */
+import { POLL_MS, REAL_IO_MS, poll } from "./real-time.ts";
 import type { VirtualTime } from "./virtual-time.ts";
 
-/** Real milliseconds between two checks. */
-const POLL_MS = 5;
-/**
- * If no delivery ends for this many real milliseconds, virtual time passes at the speed of real time. A handler may be waiting for a lock
- * to expire, and one that never ends reaches its timeout.
- */
-const FROZEN_MS = 3_000;
 /** A sleep is skipped in parts, because its delivery may time out first. */
 const SKIP_MS_MAX = 60_000;
-
-/** Captured before a test can install fake timers. */
-const { setTimeout: realTimeout } = globalThis;
-const poll = (): Promise<void> => new Promise((resolve) => realTimeout(resolve, POLL_MS));
 
 /** The requests that the store has pushed, until their responses have ended. */
 export class RunningDeliveries {
@@ -65,7 +55,8 @@ export class RunningDeliveries {
       if (endsAt === Infinity) {
         this.#waitedMs += POLL_MS;
         await poll();
-        await this.#time.advance(this.#waitedMs > FROZEN_MS ? POLL_MS : 0);
+        // A handler may be waiting for a lock to expire, and one that never ends has to reach its timeout.
+        await this.#time.advance(this.#waitedMs > REAL_IO_MS ? POLL_MS : 0);
       } else await this.#time.advance(Math.min(Math.max(0, endsAt - this.#time.now), SKIP_MS_MAX));
     }
   }

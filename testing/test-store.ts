@@ -17,6 +17,7 @@ import type { AuthChange } from "../core/store/auth/auth-change.ts";
 import type { LeaseId } from "../core/store/command.ts";
 import { redirectEnv } from "./env-target.ts";
 import { MemoryMember, STARTED_AT, storeOptions, randomBytes } from "./memory-member.ts";
+import { runWithRealIo } from "./real-time.ts";
 import { type Handler, TestNetwork } from "./test-network.ts";
 import { TestOutbound } from "./test-outbound.ts";
 import { VirtualTime } from "./virtual-time.ts";
@@ -190,8 +191,11 @@ export class TestStore implements AsyncDisposable {
 
   /** Advances virtual time until the work settles. @throws what the work throws, or Error if it can never finish */
   run<T>(work: T | Promise<T>): Promise<T> {
+    if (typeof work === "function")
+      return Promise.reject(new TypeError("store.run needs a promise: call the function, and pass its result"));
     // Hono's `app.request` may respond synchronously, and so may be passed here with either type.
-    return this.time.run(Promise.resolve(work));
+    const promise = Promise.resolve(work);
+    return this.#releaseEnv ? runWithRealIo(this.time, promise) : this.time.run(promise);
   }
 
   /** Advances virtual time by `ms` milliseconds, and fires due timers in order. Idle periods are skipped. */

@@ -5,7 +5,7 @@ import { errBadField } from "../../core/errors.ts";
 import { FullClient } from "../full-client.ts";
 import { hasOwnStore } from "../env.ts";
 import { platformHmac } from "../hmac.ts";
-import { testEnv } from "../test-env.ts";
+import { adviceForTests, testEnv } from "../test-env.ts";
 
 const SECRET_CHARS_MIN = 24;
 
@@ -31,7 +31,8 @@ export async function deriveSecret(given: unknown, queue: string): Promise<strin
   const secret = typeof given === "string" ? given.trim() : "";
   if (secret.length < SECRET_CHARS_MIN) {
     const problem = secret === "" ? "is not set" : "is too short";
-    throw errBadField("secret", `QUORATE_SIGNING_SECRET ${problem}: it needs at least ${SECRET_CHARS_MIN} random characters`);
+    const advice = secret === "" ? adviceForTests() : "";
+    throw errBadField("secret", `QUORATE_SIGNING_SECRET ${problem}: it needs at least ${SECRET_CHARS_MIN} random characters${advice}`);
   }
   const sign = platformHmac(utf8Encode(secret));
   return `whsec_${encodeBase64(await sign(utf8Encode(queue)))}`;

@@ -44,6 +44,10 @@ describe("without an address", () => {
     expect(run({ NEXT_PHASE: "phase-production-server" })).toMatchObject({ stdout: "", stderr: expect.stringContaining(MESSAGE) });
   });
 
+  test.each([{ NODE_TEST_CONTEXT: "child-v8" }, { VITEST: "true" }])("a test with %o is told about the test store", (env) => {
+    expect(run(env).stderr).toContain("import quorate/testing before the app, and call TestStore.start({ fromEnv: true })");
+  });
+
   test.each([{ NEXT_PHASE: "phase-production-build" }, { SVELTEKIT_FORK: "true" }])("only requests fail in a build with %o", (env) => {
     expect(run(env)).toMatchObject({ status: 0, stdout: `imported\n${`${MESSAGE}\n`.repeat(4)}` });
   });
@@ -60,6 +64,17 @@ describe("TestStore.start({ fromEnv: true })", () => {
       await store.run(withAddress.services.register("api", "one", { address: "api.invalid", port }));
       expect(await (await store.run(api("/"))).text()).toBe(`${port}`);
     }
+  });
+
+  test("does not let real I/O under a lock use up the wait of the next call", async () => {
+    await using store = await TestStore.start({ fromEnv: true });
+    const work = (): Promise<string> => fromEnv().withLock("a", { wait: "1s" }, () => realSleep(300, "done"));
+    expect(await store.run(Promise.all([work(), work()]))).toEqual(["done", "done"]);
+  });
+
+  test("refuses to run a function that was not called", async () => {
+    await using store = await TestStore.start({ fromEnv: true });
+    await expect(store.run(() => fromEnv().kv.put("a", "1"))).rejects.toThrow("needs a promise");
   });
 
   test("reaches no store after the test", async () => {
