@@ -12,10 +12,13 @@ import { tempDir } from "./temp-dir.ts";
 export const FIRST_RELEASE = "c2d043e";
 
 /** The release that users upgrade from. */
-export const NEWEST_RELEASE = "16e4028e";
+export const NEWEST_RELEASE = "e37e182e";
 
 /** All releases, oldest first. After adding one, store its data with test/upgrade/fixtures/generate.ts. */
-export const RELEASES: readonly string[] = [FIRST_RELEASE, "7599b8fe", "d17b5ef9", "f4a63fd9", NEWEST_RELEASE];
+export const RELEASES: readonly string[] = [FIRST_RELEASE, "7599b8fe", "d17b5ef9", "f4a63fd9", "16e4028e", NEWEST_RELEASE];
+
+/** The releases before the newest. */
+export const OLDER_RELEASES: readonly string[] = RELEASES.slice(0, -1);
 
 /** For the names of tests that need an earlier release. */
 export const NEEDS_HISTORY = "skipped in a shallow clone, which lacks the first release";
