@@ -1,4 +1,5 @@
 /** What the console shows is true, and actions affect exactly what is shown, or nothing. */
+import type { Route } from "playwright-core";
 import { describe, expect, test } from "vitest";
 import { connectAll } from "../../client/all.ts";
 import type { ConsoleLab } from "./lab.ts";
@@ -63,13 +64,15 @@ export function truthSuite(lab: () => ConsoleLab): void {
       answer();
       await page.locator(".diff ins").getByText('"size": 2').waitFor();
       await page.unroute("**/v3/kv/range");
-      // The page cannot know yet that the value changes.
-      await page.route("**/v3/kv/txn", (route) => route.abort());
-      await config.set("size", 4);
+      // The value changes while the request is on its way, so the page cannot have seen the change.
+      const changeFirst = async (route: Route): Promise<void> => {
+        await config.set("size", 4);
+        await route.continue();
+      };
+      await page.route("**/rollback", changeFirst, { times: 1 });
       await lab().button("Roll back").click();
       await page.getByRole("alert").getByText("the configuration has been changed in the meantime").waitFor();
       expect((await config.get("size"))?.value).toBe(4);
-      await page.unroute("**/v3/kv/txn");
       await page.locator(".diff del").getByText('"size": 4').waitFor();
       await lab().button("Roll back").click();
       await page.getByText(`Rolled back to revision ${second}.`).waitFor();
