@@ -83,6 +83,14 @@ describe.each(Object.entries<Serve>(RECEIVERS))("%s", (_, serve) => {
     expect(result).toMatchObject({ calls: 2, written: ["out/a"] });
   });
 
+  test("a commit that fails after the handler has returned causes a retry, even if it has a catch", async () => {
+    const errors = [new Error("refused")];
+    const onError = vi.fn<(error: unknown) => void>();
+    const result = await run(serve, (txn) => void txn().put(slowKey(errors.pop()), "1").commit().catch(onError));
+    expect(result).toMatchObject({ calls: 2, written: ["out/a"] });
+    expect(onError).toHaveBeenCalledOnce();
+  });
+
   test("a failed commit that the handler catches causes no retry", async () => {
     const key = slowKey(new Error("refused"));
     const result = await run(serve, (txn) => expect(txn().put(key, "1").commit()).rejects.toThrow("refused"));

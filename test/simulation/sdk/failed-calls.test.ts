@@ -101,7 +101,8 @@ describe.each(["server", "client"])("with recipes in the %s", (place) => {
 
   test("a failed call keeps the candidature of an earlier one", { timeout }, () =>
     V1Cluster.run(async (cluster) => {
-      const runs = Object.entries(ENDINGS).map(async ([how, ending], at) => {
+      // In sequence, so that the candidature has the last revision that the client has seen, which is the boundary.
+      for (const [at, [how, ending]] of Object.entries(ENDINGS).entries()) {
         const [client, name] = [startClient(cluster), `call${at}`];
         await cluster.client().election(name).campaign("other", { ttl });
         const session = await Session.open(client.q, { ttl });
@@ -110,8 +111,7 @@ describe.each(["server", "client"])("with recipes in the %s", (place) => {
         await expect(again).rejects.toBeInstanceOf(Error);
         await cluster.time.sleep(SETTLE_MS);
         expect.soft(listEntries(cluster, name), how).toContain(key);
-      });
-      await Promise.all(runs);
+      }
     }),
   );
 
