@@ -5,6 +5,7 @@ import { dirname, join } from "node:path";
 import { expect } from "vitest";
 import { DEPTH } from "../helpers/depth.ts";
 import { PROJECT_ROOT } from "../helpers/start-quorate.ts";
+import { findTarball } from "../helpers/tarballs.ts";
 import { tempDir } from "../helpers/temp-dir.ts";
 
 /** Packing compiles the project, and installing may download packages. That takes minutes beside the other long tests. */
@@ -32,17 +33,18 @@ function once<T>(work: () => T): () => T {
   return () => (result ??= work());
 }
 
+/** @param source a folder, which npm builds, or a tarball, which it only copies and lists */
 function pack(source: string): Packed {
   const folder = tempDir("tarball");
-  const output = npm(source, "pack", "--json", "--pack-destination", folder);
+  const output = npm(PROJECT_ROOT, "pack", source, "--json", "--pack-destination", folder);
   const [{ filename, files }] = JSON.parse(output.slice(output.indexOf("[\n"))) as [{ filename: string; files: Packed["files"] }];
   return { tarball: join(folder, filename), files };
 }
 
 /** The package `quorate`. */
-export const packedServer = once(() => pack(PROJECT_ROOT));
+export const packedServer = once(() => pack(findTarball("quorate") ?? PROJECT_ROOT));
 /** The package `quorate-client`. */
-export const packedClient = once(() => pack(join(PROJECT_ROOT, "quorate-client")));
+export const packedClient = once(() => pack(findTarball("quorate-client") ?? join(PROJECT_ROOT, "quorate-client")));
 
 /** Writes an empty project. Below full depth, it pins the versions in our lock file, so that a new release elsewhere cannot fail CI. */
 function writeProject(folder: string): void {
