@@ -31,6 +31,22 @@ test("failed tests, and files that could not be run, are named with their messag
   );
 });
 
+test("a run that was stopped reports its failures, passed tests and CPU times so far", () => {
+  const progress = [
+    { kind: "failure", name: "b.test.ts > adds", message: "expected 2 to be 3" },
+    { kind: "file", name: "b.test.ts", passed: 4, cpuMs: 1_500 },
+  ] as const;
+  expect(closingReport([{ name: "tests", code: 124, log: "last line", progress }]).text.split(/\n\s*/)).toEqual([
+    "Most CPU time, with child processes that have exited",
+    "1.5 s  b.test.ts",
+    "FAILED b.test.ts > adds",
+    "expected 2 to be 3",
+    "FAILED tests, with exit code 124",
+    "last line",
+    "4 passed, 2 failed, 0 skipped",
+  ]);
+});
+
 test("the slowest files and slow quick tests are listed, and do not fail the run", () => {
   const timed = (file: string, duration: number): TestReport["testResults"][number] => ({
     name: join(import.meta.dirname, file),

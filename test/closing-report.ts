@@ -2,14 +2,15 @@
  * The summary of `.ci/run`: timings, the failures of all its commands with their messages, and how many tests passed, failed and were skipped.
  *
  * It is printed last because long logs are truncated to their end. Usage: `node test/closing-report.ts FOLDER`, where the folder has these
- * files per command: `NAME.code` with its exit code, `NAME.log` with its output, and optionally `NAME.time` with its duration and
- * `NAME.json` with the test runner's report.
+ * files per command: `NAME.code` with its exit code, `NAME.log` with its output, and optionally `NAME.time` with its duration,
+ * `NAME.json` with the test runner's report, and `NAME.json.progress` from progress-reporter.ts.
  */
 import { existsSync, readFileSync, readdirSync } from "node:fs";
 import { join, relative } from "node:path";
 import { stripVTControlCharacters } from "node:util";
 import { isExpectedSkip } from "./expected-skips.ts";
 import { withSlashes } from "./helpers/with-slashes.ts";
+import type { Progress } from "./progress-reporter.ts";
 import { filesOf } from "./suites.ts";
 
 /** The parts of the runner's report that count here. */
@@ -37,8 +38,9 @@ export interface CommandOutcome {
   readonly log: string;
   /** Duration and CPU usage, as text. */
   readonly time?: string | undefined;
-  /** undefined if the command ran no tests. */
+  /** undefined if the command ran no tests, or was stopped. */
   readonly report?: TestReport | undefined;
+  readonly progress?: readonly Progress[];
 }
 
 /** Number of lines shown for each failure. The full text is earlier in the log. */
@@ -54,8 +56,13 @@ const SLOW_TEST_MS = 2_000;
 export function closingReport(outcomes: readonly CommandOutcome[]): { readonly text: string; readonly failed: number } {
   let [passed, skipped] = [0, 0];
   const failures: string[] = [];
-  for (const { name, code, log, report } of outcomes) {
+  for (const { name, code, log, report, progress = [] } of outcomes) {
     passed += report?.numPassedTests ?? 0;
+    // A run that was stopped has written no report.
+    for (const event of report === undefined ? progress : []) {
+      if (event.kind === "file") passed += event.passed;
+      else failures.push(`FAILED ${described(event.name, event.message)}`);
+    }
     const tests = report?.testResults.flatMap(({ assertionResults }) => assertionResults) ?? [];
     skipped += tests.filter(isSkipped).length;
     const ofTests = report === undefined ? [] : failuresIn(report);
@@ -78,9 +85,12 @@ function describeTimings(outcomes: readonly CommandOutcome[]): string[] {
     files.push({ name: file, ms: endTime - startTime });
     if (quick.has(file)) tests.push(...assertionResults.map((one) => ({ name: `${file} > ${one.fullName}`, ms: one.duration ?? 0 })));
   }
+  const events = outcomes.flatMap(({ progress = [] }) => progress);
+  const cpuTimes = events.flatMap((event) => (event.kind === "file" ? { name: event.name, ms: event.cpuMs } : []));
   const sections = {
     Commands: outcomes.flatMap(({ name, time }) => (time === undefined ? [] : `${name}: ${time}`)),
     "Slowest files, from their first test to their last": listSlowest(files, 0),
+    "Most CPU time, with child processes that have exited": listSlowest(cpuTimes, 0),
     [`Slowest quick tests above ${SLOW_TEST_MS / 1000} s`]: listSlowest(tests, SLOW_TEST_MS),
   };
   return Object.entries(sections).flatMap(([title, lines]) => (lines.length === 0 ? [] : `${title}\n${indented(lines)}`));
@@ -120,6 +130,11 @@ const described = (what: string, message: string): string =>
 
 const indented = (lines: readonly string[]): string => lines.map((line) => `  ${line}`).join("\n");
 
+function readProgress(path: string): Progress[] {
+  const completeLines = existsSync(path) ? readFileSync(path, "utf8").split("\n").slice(0, -1) : [];
+  return completeLines.map((line) => JSON.parse(line) as Progress);
+}
+
 /** Reads what the commands left in a folder, in the order of their names. */
 export function readOutcomes(folder: string): CommandOutcome[] {
   const names = readdirSync(folder).flatMap((file) => (file.endsWith(".code") ? [file.slice(0, -".code".length)] : []));
@@ -131,6 +146,7 @@ export function readOutcomes(folder: string): CommandOutcome[] {
       log: readFileSync(`${path}.log`, "utf8"),
       time: existsSync(`${path}.time`) ? readFileSync(`${path}.time`, "utf8").trim() : undefined,
       report: existsSync(`${path}.json`) ? (JSON.parse(readFileSync(`${path}.json`, "utf8")) as TestReport) : undefined,
+      progress: readProgress(`${path}.json.progress`),
     };
   });
 }
