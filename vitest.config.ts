@@ -2,7 +2,7 @@
  * Runs one of the suites in test/suites.ts: `quick`, or the one that `--mode` names. `--mode all` runs every test at full depth.
  *
  * Without a mode, files or tests named on the command line are taken from all suites: `npm test -- test/cluster/members`. `VITEST_JSON` names a
- * file for an additional report in JSON.
+ * file for an additional report in JSON, beside which test/progress-reporter.ts writes a `.progress` file.
  */
 import { availableParallelism, tmpdir } from "node:os";
 import { join } from "node:path";
@@ -10,7 +10,8 @@ import { fileURLToPath } from "node:url";
 import { type TestProjectInlineConfiguration, type ViteUserConfig, defineConfig } from "vitest/config";
 import { BaseSequencer, type TestSpecification, parseCLI } from "vitest/node";
 import { WAIT_TIMEOUT_MS } from "./test/helpers/wait-timeout.ts";
-import { type Project, SUITES, type Suite, filesOf, projectOf, runsWithHono5 } from "./test/suites.ts";
+import { ProgressReporter } from "./test/progress-reporter.ts";
+import { HAS_MATRIX_CASES, type Project, SUITES, type Suite, filesOf, projectOf, runsWithHono5 } from "./test/suites.ts";
 
 /** Whether the command line names files or tests. */
 function isSelective(): boolean {
@@ -20,6 +21,8 @@ function isSelective(): boolean {
 
 /** These take minutes, and would finish long after all others if they started in the order of their size. */
 const LONG_RUNNING = /\/test\/(console\/console\.|operations\/routine|pack\/pack\.|upgrade\/rolling\.)/;
+
+const SETUP_FILES = ["measure-cpu", "stop-after-timeouts", "verify", "seed-properties"];
 
 /** Starts long files first, and those that share a process last: they are short, so every core has work until the end. */
 class LongestFirst extends BaseSequencer {
@@ -36,7 +39,8 @@ class LongestFirst extends BaseSequencer {
  */
 export function configOf(suite: Suite | "all", { native = true } = {}): ViteUserConfig {
   const selected = suite === "quick" && isSelective() ? "all" : suite;
-  const files = filesOf(selected);
+  const files = [...filesOf(selected), ...(selected === "matrix" ? HAS_MATRIX_CASES : [])];
+  const onePerCore = { maxWorkers: availableParallelism(), sequence: { groupOrder: 1 } };
   const report = process.env["VITEST_JSON"];
   const project = (name: Project, options: TestProjectInlineConfiguration["test"] = {}): TestProjectInlineConfiguration => ({
     extends: true,
@@ -61,7 +65,8 @@ export function configOf(suite: Suite | "all", { native = true } = {}): ViteUser
         }),
         project("own process"),
         project("vite"),
-        project("cpu-bound", { maxWorkers: availableParallelism(), sequence: { groupOrder: 1 } }),
+        project("heavy", onePerCore),
+        project("cpu-bound", onePerCore),
         project("exclusive", { maxWorkers: 1, sequence: { groupOrder: 2 } }),
       ],
       // Most of these wait for servers, leases and disks: two cores are busy with four.
@@ -72,15 +77,17 @@ export function configOf(suite: Suite | "all", { native = true } = {}): ViteUser
         NODE_COMPILE_CACHE: join(tmpdir(), "node-compile-cache"),
         // The default of five seconds is too short on a busy machine. Tests that expect a timeout pass `--command-timeout`.
         QUORATE_COMMAND_TIMEOUT: `${WAIT_TIMEOUT_MS / 2}ms`,
+        ...(["matrix", "all"].includes(selected) && { QUORATE_TEST_MATRIX: "yes" }),
         ...(suite === "all" && { QUORATE_TEST_DEPTH: "full" }),
       },
-      setupFiles: ["verify", "seed-properties"].map((name) => fileURLToPath(new URL(`test/helpers/${name}.ts`, import.meta.url))),
+      setupFiles: SETUP_FILES.map((name) => fileURLToPath(new URL(`test/helpers/${name}.ts`, import.meta.url))),
       globalSetup: suite !== "quick" ? [fileURLToPath(new URL("test/helpers/packed-command.ts", import.meta.url))] : [],
       // A test may wait for several things; what never comes is named by whoever waits for it.
       testTimeout: 3 * WAIT_TIMEOUT_MS,
       hookTimeout: 3 * WAIT_TIMEOUT_MS,
       expect: { poll: { timeout: WAIT_TIMEOUT_MS } },
-      reporters: report === undefined ? ["default"] : ["default", "json"],
+      reporters:
+        report === undefined ? ["default", new ProgressReporter()] : ["default", "json", new ProgressReporter(`${report}.progress`)],
       ...(report === undefined ? {} : { outputFile: { json: report } }),
     },
   });

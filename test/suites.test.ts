@@ -7,7 +7,7 @@ import { IS_WINDOWS } from "./helpers/platform.ts";
 import { PROJECT_ROOT } from "./helpers/start-quorate.ts";
 import { tempDir } from "./helpers/temp-dir.ts";
 import { withSlashes } from "./helpers/with-slashes.ts";
-import { RULES, SUITES, filesOf, findTests } from "./suites.ts";
+import { HAS_MATRIX_CASES, RULES, SUITES, filesOf, findTests, projectOf } from "./suites.ts";
 
 const CHECKS = ["npm run types", "npm run lint", "npm run format:check"];
 
@@ -26,6 +26,17 @@ test("every test file is in exactly one suite", () => {
 
 test("npm test checks the access to every operation", () => {
   expect(filesOf("quick")).toContain("test/auth/access.test.ts");
+});
+
+test("the matrix suite runs every file that has cases for it", () => {
+  const importers = filesOf("all").filter((file) => /^import .*helpers\/matrix\.ts/m.test(read(file)));
+  expect(importers.toSorted()).toEqual(HAS_MATRIX_CASES.toSorted());
+});
+
+test("every browser has a core of its own", () => {
+  const withBrowser = filesOf("all").filter((file) => /^import .*helpers\/chromium\.ts/m.test(read(file)));
+  expect(withBrowser).toContain("test/console/console.test.ts");
+  expect(withBrowser.filter((file) => projectOf(file) !== "heavy")).toEqual([]);
 });
 
 test("every pattern matches a file", () => {
@@ -51,11 +62,11 @@ function traceCi(...args: string[]): string[] {
   return lines.map((line) => line.replace(/\S+\/tmp\.\w+$/, "FOLDER"));
 }
 
-testOfCi(".ci/run short runs the second command of README.md, the checks, the short suite and the smoke test of the tarballs", () => {
+testOfCi(".ci/run short runs the second command of README.md, the checks, the smoke test of the tarballs and the short suite", () => {
   const second = [...read("README.md").matchAll(/^```sh\n(.*?)\n```$/gms)][1]![1]!;
   expect(second).toBe("npm ci && npm test");
   const smoke = [expect.stringMatching(/^npm pack /), expect.stringContaining("test/pack/smoke.ts")];
-  expect(traceCi("short")).toEqual([...second.split(" && "), ...CHECKS, "npm run test:short", ...smoke]);
+  expect(traceCi("short")).toEqual([...second.split(" && "), ...CHECKS, ...smoke, "npm run test:short"]);
 });
 
 testOfCi(".ci/run begins with the short run, and then runs the integration tests", () => {

@@ -3,14 +3,14 @@ import { globSync } from "node:fs";
 import { join } from "node:path";
 import { withSlashes } from "./helpers/with-slashes.ts";
 
-export const SUITES = ["quick", "short", "integration", "clients", "kubernetes", "overload", "mutation"] as const;
+export const SUITES = ["quick", "short", "integration", "matrix", "clients", "kubernetes", "overload", "mutation"] as const;
 export type Suite = (typeof SUITES)[number];
 
 /** Tests next to their sources. They leave no global state behind, so that many files can share a process. */
 const UNIT_TESTS = "{adapters,bench,client,core,quorate-client,runtime-node,runtime-worker,scripts,testing}/**/*.test.ts";
 
-/** For each suite that CI does not run, the test that stands in for it there. */
-const SMOKE_TESTS: Readonly<Record<Exclude<Suite, "quick" | "short" | "integration">, string>> = {
+/** For each suite that CI does not run, the test that stands in for it there. Those for `matrix` are named at `REPETITIONS`. */
+const SMOKE_TESTS: Readonly<Record<Exclude<Suite, "quick" | "short" | "integration" | "matrix">, string>> = {
   clients: "test/clients/npm-etcd3.test.ts",
   kubernetes: "test/kubernetes/smoke.test.ts",
   overload: "runtime-node/overload/request-burst.test.ts",
@@ -23,6 +23,23 @@ const EXHAUSTIVE_STORAGE_TESTS = [
   "core/store/mvcc/{large-versions,many-keys}.test.ts",
 ];
 
+/** The files of the matrix suite. Each comment names the tests that cover the same ground in CI. */
+const REPETITIONS = [
+  // upgrade/{rolling,jobs} with the newest release, and upgrade/stored-data
+  "test/upgrade/{clients,snapshots}.test.ts",
+  // simulation/simulation, sdk/{sdk,failed-calls}, recipes/{members,queue-schedule} and cluster/each-request
+  "test/simulation/{explore,recipes/schedule,recipes/cluster-schedule,recipes/each-await,sdk/on-release}.test.ts",
+  // file-storage/recovery, simulation/log/log-run and cluster/damage
+  "adapters/file-storage/crash.test.ts",
+  "test/cluster/every-bit.test.ts",
+];
+
+/** Integration tests that the matrix suite runs too, with more cases: see helpers/matrix.ts. */
+export const HAS_MATRIX_CASES: readonly string[] = [
+  ...["conformance", "members", "node-versions"].map((name) => `test/runtimes/${name}.test.ts`),
+  ...["jobs", "locked-update", "rolling", "surface", "worker"].map((name) => `test/upgrade/${name}.test.ts`),
+];
+
 /** A file belongs to the suite of the first rule that matches it. */
 export const RULES: readonly (readonly [suite: Suite, patterns: readonly string[]])[] = [
   ["short", [...Object.values(SMOKE_TESTS), "test/clients/clients-page.test.ts"]],
@@ -33,6 +50,7 @@ export const RULES: readonly (readonly [suite: Suite, patterns: readonly string[
     ["runtime-node/overload/*.test.ts", "test/cluster/small-memory.test.ts", "test/fuzz/*.test.ts", "test/worker/large-restore.test.ts"],
   ],
   ["mutation", ["test/simulation/s2/mutants.test.ts", "test/simulation/store/broken-rules.test.ts"]],
+  ["matrix", REPETITIONS],
   ["integration", EXHAUSTIVE_STORAGE_TESTS],
   // Unit tests that start processes or clusters, wait for sockets, or need large data sets.
   [
@@ -51,7 +69,7 @@ export const RULES: readonly (readonly [suite: Suite, patterns: readonly string[
       "runtime-node/backup/{backup-settings,backup-source}.test.ts",
       "runtime-node/cluster/{join,join-mistakes,second-cluster}.test.ts",
       "scripts/{proto-files,script-arguments}.test.ts",
-      "test/helpers/start-server.test.ts",
+      "test/{helpers/start-server,progress-reporter}.test.ts",
     ],
   ],
   // Unit tests that need several seconds of CPU time, mostly for random inputs or long periods of virtual time.
@@ -117,7 +135,16 @@ const NEEDS_VITE = ["core/api/v3/services/long-reply.test.ts", "test/helpers/fre
 /** Kubernetes' own tests allow a write only 100 ms in places, so nothing may run beside them. */
 const EXCLUSIVE = "test/kubernetes/kubernetes.test.ts";
 
-/** These never wait, so they run after the tests with real timers, which would otherwise miss their deadlines. */
+/** Browsers, builds and clusters under load. Each needs a core of its own to meet its deadlines. */
+const HEAVY = [
+  "test/browser/*.test.ts",
+  "test/console/{console,jobs,keyboard,namespaces,one-connection,partition,push,without-quorum}.test.ts",
+  "test/{cli/dev,cli/diagnosis,worker/console}.test.ts",
+  "test/{pack/pack,pack/prepare,pack/git-install,clients/frameworks,docs/site,docs/sdk-pages,upgrade/surface}.test.ts",
+  "test/{operations/routine-operations,upgrade/rolling,cluster/crash,cluster/faults}.test.ts",
+];
+
+/** These never wait, so each needs a core too. */
 const CPU_BOUND = ["test/{simulation,history}/**/*.test.ts", ...EXHAUSTIVE_STORAGE_TESTS];
 
 /** Tests on virtual time that neither change nor observe global state, so that they can share a process like unit tests. */
@@ -138,11 +165,12 @@ const USES_HONO = [
 /** Whether a file runs a second time in the short suite, with Hono 5 instead of Hono 4. */
 export const runsWithHono5 = (file: string): boolean => matches(file, USES_HONO);
 
-export type Project = "hono 5" | "shared process" | "own process" | "vite" | "cpu-bound" | "exclusive";
+export type Project = "hono 5" | "shared process" | "own process" | "vite" | "heavy" | "cpu-bound" | "exclusive";
 
 /** The Vitest project that runs a file. */
 export function projectOf(file: string): Project {
   if (matches(file, [EXCLUSIVE])) return "exclusive";
+  if (matches(file, HEAVY)) return "heavy";
   if (matches(file, CPU_BOUND)) return "cpu-bound";
   if (matches(file, NEEDS_VITE)) return "vite";
   return matches(file, [UNIT_TESTS, ...IN_PROCESS]) ? "shared process" : "own process";

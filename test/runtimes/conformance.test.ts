@@ -8,8 +8,9 @@ import { runtime } from "../helpers/runtimes.ts";
 import { peerPortFlags, startQuorate } from "../helpers/start-quorate.ts";
 import { startQuorateWorker, workerd } from "../helpers/start-quorate-worker.ts";
 import { NOT_SERVED, PROTOCOLS, cannotBeOn, conformanceOf, skippedOf, suiteOf } from "./runtime-conformance.ts";
+import { onlyInMatrix } from "../helpers/matrix.ts";
 
-describe.concurrent.each(["deno", "bun", "workerd"] as const)("conformance on %s", (name) => {
+describe.concurrent.each([...onlyInMatrix("deno", "bun"), "workerd"] as const)("conformance on %s", (name) => {
   const found = name === "workerd" ? workerd : runtime(name);
   const start = async () =>
     name === "workerd" ? startQuorateWorker() : startQuorate({ runtime: runtime(name)!, flags: await peerPortFlags() });

@@ -16,6 +16,7 @@ import { PROJECT_ROOT, QUORATE_SCRIPT, startQuorate } from "../helpers/start-quo
 import { type ServerProcess, startServer } from "../helpers/start-server.ts";
 import { tempDir } from "../helpers/temp-dir.ts";
 import { untilTrue } from "../helpers/until-ready.ts";
+import { onlyInMatrix } from "../helpers/matrix.ts";
 
 const agent = new Agent({ keepAlive: true });
 const clusters: Cluster[] = [];
@@ -120,7 +121,7 @@ describe.skipIf(deno === undefined || !hasOpenssl())("Deno over TLS (skipped if 
   });
 });
 
-describe.each(["deno", "bun"] as const)("a member on %s", (name) => {
+describe.each(onlyInMatrix("deno", "bun"))("a member on %s", (name) => {
   const found = runtime(name);
   if (found === undefined) {
     test.skip(`${name} is not installed, and has no package for this platform`);

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { expect, test } from "vitest";
 import { installOnce } from "../helpers/installed-once.ts";
+import { onlyInMatrix } from "../helpers/matrix.ts";
 
 const ROOT = join(import.meta.dirname, "..", "..");
 const VERSIONS = join(import.meta.dirname, "node-versions");
@@ -17,10 +18,13 @@ test("the oldest pinned Node is the one that package.json requires", () => {
   expect(readFileSync(join(VERSIONS, "package.json"), "utf8")).toContain(`@${engines.node.replace(">=", "")}.0"`);
 });
 
-test.runIf(hasBinaries).each(["oldest", "newest"])("socket patches and private properties work on the %s Node", async (name) => {
-  installOnce(VERSIONS);
-  const node = join(VERSIONS, "node_modules", name, "bin", "node");
-  const env = Object.fromEntries(Object.entries(process.env).filter(([key]) => !key.startsWith("VITEST")));
-  const run = promisify(execFile)(node, ["node_modules/vitest/vitest.mjs", "run", "--maxWorkers=1", ...TESTS], { cwd: ROOT, env });
-  expect((await run).stdout).toContain("passed");
-});
+test.runIf(hasBinaries).each(["oldest", ...onlyInMatrix("newest")])(
+  "socket patches and private properties work on the %s Node",
+  async (name) => {
+    installOnce(VERSIONS);
+    const node = join(VERSIONS, "node_modules", name, "bin", "node");
+    const env = Object.fromEntries(Object.entries(process.env).filter(([key]) => !key.startsWith("VITEST")));
+    const run = promisify(execFile)(node, ["node_modules/vitest/vitest.mjs", "run", "--maxWorkers=1", ...TESTS], { cwd: ROOT, env });
+    expect((await run).stdout).toContain("passed");
+  },
+);

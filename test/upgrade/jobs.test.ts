@@ -6,6 +6,7 @@ import * as current from "../../client/all.ts";
 import { TestStore } from "../../testing/test-store.ts";
 import { EMPTY, MINUTE, secret, setUp, testRetryControl, url } from "../helpers/job-lab.ts";
 import { NEEDS_HISTORY, NEWEST_RELEASE, hasRelease, unpackRelease } from "../helpers/release.ts";
+import { onlyInMatrix } from "../helpers/matrix.ts";
 
 /** The only release that has jobs, but no reports in the responses of its route. */
 const WITHOUT_REPORTS = "f4a63fd9";
@@ -43,20 +44,22 @@ describe.skipIf(!hasRelease(WITHOUT_REPORTS))(`with the release ${WITHOUT_REPORT
   });
 });
 
-describe.skipIf(!hasRelease(NEWEST_RELEASE))(`with the release ${NEWEST_RELEASE} (${NEEDS_HISTORY})`, () => {
-  testRetryControl(() => startStoreOf(NEWEST_RELEASE));
+const WITH_REPORTS = [...onlyInMatrix("16e4028e"), NEWEST_RELEASE];
+
+describe.skipIf(!WITH_REPORTS.every(hasRelease)).each(WITH_REPORTS)(`with the release %s (${NEEDS_HISTORY})`, (release) => {
+  testRetryControl(() => startStoreOf(release));
 
   test("its app runs jobs with the store of this build", async () => {
     await using store = await TestStore.start();
-    await expectJobsRun(await loadSdk(NEWEST_RELEASE), store);
+    await expectJobsRun(await loadSdk(release), store);
   });
 
   test("its app runs jobs without input behind a check for cross-site forms", async () => {
-    await expectNoForms(await loadSdk(NEWEST_RELEASE));
+    await expectNoForms(await loadSdk(release));
   });
 
   test("its store runs the jobs of an app of this build", async () => {
-    await using store = await startStoreOf(NEWEST_RELEASE);
+    await using store = await startStoreOf(release);
     await expectJobsRun(current, store);
   });
 });

@@ -3,9 +3,10 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { type ConnectOptions, connect } from "../../client/all.ts";
 import { etcdWire } from "../../client/etcd.ts";
-import { NEEDS_HISTORY, RELEASES, hasRelease, unpackRelease } from "../helpers/release.ts";
+import { NEEDS_HISTORY, NEWEST_RELEASE, OLDER_RELEASES, hasRelease, unpackRelease } from "../helpers/release.ts";
 import { etcdVersion, startEtcd } from "../helpers/start-etcd.ts";
 import { startQuorate } from "../helpers/start-quorate.ts";
+import { onlyInMatrix } from "../helpers/matrix.ts";
 
 async function expectUpdates(options: ConnectOptions): Promise<void> {
   const background: Promise<unknown>[] = [];
@@ -32,7 +33,7 @@ async function expectUpdates(options: ConnectOptions): Promise<void> {
   expect(await q.kv.get("n")).toMatchObject({ value: "3", version: 3 });
 }
 
-for (const release of RELEASES) {
+for (const release of [...onlyInMatrix(...OLDER_RELEASES), NEWEST_RELEASE]) {
   test.skipIf(!hasRelease(release))(`with a server of ${release} (${NEEDS_HISTORY})`, async () => {
     const server = await startQuorate({ script: join(unpackRelease(release), "runtime-node", "quorate.js") });
     onTestFinished(() => server.stop());

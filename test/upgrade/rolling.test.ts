@@ -14,6 +14,7 @@ import { runCommand } from "../helpers/run-command.ts";
 import { QUORATE_SCRIPT } from "../helpers/start-quorate.ts";
 import { untilTrue } from "../helpers/until-ready.ts";
 import { InvoiceApp } from "./rolling-app.ts";
+import { onlyInMatrix } from "../helpers/matrix.ts";
 
 const agent = new Agent({ keepAlive: true });
 const NAMES = ["m1", "m2", "m3"];
@@ -139,11 +140,11 @@ async function expectHoldReported(url: string): Promise<void> {
   expect(stdout).toContain(`upgrade hold: ends at ${new Date(endMs).toISOString()}`);
 }
 
-describe.skipIf(!hasRelease(FIRST_RELEASE))(`a cluster of the first release (${NEEDS_HISTORY})`, () => {
+describe.skipIf(!hasRelease(FIRST_RELEASE)).each(onlyInMatrix(FIRST_RELEASE))(`a cluster of %s (${NEEDS_HISTORY})`, (release) => {
   test(
     "is upgraded one member at a time under load, and back until the upgrade is complete",
     async () => {
-      const first = join(unpackRelease(FIRST_RELEASE), "runtime-node", "quorate.js");
+      const first = join(unpackRelease(release), "runtime-node", "quorate.js");
       const builds = new Map<string, Build>();
       let hold = "72h";
       const isFirst = (name: string): boolean => builds.get(name) !== "this";
@@ -197,11 +198,13 @@ describe.skipIf(!hasRelease(FIRST_RELEASE))(`a cluster of the first release (${N
   );
 });
 
-describe.skipIf(!hasRelease(NEWEST_RELEASE))(`a cluster of the release ${NEWEST_RELEASE} (${NEEDS_HISTORY})`, () => {
+const WITH_JOBS = [...onlyInMatrix("16e4028e"), NEWEST_RELEASE];
+
+describe.skipIf(!WITH_JOBS.every(hasRelease)).each(WITH_JOBS)(`a cluster of %s (${NEEDS_HISTORY})`, (release) => {
   test(
     "is upgraded, rolled back and upgraded again while jobs and locks are in use",
     async () => {
-      const sources = unpackRelease(NEWEST_RELEASE);
+      const sources = unpackRelease(release);
       const builds = new Map<string, Build>();
       const cluster = await Cluster.start({
         size: 3,

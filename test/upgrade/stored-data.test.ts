@@ -1,14 +1,14 @@
 /** This build opens the data of the releases before the newest (fixtures/generate.ts), and its own. Needs no Git history. */
 import { cpSync } from "node:fs";
 import { beforeAll, describe } from "vitest";
-import { NEWEST_RELEASE, RELEASES } from "../helpers/release.ts";
+import { OLDER_RELEASES } from "../helpers/release.ts";
 import { PROJECT_ROOT } from "../helpers/start-quorate.ts";
 import { workerd } from "../helpers/start-quorate-worker.ts";
 import { tempDir } from "../helpers/temp-dir.ts";
 import { testFixture, unpackFixture } from "./fixtures/checks.ts";
 import { writeFixture } from "./fixtures/write-fixture.ts";
 
-describe.each(RELEASES.filter((commit) => commit !== NEWEST_RELEASE))("data of release %s", (commit) => {
+describe.each(OLDER_RELEASES)("data of release %s", (commit) => {
   testFixture(() => unpackFixture(commit));
 });
 

@@ -11,6 +11,7 @@ import { FIRST_RELEASE, NEEDS_HISTORY, NEWEST_RELEASE, hasRelease, unpackRelease
 import { PROJECT_ROOT } from "../helpers/start-quorate.ts";
 import { tempDir } from "../helpers/temp-dir.ts";
 import { findMissingNames, listNames } from "./names.ts";
+import { onlyInMatrix } from "../helpers/matrix.ts";
 
 const run = promisify(execFile);
 /** Those of a careful program. The declarations themselves are not checked. */
@@ -25,7 +26,8 @@ const OPTIONS = {
 };
 const TSC = join(PROJECT_ROOT, "node_modules", ".bin", "tsc");
 
-const RELEASES = [FIRST_RELEASE, NEWEST_RELEASE];
+const OLDER = onlyInMatrix(FIRST_RELEASE, "16e4028e");
+const RELEASES = [...OLDER, NEWEST_RELEASE];
 
 describe.skipIf(!RELEASES.every(hasRelease))(`an earlier release (${NEEDS_HISTORY})`, () => {
   let declarations: string;
@@ -34,8 +36,9 @@ describe.skipIf(!RELEASES.every(hasRelease))(`an earlier release (${NEEDS_HISTOR
     await declare(PROJECT_ROOT, declarations);
   });
 
-  test(`${FIRST_RELEASE} has no function, command, setting, route or metric that this build lacks`, async () => {
-    const [then, now] = await Promise.all([listNames(unpackRelease(FIRST_RELEASE)), listNames(PROJECT_ROOT)]);
+  // names.test.ts compares with the newest release.
+  test.each(OLDER)("%s has no function, command, setting, route or metric that this build lacks", async (release) => {
+    const [then, now] = await Promise.all([listNames(unpackRelease(release)), listNames(PROJECT_ROOT)]);
     for (const [kind, names] of Object.entries(then)) expect(names.length, kind).toBeGreaterThan(30);
     expect(findMissingNames(then, now)).toEqual([]);
   });
