@@ -71,6 +71,8 @@ async function provide({ cluster, print }: Run, name: string, flags: AppFlags, g
   try {
     await checkIsApp(namespace, status);
     if (!status.authEnabled) await secureNamespace(namespace);
+    // If the store refuses this TTL, the app must keep its token. The revocation ends the trial token too.
+    if (revoke) await issueToken(namespace, { ttl: flags.ttl });
     // First, so that a leaked token cannot read the new secret.
     if (revoke) await namespace.v1("POST", "/v1/tokens/revoke", { user: APP_USER });
     const secret = await signingSecret(namespace, { renew: revoke });
