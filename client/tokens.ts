@@ -44,8 +44,9 @@ export async function presign(url: string, { token, method = "GET", ttl = "5m" }
 }
 
 /**
- * Revokes a token and all tokens derived from it. No other credential is needed.
- * @param url the URL of any member of the cluster that issued the token
+ * Revokes a token and all tokens derived from it. No other credential is needed. Resolves only if the store confirms that the token no longer
+ * works, also because it has expired.
+ * @param url the URL of the store that issued the token, with its namespace, as in `QUORATE_URL`
  * @throws QuorateError `connectionLost` if the response is not from the store; the server's error; the error of `fetch`
  */
 export async function revokeToken(url: string, token: string, send: Fetch = (input, init) => fetch(input, init)): Promise<void> {
@@ -54,7 +55,7 @@ export async function revokeToken(url: string, token: string, send: Fetch = (inp
   const init = uncached({ method: "POST", headers: { authorization: `Bearer ${token}` }, body: JSON.stringify({ token }) });
   const reply = await send(`${store}/v1/tokens/revoke`, init);
   const error = parseProblem(await reply.text());
-  // An invalid token is already revoked or expired. Only the store's own error proves that, not a proxy's error page.
-  if (reply.status === 204 || error?.code === "unauthenticated") return;
+  // A refusal alone proves nothing: the token may be valid in another store, or for another request.
+  if (reply.status === 204 || error?.details["ended"] === true) return;
   throw error ?? errConnectionLost(store, `unexpected response ${reply.status}`);
 }

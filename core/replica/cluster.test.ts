@@ -716,6 +716,21 @@ describe("Replica on RaftConsensus", () => {
     expect([...new Set(consensus.members().map((one) => one.meta.foundedAt))]).toEqual([isOld ? undefined : expect.any(Number)]);
   });
 
+  test("a member counts as ignoring derived revocations until it publishes otherwise, and not again while it is down", async () => {
+    const leader = await three();
+    const { consensus, replica } = cluster.members.get(leader)!;
+    const { id, meta } = consensus.members().find((one) => one.id !== leader)!;
+    const listEarlier = () => replica.members().flatMap((one) => (one.ignoresDerivedRevocations ? one.id : []));
+    const earlier = formatMemberMeta({ ...meta, boot: 1, diskId: `9${id}` });
+    await cluster.run(1_000);
+    await cluster.during(consensus.changeMembership({ add: [{ id, meta: earlier, as: "voter" }] }));
+    expect(listEarlier()).toEqual([id]);
+    cluster.publish = true;
+    await cluster.run(5_000);
+    await cluster.kill(id);
+    expect(listEarlier()).toEqual([]);
+  });
+
   test("ids are never reused, neither those of members nor those of removed ones, even if the random numbers repeat", async () => {
     const leader = await three();
     const add = async (port: number) =>

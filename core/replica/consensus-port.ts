@@ -90,6 +90,8 @@ export interface MemberMeta {
   readonly rules?: number | undefined;
   /** When the member first published this version, by the store's clock; `ALWAYS` if that was at its first start. A downgrade resets it. */
   readonly rulesSince?: number | undefined;
+  /** Whether the member enforces the revocations of derived tokens. Undefined as for `start`. */
+  readonly revokesDerived?: boolean | undefined;
   /** When the cluster first started, by the store's clock. Undefined if a release without the history budget founded it. */
   readonly foundedAt?: number | undefined;
   /** Set by `--force-new-cluster` if the old cluster had no `foundedAt`, so that the new one gets none. Removed at the first start. */
@@ -107,8 +109,9 @@ export function parseMemberMeta(text: string | undefined): MemberMeta {
 
 /** Encodes the metadata of a member for a configuration. */
 export function formatMemberMeta(meta: MemberMeta): string {
-  const { name, peerUrls, clientUrls, boot, diskId, start, rules, rulesSince, foundedAt, predatesBudget } = meta;
-  const state = boot === undefined ? { predatesBudget } : { boot, diskId: diskId ?? "0", start, rules, rulesSince, foundedAt };
+  const { name, peerUrls, clientUrls, boot, diskId, start, rules, rulesSince, foundedAt, revokesDerived, predatesBudget } = meta;
+  const state =
+    boot === undefined ? { predatesBudget } : { boot, diskId: diskId ?? "0", start, rules, rulesSince, foundedAt, revokesDerived };
   return JSON.stringify({ name, peerUrls, clientUrls, ...state });
 }
 

@@ -73,12 +73,14 @@ interface Published {
   readonly diskId: string;
   readonly start?: number;
   readonly rules?: number;
+  readonly revokesDerived?: boolean;
 }
 
 /** Which of the attributes added after the first release the leader stores. */
 interface StoredAttributes {
   readonly start: boolean;
   readonly rules: boolean;
+  readonly revokesDerived: boolean;
 }
 
 /** Transient refusals, after which the change is retried. */
@@ -125,7 +127,10 @@ export class Membership {
       // This member's own attributes are more recent than the configuration, which receives them shortly after the start.
       const own = id === consensus.identity.memberId ? attributes() : null;
       const { name, clientUrls } = own ?? meta;
-      return { id, name, peerUrls: meta.peerUrls.length > 0 ? meta.peerUrls : (own?.peerUrls ?? []), clientUrls, learner, joining };
+      const peerUrls = meta.peerUrls.length > 0 ? meta.peerUrls : (own?.peerUrls ?? []);
+      const isStartedPeer = id !== consensus.identity.memberId && meta.boot !== undefined;
+      const isEarlier = isStartedPeer && meta.revokesDerived !== true;
+      return { id, name, peerUrls, clientUrls, learner, joining, ...(isEarlier && { ignoresDerivedRevocations: true }) };
     });
   }
 
@@ -256,7 +261,7 @@ export class Membership {
         if (status.progress[member.id]?.caughtUp !== true) throw errLearnerNotReady();
         return { add: [{ id: member.id, meta: formatMemberMeta(member.meta), as: "voter" }] };
       case "publish": {
-        const { name, clientUrls, boot, diskId, start, rules } = request;
+        const { name, clientUrls, boot, diskId, start, rules, revokesDerived } = request;
         const { meta } = member;
         if (meta.boot !== undefined && meta.boot > boot) return null; // a delayed request from before a restart
         // Copies of a disk can be running at the same time. The first one to publish a boot number keeps it.
@@ -267,7 +272,7 @@ export class Membership {
         const rulesSince = rules === undefined ? undefined : (since ?? now);
         const isNew = this.#options.consensus.members().every((one) => one.meta.boot === undefined && one.meta.predatesBudget !== true);
         const foundedAt = isNew ? this.#options.storeMs() : this.foundedAt;
-        return changeOf(member, { name, clientUrls, boot, diskId, start, rules, rulesSince, foundedAt, peerUrls }, status);
+        return changeOf(member, { name, clientUrls, boot, diskId, start, rules, rulesSince, foundedAt, revokesDerived, peerUrls }, status);
       }
     }
   }
@@ -342,7 +347,7 @@ export class Membership {
     if (own === null || member === undefined || consensus.status().leader === null || consensus.raftStatus() === null) return;
     const { boot, startId: start } = consensus;
     const { diskId, memberId: id } = consensus.identity;
-    const published: Published = { ...own, boot, diskId, start };
+    const published: Published = { ...own, boot, diskId, start, revokesDerived: true };
     if (isPublished(member.meta, published, this.#storedByLeader())) return;
     this.#publishing = true;
     this.#sendToLeader({ op: "publish", id, ...published })
@@ -359,7 +364,11 @@ export class Membership {
   #storedByLeader(): StoredAttributes {
     const { leader, leading } = this.#options.consensus.status();
     const meta = this.#member(leader!)?.meta;
-    return { start: leading || meta?.start !== undefined, rules: leading || meta?.rulesSince !== undefined };
+    return {
+      start: leading || meta?.start !== undefined,
+      rules: leading || meta?.rulesSince !== undefined,
+      revokesDerived: leading || meta?.revokesDerived === true,
+    };
   }
 
   #member(id: NodeId): ConsensusMember | undefined {
@@ -386,7 +395,8 @@ function isPublished(meta: ConsensusMember["meta"], own: Published, stored: Stor
   const isSameStart = meta.boot === own.boot && meta.diskId === own.diskId && (!stored.start || meta.start === own.start);
   const isSameName = meta.name === own.name && meta.clientUrls.join() === own.clientUrls.join() && meta.peerUrls.length > 0;
   const hasVersion = own.rules === undefined || (meta.rules === own.rules && meta.rulesSince !== undefined);
-  return isSameStart && isSameName && (!stored.rules || hasVersion);
+  const hasCapability = !stored.revokesDerived || meta.revokesDerived === true;
+  return isSameStart && isSameName && hasCapability && (!stored.rules || hasVersion);
 }
 
 /** Whether a learner answers the leader, but does not have its log yet. */
@@ -411,6 +421,7 @@ function checkRequest(value: unknown): MembershipRequest {
       typeof request["name"] === "string" &&
       Number.isSafeInteger(request["boot"]) &&
       typeof request["diskId"] === "string" &&
+      typeof (request["revokesDerived"] ?? false) === "boolean" &&
       isOptionalCount(request["start"]) &&
       isOptionalCount(request["rules"]),
   }[String(request["op"])];

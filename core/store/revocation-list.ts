@@ -1,7 +1,8 @@
 /**
  * The list of revoked scoped tokens. Each entry is a key whose lease expires after the token does, so the list needs no cleanup.
  *
- *     /quorate/tokens/revoked/<id>    the name of the user who revoked it
+ *     /quorate/tokens/revoked/<id>                          the name of the user who revoked it
+ *     /quorate/tokens/revoked/derived/<id>/<digest>/…       the same for a derived token, with a digest of each added block
  *
  * Since state-machine version 8, the rules in this file are replicated behaviour: only administrators change the list, and a full store
  * still accepts entries. Changing them requires a new version (see state-machine-version.ts).

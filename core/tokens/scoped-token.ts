@@ -8,6 +8,7 @@
  * The signing key belongs to the cluster. These functions run in the server, in the client and in browsers.
  */
 import { type Bytes, fromUint8Array, toUint8Array } from "../bytes/bytes.ts";
+import { sha256 } from "../bytes/digest.ts";
 import { utf8Decode, utf8Encode } from "../bytes/utf8.ts";
 import { errBadField } from "../errors.ts";
 import type { TokenKey } from "../store/auth/auth-change.ts";
@@ -56,6 +57,9 @@ const MARK = "q1";
 /** Longer tokens are refused, because each block costs a signature. */
 export const TOKEN_CHARS_MAX = 4096;
 const BLOCKS_MAX = 16;
+/** Each has two random bits. */
+const NONCE_CHARS = 24;
+const BLOCK_DIGEST_CHARS = 16;
 const RESTRICTIONS = new Set(["allow", "exp", "nbf", "act"]);
 const ROOT_FIELDS = new Set(["allow", "exp", "nbf", "act", "kid", "sub", "jti", "iat"]);
 
@@ -80,15 +84,24 @@ export async function mintToken(key: TokenKey, root: Omit<Root, "kid">): Promise
   return token;
 }
 
-/** Derives a narrower token, without a request. @throws QuorateError badField for an invalid token or restriction */
+/** Derives a narrower token, without a request. Each call returns a different one, which can be revoked by itself. @throws QuorateError badField for an invalid token or restriction */
 export async function attenuate(token: string, restriction: Restriction): Promise<string> {
   checkRestriction(restriction);
   const { blocks, signature } = split(token);
   if (blocks.length === BLOCKS_MAX) throw errBadField("token", `token: must have fewer than ${BLOCKS_MAX} blocks to be narrowed further`);
-  const block = encodeBlock(restriction);
+  const block = encodeBlock(restriction, randomWhitespace());
   const narrower = `${MARK}.${[...blocks, block].join(".")}.${toBase64Url(await sign(signature, block))}`;
   if (narrower.length > TOKEN_CHARS_MAX) throw errBadField("token", `token: would be longer than ${TOKEN_CHARS_MAX} characters`);
   return narrower;
+}
+
+/**
+ * Tells a derived token from its parent and siblings: `/DIGEST` for each block after the first. Empty for a token as it was issued.
+ * @throws QuorateError badField
+ */
+export async function derivationOf(token: string): Promise<string> {
+  const digests = await Promise.all(split(token).blocks.slice(1).map(sha256));
+  return digests.map((digest) => `/${digest.slice(0, BLOCK_DIGEST_CHARS)}`).join("");
 }
 
 /** Reads a token, without checking its signature. @throws QuorateError badField */
@@ -136,8 +149,17 @@ function split(token: string): { blocks: string[]; signature: Bytes } {
   return { blocks: parts.slice(1, -1), signature };
 }
 
-function encodeBlock(block: Restriction): string {
-  return toBase64Url(utf8Encode(JSON.stringify(block)));
+/**
+ * Two holders with the same restriction must not get the same token, or either could revoke the other's. Members of earlier releases refuse
+ * a block with an unknown field, but JSON may end with whitespace.
+ */
+function randomWhitespace(): string {
+  // oxlint-disable-next-line no-restricted-properties -- the holder of a token calls `attenuate` without a client or a host
+  return Array.from(crypto.getRandomValues(new Uint8Array(NONCE_CHARS)), (byte) => " \t\n\r"[byte % 4]).join("");
+}
+
+function encodeBlock(block: Restriction, nonce = ""): string {
+  return toBase64Url(utf8Encode(JSON.stringify(block) + nonce));
 }
 
 function decodeBlock(text: string): unknown {

@@ -70,7 +70,7 @@ test("no token is issued to the holder of a scoped token, or for an invalid requ
   expect((await ask("GET", "/v1/kv/a", undefined, { authorization })).status).toBe(401);
 });
 
-test("one token is revoked by itself or by its ID, with those derived from it, and the others stay", async () => {
+test("one token is revoked by itself or by its ID, and its parent and the others stay", async () => {
   const given = async (): Promise<{ token: string; id: string }> =>
     (await (await ask("POST", "/v1/tokens", JSON.stringify({ allow: ["kv:a:read"], ttl: "1m" }))).json()) as { token: string; id: string };
   const read = async (token: string): Promise<number> =>
@@ -84,7 +84,7 @@ test("one token is revoked by itself or by its ID, with those derived from it, a
   expect((await ask("POST", "/v1/tokens/revoke", JSON.stringify({ id: second.id }), { authorization })).status).toBe(403);
   expect((await ask("POST", "/v1/tokens/revoke", JSON.stringify({ token: derived }), { authorization })).status).toBe(204);
   expect((await ask("POST", "/v1/tokens/revoke", JSON.stringify({ id: second.id }))).status).toBe(204);
-  expect([await read(first.token), await read(derived), await read(second.token), await read(third.token)]).toEqual([401, 401, 401, 200]);
+  expect([await read(first.token), await read(derived), await read(second.token), await read(third.token)]).toEqual([200, 401, 401, 200]);
   for (const wrong of [{}, { id: "x" }, { token: "x" }, { token: `${third.token.slice(0, -3)}AAA` }, third]) {
     expect((await ask("POST", "/v1/tokens/revoke", JSON.stringify(wrong))).status).toBe(400);
   }

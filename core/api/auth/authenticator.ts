@@ -102,7 +102,7 @@ export class Authenticator {
     const revocations = new RevocationMonitor(() => options.member.store);
     this.#scoped = new ScopedTokenReader({
       key: () => options.member.store.auth.tokenKey,
-      prepareRevocationCheck: (id, user) => prepareRevocationCheck(options.member, id, user),
+      prepareRevocationCheck: (token, user) => prepareRevocationCheck(options.member, token, user),
       revocations,
       wallMs: options.wallMs,
       caughtUp: () => this.#caughtUp(),

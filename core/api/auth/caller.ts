@@ -16,6 +16,8 @@ export interface Caller {
   readonly scope?: Scope;
   /** ID of the scoped token, used to revoke it. */
   readonly tokenId?: string;
+  /** Set for a derived token: see `derivationOf`. */
+  readonly derivation?: string | undefined;
   /** The administrator of the default store who acts as `user` in the namespace of an app. */
   readonly mainUser?: string;
   /** The platform identity that the caller signed in with, if any. */
@@ -43,10 +45,10 @@ export interface ResolvedCaller {
   readonly permissionsKey: string;
 }
 
-/** See `ResolvedCaller.permissionsKey`. A derived token has the ID of its parent, but may allow less or expire earlier. */
-export function formatPermissionsKey({ user, revision, tokenId, scope, identity }: Caller): string {
+/** See `ResolvedCaller.permissionsKey`. A derived token has the ID of its parent, but may allow less or end earlier. */
+export function formatPermissionsKey({ user, revision, tokenId, derivation, scope, identity }: Caller): string {
   if (user === "" && scope === undefined) return "";
-  return JSON.stringify([user, revision, tokenId, identity?.subject]) + (scope?.fingerprint ?? "");
+  return JSON.stringify([user, revision, tokenId, derivation, identity?.subject]) + (scope?.fingerprint ?? "");
 }
 
 /** @throws QuorateError invalidAuthToken */

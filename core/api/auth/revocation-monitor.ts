@@ -3,12 +3,11 @@ import type { OnRevoked } from "../../replica/member.ts";
 import { REVOCATION_LIST } from "../../store/revocation-list.ts";
 import type { StoreView } from "../../store/store-view.ts";
 import type { Watcher } from "../../store/watch/watcher.ts";
-import { isTokenRevoked } from "./revoked-tokens.ts";
+import { type TokenRef, isTokenRevoked, pathInEntry, pathOf } from "./revoked-tokens.ts";
 import { GENERATIONS_PREFIX } from "./token-generations.ts";
 
 interface Subscribers {
-  /** ID of the key that signed the token. */
-  readonly kid: string;
+  readonly token: TokenRef;
   readonly user: string;
   readonly listeners: Set<() => void>;
 }
@@ -17,9 +16,9 @@ const TAKE_BYTES_MAX = 64 * 1024;
 
 export class RevocationMonitor {
   readonly #store: () => StoreView;
-  /** By token ID. */
+  /** By `pathOf` their token. */
   readonly #tokens = new Map<string, Subscribers>();
-  /** IDs of tokens that may have been revoked; `all` if any may. */
+  /** Paths of tokens that may have been revoked; `all` if any may. */
   #suspects: Set<string> | "all" = new Set();
   /** Follows the revocation list while there are listeners. */
   #watcher: Watcher | undefined;
@@ -30,17 +29,18 @@ export class RevocationMonitor {
   }
 
   /** Returns the function that adds listeners for a token. */
-  of(id: string, kid: string, user: string): OnRevoked {
+  of(token: TokenRef, user: string): OnRevoked {
     return (given) => {
+      const path = pathOf(token);
       const listener = (): void => given(); // the same function may be added twice
-      const subscribers = this.#tokens.get(id) ?? { kid, user, listeners: new Set() };
-      this.#tokens.set(id, subscribers);
+      const subscribers = this.#tokens.get(path) ?? { token, user, listeners: new Set() };
+      this.#tokens.set(path, subscribers);
       subscribers.listeners.add(listener);
       this.#watcher ??= this.#watch();
-      if (subscribers.listeners.size === 1) this.#suspect(id); // it may have been revoked since its request was checked
+      if (subscribers.listeners.size === 1) this.#suspect(path); // it may have been revoked since its request was checked
       return () => {
         subscribers.listeners.delete(listener);
-        if (subscribers.listeners.size === 0 && this.#tokens.get(id) === subscribers) this.#forget(id);
+        if (subscribers.listeners.size === 0 && this.#tokens.get(path) === subscribers) this.#forget(path);
       };
     };
   }
@@ -51,9 +51,13 @@ export class RevocationMonitor {
     this.#schedule();
   }
 
-  #suspect(id: string): void {
-    if (this.#suspects !== "all") this.#suspects.add(id);
+  #suspect(path: string): void {
+    if (this.#suspects !== "all") this.#suspects.add(path);
     this.#schedule();
+  }
+
+  #suspectWithDescendants(revoked: string): void {
+    for (const path of this.#tokens.keys()) if (path.startsWith(revoked)) this.#suspect(path);
   }
 
   #watch(): Watcher {
@@ -62,8 +66,8 @@ export class RevocationMonitor {
     return this.#store().watch({ ...REVOCATION_LIST, ...filters, startRevision: 0, isBrief: true, onReady: () => this.#schedule() });
   }
 
-  #forget(id: string): void {
-    this.#tokens.delete(id);
+  #forget(path: string): void {
+    this.#tokens.delete(path);
     if (this.#tokens.size > 0) return;
     this.#watcher?.close();
     this.#watcher = undefined;
@@ -78,12 +82,12 @@ export class RevocationMonitor {
 
   #check(): void {
     this.#readChanges();
-    const ids = this.#suspects === "all" ? [...this.#tokens.keys()] : this.#suspects;
+    const paths = this.#suspects === "all" ? [...this.#tokens.keys()] : this.#suspects;
     [this.#suspects, this.#isScheduled] = [new Set(), false];
-    for (const id of ids) {
-      const subscribers = this.#tokens.get(id);
-      if (subscribers === undefined || !isTokenRevoked(this.#store(), id, subscribers.kid, subscribers.user)) continue;
-      this.#forget(id);
+    for (const path of paths) {
+      const subscribers = this.#tokens.get(path);
+      if (subscribers === undefined || !isTokenRevoked(this.#store(), subscribers.token, subscribers.user)) continue;
+      this.#forget(path);
       for (const listener of subscribers.listeners) listener();
     }
   }
@@ -92,7 +96,7 @@ export class RevocationMonitor {
     for (let taken; (taken = this.#watcher?.take(TAKE_BYTES_MAX)) !== undefined;) {
       if (taken.kind === "compacted") [this.#suspects, this.#watcher] = ["all", this.#watch()];
       else if (taken.events.some(({ kv }) => kv.key.startsWith(GENERATIONS_PREFIX))) this.#suspects = "all";
-      else for (const { kv } of taken.events) this.#suspect(kv.key.slice(REVOCATION_LIST.key.length));
+      else for (const { kv } of taken.events) this.#suspectWithDescendants(pathInEntry(kv.key));
     }
   }
 }

@@ -45,7 +45,7 @@ const unchecked = (body: CommandBody): Promise<unknown> =>
 
 function revoke(id: string): Promise<void> {
   const services = localServices(member, { randomBytes: (count) => crypto.getRandomValues(new Uint8Array(count)) });
-  return revokeToken(contextAs(services, "root"), id, member.nowMs / 1_000 + 3_600, member.nowMs, "root");
+  return revokeToken(contextAs(services, "root"), { id }, member.nowMs / 1_000 + 3_600, member.nowMs, "root");
 }
 
 const remove = (range: KeyRange): CommandBody => ({ kind: "delete", ...range, prevKv: false });
@@ -85,7 +85,7 @@ describe.each(Object.entries(UNDOING))("%s", (_, undo) => {
     await start(TENANT_STATE_VERSION - 1);
     await revoke("t");
     for (const caller of [ANN, ROOTS_TOKEN]) await expect(as(caller, command())).rejects.toMatchObject(DENIED);
-    expect(isRevoked(member.store, "t")).toBe(true);
+    expect(isRevoked(member.store, { id: "t" })).toBe(true);
   });
 
   test("is refused when it is applied, but not for an administrator", async () => {
@@ -100,7 +100,7 @@ test("log entries of earlier state-machine versions keep their meaning", async (
   await start(TENANT_STATE_VERSION - 1);
   await revoke("t");
   await unchecked(remove(oneKey(ENTRY)));
-  expect(isRevoked(member.store, "t")).toBe(false);
+  expect(isRevoked(member.store, { id: "t" })).toBe(false);
   await as(ROOT, { kind: "alarm", action: "activate", alarm: { alarm: "nospace", memberId: "1" } });
   await expect(revoke("t")).rejects.toMatchObject({ reason: "noSpace" });
 });
@@ -115,7 +115,7 @@ describe("in the current version", () => {
     await as(ANN, v2("post", "/"));
     await as(ANN, remove({ key: ascii("/"), end: REVOCATION_LIST.key }));
     await as(ANN, remove({ key: REVOCATION_LIST.end, end: ZERO }));
-    expect(isRevoked(member.store, "t")).toBe(true);
+    expect(isRevoked(member.store, { id: "t" })).toBe(true);
   });
 
   test("a repeated revocation writes nothing, and the entry expires after the token", async () => {
@@ -124,9 +124,9 @@ describe("in the current version", () => {
     await revoke("t");
     expect(member.status().appliedIndex).toBe(appliedIndex);
     member.advance(3_600_000);
-    expect(isRevoked(member.store, "t")).toBe(true);
+    expect(isRevoked(member.store, { id: "t" })).toBe(true);
     member.advance(600_000);
-    expect(isRevoked(member.store, "t")).toBe(false);
+    expect(isRevoked(member.store, { id: "t" })).toBe(false);
   });
 
   test("a full store accepts a limited number of small entries, and nothing beside them", async () => {

@@ -3,9 +3,9 @@ import type { Bytes } from "../../bytes/bytes.ts";
 import { utf8Encode } from "../../bytes/utf8.ts";
 import { errBadField } from "../../errors.ts";
 import type { RecipeContext } from "../../recipes/client-port.ts";
-import { createdAt, oneKey, putOp, readOf, txnOf } from "../../recipes/requests.ts";
+import { createdAt, keysUnder, oneKey, putOp, readOf, txnOf } from "../../recipes/requests.ts";
 import { randomLease } from "../../recipes/session/session.ts";
-import type { CommandBody } from "../../store/command.ts";
+import type { CommandBody, KeyRange } from "../../store/command.ts";
 import { keysToCheck } from "../../store/lease/lease-keys.ts";
 import { REVOCATION_LIST, checkKeepsRevocations, countRevocations } from "../../store/revocation-list.ts";
 import type { StoreView } from "../../store/store-view.ts";
@@ -20,6 +20,38 @@ const MARGIN_SECONDS = 300;
 /** The name in an entry is cut to this length, so that a full store accepts the entry. */
 const NAME_CHARS_MAX = 100;
 const ID = /^[0-9a-f]{16}(?:-([0-9a-z]{1,9})(?:-(\d+))?)?$/;
+
+/** The entries of derived tokens. */
+export const DERIVED_ENTRIES: KeyRange = keysUnder(`${REVOCATION_LIST.key}derived/` as Bytes);
+
+/** Identifies a token, without its signature. */
+export interface TokenRef {
+  /** Of the issued token. Those derived from it share it. */
+  readonly id: string;
+  /** See `derivationOf`. Missing or empty for an issued token. */
+  readonly derivation?: string | undefined;
+  /** ID of the key that signed it. */
+  readonly kid?: string | undefined;
+}
+
+/** A text that is unique to a token, and with which those of its descendants begin. */
+export const pathOf = ({ id, derivation = "" }: TokenRef): string => encodeURIComponent(id) + derivation;
+
+/** The `pathOf` the token that an entry revokes. */
+export function pathInEntry(key: Bytes): string {
+  const { key: prefix } = key.startsWith(DERIVED_ENTRIES.key) ? DERIVED_ENTRIES : REVOCATION_LIST;
+  return key.slice(prefix.length);
+}
+
+/** The issued token, and each step from it to this token. */
+export function lineageOf({ id, derivation }: TokenRef): TokenRef[] {
+  // An administrator can store anything as the author of a job.
+  const steps = typeof derivation === "string" ? derivation.split("/") : [""];
+  return steps.map((_, last) => ({ id, derivation: steps.slice(0, last + 1).join("/") }));
+}
+
+/** The entries of the tokens that are derived from this one. */
+export const entriesBelow = (token: TokenRef): KeyRange => keysUnder(`${DERIVED_ENTRIES.key}${pathOf(token)}/` as Bytes);
 
 /** Creates the ID of a token. It contains the time of expiry, so that the ID alone is enough to revoke the token. */
 export function tokenId(random: string, expSeconds: number, generation: number): string {
@@ -36,20 +68,23 @@ export function expiryIn(id: string): number {
   return Number.parseInt(exp, 36);
 }
 
-export function isRevoked(store: StoreView, id: string): boolean {
-  return countRevocations(store, oneKey(keyOf(id))) > 0;
+/** Whether the list has an entry for the token, or for one that it is derived from. */
+export function isRevoked(store: StoreView, token: TokenRef): boolean {
+  return lineageOf(token).some((one) => countRevocations(store, oneKey(keyOf(one))) > 0);
 }
 
 /** Returns a check whether a token was revoked or has ended by rotation. It runs several times in every request. */
-export function prepareRevocationCheck(member: { readonly store: StoreView }, id: string, user: string): (wallMs: number) => boolean {
-  const request = readOf(oneKey(keyOf(id)), { countOnly: true });
+export function prepareRevocationCheck(member: { readonly store: StoreView }, token: TokenRef, user: string): (wallMs: number) => boolean {
+  const { id } = token;
+  const requests = lineageOf(token).map((one) => readOf(oneKey(keyOf(one)), { countOnly: true }));
   const generation = parseGeneration(id);
   let [readAt, endMs, hasLostOwner] = [-1, Infinity, false];
   return (wallMs) => {
     const { store } = member;
     if (readAt !== store.revision) {
       hasLostOwner = isOwnerRevoked(store, id);
-      endMs = hasLostOwner || store.range(request).count > 0 ? -Infinity : generationEndMs(readGenerations(store, user), generation);
+      const isListed = requests.some((request) => store.range(request).count > 0);
+      endMs = hasLostOwner || isListed ? -Infinity : generationEndMs(readGenerations(store, user), generation);
       readAt = store.revision;
     }
     if (hasLostOwner) noteRefusal(store, id, user, wallMs);
@@ -57,14 +92,12 @@ export function prepareRevocationCheck(member: { readonly store: StoreView }, id
   };
 }
 
-/**
- * Whether a token was revoked: by itself, with all of its user or its owner, or with all others.
- * @param kid ID of the key that signed it
- */
-export function isTokenRevoked(store: StoreView, id: string, kid: string | undefined, user = ""): boolean {
+/** Whether a token was revoked: by itself, with one that it is derived from, with all of its user or its owner, or with all others. */
+export function isTokenRevoked(store: StoreView, token: TokenRef, user = ""): boolean {
+  const { id, kid } = token;
   return (
     kid !== store.auth.tokenKey?.id ||
-    isRevoked(store, id) ||
+    isRevoked(store, token) ||
     isOwnerRevoked(store, id) ||
     parseGeneration(id) < readGenerations(store, user).revokedBelow
   );
@@ -76,9 +109,9 @@ export function isTokenRevoked(store: StoreView, id: string, kid: string | undef
  * @param wallMs this member's wall clock; members check expiry against their own clocks, which may lag behind the store's time
  * @param by name of the revoking user, for information only
  */
-export async function revokeToken(context: RecipeContext, id: string, expSeconds: number, wallMs: number, by: string): Promise<void> {
+export async function revokeToken(context: RecipeContext, token: TokenRef, expSeconds: number, wallMs: number, by: string): Promise<void> {
   const { store, host } = context;
-  const key = keyOf(id);
+  const key = keyOf(token);
   if ((await store.range(readOf(oneKey(key), { countOnly: true }))).count > 0) return;
   const ttlSeconds = Math.max(0, expSeconds - Math.floor(Math.min(wallMs, host.clockMs()) / 1_000)) + MARGIN_SECONDS;
   const lease = randomLease(context);
@@ -107,6 +140,7 @@ export function checkRevocationList(store: StoreView, { user, scope }: Caller, b
   );
 }
 
-function keyOf(id: string): Bytes {
-  return (REVOCATION_LIST.key + encodeURIComponent(id)) as Bytes;
+function keyOf(token: TokenRef): Bytes {
+  const { key: prefix } = token.derivation ? DERIVED_ENTRIES : REVOCATION_LIST;
+  return (prefix + pathOf(token)) as Bytes;
 }

@@ -25,10 +25,10 @@ const SUBSCRIPTIONS_PREFIX = "/quorate/subscriptions/";
 export const SCHEDULES: KeyRange = keysUnder(PREFIX);
 
 /** The author of a target or a subscription that this caller writes. */
-export function authorOf({ user, scope, tokenId }: Caller, auth: AuthView): Author {
+export function authorOf({ user, scope, tokenId, derivation }: Caller, auth: AuthView): Author {
   const by = (auth.enabled && user) || undefined;
   if (scope === undefined) return { by };
-  const token = tokenId === undefined ? {} : { id: tokenId, kid: auth.tokenKey?.id };
+  const token = tokenId === undefined ? {} : { id: tokenId, kid: auth.tokenKey?.id, derivation };
   return { by, token: { allow: scope.entries, ...token } };
 }
 
@@ -102,8 +102,8 @@ function signed({ key, value }: { readonly key: Bytes; readonly value: Bytes }, 
   if (runsWithToken(key))
     return keepsAuthor ? value : utf8Encode(JSON.stringify({ ...fields, token: undefined, ...authorOf(caller, auth) }));
   const { queue } = fields;
-  const { user, scope, tokenId } = caller;
-  const token = tokenId === undefined ? undefined : { id: tokenId, kid: auth.tokenKey?.id };
+  const { user, scope, tokenId, derivation } = caller;
+  const token = tokenId === undefined ? undefined : { id: tokenId, kid: auth.tokenKey?.id, derivation };
   if (!auth.enabled) return utf8Encode(JSON.stringify({ ...fields, token }));
   const authored = keepsAuthor
     ? { ...fields, token: token === undefined ? fields["token"] : { ...token, user } }

@@ -139,7 +139,7 @@ describe("while authentication is off", () => {
     // The time of the store is ahead, because a clock was wrong.
     const host = { clockMs: () => wallMs + 86_400_000, randomBytes: (count: number) => new Uint8Array(count).fill(9) } as Host;
     const store = new MemberStore(member, { maxTxnOps: 8, minLeaseTtlSeconds: 2, scheduler: instantScheduler() });
-    await revokeToken({ store, host }, root.jti, expiryIn(root.jti), wallMs, "root");
+    await revokeToken({ store, host }, { id: root.jti }, expiryIn(root.jti), wallMs, "root");
     expect([(await get(first, "a")).status, (await get(second, "a")).status]).toEqual([401, 200]);
     member.advance(60_000);
     expect(member.store.keyCount()).toBe(1);

@@ -4,15 +4,16 @@
  */
 import type { TokenKey } from "../../store/auth/auth-change.ts";
 import { Scope } from "../../tokens/scope.ts";
-import { isScopedToken, readToken, verifyToken } from "../../tokens/scoped-token.ts";
+import { derivationOf, isScopedToken, readToken, verifyToken } from "../../tokens/scoped-token.ts";
 import type { Credentials } from "../http/exchange.ts";
 import { CacheBudget, TextCache } from "../text-cache.ts";
 import { type Caller, formatPermissionsKey } from "./caller.ts";
 import type { RevocationMonitor } from "./revocation-monitor.ts";
+import type { TokenRef } from "./revoked-tokens.ts";
 
 interface VerifiedToken {
   readonly user: string;
-  readonly id: string;
+  readonly ref: TokenRef;
   readonly scope: Scope;
   readonly permissionsKey: string;
   /** The signing key. If the cluster has a new one, the token is invalid. */
@@ -22,7 +23,7 @@ interface VerifiedToken {
 
 /** For about 4,000 valid tokens with two entries each. */
 const BUDGET = new CacheBudget(8 * 1024 * 1024);
-/** Memory used by the revocation check of a token. */
+/** Memory used by the revocation check, for each block of a token. */
 const CHECK_BYTES = 300;
 const INVALID: Caller = Object.freeze({ user: null });
 
@@ -40,8 +41,8 @@ export function scopedTokenIn(request: Credentials): string | undefined {
 export interface ScopedTokenReaderOptions {
   /** Returns the current signing key. */
   readonly key: () => TokenKey | null;
-  /** Returns a function that tells whether the token with this ID was revoked. */
-  readonly prepareRevocationCheck: (id: string, user: string) => (wallMs: number) => boolean;
+  /** Returns a function that tells whether the token was revoked. */
+  readonly prepareRevocationCheck: (token: TokenRef, user: string) => (wallMs: number) => boolean;
   readonly revocations: RevocationMonitor;
   readonly wallMs: () => number;
   /** Resolves when this member has applied everything committed so far, which may include a new key from another member. */
@@ -71,7 +72,8 @@ export class ScopedTokenReader {
   callerOf(request: Credentials): Caller {
     const known = this.#byRequest.get(request);
     if (known === undefined) return INVALID;
-    const { user, scope, id, key, isRevoked, permissionsKey } = known;
+    const { user, scope, ref, key, isRevoked, permissionsKey } = known;
+    const { id, derivation } = ref;
     const { wallMs, revocations } = this.#options;
     // By ID, because restoring a snapshot replaces the object.
     const isCurrent = (): boolean => {
@@ -79,7 +81,7 @@ export class ScopedTokenReader {
       return key.id === this.#key()?.id && scope.isInTime(nowMs) && !isRevoked(nowMs);
     };
     if (!isCurrent() || (scope.isForOneRequest && !scope.allowsAct(request.act))) return { user: null, tokenId: id };
-    return { user, scope, isCurrent, tokenId: id, permissionsKey, onRevoked: revocations.of(id, key.id, user) };
+    return { user, scope, isCurrent, tokenId: id, derivation, permissionsKey, onRevoked: revocations.of(ref, user) };
   }
 
   async #verify(request: Credentials, token: string): Promise<void> {
@@ -95,9 +97,11 @@ export class ScopedTokenReader {
       return; // an unknown entry could be a restriction
     }
     const { sub: user, jti: id } = verified.root;
-    const permissionsKey = formatPermissionsKey({ user, tokenId: id, scope });
-    const known = { user, id, scope, key, permissionsKey, isRevoked: this.#options.prepareRevocationCheck(id, user) };
-    this.#cache.set(token, known, token.length + permissionsKey.length + scope.bytes + CHECK_BYTES);
+    const derivation = (await derivationOf(token)) || undefined;
+    const ref = { id, derivation, kid: key.id };
+    const permissionsKey = formatPermissionsKey({ user, tokenId: id, derivation, scope });
+    const known = { user, ref, scope, key, permissionsKey, isRevoked: this.#options.prepareRevocationCheck(ref, user) };
+    this.#cache.set(token, known, token.length + permissionsKey.length + scope.bytes + CHECK_BYTES * verified.restrictions.length);
     this.#byRequest.set(request, known);
   }
 }

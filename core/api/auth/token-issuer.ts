@@ -11,9 +11,9 @@ import { parseNewEntry } from "../../tokens/entry.ts";
 import type { TokenKey } from "../../store/auth/auth-change.ts";
 import {
   type AllowedRequest,
-  type Root,
   attenuate,
   checkTokenLength,
+  derivationOf,
   mintToken,
   readToken,
   verifyToken,
@@ -21,7 +21,7 @@ import {
 import type { Authenticator } from "./authenticator.ts";
 import { type Caller, nameOf } from "./caller.ts";
 import { checkAccepted, checkAct, checkHeld, checkTtl } from "./token-checks.ts";
-import { tokenId } from "./revoked-tokens.ts";
+import { type TokenRef, tokenId } from "./revoked-tokens.ts";
 import { readGenerations } from "./token-generations.ts";
 
 export interface TokenIssuerOptions {
@@ -52,6 +52,13 @@ export interface GivenToken {
   readonly token: string;
   /** Milliseconds since 1970. */
   readonly expiresAtMs: number;
+}
+
+/** A token with a valid signature. */
+export interface IdentifiedToken extends TokenRef {
+  readonly user: string;
+  /** The earliest expiry of its blocks, in seconds since 1970. */
+  readonly exp: number;
 }
 
 /** A platform identity is valid for minutes. A token derived from it must not become a long-lived secret. */
@@ -107,10 +114,10 @@ export class TokenIssuer {
 
   /**
    * Verifies the signature of a token.
-   * @returns its root; null if its signing key has been replaced, which revokes all tokens
+   * @returns null if its signing key has been replaced, which revokes all tokens
    * @throws QuorateError badField if it is not a token of this cluster
    */
-  async rootOf(token: string): Promise<Root | null> {
+  async identify(token: string): Promise<IdentifiedToken | null> {
     await this.#options.member.readBarrier();
     const key = this.#options.member.store.auth.tokenKey;
     const { root } = readToken(token);
@@ -119,7 +126,9 @@ export class TokenIssuer {
     if (root.kid !== key.id) return null;
     const verified = await verifyToken(token, () => key);
     if (verified === null) throw errBadField("token", "token: its signature is invalid, or a restored copy of this store has issued it");
-    return verified.root;
+    const issuedExp = must(root.exp, () => "a token that the server issued without an expiry");
+    const exp = Math.min(...verified.restrictions.map((block) => block.exp ?? issuedExp));
+    return { id: root.jti, derivation: await derivationOf(token), user: root.sub, exp };
   }
 
   /**

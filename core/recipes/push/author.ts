@@ -8,6 +8,8 @@ export interface AuthorScope {
   readonly id?: string | undefined;
   /** ID of the key that signed it. */
   readonly kid?: string | undefined;
+  /** Set for a derived token: see `derivationOf` in core/tokens/scoped-token.ts. */
+  readonly derivation?: string | undefined;
   /** When it stops, in seconds since 1970. Earlier releases stored the token's expiry here: see author-job.ts. */
   readonly exp?: number | undefined;
   /** Outlasts the token's entry in the revocation list. */

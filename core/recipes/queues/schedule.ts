@@ -86,6 +86,8 @@ export interface ScheduleState extends Schedule {
 export interface ScheduleToken {
   readonly id: string;
   readonly kid?: string | undefined;
+  /** Set for a derived token: see `derivationOf` in core/tokens/scoped-token.ts. */
+  readonly derivation?: string | undefined;
   /** Set if an administrator has named another user as the author. */
   readonly user?: string | undefined;
 }
@@ -107,6 +109,8 @@ interface PutScheduleOptions extends CallOptions {
   readonly author?: string | undefined;
   /** @internal ID of the writer's scoped token, if known. As with the author, a schedule of another token is rewritten. */
   readonly tokenId?: string | undefined;
+  /** @internal See `ScheduleToken.derivation`. */
+  readonly derivation?: string | undefined;
   /** @internal Its first run, if its times are new. Default: the leader calculates it, with a second write. */
   readonly firstAtMs?: number | null | undefined;
   /** @internal Returns more for the same transaction. Called again if that fails. */
@@ -121,7 +125,7 @@ export async function putSchedule(
   context: RecipeContext,
   name: string,
   schedule: Schedule,
-  { author, tokenId, firstAtMs = null, beside, signal }: PutScheduleOptions = {},
+  { author, tokenId, derivation, firstAtMs = null, beside, signal }: PutScheduleOptions = {},
 ): Promise<AsOf> {
   checkSchedule(schedule);
   const key = scheduleKey(name);
@@ -153,6 +157,7 @@ export async function putSchedule(
     const isSame =
       running !== undefined &&
       running.token?.id === tokenId &&
+      running.token?.derivation === derivation &&
       (["queue", "body", "catchUp", "overlap", "by"] as const).every((field) => running[field] === wanted[field]);
     const writes = isSame ? unchangedOps(context, key, running.modRevision) : put(old);
     const request = txnOf([modifiedAt(key, old?.modRevision ?? 0), ...compare], [...writes, ...operations]);

@@ -161,10 +161,10 @@ class AuthorUpdater {
 
   #updatedToken(token: AuthorScope, by: string | undefined): AuthorScope | undefined {
     const { member, wallMs } = this.#services;
-    const { id, kid, exp, revoked } = token;
+    const { id, derivation = "", exp, revoked } = token;
     if (revoked === true) return undefined;
-    if (typeof id === "string" && (this.#revoked.has(id) || isTokenRevoked(member.store, id, kid, by))) {
-      this.#revoked.add(id);
+    if (typeof id === "string" && (this.#revoked.has(id + derivation) || isTokenRevoked(member.store, { ...token, id }, by))) {
+      this.#revoked.add(id + derivation);
       return { ...token, revoked: true, exp: 0 }; // earlier releases only know `exp`
     }
     return exp !== undefined && wallMs() < exp * 1_000 ? { ...token, exp: undefined } : undefined;

@@ -47,10 +47,10 @@ export function problemOfAuthor({ member: { store }, wallMs }: V1Services, { by,
   if (auth.enabled && auth.user(by!) === undefined) return `its author ${by} no longer exists: declare it again`;
   if (token === undefined) return undefined;
   if (scopeOf(token) === undefined) return "its author was written by another program: declare it again";
-  const { id, kid, exp, revoked } = token;
+  const { id, exp, revoked } = token;
   if (revoked === true) return TOKEN_REVOKED;
   if (exp !== undefined && wallMs() >= exp * 1_000) return "the token with which it was declared has expired: declare it again";
-  return id !== undefined && isTokenRevoked(store, id, kid, by) ? TOKEN_REVOKED : undefined;
+  return id !== undefined && isTokenRevoked(store, { ...token, id }, by) ? TOKEN_REVOKED : undefined;
 }
 
 const scopes = new WeakMap<AuthorScope, Scope>();

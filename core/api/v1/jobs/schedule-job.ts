@@ -197,7 +197,7 @@ export class ScheduleJob extends LeaderJob {
     // Written before authentication was enabled, or by a member of an earlier release.
     if (by === undefined && couldMisuse(services.member.store.auth, name, queue)) throw errPermissionDenied();
     // Each run rewrites the schedule, which records the token of its writer.
-    if (token !== undefined) return contextAs(services, by ?? ROOT, { tokenId: token.id, isCurrent });
+    if (token !== undefined) return contextAs(services, by ?? ROOT, { tokenId: token.id, derivation: token.derivation, isCurrent });
     return by === undefined ? this.#context : contextAs(services, by);
   }
 
@@ -250,7 +250,7 @@ export function stopRevokedSchedules(services: V1Services): Promise<void> {
 const isDeadRun = (key: Bytes): boolean => isInRange(key, QUEUES) && isScheduledMessage(key) && isDeadKey(key);
 
 function hasRevokedToken({ member }: V1Services, { token, by }: ScheduleState): boolean {
-  return token !== undefined && isTokenRevoked(member.store, token.id, token.kid, token.user ?? by);
+  return token !== undefined && isTokenRevoked(member.store, token, token.user ?? by);
 }
 
 const errTokenRevoked = (): QuorateError => new QuorateError("unauthenticated", "invalidAuthToken", TOKEN_REVOKED);

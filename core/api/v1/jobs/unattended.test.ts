@@ -21,6 +21,7 @@ import { contextAs } from "./job-context.ts";
 import { earliest } from "./leader-job.ts";
 import { PushJob } from "./push-job.ts";
 import { PAUSED_KEY } from "./restore-keys.ts";
+import { attenuate } from "../../../tokens/scoped-token.ts";
 
 const HOUR = 3_600_000;
 const SUBSCRIPTION = "/v1/subscriptions/s";
@@ -92,6 +93,17 @@ describe("a subscription and a target that a token has declared", () => {
     await change();
     await runAfter(2 * HOUR);
     expect([pushed, await readProblems()]).toEqual([1, [null, null]]);
+  });
+
+  test("stop with the derived token that has declared them, but not with its sibling", async () => {
+    const [author, sibling] = [await attenuate(token, {}), await attenuate(token, {})];
+    await call("PUT", SUBSCRIPTION, DECLARATION, author);
+    await call("POST", "/v1/tokens/revoke", { token: sibling });
+    await runAfter(0);
+    expect(await readProblems()).toEqual([null, null]);
+    await call("POST", "/v1/tokens/revoke", { token: author });
+    await runAfter(2 * HOUR);
+    expect(await readProblems()).toEqual(stopped("revoked"));
   });
 
   test("both show the problem of the target", async () => {

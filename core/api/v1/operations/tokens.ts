@@ -1,19 +1,21 @@
 /** Operations for scoped tokens: see core/tokens. */
 import * as z from "zod";
-import { QuorateError, errBadField, errUnsupported, errUserNotFound, isQuorateError } from "../../../errors.ts";
+import { QuorateError, errBadField, errInvalidAuthToken, errUnsupported, errUserNotFound, isQuorateError } from "../../../errors.ts";
 import { afterWrite } from "../../../recipes/retry.ts";
-import { must } from "../../../invariant.ts";
 import { ROOT } from "../../../store/auth/auth-store.ts";
 import { REVOCATIONS_WHEN_FULL_MAX, countRevocations } from "../../../store/revocation-list.ts";
 import type { StoreView } from "../../../store/store-view.ts";
 import { checkAdmin } from "../../auth/authorised-member.ts";
 import { checkUser, isAdministrator } from "../../auth/before-proposing.ts";
 import { type Caller, nameOf } from "../../auth/caller.ts";
-import { expiryIn, isRevoked, revokeToken } from "../../auth/revoked-tokens.ts";
+import { admitDerivedRevocation, checkMembersRevokeDerived } from "../../auth/derived-revocations.ts";
+import { type TokenRef, expiryIn, isRevoked, pathOf, prepareRevocationCheck, revokeToken } from "../../auth/revoked-tokens.ts";
+import { scopedTokenIn } from "../../auth/scoped-tokens.ts";
 import { rotateGenerations, updateGenerations } from "../../auth/token-generations.ts";
 import { TokenIssuer } from "../../auth/token-issuer.ts";
 import { isOwnerRevoked, registerOwner } from "../../auth/token-owners.ts";
 import { identifyCaller } from "../framework/callers.ts";
+import { RequestCredentials } from "../framework/request-credentials.ts";
 import type { V1Services } from "../framework/services.ts";
 import { contextAs } from "../jobs/job-context.ts";
 import { revokeUserTokens, stopRevokedJobs } from "../jobs/revoke-user.ts";
@@ -63,13 +65,13 @@ const create = operation("POST", "/v1/tokens", () => ({
     if (user !== undefined) {
       await checkManagesTokens(services, caller);
       if (services.member.store.auth.user(user) === undefined) throw errUserNotFound();
-      // The limit on the lifetime of an identity's tokens would be lost.
-      if (caller.identity !== undefined) throw errBadField("user", "user: cannot be used with the identity of a platform");
     } else if (overlap !== undefined) throw errBadField("overlap", "overlap: requires user");
     const register =
       user === undefined ? undefined : (expiresAtMs: number, tag: string) => registerToken(services, user, { expiresAtMs, tag, overlap });
     const ownerTag = (): Promise<string> => recordOwner(services, caller, user);
-    const given = await new TokenIssuer(services).issue(user === undefined ? caller : { user }, {
+    // An identity limits the lifetime of its tokens, also of those for another user.
+    const subject = user === undefined ? caller : { user, ...(caller.identity && { identity: caller.identity }) };
+    const given = await new TokenIssuer(services).issue(subject, {
       allow,
       ttlMs: ttl,
       act,
@@ -127,7 +129,7 @@ const revoke = operation("POST", "/v1/tokens/revoke", () => ({
   repeat: "none", // a repeat is harmless, and a full disk would refuse the record of the request
   summary: "Revokes a scoped token, and all derived from it.",
   description:
-    "Send the token itself, which anyone who has it may do, or its ID, which requires the role `root`. Its streams and waiting calls end, and its schedules, targets and subscriptions stop. A token belongs to one namespace, and must be revoked there.",
+    "Send the token itself, which anyone who has it may do, or its ID, which requires the role `root`. The token that it is derived from stays valid. Its streams and waiting calls end, and its schedules, targets and subscriptions stop. A token belongs to one namespace, and must be revoked there. If it is also the credential of the request, and has already expired or been revoked, the response is 401 with `ended: true`.",
   body: z.strictObject({
     token: z.string().optional(),
     id: z.string().optional(),
@@ -145,6 +147,9 @@ const revoke = operation("POST", "/v1/tokens/revoke", () => ({
     const { token, id, user: owner } = call.body;
     const caller = await identifyCaller(call);
     const { store } = services.member;
+    const isOwnToken = token !== undefined && token === scopedTokenIn(new RequestCredentials(call.request));
+    const isRefused = caller.user === null || caller.isCurrent?.() === false;
+    if (isOwnToken && isRefused) throw await explainRefusal(services, token);
     const user = nameOf(caller);
     checkUser(store.auth, user);
     if (owner !== undefined) {
@@ -165,21 +170,50 @@ const revoke = operation("POST", "/v1/tokens/revoke", () => ({
     }
     if ((token === undefined) === (id === undefined)) throw errBadField("token", "token: send either the token or its id, but not both");
     if (id !== undefined) checkAdmin(services.member, caller);
-    const root = token === undefined ? { jti: id!, exp: expiryIn(id!) } : await new TokenIssuer(services).rootOf(token);
-    if (root === null) return empty(204);
-    if (!isRevoked(store, root.jti)) checkRoomFor(caller, store);
-    const exp = must(root.exp, () => "a token that the server issued without an expiry");
-    await revokeToken(contextAs(services, ROOT), root.jti, exp, services.wallMs(), user);
-    member.audit?.record({ operation: "tokenRevoke", subject: root.jti });
+    const revoked = token === undefined ? { id: id!, exp: expiryIn(id!) } : await new TokenIssuer(services).identify(token);
+    if (revoked === null) return empty(204);
+    await addEntry(services, caller, revoked);
+    member.audit?.record({ operation: "tokenRevoke", subject: pathOf(revoked) });
     await afterWrite(() => stopRevokedJobs(services));
     return empty(204);
   },
 }));
 
+/**
+ * The error for a token that cannot authenticate its own revocation. Only one that has ended gets 401, which clients take for success.
+ * @throws QuorateError badField if this store has not issued it
+ */
+async function explainRefusal(services: V1Services, token: string): Promise<QuorateError> {
+  const known = await new TokenIssuer(services).identify(token);
+  const nowMs = services.wallMs();
+  const hasEnded = known === null || nowMs >= known.exp * 1_000 || prepareRevocationCheck(services.member, known, known.user)(nowMs);
+  if (hasEnded) {
+    const { code, reason, message } = errInvalidAuthToken();
+    return new QuorateError(code, reason, message, { ended: true });
+  }
+  const problem = "the token is not revoked: it is valid only for another request or a later time, so revoke it with other credentials";
+  return new QuorateError("permissionDenied", "permissionDenied", problem);
+}
+
+/** Adds a token to the revocation list. @throws QuorateError noSpace, unsupported */
+async function addEntry(services: V1Services, caller: Caller, token: TokenRef & { readonly exp: number }): Promise<void> {
+  const { member, wallMs } = services;
+  const write = (): Promise<void> => revokeToken(contextAs(services, ROOT), token, token.exp, wallMs(), caller.user ?? "");
+  const isListed = isRevoked(member.store, token);
+  if (!isListed) checkRoomFor(caller, member.store);
+  if (!token.derivation) return write();
+  if (isRevoked(member.store, { id: token.id })) return; // every release enforces that
+  checkMembersRevokeDerived(member);
+  if (isListed) return;
+  return isUnscopedAdmin(caller, member.store) ? write() : admitDerivedRevocation(member, token, write);
+}
+
+const isUnscopedAdmin = ({ user, scope }: Caller, { auth }: StoreView): boolean => scope === undefined && isAdministrator(auth, user ?? "");
+
 /** A full store accepts a limited number of revocations. Half of them are reserved for administrators. @throws QuorateError noSpace */
-function checkRoomFor({ user, scope }: Caller, store: StoreView): void {
+function checkRoomFor(caller: Caller, store: StoreView): void {
   if (!store.alarms().some(({ alarm }) => alarm === "nospace")) return;
-  const max = REVOCATIONS_WHEN_FULL_MAX / (scope === undefined && isAdministrator(store.auth, user ?? "") ? 1 : 2);
+  const max = REVOCATIONS_WHEN_FULL_MAX / (isUnscopedAdmin(caller, store) ? 1 : 2);
   if (countRevocations(store) < max) return;
   const message = `the store is full, and ${max} tokens are revoked already: free space, or revoke all tokens, which needs none`;
   throw new QuorateError("resourceExhausted", "noSpace", message);

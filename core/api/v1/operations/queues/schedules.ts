@@ -170,12 +170,12 @@ const put = operation("PUT", PATH, () => ({
     const schedule = { ...rest, everyMs: every };
     checkSchedule(schedule);
     check(schedule, services);
-    const { user, tokenId } = caller;
+    const { user, tokenId, derivation } = caller;
     const author = (services.member.store.auth.enabled && user) || undefined;
     if (author !== undefined) await checkQueueAccess(author, caller, schedule.queue, services);
     const beside = target && (() => planTargetOf(call, schedule.queue, target));
     const firstAtMs = firstRunOf(schedule, author, services);
-    const { revision } = await putSchedule(context, call.params.name, schedule, { author, tokenId, firstAtMs, beside, signal });
+    const { revision } = await putSchedule(context, call.params.name, schedule, { author, tokenId, derivation, firstAtMs, beside, signal });
     return json(200, { revision });
   },
   replay: (_, recorded) => json(200, { revision: declaredAt(recorded) }),
