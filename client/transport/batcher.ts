@@ -5,6 +5,7 @@
 import { type QuorateError, isQuorateError, isReason } from "../../core/errors.ts";
 import type { QueuedCallOptions, Queueing } from "../../core/recipes/queueing.ts";
 import { isTransient, isUnknown } from "../../core/recipes/retry.ts";
+import { isTokenRefusal } from "./token-source.ts";
 
 /** Limit of the server. It rejects larger batches. */
 const BATCH_MAX = 128;
@@ -75,7 +76,9 @@ export function batched<T>(
     for (const [at, { alone, answer }] of batch.entries()) {
       const result = results[at];
       // A read is retried individually, with the usual attempts and failover. `send` has already retried the writes.
-      const needsRetry = result === undefined || (repeatable && isTransient(result));
+      // A request of its own also replaces a token that the store has refused.
+      const needsToken = isTokenRefusal(result) && !isUnknown(result);
+      const needsRetry = result === undefined || needsToken || (repeatable && isTransient(result));
       answer(needsRetry ? alone() : isQuorateError(result) ? Promise.reject(result) : result);
     }
   };

@@ -30,6 +30,7 @@ import { OVERDUE_MS, healthChecks } from "./health-checks.ts";
 import type { CallResponse, ProcessBatches } from "./process-batches.ts";
 import { resumedCall } from "./resumed-call.ts";
 import type { StoreClock } from "./store-clock.ts";
+import { type Token, tokenSource } from "./token-source.ts";
 import { isPrerenderInterrupt, uncached } from "./uncached.ts";
 import { type Watched, isOverloaded, watchIterator } from "../watch-iterator.ts";
 import type { Call, HttpRequest, HttpWire, OperationStore, ClientStore } from "../wire.ts";
@@ -49,11 +50,7 @@ export interface RetryOptions {
 /** The part of `fetch` that the client uses. */
 export type Fetch = (url: string, init: RequestInit) => Promise<Response>;
 
-/**
- * An access token, or a function that returns one. The function is called again when the store rejects the last token. An empty string
- * means no token.
- */
-export type Token = string | (() => string | Promise<string>);
+export type { Token } from "./token-source.ts";
 
 /** Opens a WebSocket and returns its messages as lines. */
 export type OpenSocket = (url: string, signal: AbortSignal) => ReadableStream<Uint8Array> | Promise<ReadableStream<Uint8Array>>;
@@ -101,9 +98,6 @@ export interface HttpStore extends ClientStore, OperationStore {
   call<T>(call: Call<T>, signal?: AbortSignal): Promise<T>;
 }
 
-/** The `url` in the error for a token function that has failed. */
-export const TOKEN_SOURCE = "the source of the token";
-
 /** Creates a store that sends its calls over HTTP. */
 export function httpStore({
   wire,
@@ -121,45 +115,11 @@ export function httpStore({
 }: HttpStoreOptions): HttpStore {
   const attemptMs = retry?.attemptMs ?? ATTEMPT_MS;
   const callMs = attemptMs * Math.max(2, endpoints.count);
-  /** Shared by all calls; undefined: it is fetched when the next call needs it. */
-  let latest: Promise<string> | undefined;
+  const tokens = tokenSource(host, token, attemptMs);
   /** Whether the store is known to be a Durable Object. */
   let isHosted = hibernates === true;
   /** Whether the latest response came from a cluster that recognizes repeated requests. undefined: the store has not responded yet. */
   let hasFailover: boolean | undefined;
-  /** When to call the token function again if it has not returned. A Worker drops the call if the request that made it ends. */
-  let tokenOverdueAtMs = Infinity;
-
-  /** @returns an empty string if there is no token */
-  const currentToken = (): Promise<string> => {
-    if (latest && host.monotonicMs() < tokenOverdueAtMs) return latest;
-    tokenOverdueAtMs = host.monotonicMs() + attemptMs;
-    const fetched = (async () => {
-      try {
-        // JavaScript callers may pass null for no token.
-        return (typeof token === "function" ? await token() : token) ?? "";
-      } catch (error) {
-        if (isPrerenderInterrupt(error)) throw error;
-        if (isQuorateError(error) && !isTransient(error)) throw error; // such as a wrong password
-        throw errUnreachable(TOKEN_SOURCE, error); // so nothing was sent
-      }
-    })();
-    // The earlier call may only be slow.
-    latest = Promise.race([fetched, latest ?? fetched]);
-    const current = latest;
-    current.then(
-      () => latest === current && (tokenOverdueAtMs = Infinity),
-      () => latest === current && (latest = undefined), // the next call tries again
-    );
-    return latest;
-  };
-
-  /** Whether a new token may help after this error. If so, the next request fetches one. @param used the token that the store has seen */
-  const renews = ({ code, reason }: QuorateError, used: typeof latest): boolean => {
-    if ((code !== "unauthenticated" && reason !== "authOldRevision") || typeof token !== "function") return false;
-    if (latest === used) latest = undefined; // otherwise another call has already replaced it
-    return true;
-  };
 
   const fetchAlone: Transmit<Response> = async ({ url }, secret, { method, path, headers, body }, signal) => {
     const all = {
@@ -187,7 +147,7 @@ export function httpStore({
     isAgain = false,
   ): Promise<R> => {
     const { method, path, headers, body } = request;
-    const used = currentToken();
+    const used = tokens.current();
     const secret = await unlessAborted(used, signal);
     // `fetch` would reject the header with an error that looks like a network failure.
     if (/[^\t\n\r -\xff]|[\n\r]\s*\S/.test(secret)) throw errBadField("token", "token has characters that a header cannot contain");
@@ -206,7 +166,7 @@ export function httpStore({
     if (response.ok) return response;
     const text = await response.text();
     const error = wire.errorOf(response.status, text, path) ?? foreignError(endpoint.url, response, text);
-    if (isAgain || !renews(error, used)) throw error;
+    if (isAgain || !tokens.renews(error, used)) throw error;
     return send(transmit, endpoint, request, signal, true);
   };
 
@@ -320,7 +280,7 @@ export function httpStore({
     seen: 0,
     mayBeBalanced: (): boolean => health === undefined && hasFailover === true,
     expectCall: (): boolean => batches?.expect(endpoints.all) === true,
-    identity: async () => [...origin, await currentToken()],
+    identity: async () => [...origin, await tokens.current()],
     hibernates: socketBody ? (hibernates as boolean | undefined) : false,
     call: async <T>(call: Call<T>, signal?: AbortSignal): Promise<T> => {
       signal?.throwIfAborted();
@@ -343,7 +303,7 @@ export function httpStore({
       }
     },
     watch: (request: WatchRequest) => {
-      let used: typeof latest;
+      let used: Promise<string> | undefined;
       const watched: Watched = {
         endpoints,
         forms: () =>
@@ -352,13 +312,14 @@ export function httpStore({
         open: async (endpoint, call, form, signal) => {
           if (form !== "socket") {
             const { body, headers, status } = await send(fetchAlone, endpoint, call, signal);
-            used = latest;
+            used = tokens.current();
             return (status !== 204 && body) || Number(headers.get("quorate-revision"));
           }
-          const secret = await unlessAborted(currentToken(), signal);
+          used = tokens.current();
+          const secret = await unlessAborted(used, signal);
           return socketBody!(endpoint.url + call.path + (secret && `&token=${encodeURIComponent(secret)}`), signal);
         },
-        renews: (error) => renews(error, used),
+        renews: (error) => tokens.renews(error, used),
       };
       return { [Symbol.asyncIterator]: () => watchIterator(host, request, watched) };
     },

@@ -7,7 +7,8 @@
 import type { AgentOptions } from "node:https";
 import { Client, type OpenOptions, openStore } from "../../../client/connect.ts";
 import { etcdWire } from "../../../client/etcd.ts";
-import { type Fetch, type HttpStore, TOKEN_SOURCE, type Token } from "../../../client/transport/http-store.ts";
+import { type Fetch, type HttpStore, type Token } from "../../../client/transport/http-store.ts";
+import { TOKEN_SOURCE } from "../../../client/transport/token-source.ts";
 import { isUnknown } from "../../../client/outcome.ts";
 import { idempotencyHeader } from "../../../client/operations/operation.ts";
 import { v1Wire } from "../../../client/v1.ts";
