@@ -7,8 +7,8 @@ import { errBadField } from "../core/errors.ts";
 const NAME_BYTES_MAX = 256;
 
 /** As hexadecimal digits. */
-export async function digest(texts: readonly string[], rest = new Uint8Array()): Promise<string> {
-  const all = await new Blob([JSON.stringify(texts), rest]).arrayBuffer();
+export async function digest(parts: readonly unknown[], rest = new Uint8Array()): Promise<string> {
+  const all = await new Blob([JSON.stringify(parts), rest]).arrayBuffer();
   return hexOf(new Uint8Array(await crypto.subtle.digest("SHA-256", all)));
 }
 

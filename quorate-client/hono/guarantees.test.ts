@@ -67,6 +67,33 @@ describe("idempotent", () => {
     },
   );
 
+  describe.each<[string, NonNullable<IdempotentOptions["owner"]>]>([
+    ["undefined", () => undefined],
+    ["an empty text", () => ""],
+    ["undefined as text", () => "undefined"],
+    ["a promise of undefined", async () => undefined],
+  ])("if the owner is %s", (_, owner) => {
+    test("tells users apart by their headers, and replays no cookie", async () => {
+      const app = appWith(paid, { owner });
+      await pay(app, { authorization: "ada" });
+      expect([(await pay(app, { authorization: "ada" })).headers.has("set-cookie"), runs]).toEqual([false, 1]);
+      expect((await pay(app, { authorization: "ada", cookie: "bob" })).status).toBe(422);
+      expect([(await pay(app, { authorization: "bob" })).headers.has("idempotent-replayed"), runs]).toEqual([false, 2]);
+    });
+
+    test("neither leaks nor reruns the shared record of an earlier release", async () => {
+      const record = { by: "1", request: await digest(["POST", "/"]), response: { status: 201, headers: [], body: "" } };
+      await store.run(client.q.kv.put(`idempotent/${await digest([owner(undefined as never), "k"])}`, JSON.stringify(record)));
+      expect([(await pay(appWith(paid, { owner }), { authorization: "bob" })).status, runs]).toEqual([410, 0]);
+    });
+  });
+
+  test("awaits the owner, and lets no header stand in for one", async () => {
+    const app = appWith(paid, { owner: async (c) => c.req.header("x-name") });
+    for (const headers of [{ "x-name": "ada" }, { "x-name": "bob" }, { authorization: "ada" }]) await pay(app, headers);
+    expect([(await pay(app, { "x-name": "ada" })).headers.has("set-cookie"), runs]).toEqual([true, 3]);
+  });
+
   test("stores and replays cookies only with an owner", async () => {
     expect((await pay(appWith())).headers.has("set-cookie")).toBe(true);
     expect((await pay(appWith())).headers.has("set-cookie")).toBe(false);

@@ -18,7 +18,7 @@ import { credentialsIn } from "./credentials.ts";
 import { type Fingerprint, IdempotencyRecord, type Stored, type StoredResponse } from "./idempotency-record.ts";
 import { type ClientOf, type ReachOptions, atMost, clientFor, storeTimeoutMs, callStore, httpError } from "./call-store.ts";
 import { recordResponse } from "./recorded-response.ts";
-import { parseDurationOption } from "../../client/warnings.ts";
+import { parseDurationOption, warnOnce } from "../../client/warnings.ts";
 
 /** Options of the `idempotent` middleware. */
 export interface IdempotentOptions extends ReachOptions {
@@ -34,10 +34,10 @@ export interface IdempotentOptions extends ReachOptions {
   /** Whether requests without an `Idempotency-Key` are refused with the status 400. Default: they run as if there were no middleware. */
   required?: boolean | undefined;
   /**
-   * Returns the owner of the key, such as a user ID. Only the owner gets the stored response. By default, keys are scoped to the
-   * `Authorization` header, a retry with other cookies or credentials is rejected with 422, and `Set-Cookie` is not replayed.
+   * Returns the owner of the key, such as a user ID. Only the owner gets the stored response. For requests without an owner, keys are scoped to
+   * the `Authorization` header, a retry with other cookies or credentials is rejected with 422, and `Set-Cookie` is not replayed.
    */
-  owner?: ((c: Context) => string) | undefined;
+  owner?: ((c: Context) => string | undefined | Promise<string | undefined>) | undefined;
   /** Whether to store a response. Otherwise a retry runs the handler again. Default: all except errors with `Retry-After`. */
   shouldStore?: ((response: Response) => boolean) | undefined;
   /** @deprecated Use `shouldStore`. */
@@ -52,6 +52,9 @@ export interface IdempotentOptions extends ReachOptions {
  */
 const SAVE_MS = 10_000;
 
+/** What `owner` returns for a missing user, also after converting it. */
+const NO_OWNER: ReadonlySet<unknown> = new Set([undefined, null, false, NaN, "", "undefined", "null"]);
+
 /**
  * Creates middleware that runs each request with an `Idempotency-Key` header once, and replays the stored response to retries. It responds
  * with 409 while the first request is in progress, with 422 if the key was used for a different request, and with 410 if the response
@@ -62,8 +65,6 @@ export function idempotent(client: ClientOf, options: IdempotentOptions = {}): M
   const retentionMs =
     retention === undefined ? parseDurationOption(options.keep ?? "1d", "keep") : parseDurationOption(retention, "retention");
   const leases = { claim: sharedLeaseFor(parseDurationOption(ttl, "ttl")), response: sharedLeaseFor(retentionMs) };
-  // Anonymous visitors look alike, and must not be given the same session.
-  const isReplayed = ([name]: readonly [string, string]): boolean => owner !== undefined || name !== "set-cookie";
   return async (c, next) => {
     const idempotencyKey = c.req.header("idempotency-key");
     if (!idempotencyKey) {
@@ -73,9 +74,18 @@ export function idempotent(client: ClientOf, options: IdempotentOptions = {}): M
     const q = clientFor(client, c);
     const { pathname, search } = new URL(c.req.url);
     const request = await digest([c.req.method, pathname + search], await bodyOf(c));
-    const fingerprint = { request, credentials: owner ? undefined : await digest(credentialsIn(c.req.raw.headers)) };
-    const key = prefix + (await digest([(owner ?? authorization)(c), idempotencyKey]));
-    const record = new IdempotencyRecord(q, key, leases, fingerprint);
+    const { isOwned, scope, sharedScope } = await scopeOf(c, owner);
+    // Anonymous visitors look alike, and must not be given the same session.
+    const isReplayed = ([name]: readonly [string, string]): boolean => isOwned || name !== "set-cookie";
+    const fingerprint = { request, credentials: isOwned ? undefined : await digest(credentialsIn(c.req.raw.headers)) };
+    const keyIn = async (parts: readonly unknown[]): Promise<string> => prefix + (await digest([...parts, idempotencyKey]));
+    if (sharedScope !== undefined) {
+      const sharedKey = await keyIn(sharedScope);
+      const shared = await callStore(q, options, (signal) => q.kv.get(sharedKey, { signal }));
+      if (shared === undefined) return next();
+      if (shared !== null && (JSON.parse(shared.value) as Stored).request === request) throw errUnknownUser();
+    }
+    const record = new IdempotencyRecord(q, await keyIn(scope), leases, fingerprint);
     const claim = (signal: AbortSignal): Promise<Stored> =>
       record.claim(signal).catch(async (error: unknown) => {
         await cleanUp(q, record.release()); // the claim may have been written anyway, and would block the user's retry
@@ -101,6 +111,27 @@ export function idempotent(client: ClientOf, options: IdempotentOptions = {}): M
   };
 }
 
+/** What separates the keys of one user from those of others. */
+interface KeyScope {
+  readonly isOwned: boolean;
+  readonly scope: readonly unknown[];
+  /** Where earlier releases stored this request, if all users shared that place. Such a request is neither replayed nor run again. */
+  readonly sharedScope?: readonly unknown[];
+}
+
+async function scopeOf(c: Context, owner: IdempotentOptions["owner"]): Promise<KeyScope> {
+  if (!owner) return { isOwned: false, scope: [authorization(c)] };
+  const returned = owner(c);
+  const id = await returned;
+  if (!NO_OWNER.has(id)) return { isOwned: true, scope: [id], ...(id !== returned && { sharedScope: [returned] }) };
+  warnOnce("idempotent: owner returned no user, so users are told apart by their headers. Mount the sign-in before this middleware");
+  // The extra part keeps a header from naming the ID of a user.
+  return { isOwned: false, scope: [null, authorization(c)], sharedScope: [returned] };
+}
+
+const errUnknownUser = (): Error =>
+  httpError(410, "a request with this Idempotency-Key was carried out, but its response may belong to another user");
+
 /** The body of a request, which the handler can still read. A form lacks its boundary, because clients choose a new one each time. */
 async function bodyOf({ req }: Context): Promise<Uint8Array<ArrayBuffer>> {
   const body = new Uint8Array(await (req.raw.bodyUsed ? req : req.raw.clone()).arrayBuffer());
@@ -121,9 +152,7 @@ function responseFor(c: Context, stored: Stored, { request, credentials }: Finge
   }
   // A record of an earlier release identifies its user only by the `Authorization` header, which is part of its key.
   const isLegacy = stored.credentials === undefined && credentials !== undefined;
-  if (isLegacy && (authorization(c) === "" || credentialsIn(c.req.raw.headers).length > 0)) {
-    throw httpError(410, "a request with this Idempotency-Key was carried out, but its response may belong to another user");
-  }
+  if (isLegacy && (authorization(c) === "" || credentialsIn(c.req.raw.headers).length > 0)) throw errUnknownUser();
   return stored.response;
 }
 
