@@ -195,6 +195,7 @@ test.skipIf(chromiumProgram === undefined)("the link opens the console signed in
   await page.goto(await dev.printed(/(?<=Console: )\S+/));
   await page.getByRole("button", { name: "Sign out" }).waitFor();
   expect(page.url()).not.toContain("token");
+  expect(await page.locator(".who").textContent()).toBe("Signed in with a token");
 });
 
 test("does not overwrite the credentials of another store in Wrangler's file", async () => {

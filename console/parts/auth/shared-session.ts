@@ -19,7 +19,7 @@ export function offerLinkedSession(): void {
   const linked = new URLSearchParams(location.hash.slice(1)).get("token");
   if (linked === null || location.hostname !== "127.0.0.1") return;
   history.replaceState(null, "", location.pathname + location.search);
-  offerSession({ token: linked, user: "root" });
+  offerSession({ token: linked, user: "" }); // a link does not show whose token it has
 }
 
 /** Signs in with the session of the default store, unless the namespace refuses it or has a valid session already. Never throws. */
