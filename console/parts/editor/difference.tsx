@@ -1,12 +1,9 @@
 /** Line-by-line difference between two texts, with a few lines of context. */
-import { structuredPatch } from "diff";
 import { useState } from "preact/hooks";
 import { isJson, spacedJson } from "../format.ts";
+import { diffPreview } from "./bounded-diff.ts";
 import { type EditedText, LONG } from "./long-text.ts";
 
-const AROUND = 3;
-/** Timeout, because very different texts take long to compare. */
-const COMPARE_MS = 200;
 const LINES_MAX = 500;
 
 interface DifferenceProps {
@@ -25,12 +22,11 @@ export function Difference({ title, ...texts }: DifferenceProps) {
   // Report a missing line break at the end only if the other text has one.
   const end = before.endsWith("\n") || after.endsWith("\n") ? "" : "\n";
   const [old, fresh] = [before, after].map((text) => (text === "" ? "" : text + end)) as [string, string];
-  const patch = structuredPatch("", "", old, fresh, "", "", { context: AROUND, timeout: COMPARE_MS });
-  const lines = patch?.hunks.flatMap(({ lines: own }, at) => (at === 0 ? own : ["…", ...own])) ?? [];
+  const lines = diffPreview(old, fresh);
   return (
     <figure>
       <figcaption>{title}</figcaption>
-      {patch === undefined ? (
+      {lines === undefined ? (
         <p class="nothing">The texts are too different to compare.</p>
       ) : (
         <pre class="diff" tabIndex={0}>

@@ -2,10 +2,10 @@
  * Line breaks of edited text. A text field knows only `\n`: it replaces `\r\n` and `\r` (HTML, section 4.10.11), and an edit of one word
  * would change every line of a file from Windows. So the breaks of the stored text are put back.
  */
-import { diffArrays } from "diff";
+import { boundedDiff } from "./bounded-diff.ts";
 
-/** Timeout, because very different texts take long to compare. */
-const COMPARE_MS = 1_000;
+/** High, because giving up can change the breaks of unedited lines. Enough to replace about 2,400 lines. */
+const DIFF_BUDGET = 6_000_000;
 
 const BREAK = /\r\n|\r|\n/;
 const BREAKS = /\r\n|\r|\n/g;
@@ -43,7 +43,7 @@ export function withBreaksOf(stored: string, edited: string): string {
 
 /** Line breaks of lines between the first and the last edit. undefined: the line is new. @param breaks of the old lines */
 function breaksBetween(old: readonly string[], lines: readonly string[], breaks: readonly string[]): (string | undefined)[] {
-  const parts = diffArrays([...old], [...lines], { timeout: COMPARE_MS });
+  const parts = boundedDiff(old, lines, DIFF_BUDGET);
   if (parts === undefined) return lines.map((_, at) => breaks[at]);
   const found: (string | undefined)[] = [];
   let [at, replaced] = [0, [] as readonly string[]];

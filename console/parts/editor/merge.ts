@@ -1,8 +1,8 @@
 /** Line-based three-way merge. Lines that the two edits changed differently are conflicts for the user to resolve. */
-import { diffArrays } from "diff";
+import { boundedDiff } from "./bounded-diff.ts";
 
-/** Timeout, because very different texts take long to compare. */
-const COMPARE_MS = 500;
+/** Enough to replace about 1,700 lines on each side. */
+const DIFF_BUDGET = 3_000_000;
 
 /** A part of the merged text. */
 export type Hunk =
@@ -57,7 +57,7 @@ export function merge(base: string, mine: string, theirs: string): readonly Hunk
 }
 
 function changesOf(base: readonly string[], edited: readonly string[]): Change[] | undefined {
-  const parts = diffArrays([...base], [...edited], { timeout: COMPARE_MS });
+  const parts = boundedDiff(base, edited, DIFF_BUDGET);
   if (parts === undefined) return undefined;
   const changes: Change[] = [];
   let at = 0;
