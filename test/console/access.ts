@@ -1,7 +1,8 @@
-/** Users, roles and tokens in the console, and the console for users with few permissions. Authentication is on afterwards. */
+/** Users, roles and tokens in the console, and the console for users with few permissions. */
 import { execFileSync, spawnSync } from "node:child_process";
 import type { Locator } from "playwright-core";
 import { describe, expect, test } from "vitest";
+import { connectAll } from "../../client/all.ts";
 import type { ConsoleLab } from "./lab.ts";
 
 const hasCurl = spawnSync("curl", ["--version"]).error === undefined;
@@ -15,6 +16,30 @@ export function accessSuite(lab: () => ConsoleLab): void {
     await dialog.getByLabel("User", { exact: true }).fill(name);
     await dialog.getByLabel("Password", { exact: true }).fill(password);
     await lab().button("Sign in", dialog).click();
+  };
+
+  /** Turns authentication on, with the users root and ann. Ann may read only `app/`, so the other data must be hidden from her. */
+  const protectStore = async (): Promise<void> => {
+    const q = connectAll(lab().url);
+    await q.queue("mail/out").put("two");
+    await q.queue("private").put("one");
+    const lock = await q.lock("private", { owner: "bob" });
+    await lock.release();
+    await lab().put("app/config", '{"a":1}');
+    const failing = { address: "10.0.0.1", status: "critical", checked: { status: "critical", output: "timeout" } };
+    await lab().put("/quorate/services/private/a", JSON.stringify(failing));
+    await lab().v3("auth/role/add", { name: "reader" });
+    await lab().v3("auth/role/grant", { name: "reader", perm: { permType: "READ", key: btoa("app/"), range_end: btoa("app0") } });
+    await lab().addUser("ann", "second", "reader");
+    await lab().addUser("root", "first", "root");
+    await lab().enableAuth("first");
+  };
+
+  const openAs = async (name: string, password: string, place: string): Promise<void> => {
+    await lab().open(place);
+    await lab().button("Sign in").first().click();
+    await signIn(name, password);
+    await lab().page.getByRole("dialog").waitFor({ state: "detached" });
   };
 
   /** Runs the command that a "Copy as curl" button copies. @returns its output */
@@ -82,12 +107,14 @@ export function accessSuite(lab: () => ConsoleLab): void {
       await dialog.getByLabel("Password").fill("second");
       await lab().button("Change password", dialog).click();
       await page.getByText("Changed the password of ann.").waitFor();
+      // The passwords that were typed into the page work.
+      await lab().enableAuth("first");
+      expect(await authenticate("ann", "second")).not.toBe("");
     });
 
     test("a user who is not signed in is asked to, and then sees the page", async () => {
       const { page } = lab();
-      await lab().v3("auth/enable", {});
-      lab().token = await authenticate("root", "first");
+      await protectStore();
       await lab().open("access/users");
       await lab().button("Sign in", page.getByRole("alert")).click();
       await signIn("root", "wrong");
@@ -102,8 +129,9 @@ export function accessSuite(lab: () => ConsoleLab): void {
 
     test.skipIf(!hasCurl)("a copied curl command works, for each API and with a password", async () => {
       const { page } = lab();
+      await protectStore();
       const dialog = page.getByRole("dialog");
-      await lab().open("keys/key/curl's%2Fkey");
+      await openAs("root", "first", "keys/key/curl's%2Fkey");
       await page.getByLabel("Value").fill('it\'s "$HOME" & 100%\n');
       await paste(page.locator(".action"));
       await page.locator("[data-revision]").waitFor();
@@ -129,7 +157,8 @@ export function accessSuite(lab: () => ConsoleLab): void {
 
     test("a token has only the selected permissions, and is revoked with all others", async () => {
       const { page } = lab();
-      await lab().open("access/tokens");
+      await protectStore();
+      await openAs("root", "first", "access/tokens");
       await page.getByLabel("Name").fill("app/*");
       await lab().button("Add another permission").click();
       await page.getByLabel("Resource", { exact: true }).selectOption("locks");
@@ -150,6 +179,9 @@ export function accessSuite(lab: () => ConsoleLab): void {
 
     test("a user with few permissions is shown the readable keys, and an error for everything else", async () => {
       const { page } = lab();
+      await protectStore();
+      // Nothing that root was offered may remain after the change of user.
+      await openAs("root", "first", "access/tokens");
       await lab().button("Sign out").click();
       await lab().button("Sign in").first().click();
       await signIn("ann", "second");
@@ -176,17 +208,15 @@ export function accessSuite(lab: () => ConsoleLab): void {
 
     test("a user who may read a single queue is offered the page of queues, and sees that one", async () => {
       const { page } = lab();
+      await protectStore();
       const key = "/quorate/queues/mail%2Fout/";
       await lab().v3("auth/role/add", { name: "mailer" });
       await lab().v3("auth/role/grant", {
         name: "mailer",
         perm: { permType: "READ", key: btoa(key), range_end: btoa(key.replace(/.$/, "0")) },
       });
-      await lab().v3("auth/user/add", { name: "joe", password: "third" });
-      await lab().v3("auth/user/grant", { user: "joe", role: "mailer" });
-      await lab().button("Sign in").first().click();
-      await signIn("joe", "third");
-      await page.getByRole("dialog").waitFor({ state: "detached" });
+      await lab().addUser("joe", "third", "mailer");
+      await openAs("joe", "third", "keys/tree/");
       const offered = page.getByRole("navigation", { name: "Pages" });
       await offered.getByRole("link", { name: "Locks", exact: true }).waitFor({ state: "detached" });
       await offered.getByRole("link", { name: "Queues", exact: true }).click();
@@ -196,16 +226,13 @@ export function accessSuite(lab: () => ConsoleLab): void {
       ]);
       await page.getByRole("link", { name: "mail/out" }).click();
       await page.getByRole("heading", { name: "Next messages" }).waitFor();
-      await lab().button("Sign out").click();
     });
 
     test("the pages for incidents and earlier states show such a user only what they may read", async () => {
       const { page } = lab();
-      await lab().put("app/config", '{"a":2}', {});
-      await lab().button("Sign in").first().click();
-      await signIn("ann", "second");
-      await page.getByRole("dialog").waitFor({ state: "detached" });
-      await lab().open("incident");
+      await protectStore();
+      await lab().put("app/config", '{"a":2}');
+      await openAs("ann", "second", "incident");
       await page.locator("tr[data-member]").first().waitFor();
       await page.getByText("No health check fails").waitFor(); // those of others do
       await lab().open("past/changes?at=1s");
@@ -219,13 +246,13 @@ export function accessSuite(lab: () => ConsoleLab): void {
       await lab().open("past/deleted/LOST");
       await page.locator('tr[data-deleted="app/lost"]').waitFor();
       expect(await page.locator("tr[data-deleted]").count()).toBe(1);
-      await lab().button("Sign out").click();
     });
 
     test("an expired session is reported, also on a page that only waits for changes", async () => {
       const { page } = lab();
+      await protectStore();
+      await lab().open("members");
       await page.evaluate(() => sessionStorage.setItem("quorate.token", "expired.1"));
-      // Other keys change by themselves when leases of earlier tests expire, and the page would show that instead of waiting.
       for (const place of ["overview", "locks", "keys/live/unchanged"]) {
         await lab().open(place);
         await page.getByRole("alert").getByText("Your session has expired. Sign in again.").first().waitFor();

@@ -1,9 +1,12 @@
-/** The web console in a real browser, with a cluster of three members, one of which is killed at the start. All tests share both. */
+/**
+ * The web console in a real browser, with a cluster of three members, one of which is killed.
+ * The tests share the browser and the cluster. Each has its own browser context, and passes alone.
+ */
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import type { Route } from "playwright-core";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { WAIT_TIMEOUT_MS } from "../helpers/wait-timeout.ts";
 import { chromiumProgram } from "../helpers/chromium.ts";
 import type { ClusterMember } from "../helpers/start-cluster.ts";
@@ -15,7 +18,7 @@ import { incidentSuite } from "./incident.ts";
 import { ConsoleLab } from "./lab.ts";
 import { pastSuite } from "./past.ts";
 import { recipesSuite } from "./recipes.ts";
-import { fillWithSamples } from "./sample.ts";
+import { fillRemainingPages, fillWithSamples } from "./sample.ts";
 import { longValuesSuite } from "./long-values.ts";
 import { truthSuite } from "./truth.ts";
 
@@ -79,7 +82,6 @@ const READ_ONLY_BUTTONS = [
   /^\d+ \w+$/,
 ];
 
-const DESKTOP = { width: 1280, height: 720 };
 const PICTURE = { width: 1200, height: 540 };
 const PHONE = { width: 390, height: 844 };
 
@@ -91,6 +93,7 @@ describe.skipIf(chromiumProgram === undefined)(title, () => {
     lab = await ConsoleLab.start();
   });
   afterAll(() => lab?.stop());
+  ConsoleLab.usePagePerTest(() => lab);
 
   test("serves the page for every path, and its files with permanent caching", async () => {
     const reply = await fetch(`${lab.url}/console/any/place`);
@@ -126,6 +129,7 @@ describe.skipIf(chromiumProgram === undefined)(title, () => {
 
   test("leadership is transferred, and the page shows the new leader after the old one, which served the page, was killed", async () => {
     const { cluster, page } = lab;
+    for (const name of lab.killed) await lab.restart(name);
     const before = await cluster.untilLeader();
     const leader = cluster.members.find(({ name }) => name !== before)!;
     await page.goto(`${leader.url}/console/members`);
@@ -142,9 +146,8 @@ describe.skipIf(chromiumProgram === undefined)(title, () => {
     };
     await page.route(({ href }) => ofOthers(href), hide);
     for (let n = 0; n < 6; n++) await page.waitForResponse((response) => ofOthers(response.url()));
-    await leader.process.kill("SIGKILL");
+    await lab.kill(leader.name);
     await page.unrouteAll({ behavior: "ignoreErrors" });
-    lab.killed.add(leader.name);
     const next = await cluster.untilLeader(cluster.members.map(({ name }) => name).filter((name) => name !== leader.name));
     // The page should notice within two seconds, which are four requests. Counting them works on a busy machine, too.
     expect(await pollsUntilLeaderAfter(leader.name, cluster.member(next))).toBeLessThanOrEqual(4);
@@ -152,124 +155,140 @@ describe.skipIf(chromiumProgram === undefined)(title, () => {
     await page.locator(".state.live").waitFor();
   });
 
-  test("lists its keyboard shortcuts, and changes its appearance", async () => {
-    const { page } = lab;
-    await page.keyboard.press("?");
-    await page.getByRole("dialog", { name: "Keyboard" }).waitFor();
-    await page.keyboard.press("Escape");
-    await page.getByRole("dialog").waitFor({ state: "detached" });
-    await page.keyboard.press("g");
-    await page.keyboard.press("o");
-    await page.getByRole("heading", { name: "Overview" }).waitFor();
-    await page.getByLabel("Appearance").selectOption("dark");
-    expect(await page.evaluate(() => document.documentElement.dataset["theme"])).toBe("dark");
-  });
-
-  test("charts show the load and response time of a member", async () => {
-    const { page } = lab;
-    await lab.open("overview");
-    await page.locator('[data-tile="Members responding"]').getByText("2 of 3").waitFor();
-    const shown = (name: string) => page.locator(`[data-chart="${name}"] figcaption strong`);
-    const busy = new AbortController();
-    const load = (async () => {
-      while (!busy.signal.aborted) await fetch(`${lab.url}/v1/kv/busy`, { method: "PUT", body: "1" });
-    })();
-    for (const name of ["Requests", "Log entries applied"])
-      await shown(name)
-        .getByText(/^[1-9]\d{1,}\/s$/)
-        .waitFor();
-    await shown("Response time")
-      .last()
-      .getByText(/^[\d.]+ ms$/)
-      .waitFor();
-    busy.abort();
-    await load;
-  });
-
-  test("an alarm is shown, and can be disarmed after a confirmation", async () => {
-    const { page } = lab;
-    const { members } = (await lab.v3("cluster/member/list", {})) as { members: { ID: string }[] };
-    await lab.v3("maintenance/alarm", { action: "ACTIVATE", memberID: members[0]!.ID, alarm: "NOSPACE" });
-    await lab.open("members");
-    await lab.confirm(lab.button("Disarm …"), "Disarm");
-    await lab.button("Disarm …").waitFor({ state: "detached" });
-    expect((await lab.v3("maintenance/alarm", { action: "GET" }))["alarms"] ?? []).toEqual([]);
-    await page.getByText("Disarmed NOSPACE").waitFor();
-  });
-
   const violations = async (...rules: string[]): Promise<unknown[]> => {
-    const found = await lab.page.evaluate(`${AXE}; axe.run(document, { runOnly: ${JSON.stringify(rules)} })`);
+    const { page } = lab;
+    const isLoaded = await page.evaluate(() => "axe" in globalThis);
+    if (!isLoaded) await page.evaluate(AXE);
+    // Describing each element that passes takes longer than checking it.
+    const options = { runOnly: rules, resultTypes: ["violations"] };
+    const found = await page.evaluate(`axe.run(document, ${JSON.stringify(options)}).then(({ violations }) => ({ violations }))`);
     return (found as { violations: { id: string; nodes: { html: string }[] }[] }).violations.map(({ id, nodes }) => [id, nodes[0]!.html]);
   };
 
-  keysSuite(() => lab);
-  longValuesSuite(() => lab, violations);
-  recipesSuite(() => lab);
-  truthSuite(() => lab);
-  incidentSuite(() => lab);
-  pastSuite(() => lab);
-  daySuite(() => lab);
+  // These tests only read, so they share their data.
+  describe("with sample data", () => {
+    const samples = new AbortController();
+    beforeAll(async () => {
+      await lab.ensureOneMemberDown();
+      await fillRemainingPages(lab);
+      await fillWithSamples(lab, samples.signal);
+    });
+    afterAll(async () => {
+      samples.abort();
+      await lab.reset();
+    });
 
-  const samples = new AbortController();
-  test("the overview shows what needs attention", async () => {
-    const { page } = lab;
-    await fillWithSamples(lab, samples.signal);
-    await lab.open("overview");
-    const attention = page.getByRole("region", { name: "Needs attention" });
-    await attention.getByText(/cannot be reached from m\d\. The cluster cannot lose another member\./).waitFor();
-    await attention.getByText("are waiting for each other").waitFor();
-    await attention.getByText("3 instances: 1 critical").waitFor();
-    await attention.getByText("3 consumers: 1 outdated").waitFor();
-    await attention.getByRole("link", { name: "welcome-mails" }).click();
-    expect(page.url()).toMatch(/\/console\/queues\/welcome-mails$/);
-  });
-  afterAll(() => samples.abort());
-
-  test.each(PLACES)(
-    "$place keeps WCAG 2.1 AA, light and dark, fits on a phone, and changes nothing in read-only mode",
-    { timeout: 6 * WAIT_TIMEOUT_MS }, // checking the contrast of a long timeline takes minutes on a busy machine
-    async ({ place, picture }) => {
+    test("the overview shows what needs attention", async () => {
       const { page } = lab;
-      await lab.open(place);
-      await page.locator("main :is(table, textarea, .chart, .timeline-events, .button, .nothing:not(.loading))").first().waitFor();
-      await page.waitForFunction(() => document.querySelector("main .loading") === null); // it fades in, with less contrast until then
-      for (const look of ["light", "dark"] as const) {
-        await page.getByLabel("Appearance").selectOption(look);
-        if (SCREENSHOTS && look === picture) await photograph(place, look);
-        // All other rules have the same result in both appearances.
-        const rules = look === "light" ? ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa"] : ["color-contrast"];
-        expect(await violations(...rules), look).toEqual([]);
-      }
-      await page.setViewportSize(PHONE);
-      expect(await page.evaluate(() => document.documentElement.scrollWidth - innerWidth)).toBeLessThanOrEqual(0);
-      await lab.button("Menu").click(); // on a phone, the menu contains the settings
-      await page.getByLabel("Read-only").check();
-      const names = await page.locator("main button").allTextContents();
-      expect(
-        names.filter((name) => !READ_ONLY_BUTTONS.some((pattern) => (typeof pattern === "string" ? pattern === name : pattern.test(name)))),
-      ).toEqual([]);
-      expect(await page.locator("main textarea:not([readonly])").count()).toBe(0);
-      await page.getByLabel("Read-only").uncheck();
-      await page.setViewportSize(DESKTOP);
-    },
-  );
+      await lab.open("overview");
+      const attention = page.getByRole("region", { name: "Needs attention" });
+      await attention.getByText(/cannot be reached from m\d\. The cluster cannot lose another member\./).waitFor();
+      await attention.getByText("are waiting for each other").waitFor();
+      await attention.getByText("3 instances: 1 critical").waitFor();
+      await attention.getByText("3 consumers: 1 outdated").waitFor();
+      await attention.getByRole("link", { name: "welcome-mails" }).click();
+      expect(page.url()).toMatch(/\/console\/queues\/welcome-mails$/);
+    });
 
-  /** Takes a screenshot when the page has settled. Charts need some values first. */
-  const photograph = async (place: string, look: Appearance): Promise<void> => {
-    const { page } = lab;
-    const points = (): Promise<number> =>
-      page.evaluate(() => document.querySelector("polyline")?.getAttribute("points")?.split(" ").length ?? 0);
-    for (let n = 0; place === "overview" && (await points()) < 10; n++) await lab.put("busy", String(n));
-    await page.getByRole("status").getByText("live").waitFor();
-    await page.waitForFunction(() => [...document.querySelectorAll("td > span")].every((cell) => cell.textContent !== "…")); // countdowns
-    await page.setViewportSize(PICTURE);
-    await page.screenshot({ path: join(PROJECT_ROOT, "docs", "console", `${place}-${look}.png`) });
-  };
+    test.each(PLACES)(
+      "$place keeps WCAG 2.1 AA, light and dark, fits on a phone, and changes nothing in read-only mode",
+      { timeout: 6 * WAIT_TIMEOUT_MS }, // checking the contrast of a long timeline takes minutes on a busy machine
+      async ({ place, picture }) => {
+        const { page } = lab;
+        await lab.open(place);
+        await page.locator("main :is(table, textarea, .chart, .timeline-events, .button, .nothing:not(.loading))").first().waitFor();
+        await page.waitForFunction(() => document.querySelector("main .loading") === null); // it fades in, with less contrast until then
+        for (const look of ["light", "dark"] as const) {
+          await page.getByLabel("Appearance").selectOption(look);
+          if (SCREENSHOTS && look === picture) await photograph(place, look);
+          // All other rules have the same result in both appearances.
+          const rules = look === "light" ? ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa"] : ["color-contrast"];
+          expect(await violations(...rules), look).toEqual([]);
+        }
+        await page.setViewportSize(PHONE);
+        expect(await page.evaluate(() => document.documentElement.scrollWidth - innerWidth)).toBeLessThanOrEqual(0);
+        await lab.button("Menu").click(); // on a phone, the menu contains the settings
+        await page.getByLabel("Read-only").check();
+        const names = await page.locator("main button").allTextContents();
+        expect(
+          names.filter(
+            (name) => !READ_ONLY_BUTTONS.some((pattern) => (typeof pattern === "string" ? pattern === name : pattern.test(name))),
+          ),
+        ).toEqual([]);
+        expect(await page.locator("main textarea:not([readonly])").count()).toBe(0);
+      },
+    );
 
-  accessSuite(() => lab);
+    /** Takes a screenshot when the page has settled. Charts need some values first. */
+    const photograph = async (place: string, look: Appearance): Promise<void> => {
+      const { page } = lab;
+      const points = (): Promise<number> =>
+        page.evaluate(() => document.querySelector("polyline")?.getAttribute("points")?.split(" ").length ?? 0);
+      for (let n = 0; place === "overview" && (await points()) < 10; n++) await lab.put("busy", String(n));
+      await page.getByRole("status").getByText("live").waitFor();
+      await page.waitForFunction(() => [...document.querySelectorAll("td > span")].every((cell) => cell.textContent !== "…")); // countdowns
+      await page.setViewportSize(PICTURE);
+      await page.screenshot({ path: join(PROJECT_ROOT, "docs", "console", `${place}-${look}.png`) });
+    };
+  });
 
-  test("sends requests only to the members, and has no errors", () => {
-    expect(lab.strangers).toEqual([]);
-    expect(lab.problems).toEqual([]);
+  describe("from an empty store", () => {
+    beforeEach(async ({ onTestFinished }) => {
+      // This runs after the page is closed, which then cannot write any more.
+      onTestFinished(() => lab.reset());
+      await lab.ensureOneMemberDown();
+    });
+
+    test("lists its keyboard shortcuts, and changes its appearance", async () => {
+      const { page } = lab;
+      await lab.open("members");
+      await page.locator("tr[data-role=leader]").waitFor();
+      await page.keyboard.press("?");
+      await page.getByRole("dialog", { name: "Keyboard" }).waitFor();
+      await page.keyboard.press("Escape");
+      await page.getByRole("dialog").waitFor({ state: "detached" });
+      await page.keyboard.press("g");
+      await page.keyboard.press("o");
+      await page.getByRole("heading", { name: "Overview" }).waitFor();
+      await page.getByLabel("Appearance").selectOption("dark");
+      expect(await page.evaluate(() => document.documentElement.dataset["theme"])).toBe("dark");
+    });
+
+    test("charts show the load and response time of a member", async () => {
+      const { page } = lab;
+      await lab.open("overview");
+      await page.locator('[data-tile="Members responding"]').getByText("2 of 3").waitFor();
+      const shown = (name: string) => page.locator(`[data-chart="${name}"] figcaption strong`);
+      await lab.whileWriting("busy", async () => {
+        for (const name of ["Requests", "Log entries applied"])
+          await shown(name)
+            .getByText(/^[1-9]\d{1,}\/s$/)
+            .waitFor();
+        await shown("Response time")
+          .last()
+          .getByText(/^[\d.]+ ms$/)
+          .waitFor();
+      });
+    });
+
+    test("an alarm is shown, and can be disarmed after a confirmation", async () => {
+      const { page } = lab;
+      const { members } = (await lab.v3("cluster/member/list", {})) as { members: { ID: string }[] };
+      await lab.v3("maintenance/alarm", { action: "ACTIVATE", memberID: members[0]!.ID, alarm: "NOSPACE" });
+      await lab.open("members");
+      await lab.confirm(lab.button("Disarm …"), "Disarm");
+      await lab.button("Disarm …").waitFor({ state: "detached" });
+      expect((await lab.v3("maintenance/alarm", { action: "GET" }))["alarms"] ?? []).toEqual([]);
+      await page.getByText("Disarmed NOSPACE").waitFor();
+    });
+
+    keysSuite(() => lab);
+    longValuesSuite(() => lab, violations);
+    recipesSuite(() => lab);
+    truthSuite(() => lab);
+    incidentSuite(() => lab);
+    pastSuite(() => lab);
+    daySuite(() => lab);
+    accessSuite(() => lab);
   });
 });

@@ -54,7 +54,6 @@ export function daySuite(lab: () => ConsoleLab): void {
       await page.locator("tr[data-schedule=often] time").nth(1).waitFor();
       await row.getByRole("link", { name: "reports" }).click();
       await page.locator("tr[data-message=Next]").getByText("all").waitFor();
-      await fetch(`${lab().url}/v1/schedules/often`, { method: "DELETE" });
     });
 
     test("messages in flight are shown with their consumer, and one dead letter is retried", async () => {
@@ -145,7 +144,6 @@ export function daySuite(lab: () => ConsoleLab): void {
       await cell.waitFor();
       expect(await cell.evaluate((one) => getComputedStyle(one, "::before").content)).toBe('"Version"');
       expect((await page.locator("tbody tr").first().boundingBox())!.width).toBeLessThan(390);
-      await page.setViewportSize({ width: 1280, height: 720 });
     });
   });
 }

@@ -45,7 +45,6 @@ export function incidentSuite(lab: () => ConsoleLab): void {
       expect(text).toMatch(/^Quorate, as seen by member m\d at /);
       for (const name of NAMES) expect(text).toContain(`warning service hurt/${name.slice(0, 250)}: critical: ${name} since `);
       expect(text).not.toContain("hunter2");
-      await lab().v3("kv/deleterange", { key: btoa("/quorate/services/hurt/"), range_end: btoa("/quorate/services/hurt0") });
     });
   });
 }

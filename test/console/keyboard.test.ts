@@ -51,6 +51,7 @@ describe.skipIf(chromiumProgram === undefined)("with a keyboard", () => {
     samples.abort();
     await lab?.stop();
   });
+  ConsoleLab.usePagePerTest(() => lab);
 
   /** Numbers the interactive elements of the page, to identify them later. */
   const number = (): Promise<number> =>
@@ -139,30 +140,26 @@ describe.skipIf(chromiumProgram === undefined)("with a keyboard", () => {
       if (!ids.includes(ID)) ids.push(ID);
       return route.fulfill({ json: { ID, TTL: String(5_000 + direction * 10 * ids.indexOf(ID)), grantedTTL: "60000" } });
     });
-    try {
-      await lab.open("leases");
-      await page.reload();
-      const rows = page.locator("tr[data-lease]");
-      // One row can stay where it is while all others move.
-      for (const at of [0, 2]) {
-        const [first, chosen] = [await rows.first().getAttribute("data-lease"), await rows.nth(at).getAttribute("data-lease")];
-        await rows.nth(at).getByRole("button").focus();
-        direction = -direction;
-        await page.locator(`tr[data-lease="${first}"]:last-child`).waitFor();
-        expect(await page.evaluate(() => document.activeElement?.closest("tr")?.dataset["lease"])).toBe(chosen);
-      }
-      for (const at of [0, 2]) {
-        const first = await rows.first().getAttribute("data-lease");
-        await rows.nth(at).getByRole("button").press("Enter");
-        await page.getByRole("dialog").getByRole("button", { name: "Close" }).focus();
-        direction = -direction;
-        await page.locator(`tr[data-lease="${first}"]:last-child`).waitFor();
-        expect(await page.evaluate(() => document.activeElement?.matches("dialog:modal .close"))).toBe(true);
-        await page.keyboard.press("Escape");
-        await page.getByRole("dialog").waitFor({ state: "detached" });
-      }
-    } finally {
-      await page.unrouteAll();
+    await lab.open("leases");
+    await page.reload();
+    const rows = page.locator("tr[data-lease]");
+    // One row can stay where it is while all others move.
+    for (const at of [0, 2]) {
+      const [first, chosen] = [await rows.first().getAttribute("data-lease"), await rows.nth(at).getAttribute("data-lease")];
+      await rows.nth(at).getByRole("button").focus();
+      direction = -direction;
+      await page.locator(`tr[data-lease="${first}"]:last-child`).waitFor();
+      expect(await page.evaluate(() => document.activeElement?.closest("tr")?.dataset["lease"])).toBe(chosen);
+    }
+    for (const at of [0, 2]) {
+      const first = await rows.first().getAttribute("data-lease");
+      await rows.nth(at).getByRole("button").press("Enter");
+      await page.getByRole("dialog").getByRole("button", { name: "Close" }).focus();
+      direction = -direction;
+      await page.locator(`tr[data-lease="${first}"]:last-child`).waitFor();
+      expect(await page.evaluate(() => document.activeElement?.matches("dialog:modal .close"))).toBe(true);
+      await page.keyboard.press("Escape");
+      await page.getByRole("dialog").waitFor({ state: "detached" });
     }
   });
 

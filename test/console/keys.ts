@@ -43,15 +43,12 @@ export function keysSuite(lab: () => ConsoleLab): void {
         await new Promise((resolve) => setTimeout(resolve, 500));
         await route.continue().catch(() => undefined); // the request was aborted
       });
-      const shown = new AbortController();
-      const writing = (async () => {
-        for (let n = 0; !shown.signal.aborted; n++) await lab().put("often/written", String(n));
-      })();
-      await lab().open("keys/tree/often%2F");
       const row = page.locator('tr[data-key="often/written"]');
       const version = row.locator("td.number").first();
-      await row.waitFor().finally(() => shown.abort());
-      await writing;
+      await lab().whileWriting("often/written", async () => {
+        await lab().open("keys/tree/often%2F");
+        await row.waitFor();
+      });
       await page.unroute("**/v3/kv/range");
       const { kvs } = (await lab().v3("kv/range", { key: btoa("often/written") })) as { kvs: { version: string }[] };
       await version.getByText(kvs[0]!.version, { exact: true }).waitFor();
@@ -67,7 +64,6 @@ export function keysSuite(lab: () => ConsoleLab): void {
       await lab().open("keys/key/slow%2Fline");
       await page.getByLabel("Value").waitFor();
       expect(await page.getByLabel("Value").inputValue()).toBe("here at last");
-      await page.unroute("**/v3/kv/range");
     });
 
     test("can be opened from any page by their prefix", async () => {

@@ -201,7 +201,6 @@ export function longValuesSuite(lab: () => ConsoleLab, violations: (...rules: st
       await page.keyboard.type("x");
       expect(await editor().getAttribute("aria-readonly")).toBe("true");
       expect(await page.getByText("go?/1").count()).toBe(1);
-      await page.getByLabel("Read-only").uncheck();
     });
 
     test("configuration values are published from the same editor", async () => {

@@ -1,28 +1,36 @@
 /** All tabs of a browser watch over one connection, whatever happens to the tabs and to the connection. */
-import type { BrowserContext, Page } from "playwright-core";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { chromiumProgram, startChromium } from "../helpers/chromium.ts";
+import type { Browser, BrowserContext, Page } from "playwright-core";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { chromiumProgram, launchChromium } from "../helpers/chromium.ts";
 import { CutProxy } from "../helpers/cut-proxy.ts";
 import { Cluster, type ClusterMember } from "../helpers/start-cluster.ts";
 import { startQuorate } from "../helpers/start-quorate.ts";
 import type { ServerProcess } from "../helpers/start-server.ts";
+import { useContextPerTest } from "./test-context.ts";
 
 const PLACES = ["keys/live/", "keys/key/now", "keys/list/", "locks", "overview"];
 
 describe.skipIf(chromiumProgram === undefined)("the tabs of a browser", () => {
   let member: ServerProcess;
   let proxy: CutProxy;
+  let browser: Browser;
   let context: BrowserContext;
   beforeAll(async () => {
     member = await startQuorate();
     proxy = await CutProxy.start(member.port);
-    ({ context } = await startChromium());
+    browser = await launchChromium();
   });
   afterAll(async () => {
-    await context?.close();
+    await browser?.close();
     await proxy?.stop();
     await member?.stop();
   });
+  useContextPerTest(
+    () => browser,
+    (opened) => {
+      context = opened;
+    },
+  );
 
   const v3 = async (path: string, message: object, token = ""): Promise<Record<string, string>> => {
     const headers = token === "" ? {} : { authorization: token };
@@ -79,6 +87,9 @@ describe.skipIf(chromiumProgram === undefined)("the tabs of a browser", () => {
     await v3("auth/enable", {});
     const tokenOf = async (name: string) => (await v3("auth/authenticate", { name, password: "a" }))["token"]!;
     const [root, ann] = [await tokenOf("root"), await tokenOf("ann")];
+    onTestFinished(async () => {
+      await v3("auth/disable", {}, root);
+    });
     const [all, own, second] = [await open("keys/live/", root), await open("keys/live/app%2F", ann), await open("keys/live/app%2F", ann)];
     for (const tab of [all, own, second]) await tab.getByText("Waiting for the next change …").waitFor();
     await expect.poll(() => proxy.webSockets).toBe(2);
@@ -92,8 +103,6 @@ describe.skipIf(chromiumProgram === undefined)("the tabs of a browser", () => {
     await put("app/a", "later", root);
     await shows(second, "later");
     expect(await own.locator("main").textContent()).not.toContain("later");
-    await v3("auth/disable", {}, root);
-    await Promise.all([all, own, second].map((tab) => tab.close()));
   });
 
   test("watch without shared workers, too", async () => {
@@ -103,7 +112,6 @@ describe.skipIf(chromiumProgram === undefined)("the tabs of a browser", () => {
     await page.getByText("Waiting for the next change …").waitFor();
     await put("now", "alone");
     await shows(page, "alone");
-    await page.close();
   });
 
   test("fail over to another member when theirs is suspended", async () => {
@@ -121,7 +129,6 @@ describe.skipIf(chromiumProgram === undefined)("the tabs of a browser", () => {
       await shows(page, "suspended");
     } finally {
       process.kill(served.process.pid, "SIGCONT");
-      await page.close();
       await cluster.stop();
     }
   });

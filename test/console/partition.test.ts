@@ -1,26 +1,32 @@
 /** The console in a network partition and without quorum says what `quorate doctor` says. */
-import type { BrowserContext, Page } from "playwright-core";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import type { Browser, Page } from "playwright-core";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { addUsers } from "../auth/users.ts";
 import { startPartitionable } from "../cluster/partition.ts";
-import { chromiumProgram, startChromium } from "../helpers/chromium.ts";
+import { chromiumProgram, launchChromium } from "../helpers/chromium.ts";
 import { runCommand } from "../helpers/run-command.ts";
 import { QUORATE_SCRIPT } from "../helpers/start-quorate.ts";
 import { untilTrue } from "../helpers/until-ready.ts";
+import { useContextPerTest } from "./test-context.ts";
 
 describe.skipIf(chromiumProgram === undefined)("the console of a member that is cut off", () => {
   let lab: Awaited<ReturnType<typeof startPartitionable>>;
-  let context: BrowserContext;
+  let browser: Browser;
   let page: Page;
   beforeAll(async () => {
     lab = await startPartitionable();
-    ({ context } = await startChromium());
-    page = await context.newPage();
+    browser = await launchChromium();
   });
   afterAll(async () => {
-    await context?.close();
+    await browser?.close();
     await lab?.stop();
   });
+  useContextPerTest(
+    () => browser,
+    async (context) => {
+      page = await context.newPage();
+    },
+  );
 
   const open = (place: string) => page.goto(`${lab.cluster.member("m3").url}/console/${place}`);
   const says = (state: string) => page.locator("header .state").getByText(state, { exact: true }).waitFor();
@@ -28,6 +34,7 @@ describe.skipIf(chromiumProgram === undefined)("the console of a member that is 
   test("shows the verdict of doctor on the overview and the incident page", async () => {
     await open("overview");
     await says("live");
+    onTestFinished(() => lab.heal());
     await lab.isolate("m3");
     await says("partition");
     const summary = "Network partition: m3 is running, but cut off from m1 and m2. The cluster still has quorum.";
@@ -38,10 +45,12 @@ describe.skipIf(chromiumProgram === undefined)("the console of a member that is 
     await page.getByRole("region", { name: "What is wrong" }).getByText(summary).waitFor();
     await open("members");
     await page.locator('tr[data-member=m3][data-role="no leader"]').waitFor();
+    lab.heal();
+    await says("live");
   });
 
   test("is never live without quorum, even before signing in", async () => {
-    lab.heal();
+    await open("overview");
     await says("live");
     const { url, process: m3 } = lab.cluster.member("m3");
     await addUsers(m3);

@@ -83,6 +83,8 @@ export function pastSuite(lab: () => ConsoleLab): void {
       for (const name of NAMES) {
         await page.getByRole("searchbox").fill(`ost/${name}`.slice(0, 300)); // other tests delete such names elsewhere
         await page.keyboard.press("Enter");
+        // The previous search also had a single row.
+        await page.locator("tr[data-deleted] th", { hasText: `lost/${name}` }).waitFor();
         await page.waitForFunction(() => document.querySelectorAll("tr[data-deleted]").length === 1);
         const row = page.locator("tr[data-deleted]");
         expect(await row.locator("th").textContent()).toBe(`lost/${name}`);

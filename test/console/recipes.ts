@@ -1,5 +1,5 @@
 /** The pages for recipes: services, queues, configuration and locks of all kinds. */
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test } from "vitest";
 import { Session, acknowledgeConfig, connectAll } from "../../client/all.ts";
 import type { ConsoleLab } from "./lab.ts";
 
@@ -9,7 +9,8 @@ export function recipesSuite(lab: () => ConsoleLab): void {
       const { page } = lab();
       const q = connectAll(lab().url);
       const info = { address: "10.0.0.7", port: 8080, zone: "eu-1", version: "1.2" };
-      const mail = await q.services.register("mail", "a/1", info, { ttl: "30s" });
+      // An instance that has not left would register again during a later test.
+      await using mail = await q.services.register("mail", "a/1", info, { ttl: "30s" });
       await lab().open("services");
       const row = page.locator('tr[data-instance="mail/a/1"]');
       await row.getByText("10.0.0.7:8080").waitFor();
@@ -23,7 +24,7 @@ export function recipesSuite(lab: () => ConsoleLab): void {
       expect(page.url()).toMatch(/\/console\/services\/mail$/);
       await mail.leave();
       await page.getByText("No instances are registered for mail").waitFor();
-      await q.services.register("mail", "b", info, { ttl: "60s", signal: AbortSignal.timeout(60_000) });
+      await using _removed = await q.services.register("mail", "b", info, { ttl: "60s" });
       await lab().confirm(lab().button("Remove …", page.locator('tr[data-instance="mail/b"]')), "Remove");
       await page.getByText("Removed mail/b.").waitFor();
     });
@@ -132,6 +133,7 @@ export function recipesSuite(lab: () => ConsoleLab): void {
       const { page } = lab();
       const q = connectAll(lab().url);
       const over = new AbortController();
+      onTestFinished(() => over.abort());
       const later = { signal: over.signal };
       const rows = (line: string, place: string) => page.locator(`[data-line="${line}"] tr[data-place=${place}]`);
       const readers = [await q.rwlock("catalogue").read({ owner: "web-1" }), await q.rwlock("catalogue").read({ owner: "web-2" })];

@@ -1,12 +1,13 @@
 /** Sample data for screenshots: services, contended locks, a queue with dead letters, and a rollout in progress. */
 import { Session, acknowledgeConfig, connectAll } from "../../client/all.ts";
+import { NAMES } from "./incident.ts";
 import type { ConsoleLab } from "./lab.ts";
 
-/** Keeps the data until the signal fires. Then, waiting clients give up. */
+/** Keeps the data until the signal fires. Then, waiting clients give up, and instances leave. */
 export async function fillWithSamples(lab: ConsoleLab, signal: AbortSignal): Promise<void> {
   const q = connectAll(lab.url);
-  /** Waits in the background for a lock. */
-  const wait = (taking: Promise<unknown>): void => void taking.catch(() => undefined);
+  /** Lets a call finish in the background. It may fail, because the cluster can stop first. */
+  const wait = (call: Promise<unknown>): void => void call.catch(() => undefined);
   const session = () => Session.open(q, { ttl: "1m" });
 
   for (const [key, value] of Object.entries({
@@ -19,6 +20,7 @@ export async function fillWithSamples(lab: ConsoleLab, signal: AbortSignal): Pro
   for (const [n, status] of ["passing", "passing", "critical"].entries()) {
     const info = { address: `10.0.${n}.7`, port: 8080, zone: `eu-${n + 1}`, version: "2.14.0" };
     const one = await q.services.register("api", `api-${n}`, info, { ttl: "1m", signal });
+    signal.addEventListener("abort", () => wait(one.leave()));
     await one.update({ status: status as "passing" });
   }
 
@@ -44,4 +46,22 @@ export async function fillWithSamples(lab: ConsoleLab, signal: AbortSignal): Pro
   const before = await config.set("limits", { requestsPerMinute: 600 });
   const now = await config.set("limits", { requestsPerMinute: 900 });
   for (const [n, revision] of [now, now, before].entries()) await acknowledgeConfig(q, "web", `web-${n + 1}`, revision, { ttl: "10m" });
+}
+
+/** Adds content for the pages that the samples leave empty, with awkward names and a list of more than one page. */
+export async function fillRemainingPages(lab: ConsoleLab): Promise<void> {
+  const q = connectAll(lab.url);
+  await lab.put("needle/a", "x");
+  await Promise.all(Array.from({ length: 101 }, (_, n) => lab.put(`app/many/${n}`, String(n))));
+  for (const name of NAMES) {
+    await lab.put(`kept/${name}`, name);
+    await lab.put(`removed/${name}`, name);
+  }
+  await lab.v3("kv/deleterange", { key: btoa("removed/"), range_end: btoa("removed0") });
+  for (const name of NAMES) {
+    const lock = await q.lock(name.slice(0, 80), { owner: "ann" });
+    await lock.release();
+  }
+  const schedule = { cron: "30 4 * * *", tz: "Europe/Berlin", queue: "reports" };
+  await fetch(`${lab.url}/v1/schedules/nightly`, { method: "PUT", body: JSON.stringify(schedule) });
 }

@@ -40,7 +40,6 @@ export function truthSuite(lab: () => ConsoleLab): void {
       await page.getByText("connection refused").waitFor();
       await lab().open("overview");
       await page.getByRole("region", { name: "Needs attention" }).getByText("5 instances: 1 critical, 1 warning").waitFor();
-      await lab().v3("kv/deleterange", { key: btoa("/quorate/services/checked/"), range_end: btoa("/quorate/services/checked0") });
     });
 
     test("roll back publishes the revision on the screen, and nothing if a value has changed since", async () => {
@@ -138,7 +137,6 @@ export function truthSuite(lab: () => ConsoleLab): void {
       await lab().button("Revoke", dialog).click();
       await dialog.getByRole("alert").getByText("the lease now has 2 keys").waitFor();
       expect(await lab().valueOf("race/one")).toBe("1");
-      await lab().v3("lease/revoke", { ID: "777" });
     });
 
     test("when leases of other pages end, the last page does not become empty", async () => {
@@ -151,7 +149,6 @@ export function truthSuite(lab: () => ConsoleLab): void {
       await Promise.all(ids.slice(0, 100).map((ID) => lab().v3("lease/revoke", { ID })));
       await page.waitForFunction(() => document.querySelectorAll("tr[data-lease]").length >= 50);
       await lab().button("Next").waitFor({ state: "detached" });
-      await Promise.all(ids.slice(100).map((ID) => lab().v3("lease/revoke", { ID })));
     });
 
     test("all of 1,200 instances are found, and names of any kind stay in their rows", async () => {
@@ -177,7 +174,6 @@ export function truthSuite(lab: () => ConsoleLab): void {
       await page.getByRole("searchbox").fill("");
       await lab().button("1 critical").click();
       await page.locator('tr[data-instance="many/n1190"][data-status=critical]').waitFor();
-      await lab().v3("kv/deleterange", { key: btoa("/quorate/services/many/"), range_end: btoa("/quorate/services/many0") });
     });
 
     test("a large namespace is shown in pages, first the one with unsaved changes", async () => {
@@ -197,7 +193,6 @@ export function truthSuite(lab: () => ConsoleLab): void {
       await page.getByRole("navigation", { name: "Unsaved changes" }).getByRole("link").click();
       await card.getByLabel("New value (JSON or YAML)").waitFor();
       await lab().button("Cancel", card).click();
-      await lab().v3("kv/deleterange", { key: btoa("/quorate/config/long/"), range_end: btoa("/quorate/config/long0") });
     });
 
     test("keys with any name can be opened", async () => {
@@ -227,7 +222,6 @@ export function truthSuite(lab: () => ConsoleLab): void {
     test("tabs beyond the browser's connection limit are all live, and one polls for all", async () => {
       const { page } = lab();
       await lab().put("tabs/now", "0");
-      await page.goto("about:blank"); // it was opened first, so it would poll for the others
       const tabs = await Promise.all(Array.from({ length: TABS }, () => page.context().newPage()));
       /** Number of times that each tab polled the members. */
       const asked = tabs.map(() => 0);
@@ -251,7 +245,6 @@ export function truthSuite(lab: () => ConsoleLab): void {
       await expect.poll(() => Math.max(...since())).toBeGreaterThanOrEqual(POLLS);
       // If each tab polled for itself, the counts would be about equal. On a busy machine, a few poll after a long time without updates.
       expect(since().reduce((sum, count) => sum + count)).toBeLessThan((POLLS * TABS) / 2);
-      await Promise.all(tabs.map((tab) => tab.close()));
     });
 
     test("a tab in the background asks for changes when the user returns to it", async () => {

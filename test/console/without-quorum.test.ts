@@ -36,15 +36,13 @@ describe.skipIf(chromiumProgram === undefined)("the console without a quorum", (
     await lab.v3("auth/role/add", { name: "reader" });
     await fillWithSamples(lab, samples.signal);
     await fetch(`${lab.url}/v1/schedules/nightly`, { method: "PUT", body: JSON.stringify({ cron: "30 4 * * *", queue: "reports" }) });
-    for (const { name, process } of lab.cluster.members.slice(1)) {
-      await process.kill("SIGKILL");
-      lab.killed.add(name);
-    }
+    for (const name of ["m2", "m3"]) await lab.kill(name);
   });
   afterAll(async () => {
     samples.abort();
     await lab?.stop();
   });
+  ConsoleLab.usePagePerTest(() => lab);
 
   test.each(Object.entries(KNOWN))("%s shows what the member knows, and says that it may be old", async (place, text) => {
     await lab.open(place);
@@ -59,21 +57,22 @@ describe.skipIf(chromiumProgram === undefined)("the console without a quorum", (
   test("the note disappears when there is a leader again", async () => {
     await lab.open("services");
     await lab.page.getByText("The cluster has no leader").waitFor();
-    await lab.cluster.restart("m2");
+    await lab.restart("m2");
     await lab.page.getByText("The cluster has no leader").waitFor({ state: "detached" });
     await lab.page.locator(".state.live").waitFor();
-    expect(lab.problems).toEqual([]);
   });
 
   test("a user who signs in without a leader can read the incident page, and the other pages after an election", async () => {
     const { page } = lab;
+    // Turning authentication on needs a quorum.
+    if (lab.killed.has("m2")) await lab.restart("m2");
     for (const [path, body] of Object.entries({
       "auth/user/add": { name: "root", password: "first" },
       "auth/user/grant": { user: "root", role: "root" },
       "auth/enable": {},
     }))
       await lab.v3(path, body);
-    await lab.cluster.member("m2").process.kill("SIGKILL");
+    await lab.kill("m2");
     await untilTrue(async () => (await (await fetch(`${lab.url}/health`)).text()).includes("NO LEADER"), {
       what: () => "there is no leader",
     });
@@ -92,7 +91,7 @@ describe.skipIf(chromiumProgram === undefined)("the console without a quorum", (
     expect(await page.evaluate(() => JSON.stringify({ ...sessionStorage, ...localStorage }))).not.toContain("Basic");
     await page.getByRole("link", { name: "Services" }).click();
     await page.getByText("This can be read as soon as there is a leader.").waitFor();
-    await lab.cluster.restart("m2");
+    await lab.restart("m2");
     await page.locator('tr[data-instance="api/api-2"]').waitFor();
   });
 });

@@ -1,9 +1,30 @@
 /** Starts a real browser: Debian's Chromium, or the program in `QUORATE_TEST_CHROMIUM`. */
 import { existsSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { type BrowserContext, chromium } from "playwright-core";
+import { type Browser, type BrowserContext, chromium } from "playwright-core";
 import { WAIT_TIMEOUT_MS } from "./wait-timeout.ts";
 import { tempDir } from "./temp-dir.ts";
+
+/** Chromium reads only the last `--disable-features`, so those of Playwright's that apply here are repeated. */
+const DISABLED_BY_PLAYWRIGHT = [
+  "AimEnabled",
+  "AvoidCorsURLLoaderRestartOnRedirect",
+  "AvoidUnnecessaryBeforeUnloadCheckSync",
+  "DestroyProfileOnBrowserClose",
+  "HttpsFirstBalancedModeAutoEnable",
+  "HttpsUpgrades",
+  "LensOverlay",
+  "MediaRouter",
+  "NetworkTimeServiceQuerying",
+  "OptimizationHints",
+  "PaintHolding",
+  "PreconnectToSearch",
+  "TcpPortRandomizationWin",
+  "ThirdPartyStoragePartitioning",
+];
+
+/** Each context would start processes for these, which take over a second of CPU time, and which no test uses. */
+const UNUSED_FEATURES = ["WebUIOmniboxPopup", "WebUIOmniboxAimPopup", "SpareRendererForSitePerProcess"];
 
 const ARGS = [
   "--no-sandbox",
@@ -40,4 +61,14 @@ export async function startChromium(
   });
   context.setDefaultTimeout(WAIT_TIMEOUT_MS);
   return { context, profile };
+}
+
+/** Starts a browser without a profile, for tests that each open their own context. */
+export function launchChromium(): Promise<Browser> {
+  const disabled = [...DISABLED_BY_PLAYWRIGHT, ...UNUSED_FEATURES];
+  return chromium.launch({
+    executablePath: chromiumProgram!,
+    headless: true,
+    args: [...ARGS, `--disable-features=${disabled.join(",")}`],
+  });
 }
