@@ -15,6 +15,7 @@
 import { type Duration, milliseconds } from "../core/recipes/durations.ts";
 import { storeUrl } from "./store-url.ts";
 import { uncached } from "./transport/uncached.ts";
+import { refuseBatch, withoutBatchOffer } from "./transport/without-batches.ts";
 
 /** Options of `edgeReplica`. */
 export interface EdgeOptions {
@@ -123,7 +124,7 @@ class EdgeReplica {
     now = Date.now,
   }: EdgeOptions) {
     this.#url = storeUrl(url);
-    this.#fetch = (at, init) => send(at, uncached(init));
+    this.#fetch = async (at, init) => withoutBatchOffer(await send(at, uncached(init)));
     this.#maxAgeMs = milliseconds(maxAge, "maxAge");
     this.#bytesMax = bytesMax;
     this.#now = now;
@@ -131,6 +132,8 @@ class EdgeReplica {
 
   async result(request: Request, context?: EdgeContext): Promise<Response> {
     const url = new URL(request.url);
+    const refusal = refuseBatch(url.pathname);
+    if (refusal !== undefined) return refusal;
     const body = isTxn(request, url) ? new Uint8Array(await request.arrayBuffer()) : undefined;
     const reads = body === undefined ? "" : readsIn(body);
     if (reads === undefined || (reads === "" && !isRead(request, url))) return this.#forward(request, url, body);

@@ -11,6 +11,7 @@
 import { platform } from "../../client/host.ts";
 import { type Endpoint, type Endpoints, endpointsOf } from "../../client/transport/endpoints.ts";
 import { neverSent } from "../../client/transport/http-store.ts";
+import { refuseBatch, withoutBatchOffer } from "../../client/transport/without-batches.ts";
 import { Access } from "../../core/api/http/access.ts";
 import type { ApiReply } from "../../core/api/http/exchange.ts";
 import { pathAndQuery, readBody, toResponse } from "../../core/api/http/exchange-fetch.ts";
@@ -81,6 +82,8 @@ class Relayer {
     if (headers.get("content-type")?.startsWith("application/grpc") === true) return noGrpc();
     if (!PATHS.test(path)) return localResponse(unknownPathPage(path, false));
     if (headers.has("upgrade")) return localResponse(noUpgradeReply(path));
+    const refusal = refuseBatch(path);
+    if (refusal !== undefined) return refusal;
     let body: Relayed["body"] = null;
     try {
       const read = await readBody(request, this.#options.bodyBytesMax);
@@ -100,7 +103,7 @@ class Relayer {
       attemptMs: isRead && !waits ? this.#options.attemptMs : undefined,
     });
     if (reply === "unreachable") return localResponse(unreachableReply(path));
-    return reply === "lost" ? localResponse(lostReply(path)) : reply;
+    return reply === "lost" ? localResponse(lostReply(path)) : withoutBatchOffer(reply);
   }
 
   async #passOn(relayed: Relayed): Promise<Response | "unreachable" | "lost"> {

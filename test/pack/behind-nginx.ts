@@ -2,33 +2,17 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { freePort } from "../helpers/free-port.ts";
 import { runCommand } from "../helpers/run-command.ts";
 import { Cluster } from "../helpers/start-cluster.ts";
+import { startNginx } from "../helpers/start-nginx.ts";
 import { PROJECT_ROOT } from "../helpers/start-quorate.ts";
 import { isInstalled } from "../helpers/start-s3.ts";
-import { type ServerProcess, startServer } from "../helpers/start-server.ts";
-import { tempDir } from "../helpers/temp-dir.ts";
 import { newProject } from "./install.ts";
 
 const CALLER = `
 import { nextInvoice } from "./invoices.mts";
 [process.env.QUORATE_URL, process.env.QUORATE_TOKEN] = process.argv.slice(2);
 console.log((await Promise.all(Array.from({ length: 5 }, nextInvoice))).sort((a, b) => a - b).join());`;
-
-/** Starts nginx with its default settings, except for where it keeps files. */
-async function startNginx(upstreams: readonly string[]): Promise<ServerProcess> {
-  const [dataDir, port] = [tempDir("nginx"), await freePort()];
-  const config = `daemon off; master_process off; pid nginx.pid; events {}
-    http {
-      access_log off;
-      ${["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map((kind) => `${kind}_temp_path ${kind};`).join(" ")}
-      upstream quorate { ${upstreams.map((url) => `server ${new URL(url).host};`).join(" ")} }
-      server { listen 127.0.0.1:${port}; location / { proxy_pass http://quorate; } }
-    }`;
-  writeFileSync(join(dataDir, "nginx.conf"), config);
-  return startServer({ name: "nginx", command: "nginx", args: ["-p", dataDir, "-c", "nginx.conf", "-e", "stderr"], port, dataDir });
-}
 
 test.skipIf(!isInstalled("nginx"))("the locked update of the README works behind nginx, also after the leader has crashed", async () => {
   const folder = newProject();
