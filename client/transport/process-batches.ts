@@ -176,9 +176,11 @@ function createBatches(defer: Defer, monotonicMs: () => number): ProcessBatches 
 
 function messageOf({ method, path, headers, body }: HttpRequest, trace: Readonly<Record<string, string>>): string {
   const isText = typeof body === "string";
+  // As `fetch` would send it, with `'` encoded in the query. The store recognizes a repeated call only if it has the same bytes.
+  const { pathname, search } = new URL(`http://store${path}`);
   return JSON.stringify({
     method,
-    path,
+    path: pathname + search,
     headers: { ...(isText && { "content-type": "application/json" }), ...headers, ...trace },
     body: isText || body === undefined ? (body as string | undefined) : bytesMessage(fromUint8Array(body as Uint8Array)),
   });

@@ -201,6 +201,16 @@ test("a batch that is delivered twice takes effect once", async () => {
   expect(await client().counter("twice").get()).toBe(10n);
 });
 
+test("a call that is repeated alone is recognized, even if fetch encodes its URL further", async () => {
+  proxy = async (path, forward) => {
+    const response = await forward();
+    return path === "/v1/calls" ? new Response(await response.text(), { status: 403 }) : response;
+  };
+  const holds = await times(3, (n) => client().lock(`o'clock${n}`, { read: ["o'brien"] }));
+  expect(batches()).toHaveLength(1);
+  for (const hold of holds) await hold.release();
+});
+
 test("if the response breaks off, writes have an unknown outcome and reads are repeated", async () => {
   proxy = async (path, forward) => {
     const response = await forward();
