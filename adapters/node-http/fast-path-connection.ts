@@ -253,13 +253,13 @@ class FastPathExchange extends Http1Exchange {
     const connection = this.#connection;
     connection.releasePermit();
     this.stopWatching?.();
-    const isLast = connection.context.tracker.isDraining || sendsClientElsewhere(status, headers);
+    const isLast = connection.context.tracker.isDraining || this.mustClose || sendsClientElsewhere(status, headers);
     const head = encodeHead(status, headers, this.path) + (isLast ? "Connection: close\r\n" : KEEP_ALIVE);
     if (typeof body === "string") {
       const rest = isBodiless(this.method, status) ? "\r\n" : `Content-Length: ${body.length}\r\n\r\n${body}`;
       return connection.finishReply(head + rest, isLast);
     }
     connection.flush(`${head}Transfer-Encoding: chunked\r\n\r\n`);
-    this.writeStream(body, { stream: this.socket, frame, end: () => connection.finishReply("0\r\n\r\n", isLast) });
+    this.writeStream(body, { stream: this.socket, frame, end: () => connection.finishReply("0\r\n\r\n", isLast || this.mustClose) });
   }
 }

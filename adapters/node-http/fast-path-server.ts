@@ -44,6 +44,10 @@ export class FastPathServer {
   }
 
   closeIdle(): void {
-    for (const { isIdle, socket } of this.#connections) if (isIdle) socket.destroySoon();
+    for (const { isIdle, socket } of this.#connections) {
+      // Each `destroySoon` would add a listener to such a socket.
+      const isFlushing = socket.writableEnded && !socket.writableFinished;
+      if (isIdle && !isFlushing) socket.destroySoon();
+    }
   }
 }

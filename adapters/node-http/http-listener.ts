@@ -72,9 +72,12 @@ export class HttpListener {
   async close(): Promise<void> {
     const { server } = this.acceptor;
     const closed = Promise.all([this.acceptor.close(), this.tracker.drain()]);
-    this.#fastPath.closeIdle();
-    server.closeIdleConnections();
-    const sweep = setInterval(() => server.closeIdleConnections(), SWEEP_MS);
+    const closeIdle = (): void => {
+      this.#fastPath.closeIdle();
+      server.closeIdleConnections();
+    };
+    closeIdle();
+    const sweep = setInterval(closeIdle, SWEEP_MS);
     const deadline = setTimeout(() => {
       server.closeAllConnections();
       this.tracker.destroyAll();

@@ -5,6 +5,7 @@ import type { Writable } from "node:stream";
 import type { LargeRequests } from "./large-requests.ts";
 import { type ApiReply, type ReplySink, addressOf } from "../../core/api/http/exchange.ts";
 import type { Pipeline } from "../../core/api/http/pipeline.ts";
+import type { HeaderList } from "../../core/api/http/reply-headers.ts";
 import { SinkWriter } from "../../core/api/http/sink-writer.ts";
 import { Exchange } from "../../core/api/http/transport.ts";
 import { type Bytes, EMPTY } from "../../core/bytes/bytes.ts";
@@ -16,6 +17,7 @@ import type { ServerTls } from "./acceptor.ts";
 import type { ConnectionTracker } from "./connection-tracker.ts";
 import { hasLeft } from "./half-closed.ts";
 import type { ListenerTimes } from "./limits.ts";
+import { sendsClientElsewhere } from "./reply-head.ts";
 
 /** What the HTTP/1 transports get from their listener. */
 export interface Http1Context {
@@ -45,6 +47,8 @@ export abstract class Http1Exchange extends Exchange {
   readonly #context: Http1Context;
   /** Removes the listeners of `onHangUp`. Call it when the reply starts. */
   protected stopWatching: (() => void) | undefined;
+  /** Whether the reply to a subrequest requires the connection to close after this reply. */
+  protected mustClose = false;
 
   constructor({ method, target, fields }: RequestHead, socket: Socket, context: Http1Context) {
     super(method, target);
@@ -87,6 +91,14 @@ export abstract class Http1Exchange extends Exchange {
     return hasLeft(this.socket);
   }
 
+  holdUnsent(bytes: number): () => void {
+    return this.#context.buffers.hold(this.socket, bytes);
+  }
+
+  override onSubrequestReply(status: number, headers: HeaderList): void {
+    this.mustClose ||= sendsClientElsewhere(status, headers);
+  }
+
   abort(): void {
     this.socket.destroy();
   }
@@ -94,7 +106,11 @@ export abstract class Http1Exchange extends Exchange {
   /** Writes a body of unknown length, with backpressure. The head must have been written. */
   protected writeStream(body: Exclude<ApiReply["body"], Bytes>, output: BodyOutput): void {
     const { pipeline, tracker } = this.#context;
-    const sink = new Http1Sink(this.socket, output, typeof body === "function", tracker);
+    const end = (): void => {
+      this.stopWatching?.(); // the body may have called `onHangUp`
+      output.end();
+    };
+    const sink = new Http1Sink(this.socket, { ...output, end }, typeof body === "function", tracker);
     if (this.method === "HEAD") sink.end();
     if (typeof body === "function") body(sink);
     else new SinkWriter(sink).writeAll(body).catch((error: unknown) => pipeline.abort(this, error));

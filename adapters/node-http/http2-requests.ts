@@ -14,7 +14,7 @@ import { type Bytes, EMPTY } from "../../core/bytes/bytes.ts";
 import type { ConnectionBuffers } from "./connections/connection-buffers.ts";
 import type { ServerTls } from "./acceptor.ts";
 import { StreamingBody, wholeBody } from "./http2-body.ts";
-import { Http2Reply } from "./http2-reply.ts";
+import { type Hold, Http2Reply } from "./http2-reply.ts";
 
 export interface Http2RequestOptions {
   readonly pipeline: Pipeline;
@@ -49,6 +49,7 @@ class Http2Exchange extends Exchange implements StreamHandler {
   readonly certificateName: string | undefined;
   readonly requestBudget: ApiRequest["requestBudget"];
   readonly whenReading: ApiRequest["whenReading"];
+  readonly holdUnsent: Hold;
   readonly #stream: Http2Stream;
   readonly #pipeline: Pipeline;
   readonly #reply: Http2Reply;
@@ -67,7 +68,8 @@ class Http2Exchange extends Exchange implements StreamHandler {
     this.whenReading = limits && (() => this.#orClosed(limits.whenReading?.()));
     this.#stream = stream;
     this.#pipeline = pipeline;
-    this.#reply = new Http2Reply(stream, socket, (bytes) => buffers.hold(socket, bytes));
+    this.holdUnsent = (bytes) => buffers.hold(socket, bytes);
+    this.#reply = new Http2Reply(stream, socket, this.holdUnsent);
     stream.handler = this;
     stream.resetsLate = true;
   }

@@ -1,7 +1,7 @@
 /** Limits and timeouts for one HTTP client. */
 
-/** Size of the request line and all header lines. Keys of the v2 API are part of the request line, so Node's 16 KiB are not enough. */
-export const HEADER_BYTES_MAX = 64 * 1024;
+export { HEADER_BYTES_MAX } from "../../core/api/http/transport.ts";
+
 /** Number of header lines in a request. Node silently drops lines above its own limit, so this one is lower. */
 export const HEADER_LINES_MAX = 256;
 /** Number of pipelined requests of a connection that may wait for earlier replies. A client that sends more is disconnected. */

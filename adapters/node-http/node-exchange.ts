@@ -144,10 +144,11 @@ export class NodeExchange extends Http1Exchange {
     this.#releasePermit?.();
     if (this.#keepsOrder) this.#startNext();
     if (tracker.isDraining || (socket.readableEnded && (queued.get(socket) ?? 0) === 0)) response.shouldKeepAlive = false;
-    if (sendsClientElsewhere(status, headers)) response.shouldKeepAlive = false;
+    if (this.mustClose || sendsClientElsewhere(status, headers)) response.shouldKeepAlive = false;
     const head = casedHeaders(headers, this.path);
     if (typeof body !== "string") {
       response.on("error", () => this.abort());
+      response.once("finish", () => void (this.mustClose && socket.end()));
       if (!socket.destroyed) response.writeHead(status, head).flushHeaders();
       return this.writeStream(body, { stream: response, end: () => void (socket.destroyed || response.end()) });
     }

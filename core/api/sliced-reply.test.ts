@@ -2,7 +2,7 @@ import { expect, test, vi } from "vitest";
 import { settle } from "../../test/helpers/stream-call.ts";
 import { ascii } from "../bytes/bytes.ts";
 import { MemoryLimits } from "./memory-limits.ts";
-import { SlicedReply } from "./sliced-reply.ts";
+import { STALL_MS, SlicedReply } from "./sliced-reply.ts";
 import type { Pause } from "../flow/scheduler.ts";
 import { flowOf } from "./requester.ts";
 import { schedulerOn } from "../../test/helpers/manual-loop.ts";
@@ -43,4 +43,22 @@ test("a response queues in its client's flow, both to start and for each slice",
   await reply.chunks([ascii("a")]).next();
   const flow = flowOf({ from: "10.0.0.1:6000" });
   expect([pause.mock.calls, open.mock.calls]).toEqual([[[flow], [flow]], [[flow]]]);
+});
+
+test("a response that is never started, as in a batch that is not read, is evicted if it blocks another", async () => {
+  const timers = new Map<number, () => void>();
+  const every = (intervalMs: number, call: () => void): (() => void) => {
+    timers.set(intervalMs, call);
+    return () => {};
+  };
+  const memoryLimits = new MemoryLimits(1);
+  const prepare = function* () {
+    yield 1e6;
+  };
+  const reply = new SlicedReply({ prepare, release: () => {} }, { scheduler: schedulerOn(settle), every, memoryLimits });
+  await reply.prepare(() => true);
+  const chunks = reply.chunks([ascii("a")]);
+  void memoryLimits.budget.reserve(() => {}).grow(1e6);
+  timers.get(STALL_MS)!();
+  await expect(chunks.next()).rejects.toMatchObject({ reason: "timeout" });
 });

@@ -109,6 +109,7 @@ export class SlicedReply {
   /** Yields the encoded response as fast as the client reads. @throws QuorateError timeout while iterating, if it was aborted */
   chunks(encoded: Iterable<Bytes>): AsyncGenerator<Bytes, void, void> {
     this.#encoded = encoded[Symbol.iterator]();
+    this.#isWaiting = true; // in a batch, it starts only when the client has read the replies before it
     const chunks = this.#chunks();
     const leave = chunks.return.bind(chunks);
     // A generator that has not started would skip its `finally`.
@@ -120,6 +121,7 @@ export class SlicedReply {
     const { scheduler, memoryLimits } = this.#host;
     const throttle =
       memoryLimits === undefined || this.#content?.isOfWrite === true ? UNTHROTTLED : memoryLimits.throttleChunks(this.#flow);
+    this.#isWaiting = false;
     try {
       for (;;) {
         await throttle.next(() => scheduler.pause(this.#flow));

@@ -50,6 +50,7 @@ const STATUS_TEXT: Readonly<Record<number, string>> = {
   422: "Unprocessable Content",
   423: "Locked",
   429: "Too Many Requests",
+  431: "Request Header Fields Too Large",
   499: "Client Closed Request",
   500: "Internal Server Error",
   501: "Not Implemented",

@@ -24,7 +24,7 @@ export interface ConnectionInfo {
   /** Opens a WebSocket, after the request has passed all checks. Omitted if the host cannot. */
   readonly upgrade?: ((onSocket: (socket: TextSocket) => void) => Response | Promise<Response>) | undefined;
   readonly listener?: ListenerLink;
-  /** Whether the request certainly has passed no middleware: see `ApiRequest.subrequests`. */
+  /** Whether the request certainly has passed no middleware: see `ApiRequest.serveSubrequest`. */
   readonly isDirect?: boolean;
 }
 

@@ -76,7 +76,7 @@ export interface ApiRequest extends Credentials {
   readonly chunks?: AsyncIterable<Uint8Array>;
   /**
    * For handlers that may wait long. Calls `listener` once if the client disconnects before the reply starts, or if the host cancels the
-   * request, in which case it passes the reason. Omitted if the host cannot detect this.
+   * request, in which case it passes the reason. Omitted if the host cannot detect this. A chunked body that waits must call it again.
    */
   onHangUp?(listener: (why?: QuorateError) => void): void;
   /** Whether the connection is closed, so that the reply cannot be delivered. Omitted if the host cannot detect this. */
@@ -89,14 +89,19 @@ export interface ApiRequest extends Credentials {
   readonly whenReading?: (() => Promise<void> | undefined) | undefined;
   /** For the incomplete messages of a streaming route. Left out if the host has no limit. */
   readonly requestBudget?: MemoryBudget | undefined;
+  /** Counts reply bytes that cannot be written yet as buffers of the connection. @returns a function that releases them; call it once */
+  holdUnsent?(bytes: number): () => void;
   /**
-   * Serves requests that are contained in this one. They count for metrics and rate limits in its place. Left out if this request may have
-   * passed middleware, which would not see them.
+   * Serves a request that is contained in this one. Such requests count for metrics and rate limits in its place. Left out if this request
+   * may have passed middleware, which would not see them.
+   * @returns the size of that request, including the headers that it inherits
    */
-  readonly subrequests?: ((requests: readonly Subrequest[]) => void) | undefined;
+  readonly serveSubrequest?: ((request: Subrequest) => number) | undefined;
+  /** Whether it is contained in another request. Its reply may then wait behind many others, so a large one must be chunked. */
+  readonly isSubrequest?: boolean;
 }
 
-/** A request in the body of another one, whose credentials and namespace it has. */
+/** A request in the body of another one, whose credentials, namespace and headers it has. */
 export interface Subrequest extends Required<Pick<ApiRequest, "method" | "body" | "onHangUp">> {
   /** Path and query. */
   readonly target: string;

@@ -74,6 +74,12 @@ export function bodyTooLargeReply(path: string): ApiReply {
   return faultReply(path, { status: 413, code: 3, reason: "requestTooLarge", message: "etcdserver: request is too large" });
 }
 
+/** For a call in a batch. A request of its own is refused by its transport. */
+export function headTooLargeReply(path: string, bytesMax: number): ApiReply {
+  const message = `the path and the headers must have at most ${bytesMax} bytes`;
+  return faultReply(path, { status: 431, code: 3, reason: "requestTooLarge", message });
+}
+
 /** The memory budget for request bodies is exhausted. */
 export function overloadedReply(path: string): ApiReply {
   return faultReply(path, { status: 429, code: 8, reason: "tooManyRequests", message: "etcdserver: too many requests" });

@@ -12,14 +12,14 @@ import type { Access } from "./access.ts";
 import { DEFAULT_NAMESPACE, NAMESPACE_HEADER, type NamespaceRules, chooseNamespace, withoutNamespace } from "./choose-namespace.ts";
 import type { ApiReply, ApiRequest, Route, Subrequest } from "./exchange.ts";
 import type { OpenRequests } from "./open-requests.ts";
-import { errorReply, internalErrorReply, namespacesOffReply, textPage, unknownPathPage } from "./pages.ts";
+import { errorReply, headTooLargeReply, internalErrorReply, namespacesOffReply, textPage, unknownPathPage } from "./pages.ts";
 import { faultProblem } from "./problem.ts";
 import { type HeaderList, ReplyHeaders } from "./reply-headers.ts";
 import type { RequestRate } from "./request-rate.ts";
 import { type RouteTable, type TableRoute, countReply, withinBudget } from "./route-table.ts";
 import { SubrequestExchange, inheritedFields } from "./subrequest.ts";
 import type { TextSocket } from "./text-socket.ts";
-import type { Exchange } from "./transport.ts";
+import { type Exchange, HEADER_BYTES_MAX } from "./transport.ts";
 import { decodePath, redirectUnclean } from "./url-path.ts";
 
 /** The routes that serve WebSockets. */
@@ -101,19 +101,23 @@ export class Pipeline {
   route(exchange: Exchange): Destination | ApiReply {
     const { interceptor } = this.#options;
     if (interceptor?.isActive() === true) return this.#intercept(exchange, interceptor);
-    exchange.subrequests = (requests) => this.#serveSubrequests(exchange, requests);
+    exchange.serveSubrequest = this.#subrequestServer(exchange);
     return this.routeToStore(exchange);
   }
 
-  #serveSubrequests(parent: Exchange, requests: readonly Subrequest[]): void {
-    parent.route = undefined; // only the subrequests are counted
-    const inherited = inheritedFields(parent);
-    for (const [at, request] of requests.entries()) {
+  #subrequestServer(parent: Exchange): (request: Subrequest) => number {
+    let inherited: readonly string[] | undefined;
+    return (request) => {
+      const isFirst = inherited === undefined;
+      inherited ??= inheritedFields(parent);
+      parent.route = undefined; // only the subrequests are counted
       const exchange = new SubrequestExchange(parent, inherited, request);
-      const destination = this.routeToStore(exchange, at === 0);
+      const isTooLarge = exchange.headBytes > HEADER_BYTES_MAX;
+      const destination = isTooLarge ? headTooLargeReply(request.target, HEADER_BYTES_MAX) : this.routeToStore(exchange, isFirst);
       if ("status" in destination) this.reply(exchange, destination);
       else this.handle(exchange, destination);
-    }
+      return exchange.headBytes + request.body.length;
+    };
   }
 
   #intercept(exchange: Exchange, interceptor: Interceptor): Destination {

@@ -4,6 +4,9 @@ import { type ApiReply, type ApiRequest, REQUEST_ID, type RequestSource, traceId
 import type { HeaderList } from "./reply-headers.ts";
 import type { TableRoute } from "./route-table.ts";
 
+/** Size of the request line and all header lines. Keys of the v2 API are part of the request line, so Node's 16 KiB are not enough. */
+export const HEADER_BYTES_MAX = 64 * 1024;
+
 /** One request and the means to answer it. Handlers receive this same object, so the pipeline allocates no second one. */
 export abstract class Exchange implements ApiRequest {
   readonly method: string;
@@ -18,7 +21,7 @@ export abstract class Exchange implements ApiRequest {
   /** Set by the pipeline: whether the request goes to the interceptor. */
   isIntercepted = false;
   /** Set by the pipeline. */
-  subrequests: ApiRequest["subrequests"];
+  serveSubrequest: ApiRequest["serveSubrequest"];
 
   /** @param target path and query as sent, or an absolute URL (RFC 9112 section 3.2) */
   constructor(method: string, target: string) {
@@ -40,6 +43,8 @@ export abstract class Exchange implements ApiRequest {
   abstract write(reply: ApiReply, headers: HeaderList): void;
   /** Aborts a reply that has started, so that the client cannot mistake it for a complete one. */
   abstract abort(): void;
+  /** Called with the reply to each subrequest, for transports whose connections depend on replies. */
+  onSubrequestReply?(status: number, headers: HeaderList): void;
 
   /** Whether the client asks for a WebSocket and the transport can open one. */
   get canUpgrade(): boolean {

@@ -100,7 +100,7 @@ export class Dispatcher {
       ...reply.headers,
     };
     if (member.store.recordsRequests === true && member.members().length > 1) headers[FAILOVER] = "true";
-    if (request.subrequests !== undefined) headers[CALLS] = "true";
+    if (request.serveSubrequest !== undefined) headers[CALLS] = "true";
     // The same URL serves every namespace, so a cache must not give one the response of another.
     if (headers["cache-control"] !== "no-store")
       headers["vary"] = "vary" in headers ? `${headers["vary"]}, ${NAMESPACE_HEADER}` : NAMESPACE_HEADER;
@@ -328,7 +328,8 @@ function queryOf({ bytes, readsLocally }: Entry, query: string): Record<string, 
     const plain = value.replaceAll("+", "%20");
     const text = bytes.has(key) ? decodeBytes(plain, key) : decode(plain, key);
     const before = found[key];
-    found[key] = before === undefined ? text : [...(Array.isArray(before) ? before : [before]), text];
+    if (Array.isArray(before)) before.push(text);
+    else found[key] = before === undefined ? text : [before, text];
   }
   return found;
 }

@@ -2,6 +2,8 @@
 import type { Bytes } from "../../../bytes/bytes.ts";
 import { utf8Encode } from "../../../bytes/utf8.ts";
 import { hasCachedJson, stringify } from "../../../json/dense-values.ts";
+import type { KeyList } from "../../../store/command.ts";
+import { hasLazyList, mayBeLong } from "../../../store/long-result.ts";
 import type { ApiReply, ApiRequest } from "../../http/exchange.ts";
 import { hasLeft } from "../../requester.ts";
 import { type HeldContent, SlicedReply } from "../../sliced-reply.ts";
@@ -206,6 +208,11 @@ export function* jsonSteps(value: unknown): Generator<string, string, void> {
     text += part;
   }
   return text;
+}
+
+/** Whether a reply with these keys needs `longJson`. In a batch, much smaller replies do, because they would all be in memory at once. */
+export function needsSlices({ isSubrequest = false }: ApiRequest, lists: readonly KeyList[]): boolean {
+  return mayBeLong(lists) || (isSubrequest && hasLazyList(lists));
 }
 
 /** A value that is computed incrementally. */

@@ -1,16 +1,22 @@
 /** Several independent calls in one request. Each passes the HTTP pipeline by itself, so it behaves as if it had been sent alone. */
 import * as z from "zod";
-import { type Bytes, EMPTY, ascii } from "../../../bytes/bytes.ts";
-import { type QuorateError, errBadField, errUnsupported } from "../../../errors.ts";
-import type { ApiReply, ReplySink, Subrequest } from "../../http/exchange.ts";
+import { EMPTY } from "../../../bytes/bytes.ts";
+import { errBadField, errUnsupported } from "../../../errors.ts";
 import { Router } from "../../http/router.ts";
-import { SinkWriter } from "../../http/sink-writer.ts";
+import { flowOf } from "../../requester.ts";
 import { BATCH_MAX } from "../framework/long-txns.ts";
 import { operation } from "../framework/operation.ts";
 import { bytesField } from "../framework/wire.ts";
+import { CallReplies } from "./call-replies.ts";
 
 /** How long finished calls wait for the others, so that the usual reply is written in one piece. */
 const GATHER_MS = 5;
+/** After starting calls of this size, a batch lets other requests run. */
+const GROUP_BYTES = 64 * 1024;
+/** Headers that concern one write. They cannot be inherited, and ignoring one would run the calls without the expected protection. */
+const PER_CALL_HEADERS = ["idempotency-key", "if-match", "if-none-match", "quorate-ack", "quorate-guard"];
+/** The parameter `hold` in any encoding. Parsing all queries for it would take too long for one step. */
+const HOLD = /(^\?|&)(h|%68)(o|%6f)(l|%6c)(d|%64)(=|&|$)/i;
 
 /** The operations that apps use in each of their requests. Administration is deliberately missing. */
 const ALLOWED = {
@@ -47,12 +53,13 @@ export const callsOperation = operation("POST", "/v1/calls", () => {
     path: z
       .string()
       .regex(/^[!-~]+$/, "must be percent-encoded")
-      .describe("With the query, and without a namespace."),
+      .describe("With the query, and without a namespace. If it exceeds 64 KiB together with the headers, the call gets status 431."),
     headers: z
       .strictObject({
         "content-type": header,
         "idempotency-key": header,
         "if-match": header,
+        "if-none-match": header,
         "quorate-ack": header,
         "quorate-guard": header,
         "quorate-min-revision": header,
@@ -66,7 +73,7 @@ export const callsOperation = operation("POST", "/v1/calls", () => {
     repeat: "none",
     summary: "Runs several independent calls, each as if it had been sent alone with the credentials of this request.",
     description:
-      "For transactions, writes of a key, rate limits, counters, fences, publishing, enqueueing, acknowledging, acquiring without `hold`, releasing, and granting or revoking a lease. The calls run in no particular order. A store offers this if its responses have the header `Quorate-Calls`. It does not behind middleware, which could not check the paths of the calls.",
+      "For transactions, writes of a key, rate limits, counters, fences, publishing, enqueueing, acknowledging, acquiring without `hold`, releasing, and granting or revoking a lease. The calls run in no particular order. They inherit the headers of this request, except those that describe its connection, body or reply. Conditions and `Idempotency-Key` are only accepted on each call. A store offers this if its responses have the header `Quorate-Calls`. It does not behind middleware, which could not check the paths of the calls.",
     body: z.strictObject({ calls: z.array(callIn).min(1).max(BATCH_MAX) }),
     replies: {
       200: {
@@ -76,23 +83,27 @@ export const callsOperation = operation("POST", "/v1/calls", () => {
       },
     },
     handle: async ({ request, body: { calls }, services }) => {
-      if (request.subrequests === undefined) throw errUnsupported("this store can have middleware, so send each call by itself");
-      // Ignoring one of these would run the calls without the protection that the client expects.
-      for (const name of ["idempotency-key", "quorate-guard"])
+      const { serveSubrequest } = request;
+      if (serveSubrequest === undefined) throw errUnsupported("this store can have middleware, so send each call by itself");
+      for (const name of PER_CALL_HEADERS)
         if (request.header(name) !== undefined) throw errBadField(name, `${name}: must be in the headers of each call`);
       for (const [index, call] of calls.entries()) checkCall(call, index);
-      const replies = new Replies(calls.length);
-      request.onHangUp?.((why) => replies.hangUp(why));
-      request.subrequests(
-        calls.map(({ method, path, headers = {}, body = EMPTY }, index) => ({
+      const replies = new CallReplies(request, calls.length);
+      let groupBytes = 0;
+      for (const [index, { method, path, headers = {}, body = EMPTY }] of calls.entries()) {
+        if (groupBytes > GROUP_BYTES) {
+          await services.scheduler.pause(flowOf(request.source, true));
+          groupBytes = 0;
+        }
+        groupBytes += serveSubrequest({
           method,
-          target: path,
+          target: withQuery(path, request.query),
           headers,
           body,
           onHangUp: replies.onHangUp,
           onReply: (reply) => replies.add(index, reply),
-        })),
-      );
+        });
+      }
       await replies.untilAny();
       if (!replies.isComplete) {
         let cancel = (): void => {};
@@ -104,8 +115,7 @@ export const callsOperation = operation("POST", "/v1/calls", () => {
       }
       // The header keeps nginx from holding back the first replies until the last.
       const headers = { "content-type": "application/x-ndjson", "x-accel-buffering": "no" };
-      if (replies.isWhole) return { status: 200, headers, body: replies.takeLines() };
-      return { status: 200, headers, body: (sink) => void replies.stream(sink).catch(services.onInternalError) };
+      return { status: 200, headers, body: replies.toBody() };
     },
   };
 });
@@ -114,93 +124,13 @@ export const callsOperation = operation("POST", "/v1/calls", () => {
 function checkCall({ method, path }: { readonly method: string; readonly path: string }, index: number): void {
   const [route = ""] = path.split("?", 1);
   // The reply to `hold` is an endless stream.
-  if (allowed.find(method, route) === true && !new URLSearchParams(path.slice(route.length)).has("hold")) return;
+  if (allowed.find(method, route) === true && !HOLD.test(path.slice(route.length))) return;
   const field = `calls.${index}.path`;
   throw errBadField(field, `${field}: ${method} ${route} must be sent by itself`);
 }
 
-/** Quotes and escapes are ASCII, so this works on UTF-8 bytes, even on a chunk that ends within a character. */
-const escaped = (text: Bytes): string => JSON.stringify(text).slice(1, -1);
-const LINE_END = ascii('"}\n');
-
-/** The replies that have not been written yet. */
-class Replies {
-  onComplete: (() => void) | undefined;
-  #pending: number;
-  #lines = "";
-  /** Large replies, which are read only as fast as the client takes them. */
-  readonly #chunked: { readonly start: Bytes; readonly chunks: AsyncIterable<Bytes> }[] = [];
-  #wake: (() => void) | undefined;
-  readonly #listeners: ((why?: QuorateError) => void)[] = [];
-  #hungUp: { readonly why: QuorateError | undefined } | undefined;
-
-  constructor(count: number) {
-    this.#pending = count;
-  }
-
-  get isComplete(): boolean {
-    return this.#pending === 0;
-  }
-
-  /** Whether `takeLines` returns everything. */
-  get isWhole(): boolean {
-    return this.isComplete && this.#chunked.length === 0;
-  }
-
-  get #isEmpty(): boolean {
-    return this.#lines === "" && this.#chunked.length === 0;
-  }
-
-  readonly onHangUp: Subrequest["onHangUp"] = (listener) => {
-    if (this.#hungUp === undefined) this.#listeners.push(listener);
-    else listener(this.#hungUp.why);
-  };
-
-  /** Cancels the calls that are still waiting. */
-  hangUp(why?: QuorateError): void {
-    if (this.isComplete) return;
-    this.#hungUp ??= { why };
-    for (const listener of this.#listeners.splice(0)) listener(why);
-  }
-
-  add(index: number, { status, headers, body }: ApiReply): void {
-    const start = `{"index":${index},"status":${status},"headers":${JSON.stringify(headers)},"body":"` as Bytes;
-    if (typeof body === "string") this.#lines += start + escaped(body) + LINE_END;
-    else this.#chunked.push({ start, chunks: body as AsyncIterable<Bytes> }); // `checkCall` excludes streams
-    if (--this.#pending === 0) this.onComplete?.();
-    this.#wake?.();
-  }
-
-  async untilAny(): Promise<void> {
-    if (this.#isEmpty) await new Promise<void>((resolve) => (this.#wake = resolve));
-  }
-
-  takeLines(): Bytes {
-    const lines = this.#lines;
-    this.#lines = "";
-    return lines as Bytes;
-  }
-
-  /** Writes the replies as they arrive. After an error, the reply ends without the remaining lines, which the client detects. */
-  async stream(sink: ReplySink): Promise<void> {
-    const writer = new SinkWriter(sink);
-    writer.onClose(() => this.hangUp());
-    try {
-      while (!this.isComplete || !this.#isEmpty) {
-        await this.untilAny();
-        if (this.#lines !== "") await writer.write(this.takeLines());
-        const large = this.#chunked.shift();
-        if (large === undefined) continue;
-        await writer.write(large.start);
-        // Also after a disconnect, the first chunk is read, so that its generator runs its cleanup.
-        for await (const chunk of large.chunks) {
-          await writer.write(escaped(chunk) as Bytes);
-          if (writer.isClosed) break;
-        }
-        await writer.write(LINE_END);
-      }
-    } finally {
-      writer.end();
-    }
-  }
+/** Passes on the query of the batch, whose only parameter can be `token`. */
+function withQuery(path: string, query: string): string {
+  if (query === "") return path;
+  return `${path}${path.includes("?") ? "&" : "?"}${query}`;
 }

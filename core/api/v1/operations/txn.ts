@@ -3,7 +3,7 @@ import * as z from "zod";
 import { type Bytes, EMPTY } from "../../../bytes/bytes.ts";
 import { errBadField, isQuorateError } from "../../../errors.ts";
 import type { KeyList, Operation, TxnRequest } from "../../../store/command.ts";
-import { hasLazyList, listsOf, mayBeLong, prepareAll, replacedBy } from "../../../store/long-result.ts";
+import { hasLazyList, listsOf, prepareAll, replacedBy } from "../../../store/long-result.ts";
 import { LIGHT_KEYS } from "../../../replica/heavy-writes.ts";
 import type { Member } from "../../../replica/member.ts";
 import { FEW_KEYS } from "../../../store/mvcc/read-budget.ts";
@@ -13,7 +13,7 @@ import { readsOldValues } from "../../../store/old-values.ts";
 import type { ApiReply } from "../../http/exchange.ts";
 import { conditionHeaders, conditionsOf, idempotencyKey } from "../framework/conditions.ts";
 import { flagParam } from "../framework/fields.ts";
-import { InParts, longJson } from "../framework/long-json.ts";
+import { InParts, longJson, needsSlices } from "../framework/long-json.ts";
 import { BATCH_MAX, batchInSteps, txnInSteps } from "../framework/long-txns.ts";
 import { withMissingGrant } from "../framework/missing-grant.ts";
 import { type Call, operation } from "../framework/operation.ts";
@@ -151,7 +151,7 @@ function replyWith(
   lists: readonly KeyList[],
   revision?: number,
 ): ApiReply | Promise<ApiReply> {
-  if (mayBeLong(lists)) return longJson(call, { prepare: () => prepareAll(lists), value: () => value }, revision);
+  if (needsSlices(call.request, lists)) return longJson(call, { prepare: () => prepareAll(lists), value: () => value }, revision);
   const read = (): ApiReply => json(200, value, revision);
   if (!hasLazyList(lists)) return read();
   const bytesOf = ({ body }: ApiReply): number => (body as Bytes).length;

@@ -3,13 +3,13 @@ import * as z from "zod";
 import { type Bytes, EMPTY } from "../../../../bytes/bytes.ts";
 import { errSessionLost, isQuorateError } from "../../../../errors.ts";
 import type { Ticket } from "../../../../recipes/locks/acquisition.ts";
-import { createdAt, foundAt, oneKey, rangeOp, txnOf } from "../../../../recipes/requests.ts";
+import { createdAt, oneKey, rangeOp, txnOf } from "../../../../recipes/requests.ts";
 import { isTransient } from "../../../../recipes/retry.ts";
 import { Hold, removeEntry } from "../../../../recipes/session/hold.ts";
 import type { KeyValue, LeaseId, Operation } from "../../../../store/command.ts";
-import { mayBeLong } from "../../../../store/long-result.ts";
+import { listsOf, prepareAll } from "../../../../store/long-result.ts";
 import type { ApiReply } from "../../../http/exchange.ts";
-import { LazyList, longJson } from "../../framework/long-json.ts";
+import { LazyList, longJson, needsSlices } from "../../framework/long-json.ts";
 import { withMissingGrant } from "../../framework/missing-grant.ts";
 import type { Call, ReplyCodec } from "../../framework/operation.ts";
 import { json } from "../../framework/reply.ts";
@@ -81,14 +81,17 @@ export async function prepareRead(call: ReadingCall, lease: LeaseId | undefined)
 
 async function replyWithValues(call: Call, hold: Hold, reads: readonly Operation[], headers: ApiReply["headers"]): Promise<ApiReply> {
   // This member has applied the grant, so its local data has every write of earlier holders.
-  const result = await call.store.txn(txnOf([createdAt(hold.key, hold.entry.created)], reads), { serializable: true });
+  const result = await call.store.txn(txnOf([createdAt(hold.key, hold.entry.created)], reads), { serializable: true, leavesLazy: true });
   if (!result.succeeded) throw errSessionLost("its key was deleted", { lease: hold.lease });
-  const kvs = reads.flatMap((_, at) => foundAt(result, at));
-  const convert = (kv: KeyValue) => keyValueToJson(kv);
-  if (!mayBeLong([kvs])) return json(200, { ...holdToJson(hold), values: kvs.map(convert) }, result.revision, headers);
-  // A list without a length is encoded in slices, however few entries it has.
-  const values = new LazyList({ [Symbol.iterator]: () => kvs.values() }, convert);
-  return longJson(call, { value: () => ({ ...holdToJson(hold), values }) }, result.revision, headers);
+  const lists = listsOf(result);
+  const kvs = function* (): Generator<KeyValue> {
+    for (const list of lists) yield* list;
+  };
+  // A list without a length can be encoded in slices, however few entries it has.
+  const values = new LazyList({ [Symbol.iterator]: kvs }, (kv) => keyValueToJson(kv));
+  const grant = holdToJson(hold);
+  if (!needsSlices(call.request, lists)) return json(200, { ...grant, values: values.toJSON() }, result.revision, headers);
+  return longJson(call, { prepare: () => prepareAll(lists), value: () => ({ ...grant, values }) }, result.revision, headers);
 }
 
 /** Releases a hold that its caller will not learn of. A lease that existed before may be a shared session, and is kept. */
