@@ -16,8 +16,8 @@ export { type JobContext, type JobDefinition, type JobEvent, type JobOptions, ty
 export { PermanentError, RetryAfterError } from "./jobs/job-errors.ts";
 export type { Job, JobSet, Jobs, JobsOptions } from "./jobs/job-set.ts";
 export type { SyncOptions, SyncResult } from "./jobs/sync.ts";
-export type { Election, ElectionCandidate } from "./election.ts";
-export type { Task } from "./task.ts";
+export type { Election, ElectionCandidate } from "./locks/election.ts";
+export type { Task } from "./queues/task.ts";
 
 /**
  * Creates a client that has the recipes as methods, from a URL or options.

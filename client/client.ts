@@ -8,7 +8,7 @@ export { fromEnv } from "./env.ts";
 export { type ShardCallOptions, type Shards, type ShardsOptions, connectShards, shardOf } from "./shards.ts";
 export type { Platform } from "./host.ts";
 export type { Fetch, RetryOptions, Token } from "./transport/http-store.ts";
-export type { ClientStore, TxnOptions } from "./wire.ts";
+export type { ClientStore, TxnOptions } from "./wire/wire.ts";
 export {
   type Change,
   type Entry,
@@ -20,8 +20,8 @@ export {
   type WatchOptions,
   type WatchStep,
   type WriteOptions,
-} from "./keys.ts";
-export { type CacheStorage, NearCache, type NearCacheOptions, type SavedCache } from "./near-cache.ts";
+} from "./keys/keys.ts";
+export { type CacheStorage, NearCache, type NearCacheOptions, type SavedCache } from "./keys/near-cache.ts";
 export { type Outcome, isUnknown, outcomeOf } from "./outcome.ts";
 export {
   type Data,
@@ -35,8 +35,8 @@ export {
   type TxnQueue,
   type TxnStep,
   type TypedKey,
-} from "./txn.ts";
-export { type AllowedRequest, type PresignOptions, type Restriction, attenuate, presign, readToken, revokeToken } from "./tokens.ts";
+} from "./keys/txn.ts";
+export { type AllowedRequest, type PresignOptions, type Restriction, attenuate, presign, readToken, revokeToken } from "./tokens/tokens.ts";
 export {
   type ConsumeOptionsOf,
   type DrainOptions,
@@ -47,8 +47,8 @@ export {
   QueueMessage,
   type QueueOptions,
   type TakeOptionsOf,
-} from "./queue.ts";
-export { type SubscribeOptions, Topic, type TopicMessage, type TopicPage } from "./topic.ts";
+} from "./queues/queue.ts";
+export { type SubscribeOptions, Topic, type TopicMessage, type TopicPage } from "./queues/topic.ts";
 export {
   type ChangeOptions,
   Config,
@@ -58,9 +58,9 @@ export {
   type ConfigUpdate,
   type ConfigValue,
   type ConfigView,
-} from "./config.ts";
-export { type Codec, type StandardSchema, type SyncCodec, bytes, json, text } from "./values.ts";
-export type { Wire } from "./wire.ts";
+} from "./config/config.ts";
+export { type Codec, type StandardSchema, type SyncCodec, bytes, json, text } from "./keys/values.ts";
+export type { Wire } from "./wire/wire.ts";
 
 export { type ErrorCode, QuorateError, isQuorateError } from "../core/errors.ts";
 export type { ErrorReason } from "../core/error-reasons.ts";
@@ -69,9 +69,9 @@ export type { Duration } from "../core/recipes/durations.ts";
 
 export { Session, type SessionJson, type SessionOptions } from "../core/recipes/session/session.ts";
 export { Hold, type HoldJson } from "../core/recipes/session/hold.ts";
-export { resumeHold } from "./operations/hold.ts";
+export { resumeHold } from "./session/hold.ts";
 export type { AcquireOptions, WaitOptions } from "../core/recipes/locks/acquisition.ts";
-export { type LockWork, acquireLock, breakLock, queueForLock, releaseLock, resumeLock, tryLock, withLock } from "./operations/lock.ts";
+export { type LockWork, acquireLock, breakLock, queueForLock, releaseLock, resumeLock, tryLock, withLock } from "./locks/lock.ts";
 export {
   type LockEntry,
   type LockOptions,
@@ -80,11 +80,11 @@ export {
   acquireLockUnder,
   lockState,
 } from "../core/recipes/locks/lock.ts";
-export { LockHold, LockTxn } from "./operations/lock-hold.ts";
-export type { LockRead, LockReadOptions, LockValues } from "./operations/lock-reads.ts";
-export { acquireLocks } from "./operations/locks.ts";
+export { LockHold, LockTxn } from "./locks/lock-hold.ts";
+export type { LockRead, LockReadOptions, LockValues } from "./locks/lock-reads.ts";
+export { acquireLocks } from "./locks/locks.ts";
 export { Holds } from "../core/recipes/locks/locks.ts";
-export { acquireRead, acquireWrite, downgradeRw, queueForRw, releaseRw, resumeRw, resumeWrite } from "./operations/rwlock.ts";
+export { acquireRead, acquireWrite, downgradeRw, queueForRw, releaseRw, resumeRw, resumeWrite } from "./locks/rwlock.ts";
 export {
   ReadHold,
   type RwEntry,
@@ -95,7 +95,7 @@ export {
   WriteHold,
   rwState,
 } from "../core/recipes/locks/rwlock.ts";
-export { acquirePermits, queueForPermits, releasePermits, resumePermits, tryPermits } from "./operations/semaphore.ts";
+export { acquirePermits, queueForPermits, releasePermits, resumePermits, tryPermits } from "./locks/semaphore.ts";
 export {
   type SemaphoreEntry,
   type SemaphoreOptions,
@@ -104,7 +104,7 @@ export {
   semaphoreState,
   setSemaphoreLimit,
 } from "../core/recipes/locks/semaphore.ts";
-export { closeBarrier, waitAtBarrier } from "./operations/barrier.ts";
+export { closeBarrier, waitAtBarrier } from "./locks/barrier.ts";
 export {
   type BarrierState,
   type BarrierWait,
@@ -114,9 +114,16 @@ export {
   observeBarrier,
   openBarrier,
 } from "../core/recipes/locks/barrier.ts";
-export { Rendezvous, enterRendezvous, leaveRendezvous, queueForRendezvous } from "./operations/rendezvous.ts";
+export { Rendezvous, enterRendezvous, leaveRendezvous, queueForRendezvous } from "./locks/rendezvous.ts";
 export { type RendezvousTicket, rendezvousMembers } from "../core/recipes/locks/rendezvous.ts";
-export { campaign, queueForElection, releaseCandidature, resumeCampaign, runAsLeader, transferElection } from "./operations/election.ts";
+export {
+  campaign,
+  queueForElection,
+  releaseCandidature,
+  resumeCampaign,
+  runAsLeader,
+  transferElection,
+} from "./locks/election-operations.ts";
 export {
   type Candidate,
   type Candidature,
@@ -128,11 +135,11 @@ export {
   observeElection,
   observeUnder,
 } from "../core/recipes/locks/election.ts";
-export { type Block, Sequence, addToCounter, reserve, setCounter } from "./operations/counter.ts";
+export { type Block, Sequence, addToCounter, reserve, setCounter } from "./counters/counter.ts";
 export { type AddOptions, type Count, deleteCounter, readCounter } from "../core/recipes/counters/counter.ts";
-export { checkFence } from "./operations/fence.ts";
+export { checkFence } from "./locks/fence.ts";
 export type { FenceCheck } from "../core/recipes/locks/fence.ts";
-export { directTask } from "./operations/task.ts";
+export { directTask } from "./queues/task-operations.ts";
 export {
   type Progress,
   type TaskState,
@@ -143,7 +150,7 @@ export {
   taskChange,
   taskState,
 } from "../core/recipes/queues/task.ts";
-export { publish, readEvents } from "./operations/topic.ts";
+export { publish, readEvents } from "./queues/topic-operations.ts";
 export {
   type Retention,
   type TopicEvent,
@@ -158,22 +165,22 @@ export {
   deleteCursor,
 } from "../core/recipes/queues/topic.ts";
 export { type Rule } from "../core/recipes/counters/gcra.ts";
-export { takeFromLimit } from "./operations/limit.ts";
+export { takeFromLimit } from "./counters/limit.ts";
 export { type TakeOptions, type Taken, limitRule, resetLimit, setLimit } from "../core/recipes/counters/limit.ts";
-export { limitState } from "./operations/limit-subject.ts";
+export { limitState } from "./counters/limit-subject.ts";
 export type { LimitState, LimitStateOptions } from "../core/recipes/counters/limit-subject.ts";
-export * from "./operations/limiter.ts";
+export * from "./counters/limiter.ts";
 export { deleteLimit, deleteQueue, deleteSemaphore, deleteTopic } from "./operations/deletion.ts";
 export type { DeleteSemaphoreOptions } from "../core/recipes/deletion.ts";
-export { acknowledge, enqueue, extendMessage, rejectMessage, takeMessages } from "./operations/queue.ts";
+export { acknowledge, enqueue, extendMessage, rejectMessage, takeMessages } from "./queues/queue-operations.ts";
 export type { EnqueueOptions } from "../core/recipes/queues/queue.ts";
 export { type RejectOptions, acknowledgedBy } from "../core/recipes/queues/queue-flight.ts";
 export { type QueueSettings, setQueue } from "../core/recipes/queues/queue-settings.ts";
-export { type ConsumeOptions, consumeMessages } from "./operations/queue-consume.ts";
-export type { ListDeadOptions, ListMessagesOptions } from "./operations/queue-messages.ts";
-export type { Drained } from "./operations/queue-drain.ts";
-export { Delivery } from "./operations/queue-delivery.ts";
-export { purgeDead, queueState, readGate, redriveDead, removeGate, setGate } from "./operations/queue-admin.ts";
+export { type ConsumeOptions, consumeMessages } from "./queues/queue-consume.ts";
+export type { ListDeadOptions, ListMessagesOptions } from "./queues/queue-messages.ts";
+export type { Drained } from "./queues/queue-drain.ts";
+export { Delivery } from "./queues/queue-delivery.ts";
+export { purgeDead, queueState, readGate, redriveDead, removeGate, setGate } from "./queues/queue-admin.ts";
 export {
   type InFlightMessage,
   type Peeked,
@@ -197,15 +204,15 @@ export {
   listServices,
   watchServices,
 } from "../core/recipes/registry/services.ts";
-export { type ServiceFetchOptions, serviceFetch } from "./service-fetch.ts";
-export { ServiceRegistration, registerService } from "./operations/services.ts";
+export { type ServiceFetchOptions, serviceFetch } from "./registry/service-fetch.ts";
+export { ServiceRegistration, registerService } from "./registry/services.ts";
 export {
   type AnnounceOptions,
   type AnnouncedService,
   type Announcement,
   announceService,
   withdrawService,
-} from "./operations/announcement.ts";
+} from "./registry/announcement.ts";
 export type { ServiceCheck, Verdict } from "../core/recipes/registry/service-check.ts";
 export {
   type GroupChange,
@@ -221,8 +228,8 @@ export {
   whenGroup,
   whenSize,
 } from "../core/recipes/registry/groups.ts";
-export { type JoinOptions, Membership } from "./operations/membership.ts";
-export type { RegistrationOptions } from "./operations/registration.ts";
+export { type JoinOptions, Membership } from "./registry/membership.ts";
+export type { RegistrationOptions } from "./registry/registration.ts";
 export {
   type ConfigChange,
   type ConfigEntry,
@@ -236,7 +243,7 @@ export {
   setConfigSchema,
   subscribeConfig,
 } from "../core/recipes/config/config.ts";
-export { acknowledgeConfig, publishConfig, rollBackConfig } from "./operations/config.ts";
+export { acknowledgeConfig, publishConfig, rollBackConfig } from "./config/config-operations.ts";
 export { type Rollout, configRollout, whenRolledOut } from "../core/recipes/config/rollout.ts";
 export { type Candidate as PickCandidate, type PickOptions, Picker, type Strategy } from "../core/recipes/registry/picker.ts";
 export {
@@ -249,8 +256,8 @@ export {
   readPool,
   watchPool,
 } from "../core/recipes/registry/pools.ts";
-export { PoolMember } from "./operations/pool-member.ts";
-export { instanceUrl, pickInstance, pickNode } from "./operations/pick.ts";
+export { PoolMember } from "./registry/pool-member.ts";
+export { instanceUrl, pickInstance, pickNode } from "./registry/pick.ts";
 export {
   type FireOptions,
   type NextTick,
@@ -275,7 +282,7 @@ export {
   resumeSchedule,
   runSchedule,
   scheduleStatus,
-} from "./operations/schedule.ts";
+} from "./queues/schedule.ts";
 export {
   type DeclaredTarget,
   type RotateOptions,
@@ -293,7 +300,7 @@ export {
   setTarget,
   targetAttempts,
   targetSecret,
-} from "./operations/target.ts";
+} from "./push/target.ts";
 export {
   type DeclaredSubscription,
   type Subscription,
@@ -302,8 +309,8 @@ export {
   getSubscription,
   listSubscriptions,
   setSubscription,
-} from "./operations/subscription.ts";
-export { type TextSubscriptionEvent, textEvents } from "./text-events.ts";
+} from "./push/subscription.ts";
+export { type TextSubscriptionEvent, textEvents } from "./keys/text-events.ts";
 export type * from "../core/recipes/push/subscription-events.ts";
-export { type PushedMessage, type VerifyOptions, verifyDelivery } from "./verify-delivery.ts";
+export { type PushedMessage, type VerifyOptions, verifyDelivery } from "./push/verify-delivery.ts";
 export * from "./deprecated.ts";

@@ -6,19 +6,19 @@
  */
 import { errBadField } from "../core/errors.ts";
 import type { Host, RecipeContext } from "../core/recipes/client-port.ts";
-import { type ObjectBinding, throughBinding } from "./binding.ts";
+import { type ObjectBinding, throughBinding } from "./transport/binding.ts";
 import { endpointsOf } from "./transport/endpoints.ts";
 import { type Platform, platform } from "./host.ts";
 import { type Fetch, type HttpStore, type HttpStoreOptions, type RetryOptions, type Token, httpStore } from "./transport/http-store.ts";
-import { Keys } from "./keys.ts";
+import { Keys } from "./keys/keys.ts";
 import { processBatches } from "./transport/process-batches.ts";
 import { hostDefer } from "./transport/request-context.ts";
 import { socketBody } from "./transport/socket-body.ts";
 import { storeClock } from "./transport/store-clock.ts";
-import { Txn } from "./txn.ts";
-import { type Codec, text } from "./values.ts";
-import { v1Wire } from "./v1.ts";
-import type { HttpWire, Wire, ClientStore } from "./wire.ts";
+import { Txn } from "./keys/txn.ts";
+import { type Codec, text } from "./keys/values.ts";
+import { v1Wire } from "./wire/v1.ts";
+import type { HttpWire, Wire, ClientStore } from "./wire/wire.ts";
 import { warnOnce } from "./warnings.ts";
 
 export interface ConnectOptions {

@@ -13,7 +13,7 @@
  * `quorate/client` reads with transactions (`POST /v1/txn`). Read-only transactions are treated like other reads, but have no ETag.
  */
 import { type Duration, milliseconds } from "../core/recipes/durations.ts";
-import { storeUrl } from "./store-url.ts";
+import { storeUrl } from "./transport/store-url.ts";
 import { uncached } from "./transport/uncached.ts";
 import { refuseBatch, withoutBatchOffer } from "./transport/without-batches.ts";
 

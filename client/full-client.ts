@@ -4,20 +4,20 @@ import { errBadField } from "../core/errors.ts";
 import type { CallOptions } from "../core/recipes/client-port.ts";
 import type { Duration } from "../core/recipes/durations.ts";
 import type { FollowOptions } from "../core/recipes/follow.ts";
-import { closeBarrier, waitAtBarrier } from "./operations/barrier.ts";
+import { closeBarrier, waitAtBarrier } from "./locks/barrier.ts";
 import { type BarrierWait, type CloseOptions, barrierState, openBarrier } from "../core/recipes/locks/barrier.ts";
-import { runAsLeader } from "./operations/election.ts";
+import { runAsLeader } from "./locks/election-operations.ts";
 import type { Leadership } from "../core/recipes/locks/election.ts";
-import { Sequence, addToCounter, setCounter } from "./operations/counter.ts";
+import { Sequence, addToCounter, setCounter } from "./counters/counter.ts";
 import { type AddOptions, deleteCounter, readCounter } from "../core/recipes/counters/counter.ts";
 import type { DeleteSemaphoreOptions } from "../core/recipes/deletion.ts";
 import { deleteSemaphore } from "./operations/deletion.ts";
-import { checkFence } from "./operations/fence.ts";
+import { checkFence } from "./locks/fence.ts";
 import { type WatchGroupOptions, readGroup, watchGroup, whenEmpty, whenGone, whenSize } from "../core/recipes/registry/groups.ts";
-import { type JoinOptions, Membership } from "./operations/membership.ts";
+import { type JoinOptions, Membership } from "./registry/membership.ts";
 import type { Hold, HoldJson } from "../core/recipes/session/hold.ts";
-import { resumeHold } from "./operations/hold.ts";
-import { Limiter, type LimiterOptions } from "./operations/limiter.ts";
+import { resumeHold } from "./session/hold.ts";
+import { Limiter, type LimiterOptions } from "./counters/limiter.ts";
 import {
   type LockWork,
   type MeantFirst,
@@ -30,24 +30,24 @@ import {
   resumeLock,
   tryLock,
   withLock,
-} from "./operations/lock.ts";
-import type { LockHold } from "./operations/lock-hold.ts";
-import type { LockRead, LockReadOptions, LockValues } from "./operations/lock-reads.ts";
-import { acquireLocks } from "./operations/locks.ts";
+} from "./locks/lock.ts";
+import type { LockHold } from "./locks/lock-hold.ts";
+import type { LockRead, LockReadOptions, LockValues } from "./locks/lock-reads.ts";
+import { acquireLocks } from "./locks/locks.ts";
 import { type LockOptions, lockState } from "../core/recipes/locks/lock.ts";
-import { enterRendezvous, queueForRendezvous } from "./operations/rendezvous.ts";
-import { acquireRead, acquireWrite, resumeRw } from "./operations/rwlock.ts";
+import { enterRendezvous, queueForRendezvous } from "./locks/rendezvous.ts";
+import { acquireRead, acquireWrite, resumeRw } from "./locks/rwlock.ts";
 import { type RwOptions, rwState } from "../core/recipes/locks/rwlock.ts";
-import { acquirePermits, resumePermits, tryPermits } from "./operations/semaphore.ts";
+import { acquirePermits, resumePermits, tryPermits } from "./locks/semaphore.ts";
 import { type SemaphoreOptions, semaphoreState, setSemaphoreLimit } from "../core/recipes/locks/semaphore.ts";
 import type { PickOptions } from "../core/recipes/registry/picker.ts";
 import { type NodeStatus, type PickNodeOptions, Pool } from "../core/recipes/registry/pools.ts";
-import { PoolMember } from "./operations/pool-member.ts";
-import { pickInstance, pickNode } from "./operations/pick.ts";
-import type { RegistrationOptions } from "./operations/registration.ts";
-import { type AnnounceOptions, type AnnouncedService, announceService, withdrawService } from "./operations/announcement.ts";
-import { type ServiceFetchOptions, serviceFetch } from "./service-fetch.ts";
-import { registerService } from "./operations/services.ts";
+import { PoolMember } from "./registry/pool-member.ts";
+import { pickInstance, pickNode } from "./registry/pick.ts";
+import type { RegistrationOptions } from "./registry/registration.ts";
+import { type AnnounceOptions, type AnnouncedService, announceService, withdrawService } from "./registry/announcement.ts";
+import { type ServiceFetchOptions, serviceFetch } from "./registry/service-fetch.ts";
+import { registerService } from "./registry/services.ts";
 import {
   type PickInstanceOptions,
   type ServiceFilter,
@@ -57,28 +57,22 @@ import {
 } from "../core/recipes/registry/services.ts";
 import { type RunScheduleOptions, type Schedule, deleteSchedule, readSchedule } from "../core/recipes/queues/schedule.ts";
 import { listSchedules } from "./operations/listings.ts";
-import { pauseSchedule, putSchedule, resumeSchedule, runSchedule, scheduleStatus } from "./operations/schedule.ts";
-import {
-  type SubscriptionSpec,
-  deleteSubscription,
-  getSubscription,
-  listSubscriptions,
-  setSubscription,
-} from "./operations/subscription.ts";
-import type { Target } from "./operations/target.ts";
+import { pauseSchedule, putSchedule, resumeSchedule, runSchedule, scheduleStatus } from "./queues/schedule.ts";
+import { type SubscriptionSpec, deleteSubscription, getSubscription, listSubscriptions, setSubscription } from "./push/subscription.ts";
+import type { Target } from "./push/target.ts";
 import { Session, type SessionOptions } from "../core/recipes/session/session.ts";
 import type { AcquireOptions, WaitOptions } from "../core/recipes/locks/acquisition.ts";
 import { Client } from "./connect.ts";
-import { type Election, electionOf } from "./election.ts";
-import { Config, type ConfigOptions } from "./config.ts";
-import type { Keys } from "./keys.ts";
-import { NearCache, type NearCacheOptions } from "./near-cache.ts";
+import { type Election, electionOf } from "./locks/election.ts";
+import { Config, type ConfigOptions } from "./config/config.ts";
+import type { Keys } from "./keys/keys.ts";
+import { NearCache, type NearCacheOptions } from "./keys/near-cache.ts";
 import type { GivenAs, IfGiven, PlainOptions } from "./overloads.ts";
-import { Queue, type QueueOptions } from "./queue.ts";
-import { type Task, taskOf } from "./task.ts";
-import { Topic } from "./topic.ts";
-import { type Data, dataOf } from "./txn.ts";
-import { type Codec, json, text } from "./values.ts";
+import { Queue, type QueueOptions } from "./queues/queue.ts";
+import { type Task, taskOf } from "./queues/task.ts";
+import { Topic } from "./queues/topic.ts";
+import { type Data, dataOf } from "./keys/txn.ts";
+import { type Codec, json, text } from "./keys/values.ts";
 import { parseDurationOption } from "./warnings.ts";
 
 /** The default of tasks and elections, whose callers decode the values themselves. */

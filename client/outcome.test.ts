@@ -5,7 +5,7 @@ import { type QuorateError, errInvalidAuthToken, errPermissionDenied, errTimeout
 import { withRetries } from "../core/recipes/retry.ts";
 import { TestStore } from "../testing/test-store.ts";
 import { type Client, Queue, acquireLock, addToCounter, connect, outcomeOf, text } from "./client.ts";
-import { acknowledge } from "./operations/queue.ts";
+import { acknowledge } from "./queues/queue-operations.ts";
 
 const ENDPOINTS = ["http://a.test", "http://b.test"];
 

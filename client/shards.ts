@@ -15,7 +15,7 @@ import { createdAt, foundAt, oneKey, putOp, rangeOp, readOf, txnOf } from "../co
 import { commit, readKeys } from "../core/recipes/retry.ts";
 import { type Client, type ConnectOptions, connect } from "./connect.ts";
 import { unless } from "./operations/operation.ts";
-import { storeUrl } from "./store-url.ts";
+import { storeUrl } from "./transport/store-url.ts";
 
 const COUNT_KEY = /* @__PURE__ */ ascii("/quorate/shards/count");
 const COUNT_MAX = 10_000;

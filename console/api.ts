@@ -7,9 +7,9 @@
 import { signal as valueSignal } from "@preact/signals";
 import { isQuorateError } from "../core/errors.ts";
 import { openStore } from "../client/connect.ts";
-import { gatewayWire } from "../client/etcd-gateway.ts";
-import { v1Wire } from "../client/v1.ts";
-import type { Call, HttpWire } from "../client/wire.ts";
+import { gatewayWire } from "../client/wire/etcd-gateway.ts";
+import { v1Wire } from "../client/wire/v1.ts";
+import type { Call, HttpWire } from "../client/wire/wire.ts";
 import { type Bytes, EMPTY, ZERO } from "../core/bytes/bytes.ts";
 import { isTransient } from "../core/recipes/retry.ts";
 import { NAMESPACE_PATH, STORE } from "./base.ts";

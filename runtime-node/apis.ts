@@ -6,7 +6,7 @@ import { passwords, randomToken } from "../adapters/node-crypto/passwords.ts";
 import { HostGuard } from "../adapters/outbound/host-guard.ts";
 import { NodeOutbound } from "../adapters/outbound/node-outbound.ts";
 import { nodeProber } from "../adapters/outbound/node-prober.ts";
-import { platformHmac } from "../client/hmac.ts";
+import { platformHmac } from "../client/push/hmac.ts";
 import { consoleRoutes } from "../core/api/app/console.ts";
 import { type App, type AppDeps, createApp, bodyBytesMaxFor } from "../core/api/app/create-app.ts";
 import { lazyStoreApis } from "../core/api/app/store-apis.ts";

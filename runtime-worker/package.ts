@@ -7,7 +7,7 @@
  *
  * Platform types are declared here, since they differ between projects.
  */
-import type { ObjectBinding } from "../client/binding.ts";
+import type { ObjectBinding } from "../client/transport/binding.ts";
 import { type QuorateApp, mountable } from "../core/api/app/mountable.ts";
 import { log } from "./log.ts";
 import type { Env } from "./settings.ts";

@@ -7,7 +7,7 @@ import { ROW_BYTES_MAX } from "../adapters/durable-object-storage/sql-database.t
 import { trustedIssuers } from "../adapters/jwt/issuer-schema.ts";
 import type { TrustedIssuer } from "../adapters/jwt/platform-tokens.ts";
 import { HOST_PATTERNS, isHostPattern } from "../adapters/outbound/host-guard.ts";
-import { JURISDICTIONS, LOCATION_HINTS } from "../client/binding.ts";
+import { JURISDICTIONS, LOCATION_HINTS } from "../client/transport/binding.ts";
 import { parseDuration } from "../core/recipes/durations.ts";
 
 /** Secrets are text. Wrangler passes a variable with the type that it has in the file: `OPEN = true` is a boolean. */

@@ -2,8 +2,8 @@
 import { isQuorateError } from "../../core/errors.ts";
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import { callOf } from "../operations/operation.ts";
-import { queuePath } from "../operations/queue.ts";
-import { pushServer } from "../operations/target.ts";
+import { queuePath } from "../queues/queue-operations.ts";
+import { pushServer } from "../push/target.ts";
 
 /** The store's time limit for a check. */
 const CHECK_MS = 10_000;

@@ -4,7 +4,7 @@ import { utf8Encode } from "../../core/bytes/utf8.ts";
 import { errBadField } from "../../core/errors.ts";
 import { FullClient } from "../full-client.ts";
 import { hasOwnStore } from "../env.ts";
-import { platformHmac } from "../hmac.ts";
+import { platformHmac } from "../push/hmac.ts";
 import { adviceForTests, testEnv } from "../test-env.ts";
 
 const SECRET_CHARS_MIN = 24;

@@ -2,8 +2,8 @@
 import { errBadField } from "../../core/errors.ts";
 import { BATCH_MAX } from "../../core/recipes/queues/queue.ts";
 import type { FullClient } from "../full-client.ts";
-import type { PutMessageOptions, Queue } from "../queue.ts";
-import type { TxnQueue } from "../txn.ts";
+import type { PutMessageOptions, Queue } from "../queues/queue.ts";
+import type { TxnQueue } from "../keys/txn.ts";
 import { warnOnce } from "../warnings.ts";
 import { type JobsConfig, JobsConnection } from "./connection.ts";
 import type { JobDefinition } from "./job.ts";

@@ -3,12 +3,12 @@ import { errBadField } from "../../core/errors.ts";
 import type * as events from "../../core/recipes/push/subscription-events.ts";
 import { checkMaxAttempts } from "../../core/recipes/push/target-settings.ts";
 import type { FullClient, ScheduleSpec } from "../full-client.ts";
-import type { Target } from "../operations/target.ts";
+import type { Target } from "../push/target.ts";
 import type { GivenAs, IfGiven } from "../overloads.ts";
-import { textEvents } from "../text-events.ts";
-import type { Txn } from "../txn.ts";
-import { type Codec, type StandardSchema, json, text } from "../values.ts";
-import type { PushedMessage } from "../verify-delivery.ts";
+import { textEvents } from "../keys/text-events.ts";
+import type { Txn } from "../keys/txn.ts";
+import { type Codec, type StandardSchema, json, text } from "../keys/values.ts";
+import type { PushedMessage } from "../push/verify-delivery.ts";
 import { warnIgnored } from "../warnings.ts";
 
 /** How a job is delivered. */

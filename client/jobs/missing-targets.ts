@@ -1,8 +1,8 @@
 /** Finds jobs whose messages wait because their queue has no target, as after a rollback without a sync. */
 import { within } from "../../core/recipes/scope.ts";
 import type { FullClient } from "../full-client.ts";
-import { listQueues } from "../operations/queue-messages.ts";
-import { getTarget } from "../operations/target.ts";
+import { listQueues } from "../queues/queue-messages.ts";
+import { getTarget } from "../push/target.ts";
 import { warnOnce } from "../warnings.ts";
 
 const CHECK_INTERVAL_MS = 60_000;

@@ -3,8 +3,8 @@ import { errHeld, errSessionLost, isReason } from "../../core/errors.ts";
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import { type Hold, whileHeld } from "../../core/recipes/session/hold.ts";
 import type { FullClient } from "../full-client.ts";
-import { pushServer } from "../operations/target.ts";
-import type { OperationStore } from "../wire.ts";
+import { pushServer } from "../push/target.ts";
+import type { OperationStore } from "../wire/wire.ts";
 
 /**
  * Runs `work` with the lock of a set of jobs.

@@ -1,6 +1,6 @@
 /** Explains a route that passes `jobs.fetch` something other than a `Request`, or one whose body has been read. */
 import { errBadField } from "../../core/errors.ts";
-import { type NodeRequest, requestHeaders } from "../request-parts.ts";
+import { type NodeRequest, requestHeaders } from "../push/request-parts.ts";
 import type { JobsConnection } from "./connection.ts";
 import { respond } from "./respond.ts";
 

@@ -9,7 +9,7 @@ import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import { isTransient } from "../../core/recipes/retry.ts";
 import { randomLease } from "../../core/recipes/session/session.ts";
 import type { Cancel } from "../../core/recipes/session/undo.ts";
-import type { Call, OperationStore } from "../wire.ts";
+import type { Call, OperationStore } from "../wire/wire.ts";
 import { callOf, parseResponse } from "./operation.ts";
 import { requestId } from "./request-id.ts";
 

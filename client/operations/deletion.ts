@@ -2,8 +2,8 @@
 import type { CallOptions, RecipeContext } from "../../core/recipes/client-port.ts";
 import type { DeleteSemaphoreOptions } from "../../core/recipes/deletion.ts";
 import { segmentOf } from "../../core/recipes/names.ts";
-import * as local from "../recipes-here.ts";
-import type { OperationStore } from "../wire.ts";
+import * as local from "./recipes-here.ts";
+import type { OperationStore } from "../wire/wire.ts";
 import { callOf, pathWith, runOperation } from "./operation.ts";
 import { requestId } from "./request-id.ts";
 

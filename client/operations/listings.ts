@@ -10,7 +10,7 @@ import {
   matchesFilter,
   listAllServices as readServices,
 } from "../../core/recipes/registry/services.ts";
-import type { OperationStore } from "../wire.ts";
+import type { OperationStore } from "../wire/wire.ts";
 import { operationStore, sendRead } from "./operation.ts";
 
 /** Reads the instances of all services that the caller may read. A failure is always an error, and never an empty list. */

@@ -10,8 +10,8 @@ import type { ReadOptions, RecipeContext } from "../../core/recipes/client-port.
 import { milliseconds } from "../../core/recipes/durations.ts";
 import { within } from "../../core/recipes/scope.ts";
 import type { WaitOptions } from "../../core/recipes/locks/acquisition.ts";
-import type * as recipes from "../recipes-here.ts";
-import type { Call, OperationStore } from "../wire.ts";
+import type * as recipes from "./recipes-here.ts";
+import type { Call, OperationStore } from "../wire/wire.ts";
 
 type LocalRecipes = typeof recipes;
 type ResultOf<Name extends keyof LocalRecipes> = Awaited<ReturnType<LocalRecipes[Name]>>;

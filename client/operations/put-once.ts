@@ -3,7 +3,7 @@ import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import type { putAt } from "../../core/recipes/put-at.ts";
 import { foundAt, modifiedAt, oneKey, putOp, rangeOp, txnOf } from "../../core/recipes/requests.ts";
 import { newRequestId } from "./request-id.ts";
-import type { ClientStore } from "../wire.ts";
+import type { ClientStore } from "../wire/wire.ts";
 
 export const putOnce: typeof putAt = async ({ store, host }: RecipeContext, _, key, value, { ifRevision, before = [], signal }) => {
   const condition = ifRevision === undefined ? [] : [modifiedAt(key, ifRevision)];

@@ -2,7 +2,7 @@
 import { isReason } from "../../core/errors.ts";
 import type { QueuedCallOptions, Queueing } from "../../core/recipes/queueing.ts";
 import { unless } from "../operations/operation.ts";
-import type { Call, HttpWire, OperationStore, ClientStore, TxnOptions } from "../wire.ts";
+import type { Call, HttpWire, OperationStore, ClientStore, TxnOptions } from "../wire/wire.ts";
 
 /** @param store sends the requests */
 export function callMethods(wire: HttpWire, store: OperationStore): Omit<ClientStore, "watch"> {

@@ -22,7 +22,7 @@ import { errUnreachable } from "../../core/errors.ts";
 import type { Host } from "../../core/recipes/client-port.ts";
 import { type Scope, openScope } from "../../core/recipes/scope.ts";
 import { whenAborted } from "../../core/recipes/when-aborted.ts";
-import type { Call } from "../wire.ts";
+import type { Call } from "../wire/wire.ts";
 
 /** In order of priority. */
 const LANES = ["renew", "release", "renewPoll", "releasePoll", "default", "acquire", "acquirePoll"] as const;

@@ -5,7 +5,7 @@
  */
 import { errBadField } from "../../core/errors.ts";
 import type { Host } from "../../core/recipes/client-port.ts";
-import { storeUrl } from "../store-url.ts";
+import { storeUrl } from "./store-url.ts";
 
 const FIRST_BAN_MS = 500;
 const BAN_MS_MAX = 30_000;

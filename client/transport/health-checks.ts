@@ -10,7 +10,7 @@
 import type { Host } from "../../core/recipes/client-port.ts";
 import { within } from "../../core/recipes/scope.ts";
 import type { Endpoint, Endpoints } from "./endpoints.ts";
-import type { Call } from "../wire.ts";
+import type { Call } from "../wire/wire.ts";
 
 /** Time until a response is overdue, and the minimum wait for a probe. Short enough to renew a 2 s lease at another member. */
 export const OVERDUE_MS = 200;

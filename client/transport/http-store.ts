@@ -32,8 +32,8 @@ import { resumedCall } from "./resumed-call.ts";
 import type { StoreClock } from "./store-clock.ts";
 import { type Token, tokenSource } from "./token-source.ts";
 import { isPrerenderInterrupt, uncached } from "./uncached.ts";
-import { type Watched, isOverloaded, watchIterator } from "../watch-iterator.ts";
-import type { Call, HttpRequest, HttpWire, OperationStore, ClientStore } from "../wire.ts";
+import { type Watched, isOverloaded, watchIterator } from "./watch-iterator.ts";
+import type { Call, HttpRequest, HttpWire, OperationStore, ClientStore } from "../wire/wire.ts";
 
 /** How the client retries a request that fails. */
 export interface RetryOptions {

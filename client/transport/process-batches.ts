@@ -7,8 +7,8 @@
  */
 import { fromUint8Array } from "../../core/bytes/bytes.ts";
 import { whenAborted } from "../../core/recipes/when-aborted.ts";
-import { bytesMessage } from "../v1-messages.ts";
-import type { HttpRequest } from "../wire.ts";
+import { bytesMessage } from "../wire/v1-messages.ts";
+import type { HttpRequest } from "../wire/wire.ts";
 import { type Defer, traceHeaders } from "./request-context.ts";
 
 /**

@@ -1,5 +1,5 @@
 /** Continues a long poll of the v1 API after a failed attempt or a time in the client's queue, so that its caller sees one wait. */
-import type { Call } from "../wire.ts";
+import type { Call } from "../wire/wire.ts";
 
 const WAITED = "quorate-waited";
 

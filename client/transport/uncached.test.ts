@@ -3,7 +3,7 @@ import { afterEach, describe, expect, test, vi } from "vitest";
 import { type Fetch, connect } from "../client.ts";
 import { edgeReplica } from "../edge.ts";
 import { platform } from "../host.ts";
-import { revokeToken } from "../tokens.ts";
+import { revokeToken } from "../tokens/tokens.ts";
 
 const url = "http://store.test";
 afterEach(() => void vi.unstubAllGlobals());

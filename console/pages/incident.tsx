@@ -15,7 +15,7 @@ import {
   jobLines,
   revokedAppLines,
   stalledText,
-} from "../../client/incident.ts";
+} from "../../client/diagnosis/incident.ts";
 import { KINDS } from "../../core/recipes/locks/holders.ts";
 import { isTransient } from "../../core/recipes/retry.ts";
 import { type ApiCall, send } from "../api.ts";

@@ -5,7 +5,7 @@ import { ascii } from "../bytes/bytes.ts";
 import type { RecipeContext } from "./client-port.ts";
 import { closeBarrier, openBarrier } from "./locks/barrier.ts";
 import { publishConfig, readConfig } from "./config/config.ts";
-import { Membership } from "../../client/operations/membership.ts";
+import { Membership } from "../../client/registry/membership.ts";
 import { acquireLock, breakLock, lockState } from "./locks/lock.ts";
 import { enqueue } from "./queues/queue.ts";
 import { acknowledge, extendMessage, rejectMessage } from "./queues/queue-flight.ts";
@@ -13,7 +13,7 @@ import { readGate, setGate } from "./queues/queue-gate.ts";
 import { purgeDead, queueState, redriveDead } from "./queues/queue-state.ts";
 import { takeMessages } from "./queues/queue-take.ts";
 import { acquirePermits, semaphoreState } from "./locks/semaphore.ts";
-import { registerService } from "../../client/operations/services.ts";
+import { registerService } from "../../client/registry/services.ts";
 import { listServices } from "./registry/services.ts";
 import { deleteCursor, moveCursor, publish } from "./queues/topic.ts";
 

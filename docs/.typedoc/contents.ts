@@ -44,13 +44,13 @@ export interface PageContents {
   readonly sections: readonly Section[];
 }
 
-/** Matches modules of the recipes, which have the same name in client, client/operations and core/recipes. */
-const recipe = (names: string): RegExp => new RegExp(`^(client(/operations)?|core/recipes(/\\w+)?)/(${names})$`);
+/** Matches modules of the recipes, which have the same name in client and core/recipes. */
+const recipe = (names: string): RegExp => new RegExp(`^(client|core/recipes)(/\\w+)?/(${names})(-operations)?$`);
 
 /** Other pages link to these properties instead of repeating them. */
 export const SHARED: Section = {
   title: "Shared options and types",
-  modules: /^(core\/recipes\/(client-port|durations|retry|follow)|core\/bytes\/bytes|client\/wire)$/,
+  modules: /^(core\/recipes\/(client-port|durations|retry|follow)|core\/bytes\/bytes|client\/wire\/wire)$/,
   first: ["Duration", "CallOptions", "ReadOptions", "OnceOptions", "WaitOptions", "FollowOptions"],
 };
 
@@ -62,7 +62,7 @@ export const CONTENTS: readonly PageContents[] = [
     sections: [
       {
         title: "Connecting",
-        modules: /^client\/(all|full-client|connect|env|host|transport\/http-store|binding)$/,
+        modules: /^client\/(all|full-client|connect|env|host|transport\/(http-store|token-source|binding))$/,
         first: ["fromEnv", "connect", "connectAll", "FullClient"],
         introduction:
           "`quorate-client` also exports `fromEnv` and `connect`. They take the same arguments, but return a [Client](#client), which has methods only for keys and transactions. The methods of both clients are listed [by topic](sdk.md#contents).",
@@ -73,7 +73,7 @@ export const CONTENTS: readonly PageContents[] = [
         modules: /^(core\/(errors|error-reasons)|client\/outcome)$/,
         first: ["QuorateError", "isQuorateError", "isUnknown"],
       },
-      { title: "Scoped tokens", modules: /^(client\/tokens|core\/tokens\/.*)$/ },
+      { title: "Scoped tokens", modules: /^(client\/tokens\/tokens|core\/tokens\/.*)$/ },
       { title: "Sharding", modules: /^client\/shards$/, first: ["connectShards", "connectAllShards"] },
     ],
   },
@@ -82,10 +82,10 @@ export const CONTENTS: readonly PageContents[] = [
     title: "Keys and transactions",
     guides: ["guides/javascript-client"],
     sections: [
-      { title: "Reading and writing keys", modules: /^client\/keys$/, first: ["q.kv", "q.keys"] },
-      { title: "Transactions", modules: /^client\/txn$/, first: ["q.txn", "Txn", "TxnOptions"] },
-      { title: "Codecs", modules: /^client\/(values|text-events)$/, first: ["json", "text", "bytes"] },
-      { title: "Caching", modules: /^client\/near-cache$/, first: ["q.nearCache"] },
+      { title: "Reading and writing keys", modules: /^client\/keys\/keys$/, first: ["q.kv", "q.keys"] },
+      { title: "Transactions", modules: /^client\/keys\/txn$/, first: ["q.txn", "Txn", "TxnOptions"] },
+      { title: "Codecs", modules: /^client\/keys\/(values|text-events)$/, first: ["json", "text", "bytes"] },
+      { title: "Caching", modules: /^client\/keys\/near-cache$/, first: ["q.nearCache"] },
     ],
   },
   {
@@ -155,7 +155,7 @@ export const CONTENTS: readonly PageContents[] = [
     guides: ["recipes/push", "recipes/schedules", "recipes/subscriptions"],
     sections: [
       { title: "Targets", modules: recipe("target(-.*)?"), first: ["Queue.pushTo", "Queue.target"] },
-      { title: "Verifying deliveries", modules: /^client\/(verify-delivery|request-parts)$/ },
+      { title: "Verifying deliveries", modules: /^client\/push\/(verify-delivery|request-parts)$/ },
       { title: "Schedules", modules: recipe("schedule|listings"), first: ["q.schedules", "ScheduleSpec"] },
       { title: "Subscriptions", modules: recipe("subscription(-.*)?"), first: ["q.subscriptions"] },
     ],

@@ -79,7 +79,7 @@ export function mentionedBy(part: Reflection | SomeType | undefined, found = new
 }
 
 /** Types of the store's internals and of the transport, which only appear in low-level interfaces. */
-const INTERNAL = /^(core\/(store|raft)\/|client\/wire$)/;
+const INTERNAL = /^(core\/(store|raft)\/|client\/wire\/wire$)/;
 
 /**
  * The exports, and the types that they mention but that no entry point exports.

@@ -1,8 +1,8 @@
 /** Receives the messages that the store pushes. */
 import type { Context, MiddlewareHandler } from "hono";
-import { handleMessage } from "../../client/message-writes.ts";
-import type { Codec } from "../../client/values.ts";
-import { type PushedMessage, type VerifyOptions, verifyParts } from "../../client/verify-delivery.ts";
+import { handleMessage } from "../../client/queues/message-writes.ts";
+import type { Codec } from "../../client/keys/values.ts";
+import { type PushedMessage, type VerifyOptions, verifyParts } from "../../client/push/verify-delivery.ts";
 import { isReason } from "../../core/errors.ts";
 import { httpError } from "./call-store.ts";
 

@@ -1,6 +1,6 @@
 /** Revoking derived tokens, with the client's function. Authentication is on. */
 import { beforeEach, expect, test, vi } from "vitest";
-import { revokeToken } from "../../client/tokens.ts";
+import { revokeToken } from "../../client/tokens/tokens.ts";
 import { createApp } from "../../core/api/app/create-app.ts";
 import { DERIVED_REVOCATIONS_MAX, REVOKED_DESCENDANTS_MAX } from "../../core/api/auth/derived-revocations.ts";
 import { DERIVED_ENTRIES, entriesBelow } from "../../core/api/auth/revoked-tokens.ts";

@@ -17,7 +17,7 @@ import { etcdVersion, startEtcd } from "../helpers/start-etcd.ts";
 import { startQuorateWorker, workerd } from "../helpers/start-quorate-worker.ts";
 import { QUORATE_SCRIPT, startQuorate } from "../helpers/start-quorate.ts";
 import { untilTrue } from "../helpers/until-ready.ts";
-import type { ClientStore } from "../../client/wire.ts";
+import type { ClientStore } from "../../client/wire/wire.ts";
 
 interface Running {
   readonly urls: readonly string[];

@@ -18,7 +18,7 @@ import {
 import { openStore } from "../../client/connect.ts";
 import { etcdWire } from "../../client/etcd.ts";
 import { ownWire } from "./own-wire.ts";
-import type { WatchStep } from "../../client/keys.ts";
+import type { WatchStep } from "../../client/keys/keys.ts";
 import { type Bytes, ascii } from "../../core/bytes/bytes.ts";
 import { oneKey, readOf } from "../../core/recipes/requests.ts";
 import { freePort } from "../helpers/free-port.ts";

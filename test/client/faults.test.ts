@@ -2,7 +2,7 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { connectAll } from "../../client/all.ts";
 import { connect, isUnknown } from "../../client/client.ts";
-import type { Keys } from "../../client/keys.ts";
+import type { Keys } from "../../client/keys/keys.ts";
 import { CutProxy } from "../helpers/cut-proxy.ts";
 import { NAMESPACE } from "../helpers/deployment.ts";
 import { Cluster } from "../helpers/start-cluster.ts";

@@ -67,7 +67,7 @@ import {
   waitAtBarrier,
 } from "../../client/client.ts";
 import { etcdWire } from "../../client/etcd.ts";
-import type * as recipes from "../../client/recipes-here.ts";
+import type * as recipes from "../../client/operations/recipes-here.ts";
 import { EMPTY, ascii } from "../../core/bytes/bytes.ts";
 import type { Store } from "../../core/recipes/client-port.ts";
 import { oneKey, readOf, txnOf } from "../../core/recipes/requests.ts";

@@ -1,7 +1,7 @@
 /** The HMAC of deliveries, which must be the same on every runtime. */
 import { createHmac } from "node:crypto";
 import { afterEach, expect, test, vi } from "vitest";
-import { platformHmac } from "../../client/hmac.ts";
+import { platformHmac } from "../../client/push/hmac.ts";
 import { ascii, fromUint8Array } from "../../core/bytes/bytes.ts";
 import { timingSafeEqual } from "../../core/bytes/hmac.ts";
 

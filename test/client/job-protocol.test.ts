@@ -2,7 +2,7 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import * as z from "zod";
 import * as current from "../../client/all.ts";
-import { pushServer } from "../../client/operations/target.ts";
+import { pushServer } from "../../client/push/target.ts";
 import { errInvalidAuthToken } from "../../core/errors.ts";
 import { EMPTY, MINUTE, secret, setUp, testRetryControl, url } from "../helpers/job-lab.ts";
 

@@ -1,7 +1,7 @@
 /** A user-defined protocol that implements exactly the wire interface of the first release. */
 import type { QuorateError, Wire } from "../../client/client.ts";
 import { etcdWire } from "../../client/etcd.ts";
-import type { Call } from "../../client/wire.ts";
+import type { Call } from "../../client/wire/wire.ts";
 
 /** It sends etcd's requests, which Quorate accepts too. */
 export function ownWire(): Wire {

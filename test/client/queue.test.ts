@@ -2,7 +2,7 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import * as z from "zod";
 import { type FullClient, connectAll, json } from "../../client/all.ts";
-import { acknowledge } from "../../client/operations/queue.ts";
+import { acknowledge } from "../../client/queues/queue-operations.ts";
 import type { QuorateError } from "../../core/errors.ts";
 import type { TestStore } from "../../testing/test-store.ts";
 import { startTestStore } from "../helpers/deployed-test-store.ts";

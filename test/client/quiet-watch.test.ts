@@ -1,7 +1,7 @@
 /** A watch without events keeps up with the store's revision. */
 import { expect, test } from "vitest";
-import { v1Wire } from "../../client/v1.ts";
-import type { Wire } from "../../client/wire.ts";
+import { v1Wire } from "../../client/wire/v1.ts";
+import type { Wire } from "../../client/wire/wire.ts";
 import { startTestStore } from "../helpers/deployed-test-store.ts";
 
 test("a quiet watch gets no reset when it reconnects after a compaction", async ({ onTestFinished }) => {

@@ -1,7 +1,7 @@
 /** The runs of schedules, with authentication and in virtual time. */
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { type FullClient, verifyDelivery } from "../../client/all.ts";
-import { rejectMessage, takeMessages } from "../../client/operations/queue.ts";
+import { rejectMessage, takeMessages } from "../../client/queues/queue-operations.ts";
 import type { TestStore } from "../../testing/test-store.ts";
 import { startTestStore } from "../helpers/deployed-test-store.ts";
 import { secretOf } from "../helpers/signed-delivery.ts";

@@ -2,7 +2,7 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import * as sdk from "../../client/all.ts";
 import type { AcquireOptions, Hold } from "../../client/all.ts";
-import { Registration } from "../../client/operations/registration.ts";
+import { Registration } from "../../client/registry/registration.ts";
 import { ascii } from "../../core/bytes/bytes.ts";
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import { TestStore } from "../../testing/test-store.ts";

@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { connectAll } from "../../client/all.ts";
 import { connect } from "../../client/connect.ts";
 import { etcdWire } from "../../client/etcd.ts";
-import type { Wire } from "../../client/wire.ts";
+import type { Wire } from "../../client/wire/wire.ts";
 import { ZERO, ascii } from "../../core/bytes/bytes.ts";
 import { appendOp, deleteOp, txnOf } from "../../core/recipes/requests.ts";
 import { etcdVersion, startEtcd } from "../helpers/start-etcd.ts";

@@ -7,8 +7,8 @@ import { Webhook } from "standardwebhooks";
 import { describe, expect, test } from "vitest";
 import * as z from "zod";
 import { signedDelivery, secretOf } from "../helpers/signed-delivery.ts";
-import { bytes, json } from "../../client/values.ts";
-import { verifyDelivery } from "../../client/verify-delivery.ts";
+import { bytes, json } from "../../client/keys/values.ts";
+import { verifyDelivery } from "../../client/push/verify-delivery.ts";
 import { type DeliveryOptions, delivery } from "../../quorate-client/hono/hono.ts";
 
 const secret = secretOf("first");

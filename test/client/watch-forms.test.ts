@@ -4,7 +4,7 @@ import { once } from "node:events";
 import type { AddressInfo } from "node:net";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { connect } from "../../client/connect.ts";
-import type { Keys } from "../../client/keys.ts";
+import type { Keys } from "../../client/keys/keys.ts";
 import { WAIT_TIMEOUT_MS } from "../helpers/wait-timeout.ts";
 import { startQuorate } from "../helpers/start-quorate.ts";
 import { startQuorateWorker, workerd } from "../helpers/start-quorate-worker.ts";

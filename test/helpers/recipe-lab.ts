@@ -8,7 +8,7 @@
 import { errNoLeader, errTimeout } from "../../core/errors.ts";
 import { Xoshiro128 } from "../../core/raft/prng.ts";
 import type { Host, RecipeContext, Store, WatchBatch, WatchRequest } from "../../core/recipes/client-port.ts";
-import * as recipes from "../../client/recipes-here.ts";
+import * as recipes from "../../client/operations/recipes-here.ts";
 import type { KeyValue, TxnRequest } from "../../core/store/command.ts";
 import { LabCluster } from "./lab-cluster.ts";
 import { MemoryMember, type Revision, STARTED_AT, randomBytes } from "../../testing/memory-member.ts";

@@ -52,7 +52,9 @@ describe("the package quorate-client", () => {
   });
 
   test("has the whole documentation of its source", () => {
-    expect(readFileSync(join(installed, "dist", "client", "values.d.ts"), "utf8")).toContain("A read returns the output of the schema.");
+    expect(readFileSync(join(installed, "dist", "client", "keys", "values.d.ts"), "utf8")).toContain(
+      "A read returns the output of the schema.",
+    );
   });
 
   test("throws errors with a stack trace", () => {

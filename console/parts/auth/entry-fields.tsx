@@ -1,7 +1,7 @@
 /** Form fields for one entry `kind:name:verbs` of a token or a role. */
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
-import { TOKEN_VERBS } from "../../../client/tokens.ts";
+import { TOKEN_VERBS } from "../../../client/tokens/tokens.ts";
 import { Choice, Field } from "../form.tsx";
 
 const KINDS = Object.fromEntries(Object.keys(TOKEN_VERBS).map((kind) => [kind, kind === "kv" ? "keys" : kind]));

@@ -1,6 +1,6 @@
 /** Permissions of a role as etcd defines them: a type and a range of keys. */
 import { type Bytes, prefixEnd } from "../../../core/bytes/bytes.ts";
-import { entryOfPermission } from "../../../client/entries.ts";
+import { entryOfPermission } from "../../../client/tokens/entries.ts";
 import { bytesOf, shown } from "../../key-value.ts";
 
 export interface Permission {

@@ -1,6 +1,6 @@
 /** Scoped tokens: forms to create and to revoke one, and a button to revoke all. */
 import { useState } from "preact/hooks";
-import { isScopedToken } from "../../../client/tokens.ts";
+import { isScopedToken } from "../../../client/tokens/tokens.ts";
 import { toast } from "../toasts.tsx";
 import { readOnly } from "../../state.ts";
 import { Action, Confirm } from "../action.tsx";

@@ -1,6 +1,6 @@
 /** Problems that need attention, the worst first, each with a link to its page. */
 import { isQuorateError } from "../../../core/errors.ts";
-import { type Diagnosis, farClockLines, uncheckedLines } from "../../../client/diagnosis.ts";
+import { type Diagnosis, farClockLines, uncheckedLines } from "../../../client/diagnosis/diagnosis.ts";
 import {
   type Incident,
   type IncidentJob,
@@ -12,7 +12,7 @@ import {
   jobLines,
   revokedAppLines,
   upgradeHoldLines,
-} from "../../../client/incident.ts";
+} from "../../../client/diagnosis/incident.ts";
 import { useMemo } from "preact/hooks";
 import { waitQueuesOf, waitsIn, displayName } from "../../../core/recipes/locks/holders.ts";
 import { send } from "../../api.ts";

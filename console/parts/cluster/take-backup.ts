@@ -3,7 +3,7 @@
  * its integrity.
  */
 import { sha256 } from "@noble/hashes/sha2.js";
-import { linesOf } from "../../../client/lines.ts";
+import { linesOf } from "../../../client/transport/lines.ts";
 import { endpoints } from "../../api.ts";
 import { token } from "../../state.ts";
 

@@ -1,5 +1,5 @@
 /** Requests for earlier states of the store, used by the time machine pages. */
-import { type BytesMessage, bytesOf } from "../../../client/v1-messages.ts";
+import { type BytesMessage, bytesOf } from "../../../client/wire/v1-messages.ts";
 import type { Bytes } from "../../../core/bytes/bytes.ts";
 import { type ApiCall, send } from "../../api.ts";
 import { percentOf } from "../../key-value.ts";

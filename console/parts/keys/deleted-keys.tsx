@@ -1,6 +1,6 @@
 /** Finds deleted keys by a part of their names, and restores them. */
 import { useState } from "preact/hooks";
-import { type BytesMessage, bytesOf } from "../../../client/v1-messages.ts";
+import { type BytesMessage, bytesOf } from "../../../client/wire/v1-messages.ts";
 import { type Bytes, EMPTY, ZERO, prefixEnd, successor } from "../../../core/bytes/bytes.ts";
 import { type ApiCall, send } from "../../api.ts";
 import { nameSegment, keySegment, shown } from "../../key-value.ts";

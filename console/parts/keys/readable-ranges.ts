@@ -3,7 +3,7 @@
  * authorises every request.
  */
 import { type Bytes, EMPTY, ZERO, prefixEnd, successor } from "../../../core/bytes/bytes.ts";
-import { type Entry, entriesIn, parseEntry, readableRangesOf } from "../../../client/entries.ts";
+import { type Entry, entriesIn, parseEntry, readableRangesOf } from "../../../client/tokens/entries.ts";
 import { isQuorateError } from "../../../core/errors.ts";
 import { v3Read, send } from "../../api.ts";
 import { bytesOf, rangeUnder } from "../../key-value.ts";
@@ -59,7 +59,7 @@ export async function ownPermissions(signal?: AbortSignal): Promise<readonly Per
 
 /** The key ranges of a scoped token: see docs/guides/access-control.md. If it was narrowed several times, its last restriction is the narrowest. */
 async function scopeOf(text: string): Promise<readonly Range[]> {
-  const { isScopedToken, readToken } = await import("../../../client/tokens.ts");
+  const { isScopedToken, readToken } = await import("../../../client/tokens/tokens.ts");
   if (!isScopedToken(text)) return [];
   const allowed = readToken(text).restrictions.findLast(({ allow }) => allow !== undefined)?.allow ?? [];
   return rangesOfEntries(allowed.map(parseEntry));

@@ -2,7 +2,7 @@
  * Restores keys to an earlier revision in one transaction. The dialog previews the changes; the restore fails if one of the keys has
  * changed since.
  */
-import { type BytesMessage, bytesMessage, bytesOf } from "../../../client/v1-messages.ts";
+import { type BytesMessage, bytesMessage, bytesOf } from "../../../client/wire/v1-messages.ts";
 import type { Bytes } from "../../../core/bytes/bytes.ts";
 import { type ApiCall, send } from "../../api.ts";
 import { shown } from "../../key-value.ts";

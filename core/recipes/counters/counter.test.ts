@@ -3,7 +3,7 @@ import { withEachFault } from "../../../test/helpers/each-fault.ts";
 import { RecipeLab } from "../../../test/helpers/recipe-lab.ts";
 import { ascii } from "../../bytes/bytes.ts";
 import { putOp, txnOf } from "../requests.ts";
-import { Sequence, reserve } from "../../../client/operations/counter.ts";
+import { Sequence, reserve } from "../../../client/counters/counter.ts";
 import { addToCounter, deleteCounter, readCounter, setCounter } from "./counter.ts";
 
 let lab: RecipeLab;

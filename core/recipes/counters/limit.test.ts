@@ -4,7 +4,7 @@ import { RecipeLab } from "../../../test/helpers/recipe-lab.ts";
 import { ascii } from "../../bytes/bytes.ts";
 import { type Rule, take } from "./gcra.ts";
 import { limitRule, setLimit, takeFromLimit } from "./limit.ts";
-import { Limiter } from "../../../client/operations/limiter.ts";
+import { Limiter } from "../../../client/counters/limiter.ts";
 import { putOp, txnOf } from "../requests.ts";
 
 let lab: RecipeLab;

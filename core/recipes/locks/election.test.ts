@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { runAsLeader } from "../../../client/operations/election.ts";
+import { runAsLeader } from "../../../client/locks/election-operations.ts";
 import { withEachFault } from "../../../test/helpers/each-fault.ts";
 import { type LabClient, RecipeLab } from "../../../test/helpers/recipe-lab.ts";
 import { ascii } from "../../bytes/bytes.ts";

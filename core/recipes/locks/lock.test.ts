@@ -2,10 +2,10 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { withEachFault } from "../../../test/helpers/each-fault.ts";
 import { RecipeLab } from "../../../test/helpers/recipe-lab.ts";
 import { ascii } from "../../bytes/bytes.ts";
-import { resumeHold } from "../../../client/operations/hold.ts";
+import { resumeHold } from "../../../client/session/hold.ts";
 import type { Hold } from "../session/hold.ts";
 import { acquireLock, breakLock, lockState, queueForLock, releaseLock, resumeLock, tryLock } from "./lock.ts";
-import { withLock } from "../../../client/operations/lock.ts";
+import { withLock } from "../../../client/locks/lock.ts";
 import { createdAt, deleteOp, oneKey, putOp, txnOf } from "../requests.ts";
 import { Session } from "../session/session.ts";
 

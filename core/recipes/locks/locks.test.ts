@@ -2,7 +2,7 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 import { withEachFault } from "../../../test/helpers/each-fault.ts";
 import { RecipeLab } from "../../../test/helpers/recipe-lab.ts";
 import { acquireLock, breakLock } from "./lock.ts";
-import { acquireLocks } from "../../../client/operations/locks.ts";
+import { acquireLocks } from "../../../client/locks/locks.ts";
 import { txnOf } from "../requests.ts";
 
 let lab: RecipeLab;

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { withEachFault } from "../../../test/helpers/each-fault.ts";
 import { RecipeLab } from "../../../test/helpers/recipe-lab.ts";
-import { Rendezvous, enterRendezvous, leaveRendezvous, queueForRendezvous } from "../../../client/operations/rendezvous.ts";
+import { Rendezvous, enterRendezvous, leaveRendezvous, queueForRendezvous } from "../../../client/locks/rendezvous.ts";
 import { rendezvousMembers } from "./rendezvous.ts";
 
 let lab: RecipeLab;

@@ -5,7 +5,7 @@ import { ascii } from "../../bytes/bytes.ts";
 import type { Hold } from "../session/hold.ts";
 import { putOp, txnOf } from "../requests.ts";
 import { ReadHold, WriteHold, acquireRead, acquireWrite, downgradeRw, queueForRw, releaseRw, resumeRw, rwState } from "./rwlock.ts";
-import { resumeWrite } from "../../../client/operations/rwlock.ts";
+import { resumeWrite } from "../../../client/locks/rwlock.ts";
 
 let lab: RecipeLab;
 beforeEach(async () => {

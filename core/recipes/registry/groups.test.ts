@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { withEachFault } from "../../../test/helpers/each-fault.ts";
 import { type LabClient, RecipeLab } from "../../../test/helpers/recipe-lab.ts";
-import { Membership } from "../../../client/operations/membership.ts";
+import { Membership } from "../../../client/registry/membership.ts";
 import { errPermissionDenied } from "../../errors.ts";
 import type { WatchRequest } from "../client-port.ts";
 import { type View, type ViewStep, assign, readGroup, watchGroup, whenEmpty, whenGone, whenSize } from "./groups.ts";

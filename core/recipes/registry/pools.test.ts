@@ -2,7 +2,7 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { withEachFault } from "../../../test/helpers/each-fault.ts";
 import { RecipeLab } from "../../../test/helpers/recipe-lab.ts";
 import { type Candidate, Picker } from "./picker.ts";
-import { PoolMember } from "../../../client/operations/pool-member.ts";
+import { PoolMember } from "../../../client/registry/pool-member.ts";
 import { Pool, readPool } from "./pools.ts";
 
 let lab: RecipeLab;

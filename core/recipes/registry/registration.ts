@@ -1,6 +1,6 @@
 /**
  * Registration in a registry (registry.ts) as one operation: opens or resumes a session, and puts the entry. The caller chooses the lease
- * ID, so it is idempotent. client/operations/registration.ts uses it to keep a registration alive.
+ * ID, so it is idempotent. client/registry/registration.ts uses it to keep a registration alive.
  */
 import type { LeaseId } from "../../store/command.ts";
 import type { CallOptions, RecipeContext } from "../client-port.ts";

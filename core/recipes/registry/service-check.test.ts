@@ -4,7 +4,7 @@ import { RecipeLab } from "../../../test/helpers/recipe-lab.ts";
 import { ascii } from "../../bytes/bytes.ts";
 import { isQuorateError } from "../../errors.ts";
 import { type Prober, type ServiceCheck, ServiceChecks, checkSettingsOf } from "./service-check.ts";
-import { registerService } from "../../../client/operations/services.ts";
+import { registerService } from "../../../client/registry/services.ts";
 import { listServices } from "./services.ts";
 
 /** The URLs that are checked, and the results; null is healthy. */

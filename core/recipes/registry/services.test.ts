@@ -3,7 +3,7 @@ import { withEachFault } from "../../../test/helpers/each-fault.ts";
 import { type LabClient, RecipeLab } from "../../../test/helpers/recipe-lab.ts";
 import { ascii } from "../../bytes/bytes.ts";
 import { deleteOp, oneKey, putOp, txnOf } from "../requests.ts";
-import { registerService } from "../../../client/operations/services.ts";
+import { registerService } from "../../../client/registry/services.ts";
 import { type ServiceStep, instanceOf, listServices, watchServices } from "./services.ts";
 
 let lab: RecipeLab;

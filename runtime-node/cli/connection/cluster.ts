@@ -11,8 +11,8 @@ import { type Fetch, type HttpStore, type Token } from "../../../client/transpor
 import { TOKEN_SOURCE } from "../../../client/transport/token-source.ts";
 import { isUnknown } from "../../../client/outcome.ts";
 import { idempotencyHeader } from "../../../client/operations/operation.ts";
-import { v1Wire } from "../../../client/v1.ts";
-import type { Call, HttpWire } from "../../../client/wire.ts";
+import { v1Wire } from "../../../client/wire/v1.ts";
+import type { Call, HttpWire } from "../../../client/wire/wire.ts";
 import { QuorateError, errNoLeader, errTimeout, isQuorateError } from "../../../core/errors.ts";
 import { printError } from "../../visible-text.ts";
 import { choosePorts } from "./choose-ports.ts";

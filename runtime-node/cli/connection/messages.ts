@@ -1,5 +1,5 @@
 /** Messages of etcd's JSON gateway that several commands use, and how they are printed. 64-bit numbers are strings. */
-import type { KeyValueMessage } from "../../../client/etcd-messages.ts";
+import type { KeyValueMessage } from "../../../client/wire/etcd-messages.ts";
 import type { Bytes } from "../../../core/bytes/bytes.ts";
 import type { Header } from "./cluster.ts";
 import { goQuote } from "../output/go-quote.ts";

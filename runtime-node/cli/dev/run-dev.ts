@@ -1,6 +1,6 @@
 /** Starts the parts of `quorate dev`, and ends all of them when one ends. */
 import { once } from "node:events";
-import { type TargetState, listTargets } from "../../../client/operations/target.ts";
+import { type TargetState, listTargets } from "../../../client/push/target.ts";
 import { CleanupStack } from "../../cleanup-stack.ts";
 import { inOneLine } from "../../visible-text.ts";
 import { prepareEnvFile, updateEnvFile } from "../commands/auth/env-file.ts";

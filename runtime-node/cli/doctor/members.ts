@@ -2,8 +2,8 @@
  * Asks every member for its view of the cluster. The members that --endpoints lacks are asked too, because a partition can only be told
  * from an outage by hearing from both sides.
  */
-import { SEPARATE_CLUSTERS, diagnose } from "../../../client/diagnosis.ts";
-import type { Incident } from "../../../client/incident.ts";
+import { SEPARATE_CLUSTERS, diagnose } from "../../../client/diagnosis/diagnosis.ts";
+import type { Incident } from "../../../client/diagnosis/incident.ts";
 import { hexId } from "../../../core/bytes/hex-id.ts";
 import { isQuorateError } from "../../../core/errors.ts";
 import type { Cluster, MemberMessage, MembersReply, StatusReply } from "../connection/cluster.ts";

@@ -6,7 +6,7 @@ import type { KeyRange, KeyValue, LeaseId, RangeRequest, RangeResult, TxnRequest
 import { createdAt, foundAt, oneKey, putOp, rangeOp, readOf, txnOf } from "../../../core/recipes/requests.ts";
 import type { AsOf, RecipeContext } from "../../../core/recipes/client-port.ts";
 import type { Cluster, Header } from "../connection/cluster.ts";
-import type { ClientStore } from "../../../client/wire.ts";
+import type { ClientStore } from "../../../client/wire/wire.ts";
 
 /** Prefix of the mirrors' own records, which are never mirrored. */
 export const RECORDS = ascii("/quorate/mirror/");

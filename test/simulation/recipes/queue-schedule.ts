@@ -1,6 +1,6 @@
 /** One seeded run of a queue under the faults of schedule.ts, with checks of every message at every revision. */
 import { ascii } from "../../../core/bytes/bytes.ts";
-import { Membership } from "../../../client/operations/membership.ts";
+import { Membership } from "../../../client/registry/membership.ts";
 import { type Gate, gateIn, removeGate, setGate } from "../../../core/recipes/queues/queue-gate.ts";
 import { itemIn } from "../../../core/recipes/queues/queue-keys.ts";
 import { enqueue } from "../../../core/recipes/queues/queue.ts";

@@ -1,5 +1,5 @@
 /** One seeded run of groups under the faults of schedule.ts, with checks of every revision. Services are based on groups. */
-import { Membership } from "../../../client/operations/membership.ts";
+import { Membership } from "../../../client/registry/membership.ts";
 import { type ViewStep, readGroup, watchGroup } from "../../../core/recipes/registry/groups.ts";
 import type { KeyValue } from "../../../core/store/command.ts";
 import type { Revision } from "../../../testing/memory-member.ts";

@@ -1,6 +1,6 @@
 /** One seeded run of a rendezvous under the faults of schedule.ts. */
 import { isQuorateError } from "../../../core/errors.ts";
-import { enterRendezvous } from "../../../client/operations/rendezvous.ts";
+import { enterRendezvous } from "../../../client/locks/rendezvous.ts";
 import { type LabClient, RecipeLab } from "../../helpers/recipe-lab.ts";
 import { SeededRandom } from "../../helpers/seeded-random.ts";
 import { checkRounds } from "./invariants.ts";

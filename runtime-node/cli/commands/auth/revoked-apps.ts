@@ -1,5 +1,5 @@
 /** Tells who has ended the tokens of a user which apps need a new one, and which jobs have stopped. */
-import { type Incident, jobLines, revokedAppLines } from "../../../../client/incident.ts";
+import { type Incident, jobLines, revokedAppLines } from "../../../../client/diagnosis/incident.ts";
 import { isQuorateError } from "../../../../core/errors.ts";
 import { printError } from "../../../visible-text.ts";
 import type { Cluster } from "../../connection/cluster.ts";

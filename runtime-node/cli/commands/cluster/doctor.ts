@@ -22,8 +22,15 @@ import { endpointFindings, missingReports, viewsOf } from "../../doctor/members.
 import { namespaceAlarms, namespaceQuotas, surveyNamespaces, unusedNamespaces } from "../../doctor/namespaces.ts";
 import { readTlsFiles } from "../../../tls/tls-files.ts";
 import { newCommand, onCluster, type Run, settingsOf } from "../../client-command.ts";
-import { certificateLines, diagnose, expiryOf, farClockLines, uncheckedLines, withVerdict } from "../../../../client/diagnosis.ts";
-import { incidentLines, lineText } from "../../../../client/incident.ts";
+import {
+  certificateLines,
+  diagnose,
+  expiryOf,
+  farClockLines,
+  uncheckedLines,
+  withVerdict,
+} from "../../../../client/diagnosis/diagnosis.ts";
+import { incidentLines, lineText } from "../../../../client/diagnosis/incident.ts";
 import { utf8Encode } from "../../../../core/bytes/utf8.ts";
 import { CommandError } from "../../exit-codes.ts";
 

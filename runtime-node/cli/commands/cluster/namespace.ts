@@ -1,6 +1,6 @@
 /** `quorate namespace`: administers the namespaces of a cluster or of a Worker. */
 import type { Command } from "commander";
-import { failuresText } from "../../../../client/incident.ts";
+import { failuresText } from "../../../../client/diagnosis/incident.ts";
 import type { DeletedNamespace, ListedNamespace, NamespaceStatus } from "../../../../core/api/admin/namespace-admin.ts";
 import { isNamespaceName } from "../../../../core/api/http/choose-namespace.ts";
 import type { LimitName } from "../../../../core/store/namespace-limits.ts";

@@ -1,6 +1,6 @@
 /** Arguments shared by `quorate diff` and `quorate undo`: the keys and the earlier state. */
 import type { Command } from "commander";
-import { MOMENTS, momentIn } from "../../../../client/moments.ts";
+import { MOMENTS, momentIn } from "../../../../client/diagnosis/moments.ts";
 import { decodeBase64 } from "../../../../core/bytes/base64.ts";
 import { type Bytes, EMPTY } from "../../../../core/bytes/bytes.ts";
 import { utf8Encode } from "../../../../core/bytes/utf8.ts";

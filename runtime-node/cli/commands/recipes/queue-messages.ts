@@ -1,6 +1,6 @@
 /** The commands of `quorate queue` that list queues, and list, retry and delete messages without taking them. */
 import type { Command } from "commander";
-import { queueState, redriveDead } from "../../../../client/operations/queue-admin.ts";
+import { queueState, redriveDead } from "../../../../client/queues/queue-admin.ts";
 import {
   countRetries,
   deleteDead,
@@ -11,9 +11,9 @@ import {
   purgeMessages,
   runRetries,
   runRetry,
-} from "../../../../client/operations/queue-messages.ts";
-import { getTarget } from "../../../../client/operations/target.ts";
-import { bytesMessage } from "../../../../client/v1-messages.ts";
+} from "../../../../client/queues/queue-messages.ts";
+import { getTarget } from "../../../../client/push/target.ts";
+import { bytesMessage } from "../../../../client/wire/v1-messages.ts";
 import { utf8Decode } from "../../../../core/bytes/utf8.ts";
 import { isQuorateError } from "../../../../core/errors.ts";
 import type { RecipeContext } from "../../../../core/recipes/client-port.ts";

@@ -1,7 +1,7 @@
 /** `quorate queue`: sends, receives, cancels and counts messages of a queue, or deletes it. */
 import type { Command } from "commander";
-import { takeMessages } from "../../../../client/operations/queue.ts";
-import { cancelMessage } from "../../../../client/operations/target.ts";
+import { takeMessages } from "../../../../client/queues/queue-operations.ts";
+import { cancelMessage } from "../../../../client/push/target.ts";
 import { type Bytes, fromUint8Array, toUint8Array } from "../../../../core/bytes/bytes.ts";
 import { utf8Encode } from "../../../../core/bytes/utf8.ts";
 import { deleteQueue } from "../../../../core/recipes/deletion.ts";

@@ -8,7 +8,7 @@ import {
   resumeSchedule,
   runSchedule,
   scheduleStatus,
-} from "../../../../client/operations/schedule.ts";
+} from "../../../../client/queues/schedule.ts";
 import type { RecipeContext } from "../../../../core/recipes/client-port.ts";
 import { type Schedule, deleteSchedule } from "../../../../core/recipes/queues/schedule.ts";
 import { type ClientCommand, durationOf, newCommand, onCluster } from "../../client-command.ts";

@@ -5,7 +5,7 @@ import { utf8Encode } from "../../../../core/bytes/utf8.ts";
 import { type Catalogue, authorityOf } from "../../../../core/discovery/instances.ts";
 import { isQuorateError } from "../../../../core/errors.ts";
 import { listAllServices } from "../../../../client/operations/listings.ts";
-import { registerService } from "../../../../client/operations/services.ts";
+import { registerService } from "../../../../client/registry/services.ts";
 import { deregister, entryIn, readEntryKey } from "../../../../core/recipes/registry/registry.ts";
 import { deleteOp, modifiedAt, oneKey, txnOf } from "../../../../core/recipes/requests.ts";
 import { commit } from "../../../../core/recipes/retry.ts";

@@ -7,7 +7,7 @@ import {
   getSubscription,
   listSubscriptions,
   setSubscription,
-} from "../../../../client/operations/subscription.ts";
+} from "../../../../client/push/subscription.ts";
 import { type ClientCommand, newCommand, onCluster } from "../../client-command.ts";
 import { CommandError, EXIT } from "../../exit-codes.ts";
 import { type TargetFlags, countGiven, targetOf, withTargetFlags } from "./target-flags.ts";

@@ -1,7 +1,7 @@
 /** The flags that declare a push target, for `quorate target set` and `quorate subscription set`. */
 import { readFile, stat } from "node:fs/promises";
 import type { Command } from "commander";
-import { type Target, getTarget } from "../../../../client/operations/target.ts";
+import { type Target, getTarget } from "../../../../client/push/target.ts";
 import type { RecipeContext } from "../../../../core/recipes/client-port.ts";
 import { decodeText } from "../../../config/saved-text.ts";
 import { durationOf, wholeOf } from "../../client-command.ts";

@@ -1,5 +1,5 @@
 /** Prints push targets. Only `quorate target secret` and `rotate` print a secret, so that declarations are safe in the logs of a deployment. */
-import type { TargetAttempt, TargetSettings, TargetState } from "../../../../client/operations/target.ts";
+import type { TargetAttempt, TargetSettings, TargetState } from "../../../../client/push/target.ts";
 import type { Bytes } from "../../../../core/bytes/bytes.ts";
 import { utf8Encode } from "../../../../core/bytes/utf8.ts";
 import { inOneLine } from "../../../visible-text.ts";

@@ -10,7 +10,7 @@ import {
   setTarget,
   targetAttempts,
   targetSecret,
-} from "../../../../client/operations/target.ts";
+} from "../../../../client/push/target.ts";
 import { type ClientCommand, durationOf, newCommand, onCluster } from "../../client-command.ts";
 import { CommandError } from "../../exit-codes.ts";
 import { type SecretFlags, type TargetFlags, errDestination, secretOf, targetOf, withSecretFlag, withTargetFlags } from "./target-flags.ts";

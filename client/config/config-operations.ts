@@ -1,0 +1,93 @@
+/** Publishes configuration, restores an earlier one and reports which one is used, with one request each. See core/recipes/config/config.ts. */
+import { encodeBase64 } from "../../core/bytes/base64.ts";
+import { errDuplicateKey } from "../../core/errors.ts";
+import type { AsOf, CallOptions, RecipeContext } from "../../core/recipes/client-port.ts";
+import {
+  type ConfigChange,
+  type PublishOptions,
+  type RollBackOptions,
+  checkValues,
+  configSchema,
+  readPastConfig,
+} from "../../core/recipes/config/config.ts";
+import type { Duration } from "../../core/recipes/durations.ts";
+import { segmentOf } from "../../core/recipes/names.ts";
+import * as local from "../operations/recipes-here.ts";
+import { runOperation, callOf, pathWith } from "../operations/operation.ts";
+import { asBytes } from "../operations/as-bytes.ts";
+import { repeatableKey, requestId } from "../operations/request-id.ts";
+
+/**
+ * Publishes changes, all at one revision. Retries have no further effect. The store checks the values against the schema of the namespace.
+ * @throws QuorateError `preconditionFailed` if an `ifRevision` does not match; `schemaFailed`; `badField`
+ */
+export async function publishConfig(
+  context: RecipeContext,
+  namespace: string,
+  given: readonly ConfigChange[],
+  options: PublishOptions = {},
+): Promise<AsOf> {
+  const changes = given.map((change) => ({ ...change, value: change.value === null ? null : asBytes(change.value) }));
+  return runOperation("publishConfig", local.publishConfig, [context, namespace, changes, options], async (store) => {
+    const { check, signal } = options;
+    if (check !== undefined) checkValues(await configSchema(context, namespace, { signal }), changes, check);
+    if (new Set(changes.map(({ key }) => key)).size < changes.length) throw errDuplicateKey();
+    const named = <T>(values: readonly (readonly [string, T])[]): Record<string, T> => Object.fromEntries(values);
+    const message = {
+      bytes: named(changes.flatMap(({ key, value }) => (value === null ? [] : [[key, encodeBase64(value)] as const]))),
+      delete: changes.filter(({ value }) => value === null).map(({ key }) => key),
+      if: named(changes.flatMap(({ key, ifRevision }) => (ifRevision === undefined ? [] : [[key, ifRevision] as const]))),
+    };
+    const { revision } = await store.call(
+      callOf<AsOf>("PATCH", pathOf(namespace), "revision", message, repeatableKey(context.host, options.idempotencyKey)),
+      signal,
+    );
+    return { revision };
+  });
+}
+
+function pathOf(namespace: string): string {
+  return `/v1/config/${segmentOf(namespace, "namespace")}`;
+}
+
+/**
+ * Restores the state of revision `to` as a new revision.
+ * @throws QuorateError `compacted` if that history is gone; `schemaFailed`; `preconditionFailed`, also if other clients keep publishing
+ */
+export function rollBackConfig(
+  context: RecipeContext,
+  namespace: string,
+  to: number,
+  options: RollBackOptions = {},
+): Promise<{ revision: number; changed: readonly string[] }> {
+  return runOperation("rollBackConfig", local.rollBackConfig, [context, namespace, to, options], async (store) => {
+    const { ifRevisions, check, signal } = options;
+    if (check !== undefined) {
+      const { entries } = await readPastConfig(context, namespace, { revision: to, signal });
+      const values = [...entries].map(([key, { value }]) => ({ key, value }));
+      checkValues(await configSchema(context, namespace, { signal }), values, check);
+    }
+    const once = repeatableKey(context.host, options.idempotencyKey);
+    return store.call(
+      callOf<AsOf & { changed: string[] }>("POST", `${pathOf(namespace)}/rollback`, "revision", { to, if: ifRevisions }, once),
+      signal,
+    );
+  });
+}
+
+/**
+ * Reports that a consumer uses a revision. The recorded revision never decreases. Report it again within `ttl`, by default 1 min.
+ * @throws QuorateError `badField`
+ */
+export async function acknowledgeConfig(
+  context: RecipeContext,
+  namespace: string,
+  consumer: string,
+  revision: number,
+  options: CallOptions & { ttl?: Duration | undefined } = {},
+): Promise<void> {
+  const path = `${pathOf(namespace)}/rollout/${segmentOf(consumer, "consumer")}`;
+  return runOperation("acknowledgeConfig", local.acknowledgeConfig, [context, namespace, consumer, revision, options], (store) =>
+    store.call(callOf("PUT", pathWith(path, { ttl: options.ttl }), undefined, { revision }, requestId(context.host)), options.signal),
+  );
+}

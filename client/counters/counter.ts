@@ -1,0 +1,99 @@
+/** Counters, to which a client adds with one request. See core/recipes/counters/counter.ts. */
+import type { AsOf, RecipeContext } from "../../core/recipes/client-port.ts";
+import { type AddOptions, type Count, setCounterBy } from "../../core/recipes/counters/counter.ts";
+import { checkCount } from "../../core/recipes/counters/limit.ts";
+import { segmentOf } from "../../core/recipes/names.ts";
+import { withRetries } from "../../core/recipes/retry.ts";
+import { withJson } from "../../core/recipes/with-json.ts";
+import * as local from "../operations/recipes-here.ts";
+import { SharedRequests } from "../operations/shared-requests.ts";
+import { runOperation, callOf } from "../operations/operation.ts";
+import { putOnce } from "../operations/put-once.ts";
+import { keyOrRequestId } from "../operations/request-id.ts";
+
+/**
+ * Adds to a counter and returns the total. After an error with an unknown outcome, calling it again can add twice, unless both calls have
+ * the same `idempotencyKey`.
+ * @throws QuorateError `conflict` if a bound would be crossed, or the stored value is not a number; `badField`
+ */
+export function addToCounter(context: RecipeContext, name: string, n: bigint, options: AddOptions = {}): Promise<Count> {
+  return runOperation("addToCounter", local.addToCounter, [context, name, n, options], async (store) => {
+    const { min, max, shards, idempotencyKey, signal } = options;
+    const message = { add: `${n}`, min: min?.toString(), max: max?.toString(), shards };
+    const call = callOf<{ value: number | string } & AsOf>("POST", `/v1/counters/${segmentOf(name)}`, "value", message, {
+      ...keyOrRequestId(context.host, idempotencyKey),
+      batchable: true,
+    });
+    const { value, revision } = await store.call(call, signal);
+    return withJson({ value: BigInt(value), revision });
+  });
+}
+
+/**
+ * Sets a counter and removes its shards.
+ * @param ifRevision only if it was last changed at this revision; 0: only if it does not exist
+ * @throws QuorateError `conflict` if it has been changed
+ */
+export function setCounter(context: RecipeContext, name: string, value: bigint, ifRevision?: number): Promise<Count> {
+  return runOperation("setCounter", local.setCounter, [context, name, value, ifRevision], () =>
+    setCounterBy(putOnce, context, name, value, ifRevision),
+  );
+}
+
+/** Numbers that no other client gets. They increase for the client that reserves them; after a crash, some are skipped. */
+export interface Block {
+  /** First number of the block. */
+  first: bigint;
+  /** Last number of the block, inclusive. */
+  last: bigint;
+}
+
+/** Reserves `count` numbers of a sequence, which begins with 1. @throws QuorateError as `addToCounter` does */
+export async function reserve(context: RecipeContext, name: string, count: number, options: AddOptions = {}): Promise<Block> {
+  const { value } = await addToCounter(context, name, BigInt(checkCount(count, "count")), options);
+  return withJson({ first: value - BigInt(count) + 1n, last: value });
+}
+
+/** How long calls wait for the reservation of another call before one of them sends its own. */
+const RESERVATION_OVERDUE_MS = 5_000;
+
+/** Increasing numbers, reserved in blocks to save requests. */
+export class Sequence {
+  readonly #context: RecipeContext;
+  readonly #name: string;
+  readonly #block: number;
+  #next = 1n;
+  #last = 0n;
+  readonly #reservations: SharedRequests<bigint | undefined>;
+
+  /** Creates a sequence. `block` is how many numbers it reserves with each request, 100 by default. */
+  constructor(context: RecipeContext, name: string, { block = 100 }: { readonly block?: number } = {}) {
+    this.#context = context;
+    this.#name = name;
+    this.#block = checkCount(block, "block");
+    this.#reservations = new SharedRequests(context.host, RESERVATION_OVERDUE_MS);
+  }
+
+  /** Returns the next number. Numbers that a failed call may have reserved are skipped. @throws QuorateError as `addToCounter` does */
+  async next(): Promise<bigint> {
+    const number = await this.#reservations.run(this.#name, {
+      tryLocally: (awaited) => {
+        if (this.#next <= this.#last) return this.#next++;
+        if (awaited?.status === "rejected") throw awaited.reason as Error;
+        return undefined;
+      },
+      send: () => this.#reserve(),
+    });
+    return number ?? this.next();
+  }
+
+  /** Reserves a block and takes its first number. Returns undefined if a higher block has arrived first, because numbers must increase. */
+  async #reserve(): Promise<bigint | undefined> {
+    const lastBefore = this.#last;
+    const { first, last } = await withRetries(this.#context, () => reserve(this.#context, this.#name, this.#block));
+    if (this.#last !== lastBefore && first <= this.#last) return undefined;
+    this.#next = first + 1n;
+    this.#last = last;
+    return first;
+  }
+}

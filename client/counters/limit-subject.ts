@@ -1,0 +1,32 @@
+/** Reads and resets the rate limit of one subject, with one request each. See core/recipes/counters/limit.ts. */
+import type { CallOptions, RecipeContext } from "../../core/recipes/client-port.ts";
+import { rateOf } from "../../core/recipes/counters/gcra.ts";
+import type { LimitState, LimitStateOptions } from "../../core/recipes/counters/limit-subject.ts";
+import { segmentOf } from "../../core/recipes/names.ts";
+import * as local from "../operations/recipes-here.ts";
+import { sendDelete } from "../operations/deletion.ts";
+import { runOperation, sendRead } from "../operations/operation.ts";
+import { formatDuration } from "../warnings.ts";
+
+/** Reads what is left of a subject's rate limit, without taking from it. @throws QuorateError `conflict` if there is no rule; `badField` */
+export function limitState(context: RecipeContext, name: string, subject: string, options: LimitStateOptions = {}): Promise<LimitState> {
+  return runOperation("limitState", local.limitState, [context, name, subject, options], (store) => {
+    const rate = options.rule && rateOf(options.rule);
+    const query = rate && { limit: rate.limit, per: formatDuration(rate.perMs, "per"), burst: rate.burst };
+    return sendRead<LimitState>(store, subjectPath(name, subject), "remaining", options, query);
+  });
+}
+
+/**
+ * Makes the whole burst of a subject available again. A scoped token needs the verb `manage`.
+ */
+export function resetSubject(context: RecipeContext, name: string, subject: string, options: CallOptions = {}): Promise<void> {
+  return runOperation("resetLimit", local.resetLimit, [context, name, subject, options], (store) =>
+    sendDelete(context, store, subjectPath(name, subject), options),
+  );
+}
+
+/** The marker byte, which the server ignores, keeps the subject `.rule` apart from the rule. A proxy may decode `%2E`. */
+function subjectPath(name: string, subject: string): string {
+  return `/v1/limits/${segmentOf(name)}/${segmentOf(subject, "subject").replace(/^\./, "%FF.")}`;
+}

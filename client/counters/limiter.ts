@@ -1,0 +1,175 @@
+/** A rate limiter that can reserve tokens in blocks to save requests, and has a fallback for when the store is unavailable. */
+import type { CallOptions, ReadOptions, RecipeContext } from "../../core/recipes/client-port.ts";
+import { type Duration, milliseconds, timeoutOption } from "../../core/recipes/durations.ts";
+import { type Arrival, type Rule, rateOf, take } from "../../core/recipes/counters/gcra.ts";
+import { checkCount, setLimit } from "../../core/recipes/counters/limit.ts";
+import type { LimitState } from "../../core/recipes/counters/limit-subject.ts";
+import { isTransient } from "../../core/recipes/retry.ts";
+import { SharedRequests } from "../operations/shared-requests.ts";
+import { deleteLimit } from "../operations/deletion.ts";
+import { takeFromLimit } from "./limit.ts";
+import { limitState, resetSubject } from "./limit-subject.ts";
+
+/** Maximum number of subjects that are remembered in memory. */
+const SUBJECTS_MAX = 10_000;
+const RETRY_MS = 1_000;
+/** A request that has not even failed this long after its timeout was dropped by the host. */
+const OVERDUE_MARGIN_MS = 100;
+
+/** Options of a `Limiter`. Without `limit` and `per`, it uses the rule that is stored for its name. */
+export interface LimiterOptions extends Partial<Rule> {
+  /** Reserve up to this many tokens per request, and spend them locally. Unused ones are lost after `for`. */
+  reserve?: number | undefined;
+  /** How long reserved tokens stay valid. Default 1 s. */
+  for?: Duration | undefined;
+  /** Fallback while the store is unavailable. A `local` rule applies to this process alone. Default `"deny"`. */
+  onError?: "allow" | "deny" | { local: Rule } | undefined;
+  /** How long to try to reach the store before `onError` applies. At least 1 ms. Default 1 s. */
+  timeout?: Duration | undefined;
+  /** @deprecated Use `timeout`. */
+  patience?: Duration | undefined;
+}
+
+/** The result of `Limiter.take`. */
+export interface LimiterAnswer {
+  /** Whether the request is allowed. */
+  ok: boolean;
+  /** Tokens left, as far as this client knows. */
+  remaining: number;
+  /** If the request is not allowed: the time to wait before a retry, in milliseconds. */
+  retryAfterMs: number;
+  /** Who decided. `store`: the store, now or by a reservation. `error`: `onError`, because the store was unavailable. */
+  by: "store" | "error";
+}
+
+interface Block {
+  left: number;
+  readonly untilMs: number;
+  readonly beyond: number;
+}
+
+/** Limits the request rate of each subject, such as a user or an IP address. */
+export class Limiter {
+  readonly #context: RecipeContext;
+  readonly #name: string;
+  readonly #options: LimiterOptions;
+  readonly #rule: Rule | undefined;
+  readonly #forMs: number;
+  readonly #timeoutMs: number;
+  readonly #blocks = new Map<string, Block>();
+  /** The request in flight for each subject. Other calls wait for the block that it reserves. */
+  readonly #inFlight: SharedRequests<LimiterAnswer>;
+  readonly #local = new Map<string, Arrival>();
+
+  /** Creates a limiter, without sending a request. @throws QuorateError `badField` */
+  constructor(context: RecipeContext, name: string, options: LimiterOptions = {}) {
+    const { limit, per, burst, onError } = options;
+    this.#context = context;
+    this.#name = name;
+    this.#options = options;
+    if (options.reserve !== undefined) checkCount(options.reserve, "reserve");
+    this.#rule = limit === undefined || per === undefined ? undefined : { limit, per, burst };
+    this.#forMs = milliseconds(options.for ?? "1s", "for");
+    this.#timeoutMs = timeoutOption(options, 1_000);
+    this.#inFlight = new SharedRequests(context.host, this.#timeoutMs + OVERDUE_MARGIN_MS);
+    if (this.#rule !== undefined) rateOf(this.#rule);
+    if (typeof onError === "object") rateOf(onError.local);
+  }
+
+  /**
+   * Takes `n` tokens from a subject's limit. If the store is unavailable, `onError` decides.
+   * @throws QuorateError `badField`; `conflict` if there is no rule; `invalidAuthToken`, `permissionDenied`
+   */
+  async take(subject: string, n = 1, signal?: AbortSignal): Promise<LimiterAnswer> {
+    const { reserve } = this.#options;
+    checkCount(n, "n"); // before any are taken from a block
+    if (reserve === undefined) return this.#request(subject, n, n, signal);
+    return this.#inFlight.run(subject, {
+      tryLocally: (awaited) => {
+        // If the shared request has timed out, this call does not wait again.
+        const hasTimedOut = awaited?.status === "fulfilled" && awaited.value.by === "error";
+        return this.#spend(subject, n) ?? (hasTimedOut ? this.#withoutStore(subject, n) : undefined);
+      },
+      send: () => this.#request(subject, n, Math.max(n, reserve), signal),
+      signal,
+    });
+  }
+
+  /**
+   * Reads what is left of a subject's limit in the store, without taking from it. Reserved tokens count as taken, and `onError` does not
+   * apply.
+   * @throws QuorateError `conflict` if there is no rule; `badField`
+   */
+  state(subject: string, options?: ReadOptions): Promise<LimitState> {
+    return limitState(this.#context, this.#name, subject, { ...options, rule: this.#rule });
+  }
+
+  /** Stores the rule for all limiters of this name that have none of their own. */
+  async setRule(rule: Rule, options?: CallOptions): Promise<void> {
+    await setLimit(this.#context, this.#name, rule, options);
+  }
+
+  /** Makes the whole burst of a subject available again. A scoped token needs the verb `manage`. */
+  async reset(subject: string, options?: CallOptions): Promise<void> {
+    await resetSubject(this.#context, this.#name, subject, options);
+    this.#blocks.delete(subject);
+    this.#local.delete(subject);
+  }
+
+  /** Deletes the stored rule, and what all subjects have taken. */
+  async delete(options?: CallOptions): Promise<void> {
+    await deleteLimit(this.#context, this.#name, options);
+    this.#blocks.clear();
+    this.#local.clear();
+  }
+
+  #spend(subject: string, n: number): LimiterAnswer | undefined {
+    const block = this.#blocks.get(subject);
+    if (block === undefined) return undefined;
+    if (block.untilMs <= this.#context.host.monotonicMs()) {
+      this.#blocks.delete(subject);
+      return undefined;
+    }
+    if (block.left < n) return undefined;
+    block.left -= n;
+    return { ok: true, remaining: block.left + block.beyond, retryAfterMs: 0, by: "store" };
+  }
+
+  async #request(subject: string, n: number, reserve: number, signal: AbortSignal | undefined): Promise<LimiterAnswer> {
+    const { host } = this.#context;
+    const sentMs = host.monotonicMs();
+    try {
+      const until = sentMs + this.#timeoutMs;
+      const { ok, taken, remaining, retryAfterMs } = await takeFromLimit(this.#context, this.#name, subject, {
+        n,
+        reserve,
+        rule: this.#rule,
+        signal,
+        until,
+      });
+      // Counted from before the request, because the store took them later.
+      if (taken > n) remember(this.#blocks, subject, { left: taken - n, untilMs: sentMs + this.#forMs, beyond: remaining });
+      return { ok, remaining: remaining + Math.max(taken - n, 0), retryAfterMs, by: "store" };
+    } catch (error) {
+      if (!isTransient(error)) throw error;
+      return this.#withoutStore(subject, n);
+    }
+  }
+
+  #withoutStore(subject: string, n: number): LimiterAnswer {
+    const { host } = this.#context;
+    const { onError = "deny" } = this.#options;
+    if (onError === "allow") return { ok: true, remaining: 0, retryAfterMs: 0, by: "error" };
+    if (onError === "deny") return { ok: false, remaining: 0, retryAfterMs: RETRY_MS, by: "error" };
+    const { ok, remaining, retryAfterMs, next } = take(rateOf(onError.local), this.#local.get(subject), host.monotonicMs(), n);
+    if (next !== null) remember(this.#local, subject, next);
+    return { ok, remaining, retryAfterMs, by: "error" };
+  }
+}
+
+/** Sets an entry, and evicts the least recently set one if the map is full. */
+function remember<T>(map: Map<string, T>, subject: string, value: T): void {
+  map.delete(subject);
+  map.set(subject, value);
+  if (map.size > SUBJECTS_MAX) map.delete(map.keys().next().value!);
+}

@@ -1,0 +1,228 @@
+/**
+ * A local copy of the keys under a prefix, kept up to date by a watch, so that reads need no request. It always shows the state as of one
+ * revision and never goes back to an earlier one. While the store cannot be reached, it keeps the last known state.
+ *
+ * With a storage, it starts with the saved state, marked as stale until the current one has arrived.
+ *
+ * A Worker ends the watch together with the request in which it began. The next use of the cache notices that, marks the state as stale, and
+ * begins a new watch.
+ */
+import { errBehind } from "../../core/errors.ts";
+import type { RecipeContext } from "../../core/recipes/client-port.ts";
+import { type Attempt, WatchSupervisor } from "../../core/recipes/watch-supervisor.ts";
+import type { Change, Entry, Keys, WatchStep } from "./keys.ts";
+import type { Codec } from "./values.ts";
+
+/** The persisted state of a cache. Values are saved in decoded form. */
+export interface SavedCache {
+  /** Revision as of which the entries are complete. */
+  revision: number;
+  /** All cached entries. */
+  entries: readonly Entry<unknown>[];
+}
+
+/** Persists a cache across restarts. `quorate-client/idb` implements it for browsers. */
+export interface CacheStorage {
+  /** Returns the state that was saved under this name, or undefined if there is none. */
+  load(name: string): Promise<SavedCache | undefined>;
+  /** Replaces the state that is saved under this name. */
+  save(name: string, saved: SavedCache): Promise<void>;
+}
+
+/** Options of a `NearCache`. */
+export interface NearCacheOptions {
+  /** Where to save the cache. Default: it is not saved. */
+  storage?: CacheStorage | undefined;
+  /** Name under which the cache is saved. Default: the prefix. */
+  name?: string | undefined;
+  /** Called after each change of the cache. */
+  onChange?: ((cache: NearCache<unknown>) => void) | undefined;
+  /** Called if the store rejects the watch, a value does not match its type, or the storage or `onChange` fails. The cache continues. */
+  onError?: ((error: unknown) => void) | undefined;
+}
+
+/** Minimum time between two writes to the storage. */
+const SAVE_MS = 1_000;
+
+/** A value, or why it cannot be decoded. */
+type Decoded<T> = { readonly value: T } | { readonly error: unknown };
+
+/** Keeps one invalid value from ending the watch of all keys. */
+function tolerant<T>(codec: Codec<T, never>): Codec<Decoded<T>, never> {
+  return {
+    encode: (value) => codec.encode(value),
+    decode: async (bytes) => {
+      try {
+        return { value: await codec.decode(bytes) };
+      } catch (error) {
+        return { error };
+      }
+    },
+  };
+}
+
+/** A local copy of the keys under a prefix, kept up to date. */
+export class NearCache<T> implements AsyncDisposable {
+  readonly #keys: Keys<T, never>;
+  readonly #host: RecipeContext["host"];
+  readonly #options: NearCacheOptions;
+  readonly #watch: WatchSupervisor;
+  #entries = new Map<string, Entry<T>>();
+  /** Keys whose current value cannot be decoded. They keep their last valid entry. */
+  readonly #invalid = new Map<string, { readonly error: unknown }>();
+  #revision = 0;
+  /** Whether a saved or current state is available. */
+  #hasState = false;
+  /** Whether the state comes from the store, and is worth saving. */
+  #hasFollowed = false;
+  /** Why the cache has closed. Not a signal, because in a Worker one request cannot access the signal of another. */
+  #ended: { readonly error: unknown } | undefined;
+  /** The signal of the watch that has scheduled a save. A host that stops the watch drops its timer too. */
+  #saveScheduledBy: AbortSignal | undefined;
+
+  /** Creates a cache of these keys and starts to watch them. Await `ready` before the first read. */
+  constructor({ host }: RecipeContext, keys: Keys<T, never>, options: NearCacheOptions = {}) {
+    this.#keys = keys;
+    this.#host = host;
+    this.#options = options;
+    this.#watch = new WatchSupervisor(host, (attempt) => this.#follow(attempt));
+  }
+
+  /**
+   * Resolves when a saved or current state is available. If the host has stopped the watch, also waits up to a second for the current
+   * state. Before the first complete state, rejects if the cache is closed, the store rejects the watch, or a value is invalid.
+   */
+  get ready(): Promise<void> {
+    const ready = this.#watch.untilAvailable(() => {
+      const failure = this.#ended ?? this.#watch.failure ?? this.#invalid.values().next().value;
+      if (!this.#hasState && failure !== undefined) throw failure.error;
+      return this.#hasState;
+    });
+    ready.catch(() => {}); // callers that await it still get the error
+    return ready;
+  }
+
+  /** Reads an entry of the cache; undefined if the key does not exist. */
+  get(key: string): Entry<T> | undefined {
+    this.#watch.revive();
+    return this.#entries.get(key);
+  }
+
+  /** All entries, sorted by key. */
+  entries(): Entry<T>[] {
+    this.#watch.revive();
+    return [...this.#entries.values()].sort((a, b) => (a.key < b.key ? -1 : 1));
+  }
+
+  /** Number of cached keys. */
+  get size(): number {
+    this.#watch.revive();
+    return this.#entries.size;
+  }
+
+  /** Revision of the cached state. It never decreases. */
+  get revision(): number {
+    this.#watch.revive();
+    return this.#revision;
+  }
+
+  /**
+   * Whether the state may be outdated: it is the saved one, the watch is interrupted, the process was just frozen, or a key has a value that
+   * does not match its type. The cache recovers by itself.
+   */
+  get stale(): boolean {
+    return !this.#watch.isCurrent || this.#invalid.size > 0;
+  }
+
+  /** Ends the watch and saves the current state. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#watch.end();
+    this.#ended ??= { error: new DOMException("the cache has ended", "AbortError") };
+    this.#watch.changed();
+    if (this.#hasFollowed) await this.#save();
+  }
+
+  get #name(): string {
+    return this.#options.name ?? this.#keys.prefix;
+  }
+
+  async #follow(attempt: Attempt): Promise<void> {
+    const { onChange, onError } = this.#options;
+    if (!this.#hasState) await this.#load().catch((error: unknown) => onError?.(error));
+    try {
+      for await (const step of this.#keys.withCodec(tolerant).watch(attempt)) {
+        if (attempt.signal.aborted) return;
+        // This member lags behind the cached state. Its later changes would not apply to that state, so reload.
+        if (step.revision < this.#revision) throw errBehind({ revision: step.revision, minRevision: this.#revision });
+        const errors = this.#apply(step);
+        this.#hasFollowed = true;
+        this.#hasState ||= this.#invalid.size === 0;
+        this.#watch.arrived();
+        this.#saveLater(attempt.signal);
+        try {
+          onChange?.(this as NearCache<unknown>);
+        } catch (error) {
+          errors.push(error);
+        }
+        for (const error of errors) onError?.(error);
+      }
+    } catch (error) {
+      onError?.(error);
+      throw error;
+    }
+  }
+
+  async #load(): Promise<void> {
+    const saved = await this.#options.storage?.load(this.#name);
+    if (saved === undefined || this.#hasFollowed) return;
+    this.#entries = new Map(saved.entries.map((entry) => [entry.key, entry as Entry<T>]));
+    this.#revision = saved.revision;
+    this.#hasState = true;
+    this.#watch.changed();
+  }
+
+  /** @returns the errors of invalid values */
+  #apply(step: WatchStep<Decoded<T>>): unknown[] {
+    const errors: unknown[] = [];
+    const before = this.#entries;
+    if (step.kind === "reset") {
+      this.#entries = new Map();
+      this.#invalid.clear();
+    }
+    const changes: readonly Change<Decoded<T>>[] =
+      step.kind === "reset" ? step.entries.map((entry) => ({ type: "put", key: entry.key, entry })) : step.changes;
+    for (const change of changes) {
+      const { key } = change;
+      this.#invalid.delete(key);
+      if (change.type === "delete") this.#entries.delete(key);
+      else if ("value" in change.entry.value) this.#entries.set(key, { ...change.entry, value: change.entry.value.value });
+      else {
+        errors.push(change.entry.value.error);
+        this.#invalid.set(key, change.entry.value);
+        const last = before.get(key);
+        if (last !== undefined) this.#entries.set(key, last);
+      }
+    }
+    this.#revision = step.revision;
+    return errors;
+  }
+
+  #saveLater(signal: AbortSignal): void {
+    if (this.#options.storage === undefined || this.#saveScheduledBy === signal) return;
+    this.#saveScheduledBy = signal;
+    void this.#host.sleep(SAVE_MS, signal).then(
+      () => this.#save(),
+      () => {}, // the watch has ended: the next one saves, or the cache does when it closes
+    );
+  }
+
+  /** A storage error is only reported. The next change tries again. */
+  async #save(): Promise<void> {
+    this.#saveScheduledBy = undefined;
+    try {
+      await this.#options.storage?.save(this.#name, { revision: this.#revision, entries: this.entries() });
+    } catch (error) {
+      this.#options.onError?.(error);
+    }
+  }
+}

@@ -1,0 +1,372 @@
+/**
+ * Builds a transaction: conditions, what to do if all of them are met, and what to do otherwise. Everything takes effect at one revision,
+ * or nothing does.
+ */
+import { type Bytes, toUint8Array } from "../../core/bytes/bytes.ts";
+import { utf8Decode, utf8Encode } from "../../core/bytes/utf8.ts";
+import { type QuorateError, errBadField, errReceiptExpired, errStaleHolder, errUnsupported } from "../../core/errors.ts";
+import type { CallOptions, Host, RecipeContext } from "../../core/recipes/client-port.ts";
+import type { Duration } from "../../core/recipes/durations.ts";
+import { randomLease } from "../../core/recipes/session/random-lease.ts";
+import { type Extendable, acknowledgeWith, writeObservers } from "../queues/acknowledge-with.ts";
+import { operationStore } from "../operations/operation.ts";
+import type { GivenAs, IfGiven } from "../overloads.ts";
+import { appendOp, createdAt, deleteOp, isAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp } from "../../core/recipes/requests.ts";
+import { bytes } from "./values.ts";
+import type { Compare, KeyValue, LeaseId, Operation, OperationResult, TxnRequest } from "../../core/store/command.ts";
+import type { TxnOptions, ClientStore } from "../wire/wire.ts";
+import { parseDurationOption } from "../warnings.ts";
+
+/** A value as text or bytes. Text is encoded as UTF-8. */
+export type Data = string | Uint8Array;
+
+/** A key with the type of its value, from `keys.at(key)`. Transactions take it wherever they take a key. */
+// `any`, so that `TypedKey<In>` is assignable to and from the key of any codec with that input.
+// eslint-disable-next-line typescript/no-explicit-any
+export interface TypedKey<In, Out = any> {
+  /** Including the prefix. */
+  readonly key: string;
+  encode(this: void, value: In): Bytes | Promise<Bytes>;
+  /** Needed to read the key with a lock. */
+  decode?(this: void, value: Bytes): Out | Promise<Out>;
+}
+
+type AnyKey = string | TypedKey<never>;
+
+/** Options for a key that a transaction writes. */
+export interface TxnPutOptions {
+  /** Lease to attach the key to. Cannot be combined with `ttl`. */
+  readonly lease?: LeaseId | undefined;
+  /** Delete the key after this time, at least 1 s. The key gets a lease of its own. */
+  readonly ttl?: Duration | undefined;
+  /** Keep the key's lease, and so its time of expiry. The key must exist. Cannot be combined with `lease` or `ttl`. */
+  readonly keepLease?: boolean | undefined;
+}
+
+/** Options of a message that a transaction adds. */
+export interface TxnMessageOptions {
+  /** Time before the message is delivered. Default: none. */
+  readonly delay?: Duration | undefined;
+  /** Time of the delivery, instead of `delay`. A past time means now. */
+  readonly at?: Date | undefined;
+  /** From 0, which is delivered first, to 9. Default 5. */
+  readonly priority?: number | undefined;
+  /** Messages of a group are delivered in order, one at a time. */
+  readonly group?: string | undefined;
+}
+
+/** A queue, as a transaction sees it. */
+export interface TxnQueue<In> {
+  /** Returns the operation that adds a message. Only Quorate's own API has it. Call `txn.enqueue` instead. */
+  enqueueOperation(value: In, options?: TxnMessageOptions): Promise<Operation>;
+}
+
+/** Creates an operation when the transaction is sent, because it needs a codec, which may be asynchronous, or a lease. */
+type Deferred = (context: RecipeContext, options: CallOptions) => Promise<Operation>;
+
+/** The placeholder of a deferred operation has this field. */
+interface Placeholder {
+  readonly deferred?: Deferred;
+}
+
+/** Result of one operation of a transaction. That of `enqueue` is an `append` with the `id` of the message. */
+export type TxnStep =
+  | { did: "put" }
+  | { did: "append"; key: string; id?: string }
+  | { did: "delete"; deleted: number }
+  | { did: "get"; found: readonly TxnFound[] };
+
+/** A key that a transaction has read. */
+export interface TxnFound {
+  /** The whole key, including any prefix. */
+  key: string;
+  /** The value, decoded as UTF-8. */
+  text: string;
+  /** The value as it is stored. */
+  bytes: Uint8Array<ArrayBuffer>;
+  /** Revision of the key's last change. */
+  revision: number;
+  /** Revision at which the key was created. */
+  created: number;
+  /** Number of writes since the key was created, including the first. */
+  version: number;
+}
+
+/** Result of a transaction. */
+export interface TxnDone {
+  /** Whether all conditions were met. */
+  succeeded: boolean;
+  /** Revision of the store after the transaction. */
+  revision: number;
+  /** Results of the operations that were carried out, in order. `acknowledge` adds operations of its own, so call it last. */
+  steps: readonly TxnStep[];
+}
+
+/** Something a transaction can depend on: a hold, such as a lock or a leadership, or a message taken from a queue. */
+export interface Guard {
+  guard(txn: TxnRequest): TxnRequest;
+}
+
+/** A guard, and what it has added to a transaction. */
+interface AppliedGuard {
+  readonly guard: Guard & Extendable;
+  readonly lost: () => QuorateError;
+  parts: TxnRequest;
+  /** Receipt from which the parts were made, if the guard is a message. */
+  receipt: string | undefined;
+}
+
+const NOTHING: TxnRequest = { compare: [], success: [], failure: [] };
+
+/** The operations of one branch of a transaction. */
+export class TxnBranch {
+  /** The operations added so far, in order. */
+  readonly operations: Operation[] = [];
+
+  /** Writes a key. */
+  put(key: string, value: Data, options?: TxnPutOptions): this;
+  /** Writes a key of `keys.at`, with a value of its type. `commit` fails with `badValue` if it has another type. */
+  put<In>(key: TypedKey<In>, value: NoInfer<In>, options?: TxnPutOptions): this;
+  /** @hidden Makes the compiler name the wrong option: see client/overloads.ts. */
+  put<Given, In>(
+    key: GivenAs<Given, string, string, TypedKey<In>>,
+    value: NoInfer<IfGiven<Given, string, Data, In>>,
+    options?: TxnPutOptions,
+  ): this;
+  put(key: AnyKey, value: unknown, { lease, ttl, keepLease }: TxnPutOptions = {}): this {
+    const encode = (typeof key === "object" ? key.encode : dataOf) as TypedKey<unknown>["encode"];
+    if (encode === dataOf && ttl === undefined) return this.#add(putOp(keyOf(key), dataOf(value as Data), lease, keepLease));
+    const seconds = ttlSecondsOf(ttl, lease);
+    return this.#add(
+      placeholder(async (context, options) => {
+        const put = putOp(keyOf(key), await encode(value), lease, keepLease);
+        if (seconds === undefined) return put;
+        if (operationStore(context)) return { ...put, ttl: seconds * 1_000 };
+        const id = randomLease(context);
+        await context.store.grant(id, seconds, options);
+        return { ...put, lease: id };
+      }),
+    );
+  }
+
+  /** Writes a new key: `prefix`, and the revision in 20 digits. Such keys sort in the order of writing. */
+  append(prefix: string, value: Data, options: { readonly suffix?: string; readonly lease?: LeaseId } = {}): this {
+    return this.#add(appendOp(utf8Encode(prefix), utf8Encode(options.suffix ?? ""), dataOf(value), options.lease));
+  }
+
+  /** Deletes a key. */
+  delete(key: AnyKey): this {
+    return this.#add(deleteOp(oneKey(keyOf(key))));
+  }
+
+  /** Deletes all keys with this prefix. */
+  deleteAll(prefix: string): this {
+    return this.#add(deleteOp(keysUnder(utf8Encode(prefix))));
+  }
+
+  /** Reads a key. */
+  get(key: AnyKey): this {
+    return this.#add(rangeOp(oneKey(keyOf(key))));
+  }
+
+  /** Reads all keys with this prefix, or the first `limit`. With `reverse`, it begins with the last key. */
+  list(prefix: string, { limit = 0, reverse }: { readonly limit?: number; readonly reverse?: boolean } = {}): this {
+    return this.#add(rangeOp(keysUnder(utf8Encode(prefix)), { limit, sortOrder: reverse ? "descend" : "none" }));
+  }
+
+  #add(operation: Operation): this {
+    this.operations.push(operation);
+    return this;
+  }
+}
+
+/** A transaction. Operations added to it directly are carried out if all conditions are met. */
+export class Txn extends TxnBranch {
+  readonly #store: ClientStore;
+  readonly #host: Host | undefined;
+  readonly #compare: Compare[] = [];
+  readonly #guards: AppliedGuard[] = [];
+  readonly #otherwise = new TxnBranch();
+  #isSent = false;
+
+  /** @param host needed for typed keys, `ttl` and `enqueue` */
+  constructor(store: ClientStore, host?: Host) {
+    super();
+    this.#store = store;
+    this.#host = host;
+  }
+
+  /** Adds a message to a queue. `commit` fails with `queueFull`, and writes nothing, if the queue has no room. Not available with etcd. */
+  enqueue<In>(queue: TxnQueue<In>, value: NoInfer<In>, options?: TxnMessageOptions): this {
+    this.operations.push(placeholder(() => queue.enqueueOperation(value, options)));
+    return this;
+  }
+
+  /** Only if the key was last changed at this revision; 0: if it does not exist. */
+  ifRevision(key: AnyKey, revision: number): this {
+    return this.#if(modifiedAt(keyOf(key), revision));
+  }
+
+  /** Only if the key does not exist. */
+  ifAbsent(key: AnyKey): this {
+    return this.#if(createdAt(keyOf(key), 0));
+  }
+
+  /** Only if the key exists. */
+  ifPresent(key: AnyKey): this {
+    return this.#if({ ...oneKey(keyOf(key)), target: "create", operator: "greater", value: 0 });
+  }
+
+  /** Only if the key has this value. */
+  ifValue(key: string, value: Data): this {
+    return this.#if(isAt("value", oneKey(utf8Encode(key)), dataOf(value)));
+  }
+
+  /**
+   * Only if a lock, leadership or other hold is not lost. Otherwise `commit` fails with `staleHolder`, or carries out the operations of
+   * `else` if there are any.
+   * @throws QuorateError `sessionLost` if it is already known to be lost
+   */
+  ifHeld(hold: Guard): this {
+    return this.#guardedBy(hold, errStaleHolder);
+  }
+
+  /**
+   * Acknowledges a message, if it still belongs to this consumer. Effects inside the store therefore happen exactly once. Otherwise
+   * `commit` fails with `receiptExpired`, or carries out the operations of `else` if there are any.
+   */
+  acknowledge(delivery: Guard): this {
+    writeObservers.get(delivery)?.uncommitted.push(() => !this.#isSent && this.#hasOwnWrites());
+    return this.#guardedBy(delivery, errReceiptExpired);
+  }
+
+  /** What to do if a condition is not met. */
+  else(fill: (branch: TxnBranch) => unknown): this {
+    fill(this.#otherwise);
+    return this;
+  }
+
+  /** The request, for functions that take a transaction. @throws QuorateError `unsupported` with typed values, `ttl` or `enqueue` */
+  request(): TxnRequest {
+    if (this.#isDeferred()) throw errUnsupported("typed values, ttl and enqueue need commit()");
+    this.#isSent = true; // by the caller
+    return { compare: this.#compare, success: this.operations, failure: this.#otherwise.operations };
+  }
+
+  /**
+   * Sends the transaction.
+   * @throws QuorateError `staleHolder` or `receiptExpired` if a guard was lost; if `isUnknown(error)` is true, the transaction may have
+   * been applied
+   */
+  commit(options: TxnOptions = {}): Promise<TxnDone> {
+    this.#isSent = true;
+    const guards = this.#guards.map(({ guard }) => guard);
+    // Not `async`, because the observer of a message must see whether the caller awaits this promise.
+    return acknowledgeWith(guards, options.signal, () => this.#send(options));
+  }
+
+  async #send(options: TxnOptions): Promise<TxnDone> {
+    this.#updateReceipts();
+    const { succeeded, revision, responses } = await this.#store.txn(
+      this.#host && this.#isDeferred() ? await this.#resolved(this.#host, options) : this.request(),
+      // A message is not extended during its commit, and others may be waiting for a hold.
+      { ...options, ...(this.#guards.length > 0 && { lane: "release" }) },
+    );
+    // With an `else` branch, a failed guard is not an error: the branch has handled it.
+    if (!succeeded && this.#otherwise.operations.length === 0) await this.#checkGuards(options);
+    return { succeeded, revision, steps: responses.map(stepOf) };
+  }
+
+  #hasOwnWrites(): boolean {
+    return this.operations.some((one) => one.op !== "range" && !this.#guards.some(({ parts }) => parts.success.includes(one)));
+  }
+
+  #isDeferred(): boolean {
+    return [...this.operations, ...this.#otherwise.operations].some((one) => (one as Placeholder).deferred);
+  }
+
+  async #resolved(host: Host, { signal }: CallOptions): Promise<TxnRequest> {
+    const resolve = ({ operations }: TxnBranch): Promise<Operation[]> =>
+      Promise.all(operations.map(async (one) => (one as Placeholder).deferred?.({ store: this.#store, host }, { signal }) ?? one));
+    return { compare: this.#compare, success: await resolve(this), failure: await resolve(this.#otherwise) };
+  }
+
+  #if(compare: Compare): this {
+    this.#compare.push(compare);
+    return this;
+  }
+
+  #guardedBy(guard: Guard & Extendable, lost: () => QuorateError): this {
+    const parts = guard.guard(NOTHING);
+    this.#compare.push(...parts.compare);
+    this.operations.push(...parts.success);
+    this.#guards.push({ guard, lost, parts, receipt: guard.receipt });
+    return this;
+  }
+
+  /** Replaces the parts of extended messages. The others stay, because a retry with an idempotency key must be the same request. */
+  #updateReceipts(): void {
+    for (const applied of this.#guards) {
+      const { guard, parts, receipt } = applied;
+      if (guard.receipt === receipt) continue;
+      applied.receipt = guard.receipt;
+      applied.parts = guard.guard(NOTHING);
+      this.#compare.splice(this.#compare.indexOf(parts.compare[0]!), parts.compare.length, ...applied.parts.compare);
+      this.operations.splice(this.operations.indexOf(parts.success[0]!), parts.success.length, ...applied.parts.success);
+    }
+  }
+
+  /** Checks whether a guard caused the failure. A lost guard never becomes valid again, so a later read is reliable. */
+  async #checkGuards({ signal }: TxnOptions): Promise<void> {
+    for (const { parts, lost } of this.#guards) {
+      const { compare } = parts;
+      const isOnly = compare.length === this.#compare.length;
+      if (isOnly || !(await this.#store.txn({ ...NOTHING, compare }, { signal })).succeeded) throw lost();
+    }
+  }
+}
+
+function placeholder(deferred: Deferred): Operation {
+  return { deferred } as unknown as Operation;
+}
+
+function keyOf(key: AnyKey): Bytes {
+  return utf8Encode(typeof key === "object" ? key.key : key);
+}
+
+/** Converts the `ttl` of a put. @throws QuorateError `badField` */
+export function ttlSecondsOf(ttl: Duration | undefined, lease: LeaseId | undefined): number | undefined {
+  if (ttl === undefined) return undefined;
+  if (lease !== undefined) throw errBadField("ttl", "ttl must not be combined with lease");
+  const seconds = Math.ceil(parseDurationOption(ttl, "ttl") / 1_000);
+  if (seconds < 1) throw errBadField("ttl", "ttl: must be at least 1s");
+  return seconds;
+}
+
+function stepOf(result: OperationResult & { readonly id?: string }): TxnStep {
+  switch (result.op) {
+    case "range":
+      return { did: "get", found: result.kvs.map(foundOf) };
+    case "delete":
+      return { did: "delete", deleted: result.deleted };
+    case "append":
+      return { did: "append", key: utf8Decode(result.key), ...(result.id !== undefined && { id: result.id }) };
+    default:
+      return { did: "put" };
+  }
+}
+
+function foundOf({ key, value, modRevision, createRevision, version }: KeyValue): TxnFound {
+  return {
+    key: utf8Decode(key),
+    text: utf8Decode(value),
+    bytes: toUint8Array(value),
+    revision: modRevision,
+    created: createRevision,
+    version,
+  };
+}
+
+export function dataOf(data: Data): Bytes {
+  return typeof data === "string" ? utf8Encode(data) : bytes.encode(data);
+}

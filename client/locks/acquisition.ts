@@ -1,0 +1,253 @@
+/**
+ * Acquires locks, permits and leadership by long polling: the store waits on behalf of the client and responds with the grant. A longer
+ * wait spans several requests and keeps its position in the wait queue.
+ *
+ * The client chooses the lease ID, so every request is idempotent. The response says when the store last renewed the lease, which
+ * determines how long the hold is valid.
+ */
+import { type Bytes, toUint8Array } from "../../core/bytes/bytes.ts";
+import { errHeld, isReason } from "../../core/errors.ts";
+import type { RecipeContext } from "../../core/recipes/client-port.ts";
+import { milliseconds } from "../../core/recipes/durations.ts";
+import type { Hold, WaitQueueEntry } from "../../core/recipes/session/hold.ts";
+import { type Cancel, undoIfFailed, undoUnrenewed } from "../../core/recipes/session/undo.ts";
+import { within } from "../../core/recipes/scope.ts";
+import { Session, checkLease, leaseFor } from "../../core/recipes/session/session.ts";
+import type { LeaveOptions, Ticket, AcquireOptions, WaitOptions } from "../../core/recipes/locks/acquisition.ts";
+import type { LeaseId } from "../../core/store/command.ts";
+import type { Call, OperationStore } from "../wire/wire.ts";
+import { type CancellableRequest, cancellableRequest } from "../operations/cancel-request.ts";
+import { mustLeave } from "./must-leave.ts";
+import { type Query, callOf, operationStore, withWaitTimeout, pathWith } from "../operations/operation.ts";
+import { type Waited, poll, waitedIn } from "../operations/polls.ts";
+import { requestId } from "../operations/request-id.ts";
+import { revokeWithMethod } from "../session/revoke-with.ts";
+
+/** Describes a lock, semaphore or election to acquire. */
+export interface Resource<Held extends Hold> {
+  /** Description for errors, such as `the lock "deploy"`. */
+  readonly what: string;
+  /** API path, such as `/v1/locks/deploy`. */
+  readonly at: string;
+  /** Prefix of the resource's keys. */
+  readonly prefix: Bytes;
+  /** Appended to `at` to join the wait queue. */
+  readonly join?: string;
+  /** Appended to the path of a lease to continue waiting. */
+  readonly wait?: string;
+  readonly query?: Query;
+  readonly body?: Bytes;
+  /** Additional keys that belong to a wait-queue entry. */
+  readonly beside?: (lease: LeaseId) => readonly Bytes[];
+  readonly held: (context: RecipeContext, entry: WaitQueueEntry, fence: number) => Held;
+}
+
+interface HoldMessage {
+  readonly lease: LeaseId;
+  readonly key: string;
+  readonly fence: number;
+  /** Ends with the revision at which the key was created. */
+  readonly guard: string;
+  readonly ttl: number;
+}
+
+type AcquireResponse = Waited & (HoldMessage | Ticket);
+
+/** Per second of TTL: the age beyond which a grant could expire before its first renewal. */
+const LATE_MS = 400;
+/** Per second of TTL: the health-check interval. The member renews a waiter's lease, so failover must happen before that expires. */
+const CHECK_MS = 200;
+/** Longest wait of a request behind a load balancer. If its member vanishes, it times out before a lease with the default TTL expires. */
+const BALANCED_POLL_MS = 4_000;
+
+/**
+ * Waits for a resource, and leaves the wait queue on timeout.
+ * @throws QuorateError `held` on timeout; `sessionLost`, `badField`; the signal's reason
+ */
+export function acquireOrLeave<Held extends Hold>(
+  context: RecipeContext,
+  store: OperationStore,
+  resource: Resource<Held>,
+  options: AcquireOptions,
+): Promise<Held> {
+  return waitFor(context, store, resource, options, false) as Promise<Held>;
+}
+
+/** Like `acquireOrLeave`, but on timeout stays queued as long as the session is renewed. */
+export function acquireOrQueue<Held extends Hold, Waiting extends Ticket>(
+  context: RecipeContext,
+  store: OperationStore,
+  resource: Resource<Held>,
+  options: AcquireOptions,
+): Promise<Held | Waiting> {
+  return withWaitTimeout(context, options, (given) => waitFor(context, store, resource, given, true)) as Promise<Held | Waiting>;
+}
+
+async function waitFor<Held extends Hold>(
+  context: RecipeContext,
+  store: OperationStore,
+  resource: Resource<Held>,
+  options: AcquireOptions,
+  staysQueued: boolean,
+): Promise<Held | Ticket> {
+  const { session, id, signal, wait } = options;
+  session?.check();
+  signal?.throwIfAborted();
+  const { lease, ttlSeconds } = leaseFor(context, options);
+  const { prefix } = resource;
+  const leave = (): Promise<void> => releaseByLease(context, store, resource, lease, { keepsLease: session !== undefined });
+  const { host } = context;
+  const deadline = host.monotonicMs() + (milliseconds(wait ?? 0, "wait") || Infinity);
+  const checkMs = ttlSeconds * CHECK_MS;
+  let requests = 0;
+  let joining: CancellableRequest | undefined;
+  const next = (waitMs: number, isLast: boolean): Call<AcquireResponse> => {
+    if (requests++ > 0) return { ...waitCall(resource, lease, waitMs), checkMs };
+    const { at, join = "", query, body } = resource;
+    const path = pathWith(at + join, { id: lease, ttl: `${ttlSeconds}s`, ...query, wait: waitMs, queue: staysQueued || !isLast });
+    joining = cancellableRequest(context, store, at);
+    return callAt(path, waitMs, {
+      headers: joining.headers,
+      checkMs,
+      batchable: true,
+      ...(body !== undefined && { body: toUint8Array(body) }),
+    });
+  };
+  const cancelAfter = (error: unknown): Cancel | undefined => {
+    const isHeldBySession = session?.listClaims(prefix).some((key) => key !== prefix) ?? false;
+    const source = session ? "session" : id === undefined ? "generated" : "id";
+    if (!mustLeave({ error, lease: source, requests, isHeldBySession })) return undefined;
+    // Only the first request joins the wait queue, and a second one follows its response.
+    return requests > 1 ? async () => true : joining?.cancel;
+  };
+  const acquire = (): Promise<Held | Ticket> =>
+    within(host, [signal, session?.signal], undefined, async (over) => {
+      // Only a request that does not wait can be batched. If the resource is not free, it joins the wait queue, and the next one waits.
+      const triesFirst = operationStore(context)?.expectCall?.();
+      const found = await untilGranted(context, store, resource, { wait, signal: over, triesFirst }, next, session, id !== undefined);
+      if (staysQueued || !("position" in found)) return found;
+      await leave();
+      throw errHeld(resource.what);
+    });
+  let isLate = false;
+  const failed = (error: unknown): Cancel | undefined => {
+    // At the timeout, a duplicate of the request may have removed the entry first.
+    const isAborted = signal?.aborted || session?.signal.aborted;
+    isLate = !staysQueued && !isAborted && isReason(error, "sessionLost") && host.monotonicMs() >= deadline;
+    return cancelAfter(error);
+  };
+  try {
+    return await (session ? undoIfFailed(context, { session, prefix, signal }, acquire, failed) : acquire());
+  } catch (error) {
+    const cancel = session ? undefined : failed(error);
+    if (cancel) await undoUnrenewed(context, ttlSeconds, async () => (await cancel()) && leave());
+    throw isLate ? errHeld(resource.what) : error;
+  }
+}
+
+/** Resumes the wait or the hold of another process, and renews it. @throws QuorateError `sessionLost` */
+export async function resumeAcquisition<Held extends Hold, Waiting extends Ticket>(
+  context: RecipeContext,
+  store: OperationStore,
+  resource: Resource<Held>,
+  lease: LeaseId,
+  options: WaitOptions,
+): Promise<Held | Waiting> {
+  checkLease(lease);
+  const next = (waitMs: number): Call<AcquireResponse> => waitCall(resource, lease, waitMs);
+  return withWaitTimeout(context, options, (given) => untilGranted(context, store, resource, given, next)) as Promise<Held | Waiting>;
+}
+
+/** Changes the mode of a hold. @param action appended to the path of the lease @throws QuorateError `sessionLost`, `conflict` */
+export async function changeHold<Held extends Hold>(
+  context: RecipeContext,
+  store: OperationStore,
+  resource: Resource<Held>,
+  lease: LeaseId,
+  action: string,
+): Promise<Held> {
+  const call = callAt(`${resource.at}/${checkLease(lease)}/${action}`, 0, { lane: "renew" });
+  return untilGranted(context, store, resource, { wait: 0 }, () => call) as Promise<Held>;
+}
+
+/**
+ * Long-polls until the resource is granted or the wait times out.
+ * @param next returns the next request
+ * @param shared the session, if the hold does not get one of its own
+ * @param mayBeShared see `Session.mayBeShared`
+ * @throws QuorateError `sessionLost` if the grant has expired when its response arrives
+ */
+async function untilGranted<Held extends Hold>(
+  context: RecipeContext,
+  store: OperationStore,
+  { beside, held }: Resource<Held>,
+  { wait, signal, triesFirst }: WaitOptions & { readonly triesFirst?: boolean | undefined },
+  next: (waitMs: number, isLast: boolean) => Call<AcquireResponse>,
+  shared?: Session,
+  mayBeShared = true,
+): Promise<Held | Ticket> {
+  let ticket: Ticket | undefined;
+  const request = async (waitMs: number, isLast: boolean, firstMs: number): Promise<Held | undefined> => {
+    let sentMs = firstMs;
+    let response = await store.call(next(waitMs, isLast), signal);
+    const nowMs = context.host.monotonicMs();
+    // The response is late or replayed. Another request renews the lease.
+    if (!shared && "fence" in response && nowMs - sentMs - response.waitedMs > response.ttl * LATE_MS) {
+      sentMs = nowMs;
+      response = await store.call(next(0, isLast), signal);
+    }
+    if ("position" in response) {
+      ticket = response;
+      return undefined;
+    }
+    const { lease, key, fence, guard, ttl, waitedMs } = response;
+    const session = shared ?? Session.renewedAt(context, { lease, ttlSeconds: ttl }, sentMs + waitedMs);
+    if (!shared) session.mayBeShared = mayBeShared;
+    session.check();
+    return held(
+      context,
+      {
+        session,
+        ownSession: !shared,
+        key: key as Bytes,
+        created: createdIn(guard),
+        beside: beside?.(lease) ?? [],
+        ...revokeWithMethod(context, store, session),
+      },
+      fence,
+    );
+  };
+  const longestMs = (): number => (triesFirst && !ticket ? 0 : operationStore(context)?.mayBeBalanced?.() ? BALANCED_POLL_MS : Infinity);
+  const granted = await poll(context, wait, request, longestMs);
+  return granted ?? ticket!;
+}
+
+/** The revision at which the key of a hold was created. @param guard see `guardOf` */
+export function createdIn(guard: string): number {
+  return Number(guard.slice(guard.lastIndexOf("@") + 1));
+}
+
+function waitCall({ at, wait = "" }: Resource<Hold>, lease: LeaseId, waitMs: number): Call<AcquireResponse> {
+  return callAt(pathWith(`${at}/${lease}${wait}`, { wait: waitMs }), waitMs, { lane: "renew" });
+}
+
+function callAt(path: string, waitMs: number, more?: Partial<Call<AcquireResponse>>): Call<AcquireResponse> {
+  return callOf("POST", path, undefined, undefined, { waitMs, decode: waitedIn<AcquireResponse>, ...more });
+}
+
+/** Releases a hold or leaves the wait queue, given only the lease. Idempotent. */
+export function releaseByLease(
+  { host }: RecipeContext,
+  store: OperationStore,
+  { at }: Pick<Resource<Hold>, "at">,
+  lease: LeaseId,
+  { keepsLease }: LeaveOptions,
+): Promise<void> {
+  return store.call(
+    callOf("DELETE", pathWith(`${at}/${lease}`, { keep: keepsLease }), undefined, undefined, {
+      ...requestId(host),
+      lane: "release",
+      batchable: true,
+    }),
+  );
+}

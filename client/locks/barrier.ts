@@ -1,0 +1,70 @@
+/** Barriers, at which the store waits on behalf of the client. See core/recipes/locks/barrier.ts. */
+import { isReason } from "../../core/errors.ts";
+import {
+  type BarrierWait,
+  type CloseOptions,
+  type Closing,
+  closeBarrier as closeHere,
+  errStillClosed,
+} from "../../core/recipes/locks/barrier.ts";
+import type { RecipeContext } from "../../core/recipes/client-port.ts";
+import { segmentOf } from "../../core/recipes/names.ts";
+import { withRetries } from "../../core/recipes/retry.ts";
+import { Session, leaseFor } from "../../core/recipes/session/session.ts";
+import * as local from "../operations/recipes-here.ts";
+import { runOperation, operationStore, callOf, withWaitTimeout, pathWith } from "../operations/operation.ts";
+import { poll } from "../operations/polls.ts";
+import { requestId } from "../operations/request-id.ts";
+
+function pathOf(name: string): string {
+  return `/v1/barriers/${segmentOf(name)}`;
+}
+
+interface BarrierMessage {
+  readonly closed: number;
+  readonly lease?: string;
+}
+
+/** Closes a barrier, unless it is already closed. @throws QuorateError `badField`, `sessionLost` */
+export async function closeBarrier(context: RecipeContext, name: string, options: CloseOptions = {}): Promise<Closing> {
+  const store = operationStore(context);
+  const { session, ttl, id, owner, signal } = options;
+  // Without a session to open, it is a single transaction.
+  if (store === undefined || session !== undefined || (ttl === undefined && id === undefined)) return closeHere(context, name, options);
+  const own = leaseFor(context, options);
+  const path = pathWith(pathOf(name), { id: own.lease, ttl: `${own.ttlSeconds}s`, owner });
+  const close = async (): Promise<Closing> => {
+    const sentMs = context.host.monotonicMs();
+    const { closed, lease } = await store.call(callOf<BarrierMessage>("PUT", path, "closed", undefined, requestId(context.host)), signal);
+    const before = lease === undefined;
+    return { closed, before, session: before ? null : Session.renewedAt(context, own, sentMs) };
+  };
+  return withRetries(context, close, { signal });
+}
+
+/**
+ * Waits until a barrier is open, or was open in the meantime.
+ * @throws QuorateError `held` on timeout, with `details.closed` for a further wait; the signal's reason
+ */
+export function waitAtBarrier(context: RecipeContext, name: string, options: BarrierWait = {}): Promise<void> {
+  return withWaitTimeout(context, options, (given) => waitAt(context, name, given));
+}
+
+function waitAt(context: RecipeContext, name: string, options: BarrierWait): Promise<void> {
+  return runOperation("waitAtBarrier", local.waitAtBarrier, [context, name, options], async (store) => {
+    let { closed } = options;
+    const isOpen = await poll(context, options.wait, async (waitMs) => {
+      try {
+        return await store.call(
+          callOf<BarrierMessage>("GET", pathWith(pathOf(name), { wait: waitMs, closed }), "closed", undefined, { waitMs }),
+          options.signal,
+        );
+      } catch (error) {
+        if (!isReason(error, "held")) throw error;
+        closed ??= Number(error.details["closed"]);
+        return undefined;
+      }
+    });
+    if (isOpen === undefined) throw errStillClosed(name, closed!);
+  });
+}

@@ -1,0 +1,66 @@
+/** A leader election whose candidates publish typed values. */
+import type { RecipeContext } from "../../core/recipes/client-port.ts";
+import type { AcquireOptions, WaitOptions } from "../../core/recipes/locks/acquisition.ts";
+import { type Candidate, type Candidature, type Leadership, electionState, observeElection } from "../../core/recipes/locks/election.ts";
+import { withJson } from "../../core/recipes/with-json.ts";
+import { campaign, queueForElection, releaseCandidature, resumeCampaign, transferElection } from "./election-operations.ts";
+import type { Codec } from "../keys/values.ts";
+
+/** A candidate with its decoded value. */
+export interface ElectionCandidate<T> extends Omit<Candidate, "value"> {
+  /** The value that the candidate has published, such as its address. */
+  value: T;
+}
+
+/** A leader election whose values have type `T`. */
+export interface Election<T, In = T> {
+  /** Waits until this client is the leader. @throws QuorateError `held` on timeout */
+  campaign: (value: In, options?: AcquireOptions) => Promise<Leadership>;
+  /** Like `campaign`, but returns a ticket on timeout. The candidate stays queued as long as its session is renewed. */
+  join: (value: In, options?: AcquireOptions) => Promise<Leadership | Candidature>;
+  /** Continues a candidature by its lease, and renews it. @throws QuorateError `sessionLost` if it no longer exists */
+  resume: (lease: string, options?: WaitOptions) => Promise<Leadership | Candidature>;
+  /** Resigns or stops campaigning, given only the lease. */
+  release: (lease: string) => Promise<void>;
+  /**
+   * Makes the waiting candidate with this lease the leader. The current leader and all candidates ahead of the new one leave the wait
+   * queue. Any that are still campaigning rejoin at its end.
+   * @throws QuorateError `conflict` if no candidate has this lease, or the wait queue has changed
+   */
+  transfer: (lease: string) => Promise<void>;
+  /** Changes the value that observers see. Fails with `sessionLost` if the leadership has ended. */
+  proclaim: (leadership: Leadership, value: In) => Promise<void>;
+  /** Reads the leader; null if there is none. */
+  leader: () => Promise<ElectionCandidate<T> | null>;
+  /** Reads the leader and the waiting candidates, in order. */
+  state: () => Promise<{ leader: ElectionCandidate<T> | null; line: ElectionCandidate<T>[]; revision: number }>;
+  /** Yields the leader, now and after each change. Ends without an error when the signal fires. */
+  observe: (signal?: AbortSignal) => AsyncGenerator<{ leader: ElectionCandidate<T> | null; revision: number }, void, void>;
+}
+
+/** Creates an object for an election, without sending a request. */
+export function electionOf<T, In>(context: RecipeContext, name: string, codec: Codec<T, In>): Election<T, In> {
+  const decode = async (candidate: Candidate): Promise<ElectionCandidate<T>> =>
+    withJson({ ...candidate, value: await codec.decode(candidate.value) });
+  return {
+    campaign: async (value, options) => campaign(context, name, await codec.encode(value), options),
+    join: async (value, options) => queueForElection(context, name, await codec.encode(value), options),
+    resume: (lease, options) => resumeCampaign(context, name, lease, options),
+    release: (lease) => releaseCandidature(context, name, lease),
+    transfer: (lease) => transferElection(context, name, lease),
+    proclaim: async (leadership, value) => leadership.proclaim(await codec.encode(value)),
+    async leader() {
+      const { leader } = await electionState(context, name);
+      return leader && decode(leader);
+    },
+    async state() {
+      const { leader, line, revision } = await electionState(context, name);
+      return { leader: leader && (await decode(leader)), line: await Promise.all(line.map(decode)), revision };
+    },
+    async *observe(signal) {
+      for await (const { leader, revision } of observeElection(context, name, signal)) {
+        yield { leader: leader && (await decode(leader)), revision };
+      }
+    },
+  };
+}

@@ -1,0 +1,32 @@
+/** Checks fencing tokens with one request each. See core/recipes/locks/fence.ts. */
+import { isReason } from "../../core/errors.ts";
+import type { CallOptions, RecipeContext } from "../../core/recipes/client-port.ts";
+import type { FenceCheck } from "../../core/recipes/locks/fence.ts";
+import { segmentOf } from "../../core/recipes/names.ts";
+import { jsonNumber, withJson } from "../../core/recipes/with-json.ts";
+import * as local from "../operations/recipes-here.ts";
+import { runOperation, callOf } from "../operations/operation.ts";
+import { requestId } from "../operations/request-id.ts";
+
+/** Checks a fencing token against the highest one, and records it. Safe to repeat. @throws QuorateError `badField` */
+export function checkFence(context: RecipeContext, name: string, fence: bigint, options: CallOptions = {}): Promise<FenceCheck> {
+  return runOperation("checkFence", local.checkFence, [context, name, fence, options], async (store) => {
+    let highest = fence;
+    try {
+      await store.call(
+        callOf<{ fence: unknown }>(
+          "POST",
+          `/v1/fences/${segmentOf(name)}`,
+          "fence",
+          { fence: jsonNumber(fence) },
+          { ...requestId(context.host), batchable: true },
+        ),
+        options.signal,
+      );
+    } catch (error) {
+      if (!isReason(error, "staleHolder")) throw error;
+      highest = BigInt(error.details["fence"]!);
+    }
+    return withJson({ accepted: highest === fence, highest });
+  });
+}

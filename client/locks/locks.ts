@@ -1,0 +1,14 @@
+/** Several locks, acquired with two requests if all of them are free, and with one each otherwise. See core/recipes/locks/locks.ts. */
+import type { RecipeContext } from "../../core/recipes/client-port.ts";
+import type { LockOptions } from "../../core/recipes/locks/lock.ts";
+import { type Holds, acquireAll } from "../../core/recipes/locks/locks.ts";
+import { withWaitTimeout } from "../operations/operation.ts";
+import { acquireLock } from "./lock.ts";
+
+/**
+ * Waits for several locks and acquires all or none. `wait` is the total timeout.
+ * @throws QuorateError `badField` if a name occurs twice; `held`, `sessionLost`
+ */
+export function acquireLocks(context: RecipeContext, names: readonly string[], options: LockOptions = {}): Promise<Holds> {
+  return withWaitTimeout(context, options, (given) => acquireAll(acquireLock, context, names, given));
+}

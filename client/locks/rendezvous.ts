@@ -1,0 +1,172 @@
+/** Rendezvous, in which the store waits for the other parties on behalf of the client. See core/recipes/locks/rendezvous.ts. */
+import type { RecipeContext } from "../../core/recipes/client-port.ts";
+import { prefixOf, segmentOf } from "../../core/recipes/names.ts";
+import { type Met, type RendezvousTicket, errIncomplete, errOthersInside, isMet } from "../../core/recipes/locks/rendezvous.ts";
+import { within } from "../../core/recipes/scope.ts";
+import { Session, checkLease, leaseFor } from "../../core/recipes/session/session.ts";
+import { type Cancel, undoIfFailed, undoUnrenewed } from "../../core/recipes/session/undo.ts";
+import type { AcquireOptions, WaitOptions } from "../../core/recipes/locks/acquisition.ts";
+import type { LeaseId } from "../../core/store/command.ts";
+import * as local from "../operations/recipes-here.ts";
+import { runOperation, operationStore, parseResponse, callOf, withWaitTimeout, pathWith } from "../operations/operation.ts";
+import { type CancellableRequest, cancellableRequest } from "../operations/cancel-request.ts";
+import { mustLeave } from "./must-leave.ts";
+import { type Waited, poll, waitedIn } from "../operations/polls.ts";
+import type { OperationStore } from "../wire/wire.ts";
+
+/** One party of a complete round. */
+export class Rendezvous implements RendezvousTicket {
+  /** Number of the round. */
+  readonly generation: number;
+  /** The session that keeps this party in the round. */
+  readonly session: Session;
+  readonly #context: RecipeContext;
+  readonly #name: string;
+  readonly #ownSession: boolean;
+
+  /** @internal */
+  constructor(context: RecipeContext, name: string, generation: number, session: Session, ownSession: boolean) {
+    this.generation = generation;
+    this.session = session;
+    this.#context = context;
+    this.#name = name;
+    this.#ownSession = ownSession;
+  }
+
+  /** ID of the lease that keeps it alive. */
+  get lease(): LeaseId {
+    return this.session.id;
+  }
+
+  /** Fires when the session is lost. To the other parties, it then looks as if this one had left. */
+  get signal(): AbortSignal {
+    return this.session.signal;
+  }
+
+  /** Leaves the round, and waits until all parties have. Safe to repeat. @throws QuorateError `held` on timeout; the signal's reason */
+  async leave(options: WaitOptions = {}): Promise<void> {
+    if (this.#ownSession) this.session.detach(); // first, so that renewals stop even if the rest fails
+    await leaveRound(this.#context, this.#name, this, options, this.#ownSession);
+    if (this.#ownSession && operationStore(this.#context) === undefined) await this.session.end();
+  }
+}
+
+/**
+ * Enters a round, and waits until it is complete. Another call with the same `id` continues the same entry.
+ * @throws QuorateError `held` on timeout; `conflict` if the first party gave another number; `sessionLost`, `badField`
+ */
+export async function enterRendezvous(
+  context: RecipeContext,
+  name: string,
+  parties: number,
+  options: AcquireOptions = {},
+): Promise<Rendezvous> {
+  const met = await withWaitTimeout(context, options, (given) =>
+    runOperation("enterRendezvous", local.enterRendezvous, [context, name, parties, given], async (store) => {
+      const found = await enter(context, store, name, parties, given, true);
+      if (!isMet(found)) throw errIncomplete(name);
+      return found;
+    }),
+  );
+  return rendezvousOf(context, name, met);
+}
+
+/** Like `enterRendezvous`, but stays in the round on timeout. To continue, enter again with the ticket's lease as `id`. */
+export async function queueForRendezvous(
+  context: RecipeContext,
+  name: string,
+  parties: number,
+  options: AcquireOptions = {},
+): Promise<Rendezvous | RendezvousTicket> {
+  const found = await withWaitTimeout(context, options, (given) =>
+    runOperation("queueForRendezvous", local.queueForRendezvous, [context, name, parties, given], (store) =>
+      enter(context, store, name, parties, given, false),
+    ),
+  );
+  return isMet(found) ? rendezvousOf(context, name, found) : found;
+}
+
+function rendezvousOf(context: RecipeContext, name: string, { generation, session, ownSession }: Met): Rendezvous {
+  return new Rendezvous(context, name, generation, session, ownSession);
+}
+
+/**
+ * Leaves a round, by the ticket alone. If the round was complete, waits until all parties have left.
+ * @throws QuorateError `held` on timeout; the signal's reason
+ */
+export function leaveRendezvous(context: RecipeContext, name: string, ticket: RendezvousTicket, options: WaitOptions = {}): Promise<void> {
+  return leaveRound(context, name, ticket, options, false);
+}
+
+/** The store's response. A complete round has `members`. */
+interface RoundResponse extends RendezvousTicket, Omit<Waited, "lease"> {
+  readonly members?: readonly string[];
+}
+
+/** @param leaves whether to leave the round on timeout. The store then fails with `held`. */
+async function enter(
+  context: RecipeContext,
+  store: OperationStore,
+  name: string,
+  parties: number,
+  options: AcquireOptions,
+  leaves: boolean,
+): Promise<Met | RendezvousTicket> {
+  const { session, id, signal } = options;
+  session?.check();
+  const own = leaseFor(context, options);
+  const { lease } = own;
+  let ticket: RendezvousTicket | undefined;
+  let latest: CancellableRequest | undefined;
+  let requests = 0;
+  const meet = (): Promise<Met | RendezvousTicket> =>
+    within(context.host, [signal, session?.signal], undefined, async (over) => {
+      const met = await poll(context, options.wait, async (waitMs, isLast, sentMs) => {
+        const query = { parties, id: lease, ttl: `${own.ttlSeconds}s`, wait: waitMs, leave: isLast && leaves };
+        const path = pathWith(`/v1/rendezvous/${segmentOf(name)}`, query);
+        requests++;
+        latest = cancellableRequest(context, store);
+        const call = callOf("POST", path, undefined, undefined, { headers: latest.headers, waitMs, decode: waitedIn<RoundResponse> });
+        const { generation, members, waitedMs } = await store.call({ ...call, lane: ticket ? "renew" : "acquire" }, over);
+        ticket = { generation, lease };
+        if (members === undefined) return undefined;
+        return { ...ticket, session: session ?? Session.renewedAt(context, own, sentMs + waitedMs), ownSession: session === undefined };
+      });
+      return met ?? ticket!;
+    });
+  const cancelAfter = (error: unknown): Cancel | undefined => {
+    const source = session ? "session" : id === undefined ? "generated" : "id";
+    if (!mustLeave({ error, lease: source, requests, isHeldBySession: false })) return undefined;
+    // Each request enters the round if the party is not in it.
+    return async () => (await latest?.cancel()) === true || requests > 1;
+  };
+  if (session) return undoIfFailed(context, { session, prefix: prefixOf("rendezvous", name), signal }, meet, cancelAfter);
+  try {
+    return await meet();
+  } catch (error) {
+    const cancel = cancelAfter(error);
+    if (cancel) await undoUnrenewed(context, own.ttlSeconds, async () => (await cancel()) && context.store.revoke(lease));
+    throw error;
+  }
+}
+
+/** @param endsLease whether the server-side operation also revokes the lease, because nothing else depends on it */
+function leaveRound(
+  context: RecipeContext,
+  name: string,
+  { generation, lease }: RendezvousTicket,
+  options: WaitOptions,
+  endsLease: boolean,
+): Promise<void> {
+  const leave = ({ wait, signal }: WaitOptions): Promise<void> =>
+    runOperation("leaveRendezvous", local.leaveRendezvous, [context, name, { generation, lease }, { wait, signal }], async (store) => {
+      const isOver = await poll(context, wait, (waitMs) => {
+        const path = pathWith(`/v1/rendezvous/${segmentOf(name)}/${generation}.${checkLease(lease)}`, { wait: waitMs, keep: !endsLease });
+        // While other parties remain, the response lists them.
+        const decode = (body: string) => body === "" || void parseResponse<RoundResponse>(body, "members");
+        return store.call(callOf("DELETE", path, undefined, undefined, { waitMs, decode, lane: "release" }), signal);
+      });
+      if (isOver === undefined) throw errOthersInside(name, generation);
+    });
+  return withWaitTimeout(context, options, leave);
+}

@@ -1,0 +1,77 @@
+/** Permits of semaphores, acquired and returned with one request each. See core/recipes/locks/semaphore.ts. */
+import { ascii } from "../../core/bytes/bytes.ts";
+import type { RecipeContext } from "../../core/recipes/client-port.ts";
+import { Hold } from "../../core/recipes/session/hold.ts";
+import { prefixOf, segmentOf } from "../../core/recipes/names.ts";
+import type { SemaphoreOptions, SemaphoreTicket } from "../../core/recipes/locks/semaphore.ts";
+import type { LeaveOptions, WaitOptions } from "../../core/recipes/locks/acquisition.ts";
+import type { LeaseId } from "../../core/store/command.ts";
+import * as local from "../operations/recipes-here.ts";
+import { runOperation, withWaitTimeout, unless } from "../operations/operation.ts";
+import { type Resource, acquireOrQueue, releaseByLease, resumeAcquisition, acquireOrLeave } from "./acquisition.ts";
+import { acquireSeparately } from "../session/shared-session.ts";
+
+function resourceOf(name: string, { permits, limit, owner }: SemaphoreOptions = {}): Resource<Hold> {
+  return {
+    what: `the semaphore ${JSON.stringify(name)}`,
+    prefix: prefixOf("sem", name),
+    at: `/v1/semaphores/${segmentOf(name)}`,
+    query: { permits, limit, owner },
+    beside: (lease) => [ascii(`${prefixOf("sem", name)}s/${lease}`)],
+    held: (context, entry, fence) => new Hold(context, entry, fence),
+  };
+}
+
+/**
+ * Waits for permits and acquires them. Another call with the same `id` returns the same hold.
+ * @throws QuorateError `held` on timeout; `conflict` if the limit is different, too low, or not set; `sessionLost`, `badField`
+ */
+export function acquirePermits(context: RecipeContext, name: string, options: SemaphoreOptions = {}): Promise<Hold> {
+  return acquireSeparately(context, "sem", name, options, (own) =>
+    withWaitTimeout(context, own, (given) =>
+      runOperation("acquirePermits", local.acquirePermits, [context, name, given], (store) =>
+        acquireOrLeave(context, store, resourceOf(name, own), given),
+      ),
+    ),
+  );
+}
+
+/** Acquires permits without waiting. Returns null if too few are free or other clients are waiting. */
+export function tryPermits(context: RecipeContext, name: string, options: SemaphoreOptions = {}): Promise<Hold | null> {
+  return acquireSeparately(context, "sem", name, options, (own) =>
+    runOperation("tryPermits", local.tryPermits, [context, name, own], (store) =>
+      unless("held", acquireOrLeave(context, store, resourceOf(name, own), { ...own, wait: 0 }), null),
+    ),
+  );
+}
+
+/** Like `acquirePermits`, but returns a ticket on timeout. The client stays queued as long as its session is renewed. */
+export function queueForPermits(context: RecipeContext, name: string, options: SemaphoreOptions = {}): Promise<Hold | SemaphoreTicket> {
+  return acquireSeparately(context, "sem", name, options, (own) =>
+    runOperation("queueForPermits", local.queueForPermits, [context, name, own], (store) =>
+      acquireOrQueue<Hold, SemaphoreTicket>(context, store, resourceOf(name, own), own),
+    ),
+  );
+}
+
+/**
+ * Resumes a hold or a ticket by its lease, and renews it. A ticket continues to wait.
+ * @throws QuorateError `sessionLost` if it no longer exists
+ */
+export function resumePermits(
+  context: RecipeContext,
+  name: string,
+  lease: LeaseId,
+  options: WaitOptions = {},
+): Promise<Hold | SemaphoreTicket> {
+  return runOperation("resumePermits", local.resumePermits, [context, name, lease, options], (store) =>
+    resumeAcquisition<Hold, SemaphoreTicket>(context, store, resourceOf(name), lease, options),
+  );
+}
+
+/** Releases permits or leaves the wait queue, given only the lease. Idempotent. */
+export function releasePermits(context: RecipeContext, name: string, lease: LeaseId, options: LeaveOptions = {}): Promise<void> {
+  return runOperation("releasePermits", local.releasePermits, [context, name, lease, options], (store) =>
+    releaseByLease(context, store, resourceOf(name), lease, options),
+  );
+}

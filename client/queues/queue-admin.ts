@@ -1,0 +1,104 @@
+/** Queue administration, with one request per operation: state, condition and dead letters. See core/recipes/queues/queue-state.ts. */
+import { isReason } from "../../core/errors.ts";
+import type { CallOptions, ReadOptions, RecipeContext } from "../../core/recipes/client-port.ts";
+import { segmentOf } from "../../core/recipes/names.ts";
+import type { Gate } from "../../core/recipes/queues/queue-gate.ts";
+import type { QueueState, RedriveOptions } from "../../core/recipes/queues/queue-state.ts";
+import * as local from "../operations/recipes-here.ts";
+import { runOperation, parseResponse, sendRead, callOf, unless } from "../operations/operation.ts";
+import { queuePath } from "./queue-operations.ts";
+import { repeatableKey, requestId } from "../operations/request-id.ts";
+
+interface StateMessage extends Omit<QueueState, "oldestAtMs"> {
+  readonly oldestAgeMs: number | null;
+  /** Earlier server releases report only the age. */
+  readonly oldestAtMs?: number | null;
+}
+
+/** Counts the messages in each state. */
+export function queueState(context: RecipeContext, name: string, options: ReadOptions = {}): Promise<QueueState> {
+  return runOperation("queueState", local.queueState, [context, name, options], async (store) => {
+    const { oldestAgeMs: age, oldestAtMs: at, ...state } = await sendRead<StateMessage>(store, queuePath(name), "dead", options);
+    return { ...state, oldestAtMs: at ?? (age === null ? null : Math.round(context.host.clockMs() - age)) };
+  });
+}
+
+/** Requeues dead-lettered messages at their original positions, and resets their delivery counts. @returns their number */
+export function redriveDead(context: RecipeContext, name: string, options: RedriveOptions = {}): Promise<number> {
+  return runOperation("redriveDead", local.redriveDead, [context, name, options], async (store) => {
+    const { id, signal } = options;
+    const dead = `${queuePath(name)}/dead`;
+    if (id !== undefined) {
+      const call = callOf("POST", `${dead}/${segmentOf(id, "id")}/redrive`, undefined, undefined, {
+        ...repeatableKey(context.host),
+        decode: oneIn,
+      });
+      return unless("keyAbsent", store.call(call, signal), 0);
+    }
+    const call = callOf<Counted>("POST", `${dead}/redrive`, "count", undefined, repeatableKey(context.host));
+    for (let left = Infinity; ;) {
+      try {
+        return (await store.call(call, signal)).count;
+      } catch (error) {
+        // With thousands of messages, a request can time out. The next one continues the work.
+        if (!isReason(error, "timeout")) throw error;
+        const state = await queueState(context, name, { signal });
+        if (state.dead >= left) throw error;
+        left = state.dead;
+      }
+    }
+  });
+}
+
+interface Counted {
+  readonly count: number;
+}
+
+function oneIn(body: string): number {
+  parseResponse<void>(body);
+  return 1;
+}
+
+/** Deletes the dead messages. @returns their number */
+export function purgeDead(context: RecipeContext, name: string, options: CallOptions = {}): Promise<number> {
+  return runOperation("purgeDead", local.purgeDead, [context, name, options], async (store) => {
+    const call = callOf<Counted>("DELETE", `${queuePath(name)}/dead`, "count", undefined, repeatableKey(context.host));
+    return (await store.call(call, options.signal)).count;
+  });
+}
+
+/**
+ * Sets the condition of a queue. Names of earlier messages no longer count. If the queue has this condition already, nothing changes: remove
+ * it first to start over.
+ * @throws QuorateError `badField`
+ */
+export function setGate(context: RecipeContext, name: string, gate: Gate): Promise<Gate> {
+  return runOperation("setGate", local.setGate, [context, name, gate], async (store) => {
+    const { kind, open, mode } = gate;
+    // The store rejects fields of other kinds, which a gate copied from another one can have.
+    const fields = {
+      ...((kind === "size" || kind === "members") && { size: gate.size }),
+      ...(kind === "members" && { group: gate.group }),
+      ...(kind === "has" && { item: gate.item }),
+    };
+    return store.call(callOf<Gate>("PUT", conditionPath(name), "kind", { kind, open, mode, ...fields }, requestId(context.host)));
+  });
+}
+
+/** Reads the condition of a queue; null if there is none. One that is met is opened first. */
+export function readGate(context: RecipeContext, name: string, options: ReadOptions = {}): Promise<Gate | null> {
+  return runOperation("readGate", local.readGate, [context, name, options], (store) =>
+    unless("keyAbsent", sendRead<Gate>(store, conditionPath(name), "kind", options), null),
+  );
+}
+
+/** Removes the condition of a queue. */
+export function removeGate(context: RecipeContext, name: string): Promise<void> {
+  return runOperation("removeGate", local.removeGate, [context, name], (store) =>
+    store.call(callOf("DELETE", conditionPath(name), undefined, undefined, requestId(context.host))),
+  );
+}
+
+function conditionPath(name: string): string {
+  return `${queuePath(name)}/condition`;
+}

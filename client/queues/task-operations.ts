@@ -1,0 +1,20 @@
+/** Sets the specification of a task, with one request. See core/recipes/queues/task.ts. */
+import type { Bytes } from "../../core/bytes/bytes.ts";
+import type { AsOf, RecipeContext } from "../../core/recipes/client-port.ts";
+import { directTaskBy } from "../../core/recipes/queues/task.ts";
+import * as local from "../operations/recipes-here.ts";
+import { runOperation } from "../operations/operation.ts";
+import { asBytes } from "../operations/as-bytes.ts";
+import { putOnce } from "../operations/put-once.ts";
+
+/**
+ * Sets the specification of a task for its workers.
+ * @param ifRevision only if it was last changed at this revision; 0: only if it is not set
+ * @throws QuorateError `conflict` if it has been changed
+ */
+export async function directTask(context: RecipeContext, name: string, spec: Bytes, ifRevision?: number): Promise<AsOf> {
+  const bytes = asBytes(spec);
+  return runOperation("directTask", local.directTask, [context, name, bytes, ifRevision], () =>
+    directTaskBy(putOnce, context, name, bytes, ifRevision),
+  );
+}

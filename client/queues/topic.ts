@@ -1,0 +1,131 @@
+/**
+ * A topic with typed events. All subscribers get the events in the same order, from any event on or from where a named consumer has
+ * stopped. Delivery is at least once; it is exactly once if you store the event's number in the same transaction as its effect.
+ */
+import { errBadField } from "../../core/errors.ts";
+import type { CallOptions, RecipeContext } from "../../core/recipes/client-port.ts";
+import {
+  type PublishOptions,
+  type Retention,
+  type TopicEvent,
+  moveCursor,
+  readCursor,
+  setRetention,
+  subscribe,
+} from "../../core/recipes/queues/topic.ts";
+import { deleteTopic } from "../operations/deletion.ts";
+import { publish, readEvents } from "./topic-operations.ts";
+import type { Codec } from "../keys/values.ts";
+
+/** Options of `Topic.subscribe`. */
+export interface SubscribeOptions extends CallOptions {
+  /** Start after this event; 0: at the oldest retained one. Default: the position of `consumer`, or without one, only new events. */
+  after?: number;
+  /** Name of the consumer. `ack` saves its position, and the next subscription with this name starts there. */
+  consumer?: string;
+}
+
+/** What `Topic.subscribe` yields: an event, or a `reset`, which means that events may have been deleted before they were delivered. */
+export type TopicMessage<T> =
+  | {
+      kind: "event";
+      /** Number of the event. */
+      revision: number;
+      value: T;
+      /**
+       * Marks this event and all earlier ones as processed.
+       * @throws QuorateError `conflict` if another process has saved a position; `badField` without a consumer
+       */
+      ack(options?: CallOptions): Promise<void>;
+    }
+  | { kind: "reset"; revision: number };
+
+/** The result of `Topic.read`. */
+export interface TopicPage<T> {
+  /** The events, oldest first. */
+  events: Extract<TopicMessage<T>, { kind: "event" }>[];
+  /** The position after which the page starts. */
+  after: number;
+  /** Whether there are more events after these. */
+  more: boolean;
+  /** Whether events may have been deleted before they were read. */
+  reset: boolean;
+}
+
+/** A topic whose events have type `T`. */
+export class Topic<T, In = T> {
+  readonly #context: RecipeContext;
+  readonly #name: string;
+  readonly #codec: Codec<T, In>;
+
+  /** Creates an object for a topic, without sending a request. */
+  constructor(context: RecipeContext, name: string, codec: Codec<T, In>) {
+    this.#context = context;
+    this.#name = name;
+    this.#codec = codec;
+  }
+
+  /**
+   * Publishes an event. Without `idempotencyKey`, the outcome can be unknown, and the client does not retry.
+   * @returns the event's number @throws QuorateError
+   */
+  async publish(value: In, options?: PublishOptions): Promise<number> {
+    return publish(this.#context, this.#name, await this.#codec.encode(value), options);
+  }
+
+  /** Sets the retention of the events that are published from now on. */
+  async setRetention(retention: Retention): Promise<void> {
+    await setRetention(this.#context, this.#name, retention);
+  }
+
+  /** Reads up to `limit` events without waiting. Without `after` and `consumer`, it starts at the oldest retained one. */
+  async read({ consumer, ...options }: SubscribeOptions & { limit?: number } = {}): Promise<TopicPage<T>> {
+    const { position, messageOf } = await this.#openConsumer(consumer, options.signal);
+    const after = options.after ?? position ?? 0;
+    const { events, more, reset = false } = await readEvents(this.#context, this.#name, { ...options, after });
+    return { events: await Promise.all(events.map(messageOf)), after, more, reset };
+  }
+
+  /** Deletes the topic with its events, cursors and retention. Subscriptions continue, and later events have higher numbers. */
+  delete(options?: CallOptions): Promise<void> {
+    return deleteTopic(this.#context, this.#name, options);
+  }
+
+  /** Yields every event from the starting point on. Ends without an error when the signal fires. */
+  async *subscribe({ after, consumer, signal }: SubscribeOptions = {}): AsyncGenerator<TopicMessage<T>, void, void> {
+    let opened: Consumer<T>;
+    try {
+      opened = await this.#openConsumer(consumer, signal);
+    } catch (error) {
+      if (signal?.aborted) return;
+      throw error;
+    }
+    const from = after ?? opened.position;
+    for await (const step of subscribe(this.#context, this.#name, { signal, ...(from === undefined ? {} : { after: from }) })) {
+      yield step.kind === "reset" ? step : await opened.messageOf(step);
+    }
+  }
+
+  async #openConsumer(consumer: string | undefined, signal: AbortSignal | undefined): Promise<Consumer<T>> {
+    let cursor = consumer === undefined ? undefined : await readCursor(this.#context, this.#name, consumer, { signal });
+    return {
+      position: cursor?.after,
+      messageOf: async ({ revision, value }) => ({
+        kind: "event",
+        revision,
+        value: await this.#codec.decode(value),
+        ack: async (options = {}) => {
+          if (consumer === undefined) throw errBadField("consumer", "consumer: set it when subscribing, to save a position");
+          cursor = await moveCursor(this.#context, this.#name, consumer, revision, cursor!, options);
+        },
+      }),
+    };
+  }
+}
+
+interface Consumer<T> {
+  /** The saved position; undefined if the consumer has no name. */
+  readonly position: number | undefined;
+  /** Decodes an event. The messages of one consumer share its cursor. */
+  readonly messageOf: (event: TopicEvent) => Promise<TopicPage<T>["events"][number]>;
+}

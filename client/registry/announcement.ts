@@ -1,0 +1,79 @@
+/** Registers an instance with one request and no renewals, for deployments of functions, which do not keep running. */
+import { errBadField } from "../../core/errors.ts";
+import type { CallOptions, RecipeContext } from "../../core/recipes/client-port.ts";
+import { type Duration, holdTtlSeconds } from "../../core/recipes/durations.ts";
+import { segmentOf } from "../../core/recipes/names.ts";
+import type { ServiceInfo } from "../../core/recipes/registry/services.ts";
+import type { Call } from "../wire/wire.ts";
+import { callOf, pathWith, serverOf } from "../operations/operation.ts";
+import { requestId } from "../operations/request-id.ts";
+import { warnOnce } from "../warnings.ts";
+import { unitWarning } from "../../core/recipes/unit-warning.ts";
+
+/** An instance, known by its `http` or `https` URL, or by its address. With a URL, a path is enough as the URL of its check. */
+export type AnnouncedService = ServiceInfo | (Omit<ServiceInfo, "address" | "port" | "scheme"> & { url: string });
+
+/** Options of `announceService`. */
+export interface AnnounceOptions extends CallOptions {
+  /** Time after which the instance is removed, unless it is announced again: 2 s to 7 d. Default 1 d. */
+  ttl?: Duration | undefined;
+  /** Only clients with the same secret can replace the instance. Default: any announcement without a secret can. */
+  secret?: string | undefined;
+  /** Replaces the instance with this ID even if it has another secret. */
+  force?: boolean | undefined;
+}
+
+/** An instance that has been announced. */
+export interface Announcement {
+  /** ID of the instance, unique within its service. */
+  id: string;
+  /** Time after which the instance is removed unless it is renewed, in seconds. */
+  ttlSeconds: number;
+  /** Pass it to `withdrawService`. */
+  secret: string;
+  /** Revision of its last change. */
+  revision: number;
+}
+
+/**
+ * Registers an instance until its TTL expires, and leaves nothing running. Announcing the same ID again renews or replaces
+ * it, so give all releases of an app one ID, such as `production`. Instances with different IDs share the traffic.
+ * @throws QuorateError `conflict` if the ID belongs to another client; `badField`; `unsupported` with etcd
+ */
+export async function announceService(
+  context: RecipeContext,
+  name: string,
+  id: string,
+  info: AnnouncedService,
+  { ttl = "1d", secret, force, signal }: AnnounceOptions = {},
+): Promise<Announcement> {
+  const ttlSeconds = holdTtlSeconds(ttl, "7d");
+  warnOnce(unitWarning("ttl", ttl));
+  const path = pathWith(instancePath(name, id), { ttl: `${ttlSeconds}s`, force });
+  const call = callOf<{ revision: number; secret?: string }>("PUT", path, "revision", info, headersOf(context, secret));
+  const entered = await serverOf(context, "announceService").call(call, signal);
+  return { id, ttlSeconds, secret: secret ?? entered.secret!, revision: entered.revision };
+}
+
+/** Removes an announced instance, if it is listed. @throws QuorateError `conflict` if it has another secret */
+export async function withdrawService(
+  context: RecipeContext,
+  name: string,
+  id: string,
+  secret: string,
+  options: CallOptions = {},
+): Promise<void> {
+  const call = callOf<void>("DELETE", instancePath(name, id), undefined, undefined, headersOf(context, secret));
+  return serverOf(context, "withdrawService").call(call, options.signal);
+}
+
+function instancePath(name: string, id: string): string {
+  return `/v1/services/${segmentOf(name)}/${segmentOf(id, "id")}`;
+}
+
+/** @throws QuorateError `badField` */
+function headersOf({ host }: RecipeContext, secret: string | undefined): Pick<Call<unknown>, "headers"> {
+  if (secret === undefined) return requestId(host);
+  if (!/^[\x21-\x7e]+$/.test(secret)) throw errBadField("secret", "secret: must consist of visible ASCII characters");
+  return { headers: { ...requestId(host).headers, "quorate-secret": secret } };
+}

@@ -1,0 +1,47 @@
+/**
+ * Chooses a node or an instance on the server, to avoid transferring the whole list. See core/recipes/registry/pools.ts and services.ts.
+ */
+import type { ReadOptions, RecipeContext } from "../../core/recipes/client-port.ts";
+import { segmentOf } from "../../core/recipes/names.ts";
+import type { PickNodeOptions, PoolNode } from "../../core/recipes/registry/pools.ts";
+import type { Instance, PickInstanceOptions } from "../../core/recipes/registry/services.ts";
+import * as local from "../operations/recipes-here.ts";
+import { runOperation, sendRead, unless } from "../operations/operation.ts";
+
+/** Chooses a node for one call. For many calls, keep a `Pool`. @returns undefined if there is none */
+export function pickNode(context: RecipeContext, pool: string, options: PickNodeOptions = {}): Promise<PoolNode | undefined> {
+  const { strategy, zone, key } = options;
+  return runOperation("pickNode", local.pickNode, [context, pool, options], (store) =>
+    unless(
+      "nothingThere",
+      sendRead<PoolNode>(store, `/v1/pools/${segmentOf(pool)}/pick`, "id", options, { strategy, zone, key }),
+      undefined,
+    ),
+  );
+}
+
+/**
+ * Chooses an instance for one call. Without a `status` filter, it is a passing one, or one with a warning if none is passing.
+ * @returns undefined if there is none
+ */
+export function pickInstance(
+  context: RecipeContext,
+  name: string,
+  wanted: PickInstanceOptions = {},
+  options: ReadOptions = {},
+): Promise<Instance | undefined> {
+  const { key, status, tag, zone } = wanted;
+  return runOperation("pickInstance", local.pickInstance, [context, name, wanted, options], (store) =>
+    unless(
+      "nothingThere",
+      sendRead<Instance>(store, `/v1/services/${segmentOf(name)}/pick`, "id", options, { key, status, tag, zone }),
+      undefined,
+    ),
+  );
+}
+
+/** The URL that the instance was registered with, or that of its address. */
+export function instanceUrl({ url, scheme = "http", address, port }: Pick<Instance, "url" | "scheme" | "address" | "port">): string {
+  const host = /^[^[]*:.*:/.test(address) ? `[${address}]` : address; // an IPv6 address, unless it has brackets already
+  return url ?? `${scheme}://${host}${port === undefined ? "" : `:${port}`}`;
+}

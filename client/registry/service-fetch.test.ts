@@ -1,0 +1,167 @@
+import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
+import type { ServiceInfo } from "../../core/recipes/registry/services.ts";
+import { unlessAborted } from "../../core/recipes/scope.ts";
+import { startTestStore } from "../../test/helpers/deployed-test-store.ts";
+import type { TestClient, TestStore } from "../../testing/test-store.ts";
+import { type ConnectOptions, connect } from "../all.ts";
+import type { Platform } from "../host.ts";
+import type { ServiceFetchOptions } from "./service-fetch.ts";
+
+type Answer = (init: RequestInit) => Response | Promise<Response>;
+
+let store: TestStore;
+let client: TestClient;
+let sent: string[];
+let answers: Record<string, Answer>;
+beforeEach(async () => {
+  store = await startTestStore();
+  [client, sent, answers] = [store.client(), [], {}];
+});
+afterEach(() => store[Symbol.asyncDispose]());
+
+async function announce(instances: Record<string, Partial<ServiceInfo>>): Promise<void> {
+  for (const [id, info] of Object.entries(instances))
+    await store.run(client.q.services.announce("api", id, { url: `http://${id}/base/`, ...info }));
+}
+
+function fetch(url: string, init: RequestInit): Response | Promise<Response> {
+  const { host } = new URL(url);
+  sent.push(host);
+  return answers[host]?.(init) ?? new Response(url);
+}
+
+const call = (method = "GET", options: ServiceFetchOptions = {}, url = "/"): Promise<Response> =>
+  store.run(client.q.services.fetch("api", { fetch, zone: "eu", ...options })(url, { method }));
+
+const failWith =
+  (code: string, syscall: string): Answer =>
+  () =>
+    Promise.reject(new TypeError("fetch failed", { cause: Object.assign(new Error(code), { code, syscall }) }));
+
+test("picks healthy instances by weight from one read of the list", async () => {
+  await announce({ big: { weight: 9 }, small: {}, off: { weight: 0 }, weak: { status: "warning" }, gone: { status: "draining" } });
+  const before = client.network.requests.length;
+  for (let count = 0; count < 100; count++) await call();
+  expect(new Set(sent)).toEqual(new Set(["big", "small"]));
+  expect(sent.filter((id) => id === "big").length).toBeGreaterThan(75);
+  expect(client.network.requests.length - before).toBe(1);
+  await expect(call("GET", { tag: "v2" })).rejects.toMatchObject({ reason: "nothingThere" });
+});
+
+test("uses only the path and query of the URL", async () => {
+  await announce({ one: {} });
+  expect(await (await call("GET", {}, "https://other/../a%2Fb?c=d")).text()).toBe("http://one/base/a%2Fb?c=d");
+});
+
+test.each<[string, string, Answer, string[]]>([
+  ["GET", "a reset", failWith("ECONNRESET", "read"), ["near", "far"]],
+  ["GET", "503", () => new Response(null, { status: 503 }), ["near", "far"]],
+  ["GET", "521", () => new Response(null, { status: 521 }), ["near", "far"]],
+  ["POST", "524", () => new Response(null, { status: 524 }), ["near"]],
+  ["GET", "no response", ({ signal }) => unlessAborted(new Promise(() => {}), signal!), ["near", "far"]],
+  ["POST", "a refused connection", failWith("ECONNREFUSED", "connect"), ["near", "far"]],
+  ["POST", "a reset", failWith("ECONNRESET", "read"), ["near"]],
+  ["POST", "a lost route", failWith("EHOSTUNREACH", "read"), ["near"]],
+  ["POST", "503", () => new Response(null, { status: 503 }), ["near"]],
+])("%s after %s is retried only if that is safe, and the instance is avoided for a while", async (method, _, answer, tried) => {
+  await announce({ near: { zone: "eu" }, far: {} });
+  answers = { near: answer };
+  const [result] = await Promise.allSettled([call(method)]);
+  expect(result.status === "fulfilled" && result.value.ok).toBe(tried.includes("far"));
+  answers = {};
+  await call(method);
+  await store.advance(10_000);
+  await call(method);
+  expect(sent).toEqual([...tried, "far", "near"]);
+});
+
+test("uses the last list for a bounded time without the store, and leaves nothing running", async () => {
+  await announce({ one: {} });
+  await call();
+  client.network.partition();
+  await store.advance(60_000);
+  const startMs = store.time.now;
+  for (let count = 0; count < 5; count++) await call();
+  expect(store.time.now - startMs).toBeLessThanOrEqual(1_000);
+  const before = client.network.requests.length;
+  await store.advance(300_000);
+  expect(client.network.requests.length).toBe(before);
+  await expect(call()).rejects.toMatchObject({ code: "unavailable" });
+  client.network.heal();
+  expect((await call()).ok).toBe(true);
+});
+
+test("refuses a duration without a unit", () => {
+  expect(() => client.q.services.fetch("api", { maxAge: "5" })).toThrow("maxAge must be a duration with a unit");
+});
+
+test.each(["before", "during"])("a signal that fires %s the buffering of a body ends the call and cancels the body", async (when) => {
+  const caller = new AbortController();
+  const reason = new Error("the caller has left");
+  const cancel = vi.fn<() => void>();
+  if (when === "before") caller.abort(reason);
+  const body = new ReadableStream({ pull: () => caller.abort(reason), cancel }, { highWaterMark: 0 });
+  const init = { method: "POST", body, duplex: "half", signal: caller.signal } as RequestInit;
+  await expect(client.q.services.fetch("api", { fetch })("/", init)).rejects.toBe(reason);
+  expect(cancel).toHaveBeenCalledWith(reason);
+});
+
+test("a deployment is not avoided for the failure of its predecessor", async () => {
+  await announce({ near: { zone: "eu" }, far: {} });
+  answers = { near: failWith("ECONNRESET", "read") };
+  await call();
+  await store.run(client.q.services.announce("api", "near", { url: "http://next", zone: "eu" }));
+  await call("GET", { maxAge: "0s" });
+  expect(sent).toEqual(["near", "far", "next"]);
+});
+
+describe("with a client per request", () => {
+  const newClient = (options: ConnectOptions = {}) =>
+    connect({ url: "http://store", fetch: client.network.fetch, platform: client.q.host as Platform, ...options });
+  const post = (options?: ConnectOptions): Promise<Response> =>
+    store.run(newClient(options).services.fetch("api", { fetch, zone: "eu" })("/", { method: "POST" }));
+  beforeEach(() => announce({ near: { zone: "eu" }, far: {} }));
+
+  test("the list and the failures are remembered, also without the store", async () => {
+    answers = { near: () => new Response(null, { status: 503 }) };
+    const before = client.network.requests.length;
+    await post();
+    await post({ token: () => "" });
+    expect(client.network.requests.length - before).toBe(1);
+    client.network.partition();
+    await store.advance(3_000);
+    await post();
+    expect(sent).toEqual(["near", "far", "far"]);
+  });
+
+  test("other credentials and other stores do not get the list", async () => {
+    let current = "";
+    const token = (): string => current;
+    await post({ token });
+    current = "wrong";
+    for (const other of [{ token }, { token: current }]) await expect(post(other)).rejects.toMatchObject({ code: "unauthenticated" });
+    client.network.partition();
+    const others: ConnectOptions[] = [{ url: "http://store/ns/other" }, { fetch: (url, init) => client.network.fetch(url, init) }];
+    for (const other of others) await expect(post(other)).rejects.toMatchObject({ code: "unavailable" });
+  });
+
+  test("no call waits for the read of another", async () => {
+    const ended = newClient();
+    const reading = new Promise<void>((resolve) => {
+      ended.store.range = () => new Promise(() => resolve());
+    });
+    void ended.services.fetch("api", { fetch })("/");
+    await store.run(reading);
+    expect((await post()).ok).toBe(true);
+  });
+
+  test("only the lists that were used last are kept", async () => {
+    await post();
+    const q = newClient();
+    q.store.range = () => Promise.reject(new Error("not read"));
+    await Promise.allSettled(Array.from({ length: 1_000 }, (_, at) => q.services.fetch(`other-${at}`)("/")));
+    const before = client.network.requests.length;
+    await post();
+    expect(client.network.requests.length - before).toBe(1);
+  });
+});

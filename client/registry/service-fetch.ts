@@ -1,0 +1,171 @@
+/** A `fetch` that balances requests across the instances of a service, and fails over when that cannot repeat a write. */
+import { errBadField, errNoSuch } from "../../core/errors.ts";
+import type { Host, RecipeContext } from "../../core/recipes/client-port.ts";
+import { parseDuration } from "../../core/recipes/durations.ts";
+import { gatewayFailure } from "../../core/recipes/push/response.ts";
+import { type Instance, matchesFilter, statusesToPick } from "../../core/recipes/registry/services.ts";
+import { openScope } from "../../core/recipes/scope.ts";
+import { whenAborted } from "../../core/recipes/when-aborted.ts";
+import { neverSent } from "../transport/http-store.ts";
+import { instanceUrl } from "./pick.ts";
+import { isCanceled } from "./service-cache.ts";
+import { sharedCache } from "./shared-service-caches.ts";
+
+/** Options of `serviceFetch`. Durations require a unit. */
+export interface ServiceFetchOptions {
+  /** Zone of the caller. Other zones are used only if this one has no healthy instance. */
+  zone?: string | undefined;
+  /** Only instances that have this tag. */
+  tag?: string | undefined;
+  /** How long the list of instances is cached. Default `2s`. */
+  maxAge?: string | undefined;
+  /** How much longer it is used while the store is unreachable. Default `5m`. */
+  staleIfError?: string | undefined;
+  /** How long a GET, HEAD or OPTIONS request waits for the response's headers, if another instance can be tried. Default `10s`. */
+  attemptTimeout?: string | undefined;
+  /** Sends the requests to the instances. Default: the global `fetch`. */
+  fetch?: ((url: string, init: RequestInit) => Response | Promise<Response>) | undefined;
+}
+
+const ATTEMPTS_MAX = 3;
+const SAFE_METHODS = ["GET", "HEAD", "OPTIONS"];
+
+/**
+ * Returns a `fetch` that sends each request to a healthy instance of a service. It uses only the path and query of the URL. A failed GET,
+ * HEAD or OPTIONS request is retried on another instance; other requests only if no connection was made. Nothing runs between calls.
+ * Clients with the same store and token share the list of instances and their recent failures.
+ * @returns a function that rejects with `nothingThere` if the service has no usable instance
+ * @throws QuorateError `badField`
+ * @example
+ * ```ts
+ * import { fromEnv, serviceFetch } from "quorate-client";
+ *
+ * const q = fromEnv();
+ * const billing = serviceFetch(q, "billing");
+ * const response = await billing("/invoices/42");
+ * ```
+ */
+export function serviceFetch(
+  context: RecipeContext,
+  name: string,
+  options: ServiceFetchOptions = {},
+): (input: string | URL | Request, init?: RequestInit) => Promise<Response> {
+  const { zone, tag, maxAge = "2s", staleIfError = "5m", attemptTimeout = "10s", fetch: send = (url, init) => fetch(url, init) } = options;
+  const freshness = { maxAgeMs: parseOption("maxAge", maxAge), staleIfErrorMs: parseOption("staleIfError", staleIfError) };
+  const timeoutMs = parseOption("attemptTimeout", attemptTimeout);
+  if (timeoutMs < 1) throw errBadField("attemptTimeout", "attemptTimeout must be at least 1ms");
+
+  return async (input, given) => {
+    const { host } = context;
+    const { url, init, signal, isSafe } = await prepareRequest(input, given);
+    const cache = await sharedCache(context, name, signal);
+    let untried = (await cache.list(context, freshness, signal)).filter((instance) => isUsable(instance, tag));
+    if (untried.length === 0)
+      throw errNoSuch(
+        `the service ${JSON.stringify(name)} has no healthy HTTP instance${tag ? ` with the tag ${JSON.stringify(tag)}` : ""}`,
+      );
+    for (let attempt = 1; ; attempt++) {
+      signal?.throwIfAborted();
+      const instance = cache.pick(host, untried, zone);
+      untried = untried.filter((other) => other !== instance);
+      const isLast = attempt === ATTEMPTS_MAX || untried.length === 0;
+      const canRepeat = isSafe && !isLast;
+      const call = (limited: AbortSignal | undefined) => send(resolveUrl(instance, url), { ...init, signal: limited ?? null });
+      try {
+        const response = await (canRepeat ? withHeadersTimeout(host, timeoutMs, signal, call) : call(signal));
+        if (gatewayFailure(response.status, response.headers.get("server")) === undefined) return response;
+        cache.avoid(host, instance);
+        // No status makes a write safe to repeat: a handler that has run can pass on the response of its own upstream.
+        if (!canRepeat) return response;
+        await response.body?.cancel();
+      } catch (error) {
+        if (!isCanceled(signal)) cache.avoid(host, instance);
+        if (isLast || !(isSafe || failedToConnect(error))) throw error;
+      }
+    }
+  };
+}
+
+function parseOption(field: string, text: string): number {
+  const ms = parseDuration(String(text));
+  if (ms === undefined) throw errBadField(field, `${field} must be a duration with a unit, such as "5s"; it is ${JSON.stringify(text)}`);
+  return ms;
+}
+
+/** A request that can be sent more than once. */
+interface PreparedRequest {
+  readonly url: URL;
+  readonly init: RequestInit;
+  readonly signal: AbortSignal | undefined;
+  readonly isSafe: boolean;
+}
+
+async function prepareRequest(input: string | URL | Request, given: RequestInit = {}): Promise<PreparedRequest> {
+  const isUrl = typeof input === "string" || input instanceof URL;
+  const request = new Request(isUrl ? new URL(input, "http://service.invalid").href : input, given);
+  const { method } = request;
+  const isSafe = SAFE_METHODS.includes(method);
+  const headers = new Headers(request.headers);
+  // In a forwarded request, these describe the previous connection.
+  for (const name of ["host", "connection", "keep-alive", "transfer-encoding", "expect"]) headers.delete(name);
+  const signal = given.signal ?? (isUrl ? undefined : input.signal);
+  const body = await bufferBody(request, signal);
+  // A connection refused after a redirect would look as if the write had not been sent.
+  const redirect = !isSafe && request.redirect === "follow" ? "manual" : request.redirect;
+  const init = { ...given, method, headers, redirect, body: body.byteLength === 0 ? null : body };
+  return { url: new URL(request.url), init, signal, isSafe };
+}
+
+/** Unlike `arrayBuffer()`, cancels the body when the signal fires. @throws the signal's reason */
+async function bufferBody(request: Request, signal: AbortSignal | undefined): Promise<ArrayBuffer> {
+  // Firefox has no `body` on a request.
+  if (signal === undefined || !request.body) return request.arrayBuffer();
+  const reader = request.body.getReader();
+  const unlink = whenAborted(signal, () => void reader.cancel(signal.reason).catch(() => {})); // the read reports a failed body
+  try {
+    const chunks: Uint8Array<ArrayBuffer>[] = [];
+    for (let next = await reader.read(); !next.done; next = await reader.read()) chunks.push(next.value as Uint8Array<ArrayBuffer>);
+    return await new Blob(chunks).arrayBuffer();
+  } finally {
+    unlink();
+    signal.throwIfAborted(); // a canceled body is incomplete, whether its read has ended or failed
+  }
+}
+
+function isUsable(instance: Instance, tag: string | undefined): boolean {
+  const url = instanceUrl(instance);
+  const isHealthy = instance.weight > 0 && statusesToPick(undefined).includes(instance.status);
+  return isHealthy && matchesFilter({ tag }, instance) && /^https?:/i.test(url) && URL.canParse(url);
+}
+
+/** Appends the path and query to those of the instance. No path can change the host. */
+function resolveUrl(instance: Instance, { pathname, search }: URL): string {
+  const url = new URL(instanceUrl(instance));
+  url.pathname = url.pathname.replace(/\/$/, "") + pathname;
+  url.search = url.search === "" ? search : url.search + search.replace("?", "&");
+  return url.href;
+}
+
+/** A host can also become unreachable after the request was sent, which Node reports with the same code. */
+function failedToConnect(error: unknown): boolean {
+  return neverSent(error) && !/^(read|write)$/.test((error as { cause?: { syscall?: string } }).cause?.syscall ?? "");
+}
+
+/** Limits the wait for the headers. Only the caller's signal can abort the body. */
+async function withHeadersTimeout(
+  host: Host,
+  timeoutMs: number,
+  signal: AbortSignal | undefined,
+  call: (signal: AbortSignal) => Response | Promise<Response>,
+): Promise<Response> {
+  const late = new AbortController();
+  const timer = openScope(host, [], timeoutMs);
+  timer.signal.addEventListener("abort", () => {
+    if (timer.timedOut()) late.abort(timer.signal.reason);
+  });
+  try {
+    return await call(signal === undefined ? late.signal : AbortSignal.any([signal, late.signal]));
+  } finally {
+    timer.close();
+  }
+}

@@ -1,0 +1,43 @@
+/** Takes over holds of other processes, with one request each. See core/recipes/session/hold.ts. */
+import type { Bytes } from "../../core/bytes/bytes.ts";
+import { errSessionLost, isReason } from "../../core/errors.ts";
+import type { RecipeContext } from "../../core/recipes/client-port.ts";
+import { Hold, type HoldJson, type WaitQueueEntry, guardOf, resumeEntry } from "../../core/recipes/session/hold.ts";
+import { Session, checkLease } from "../../core/recipes/session/session.ts";
+import { operationStore, callOf } from "../operations/operation.ts";
+import { revokeWithMethod } from "./revoke-with.ts";
+
+/** Takes over a hold from another process, and renews it. @throws QuorateError `sessionLost` */
+export async function resumeHold(context: RecipeContext, hold: HoldJson, signal?: AbortSignal): Promise<Hold> {
+  return new Hold(context, await takeOver(context, hold, signal), Number(hold.fence));
+}
+
+/** Takes over the wait-queue entry of a hold. @throws QuorateError `sessionLost` */
+export async function takeOver(context: RecipeContext, hold: HoldJson, signal?: AbortSignal): Promise<WaitQueueEntry> {
+  const store = operationStore(context);
+  if (store === undefined) return resumeEntry(context, hold, signal);
+  const { lease, created, beside } = hold;
+  const key = hold.key as Bytes;
+  const call = callOf<{ ttl: number }>("PUT", `/v1/leases/${checkLease(lease)}`, "ttl", undefined, {
+    headers: { "quorate-guard": guardOf(key, created) },
+    lane: "renew",
+  });
+  const sentMs = context.host.monotonicMs();
+  try {
+    const session = Session.renewedAt(context, { lease, ttlSeconds: (await store.call(call, signal)).ttl }, sentMs);
+    session.mayBeShared = true;
+    return {
+      session,
+      ownSession: true,
+      keepsLease: hold.shared,
+      key,
+      created,
+      beside: beside as readonly Bytes[],
+      ...revokeWithMethod(context, store, session),
+    };
+  } catch (error) {
+    if (isReason(error, "badField")) return resumeEntry(context, hold, signal); // a server of an earlier release
+    if (isReason(error, "staleHolder") || isReason(error, "leaseNotFound")) throw errSessionLost("it has ended", { lease });
+    throw error;
+  }
+}

@@ -1,0 +1,48 @@
+/** Renews or releases a hold with one request, which also finds out whether it was taken away. See `Store.revokeWith`. */
+import { isReason } from "../../core/errors.ts";
+import type { RecipeContext } from "../../core/recipes/client-port.ts";
+import { type WaitQueueEntry, guardOf } from "../../core/recipes/session/hold.ts";
+import { callOf } from "../operations/operation.ts";
+import { requestId } from "../operations/request-id.ts";
+import type { OperationStore } from "../wire/wire.ts";
+import type { Session } from "../../core/recipes/session/session.ts";
+
+type GuardedMethods = Required<Pick<WaitQueueEntry, "revokeWith" | "renewWith">>;
+
+/** The routes whose names differ from the segment after `/quorate/` in their keys. */
+const ROUTES: Readonly<Record<string, string>> = { rw: "rwlocks", sem: "semaphores" };
+
+/** Returns the methods of a wait-queue entry that change its lease only while its key exists. */
+export function revokeWithMethod({ host }: RecipeContext, store: OperationStore, { mayBeShared }: Session): GuardedMethods {
+  return {
+    renewWith: (id, guard, signal) => {
+      const renew = (headers: Record<string, string>) =>
+        store.call(callOf<{ ttl: number }>("PUT", `/v1/leases/${id}`, "ttl", undefined, { headers, lane: "renew" }), signal);
+      return renew({ "quorate-guard": guard }).catch((error: unknown) => {
+        if (!isReason(error, "badField")) throw error;
+        return renew({}); // an earlier release of the server
+      });
+    },
+    revokeWith: async (id, key, created) => {
+      // After a lost response, a retry finds no key. That must not be reported as a lost hold.
+      let isRetry = false;
+      const onUnknown = (): void => void (isRetry = true);
+      const once = { headers: { ...requestId(host).headers, "quorate-guard": guardOf(key, created) }, repeatable: false, onUnknown };
+      // A release by name keeps a lease that has other holds.
+      const [, , kind = "", name] = key.split("/");
+      const path = mayBeShared ? `/v1/${ROUTES[kind] ?? kind}/${name}/${id}` : `/v1/leases/${id}`;
+      const sentMs = host.monotonicMs();
+      try {
+        await store.call(callOf("DELETE", path, undefined, undefined, { ...once, lane: "release", batchable: true }));
+        return true;
+      } catch (error) {
+        // `badField`: an earlier release of the server.
+        if (!isReason(error, "staleHolder") && !isReason(error, "badField")) throw error;
+        if (isRetry && isReason(error, "staleHolder")) return true;
+        // The store has no record of the request, for example during an upgrade. If the hold ended after the request was sent, a proxy has
+        // duplicated the request. The store counts whole milliseconds.
+        return Number(error.details["endedMs"]) <= Math.ceil(host.monotonicMs() - sentMs);
+      }
+    },
+  };
+}

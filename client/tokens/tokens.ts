@@ -1,0 +1,61 @@
+/** Scoped tokens. A token's holder can derive a narrower one without contacting the server. */
+import { errConnectionLost } from "../../core/errors.ts";
+import type { Duration } from "../../core/recipes/durations.ts";
+import { attenuate } from "../../core/tokens/scoped-token.ts";
+
+import type { Fetch } from "../transport/http-store.ts";
+import { timeAt } from "../transport/store-clock.ts";
+import { uncached } from "../transport/uncached.ts";
+import { parseProblem } from "../wire/v1.ts";
+import { parseDurationOption } from "../warnings.ts";
+
+export { TOKEN_VERBS } from "../../core/tokens/scope.ts";
+export { type AllowedRequest, type Restriction, attenuate, isScopedToken, readToken } from "../../core/tokens/scoped-token.ts";
+
+/** Options of `presign`. */
+export interface PresignOptions {
+  /** A scoped token that permits the request. */
+  token: string;
+  /** Method of the request. Default `GET`. */
+  method?: "GET" | "PUT" | "POST" | "PATCH" | "DELETE";
+  /** How long the link is valid, by the store's clock if a client in this process has contacted the store. Default 5 min. */
+  ttl?: Duration;
+}
+
+/** The beginning of a path that selects the store, such as `/ns/orders`. The store itself sees only the rest. */
+function basePathOf(path: string): string {
+  return /^(?:\/ns\/[^/]+|.*?(?=\/v[123]\/))/.exec(path)?.[0] ?? "";
+}
+
+/**
+ * Creates a URL with which anyone can make exactly this request until it expires.
+ * @param url the URL of the request, including the query, on the server that issued the token
+ * @throws QuorateError `badField`
+ */
+export async function presign(url: string, { token, method = "GET", ttl = "5m" }: PresignOptions): Promise<string> {
+  const link = new URL(url);
+  const basePath = basePathOf(link.pathname);
+  const exp = Math.floor((timeAt(link.origin + basePath) + parseDurationOption(ttl, "ttl")) / 1_000);
+  const narrow = await attenuate(token, {
+    act: { method: method.toUpperCase(), path: link.pathname.slice(basePath.length) + link.search },
+    exp,
+  });
+  return `${link.origin}${link.pathname}${link.search === "" ? "?" : `${link.search}&`}token=${narrow}`;
+}
+
+/**
+ * Revokes a token and all tokens derived from it. No other credential is needed. Resolves only if the store confirms that the token no longer
+ * works, also because it has expired.
+ * @param url the URL of the store that issued the token, with its namespace, as in `QUORATE_URL`
+ * @throws QuorateError `connectionLost` if the response is not from the store; the server's error; the error of `fetch`
+ */
+export async function revokeToken(url: string, token: string, send: Fetch = (input, init) => fetch(input, init)): Promise<void> {
+  const { origin, pathname } = new URL(url);
+  const store = origin + basePathOf(pathname);
+  const init = uncached({ method: "POST", headers: { authorization: `Bearer ${token}` }, body: JSON.stringify({ token }) });
+  const reply = await send(`${store}/v1/tokens/revoke`, init);
+  const error = parseProblem(await reply.text());
+  // A refusal alone proves nothing: the token may be valid in another store, or for another request.
+  if (reply.status === 204 || error?.details["ended"] === true) return;
+  throw error ?? errConnectionLost(store, `unexpected response ${reply.status}`);
+}

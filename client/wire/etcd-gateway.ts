@@ -1,0 +1,203 @@
+/**
+ * The wire protocol of etcd's v3 JSON gateway, which etcd 3.4 and later support, and this project's server too. It has all that recipes
+ * need except `append`.
+ */
+import * as errors from "../../core/errors.ts";
+import {
+  type ErrorCode,
+  CODES,
+  QuorateError,
+  errCompacted,
+  errFutureRevision,
+  errLeaseNotFound,
+  errPermissionDenied,
+  errTimeout,
+  errUnsupported,
+} from "../../core/errors.ts";
+import {
+  type EventMessage,
+  type HeaderMessage,
+  type RangeMessage,
+  type TxnMessage,
+  errNoAppend,
+  eventOf,
+  fromBase64,
+  rangeMessage,
+  rangeOf,
+  rangeResultOf,
+  revisionOf,
+  txnMessage,
+  txnResultOf,
+} from "./etcd-messages.ts";
+import { parseProblem } from "./v1.ts";
+import type { Call, StreamStep, Wire } from "./wire.ts";
+
+/** Errors recognized by their text, as in etcd's own clients. */
+const KNOWN = [
+  errors.errAuthFailed,
+  errors.errAuthOldRevision,
+  errors.errCompacted,
+  errors.errCorrupt,
+  errors.errDuplicateKey,
+  errors.errEmptyKey,
+  errors.errFutureRevision,
+  errors.errInvalidAuthToken,
+  errors.errInvalidSortOption,
+  errors.errKeyNotFound,
+  errors.errLeaderChanged,
+  errors.errLeaseExists,
+  errors.errLeaseNotFound,
+  errors.errLeaseTtlTooLarge,
+  errors.errNoLeader,
+  errors.errNoSpace,
+  errors.errNotForLearner,
+  errors.errPermissionDenied,
+  errors.errRequestTooLarge,
+  errors.errStopped,
+  errors.errTimeout,
+  errors.errTooManyOps,
+  errors.errTooManyRequests,
+  errors.errUserEmpty,
+];
+
+/** On an idle watch, etcd sends nothing for ten minutes. The watch is reopened earlier, at the cost of one request. */
+const SILENCE_MS = 60_000;
+
+/** A message that begins with this text means a timeout, whatever reason follows. */
+const TIMED_OUT = errTimeout().message;
+
+interface ErrorMessage {
+  readonly code?: number;
+  readonly grpc_code?: number;
+  readonly message?: string;
+}
+
+interface StreamMessage<T> {
+  readonly result?: T;
+  readonly error?: ErrorMessage;
+}
+
+interface EtcdResponse {
+  readonly header?: HeaderMessage;
+}
+
+interface LeaseMessage extends EtcdResponse {
+  readonly TTL?: string;
+  readonly keys?: readonly string[];
+}
+
+interface WatchMessage extends EtcdResponse {
+  readonly canceled?: boolean;
+  readonly cancel_reason?: string;
+  readonly compact_revision?: string;
+  readonly events?: readonly EventMessage[];
+}
+
+/** The protocol without the recipes, for the console, which would otherwise load all of them with its first page. */
+export function gatewayWire(): Wire {
+  return {
+    range: (request, { serializable, minRevision }) =>
+      post("kv/range", { ...rangeMessage(request), serializable }, (answer: RangeMessage) => {
+        const revision = revisionOf(answer.header);
+        // For a serializable read, the member may just be lagging, and the client retries.
+        if (!serializable && revision < minRevision) throw errFutureRevision({ revision: minRevision });
+        return { ...rangeResultOf(answer), revision };
+      }),
+    txn: (request, idempotencyKey) => {
+      if (idempotencyKey !== undefined) throw errUnsupported("etcd has no idempotency keys");
+      const read = (answer: TxnMessage) => ({ ...txnResultOf(answer), revision: revisionOf(answer.header) });
+      return { ...post("kv/txn", txnMessage(request), read), repeatable: readsOnly(request.success) && readsOnly(request.failure) };
+    },
+    grant: (ID, TTL): Call<void> => post("lease/grant", { ID, TTL }, () => {}),
+    keepAlive: (ID) =>
+      post("lease/keepalive", { ID }, ({ TTL }: LeaseMessage) => {
+        const seconds = Number(TTL ?? 0);
+        if (seconds <= 0) throw errLeaseNotFound();
+        return seconds;
+      }),
+    revoke: (ID) => post("lease/revoke", { ID }, () => {}),
+    leaseKeys: (ID) => post("lease/timetolive", { ID, keys: true }, ({ keys = [] }: LeaseMessage) => keys.map(fromBase64)),
+    remaining: (ID) =>
+      post("lease/timetolive", { ID }, ({ TTL }: LeaseMessage) => {
+        const seconds = Number(TTL ?? 0);
+        if (seconds < 0) throw errLeaseNotFound({ id: ID });
+        return seconds;
+      }),
+    watch: ({ startRevision, noPut, noDelete, prevKv, ...range }) => ({
+      method: "POST",
+      path: "/v3/watch",
+      body: JSON.stringify({
+        create_request: {
+          ...rangeOf(range),
+          start_revision: startRevision,
+          filters: [...(noPut ? ["NOPUT"] : []), ...(noDelete ? ["NODELETE"] : [])],
+          prev_kv: prevKv ?? false,
+          progress_notify: true,
+        },
+      }),
+      silenceMs: SILENCE_MS,
+      read: readWatch,
+    }),
+    authorization: (token) => token,
+    errorOf: (status, body, path) => {
+      // A server-side operation, which only Quorate supports: see `runOperation`.
+      if (path?.startsWith("/v1/")) return parseProblem(body) ?? (status === 404 ? errNoAppend() : undefined);
+      const message = parsed(body);
+      return message?.message === undefined || typeof message.code !== "number" ? undefined : errorIn(message);
+    },
+  };
+}
+
+/** A call that is safe to repeat. */
+function post<M extends EtcdResponse, T>(path: string, message: object, read: (answer: M) => T): Call<T> {
+  return {
+    method: "POST",
+    path: `/v3/${path}`,
+    body: JSON.stringify(message),
+    repeatable: true,
+    decode: (body) => read(parseResponse(body)),
+  };
+}
+
+/** Parses a response, or the only message of a stream. Its `header` field distinguishes it from a proxy's response. */
+function parseResponse<M extends EtcdResponse>(body: string): M {
+  const message = JSON.parse(body) as StreamMessage<M> & M;
+  if (message.error !== undefined) throw errorIn(message.error);
+  const answer: M = message.result ?? message;
+  if (answer.header === undefined) throw new SyntaxError(`unexpected response ${body.slice(0, 200)}`);
+  return answer;
+}
+
+function readsOnly(operations: readonly { readonly op: string }[]): boolean {
+  return operations.every(({ op }) => op === "range");
+}
+
+function parsed(body: string): ErrorMessage | undefined {
+  try {
+    return JSON.parse(body) as ErrorMessage;
+  } catch {
+    return undefined;
+  }
+}
+
+function errorIn({ code, grpc_code, message = "" }: ErrorMessage): QuorateError {
+  // When etcd rejects a watch, the reason follows a prefix from gRPC.
+  const known = KNOWN.map((make) => make()).find((error) => message.endsWith(error.message));
+  if (known !== undefined) return known;
+  if (message.startsWith(TIMED_OUT)) return errTimeout();
+  const named = Object.entries(CODES).find(([, number]) => number === (code ?? grpc_code))?.[0] as ErrorCode | undefined;
+  // Parts of etcd could not reach each other, so the outcome of a write is unknown.
+  if (named === "unavailable" || named === "deadlineExceeded") return errTimeout({ told: message });
+  return new QuorateError(named ?? "unknown", "etcd", message);
+}
+
+function readWatch(line: string): StreamStep | undefined {
+  if (line === "") return undefined;
+  const { result, error } = JSON.parse(line) as StreamMessage<WatchMessage>;
+  if (error !== undefined) throw errorIn(error);
+  const { events = [], canceled, cancel_reason = "", compact_revision } = result ?? {};
+  if (compact_revision !== undefined) throw errCompacted({ compactRevision: Number(compact_revision) });
+  if (canceled) throw errorIn({ message: cancel_reason === "" ? errPermissionDenied().message : cancel_reason });
+  const all = events.map(eventOf);
+  return all.length === 0 ? undefined : { kind: "events", events: all, revision: all.at(-1)!.kv.modRevision };
+}

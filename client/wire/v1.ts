@@ -1,0 +1,153 @@
+/**
+ * The wire protocol of Quorate's own API, v1: everything that the recipes need, in readable JSON. Calls made at the same moment are sent
+ * together to `/v1/batch`; a watch is a stream of server-sent events.
+ */
+import { type ErrorCode, QuorateError, isQuorateError } from "../../core/errors.ts";
+import type { AsOf, Host, ReadOptions } from "../../core/recipes/client-port.ts";
+import type { Queueing } from "../../core/recipes/queueing.ts";
+import { isTransient, isUnknown, withUnknownOutcome } from "../../core/recipes/retry.ts";
+import { unlessAborted } from "../../core/recipes/scope.ts";
+import type { RangeResult, TxnRequest, TxnResult } from "../../core/store/command.ts";
+import { parseResponse, callOf, minRevisionOf, pathWith } from "../operations/operation.ts";
+import { keyOrRequestId, requestId } from "../operations/request-id.ts";
+import { batched } from "../transport/batcher.ts";
+import { type TxnMessage, messageJson, txnMessage, txnResultOf } from "./v1-messages.ts";
+import { watchCall } from "./v1-watch.ts";
+import type { Call, HttpWire, OperationStore, TxnOptions } from "./wire.ts";
+
+/** The codes that can be derived from an HTTP status. Callers distinguish errors by their reason. */
+const CODES: Readonly<Record<number, ErrorCode>> = {
+  400: "invalidArgument",
+  401: "unauthenticated",
+  403: "permissionDenied",
+  404: "notFound",
+  409: "aborted",
+  410: "outOfRange",
+  412: "failedPrecondition",
+  423: "aborted",
+  429: "resourceExhausted",
+  499: "canceled",
+  501: "unimplemented",
+  503: "unavailable",
+  504: "deadlineExceeded",
+};
+
+interface Problem {
+  readonly status: number;
+  /** The reason, in snake case. */
+  readonly code: string;
+  readonly detail: string;
+  readonly [extra: string]: string | number | boolean;
+}
+
+type Done = TxnMessage & AsOf;
+
+/** Creates a wire for the v1 API. `connect` uses it by default. */
+export function v1Wire(): HttpWire {
+  return {
+    methods: methodsOf,
+    grant: (id, ttlSeconds) => ({ ...secondsOf("POST", "/v1/leases", "ttl", { id, ttl: `${ttlSeconds}s` }), batchable: true }),
+    keepAlive: (id) => secondsOf("PUT", `/v1/leases/${id}`, "ttl"),
+    remaining: (id) => secondsOf("GET", `/v1/leases/${id}`, "remaining"),
+    revoke: (id) => callOf("DELETE", `/v1/leases/${id}`, undefined, undefined, { batchable: true }),
+    watchForms: ["socket", "stream", "poll"],
+    watch: (request, form) => watchCall(request, form, errorIn),
+    authorization: (token) => `Bearer ${token}`,
+    errorOf: (_status, body) => parseProblem(body),
+  };
+}
+
+function methodsOf(store: OperationStore, host: Host): ReturnType<NonNullable<HttpWire["methods"]>> {
+  const together = batched<TxnResult & AsOf>(async (txns, repeatable, queueing) => {
+    const results: ((TxnResult & AsOf) | QuorateError)[] = [];
+    let mayBeApplied = false;
+    const decode = (body: string): void => {
+      const parts = (JSON.parse(body) as { readonly results: readonly (Done & { readonly problem?: Problem })[] }).results;
+      const latest = txns.map((_, at) => (parts[at]!.problem === undefined ? doneOf(store, parts[at]!) : errorIn(parts[at]!.problem)));
+      for (const [at, result] of latest.entries()) if (results[at] === undefined || isRefusedForNow(results[at])) results[at] = result;
+      // A duplicate of the request may have applied a refused write. Only the same batch with the same ID is recognised as a retry.
+      const refusal = repeatable ? undefined : results.find(isRefusedForNow);
+      if (refusal) throw refusal;
+    };
+    try {
+      await store.call({
+        method: "POST",
+        path: "/v1/batch",
+        body: `{"txns":[${txns.join()}]}`,
+        repeatable,
+        batchable: true,
+        decode,
+        ...queueing,
+        onUnknown: () => void (mayBeApplied = !repeatable),
+        ...(!repeatable && requestId(host)),
+      });
+    } catch (error) {
+      if (results.length === 0 || !isQuorateError(error)) throw error;
+      for (const [at, result] of results.entries()) if (isRefusedForNow(result)) results[at] = error;
+    }
+    return mayBeApplied ? results.map(withUnknownOutcome) : results;
+  });
+
+  const txn = async (request: TxnRequest, options: TxnOptions & ReadOptions & Queueing = {}): Promise<TxnResult & AsOf> => {
+    const { signal, idempotencyKey, serializable, minRevision, lane } = options;
+    signal?.throwIfAborted();
+    const message = messageJson(txnMessage(request));
+    const repeatable = [...request.success, ...request.failure].every(({ op }) => op === "range");
+    // These options cannot be batched, because they would apply to all calls.
+    const isUnbatched = serializable || minRevision || idempotencyKey !== undefined;
+    const alone = () => {
+      const once = repeatable && idempotencyKey === undefined ? undefined : keyOrRequestId(host, idempotencyKey);
+      const own = { ...once, headers: { ...((serializable || minRevision) && minRevisionOf(store, options).headers), ...once?.headers } };
+      const decode = (body: string) => doneOf(store, JSON.parse(body) as Done);
+      const path = pathWith("/v1/txn", { serializable });
+      // A member without a leader refuses a whole batch, but serves a serializable read.
+      return store.call({ method: "POST", path, body: message, repeatable, batchable: !serializable, decode, lane, ...own }, signal);
+    };
+    return isUnbatched ? alone() : unlessAborted(together({ message, repeatable, alone, lane, signal }), signal);
+  };
+
+  return {
+    txn,
+    range: async (request, options) => {
+      const { responses } = await txn({ compare: [], success: [{ op: "range", ...request }], failure: [] }, options);
+      return responses[0] as RangeResult & AsOf;
+    },
+  };
+}
+
+/** Whether a call was refused without an effect, and may succeed a moment later. */
+function isRefusedForNow(result: unknown): result is QuorateError {
+  return isTransient(result) && !isUnknown(result);
+}
+
+interface LeaseMessage {
+  readonly ttl: number;
+  readonly remaining: number;
+}
+
+/** A lease call that returns a number of seconds. */
+function secondsOf(method: string, path: string, field: keyof LeaseMessage, message?: object): Call<number> {
+  return callOf(method, path, undefined, message, { decode: (body) => parseResponse<LeaseMessage>(body, field)[field] });
+}
+
+function doneOf(store: OperationStore, done: Done): TxnResult & AsOf {
+  const result = txnResultOf(done, done.revision); // throws if the response is not from the store
+  store.seen = Math.max(store.seen, done.revision); // a batch has no header for it
+  return result;
+}
+
+/** Parses an error response. @returns undefined if it is not a v1 error */
+export function parseProblem(body: string): QuorateError | undefined {
+  try {
+    return errorIn(JSON.parse(body) as Problem);
+  } catch {
+    return undefined; // not JSON, or without the fields of a problem
+  }
+}
+
+/** @throws SyntaxError, TypeError if the error is not from the store, but from a proxy, for example */
+function errorIn({ type: _, title: __, status, code, detail, ...details }: Problem): QuorateError {
+  if (detail === undefined) throw new SyntaxError(`unexpected error ${code}`);
+  const reason = code.replace(/_([a-z])/g, (_match, letter: string) => letter.toUpperCase());
+  return new QuorateError(CODES[status] ?? "unknown", reason, detail, details);
+}

@@ -1,0 +1,134 @@
+/**
+ * How to talk to the store over HTTP: a wire turns calls into requests and reads the responses. It knows nothing about
+ * connections, endpoints, timeouts and retries; http-store.ts handles these for all wires.
+ */
+import type { Bytes } from "../../core/bytes/bytes.ts";
+import type { QuorateError } from "../../core/errors.ts";
+import type { AsOf, Host, WatchBatch, WatchRequest, CallOptions, Store } from "../../core/recipes/client-port.ts";
+import type { Queueing } from "../../core/recipes/queueing.ts";
+import type { LeaseId, RangeRequest, RangeResult, TxnRequest, TxnResult } from "../../core/store/command.ts";
+
+export interface HttpRequest {
+  method: string;
+  /** Including the query. */
+  path: string;
+  headers?: Readonly<Record<string, string>>;
+  /** Text, which is JSON, or a `Uint8Array`. */
+  // `any`, so that programs compile whether they expect a string, as in the first release, or return bytes.
+  // eslint-disable-next-line typescript/no-explicit-any
+  body?: any;
+}
+
+export interface Call<T> extends HttpRequest, Queueing {
+  /** Whether the call is safe to repeat, and so can be retried when its outcome is unknown. */
+  repeatable: boolean;
+  /** @internal Whether a busy process may send it to `/v1/calls`, which accepts only the short calls of apps. Ignored if it waits. */
+  batchable?: boolean;
+  /** Duration of a server-side wait, which is added to the timeout. */
+  waitMs?: number;
+  /** With several endpoints: interval of health checks while the response is outstanding. Default and maximum: 2 s. */
+  checkMs?: number;
+  /** Called when an attempt ends with an unknown outcome. A refusal of a later attempt may then be caused by its effect. */
+  onUnknown?: () => void;
+  /** @throws QuorateError if the body contains an error; anything else if the body is incomplete because the connection was lost */
+  // `any`, because the first release had no headers, and later ones always had them. Programs of both compile.
+  // eslint-disable-next-line typescript/no-explicit-any
+  decode(body: string, headers?: any): T;
+  /** @deprecated not used: the client retries by itself if a member lags, or a lease exists */
+  instead?(error: unknown): Call<T> | undefined;
+  /** @deprecated not used: see `Wire.batch` */
+  part?: { message: object; read(result: object): T };
+}
+
+/** A parsed line of a stream. `alive` is a heartbeat. */
+export type StreamStep = { kind: "alive" } | ({ kind: "events" } & WatchBatch) | { kind: "failed"; error: QuorateError };
+
+export interface StreamCall extends HttpRequest {
+  /** After this much silence, the connection is considered lost. */
+  silenceMs: number;
+  /** Reads one line of the body. @returns undefined if it only shows that the connection works @throws QuorateError if the watch has failed */
+  read: (line: string) => StreamStep | undefined;
+}
+
+/** How a watch is delivered: in the body of a response, as messages of a WebSocket, or by long polling. */
+export type WatchForm = "stream" | "socket" | "poll";
+
+/** A protocol: it turns each call into a request, and parses the response. Pass `etcdWire()` or your own to `connect`. */
+export interface Wire {
+  /** Recipes to run in the client. Default: all. */
+  recipes?: object;
+  /**
+   * With `serializable`, any member may respond from its local data. The result is as of `minRevision` or later if the protocol supports
+   * that; otherwise the client retries.
+   */
+  range(request: RangeRequest, options: { serializable: boolean; minRevision: number }): Call<RangeResult & AsOf>;
+  /** @param idempotencyKey makes the call repeatable, if the wire supports it @throws QuorateError `unsupported` */
+  txn(request: TxnRequest, idempotencyKey?: string): Call<TxnResult & AsOf>;
+  /** May fail with `leaseExists`. The client then finds out whether it is the same lease. */
+  grant(id: LeaseId, ttlSeconds: number): Call<void>;
+  keepAlive(id: LeaseId): Call<number>;
+  revoke(id: LeaseId): Call<void>;
+  remaining(id: LeaseId): Call<number>;
+  /** Lists the keys of a lease, for recipes that run in the client. See `Store.leaseKeys`. */
+  leaseKeys?(id: LeaseId): Call<readonly Bytes[]>;
+  /** @param form one of `watchForms` */
+  watch(request: WatchRequest, form: WatchForm): StreamCall;
+  /** Supported watch transports, best first. Default: only `stream`. */
+  watchForms?: readonly WatchForm[];
+  /**
+   * Use WebSockets where available, even if the server does not request it. For browsers on HTTP/1.1, which allow only six other
+   * connections per server across all tabs.
+   */
+  prefersSockets?: boolean;
+  /** Returns the value of the `Authorization` header. */
+  authorization(token: string): string;
+  /** Parses an error. @param path of the request @returns undefined if the body is not of this protocol, such as a proxy's */
+  errorOf(status: number, body: string, path?: string): QuorateError | undefined;
+  /** @deprecated not used: each call has a request of its own */
+  batch?: BatchWire;
+  /** @deprecated not used */
+  revokeWith?(id: LeaseId, key: Bytes, created: number): Call<void>;
+}
+
+/** @deprecated */
+export interface BatchWire {
+  callsMax: number;
+  call(messages: readonly object[], repeatable: boolean): Call<readonly (object | QuorateError)[]>;
+}
+
+/** Like `StreamCall`, but a batch of changes needs no `kind`. */
+export interface WatchCall extends Omit<StreamCall, "read"> {
+  readonly read: (line: string) => WatchBatch | StreamStep | undefined;
+}
+
+/** A store that supports server-side operations. */
+export interface OperationStore {
+  /** Newest revision in any response so far. */
+  seen: number;
+  /** @internal Whether one address stands for several members, so that the client cannot check the member at which a request waits. */
+  mayBeBalanced?(): boolean;
+  /** @internal Announces a call. @returns whether the process is so busy that the call is batched, unless it waits */
+  expectCall?(): boolean;
+  call<T>(call: Call<T>, signal?: AbortSignal): Promise<T>;
+}
+
+/** Options of `Txn.commit`. */
+export interface TxnOptions extends CallOptions {
+  /**
+   * Retries with the same key within an hour apply the transaction once and return the first result. This lets the client retry after an
+   * unknown outcome. A different transaction with the same key is rejected (`keyReused`).
+   */
+  idempotencyKey?: string | undefined;
+}
+
+/** `Store`, with additional client-side options. */
+export interface ClientStore extends Store {
+  txn(request: TxnRequest, options?: TxnOptions): Promise<TxnResult & AsOf>;
+}
+
+/** The client's internal view of a wire. If its requests do not map one-to-one to `Store`, it implements `methods`. */
+export interface HttpWire extends Omit<Wire, "range" | "txn" | "watch">, Partial<Pick<Wire, "range" | "txn">> {
+  watch(request: WatchRequest, form: WatchForm): WatchCall;
+  /** @param store sends the requests */
+  methods?(store: OperationStore, host: Host): Pick<ClientStore, "range" | "txn">;
+}
