@@ -23,6 +23,7 @@ import type { Host } from "../../core/recipes/client-port.ts";
 import { type Scope, openScope } from "../../core/recipes/scope.ts";
 import { whenAborted } from "../../core/recipes/when-aborted.ts";
 import type { Call } from "../wire/wire.ts";
+import { isWorker } from "./request-context.ts";
 
 /** In order of priority. */
 const LANES = ["renew", "release", "renewPoll", "releasePoll", "default", "acquire", "acquirePoll"] as const;
@@ -88,11 +89,6 @@ const queuesByOwner = /* @__PURE__ */ new WeakMap<object, Record<string, SharedQ
 export function callQueue(host: Host, owner: object, { url, attemptMs, probe }: CallQueueOptions): CallQueue {
   return (call, silenceMs, signal) =>
     (queuesOf(owner)[`${attemptMs} ${url}`] ??= sharedQueue(host, url, attemptMs))(call, silenceMs, signal, probe);
-}
-
-/** Unlike `navigator`, `WebSocketPair` exists at every compatibility date. Vercel's edge runtime also drops the work of ended requests. */
-function isWorker(): boolean {
-  return "WebSocketPair" in globalThis || "EdgeRuntime" in globalThis;
 }
 
 function queuesOf(owner: object): Record<string, SharedQueue> {

@@ -8,18 +8,9 @@
  * (it may be a load balancer), or at a Durable Object, which every deployment restarts.
  * Nothing is retried at a Durable Object that is overloaded, because that would add to its load.
  */
-import {
-  type QuorateError,
-  errBadField,
-  errConnectionLost,
-  errNoResponse,
-  errUnreachable,
-  isQuorateError,
-  isReason,
-} from "../../core/errors.ts";
+import { type QuorateError, errBadField, errConnectionLost, errNoResponse, errUnreachable, isQuorateError } from "../../core/errors.ts";
 import type { AsOf, Host, WatchRequest } from "../../core/recipes/client-port.ts";
 import { isTransient, isUnknown, jittered, requestsFor, withUnknownOutcome } from "../../core/recipes/retry.ts";
-import { REQUEST_ID_PREFIX } from "../../core/recipes/request-id.ts";
 import { openScope, unlessAborted } from "../../core/recipes/scope.ts";
 import { callOf } from "../operations/operation.ts";
 import { callMethods } from "./call-methods.ts";
@@ -32,8 +23,9 @@ import { resumedCall } from "./resumed-call.ts";
 import type { StoreClock } from "./store-clock.ts";
 import { type Token, tokenSource } from "./token-source.ts";
 import { isPrerenderInterrupt, uncached } from "./uncached.ts";
-import { type Watched, isOverloaded, watchIterator } from "./watch-iterator.ts";
+import { type Watched, watchIterator } from "./watch-iterator.ts";
 import type { Call, HttpRequest, HttpWire, OperationStore, ClientStore } from "../wire/wire.ts";
+import { countsAsAttempt, coversEarlierAttempts, shouldRetry } from "./retry-policy.ts";
 
 /** How the client retries a request that fails. */
 export interface RetryOptions {
@@ -196,9 +188,7 @@ export function httpStore({
     const attempts = retry?.attempts ?? Math.max(6, 2 * endpoints.count);
     const tried = new Set<Endpoint>();
     const now = host.monotonicMs();
-    const until = retry?.attempts ? Infinity : now + waitMs + callMs;
-    // A member that restarts must not end a long wait.
-    const waitsUntil = retry?.attempts ? 0 : now + waitMs;
+    const limits = { attempts, isExact: Boolean(retry?.attempts), attemptMs, untilMs: now + waitMs + callMs, waitUntilMs: now + waitMs };
     const key = call.headers?.["idempotency-key"];
     const mayRepeat = (): boolean => call.repeatable || (key !== undefined && (health !== undefined || isHosted || hasFailover === true));
     /** The first call of a client has to ask the store whether it may be repeated. */
@@ -251,17 +241,18 @@ export function httpStore({
           if (!unknown || mayRepeat()) unknown = error;
           call.onUnknown?.();
         }
-        // A member that restarts does not respond, whereas a wrong path gets a status.
-        const isDown = isReason(error, "unreachable") && !error.details["httpStatus"];
-        // Such a refusal is immediate, so the attempts would be used up before a leader is elected or a load balancer picks another member.
-        const isLeaderless = isReason(error, "noLeader") && hasFailover === true && !retry?.attempts;
-        if (isLeaderless || ((isAbandoned || isDown) && host.monotonicMs() < waitsUntil)) count--;
-        // A load balancer can pick the same member again before that one knows that it is cut off.
-        const extraMs = store.mayBeBalanced() && !isLeaderless ? attemptMs : 0;
-        const sent = host.monotonicMs() < until + extraMs && !isOverloaded(error) ? count : attempts;
-        // Not `>=`: an unset variable can make `attempts` NaN, which would retry forever.
-        if (!(sent < attempts) || (unknown && !mayRepeat() && !mustAsk())) {
-          requestsFor.set(unknown ?? error, { sent, max: attempts });
+        const failure = {
+          error,
+          nowMs: host.monotonicMs(),
+          isAbandoned,
+          hasFailover: hasFailover === true,
+          isBalanced: store.mayBeBalanced(),
+        };
+        if (!countsAsAttempt(failure, limits)) count--;
+        const isWithinLimits = shouldRetry(failure, limits, count);
+        const isSafe = !unknown || mayRepeat() || mustAsk();
+        if (!isWithinLimits || !isSafe) {
+          requestsFor.set(unknown ?? error, { sent: isWithinLimits ? count : attempts, max: attempts });
           throw unknown ?? error;
         }
       } finally {
@@ -336,16 +327,6 @@ function decodeResponse<T>(call: Call<T>, url: string, response: CallResponse, b
   } catch (error) {
     throw isQuorateError(error) || response.headers.has("quorate-time") ? error : foreignError(url, response, body);
   }
-}
-
-/**
- * Whether a refusal shows that the earlier attempts of a call had no effect either. Most do not: credentials, for example, are checked
- * before the store looks for the record of a request.
- * @param key the idempotency key. The store records the refusals of a request ID; without a key, only an invalid request is certain
- */
-function coversEarlierAttempts({ reason }: QuorateError, key: string | undefined): boolean {
-  if (key === undefined) return reason === "badField" || reason === "requestTooLarge";
-  return key.startsWith(REQUEST_ID_PREFIX) && /^(conflict|held|limited|noSpace|preconditionFailed|queueFull)$/.test(reason);
 }
 
 /** How Node, Deno and Bun report that there was no connection. Other hosts do not report it. */

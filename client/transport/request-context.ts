@@ -17,9 +17,14 @@ const globals = globalThis as { readonly setImmediate?: Defer } & Record<symbol,
 /** Kept from the first client, because fake timers that a test installs later would hold back its calls. */
 let immediate: Defer | undefined;
 
+/** Unlike `navigator`, `WebSocketPair` exists at every compatibility date. Vercel's edge runtime also drops the work of ended requests. */
+export function isWorker(): boolean {
+  return "WebSocketPair" in globalThis || "EdgeRuntime" in globalThis;
+}
+
 /** Returns `setImmediate`; undefined in browsers, and on Workers and similar hosts, which end a `fetch` with its incoming request. */
 export function hostDefer(): Defer | undefined {
-  if ("WebSocketPair" in globals || "EdgeRuntime" in globals) return undefined;
+  if (isWorker()) return undefined;
   const { setImmediate: current } = immediate ? {} : globals;
   // Fake timers have a `clock`.
   return (immediate ??= current && !("clock" in current) ? current : undefined);

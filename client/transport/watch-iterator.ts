@@ -5,28 +5,16 @@
 import { type QuorateError, isQuorateError } from "../../core/errors.ts";
 import type { Host, WatchBatch, WatchRequest } from "../../core/recipes/client-port.ts";
 import { isTransient, jittered } from "../../core/recipes/retry.ts";
-import { openScope } from "../../core/recipes/scope.ts";
+import { type Scope, openScope } from "../../core/recipes/scope.ts";
 import type { Endpoint, Endpoints } from "./endpoints.ts";
 import { linesOf } from "./lines.ts";
 import { isPrerenderInterrupt } from "./uncached.ts";
 import type { WatchCall, WatchForm } from "../wire/wire.ts";
+import { isOverloaded } from "./retry-policy.ts";
+import { type WatchConnection, WatchPolicy, hasFailed } from "./watch-policy.ts";
 
-/** Timeout for the beginning of the response. */
-const OPEN_MS = 10_000;
-/** The same while there are other endpoints to try. */
-const FAILOVER_OPEN_MS = 3_000;
-/** Limit of the factor by which timeouts grow, for a link on which one message takes longer than they allow. */
-const BACKOFF_MAX = 8;
 /** A new connection counts as caught up after this time, in which missed changes or an error arrive. */
 const SETTLE_MS = 250;
-const RETRY_MS = 100;
-/** Low, so that a watch resumes soon after an outage. */
-const RETRY_MS_MAX = 1_000;
-/** Mean delay before an overloaded store is asked again. */
-const OVERLOADED_MS = 5_000;
-
-/** Number of polls before a better transport is tried again. */
-const POLLS_MAX = 64;
 
 export interface Watched {
   readonly endpoints: Endpoints;
@@ -43,123 +31,10 @@ export interface Watched {
 /** A parsed line, of any wire. */
 type Read = Partial<WatchBatch & { readonly kind: string; readonly error: QuorateError }>;
 
-/** Whether the Durable Object of a hosted store has too much work. */
-export const isOverloaded = (error: unknown): boolean => isQuorateError(error) && error.details["overloaded"] === true;
-
 /** Begins a watch. Nothing is sent before its first `next`. */
-export function watchIterator(
-  host: Host,
-  { startRevision, signal: given, onFollowing }: WatchRequest,
-  { endpoints, forms, callFor, open, renews }: Watched,
-): AsyncIterator<WatchBatch, void> {
+export function watchIterator(host: Host, request: WatchRequest, watched: Watched): AsyncIterator<WatchBatch, void> {
   const left = new AbortController();
-
-  async function* batches(): AsyncGenerator<WatchBatch, void, void> {
-    const { signal, close } = openScope(host, [given, left.signal]);
-    let next = startRevision;
-    /** Number of transports that have delivered nothing, because an intermediary blocks them. */
-    let skipped = 0;
-    let polls = 0;
-    /** Whether the token has been replaced since the store last sent something. */
-    let renewed = false;
-    /** Endpoints that have failed since the watch last worked. */
-    const tried = new Set<Endpoint>();
-    /** Number of consecutive attempts that got no response. */
-    let unanswered = 0;
-    let backoff = 1;
-    let wasFollowing: boolean | undefined;
-    const report = (isFollowing: boolean): void => {
-      if (isFollowing !== wasFollowing && !signal.aborted) onFollowing?.((wasFollowing = isFollowing));
-    };
-    try {
-      for (let retryMs = RETRY_MS; ; retryMs = Math.min(2 * retryMs, RETRY_MS_MAX)) {
-        signal.throwIfAborted();
-        const all = forms();
-        const form = all[skipped % all.length]!;
-        const call = callFor(next, form);
-        const endpoint = endpoints.choose(tried);
-        const connection = openScope(host, [signal]);
-        const openedMs = host.monotonicMs();
-        const streamOpenMs = endpoints.count > Math.max(1, unanswered) ? FAILOVER_OPEN_MS : OPEN_MS;
-        const openMs = form === "poll" ? Math.min(OPEN_MS, backoff * call.silenceMs) : streamOpenMs;
-        let hasReceived = false;
-        let failed = false;
-        let overloaded = false;
-        const settled = (): void => {
-          if (form !== "poll") retryMs = RETRY_MS; // a wire may poll without waiting
-          tried.clear();
-          report(true);
-        };
-        let silent = false;
-        const inTime = async <T>(work: Promise<T>): Promise<T> => {
-          const timer = new AbortController();
-          const expired = (): void => {
-            silent = true;
-            connection.close();
-          };
-          host.sleep(hasReceived ? backoff * call.silenceMs : openMs, timer.signal).then(expired, () => {}); // rejects if the work was done in time
-          try {
-            return await work;
-          } finally {
-            timer.abort();
-          }
-        };
-        try {
-          const body = await inTime(open(endpoint, call, form, connection.signal));
-          // The response may be the first to say that the store prefers a WebSocket.
-          if (form === "stream" && forms()[0] !== all[0]) continue;
-          if (form === "poll" && ++polls % POLLS_MAX === 0) skipped = 0;
-          const isEmpty = typeof body === "number";
-          hasReceived = isEmpty;
-          if (isEmpty && body >= next) next = body + 1;
-          const lines = isEmpty ? null : linesOf(body, inTime);
-          while (lines !== null) {
-            const line = await lines.next();
-            if (line.done) break;
-            if (!hasReceived) host.sleep(SETTLE_MS, connection.signal).then(settled, () => {}); // rejects if it has ended before
-            hasReceived = true;
-            if (host.monotonicMs() - openedMs > call.silenceMs) backoff = 1;
-            const step: Read | undefined = call.read(line.value);
-            if (step?.error) throw step.error;
-            renewed = false;
-            signal.throwIfAborted();
-            if (!step?.events) continue;
-            retryMs = RETRY_MS;
-            next = step.revision! + 1;
-            if (step.events.length > 0) yield step as WatchBatch;
-          }
-        } catch (error) {
-          // Errors that do not come from the store mean that the connection broke, or was silent for too long.
-          if (signal.aborted || isPrerenderInterrupt(error)) throw error;
-          failed = isTransient(error);
-          overloaded = isOverloaded(error);
-          report(false);
-          if (isQuorateError(error) && !isTransient(error) && !connection.signal.aborted && (renewed || !(renewed = renews(error))))
-            throw error;
-        } finally {
-          connection.close();
-        }
-        failed ||= silent || !hasReceived;
-        if (form === "poll" && !failed) settled();
-        else report(false);
-        if (failed) {
-          endpoints.failed(endpoint);
-          if (tried.add(endpoint).size === endpoints.count) tried.clear();
-        }
-        if (silent && (hasReceived || form === "poll")) backoff = Math.min(2 * backoff, BACKOFF_MAX);
-        // One unresponsive member does not show that a transport is blocked. A WebSocket does not report why it failed to open.
-        if (hasReceived) unanswered = 0;
-        else if (!overloaded && (silent || form === "socket") && ++unanswered % endpoints.count === 0) skipped++;
-        await host.sleep(jittered(host, overloaded ? OVERLOADED_MS : retryMs), signal);
-      }
-    } catch (error) {
-      if (!signal.aborted) throw error;
-    } finally {
-      close();
-    }
-  }
-
-  const steps = batches();
+  const steps = new ReconnectingWatch(host, request, watched).batches(left.signal);
   return {
     next: () => steps.next(),
     return: async () => {
@@ -168,4 +43,122 @@ export function watchIterator(
       return { done: true, value: undefined };
     },
   };
+}
+
+class ReconnectingWatch {
+  readonly #host: Host;
+  readonly #request: WatchRequest;
+  readonly #watched: Watched;
+  readonly #policy: WatchPolicy;
+  #nextRevision: number;
+  /** Whether the token has been replaced since the store last sent something. */
+  #hasRenewed = false;
+  #isFollowing: boolean | undefined;
+
+  constructor(host: Host, request: WatchRequest, watched: Watched) {
+    this.#host = host;
+    this.#request = request;
+    this.#watched = watched;
+    this.#policy = new WatchPolicy(watched.endpoints);
+    this.#nextRevision = request.startRevision;
+  }
+
+  async *batches(left: AbortSignal): AsyncGenerator<WatchBatch, void, void> {
+    const host = this.#host;
+    const { signal, close } = openScope(host, [this.#request.signal, left]);
+    try {
+      while (!signal.aborted) {
+        const connection = this.#policy.choose(this.#watched.forms());
+        const scope = openScope(host, [signal]);
+        try {
+          const ending = yield* this.#receive(connection, scope, signal);
+          if (ending === "upgrade") continue;
+        } catch (error) {
+          if (signal.aborted || isPrerenderInterrupt(error)) throw error;
+          this.#report(false, signal);
+          this.#handleError(connection, error);
+        } finally {
+          scope.close();
+        }
+        if (connection.form === "poll" && !hasFailed(connection)) this.#caughtUp(connection, signal);
+        else this.#report(false, signal);
+        await host.sleep(jittered(host, this.#policy.onEnded(connection)), signal);
+      }
+    } catch (error) {
+      if (!signal.aborted) throw error;
+    } finally {
+      close();
+    }
+  }
+
+  /** Yields the changes that one connection delivers. @param signal of the whole watch */
+  async *#receive(connection: WatchConnection, scope: Scope, signal: AbortSignal): AsyncGenerator<WatchBatch, "upgrade" | "end", void> {
+    const { forms, callFor, open } = this.#watched;
+    const { endpoint, form } = connection;
+    const [preferred] = forms();
+    const call = callFor(this.#nextRevision, form);
+    const openedMs = this.#host.monotonicMs();
+    const inTime = <T>(work: Promise<T>): Promise<T> => this.#inTime(work, connection, call, scope);
+    const body = await inTime(open(endpoint, call, form, scope.signal));
+    // The response may be the first to say that the store prefers a WebSocket.
+    if (form === "stream" && forms()[0] !== preferred) return "upgrade";
+    this.#policy.onOpened(connection);
+    if (typeof body === "number") {
+      connection.hasReceived = true;
+      if (body >= this.#nextRevision) this.#nextRevision = body + 1;
+      return "end";
+    }
+    const caughtUp = (): void => this.#caughtUp(connection, signal);
+    const lines = linesOf(body, inTime);
+    for (let line = await lines.next(); !line.done; line = await lines.next()) {
+      if (!connection.hasReceived) this.#host.sleep(SETTLE_MS, scope.signal).then(caughtUp, () => {}); // rejects if it has ended before
+      connection.hasReceived = true;
+      if (this.#host.monotonicMs() - openedMs > call.silenceMs) this.#policy.onStable();
+      const step: Read | undefined = call.read(line.value);
+      if (step?.error) throw step.error;
+      this.#hasRenewed = false;
+      signal.throwIfAborted();
+      if (!step?.events) continue;
+      this.#policy.onProgress();
+      this.#nextRevision = step.revision! + 1;
+      if (step.events.length > 0) yield step as WatchBatch;
+    }
+    return "end";
+  }
+
+  /** Closes the connection if the work takes too long. */
+  async #inTime<T>(work: Promise<T>, connection: WatchConnection, { silenceMs }: WatchCall, scope: Scope): Promise<T> {
+    const timer = new AbortController();
+    const expire = (): void => {
+      connection.hasTimedOut = true;
+      scope.close();
+    };
+    this.#host.sleep(this.#policy.timeoutMs(connection, silenceMs), timer.signal).then(expire, () => {}); // rejects if the work was in time
+    try {
+      return await work;
+    } finally {
+      timer.abort();
+    }
+  }
+
+  /** @throws the error if it ends the watch */
+  #handleError(connection: WatchConnection, error: unknown): void {
+    connection.isUnavailable = isTransient(error);
+    connection.isOverloaded = isOverloaded(error);
+    // Errors that do not come from the store mean that the connection broke.
+    if (!isQuorateError(error) || connection.isUnavailable || connection.hasTimedOut) return;
+    if (this.#hasRenewed || !this.#watched.renews(error)) throw error;
+    this.#hasRenewed = true;
+  }
+
+  #caughtUp(connection: WatchConnection, signal: AbortSignal): void {
+    this.#policy.onCaughtUp(connection);
+    this.#report(true, signal);
+  }
+
+  #report(isFollowing: boolean, signal: AbortSignal): void {
+    if (isFollowing === this.#isFollowing || signal.aborted) return;
+    this.#isFollowing = isFollowing;
+    this.#request.onFollowing?.(isFollowing);
+  }
 }
