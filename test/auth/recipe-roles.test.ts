@@ -232,6 +232,7 @@ describe("idempotency keys", () => {
 
 describe("a refusal names the missing grant", () => {
   let users = 0;
+  const entry = { name: "named", id: "a", secret: "the secret of the entry", value: { address: "a.test" } };
   const enqueue = { success: [{ op: "enqueue", queue: "named", value: "x" }] };
 
   test.each<[string, string, (object | string)?]>([
@@ -241,6 +242,10 @@ describe("a refusal names the missing grant", () => {
     ["POST /v1/locks/a%2Fb*", "locks:a%2Fb%2A:acquire"],
     ["POST /v1/topics/named", "topics:named:publish", "event"],
     ["PUT /v1/config/named/a", "config:named:publish", "1"],
+    ["PUT /v1/registrations/71", "services:named:register", { ...entry, kind: "services" }],
+    ["PUT /v1/registrations/72", "groups:named:join", { ...entry, kind: "groups" }],
+    ["PUT /v1/registrations/73", "pools:named:report", { ...entry, kind: "pools" }],
+    ["DELETE /v1/registrations/72?kind=groups&name=named&id=a", "groups:named:join"],
     ["GET /v1/services/named", "services:named:read"],
     ["PUT /v1/kv/named/a", "kv:named/a:write", "1"],
     ["GET /v1/kv/named/?prefix", "kv:named/*:read"],

@@ -16,7 +16,7 @@ import { type ConditionHeaders, conditionsOf } from "./conditions.ts";
 import type { Call, Operation } from "./operation.ts";
 import { messageOf } from "./wire.ts";
 
-type RefusedCall = Pick<Call, "caller" | "services" | "params" | "query" | "headers">;
+type RefusedCall = Pick<Call, "caller" | "services" | "params" | "query" | "headers" | "body">;
 
 /** An access that a request needs, with the grant that allows it if the request itself says which. */
 type Requirement = readonly [need: Need, range: KeyRange, grant?: Entry];
@@ -62,7 +62,7 @@ export function withMissingGrant(error: unknown, call: RefusedCall, refused: Ope
   return error;
 }
 
-function routeRequirements({ method, path }: Operation, { params, query }: RefusedCall): Requirement[] {
+function routeRequirements({ method, path }: Operation, { params, query, body }: RefusedCall): Requirement[] {
   const [, , kind = "", , ...rest] = path.split("/");
   const [name] = Object.values(params as Record<string, string>);
   if (name === undefined) return [];
@@ -71,12 +71,17 @@ function routeRequirements({ method, path }: Operation, { params, query }: Refus
     const need = method === "GET" ? "read" : method === "DELETE" ? "delete" : method === "POST" ? "append" : "put";
     return [[need, (isPrefix ? keysUnder : oneKey)(name as Bytes)]];
   }
-  const recipe = KINDS[kind];
-  if (recipe === undefined) return [];
+  if (kind === "registrations") {
+    const registry = (body ?? query) as { readonly kind: string; readonly name: string };
+    return verbRequirements(registry.kind, registry.name, lastVerbOf(registry.kind));
+  }
+  if (KINDS[kind] === undefined) return [];
   const route = `${method} ${[kind, ...rest].join("/")}`;
-  const verb = ROUTE_VERBS.find(([pattern]) => pattern.test(route))?.[1] ?? Object.keys(recipe.verbs).at(-1)!;
+  const verb = ROUTE_VERBS.find(([pattern]) => pattern.test(route))?.[1] ?? lastVerbOf(kind);
   return verbRequirements(kind, name, verb);
 }
+
+const lastVerbOf = (kind: string): string => Object.keys(KINDS[kind]!.verbs).at(-1)!;
 
 function verbRequirements(kind: string, name: string, verb: string): Requirement[] {
   const entry = recipeEntry(kind, encodeURIComponent(name), verb);
