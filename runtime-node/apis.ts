@@ -59,7 +59,8 @@ export type Apis = Readonly<ReturnType<typeof buildApis>>;
 /** Builds the APIs of the default store now, and those of a namespace on its first request. */
 export function buildApis(local: LocalMember, metrics: Metrics, cleanup: CleanupStack, isLocked?: () => boolean) {
   const { settings, limits, logger, replica, tracing, auditLog, onNotice } = local;
-  const shared = sharedV1Deps(local, cleanup);
+  const waits = new OpenRequests();
+  const shared = { ...sharedV1Deps(local, cleanup), waits };
   const authentication: Omit<AuthenticatorOptions, "member" | "signedTokens"> = {
     passwords: withBcrypt(passwords, matchesBcrypt),
     randomToken,
@@ -165,6 +166,7 @@ export function buildApis(local: LocalMember, metrics: Metrics, cleanup: Cleanup
   };
   return {
     deliveries,
+    waits,
     member,
     main,
     namespaces,
@@ -280,6 +282,7 @@ function sharedV1Deps(local: LocalMember, cleanup: CleanupStack): SharedV1Deps {
     wallMs: () => clock.wallMs(),
     monotonicMs: () => clock.monotonicMs(),
     version,
+    isDurable: true,
     nextTick,
     prober: checkHosts && nodeProber(new HostGuard(checkHosts, { setting: CHECK_HOSTS_FLAG, wildcardIncludesLocal: true })),
     outbound,

@@ -2,6 +2,7 @@
 import { GrpcServer } from "../adapters/grpc/grpc-server.ts";
 import { createMetricsApp } from "../core/api/app/create-app.ts";
 import type { Pipeline } from "../core/api/http/pipeline.ts";
+import { errStopped } from "../core/errors.ts";
 import type { Apis } from "./apis.ts";
 import type { CleanupStack } from "./cleanup-stack.ts";
 import { advertised, type ClientUrl, addressesOf } from "./config/client-url.ts";
@@ -36,6 +37,8 @@ export async function openListeners(local: LocalMember, apis: Apis, app: MemberA
   const grpc = grpcServer(local, apis, pipeline);
   local.shedders.push(grpc, { shed: () => listeners.reduce((ended, listener) => ended + listener.tracker.shed(), 0) });
   cleanup.defer(() => Promise.all([grpc.close(() => untilWritesEnd(local)), ...listeners.map((listener) => listener.close())]));
+  // The listeners would wait for idle long polls. Writes come first, because they may still give some of them a result.
+  cleanup.defer(() => void untilWritesEnd(local).then(() => apis.waits.end(errStopped())));
   const webSockets = new WebSockets({ pipeline, scheduler, buffers, every });
   cleanup.defer(() => webSockets.close());
   const onRefused = throttleRefusals(

@@ -75,3 +75,15 @@ test("a client works through it", async () => {
   await q.kv.put("greeting", "hello");
   expect((await q.kv.get("greeting"))?.value).toBe("hello");
 });
+
+test("a request that is ended during a grant does not report the released lock as held", async () => {
+  for (let turns = 0; turns < 8; turns++) {
+    const [path, end] = [`/store/v1/locks/ended${turns}`, new AbortController()];
+    const acquired = app.request(`${path}?ttl=5m`, { method: "POST", signal: end.signal });
+    for (let turn = 0; turn < turns; turn++) await new Promise((resolve) => setImmediate(resolve));
+    end.abort();
+    const { ok } = await acquired;
+    const { holder } = (await (await app.request(path)).json()) as { holder: object | null };
+    expect(holder !== null).toBe(ok);
+  }
+});

@@ -1,4 +1,4 @@
-/** The requests, streams and WebSockets that are open in one namespace, so that they can be ended with it. */
+/** The requests, streams and WebSockets that are open in one namespace or server, so that they can be ended with it. */
 import type { QuorateError } from "../../errors.ts";
 import { overlay } from "../../overlay.ts";
 import type { ApiReply, ApiRequest, Handler, ReplySink } from "./exchange.ts";

@@ -38,7 +38,7 @@ import { Deduplicator } from "../idempotency/deduplicator.ts";
 import { idempotencyKeyOf } from "../idempotency/idempotency-key.ts";
 import { RepeatAwareMember } from "../idempotency/repeat-aware-member.ts";
 import { wantsEvents } from "./waiting.ts";
-import { CALLS, FAILOVER, REVISION, TIME } from "./reply.ts";
+import { CALLS, FAILOVER, REPEATS, REVISION, TIME } from "./reply.ts";
 import type { V1Services } from "./services.ts";
 import { scheduleSteps } from "../../scheduled-reads.ts";
 import { WARNING_HEADER } from "../../../recipes/unit-warning.ts";
@@ -91,7 +91,7 @@ export class Dispatcher {
       if (known === undefined) this.#services.onInternalError(error, request.source);
       reply = problemReply(withCredentialsDetail(known ?? errInternal(), request));
     }
-    const { member, host } = this.#services;
+    const { member, host, isDurable } = this.#services;
     const time = String(Math.floor(host.clockMs()));
     const headers: Record<string, string> = {
       [REVISION]: String(member.store.revision),
@@ -99,7 +99,10 @@ export class Dispatcher {
       "cache-control": "no-store",
       ...reply.headers,
     };
-    if (member.store.recordsRequests === true && member.members().length > 1) headers[FAILOVER] = "true";
+    if (member.store.recordsRequests === true) {
+      if (member.members().length > 1) headers[FAILOVER] = "true";
+      else if (isDurable === true) headers[REPEATS] = "true";
+    }
     if (request.serveSubrequest !== undefined) headers[CALLS] = "true";
     // The same URL serves every namespace, so a cache must not give one the response of another.
     if (headers["cache-control"] !== "no-store")
@@ -165,7 +168,7 @@ export class Dispatcher {
       };
     } catch (error) {
       head.member.audit?.refused(error);
-      throw withMissingGrant(error, { ...head, services: this.#services }, entry.operation);
+      throw withMissingGrant(error, { ...head, body, services: this.#services }, entry.operation);
     }
   }
 

@@ -137,7 +137,7 @@ export interface Call<P = unknown, Q = unknown, H = unknown, B = unknown> extend
   /** For a handler that catches the errors of its commands, and so has to call `withEitherFingerprint` itself. */
   readonly otherFingerprint?: number | undefined;
   readonly context: RecipeContext;
-  /** Fires if the client disconnects before the reply begins. In a long poll, also if the member has no leader. */
+  /** Fires if the client disconnects before the reply begins. In a long poll, also if the member stops or has no leader. */
   readonly signal: AbortSignal;
   readonly services: V1Services;
 }

@@ -9,6 +9,8 @@ export const REVISION = "quorate-revision";
 export const TIME = "quorate-time";
 /** Present if the store has several members that all recognize a repeated request, so that a client may retry behind a load balancer. */
 export const FAILOVER = "quorate-failover";
+/** Present if the store is a single server that recognizes a repeated request also after a restart. */
+export const REPEATS = "quorate-repeats";
 /** Present if the store serves `POST /v1/calls` on the route that this request has taken. */
 export const CALLS = "quorate-calls";
 

@@ -11,6 +11,7 @@ import type { SeenFacts } from "../../../replica/member-facts.ts";
 import type { TransportStats } from "../../../replica/transport-port.ts";
 import type { Authenticator } from "../../auth/authenticator.ts";
 import type { OnInternalError } from "../../http/error-table.ts";
+import type { OpenRequests } from "../../http/open-requests.ts";
 import type { HostWithSemaphore } from "../../../recipes/permits.ts";
 import { KeyedSemaphore } from "../../../flow/semaphore.ts";
 import type { ClusterEvent, NamespaceAlarm } from "../history/cluster-event-log.ts";
@@ -57,6 +58,10 @@ export interface V1Deps extends MemberStoreOptions {
   readonly outbound?: Outbound | undefined;
   /** Signs those messages. Default: Web Crypto. */
   readonly hmac?: Hmac | undefined;
+  /** Whether the records of requests survive a restart of the process. */
+  readonly isDurable?: boolean | undefined;
+  /** Ends long polls when the server stops. */
+  readonly waits?: Pick<OpenRequests, "add"> | undefined;
   /** Absent if grants and renewals are cheap. */
   readonly leasePolicy?: LeasePolicy | undefined;
   /** The connections to other members. Absent in a single-member store. */

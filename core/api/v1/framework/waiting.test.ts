@@ -2,11 +2,24 @@ import { expect, test } from "vitest";
 import { settle as turnOfLoop } from "../../../../test/helpers/stream-call.ts";
 import { IterationCounter } from "../../../../test/helpers/iteration-counter.ts";
 import type { Bytes } from "../../../bytes/bytes.ts";
+import { errStopped } from "../../../errors.ts";
 import type { ReplySink } from "../../http/exchange.ts";
-import { eventStream } from "./waiting.ts";
+import { eventStream, within } from "./waiting.ts";
 import type { V1Services } from "./services.ts";
 import { instantScheduler } from "../../../../testing/instant-scheduler.ts";
 import { schedulerOn } from "../../../../test/helpers/manual-loop.ts";
+
+test.each([false, true])("a stop ends a wait unless that is busy: %s", async (isBusy) => {
+  const stop = new AbortController();
+  const work = async (signal: AbortSignal): Promise<boolean> => {
+    stop.abort(errStopped());
+    await turnOfLoop();
+    return signal.aborted;
+  };
+  const wait = () => within({ after: () => () => {} }, 1_000, stop.signal, work, () => isBusy);
+  // The second wait begins after the stop.
+  expect([await wait(), await wait()]).toEqual([!isBusy, !isBusy]);
+});
 
 test("sends a comment every 15 s on an idle stream, together with other streams, until the client disconnects", async () => {
   let now = 5_300;

@@ -18,8 +18,8 @@ const PING_ALIGNMENT_MS = 1_000;
 const PING = utf8Encode(": ping\n\n");
 
 /**
- * Runs `work` with a timeout. Its signal fires on timeout, or when the client disconnects.
- * @param isBusy postpones the timeout while it returns true
+ * Runs `work` with a timeout. Its signal fires on timeout, when the client disconnects, or when the server stops.
+ * @param isBusy postpones the timeout and a stop while it returns true
  * @returns undefined on timeout
  * @throws what `work` throws
  */
@@ -32,13 +32,19 @@ export async function within<T>(
 ): Promise<T | undefined> {
   const controller = new AbortController();
   const timedOut = Symbol("timeout");
-  const hungUp = (): void => controller.abort(signal.reason);
+  const hungUp = (): void => {
+    if (!isReason(signal.reason, "stopped") || !isBusy()) return controller.abort(signal.reason);
+    end();
+    end = after(1, hungUp);
+  };
   signal.addEventListener("abort", hungUp);
   if (isReason(signal.reason, "noLeader")) hungUp(); // the request has been answered already
   const expire = (): void => (isBusy() ? void (end = after(1, expire)) : controller.abort(timedOut));
   let end = after(ms, expire);
   try {
-    return await work(controller.signal);
+    const result = work(controller.signal);
+    if (isReason(signal.reason, "stopped")) hungUp(); // the server has stopped before the wait began
+    return await result;
   } catch (error) {
     if (controller.signal.reason === timedOut) return undefined;
     throw error;

@@ -248,8 +248,8 @@ export class RepeatedRequests {
         // The client retries these with the same request ID. With a key of its own, it may try again after any refusal.
         const isRetried = isTransient(error) || error.code === "unauthenticated" || isReason(error, "authOldRevision");
         if (!isRetried && isRequestSession(session.client)) final = problemReply(error);
-      } else if (policy === "acquire" && isReason(error, "waitCanceled")) {
-        // The client disconnected but is still queued. A retry may resume that entry; after the release, a late duplicate must not requeue.
+      } else if (policy === "acquire" && (isReason(error, "waitCanceled") || isReason(error, "stopped"))) {
+        // The wait has ended, but is still queued. A retry may resume that entry; after the release, a late duplicate must not requeue.
         const { id: lease } = call.query as { readonly id: string };
         if (this.#services.member.store.lease(lease) !== undefined) final = json(202, { lease });
       }

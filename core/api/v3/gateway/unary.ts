@@ -2,11 +2,13 @@
  * One request with one reply, as in etcd's JSON gateway. If the service returns its result without a promise, the reply is created
  * synchronously.
  */
+import type { QuorateError } from "../../../errors.ts";
 import type { Authenticator } from "../../auth/authenticator.ts";
 import type { OnInternalError } from "../../http/error-table.ts";
 import { v3Error } from "./error-reply.ts";
 import type { ApiReply, ApiRequest, Handler } from "../../http/exchange.ts";
 import { encodeLate, releasedWhenSent } from "../../http/late-replies.ts";
+import type { OpenRequests } from "../../http/open-requests.ts";
 import { withReadConsistency } from "../../local-reads.ts";
 import { hasLeft } from "../../requester.ts";
 import { Cancellation } from "../services/cancellation.ts";
@@ -22,6 +24,8 @@ export interface JsonOptions {
   readonly maxRequestBytes: number;
   readonly onInternalError: OnInternalError;
   readonly authenticator: Authenticator;
+  /** Ends waiting requests when the server stops. */
+  readonly waits?: Pick<OpenRequests, "add"> | undefined;
   /** Default: 3.4. */
   readonly release?: GatewayRelease | undefined;
 }
@@ -51,7 +55,7 @@ export function unaryHandler<Request, Reply>(method: UnaryMethod<Request, Reply>
   };
 }
 
-/** Handles a request whose reply can take long. It is canceled if the client disconnects. See `waitingError`. */
+/** Handles a request whose reply can take long. It is canceled if the client disconnects or the server stops. See `waitingError`. */
 export function waitingHandler<Request, Reply>(method: WaitingMethod<Request, Reply>, options: JsonOptions): Handler {
   const { maxRequestBytes, onInternalError, authenticator } = options;
   const decode = requestDecoder(method, options);
@@ -65,13 +69,20 @@ export function waitingHandler<Request, Reply>(method: WaitingMethod<Request, Re
     }
     const cancellation = new Cancellation();
     request.onHangUp?.(() => cancellation.cancel());
+    let stopped: QuorateError | undefined;
+    const unregister = options.waits?.add((error) => {
+      stopped = error;
+      cancellation.cancel();
+    });
     try {
       const bytesAtMost = request.body.length;
       checkRequestSize(method.request, message, bytesAtMost, maxRequestBytes);
       const call = { member: authenticator.memberFor(request), credentials: request, bytesAtMost };
       return replyOf(await method.call(message, call, cancellation), encode);
     } catch (error) {
-      return v3Error(waitingError(error), onInternalError, request);
+      return v3Error(stopped ?? waitingError(error), onInternalError, request);
+    } finally {
+      unregister?.();
     }
   };
 }

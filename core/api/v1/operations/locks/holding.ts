@@ -123,7 +123,10 @@ export async function acquireReply(
   try {
     const held = query.queue ? await queue(options) : await acquire(options);
     // A client that disconnected during the grant does not know about the hold, and cannot resume it unless it chose the ID.
-    if (call.signal.aborted && id === undefined && held instanceof Hold) await held.release();
+    if (call.signal.aborted && id === undefined && held instanceof Hold) {
+      await held.release();
+      call.signal.throwIfAborted(); // if the server stops, the client still gets the reply
+    }
     return await reply(201, held, arrivedMs);
   } catch (error) {
     if (!isQuorateError(error) || error.reason !== "held") throw error;
