@@ -5,6 +5,7 @@
 import { Command, CommanderError, type Option } from "commander";
 import { CATALOGUE, COMMAND_GROUPS } from "./cli/catalogue.ts";
 import { globalOptions } from "./cli/connection/client-settings.ts";
+import { hideOutages } from "./cli/connection/outage-log.ts";
 import { EXIT } from "./cli/exit-codes.ts";
 import { SUPERVISOR_FLAG } from "./cli/windows/supervisor-protocol.ts";
 import { ConfigError } from "./config/config-error.ts";
@@ -42,6 +43,7 @@ export async function main(given: readonly string[]): Promise<void> {
     process.exit(EXIT.failed);
   });
   if (name === "serve") (await import("./process/v8-tuning.ts")).tuneForStartup();
+  hideOutages();
   try {
     await run(args);
   } catch (error) {

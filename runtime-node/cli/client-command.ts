@@ -11,6 +11,7 @@ import { type ClientSettings, type GivenSettings, readClientSettings } from "./c
 import { Cluster, type StatusReply } from "./connection/cluster.ts";
 import { contextValues } from "./connection/contexts.ts";
 import { callEach } from "./connection/each-endpoint.ts";
+import { hideOutages } from "./connection/outage-log.ts";
 import { CommandError, EXIT, runnerExit } from "./exit-codes.ts";
 import { Printer } from "./output/printer.ts";
 
@@ -86,6 +87,7 @@ export function onCluster<Flags extends object>(
       try {
         await action({ settings, cluster, print: new Printer(settings), signal: end.signal }, command.args, command.opts<Flags>());
       } catch (error) {
+        hideOutages(); // the diagnosis below would report the same outage
         if (!isQuorateError(error) || error.reason !== "timeout") throw error;
         throw new CommandError(await explainTimeout(cluster, error));
       } finally {

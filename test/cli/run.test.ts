@@ -211,8 +211,10 @@ test("an instance that acquires the permit restarts with the newest configuratio
   await publish({ colour: "blue" });
   const { signal } = new AbortController();
   const wanted = { namespaces: ["app"], fileKeys: [], environment: {} };
-  const latest = new LatestSettings(connect(server.url), wanted, signal, () => {});
+  const client = connect(server.url);
+  const latest = new LatestSettings(client, wanted, signal, () => {});
   const running = keepRunning(latest, {
+    host: client.host,
     command: ["sh", "-c", 'cd "$0"; echo "$COLOUR" >> seen; until [ -e end ]; do sleep 0.1; done', directory],
     directory,
     steadyMs: 100,

@@ -7,7 +7,9 @@
 import type { AgentOptions } from "node:https";
 import { Client, type OpenOptions, openStore } from "../../../client/connect.ts";
 import { etcdWire } from "../../../client/etcd.ts";
+import { platform } from "../../../client/host.ts";
 import { type Fetch, type HttpStore, type Token } from "../../../client/transport/http-store.ts";
+import { knownStore } from "../../../client/transport/known-stores.ts";
 import { TOKEN_SOURCE } from "../../../client/transport/token-source.ts";
 import { isUnknown } from "../../../client/outcome.ts";
 import { idempotencyHeader } from "../../../client/operations/operation.ts";
@@ -63,6 +65,12 @@ export class Cluster {
   /** etcd's protocol at any endpoint, for watches and for recipes with etcd's own keys. */
   get store(): HttpStore {
     return this.#store(this.settings.endpoints.join(","), this.settings.endpoints);
+  }
+
+  /** Whether the store has served or refused a request of this command. Until then, an outage may be a wrong address. */
+  get hasResponded(): boolean {
+    const urls = this.settings.endpoints.map((one) => this.#urlOf(one));
+    return knownStore(platform, urls, this.#fetch).status.respondedMs > -Infinity;
   }
 
   /** A client for the recipes, which uses the v1 API. */
@@ -275,11 +283,12 @@ function openBoundedStore(options: OpenOptions & { readonly retry: { readonly at
   // Everything that a store does goes through call().
   store.call = async <T>(one: Call<T>, signal?: AbortSignal): Promise<T> => {
     const late = new AbortController();
-    const timer = setTimeout(() => late.abort(errTimeout()), options.retry.attemptMs);
+    // With this reason, the transport counts the call as unanswered rather than as canceled.
+    const timer = setTimeout(() => late.abort(new DOMException("no response", "TimeoutError")), options.retry.attemptMs);
     try {
       return await call(one, signal === undefined ? late.signal : AbortSignal.any([signal, late.signal]));
     } catch (error) {
-      throw withLoginMessage(error);
+      throw error === late.signal.reason ? errTimeout() : withLoginMessage(error);
     } finally {
       clearTimeout(timer);
     }

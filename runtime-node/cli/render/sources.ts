@@ -8,6 +8,7 @@ import { authorityOf, inService } from "../../../core/discovery/instances.ts";
 import { parseExactly } from "../../../core/exact-json.ts";
 import type { RecipeContext } from "../../../core/recipes/client-port.ts";
 import { configPrefix } from "../../../core/recipes/config/config.ts";
+import { type FollowOptions, follow } from "../../../core/recipes/follow.ts";
 import { nameOfKey, nameOfSegment } from "../../../core/recipes/names.ts";
 import { isCompacted, withRetries } from "../../../core/recipes/retry.ts";
 import { keysUnder, oneKey, readOf } from "../../../core/recipes/requests.ts";
@@ -34,7 +35,7 @@ export interface Snapshot {
   readonly revision: number;
 }
 
-export interface FollowSourcesOptions {
+export interface FollowSourcesOptions extends Pick<FollowOptions, "onFollowing"> {
   /** Debounce time. Changes are delayed by at most ten times this long. */
   readonly quietMs: number;
   /** Whether the first read waits for the end of an outage, as later ones do. Default: it fails. */
@@ -74,16 +75,19 @@ async function readOnce(context: RecipeContext, sources: readonly Source[], opti
 export async function* followSources(
   context: RecipeContext,
   sources: readonly Source[],
-  { quietMs, waitsForStore = false, signal }: FollowSourcesOptions,
+  { quietMs, waitsForStore = false, signal, onFollowing }: FollowSourcesOptions,
 ): AsyncGenerator<Snapshot, void, void> {
   const end = new AbortController();
   const over = AbortSignal.any([signal, end.signal]);
   let newest = 0;
   let failure: Error | undefined;
   let wake = (): void => {};
-  const changed = (revision: number): void => {
-    newest = Math.max(newest, revision);
-    wake();
+  const watch = async (source: Source, after: number): Promise<void> => {
+    // Only the revisions matter, because all sources are read again together.
+    for await (const { revision } of follow(context, rangeOf(source), { signal: over, onFollowing }, { kvs: [], revision: after })) {
+      newest = Math.max(newest, revision);
+      wake();
+    }
   };
   const failed = (error: Error): void => {
     failure = error;
@@ -92,7 +96,7 @@ export async function* followSources(
   over.addEventListener("abort", () => wake());
   try {
     let seen = await readSources(context, sources, { signal: over, ...(waitsForStore && { until: Infinity }) });
-    for (const source of sources) void watchSource(context, source, seen.revision, { signal: over, changed }).catch(failed);
+    for (const source of sources) void watch(source, seen.revision).catch(failed);
     while (!over.aborted) {
       yield seen;
       while (newest <= seen.revision && failure === undefined && !over.aborted) await new Promise<void>((resolve) => (wake = resolve));
@@ -107,27 +111,6 @@ export async function* followSources(
     if (!signal.aborted) throw error;
   } finally {
     end.abort();
-  }
-}
-
-interface Watching {
-  readonly signal: AbortSignal;
-  /** Called with the revision of each change. */
-  readonly changed: (revision: number) => void;
-}
-
-async function watchSource({ store }: RecipeContext, source: Source, after: number, { signal, changed }: Watching): Promise<void> {
-  for (let seen = after; !signal.aborted;) {
-    try {
-      for await (const { events, revision } of store.watch({ ...rangeOf(source), startRevision: seen + 1, signal })) {
-        seen = revision;
-        if (events.length > 0) changed(revision);
-      }
-    } catch (error) {
-      if (!isCompacted(error)) throw error;
-      seen = Number((error as { details: Record<string, unknown> }).details["compactRevision"]);
-      changed(seen); // there may have been changes
-    }
   }
 }
 

@@ -1,13 +1,14 @@
 /** Supervises a program, running it with the newest working settings until it exits or is stopped. */
-import { setTimeout as sleep } from "node:timers/promises";
+import type { Host } from "../../../core/recipes/client-port.ts";
 import type { Hold } from "../../../core/recipes/session/hold.ts";
-import { REFUSED_MS } from "../../../core/recipes/retry.ts";
+import { keepTrying } from "../../../core/recipes/background-work.ts";
 import { forwardSignals } from "../commands/recipes/hold-command.ts";
 import type { LatestSettings } from "./latest-settings.ts";
 import { type ProgramSettings, isSame } from "./program-settings.ts";
 import { Program, type ProgramOptions } from "./program.ts";
 
 export interface KeepRunningOptions extends ProgramOptions {
+  readonly host: Host;
   /** Waits for a restart permit. Resolves to undefined if restarts are not limited. */
   readonly acquirePermit: (signal: AbortSignal) => Promise<Hold | undefined>;
   /** A program that runs for this long has started successfully. */
@@ -78,27 +79,24 @@ function waitForChange(latest: LatestSettings, tried: ProgramSettings, { ended }
  * yet.
  * @returns undefined if the program has exited in the meantime
  */
-async function waitForPermit(
+function waitForPermit(
   program: Program,
   latest: LatestSettings,
-  { acquirePermit, log, signal }: KeepRunningOptions,
+  { acquirePermit, host, signal }: KeepRunningOptions,
 ): Promise<RestartPermit | undefined> {
   const ended = new AbortController();
   const end = (): void => ended.abort();
   program.ended.then(end, end);
   const over = AbortSignal.any([signal, ended.signal]);
-  while (!over.aborted) {
-    let hold: Hold | undefined;
+  return keepTrying(host, { signal: over, what: "the wait for a restart permit" }, async (onSuccess) => {
+    const hold = await acquirePermit(over);
     try {
-      hold = await acquirePermit(over);
       if (hold !== undefined) await latest.refresh(over);
-      return { hold };
     } catch (error) {
       await hold?.release();
-      if (over.aborted) break;
-      log(`waiting to restart: ${(error as Error).message}`);
-      await sleep(REFUSED_MS, undefined, { signal: over }).catch(() => {});
+      throw error;
     }
-  }
-  return undefined;
+    onSuccess();
+    return { hold };
+  });
 }

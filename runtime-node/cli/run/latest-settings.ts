@@ -1,6 +1,6 @@
 /** The newest usable settings of a program. They are retained while the store is unreachable. */
 import type { RecipeContext } from "../../../core/recipes/client-port.ts";
-import { REFUSED_MS } from "../../../core/recipes/retry.ts";
+import { keepTrying } from "../../../core/recipes/background-work.ts";
 import { CommandError } from "../exit-codes.ts";
 import { type Snapshot, type Source, followSources, readSources } from "../render/sources.ts";
 import { MissingSettings, type ProgramSettings, UnusableSettings, type Wanted, isSame, settingsFor } from "./program-settings.ts";
@@ -63,17 +63,16 @@ export class LatestSettings {
   }
 
   async #follow(): Promise<void> {
-    while (!this.#signal.aborted && this.#failure === undefined) {
+    const signal = this.#signal;
+    await keepTrying(this.#context.host, { signal, what: "the watch of the configuration" }, async (onSuccess) => {
+      const onFollowing = (isFollowing: boolean): void => void (isFollowing && onSuccess());
       try {
-        for await (const seen of followSources(this.#context, this.#sources, { quietMs: QUIET_MS, signal: this.#signal })) this.#take(seen);
+        for await (const seen of followSources(this.#context, this.#sources, { quietMs: QUIET_MS, signal, onFollowing })) this.#take(seen);
       } catch (error) {
-        if (this.#current === undefined) this.#failure = error as Error;
-        else {
-          this.#logOnce(`changes of the configuration do not arrive: ${(error as Error).message}`);
-          await this.#context.host.sleep(REFUSED_MS, this.#signal).catch(() => {});
-        }
+        if (this.#current !== undefined) throw error;
+        this.#failure = error as Error; // before the program has started, even an outage ends the command
       }
-    }
+    });
     this.#wake();
   }
 

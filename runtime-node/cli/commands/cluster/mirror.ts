@@ -4,6 +4,7 @@ import type { ListedNamespace } from "../../../../core/api/admin/namespace-admin
 import { RESUME_COMMAND } from "../../../../core/api/v1/jobs/restore-keys.ts";
 import { printError } from "../../../visible-text.ts";
 import { newCommand, onCluster } from "../../client-command.ts";
+import { printOutages } from "../../connection/outage-log.ts";
 import { type ClientSettings, readClientSettings } from "../../connection/client-settings.ts";
 import { Cluster } from "../../connection/cluster.ts";
 import { CommandError, EXIT } from "../../exit-codes.ts";
@@ -79,6 +80,7 @@ export function command(): Command {
       }
       const dest = await Side.open(destCluster);
       if (flags.status === true) return await status(source, dest, print);
+      printOutages();
       const progress = new Progress("changes copied");
       const { prefix, destPrefix = prefix, overwrite = false } = flags;
       const mirror = new Mirror(source, dest, {

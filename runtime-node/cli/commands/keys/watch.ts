@@ -12,6 +12,7 @@ import type { WatchBatch } from "../../../../core/recipes/client-port.ts";
 import type { KeyValue as StoredKeyValue } from "../../../../core/store/command.ts";
 import { printError } from "../../../visible-text.ts";
 import { newCommand, onCluster, type Run, wholeOf } from "../../client-command.ts";
+import { printOutages } from "../../connection/outage-log.ts";
 import type { Header } from "../../connection/cluster.ts";
 import { CommandError, EXIT } from "../../exit-codes.ts";
 import { goQuote } from "../../output/go-quote.ts";
@@ -126,6 +127,7 @@ async function follow({ cluster, print, signal }: Run, { key, end, command, flag
   const rev = wholeOf(flags.rev ?? "0", "--rev");
   // Without --rev, the watch starts after the current revision.
   const { header = {} } = await cluster.call<{ header?: Header }>("maintenance/status", {}, { repeatable: true });
+  printOutages();
   const startRevision = rev > 0 ? rev : Number(header.revision ?? 0) + 1;
   const request = {
     key: bytesOf(range.key),

@@ -5,6 +5,7 @@ import { utf8Decode } from "../../../../core/bytes/utf8.ts";
 import { type ConfigSnapshot, readConfig, subscribeConfig } from "../../../../core/recipes/config/config.ts";
 import { parseExactly } from "../../../../core/exact-json.ts";
 import { newCommand, onCluster, wholeOf } from "../../client-command.ts";
+import { printOutages } from "../../connection/outage-log.ts";
 import { CommandError, EXIT } from "../../exit-codes.ts";
 import { shutdownSignal } from "./hold-command.ts";
 import type { Shown } from "../../output/printer.ts";
@@ -80,6 +81,7 @@ function watch(): Command {
   return onCluster(
     newCommand("watch", "print the values now and after each change").argument("<namespace>", NAMESPACE),
     async (run, [namespace]) => {
+      printOutages();
       for await (const step of subscribeConfig(run.cluster.client(), namespace!, { signal: shutdownSignal() })) {
         run.print.show(shown(step));
         if (run.print.format === "simple") run.print.write("\n");

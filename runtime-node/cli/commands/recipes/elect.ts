@@ -4,6 +4,7 @@ import type { Bytes } from "../../../../core/bytes/bytes.ts";
 import { utf8Encode } from "../../../../core/bytes/utf8.ts";
 import { campaign, campaignUnder, observeElection, observeUnder } from "../../../../core/recipes/locks/election.ts";
 import { newCommand, onCluster } from "../../client-command.ts";
+import { printOutages } from "../../connection/outage-log.ts";
 import { CommandError, EXIT } from "../../exit-codes.ts";
 import { runWhileHeld, shutdownSignal, acquireWithRetry, whileHeld } from "./hold-command.ts";
 import { holdSeconds } from "./hold-flags.ts";
@@ -40,6 +41,7 @@ export function command(): Command {
     const prefix = utf8Encode(`${name}/`);
     if (listen) {
       if (value !== undefined) throw new CommandError("proposal given but -l is set", EXIT.usage);
+      printOutages();
       const seen = etcd ? observeUnder(cluster.etcdClient(), prefix, shutdown) : observeElection(cluster.client(), name!, shutdown);
       for await (const { leader } of seen) if (leader !== null) show(leader.key, leader.value);
       return;
@@ -51,7 +53,7 @@ export function command(): Command {
     if (value === undefined) throw new CommandError("no proposal argument but -l not set", EXIT.usage);
     const options = { ttl: holdSeconds(ttl), signal: shutdown };
     const proposal = utf8Encode(value);
-    const hold = await acquireWithRetry({ wait: undefined, signal: shutdown }, () =>
+    const hold = await acquireWithRetry(cluster, { wait: undefined, signal: shutdown }, () =>
       etcd ? campaignUnder(cluster.etcdClient(), prefix, proposal, options, name!) : campaign(cluster.client(), name!, proposal, options),
     );
     try {

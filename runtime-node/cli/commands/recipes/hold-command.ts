@@ -3,12 +3,13 @@
  * afterwards, before another client can acquire the lock.
  */
 import { constants } from "node:os";
-import { setTimeout as sleep } from "node:timers/promises";
-import { isQuorateError } from "../../../../core/errors.ts";
-import { type Duration, milliseconds } from "../../../../core/recipes/durations.ts";
+import { deadlineOf } from "../../../../client/operations/polls.ts";
+import { keepTrying } from "../../../../core/recipes/background-work.ts";
+import type { Duration } from "../../../../core/recipes/durations.ts";
 import type { Hold } from "../../../../core/recipes/session/hold.ts";
-import { isTransient } from "../../../../core/recipes/retry.ts";
 import { whenAborted } from "../../../../core/recipes/when-aborted.ts";
+import type { Cluster } from "../../connection/cluster.ts";
+import { printOutages } from "../../connection/outage-log.ts";
 import { CommandError, RUNNER_EXIT } from "../../exit-codes.ts";
 import { startJob } from "./job.ts";
 
@@ -32,36 +33,35 @@ export function forwardSignals(send: (signal: NodeJS.Signals) => void): () => vo
   };
 }
 
-/** Delay before rejoining the wait queue. */
-const RETRY_MS = 1_000;
-
 /** Ignores ctrl-Z while the command runs without the terminal: it would keep running while nothing renews the lease. */
 const ignoreSuspend = (): void => {};
 
 /**
  * Waits to acquire a hold. An outage longer than the TTL only loses the position in the wait queue, so the client rejoins until its wait
- * timeout expires.
+ * timeout expires. A store that is down at the start fails the command.
  * @param acquire joins the wait queue, and waits for at most the given time
  */
 export async function acquireWithRetry<T>(
+  cluster: Cluster,
   { wait, signal }: { readonly wait: Duration | undefined; readonly signal: AbortSignal },
   acquire: (wait: Duration | undefined) => Promise<T>,
 ): Promise<T> {
-  const until = wait === undefined ? Infinity : performance.now() + milliseconds(wait, "wait");
-  for (
-    let [left, wasQueued] = [wait, false];
-    ;
-    left = wait === undefined ? undefined : Math.max(0, Math.round(until - performance.now()))
-  ) {
+  printOutages(() => cluster.hasResponded);
+  const context = cluster.client();
+  const untilMs = deadlineOf(context, wait);
+  const leftMs = (): number => Math.max(0, Math.ceil(untilMs - context.host.monotonicMs()));
+  const failed = new AbortController();
+  const over = AbortSignal.any([signal, failed.signal]);
+  const hold = await keepTrying(context.host, { signal: over, isAwaited: () => true }, async () => {
     try {
-      return await acquire(left);
+      return await acquire(wait === undefined ? undefined : leftMs());
     } catch (error) {
-      wasQueued ||= isQuorateError(error) && error.reason === "sessionLost";
-      const isAway = wasQueued && isQuorateError(error) && (error.reason === "sessionLost" || isTransient(error));
-      if (!isAway || performance.now() >= until) throw error;
-      await sleep(RETRY_MS, undefined, { signal }).catch(() => signal.throwIfAborted());
+      if (!cluster.hasResponded || leftMs() === 0) failed.abort(error);
+      throw error;
     }
-  }
+  });
+  if (hold === undefined) throw over.reason as Error;
+  return hold;
 }
 
 /**

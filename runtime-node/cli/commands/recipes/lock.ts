@@ -62,7 +62,7 @@ export function command(): Command {
         throw new CommandError("missing name of the lock: quorate lock NAME -- COMMAND", EXIT.usage);
       const shutdown = shutdownSignal();
       const options = { ttl: holdSeconds(ttl), owner, signal: shutdown };
-      const hold = await acquireWithRetry({ wait: waitDuration(wait), signal: shutdown }, (left) =>
+      const hold = await acquireWithRetry(cluster, { wait: waitDuration(wait), signal: shutdown }, (left) =>
         etcd === true
           ? acquireLockUnder(cluster.etcdClient(), utf8Encode(`${name}/`), { ...options, wait: left }, name!)
           : reportHolder(cluster.client(), name!, acquireLock(cluster.client(), name!, { ...options, wait: left })),

@@ -10,6 +10,7 @@ import { acknowledge, rejectMessage, returnUndelivered } from "../../../../core/
 import { queueState } from "../../../../core/recipes/queues/queue-state.ts";
 import { type Message, waitForMessages } from "../../../../core/recipes/queues/queue-take.ts";
 import { durationOf, newCommand, onCluster, type Run, wholeOf } from "../../client-command.ts";
+import { printOutages } from "../../connection/outage-log.ts";
 import { CommandError } from "../../exit-codes.ts";
 import { forwardSignals, shutdownSignal } from "./hold-command.ts";
 import { inBackground } from "./job.ts";
@@ -76,6 +77,7 @@ function take(): Command {
     const shutdown = shutdownSignal();
     const options = { visibilityMs: durationOf(visibility, "--visibility") };
     const context = run.cluster.client();
+    if (follow) printOutages(() => run.cluster.hasResponded);
     while (!shutdown.aborted) {
       const taken = await takeMessages(context, queue!, options);
       const [message] = taken.messages;

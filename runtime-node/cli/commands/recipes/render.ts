@@ -10,6 +10,7 @@ import { readSources } from "../../render/sources.ts";
 import { NotRendered, Template } from "../../render/template.ts";
 import { SHUTDOWN_SIGNALS } from "../../run/program.ts";
 import { durationOf, newCommand, onCluster } from "../../client-command.ts";
+import { printOutages } from "../../connection/outage-log.ts";
 import { CommandError, EXIT } from "../../exit-codes.ts";
 import { shutdownSignal } from "./hold-command.ts";
 import { splitArguments } from "../../separator.ts";
@@ -71,6 +72,7 @@ export function command(): Command {
       const follows = !once && !dryRun;
       const signal = follows ? shutdownSignal(SHUTDOWN_SIGNALS) : shutdownSignal();
       const options = { check, command: program, inPlace, timeoutMs, signal, log: (line: string) => write(`${line}\n`) };
+      if (follows) printOutages(() => cluster.hasResponded);
       if (follows) return keepRendered(cluster.client(), { ...options, load, quietMs, retryMs });
       const pages = load();
       const { data } = await readSources(cluster.client(), sourcesOf(pages), { signal });

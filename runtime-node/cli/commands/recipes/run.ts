@@ -11,8 +11,9 @@ import { LatestSettings } from "../../run/latest-settings.ts";
 import { SHUTDOWN_SIGNALS } from "../../run/program.ts";
 import { printError } from "../../../visible-text.ts";
 import { durationOf, newCommand, onCluster, wholeOf } from "../../client-command.ts";
+import { printOutages } from "../../connection/outage-log.ts";
 import { CommandError, EXIT } from "../../exit-codes.ts";
-import { shutdownSignal, acquireWithRetry } from "./hold-command.ts";
+import { shutdownSignal } from "./hold-command.ts";
 import { splitArguments } from "../../separator.ts";
 import { requireSignals } from "../../windows/unsupported-flags.ts";
 
@@ -75,6 +76,7 @@ export function command(): Command {
       if (graceMs > 0 && syntax.getOptionValueSource("grace") !== "default") requireSignals("--grace");
       const reload = signalOf(flags.signal);
       const signal = shutdownSignal(SHUTDOWN_SIGNALS);
+      printOutages(() => cluster.hasResponded);
       const context = cluster.client();
       const acquirePermit = await restartSemaphore(context, namespaces, flags.atOnce);
       const wanted = { namespaces, fileKeys, environment: process.env, overridden, kept };
@@ -90,6 +92,7 @@ export function command(): Command {
           signalsAll: flags.signalAll === true,
           signal,
           acquirePermit,
+          host: context.host,
           log: printError,
         });
       } finally {
@@ -116,5 +119,5 @@ async function restartSemaphore(context: RecipeContext, namespaces: readonly str
   const limit = wholeOf(atOnce, "--at-once");
   const name = `run ${namespaces.join(" ")}`;
   await setSemaphoreLimit(context, name, limit);
-  return (signal) => acquireWithRetry({ wait: undefined, signal }, (wait) => acquirePermits(context, name, { wait, signal }));
+  return (signal) => acquirePermits(context, name, { signal });
 }

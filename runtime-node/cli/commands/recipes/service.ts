@@ -19,6 +19,7 @@ import {
   watchServices,
 } from "../../../../core/recipes/registry/services.ts";
 import { newCommand, onCluster, wholeOf } from "../../client-command.ts";
+import { printOutages } from "../../connection/outage-log.ts";
 import { CommandError, EXIT } from "../../exit-codes.ts";
 import { shutdownSignal } from "./hold-command.ts";
 import { holdSeconds } from "./hold-flags.ts";
@@ -72,6 +73,7 @@ function register(): Command {
     };
     const registration = await registerService(cluster.client(), name!, id!, info, { ttl: holdSeconds(ttl) });
     print.write(`${name}/${id} is registered\n`);
+    printOutages();
     const alive = setInterval(() => {}, 60_000);
     const { signal } = registration;
     await new Promise<void>((resolve) => {
@@ -185,6 +187,7 @@ function watch(): Command {
   );
   return onCluster<FilterFlags>(command, async ({ cluster, print }, [name], flags) => {
     const signal = shutdownSignal();
+    printOutages();
     for await (const { instances } of watchServices(cluster.client(), name!, filterOf(flags), { signal })) {
       print.show(shown(instances));
       if (print.format === "simple") print.write("\n");
