@@ -5,13 +5,14 @@
  * Without a leader, reads fall back to a member's local data (`?serializable`), and the page shows a warning.
  */
 import { signal as valueSignal } from "@preact/signals";
-import { isQuorateError } from "../core/errors.ts";
+import { errNoResponse, isQuorateError, isReason } from "../core/errors.ts";
 import { openStore } from "../client/connect.ts";
+import { callTimeoutMs } from "../client/transport/retry-policy.ts";
 import { gatewayWire } from "../client/wire/etcd-gateway.ts";
 import { v1Wire } from "../client/wire/v1.ts";
 import type { Call, HttpWire } from "../client/wire/wire.ts";
 import { type Bytes, EMPTY, ZERO } from "../core/bytes/bytes.ts";
-import { isTransient } from "../core/recipes/retry.ts";
+import { isTransient, isUnknown } from "../core/recipes/retry.ts";
 import { NAMESPACE_PATH, STORE } from "./base.ts";
 import { percentOf } from "./key-value.ts";
 import { SharedPoll } from "./parts/shared-poll.ts";
@@ -46,8 +47,10 @@ const FAILOVER_MS = 1_000;
 /** Timeout if failover is impossible or did not help. Hashing a password takes a second, and large values are slow on bad connections. */
 const WAIT_MS = 15_000;
 
-/** Number of attempts for a request to a specific member. */
+/** Number of attempts for a request to a specific member. They are few, so that a dead member is detected quickly. */
 const ATTEMPTS_AT = 3;
+/** The same for a request to the only endpoint. */
+const ATTEMPTS_ALONE = 6;
 
 /** A read-only request to the v3 gateway. */
 export const v3Read = (path: string, body: object = {}): ApiCall => ({ method: "POST", path: `/v3/${path}`, body, repeatable: true });
@@ -96,14 +99,18 @@ token.subscribe(() => stores.clear());
 
 const isRepeatable = ({ method, repeatable = method === "GET" }: ApiCall): boolean => repeatable;
 
-function storeFor(call: ApiCall, attemptMs: number): ReturnType<typeof openStore>["store"] {
+/** @param attempts default: as many as fit into the timeout */
+function storeFor(
+  call: ApiCall,
+  attemptMs: number,
+  attempts = call.at === undefined ? undefined : ATTEMPTS_AT,
+): ReturnType<typeof openStore>["store"] {
   const api = isV1(call) ? "v1" : "v3";
-  const id = `${api} ${attemptMs} ${call.at ?? ""} ${call.token ?? "own"}`;
+  const id = `${api} ${attemptMs} ${attempts} ${call.at ?? ""} ${call.token ?? "own"}`;
   let store = stores.get(id);
   if (store === undefined) {
     const targets = call.at === undefined ? endpoints.value : [call.at];
-    // Limit the retries, so that a dead member is detected quickly.
-    const retry = { attemptMs, ...(call.at === undefined ? {} : { attempts: ATTEMPTS_AT }) };
+    const retry = { attemptMs, ...(attempts !== undefined && { attempts }) };
     ({ store } = openStore({ endpoints: targets, wire: WIRES[api](), token: () => call.token ?? token.value, retry }, (url, signal) =>
       sharedSocketBody(url, endpoints.value, signal),
     ));
@@ -217,7 +224,10 @@ export async function send<T>(call: ApiCall, signal?: AbortSignal): Promise<T> {
 }
 
 async function responseTo<T>(call: ApiCall, signal: AbortSignal | undefined): Promise<T> {
-  const attempt = (attemptMs: number, over = signal): Promise<T> => storeFor(call, attemptMs).call(wired<T>(call), over);
+  const attempt = (attemptMs: number, over = signal): Promise<T> => {
+    const isAlone = call.at === undefined && endpoints.value.length === 1;
+    return isAlone ? sendToOnlyEndpoint(call, attemptMs, over) : storeFor(call, attemptMs).call(wired<T>(call), over);
+  };
   if (!isRepeatable(call) || call.at !== undefined) return attempt(WAIT_MS);
   // While many tabs open at once, their requests wait for each other.
   if (call === MEMBER_LIST) return attempt(hasFoundMembers ? FAILOVER_MS : WAIT_MS);
@@ -235,6 +245,19 @@ async function responseTo<T>(call: ApiCall, signal: AbortSignal | undefined): Pr
   }
   const local = { ...call, path: `${call.path}${call.path.includes("?") ? "&" : "?"}serializable` };
   return storeFor(call, WAIT_MS).call(wired<T>(local), signal);
+}
+
+/** By default, the client waits for a stopped server for its whole timeout, while the page should show the outage. */
+async function sendToOnlyEndpoint<T>(call: ApiCall, attemptMs: number, signal: AbortSignal | undefined): Promise<T> {
+  // A fixed number of attempts has no overall timeout.
+  const late = AbortSignal.timeout(callTimeoutMs(attemptMs, 1));
+  try {
+    return await storeFor(call, attemptMs, ATTEMPTS_ALONE).call(wired<T>(call), signal ? AbortSignal.any([signal, late]) : late);
+  } catch (error) {
+    if (error === late.reason) throw errNoResponse({ url: endpoints.value[0]! });
+    if (!isReason(error, "noLeader") || isUnknown(error)) throw error;
+    return storeFor(call, attemptMs).call(wired<T>(call), signal); // an election can outlast the attempts
+  }
 }
 
 /**
