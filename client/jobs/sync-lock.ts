@@ -1,6 +1,7 @@
 /** Lets the syncs of one set of jobs run one at a time, so that the store never ends up with a mixture of two releases. */
 import { errHeld, errSessionLost, isReason } from "../../core/errors.ts";
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
+import { isUnavailable } from "../../core/recipes/retry.ts";
 import { type Hold, whileHeld } from "../../core/recipes/session/hold.ts";
 import type { FullClient } from "../full-client.ts";
 import { pushServer } from "../push/target.ts";
@@ -20,9 +21,9 @@ export async function withSyncLock<T>(
   const name = `quorate.${prefix}sync`;
   let hold: Hold;
   try {
-    hold = await q.lock(name, { ttl: "15s", wait: "2m", owner: "jobs.sync" });
+    hold = await acquire(q, name);
   } catch (error) {
-    if (isReason(error, "held") && error.details["answered"] !== false) throw errHeld(`another sync is still running: the lock ${name}`);
+    if (isReason(error, "held") && !isUnavailable(error)) throw errHeld(`another sync is still running: the lock ${name}`);
     const obstacle = describeObstacle(error, name);
     if (obstacle === undefined) throw error;
     log(`! this sync is not protected against an overlapping one, because ${obstacle}`);
@@ -33,6 +34,17 @@ export async function withSyncLock<T>(
   } catch (error) {
     if (!isReason(error, "sessionLost") && !isReason(error, "staleHolder")) throw error;
     throw errSessionLost(`sync no longer holds the lock ${name}, and may be incomplete. Run it again, unless a later release has synced`);
+  }
+}
+
+/** A wait lasts through an outage, so it begins only once the store has said that another sync is running. */
+async function acquire(q: FullClient, name: string): Promise<Hold> {
+  const options = { ttl: "15s", owner: "jobs.sync" };
+  try {
+    return await q.lock(name, { ...options, wait: 0 });
+  } catch (error) {
+    if (!isReason(error, "held") || isUnavailable(error)) throw error;
+    return q.lock(name, { ...options, wait: "2m" });
   }
 }
 

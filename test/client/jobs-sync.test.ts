@@ -65,6 +65,14 @@ test.each(["PUT schedules", "PUT subscriptions", "PUT queues", "DELETE schedules
   },
 );
 
+test("a sync fails within seconds if the store is down", async () => {
+  const { q: client, network } = store.client();
+  network.fault = () => "unreachable";
+  const startMs = client.host.monotonicMs();
+  await expect(store.run(sync({ a: plain }, client))).rejects.toMatchObject({ reason: "unreachable" });
+  expect(client.host.monotonicMs() - startMs).toBeLessThan(5_000);
+});
+
 test("a token without access to the lock still syncs, and is told what it lacks", async () => {
   const { q: client } = store.client();
   vi.spyOn(client, "lock").mockRejectedValue(errPermissionDenied());
