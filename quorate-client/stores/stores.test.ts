@@ -5,6 +5,8 @@ import { Keyv } from "keyv";
 import { Keyv as Keyv5 } from "keyv-5";
 import { createStorage } from "unstorage";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
+import { setLogger } from "../../client/client.ts";
+import { errPermissionDenied } from "../../core/errors.ts";
 import { startTestStore } from "../../test/helpers/deployed-test-store.ts";
 import { type TestClient, TestStore } from "../../testing/test-store.ts";
 import { keyvStore } from "./keyv.ts";
@@ -176,6 +178,47 @@ describe("unstorage", () => {
     await store.run(other.setItem("c", "1"));
     await store.advance(1_000);
     expect(seen).toHaveLength(2);
+  });
+
+  test("a watch reports the keys that have vanished with their history", async () => {
+    const [driver, other] = [unstorageDriver(client.q, "sessions/"), unstorageDriver(store.client().q, "sessions/")];
+    const seen: string[] = [];
+    await store.run(other.setItem("old", "1"));
+    await store.run(driver.watch((event, key) => seen.push(`${event} ${key}`)));
+    await store.run(other.setItem("new", "1"));
+    await store.advance(1_000);
+    client.network.fault = () => "unreachable";
+    client.network.breakConnections();
+    await store.run(other.clear());
+    await store.run(other.setItem("kept", "1"));
+    await store.run(store.compact());
+    client.network.fault = () => "none";
+    await store.advance(5_000);
+    driver.dispose();
+    expect(seen).toEqual(["update new", "remove old", "remove new", "update kept"]);
+  });
+
+  test.each(["refusal", "callback"])("a watch logs the error of a %s and continues, unless it has onError", async (cause) => {
+    const [warn, onError] = [vi.fn(), vi.fn()];
+    setLogger({ warn, info: () => {} });
+    onTestFinished(() => setLogger(undefined));
+    const refuse = (): never => {
+      throw errPermissionDenied();
+    };
+    if (cause === "refusal") vi.spyOn(client.q.store, "watch").mockImplementationOnce(refuse).mockImplementationOnce(refuse);
+    const watches = [{}, { onError }].map((options) => ({
+      driver: unstorageDriver(client.q, "sessions/", options),
+      callback: vi.fn(async () => cause === "callback" && refuse()),
+    }));
+    for (const { driver, callback } of watches) await store.run(driver.watch(callback));
+    for (const key of ["a", "b"]) {
+      await store.run(client.q.kv.put(`sessions/${key}`, "1"));
+      await store.advance(6_000);
+    }
+    for (const { driver } of watches) driver.dispose();
+    expect(watches.map(({ callback }) => callback.mock.calls.length)).toEqual([2, cause === "refusal" ? 0 : 1]);
+    expect(warn).toHaveBeenCalledWith(expect.stringMatching(/sessions.*permission denied/));
+    expect(onError).toHaveBeenCalledOnce();
   });
 });
 

@@ -1,13 +1,14 @@
 /** The entry `quorate-client/unstorage`: a driver for unstorage. */
 import { type Client, type Duration, type Keys, fromEnv } from "../../client/client.ts";
-import { checkPrefix, namesUnder } from "./names-under.ts";
+import { keepTrying } from "../../core/recipes/background-work.ts";
+import { type Names, checkPrefix, namesUnder } from "./names-under.ts";
 import { putExpiring } from "./put-expiring.ts";
 
 /** Options of `unstorageDriver`. */
 export interface UnstorageOptions {
   /** Time after which items are deleted, unless `setItem` is called with a `ttl`. Default: never. */
   ttl?: Duration | undefined;
-  /** Called if the store rejects a watch, which ends it. Default: the error is left unhandled. */
+  /** Called if the store rejects a watch or its callback fails, which then ends it. Default: the error is logged, and the watch continues. */
   onError?: ((error: unknown) => void) | undefined;
 }
 
@@ -83,24 +84,61 @@ function createDriver(client: () => Client, prefix: string, options: UnstorageOp
     watch: async (callback) => {
       const end = new AbortController();
       watches.add(end);
-      const { revision } = await namesUnder(client(), prefix);
-      const follow = async (): Promise<void> => {
-        for await (const step of keys().watch({ after: revision, signal: end.signal })) {
-          // After a reset, any of the items may have changed.
-          if (step.kind === "reset") for (const { key } of step.entries) callback("update", key);
-          else for (const { type, key } of step.changes) callback(type === "put" ? "update" : "remove", key);
-        }
-      };
-      const following = follow();
-      if (options.onError !== undefined) following.catch(options.onError);
-      return () => {
+      const stop = (): void => {
         watches.delete(end);
         end.abort();
       };
+      const { onError } = options;
+      const fail = (error: unknown): void => {
+        if (end.signal.aborted) return;
+        stop();
+        onError?.(error);
+      };
+      try {
+        const first = await namesUnder(client(), prefix);
+        reportChanges(client(), prefix, first, { callback, signal: end.signal, onError: onError && fail }).catch(fail);
+      } catch (error) {
+        stop();
+        throw error;
+      }
+      return stop;
     },
     dispose: () => {
       for (const end of watches) end.abort();
       watches.clear();
     },
   };
+}
+
+interface Watch extends Pick<UnstorageOptions, "onError"> {
+  readonly callback: Parameters<UnstorageDriver["watch"]>[0];
+  readonly signal: AbortSignal;
+}
+
+/** Reports the changes after `first` until the signal fires. @throws a refusal, if there is an `onError` */
+async function reportChanges(client: Client, prefix: string, first: Names, { callback, signal, onError }: Watch): Promise<void> {
+  const { host } = client;
+  const what = `the watch of the storage ${JSON.stringify(prefix)}`;
+  const logError = (error: unknown): void => host.log?.("warn", `the callback of ${what} has failed: ${String(error)}`);
+  const names = new Set(first.names);
+  let after = first.revision;
+  const report = (event: "update" | "remove", key: string): void => {
+    if (event === "update") names.add(key);
+    else names.delete(key);
+    new Promise((resolve) => resolve(callback(event, key))).catch(onError ?? logError);
+  };
+  await keepTrying(host, { signal, what, isAwaited: () => onError !== undefined }, async (onSuccess) => {
+    const onFollowing = (isFollowing: boolean): void => void (isFollowing && onSuccess());
+    for await (const step of client.keys(prefix).watch({ after, signal, onFollowing })) {
+      after = step.revision;
+      if (step.kind === "changes") {
+        for (const { type, key } of step.changes) report(type === "put" ? "update" : "remove", key);
+        continue;
+      }
+      // The history is gone, so any of the items may have changed or vanished.
+      const current = new Set(step.entries.map(({ key }) => key));
+      for (const key of names) if (!current.has(key)) report("remove", key);
+      for (const key of current) report("update", key);
+    }
+  });
 }
