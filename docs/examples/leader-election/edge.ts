@@ -1,5 +1,5 @@
 /** GET returns the leader and the live members. POST tries to become leader, and then does what only the leader may do. */
-import { type ConnectOptions, fromEnv, isQuorateError, text } from "quorate-client/all";
+import { type ConnectOptions, fromEnv, isQuorateError, isUnavailable, text } from "quorate-client/all";
 
 export default {
   async fetch(request: Request, env: { readonly QUORATE_URL: string }, context: ConnectOptions): Promise<Response> {
@@ -18,6 +18,7 @@ export default {
         await leadership.resign();
       }
     } catch (error) {
+      if (isUnavailable(error)) return new Response("the store is unavailable\n", { status: 503 });
       if (isQuorateError(error) && error.reason === "held") return new Response("another one leads\n", { status: 409 });
       throw error;
     }

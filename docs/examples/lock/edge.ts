@@ -1,5 +1,5 @@
 /** POST increases a counter while it holds a lock; GET returns the count. */
-import { type ConnectOptions, fromEnv, isQuorateError } from "quorate-client/all";
+import { type ConnectOptions, fromEnv, isQuorateError, isUnavailable } from "quorate-client/all";
 
 export default {
   async fetch(request: Request, env: { readonly QUORATE_URL: string }, context: ConnectOptions): Promise<Response> {
@@ -13,6 +13,7 @@ export default {
         return Response.json({ fence: `${hold.fence}` });
       });
     } catch (error) {
+      if (isUnavailable(error)) return new Response("the store is unavailable\n", { status: 503 });
       if (isQuorateError(error) && error.reason === "held") return new Response("another one has the lock\n", { status: 423 });
       throw error;
     }

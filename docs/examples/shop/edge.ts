@@ -3,7 +3,7 @@ import { type Context, Hono } from "hono";
 import { env } from "hono/adapter";
 import { bearerAuth } from "hono/bearer-auth";
 import { HTTPException } from "hono/http-exception";
-import { Leadership, isQuorateError, text } from "quorate-client/all";
+import { Leadership, isQuorateError, isUnavailable, text } from "quorate-client/all";
 import { delivery, fromContext } from "quorate-client/hono";
 import { jobs, record, timeout } from "./jobs.ts";
 
@@ -96,6 +96,7 @@ app.post("/visitors/:name", async (c) => {
 app.onError((error, c) => {
   if (error instanceof HTTPException) return error.getResponse();
   if (isQuorateError(error) && error.reason === "badField") return c.text(`${error.message}\n`, 400);
+  if (isUnavailable(error)) return c.text("the store is unavailable\n", 503);
   if (isQuorateError(error) && error.reason === "held") return c.text(`${error.message}\n`, 423);
   console.error(error);
   return c.text("internal error\n", 500);
