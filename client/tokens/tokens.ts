@@ -1,7 +1,8 @@
 /** Scoped tokens. A token's holder can derive a narrower one without contacting the server. */
-import { errConnectionLost } from "../../core/errors.ts";
+import { errConnectionLost, errUnsupported, isQuorateError, isReason } from "../../core/errors.ts";
 import type { Duration } from "../../core/recipes/durations.ts";
-import { attenuate } from "../../core/tokens/scoped-token.ts";
+import { isTransient } from "../../core/recipes/retry.ts";
+import { attenuate, readToken } from "../../core/tokens/scoped-token.ts";
 
 import type { Fetch } from "../transport/http-store.ts";
 import { timeAt } from "../transport/store-clock.ts";
@@ -45,17 +46,40 @@ export async function presign(url: string, { token, method = "GET", ttl = "5m" }
 
 /**
  * Revokes a token and all tokens derived from it. No other credential is needed. Resolves only if the store confirms that the token no longer
- * works, also because it has expired.
- * @param url the URL of the store that issued the token, with its namespace, as in `QUORATE_URL`
+ * works. That includes one that has expired, whose jobs keep running until it is revoked with other credentials.
+ * @param url the URL of the store that issued the token, with its namespace, or several as in `QUORATE_URL`
  * @throws QuorateError `connectionLost` if the response is not from the store; the server's error; the error of `fetch`
  */
 export async function revokeToken(url: string, token: string, send: Fetch = (input, init) => fetch(input, init)): Promise<void> {
-  const { origin, pathname } = new URL(url);
+  const body = JSON.stringify(revocationOf(token));
+  const [first, ...others] = `${url}`.split(/,\s*(?=https?:)/);
+  const { origin, pathname } = new URL(first!);
   const store = origin + basePathOf(pathname);
-  const init = uncached({ method: "POST", headers: { authorization: `Bearer ${token}` }, body: JSON.stringify({ token }) });
-  const reply = await send(`${store}/v1/tokens/revoke`, init);
-  const error = parseProblem(await reply.text());
-  // A refusal alone proves nothing: the token may be valid in another store, or for another request.
-  if (reply.status === 204 || error?.details["ended"] === true) return;
-  throw error ?? errConnectionLost(store, `unexpected response ${reply.status}`);
+  try {
+    const reply = await send(
+      `${store}/v1/tokens/revoke`,
+      uncached({ method: "POST", headers: { authorization: `Bearer ${token}` }, body }),
+    );
+    const error = parseProblem(await reply.text());
+    if (reply.status !== 204) throwUnlessEnded(error ?? errConnectionLost(store, `unexpected response ${reply.status}`));
+  } catch (error) {
+    const isRefusal = isQuorateError(error) && !isTransient(error);
+    if (isRefusal || others.length === 0) throw error;
+    return revokeToken(others.join(), token, send);
+  }
+}
+
+/** The body of a request that revokes a token. @throws QuorateError `badField` unless it is a scoped token */
+export function revocationOf(token: string): { readonly token: string; readonly keepParent?: true } {
+  const isDerived = readToken(`${token}`).restrictions.length > 1;
+  return { token, ...(isDerived && { keepParent: true }) };
+}
+
+/** Throws the error of a revocation. A refusal alone proves nothing: the token may be valid in another store, or for another request. */
+export function throwUnlessEnded(error: unknown): void {
+  if (isQuorateError(error) && error.details["ended"] === true) return;
+  const isEarlierRelease = isReason(error, "badField") && error.message.includes("keepParent");
+  throw isEarlierRelease
+    ? errUnsupported("the token is not revoked: this release of the store would also revoke its parent, so upgrade it first")
+    : error;
 }

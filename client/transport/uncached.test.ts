@@ -4,6 +4,10 @@ import { type Fetch, connect } from "../client.ts";
 import { edgeReplica } from "../edge.ts";
 import { platform } from "../host.ts";
 import { revokeToken } from "../tokens/tokens.ts";
+import { ascii } from "../../core/bytes/bytes.ts";
+import { mintToken } from "../../core/tokens/scoped-token.ts";
+
+const token = await mintToken({ id: "key", secret: ascii("secret") }, { sub: "", jti: "id", iat: 0 });
 
 const url = "http://store.test";
 afterEach(() => void vi.unstubAllGlobals());
@@ -12,7 +16,7 @@ describe.each<[string, (fetch: Fetch) => Promise<unknown>]>([
   ["a read", (fetch) => connect({ url, fetch }).kv.get("a")],
   ["a read of an edge replica", (fetch) => edgeReplica({ url, fetch })(new Request(`${url}/v1/kv/a`))],
   ["a write of an edge replica", (fetch) => edgeReplica({ url, fetch })(new Request(`${url}/v1/kv/a`, { method: "PUT" }))],
-  ["a revocation", (fetch) => revokeToken(url, "token", fetch)],
+  ["a revocation", (fetch) => revokeToken(url, token, fetch)],
 ])("%s", (_, call) => {
   async function sentOptions(): Promise<RequestInit> {
     const fetch = vi.fn<Fetch>(async () => new Response("", { status: 403 }));

@@ -132,3 +132,9 @@ test("an expired token counts as ended, and can write no entry", async () => {
   await revoke(await attenuate(issued, { exp: inSeconds(-1) }));
   expect(countRevocations(member.store)).toBe(0);
 });
+
+test("the addresses of QUORATE_URL are tried in order", async () => {
+  const sendUnlessDown: typeof send = (url, init) => (url.includes("down") ? Promise.reject(new Error("refused")) : send(url, init));
+  await revokeToken(`http://down.test/,${ORIGIN}`, issued, sendUnlessDown);
+  expect(await statuses(issued)).toEqual([401]);
+});

@@ -132,6 +132,10 @@ const revoke = operation("POST", "/v1/tokens/revoke", () => ({
     "Send the token itself, which anyone who has it may do, or its ID, which requires the role `root`. The token that it is derived from stays valid. Its streams and waiting calls end, and its schedules, targets and subscriptions stop. A token belongs to one namespace, and must be revoked there. If it is also the credential of the request, and has already expired or been revoked, the response is 401 with `ended: true`.",
   body: z.strictObject({
     token: z.string().optional(),
+    keepParent: z
+      .literal(true)
+      .optional()
+      .describe("Makes earlier releases, which would also revoke the parent of a derived token, refuse the request."),
     id: z.string().optional(),
     user: z
       .string()

@@ -1,5 +1,6 @@
 /** `quorate token`: creates, narrows and revokes scoped tokens, which allow less than their user may do. */
 import type { Command } from "commander";
+import { revocationOf, throwUnlessEnded } from "../../../../client/tokens/tokens.ts";
 import { QuorateError, isQuorateError } from "../../../../core/errors.ts";
 import { attenuate, isScopedToken } from "../../../../core/tokens/scoped-token.ts";
 import { parseDuration } from "../../../../core/recipes/durations.ts";
@@ -108,7 +109,8 @@ async function revokeEverywhere(cluster: Cluster, send: Send): Promise<void> {
 
 /** Only the store that has issued a token accepts it. */
 async function revokeAtIssuer(cluster: Cluster, token: string): Promise<void> {
-  const send: Send = (store) => store.v1("POST", REVOKE, { token });
+  const body = revocationOf(token);
+  const send: Send = (store) => store.v1("POST", REVOKE, body).catch(throwUnlessEnded);
   try {
     await send(cluster);
   } catch (error) {
@@ -118,6 +120,7 @@ async function revokeAtIssuer(cluster: Cluster, token: string): Promise<void> {
     for (const { name } of await listNamespaces(cluster).catch(() => [])) {
       const failure = await failureIn(cluster, name, send);
       if (failure === undefined) return;
+      if (failure.reason === "unsupported" || failure.reason === "noSpace") throw failure; // it is the issuer
       if (failure.details["field"] !== "token") refusals.push(`${name} (${failure.message})`);
     }
     if (refusals.length === 0) throw error;
