@@ -52,8 +52,8 @@ export interface IdempotentOptions extends ReachOptions {
  */
 const SAVE_MS = 10_000;
 
-/** What `owner` returns for a missing user, also after converting it. */
-const NO_OWNER: ReadonlySet<unknown> = new Set([undefined, null, false, NaN, "", "undefined", "null"]);
+/** What a missing user, or a missing `await`, leaves in a template. */
+const MISSING_IN_TEXT = /^(null)?$|\bundefined\b|\[object /;
 
 /**
  * Creates middleware that runs each request with an `Idempotency-Key` header once, and replays the stored response to retries. It responds
@@ -123,10 +123,18 @@ async function scopeOf(c: Context, owner: IdempotentOptions["owner"]): Promise<K
   if (!owner) return { isOwned: false, scope: [authorization(c)] };
   const returned = owner(c);
   const id = await returned;
-  if (!NO_OWNER.has(id)) return { isOwned: true, scope: [id], ...(id !== returned && { sharedScope: [returned] }) };
+  if (namesUser(JSON.parse(JSON.stringify([id]))))
+    return { isOwned: true, scope: [id], ...(id !== returned && { sharedScope: [returned] }) };
   warnOnce("idempotent: owner returned no user, so users are told apart by their headers. Mount the sign-in before this middleware");
   // The extra part keeps a header from naming the ID of a user.
   return { isOwned: false, scope: [null, authorization(c)], sharedScope: [returned] };
+}
+
+/** Whether every part of an owner has a value. JavaScript callers also return lists and objects. @param json as it goes into the key */
+function namesUser(json: unknown): boolean {
+  if (typeof json === "string") return !MISSING_IN_TEXT.test(json);
+  const parts = typeof json === "object" ? Object.values(json ?? {}) : [];
+  return typeof json === "number" || (parts.length > 0 && parts.every(namesUser));
 }
 
 const errUnknownUser = (): Error =>
