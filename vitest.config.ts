@@ -71,6 +71,7 @@ export function configOf(suite: Suite | "all", { native = true } = {}): ViteUser
       ],
       // Most of these wait for servers, leases and disks: two cores are busy with four.
       maxWorkers: Math.max(4, availableParallelism()),
+      silent: "passed-only", // clients log every outage that a test causes
       sequence: { sequencer: LongestFirst },
       env: {
         // For the programs that tests start by the dozen.
