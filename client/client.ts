@@ -36,6 +36,8 @@ export {
   type TxnStep,
   type TypedKey,
 } from "./keys/txn.ts";
+export { isUnavailable } from "../core/recipes/retry.ts";
+export { type Logger, setLogger } from "./log.ts";
 export { type AllowedRequest, type PresignOptions, type Restriction, attenuate, presign, readToken, revokeToken } from "./tokens/tokens.ts";
 export {
   type ConsumeOptionsOf,

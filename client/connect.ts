@@ -7,7 +7,8 @@
 import { errBadField } from "../core/errors.ts";
 import type { Host, RecipeContext } from "../core/recipes/client-port.ts";
 import { type ObjectBinding, throughBinding } from "./transport/binding.ts";
-import { endpointsOf } from "./transport/endpoints.ts";
+import { knownStore } from "./transport/known-stores.ts";
+import { log } from "./log.ts";
 import { type Platform, platform } from "./host.ts";
 import { type Fetch, type HttpStore, type HttpStoreOptions, type RetryOptions, type Token, httpStore } from "./transport/http-store.ts";
 import { Keys } from "./keys/keys.ts";
@@ -109,14 +110,18 @@ export function openStore(
     () => place.monotonicMs(),
     () => place.wallMs(),
   );
+  const known = knownStore(place, endpoints, given.binding ?? given.fetch ?? place);
   const host: Host = {
     monotonicMs: () => place.monotonicMs(),
     wallMs: () => place.wallMs(),
     clockMs: () => clock.nowMs(),
     sleep: (ms, signal) => place.sleep(ms, signal),
+    sleepUnref: (ms) => place.sleepUnref?.(ms) ?? place.sleep(ms),
     randomBytes: (count) => place.randomBytes(count),
     background: (work) => waitUntil?.(work),
     warn: warnOnce,
+    log,
+    connection: known.status,
     carriesOn: waitUntil !== undefined,
     endsWork: true,
   };
@@ -125,7 +130,7 @@ export function openStore(
   const store = httpStore({
     batches: defer && processBatches(given.fetch ?? place, defer, () => place.monotonicMs()),
     wire: given.wire ?? v1Wire(),
-    endpoints: endpointsOf(endpoints, host),
+    known,
     // Wrapped, because some hosts refuse to call `fetch` as a method of another object.
     fetch: bound?.fetch ?? given.fetch ?? ((input, init) => fetch(input, init)),
     // A custom `fetch` must get all requests, so WebSockets are not used with it.

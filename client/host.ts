@@ -9,6 +9,8 @@ export interface Platform {
   wallMs(): number;
   /** Rejects with the signal's reason if the signal fires. */
   sleep(ms: number, signal?: AbortSignal): Promise<void>;
+  /** @internal Like `sleep`, but lets the process exit. */
+  sleepUnref?(ms: number): Promise<void>;
   randomBytes(count: number): Uint8Array;
   /** Like `setImmediate`. With it, clients that have the same `fetch` batch their calls as those of a busy process do. */
   defer?: ((task: () => void) => void) | undefined;
@@ -59,6 +61,12 @@ export const platform: Platform = {
         clearTimeout(timer);
         reject(signal!.reason as Error);
       });
+    }),
+  sleepUnref: (ms) =>
+    new Promise((resolve) => {
+      const timer = setTimeout(resolve, ms) as number | { unref?(): unknown };
+      if (typeof timer === "object") timer.unref?.();
+      else (globalThis as { readonly Deno?: { unrefTimer?(id: number): void } }).Deno?.unrefTimer?.(timer);
     }),
   randomBytes,
 };

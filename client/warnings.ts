@@ -1,6 +1,7 @@
-/** Reports likely mistakes on the console. */
+/** Reports likely mistakes in the log. */
 import { type Duration, milliseconds } from "../core/recipes/durations.ts";
 import { type DurationField, unitWarning } from "../core/recipes/unit-warning.ts";
+import { log } from "./log.ts";
 
 /** Shared by all clients, because edge functions create one for each request. */
 const warnedFields = new Set<string>();
@@ -9,8 +10,7 @@ const warnedFields = new Set<string>();
 export function warnOnce(warning: string | undefined, field: string | undefined = warning?.split(" ")[0]): void {
   if (!field || warnedFields.has(field)) return;
   warnedFields.add(field);
-  // oxlint-disable-next-line no-console -- the call succeeds, so there is no error to carry the message
-  console.warn(`quorate: ${warning}`);
+  log("warn", `${warning}`);
 }
 
 /**

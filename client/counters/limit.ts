@@ -1,9 +1,10 @@
 /** Rate limits, decided with one request. See core/recipes/counters/limit.ts. */
-import { errNoResponse, isQuorateError } from "../../core/errors.ts";
+import { isQuorateError } from "../../core/errors.ts";
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import { type TakeOptions, type Taken, checkCount } from "../../core/recipes/counters/limit.ts";
 import { rateOf } from "../../core/recipes/counters/gcra.ts";
 import { segmentOf } from "../../core/recipes/names.ts";
+import { errUnanswered } from "../../core/recipes/retry.ts";
 import { within } from "../../core/recipes/scope.ts";
 import * as local from "../operations/recipes-here.ts";
 import { runOperation, parseResponse, callOf, pathWith } from "../operations/operation.ts";
@@ -51,7 +52,7 @@ export function takeFromLimit(context: RecipeContext, name: string, subject: str
         left === Infinity ? undefined : left > 0 ? left : LAST_ATTEMPT_MS,
         (over) => store.call(call, over),
         () => {
-          throw errNoResponse();
+          throw errUnanswered(host);
         },
       );
     } catch (error) {

@@ -40,6 +40,8 @@ export interface LimiterAnswer {
   retryAfterMs: number;
   /** Who decided. `store`: the store, now or by a reservation. `error`: `onError`, because the store was unavailable. */
   by: "store" | "error";
+  /** With `by: "error"`: why the store was unavailable. It names the address, so JSON leaves it out. */
+  cause?: Error | undefined;
 }
 
 interface Block {
@@ -87,8 +89,8 @@ export class Limiter {
     return this.#inFlight.run(subject, {
       tryLocally: (awaited) => {
         // If the shared request has timed out, this call does not wait again.
-        const hasTimedOut = awaited?.status === "fulfilled" && awaited.value.by === "error";
-        return this.#spend(subject, n) ?? (hasTimedOut ? this.#withoutStore(subject, n) : undefined);
+        const cause = awaited?.status === "fulfilled" ? awaited.value.cause : undefined;
+        return this.#spend(subject, n) ?? (cause && this.#withoutStore(subject, n, cause));
       },
       send: () => this.#request(subject, n, Math.max(n, reserve), signal),
       signal,
@@ -152,11 +154,15 @@ export class Limiter {
       return { ok, remaining: remaining + Math.max(taken - n, 0), retryAfterMs, by: "store" };
     } catch (error) {
       if (!isTransient(error)) throw error;
-      return this.#withoutStore(subject, n);
+      return this.#withoutStore(subject, n, error as Error);
     }
   }
 
-  #withoutStore(subject: string, n: number): LimiterAnswer {
+  #withoutStore(subject: string, n: number, cause: Error): LimiterAnswer {
+    return Object.defineProperty(this.#fallback(subject, n), "cause", { value: cause });
+  }
+
+  #fallback(subject: string, n: number): LimiterAnswer {
     const { host } = this.#context;
     const { onError = "deny" } = this.#options;
     if (onError === "allow") return { ok: true, remaining: 0, retryAfterMs: 0, by: "error" };

@@ -7,7 +7,7 @@ import { utf8Decode, utf8Encode } from "../../core/bytes/utf8.ts";
 import { type QuorateError, errBadField, errConflict, errReceiptExpired, isReason } from "../../core/errors.ts";
 import type { AsOf, CallOptions, ReadOptions, RecipeContext, WatchRequest } from "../../core/recipes/client-port.ts";
 import type { Duration } from "../../core/recipes/durations.ts";
-import { isCompacted, isTransient, jittered } from "../../core/recipes/retry.ts";
+import { isCompacted, withRetries } from "../../core/recipes/retry.ts";
 import { deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, txnOf } from "../../core/recipes/requests.ts";
 import { randomLease } from "../../core/recipes/session/random-lease.ts";
 import type { KeyRange, KeyValue, LeaseId, Operation } from "../../core/store/command.ts";
@@ -93,8 +93,6 @@ export type WatchStep<T> =
   | { kind: "changes"; changes: readonly Change<T>[]; revision: number };
 
 const PAGE_SIZE = 500;
-/** Delay before a watch retries reading the current state. */
-const RETRY_MS = 1_000;
 /** Growth factor and limit of the backoff between the attempts of an update. */
 const BACKOFF_FACTOR = 3;
 const BACKOFF_MS_MAX = 2_000;
@@ -228,12 +226,12 @@ export class Keys<T, In = T> {
    * it needs has been compacted, it yields a `reset` with the current state. Ends without an error when the signal fires.
    */
   async *watch({ after, signal, onFollowing }: WatchOptions = {}): AsyncGenerator<WatchStep<T>, void, void> {
-    const { store, host } = this.#context;
+    const { store } = this.#context;
     let from = after;
     while (!signal?.aborted) {
       try {
         if (from === undefined) {
-          const { entries, revision } = await this.all({ signal });
+          const { entries, revision } = await withRetries(this.#context, () => this.all({ signal }), { signal, until: Infinity });
           yield { kind: "reset", entries, revision };
           from = revision;
         }
@@ -243,9 +241,8 @@ export class Keys<T, In = T> {
         }
       } catch (error) {
         if (signal?.aborted) return;
-        if (isCompacted(error)) from = undefined;
-        else if (!isTransient(error)) throw error;
-        else await host.sleep(jittered(host, RETRY_MS), signal).catch(() => {}); // aborted
+        if (!isCompacted(error)) throw error;
+        from = undefined;
       }
     }
   }

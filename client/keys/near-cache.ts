@@ -85,7 +85,8 @@ export class NearCache<T> implements AsyncDisposable {
     this.#keys = keys;
     this.#host = host;
     this.#options = options;
-    this.#watch = new WatchSupervisor(host, (attempt) => this.#follow(attempt));
+    const what = options.onError ? undefined : `the cache of ${JSON.stringify(keys.prefix)}`;
+    this.#watch = new WatchSupervisor(host, what, (attempt) => this.#follow(attempt));
   }
 
   /**
@@ -93,13 +94,11 @@ export class NearCache<T> implements AsyncDisposable {
    * state. Before the first complete state, rejects if the cache is closed, the store rejects the watch, or a value is invalid.
    */
   get ready(): Promise<void> {
-    const ready = this.#watch.untilAvailable(() => {
+    return this.#watch.untilAvailable(() => {
       const failure = this.#ended ?? this.#watch.failure ?? this.#invalid.values().next().value;
       if (!this.#hasState && failure !== undefined) throw failure.error;
       return this.#hasState;
     });
-    ready.catch(() => {}); // callers that await it still get the error
-    return ready;
   }
 
   /** Reads an entry of the cache; undefined if the key does not exist. */

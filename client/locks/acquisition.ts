@@ -7,6 +7,7 @@
  */
 import { type Bytes, toUint8Array } from "../../core/bytes/bytes.ts";
 import { errHeld, isReason } from "../../core/errors.ts";
+import { cleanUp } from "../../core/recipes/clean-up.ts";
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import { milliseconds } from "../../core/recipes/durations.ts";
 import type { Hold, WaitQueueEntry } from "../../core/recipes/session/hold.ts";
@@ -19,7 +20,7 @@ import type { Call, OperationStore } from "../wire/wire.ts";
 import { type CancellableRequest, cancellableRequest } from "../operations/cancel-request.ts";
 import { mustLeave } from "./must-leave.ts";
 import { type Query, callOf, operationStore, withWaitTimeout, pathWith } from "../operations/operation.ts";
-import { type Waited, poll, waitedIn } from "../operations/polls.ts";
+import { type Wait, type Waited, deadlineOf, poll, rejoining, waitedIn } from "../operations/polls.ts";
 import { requestId } from "../operations/request-id.ts";
 import { revokeWithMethod } from "../session/revoke-with.ts";
 
@@ -53,12 +54,22 @@ interface HoldMessage {
 
 type AcquireResponse = Waited & (HoldMessage | Ticket);
 
+/** Sends the next request of an acquisition. */
+type Send = (waitMs: number, isLast: boolean, signal: AbortSignal | undefined) => Promise<AcquireResponse>;
+
 /** Per second of TTL: the age beyond which a grant could expire before its first renewal. */
 const LATE_MS = 400;
 /** Per second of TTL: the health-check interval. The member renews a waiter's lease, so failover must happen before that expires. */
 const CHECK_MS = 200;
 /** Longest wait of a request behind a load balancer. If its member vanishes, it times out before a lease with the default TTL expires. */
 const BALANCED_POLL_MS = 4_000;
+/** With many waiters, the requests get longer instead, so that a process sends at most 50 of them a second. */
+const POLL_MS_PER_WAITER = 20;
+/**
+ * Beyond this many acquisitions in progress, each waits with its first request. Long polls start at a limited rate, so the leases of more
+ * could expire before their second request.
+ */
+const TRIES_FIRST_MAX = 512;
 
 /**
  * Waits for a resource, and leaves the wait queue on timeout.
@@ -70,7 +81,7 @@ export function acquireOrLeave<Held extends Hold>(
   resource: Resource<Held>,
   options: AcquireOptions,
 ): Promise<Held> {
-  return waitFor(context, store, resource, options, false) as Promise<Held>;
+  return rejoining(context, options, (untilMs) => waitFor(context, store, resource, { ...options, untilMs }, false)) as Promise<Held>;
 }
 
 /** Like `acquireOrLeave`, but on timeout stays queued as long as the session is renewed. */
@@ -80,51 +91,60 @@ export function acquireOrQueue<Held extends Hold, Waiting extends Ticket>(
   resource: Resource<Held>,
   options: AcquireOptions,
 ): Promise<Held | Waiting> {
-  return withWaitTimeout(context, options, (given) => waitFor(context, store, resource, given, true)) as Promise<Held | Waiting>;
+  const wait = (given: AcquireOptions) =>
+    rejoining(context, given, (untilMs) => waitFor(context, store, resource, { ...given, untilMs }, true));
+  return withWaitTimeout(context, options, wait) as Promise<Held | Waiting>;
 }
 
 async function waitFor<Held extends Hold>(
   context: RecipeContext,
   store: OperationStore,
   resource: Resource<Held>,
-  options: AcquireOptions,
+  options: AcquireOptions & { readonly untilMs: number },
   staysQueued: boolean,
 ): Promise<Held | Ticket> {
-  const { session, id, signal, wait } = options;
+  const { session, id, signal, wait, untilMs } = options;
   session?.check();
   signal?.throwIfAborted();
   const { lease, ttlSeconds } = leaseFor(context, options);
   const { prefix } = resource;
-  const leave = (): Promise<void> => releaseByLease(context, store, resource, lease, { keepsLease: session !== undefined });
+  const leave = (): Promise<void> => releaseByLease(context, store, resource, lease, { keepsLease: session !== undefined }, true);
   const { host } = context;
-  const deadline = host.monotonicMs() + (milliseconds(wait ?? 0, "wait") || Infinity);
+  const deadline = milliseconds(wait ?? 0, "wait") === 0 ? Infinity : untilMs;
   const checkMs = ttlSeconds * CHECK_MS;
+  const load = operationStore(context)?.load ?? { acquisitions: 0 };
   let requests = 0;
-  let joining: CancellableRequest | undefined;
-  const next = (waitMs: number, isLast: boolean): Call<AcquireResponse> => {
-    if (requests++ > 0) return { ...waitCall(resource, lease, waitMs), checkMs };
+  /** The latest request that joins the wait queue. Until it has a response, it is repeated as it was, so that the store recognizes it. */
+  let joining: (CancellableRequest & { readonly queue: boolean; isAnswered: boolean }) | undefined;
+  const send: Send = async (waitMs, isLast, over) => {
     const { at, join = "", query, body } = resource;
-    const path = pathWith(at + join, { id: lease, ttl: `${ttlSeconds}s`, ...query, wait: waitMs, queue: staysQueued || !isLast });
-    joining = cancellableRequest(context, store, at);
-    return callAt(path, waitMs, {
-      headers: joining.headers,
-      checkMs,
-      batchable: true,
-      ...(body !== undefined && { body: toUint8Array(body) }),
-    });
+    if (joining?.isAnswered !== false) {
+      requests++;
+      const leaves = isLast && !staysQueued;
+      // The last request joins again, which finds the same entry, because only its refusal names the holder.
+      if (joining && !leaves) return store.call({ ...waitCall(resource, lease, waitMs), checkMs }, over);
+      joining = { ...cancellableRequest(context, store, at), queue: !leaves, isAnswered: false };
+    }
+    const { headers, queue } = joining;
+    const path = pathWith(at + join, { id: lease, ttl: `${ttlSeconds}s`, ...query, wait: waitMs, queue });
+    const more = { headers, checkMs, batchable: true, ...(body !== undefined && { body: toUint8Array(body) }) };
+    const response = await store.call(callAt(path, waitMs, { ...more, lane: requests > 1 ? "renew" : "acquire" }), over);
+    joining.isAnswered = true;
+    return response;
   };
   const cancelAfter = (error: unknown): Cancel | undefined => {
     const isHeldBySession = session?.listClaims(prefix).some((key) => key !== prefix) ?? false;
     const source = session ? "session" : id === undefined ? "generated" : "id";
     if (!mustLeave({ error, lease: source, requests, isHeldBySession })) return undefined;
-    // Only the first request joins the wait queue, and a second one follows its response.
-    return requests > 1 ? async () => true : joining?.cancel;
+    if (joining === undefined) return undefined;
+    const { isAnswered, cancel } = joining;
+    return async () => isAnswered || (await cancel()) || requests > 1;
   };
   const acquire = (): Promise<Held | Ticket> =>
     within(host, [signal, session?.signal], undefined, async (over) => {
       // Only a request that does not wait can be batched. If the resource is not free, it joins the wait queue, and the next one waits.
-      const triesFirst = operationStore(context)?.expectCall?.();
-      const found = await untilGranted(context, store, resource, { wait, signal: over, triesFirst }, next, session, id !== undefined);
+      const triesFirst = load.acquisitions <= TRIES_FIRST_MAX && operationStore(context)?.expectCall?.();
+      const found = await untilGranted(context, store, resource, { untilMs, signal: over, triesFirst }, send, session, id !== undefined);
       if (staysQueued || !("position" in found)) return found;
       await leave();
       throw errHeld(resource.what);
@@ -136,12 +156,18 @@ async function waitFor<Held extends Hold>(
     isLate = !staysQueued && !isAborted && isReason(error, "sessionLost") && host.monotonicMs() >= deadline;
     return cancelAfter(error);
   };
+  load.acquisitions++;
   try {
     return await (session ? undoIfFailed(context, { session, prefix, signal }, acquire, failed) : acquire());
   } catch (error) {
     const cancel = session ? undefined : failed(error);
     if (cancel) await undoUnrenewed(context, ttlSeconds, async () => (await cancel()) && leave());
+    // The store has removed the entry, but revokes only a lease that the same request has granted.
+    const hasSpareLease = requests > 1 && joining?.queue === false && (session ?? id) === undefined && isReason(error, "held");
+    if (hasSpareLease) await cleanUp(context, leave());
     throw isLate ? errHeld(resource.what) : error;
+  } finally {
+    load.acquisitions--;
   }
 }
 
@@ -154,8 +180,10 @@ export async function resumeAcquisition<Held extends Hold, Waiting extends Ticke
   options: WaitOptions,
 ): Promise<Held | Waiting> {
   checkLease(lease);
-  const next = (waitMs: number): Call<AcquireResponse> => waitCall(resource, lease, waitMs);
-  return withWaitTimeout(context, options, (given) => untilGranted(context, store, resource, given, next)) as Promise<Held | Waiting>;
+  const send: Send = (waitMs, _, signal) => store.call(waitCall(resource, lease, waitMs), signal);
+  const resume = ({ wait, signal }: WaitOptions) =>
+    untilGranted(context, store, resource, { untilMs: deadlineOf(context, wait), signal }, send);
+  return withWaitTimeout(context, options, resume) as Promise<Held | Waiting>;
 }
 
 /** Changes the mode of a hold. @param action appended to the path of the lease @throws QuorateError `sessionLost`, `conflict` */
@@ -167,12 +195,11 @@ export async function changeHold<Held extends Hold>(
   action: string,
 ): Promise<Held> {
   const call = callAt(`${resource.at}/${checkLease(lease)}/${action}`, 0, { lane: "renew" });
-  return untilGranted(context, store, resource, { wait: 0 }, () => call) as Promise<Held>;
+  return untilGranted(context, store, resource, { untilMs: -Infinity }, () => store.call(call)) as Promise<Held>;
 }
 
 /**
  * Long-polls until the resource is granted or the wait times out.
- * @param next returns the next request
  * @param shared the session, if the hold does not get one of its own
  * @param mayBeShared see `Session.mayBeShared`
  * @throws QuorateError `sessionLost` if the grant has expired when its response arrives
@@ -181,20 +208,20 @@ async function untilGranted<Held extends Hold>(
   context: RecipeContext,
   store: OperationStore,
   { beside, held }: Resource<Held>,
-  { wait, signal, triesFirst }: WaitOptions & { readonly triesFirst?: boolean | undefined },
-  next: (waitMs: number, isLast: boolean) => Call<AcquireResponse>,
+  { untilMs, signal, triesFirst }: Wait & { readonly triesFirst?: boolean | undefined },
+  send: Send,
   shared?: Session,
   mayBeShared = true,
 ): Promise<Held | Ticket> {
   let ticket: Ticket | undefined;
   const request = async (waitMs: number, isLast: boolean, firstMs: number): Promise<Held | undefined> => {
     let sentMs = firstMs;
-    let response = await store.call(next(waitMs, isLast), signal);
+    let response = await send(waitMs, isLast, signal);
     const nowMs = context.host.monotonicMs();
     // The response is late or replayed. Another request renews the lease.
     if (!shared && "fence" in response && nowMs - sentMs - response.waitedMs > response.ttl * LATE_MS) {
       sentMs = nowMs;
-      response = await store.call(next(0, isLast), signal);
+      response = await send(0, false, signal);
     }
     if ("position" in response) {
       ticket = response;
@@ -217,8 +244,13 @@ async function untilGranted<Held extends Hold>(
       fence,
     );
   };
-  const longestMs = (): number => (triesFirst && !ticket ? 0 : operationStore(context)?.mayBeBalanced?.() ? BALANCED_POLL_MS : Infinity);
-  const granted = await poll(context, wait, request, longestMs);
+  const longestMs = (): number => {
+    if (triesFirst && !ticket) return 0;
+    const server = operationStore(context);
+    if (!server?.mayBeBalanced?.()) return Infinity;
+    return Math.max(BALANCED_POLL_MS, (server.load?.acquisitions ?? 0) * POLL_MS_PER_WAITER);
+  };
+  const granted = await poll(context, { untilMs, signal, longestMs }, request);
   return granted ?? ticket!;
 }
 
@@ -242,11 +274,13 @@ export function releaseByLease(
   { at }: Pick<Resource<Hold>, "at">,
   lease: LeaseId,
   { keepsLease }: LeaveOptions,
+  isCleanUp = false,
 ): Promise<void> {
   return store.call(
     callOf("DELETE", pathWith(`${at}/${lease}`, { keep: keepsLease }), undefined, undefined, {
       ...requestId(host),
       lane: "release",
+      isCleanUp,
       batchable: true,
     }),
   );

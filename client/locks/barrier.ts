@@ -7,14 +7,16 @@ import {
   closeBarrier as closeHere,
   errStillClosed,
 } from "../../core/recipes/locks/barrier.ts";
+import { CLEAN_UP } from "../../core/recipes/clean-up.ts";
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import { segmentOf } from "../../core/recipes/names.ts";
-import { withRetries } from "../../core/recipes/retry.ts";
+import { isUnknown, withRetries } from "../../core/recipes/retry.ts";
 import { Session, leaseFor } from "../../core/recipes/session/session.ts";
+import { type Cancel, undoUnrenewed } from "../../core/recipes/session/undo.ts";
 import * as local from "../operations/recipes-here.ts";
 import { runOperation, operationStore, callOf, withWaitTimeout, pathWith } from "../operations/operation.ts";
-import { poll } from "../operations/polls.ts";
-import { requestId } from "../operations/request-id.ts";
+import { deadlineOf, poll } from "../operations/polls.ts";
+import { cancellableRequest } from "../operations/cancel-request.ts";
 
 function pathOf(name: string): string {
   return `/v1/barriers/${segmentOf(name)}`;
@@ -33,13 +35,31 @@ export async function closeBarrier(context: RecipeContext, name: string, options
   if (store === undefined || session !== undefined || (ttl === undefined && id === undefined)) return closeHere(context, name, options);
   const own = leaseFor(context, options);
   const path = pathWith(pathOf(name), { id: own.lease, ttl: `${own.ttlSeconds}s`, owner });
+  const cancels: Cancel[] = [];
   const close = async (): Promise<Closing> => {
-    const sentMs = context.host.monotonicMs();
-    const { closed, lease } = await store.call(callOf<BarrierMessage>("PUT", path, "closed", undefined, requestId(context.host)), signal);
+    let sentMs = context.host.monotonicMs();
+    const { headers, cancel } = cancellableRequest(context, store);
+    cancels.push(cancel);
+    const more = { headers, onDequeue: () => void (sentMs = context.host.monotonicMs()) };
+    const { closed, lease } = await store.call(callOf<BarrierMessage>("PUT", path, "closed", undefined, more), signal);
     const before = lease === undefined;
-    return { closed, before, session: before ? null : Session.renewedAt(context, own, sentMs) };
+    const opened = before ? null : Session.renewedAt(context, own, sentMs);
+    if (opened) opened.hasRandomId = id === undefined;
+    return { closed, before, session: opened };
   };
-  return withRetries(context, close, { signal });
+  try {
+    return await withRetries(context, close, { signal });
+  } catch (error) {
+    // Nobody would renew the lease, or open the barrier before it expires.
+    const mayHaveClosed = isUnknown(error) || (signal?.aborted === true && cancels.length > 0);
+    if (id === undefined && mayHaveClosed) {
+      await undoUnrenewed(context, own.ttlSeconds, async () => {
+        await Promise.all(cancels.map((cancel) => cancel()));
+        await context.store.revoke(own.lease, CLEAN_UP);
+      });
+    }
+    throw error;
+  }
 }
 
 /**
@@ -53,7 +73,8 @@ export function waitAtBarrier(context: RecipeContext, name: string, options: Bar
 function waitAt(context: RecipeContext, name: string, options: BarrierWait): Promise<void> {
   return runOperation("waitAtBarrier", local.waitAtBarrier, [context, name, options], async (store) => {
     let { closed } = options;
-    const isOpen = await poll(context, options.wait, async (waitMs) => {
+    const wait = { untilMs: deadlineOf(context, options.wait), signal: options.signal };
+    const isOpen = await poll(context, wait, async (waitMs) => {
       try {
         return await store.call(
           callOf<BarrierMessage>("GET", pathWith(pathOf(name), { wait: waitMs, closed }), "closed", undefined, { waitMs }),

@@ -1,10 +1,10 @@
 /** Leader elections, with one request per operation. See core/recipes/locks/election.ts. */
 import type { Bytes } from "../../core/bytes/bytes.ts";
-import { isReason } from "../../core/errors.ts";
+import { keepTrying } from "../../core/recipes/background-work.ts";
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import { type Candidature, Leadership } from "../../core/recipes/locks/election.ts";
 import { prefixOf, segmentOf } from "../../core/recipes/names.ts";
-import { isTransient } from "../../core/recipes/retry.ts";
+import { isUnavailable } from "../../core/recipes/retry.ts";
 import type { LeaveOptions, AcquireOptions, WaitOptions } from "../../core/recipes/locks/acquisition.ts";
 import type { LeaseId } from "../../core/store/command.ts";
 import * as local from "../operations/recipes-here.ts";
@@ -84,9 +84,9 @@ export function transferElection(context: RecipeContext, name: string, to: Lease
 }
 
 /**
- * Runs `work` while this client is the leader. If leadership is lost or transferred, campaigns again, until `work` finishes as the leader
- * or the signal fires. `work` should stop when `leadership.signal` fires.
- * @throws what `work` throws while this client is the leader, and permanent errors of a campaign
+ * Runs `work` while this client is the leader. Campaigns again if leadership is lost or transferred, or if `work` fails because the store is
+ * unavailable, until `work` finishes as the leader or the signal fires. `work` should stop when `leadership.signal` fires.
+ * @throws what else `work` throws while this client is the leader, and permanent errors of a campaign
  */
 export async function runAsLeader(
   context: RecipeContext,
@@ -95,39 +95,36 @@ export async function runAsLeader(
   work: (leadership: Leadership) => Promise<void>,
   options: Pick<AcquireOptions, "ttl" | "signal"> = {},
 ): Promise<void> {
-  const { host } = context;
   const { signal } = options;
-  while (!signal?.aborted) {
-    const leadership = await undefinedIfAborted(campaign(context, name, value, options).catch(nullIfTransient), signal);
-    if (leadership === undefined) return;
-    if (leadership === null) {
-      await undefinedIfAborted(host.sleep(1_000 + 4 * host.randomBytes(1)[0]!, signal), signal);
-      continue;
+  const ending = await keepTrying(context.host, { signal, isAwaited: () => true }, async () => {
+    for (;;) {
+      signal?.throwIfAborted();
+      const ended = await lead(await campaign(context, name, value, options), work);
+      if (ended) return ended;
     }
-    leadership.session.beforeRenewal = undefined; // it is released after the work, however long that takes
-    try {
-      leadership.session.check();
-      await work(leadership);
-      if (!leadership.signal.aborted) return;
-    } catch (error) {
-      if (!leadership.signal.aborted) throw error;
-    } finally {
-      await leadership.resign();
-    }
-  }
+  });
+  if (ending?.status === "rejected") throw ending.reason as Error;
 }
 
-function nullIfTransient(error: unknown): null {
-  if (isTransient(error) || isReason(error, "sessionLost")) return null;
-  throw error;
-}
-
-/** Returns the result, or undefined if the signal fired first. */
-async function undefinedIfAborted<T>(work: Promise<T>, signal: AbortSignal | undefined): Promise<T | undefined> {
+/**
+ * Runs the work for one term.
+ * @returns undefined if leadership was lost
+ * @throws QuorateError if the work has failed because the store is unavailable
+ */
+async function lead(
+  leadership: Leadership,
+  work: (leadership: Leadership) => Promise<void>,
+): Promise<PromiseSettledResult<void> | undefined> {
+  leadership.session.beforeRenewal = undefined; // it is released after the work, however long that takes
   try {
-    return await work;
-  } catch (error) {
-    if (signal?.aborted) return undefined;
-    throw error;
+    leadership.session.check();
+    await work(leadership);
+    return leadership.signal.aborted ? undefined : { status: "fulfilled", value: undefined };
+  } catch (reason) {
+    if (leadership.signal.aborted) return undefined;
+    if (isUnavailable(reason)) throw reason;
+    return { status: "rejected", reason };
+  } finally {
+    await leadership.resign();
   }
 }

@@ -1,6 +1,6 @@
 /** Locks, each acquired and released with one request. See core/recipes/locks/lock.ts. */
 import { errBadField } from "../../core/errors.ts";
-import { cleanUp } from "../../core/recipes/clean-up.ts";
+import { CLEAN_UP, cleanUp } from "../../core/recipes/clean-up.ts";
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import { Hold, whileHeld } from "../../core/recipes/session/hold.ts";
 import { type LockEntry, type LockOptions, type LockTicket, breakLock as breakHere } from "../../core/recipes/locks/lock.ts";
@@ -87,7 +87,7 @@ async function undoHold(context: RecipeContext, hold: Hold, seenBefore: number):
     if (ownSession) session.detach();
   } else if (ownSession && !session.mayBeShared) {
     session.detach();
-    await undoUnrenewed(context, session.ttlSeconds, () => context.store.revoke(session.id));
+    await undoUnrenewed(context, session.ttlSeconds, () => context.store.revoke(session.id, CLEAN_UP));
   } else await cleanUp(context, hold.release());
 }
 

@@ -3,6 +3,7 @@ import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import type { LockOptions } from "../../core/recipes/locks/lock.ts";
 import { type Holds, acquireAll } from "../../core/recipes/locks/locks.ts";
 import { withWaitTimeout } from "../operations/operation.ts";
+import { pollOnce, rejoining } from "../operations/polls.ts";
 import { acquireLock } from "./lock.ts";
 
 /**
@@ -10,5 +11,12 @@ import { acquireLock } from "./lock.ts";
  * @throws QuorateError `badField` if a name occurs twice; `held`, `sessionLost`
  */
 export function acquireLocks(context: RecipeContext, names: readonly string[], options: LockOptions = {}): Promise<Holds> {
-  return withWaitTimeout(context, options, (given) => acquireAll(acquireLock, context, names, given));
+  return withWaitTimeout(context, options, (given) =>
+    rejoining(context, given, (untilMs) =>
+      pollOnce(context, { untilMs, signal: given.signal }, (_waitMs, _isLast, nowMs) => {
+        const wait = untilMs === Infinity ? undefined : Math.ceil(Math.max(0, untilMs - nowMs));
+        return acquireAll(acquireLock, context, names, { ...given, wait });
+      }),
+    ),
+  );
 }

@@ -1,9 +1,11 @@
 /** Rendezvous, in which the store waits for the other parties on behalf of the client. See core/recipes/locks/rendezvous.ts. */
+import { CLEAN_UP } from "../../core/recipes/clean-up.ts";
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import { prefixOf, segmentOf } from "../../core/recipes/names.ts";
 import { type Met, type RendezvousTicket, errIncomplete, errOthersInside, isMet } from "../../core/recipes/locks/rendezvous.ts";
+import { isUnavailable } from "../../core/recipes/retry.ts";
 import { within } from "../../core/recipes/scope.ts";
-import { Session, checkLease, leaseFor } from "../../core/recipes/session/session.ts";
+import { Session, checkLease, leaseFor, revokeLater } from "../../core/recipes/session/session.ts";
 import { type Cancel, undoIfFailed, undoUnrenewed } from "../../core/recipes/session/undo.ts";
 import type { AcquireOptions, WaitOptions } from "../../core/recipes/locks/acquisition.ts";
 import type { LeaseId } from "../../core/store/command.ts";
@@ -11,7 +13,7 @@ import * as local from "../operations/recipes-here.ts";
 import { runOperation, operationStore, parseResponse, callOf, withWaitTimeout, pathWith } from "../operations/operation.ts";
 import { type CancellableRequest, cancellableRequest } from "../operations/cancel-request.ts";
 import { mustLeave } from "./must-leave.ts";
-import { type Waited, poll, waitedIn } from "../operations/polls.ts";
+import { type Waited, deadlineOf, poll, rejoining, waitedIn } from "../operations/polls.ts";
 import type { OperationStore } from "../wire/wire.ts";
 
 /** One party of a complete round. */
@@ -46,7 +48,13 @@ export class Rendezvous implements RendezvousTicket {
   /** Leaves the round, and waits until all parties have. Safe to repeat. @throws QuorateError `held` on timeout; the signal's reason */
   async leave(options: WaitOptions = {}): Promise<void> {
     if (this.#ownSession) this.session.detach(); // first, so that renewals stop even if the rest fails
-    await leaveRound(this.#context, this.#name, this, options, this.#ownSession);
+    try {
+      await leaveRound(this.#context, this.#name, this, options, this.#ownSession);
+    } catch (error) {
+      const mayBeInside = isUnavailable(error) || options.signal?.aborted;
+      if (mayBeInside && this.#ownSession && this.session.hasRandomId) revokeLater(this.#context, this.session.toJSON());
+      throw error;
+    }
     if (this.#ownSession && operationStore(this.#context) === undefined) await this.session.end();
   }
 }
@@ -63,7 +71,7 @@ export async function enterRendezvous(
 ): Promise<Rendezvous> {
   const met = await withWaitTimeout(context, options, (given) =>
     runOperation("enterRendezvous", local.enterRendezvous, [context, name, parties, given], async (store) => {
-      const found = await enter(context, store, name, parties, given, true);
+      const found = await rejoining(context, given, (untilMs) => enter(context, store, name, parties, { ...given, untilMs }, true));
       if (!isMet(found)) throw errIncomplete(name);
       return found;
     }),
@@ -80,7 +88,7 @@ export async function queueForRendezvous(
 ): Promise<Rendezvous | RendezvousTicket> {
   const found = await withWaitTimeout(context, options, (given) =>
     runOperation("queueForRendezvous", local.queueForRendezvous, [context, name, parties, given], (store) =>
-      enter(context, store, name, parties, given, false),
+      rejoining(context, given, (untilMs) => enter(context, store, name, parties, { ...given, untilMs }, false)),
     ),
   );
   return isMet(found) ? rendezvousOf(context, name, found) : found;
@@ -109,29 +117,40 @@ async function enter(
   store: OperationStore,
   name: string,
   parties: number,
-  options: AcquireOptions,
+  options: AcquireOptions & { readonly untilMs: number },
   leaves: boolean,
 ): Promise<Met | RendezvousTicket> {
-  const { session, id, signal } = options;
+  const { session, id, signal, untilMs } = options;
   session?.check();
   const own = leaseFor(context, options);
   const { lease } = own;
   let ticket: RendezvousTicket | undefined;
   let latest: CancellableRequest | undefined;
   let requests = 0;
+  /** Set while a request has had no response. It is repeated as it was, so that the store recognizes it. */
+  let unanswered: { readonly leave: boolean } | undefined;
   const meet = (): Promise<Met | RendezvousTicket> =>
     within(context.host, [signal, session?.signal], undefined, async (over) => {
-      const met = await poll(context, options.wait, async (waitMs, isLast, sentMs) => {
-        const query = { parties, id: lease, ttl: `${own.ttlSeconds}s`, wait: waitMs, leave: isLast && leaves };
+      const met = await poll(context, { untilMs, signal: over }, async (waitMs, isLast, sentMs) => {
+        if (unanswered === undefined) {
+          requests++;
+          latest = cancellableRequest(context, store);
+          unanswered = { leave: isLast && leaves };
+        }
+        const query = { parties, id: lease, ttl: `${own.ttlSeconds}s`, wait: waitMs, ...unanswered };
         const path = pathWith(`/v1/rendezvous/${segmentOf(name)}`, query);
-        requests++;
-        latest = cancellableRequest(context, store);
-        const call = callOf("POST", path, undefined, undefined, { headers: latest.headers, waitMs, decode: waitedIn<RoundResponse> });
+        const call = callOf("POST", path, undefined, undefined, { headers: latest!.headers, waitMs, decode: waitedIn<RoundResponse> });
         const { generation, members, waitedMs } = await store.call({ ...call, lane: ticket ? "renew" : "acquire" }, over);
+        unanswered = undefined;
         ticket = { generation, lease };
         if (members === undefined) return undefined;
-        return { ...ticket, session: session ?? Session.renewedAt(context, own, sentMs + waitedMs), ownSession: session === undefined };
+        if (session) return { ...ticket, session, ownSession: false };
+        const opened = Session.renewedAt(context, own, sentMs + waitedMs);
+        opened.hasRandomId = id === undefined;
+        return { ...ticket, session: opened, ownSession: true };
       });
+      // A request that was repeated until the deadline has not asked the store to remove the party.
+      if (met === undefined && leaves) await leaveRound(context, name, ticket!, { wait: 0 }, session === undefined && id === undefined);
       return met ?? ticket!;
     });
   const cancelAfter = (error: unknown): Cancel | undefined => {
@@ -145,7 +164,7 @@ async function enter(
     return await meet();
   } catch (error) {
     const cancel = cancelAfter(error);
-    if (cancel) await undoUnrenewed(context, own.ttlSeconds, async () => (await cancel()) && context.store.revoke(lease));
+    if (cancel) await undoUnrenewed(context, own.ttlSeconds, async () => (await cancel()) && context.store.revoke(lease, CLEAN_UP));
     throw error;
   }
 }
@@ -160,7 +179,7 @@ function leaveRound(
 ): Promise<void> {
   const leave = ({ wait, signal }: WaitOptions): Promise<void> =>
     runOperation("leaveRendezvous", local.leaveRendezvous, [context, name, { generation, lease }, { wait, signal }], async (store) => {
-      const isOver = await poll(context, wait, (waitMs) => {
+      const isOver = await poll(context, { untilMs: deadlineOf(context, wait), signal }, (waitMs) => {
         const path = pathWith(`/v1/rendezvous/${segmentOf(name)}/${generation}.${checkLease(lease)}`, { wait: waitMs, keep: !endsLease });
         // While other parties remain, the response lists them.
         const decode = (body: string) => body === "" || void parseResponse<RoundResponse>(body, "members");

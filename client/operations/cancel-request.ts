@@ -5,6 +5,7 @@
  * The store accepts only one request for each request ID. So the client uses up the ID with a request that changes nothing. Either that is
  * first, and the store will refuse the original, or it fails with `keyReused`, and the original has already written its entry.
  */
+import { CLEAN_UP } from "../../core/recipes/clean-up.ts";
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import { isTransient } from "../../core/recipes/retry.ts";
 import { randomLease } from "../../core/recipes/session/session.ts";
@@ -35,7 +36,7 @@ export function cancellableRequest(context: RecipeContext, store: OperationStore
   const cancel = async (): Promise<boolean> => {
     release ??= callOf("DELETE", `${at}/${randomLease(context)}?keep=true`, undefined, undefined, {
       ...id,
-      lane: "release",
+      ...CLEAN_UP,
       decode: (body, headers) => parseResponse<undefined>(body) ?? headers.get("idempotent-replayed") !== null,
     });
     try {

@@ -8,6 +8,7 @@ import type { ErrorReason } from "../../core/error-reasons.ts";
 import { errBadField, errAcquireTimeout, errUnsupported, isReason } from "../../core/errors.ts";
 import type { ReadOptions, RecipeContext } from "../../core/recipes/client-port.ts";
 import { milliseconds } from "../../core/recipes/durations.ts";
+import { errUnanswered } from "../../core/recipes/retry.ts";
 import { within } from "../../core/recipes/scope.ts";
 import type { WaitOptions } from "../../core/recipes/locks/acquisition.ts";
 import type * as recipes from "./recipes-here.ts";
@@ -135,7 +136,7 @@ export async function withWaitTimeout<O extends WaitOptions, T>(
     ms + RESPONSE_GRACE_MS,
     (signal) => wait({ ...options, signal }),
     () => {
-      throw late();
+      throw errUnanswered(host, late());
     },
   );
 }

@@ -1,6 +1,9 @@
-/** Long polling. A wait that exceeds the limit of one request continues with the next. */
-import type { RecipeContext } from "../../core/recipes/client-port.ts";
+/** Long polling. A wait lasts until its caller's deadline: across requests, through outages, and with a new lease if it has lost its own. */
+import { isReason } from "../../core/errors.ts";
+import type { CallOptions, RecipeContext } from "../../core/recipes/client-port.ts";
 import { type Duration, milliseconds } from "../../core/recipes/durations.ts";
+import type { AcquireOptions } from "../../core/recipes/locks/acquisition.ts";
+import { isTransient, requestsFor, withRetries } from "../../core/recipes/retry.ts";
 import type { LeaseId } from "../../core/store/command.ts";
 import { parseResponse } from "./operation.ts";
 
@@ -19,25 +22,67 @@ export function waitedIn<T extends Waited>(body: string, headers: Pick<Headers, 
   return { ...parseResponse<T>(body, "lease"), waitedMs: Number(headers.get("quorate-waited")) };
 }
 
-/**
- * Calls `request` with the time for which the store may wait, until it returns a result or the wait times out.
- * @param wait default: no timeout
- * @param request also gets the current time, on the host's monotonic clock
- * @param longestMs returns the longest wait of the next request
- * @returns undefined on timeout
- */
-export async function poll<T extends object | true>(
-  { host }: RecipeContext,
-  wait: Duration | undefined,
-  request: (waitMs: number, isLast: boolean, nowMs: number) => Promise<T | undefined>,
-  longestMs = (): number => POLL_MS,
-): Promise<T | undefined> {
-  const until = wait === undefined ? Infinity : host.monotonicMs() + milliseconds(wait, "wait");
-  for (;;) {
+/** A wait. Its times are on the host's monotonic clock. */
+export interface Wait extends CallOptions {
+  readonly untilMs: number;
+  /** Returns the longest wait of the next request. */
+  readonly longestMs?: () => number;
+}
+
+/** Sends a request for which the store may wait this long. */
+type Request<T> = (waitMs: number, isLast: boolean, nowMs: number) => Promise<T>;
+
+/** When a wait that begins now ends. @param wait default: never */
+export function deadlineOf({ host }: RecipeContext, wait: Duration | undefined): number {
+  return wait === undefined ? Infinity : host.monotonicMs() + milliseconds(wait, "wait");
+}
+
+/** Gets the response to the next request of a wait, however long the store is unavailable before the deadline. */
+export function pollOnce<T>(context: RecipeContext, { untilMs, signal, longestMs }: Wait, request: Request<T>): Promise<T> {
+  const { host } = context;
+  const send = (): Promise<T> => {
     const nowMs = host.monotonicMs();
-    const pollMs = Math.min(POLL_MS, longestMs());
-    const isLast = until - nowMs <= pollMs;
-    const answer = await request(Math.ceil(Math.max(0, Math.min(pollMs, until - nowMs))), isLast, nowMs);
-    if (answer || isLast) return answer;
+    const pollMs = Math.min(POLL_MS, longestMs?.() ?? POLL_MS);
+    const leftMs = Math.max(0, untilMs - nowMs);
+    return request(Math.ceil(Math.min(pollMs, leftMs)), leftMs <= pollMs, nowMs);
+  };
+  const shouldRetry = (error: unknown): boolean =>
+    isTransient(error) && !requestsFor.get(error as object)?.endsWait && host.monotonicMs() < untilMs;
+  return withRetries(context, send, { signal, until: Infinity, shouldRetry });
+}
+
+/** Sends requests until one returns a result. @returns undefined on timeout */
+export async function poll<T extends object | true>(
+  context: RecipeContext,
+  wait: Wait,
+  request: Request<T | undefined>,
+): Promise<T | undefined> {
+  for (;;) {
+    let wasLast = false;
+    const result = await pollOnce(context, wait, (waitMs, isLast, nowMs) => {
+      wasLast = isLast;
+      return request(waitMs, isLast, nowMs);
+    });
+    if (result || wasLast) return result;
+  }
+}
+
+/**
+ * Calls `join` again for the rest of the wait if an outage has cost it a lease that nobody else knows. A lease that was revoked while the
+ * store was available still ends the wait.
+ */
+export async function rejoining<T>(context: RecipeContext, options: AcquireOptions, join: (untilMs: number) => Promise<T>): Promise<T> {
+  const { host } = context;
+  const untilMs = deadlineOf(context, options.wait);
+  const isOwnLease = options.session === undefined && options.id === undefined;
+  for (;;) {
+    const joinedMs = host.monotonicMs();
+    try {
+      return await join(untilMs);
+    } catch (error) {
+      const wasInterrupted = (host.connection?.failedMs ?? -Infinity) > joinedMs;
+      const isOver = options.signal?.aborted || host.monotonicMs() >= untilMs;
+      if (!isReason(error, "sessionLost") || !isOwnLease || !wasInterrupted || isOver) throw error;
+    }
   }
 }

@@ -21,7 +21,7 @@ export function requestId(host: Pick<Host, "randomBytes">): { readonly headers: 
 
 /**
  * Identifies a write by the caller's key, or else by a request ID. With a key, the client always retries after an unknown outcome;
- * with a request ID, only in the cases that http-store.ts describes.
+ * with a request ID, only in the cases that retry-policy.ts describes.
  * @throws QuorateError `badField`
  */
 export function keyOrRequestId(host: Pick<Host, "randomBytes">, idempotencyKey: string | undefined): ReturnType<typeof idempotencyHeader> {

@@ -9,9 +9,9 @@ import type { CallOptions, RecipeContext } from "../../core/recipes/client-port.
 import { type TakenSince, takeUntil } from "./queue-operations.ts";
 import { Delivery } from "./queue-delivery.ts";
 import { VISIBILITY_MS } from "../../core/recipes/queues/queue-take.ts";
-import { withRetries } from "../../core/recipes/retry.ts";
-import { openScope } from "../../core/recipes/scope.ts";
-import { whenAborted } from "../../core/recipes/when-aborted.ts";
+import { errUnanswered, withRetries } from "../../core/recipes/retry.ts";
+import { openScope, unlessAborted } from "../../core/recipes/scope.ts";
+import { abortQuietly, whenAborted } from "../../core/recipes/when-aborted.ts";
 import { describeError } from "../jobs/describe-error.ts";
 import { handleMessage } from "./message-writes.ts";
 
@@ -63,15 +63,16 @@ export async function consumeMessages(
     failed ??= { error };
     end();
   };
+  const ack = (delivery: Delivery): Promise<void> => unlessDown(context, delivery, over.signal, (down) => delivery.ack({ signal: down }));
   const acknowledgeEach = (all: readonly Delivery[]): Promise<unknown> =>
-    Promise.all(all.map((delivery) => delivery.ack().catch((error: unknown) => options.onError?.(error, delivery)))).catch(fail);
+    Promise.all(all.map((delivery) => ack(delivery).catch((error: unknown) => options.onError?.(error, delivery)))).catch(fail);
   /** Messages that were processed. The next take acknowledges them. */
   const processed: Delivery[] = [];
   let isTaking = false;
   const done = async (delivery: Delivery): Promise<void> => {
-    await delivery.finish();
+    await unlessDown(context, delivery, over.signal, () => delivery.finish()); // it waits for an extension in progress
     // A take that waits for messages may last long.
-    if (isTaking || over.signal.aborted) await delivery.ack();
+    if (isTaking || over.signal.aborted) await ack(delivery);
     else processed.push(delivery);
   };
   try {
@@ -116,6 +117,29 @@ export async function consumeMessages(
     await acknowledgeEach(processed);
   }
   if (failed !== undefined) throw failed.error;
+}
+
+/** Runs a last step for a message. A consumer that stops does not wait for the end of an outage. */
+async function unlessDown(
+  { host }: RecipeContext,
+  delivery: Delivery,
+  stopping: AbortSignal,
+  step: (signal: AbortSignal) => Promise<unknown>,
+): Promise<void> {
+  const request = new AbortController();
+  const abortInOutage = async (): Promise<void> => {
+    do await host.sleep(STOP_GRACE_MS, request.signal);
+    while (host.connection?.failure === undefined);
+    delivery.stop(); // it is delivered again after its visibility timeout
+    request.abort(errUnanswered(host));
+  };
+  const unlink = whenAborted(stopping, () => void abortInOutage().catch(() => {})); // rejects if the request ends first
+  try {
+    await unlessAborted(step(request.signal), request.signal);
+  } finally {
+    unlink();
+    abortQuietly(request);
+  }
 }
 
 /** Without this check, every message would fail until it is dead. @throws QuorateError `badField` */

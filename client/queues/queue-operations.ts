@@ -13,7 +13,7 @@ import * as local from "../operations/recipes-here.ts";
 import { resumedCall } from "../transport/resumed-call.ts";
 import { runOperation, parseResponse, callOf, pathWith } from "../operations/operation.ts";
 import { asBytes } from "../operations/as-bytes.ts";
-import { POLL_MS } from "../operations/polls.ts";
+import { pollOnce } from "../operations/polls.ts";
 import { sendAcknowledgement } from "./queue-acks.ts";
 import { sendMessages } from "./queue-puts.ts";
 import { requestId } from "../operations/request-id.ts";
@@ -97,31 +97,43 @@ export async function takeUntil(
 ): Promise<TakenSince> {
   const { host } = context;
   const { acknowledge: _, ...others } = first;
+  const longestMs = (): number => ((hibernates(context) ?? until === Infinity) ? AWAKE_POLL_MS : Infinity);
   for (let options = first; ; options = others) {
-    options.signal?.throwIfAborted();
-    const sentMs = host.monotonicMs();
-    const pollMs = (hibernates(context) ?? until === Infinity) ? AWAKE_POLL_MS : POLL_MS;
-    const waitMs = Math.ceil(Math.max(0, Math.min(until - sentMs, pollMs)));
-    const taken: TakenMessages & { readonly afterMs?: number } = await runOperation(
-      "takeMessages",
-      local.takeMessages,
-      [context, name, { ...options, signal: grace ?? options.signal }],
-      (store) => {
-        const call = takeCall(context, name, options, waitMs);
-        if (grace === undefined || waitMs === 0) return store.call(call, grace ?? options.signal);
-        return store.call(call, options.signal).catch((error: unknown) => {
-          if (options.signal?.aborted !== true) throw error;
-          // A repeat with the same request ID returns what the canceled request has claimed, or prevents it from claiming anything.
-          const repeat = { ...call, path: call.path.replace(`wait=${waitMs}`, "wait=1"), waitMs: 1, lane: "release" } as const;
-          return store.call(resumedCall(repeat, host.monotonicMs() - sentMs), grace);
-        });
-      },
+    const taken = await pollOnce(context, { untilMs: until, signal: options.signal, longestMs }, (waitMs) =>
+      takeOnce(context, name, options, waitMs, grace),
     );
-    const { afterMs } = taken;
-    if (taken.messages.length > 0 || host.monotonicMs() >= until) return { ...taken, sinceMs: sentMs + (afterMs ?? 0) };
+    if (taken.messages.length > 0 || host.monotonicMs() >= until) return taken;
     // The recipe ran in the client and did not wait, or the store can sleep behind a watch.
-    if (afterMs === undefined || hibernates(context) === true) await whileEmpty(context, name, taken, until, options.signal);
+    if (taken.afterMs === undefined || hibernates(context) === true) await whileEmpty(context, name, taken, until, options.signal);
   }
+}
+
+/** One request of `takeUntil`. */
+async function takeOnce(
+  context: RecipeContext,
+  name: string,
+  options: TakeMessagesOptions,
+  waitMs: number,
+  grace: AbortSignal | undefined,
+): Promise<TakenSince & Partial<Taking>> {
+  const { host } = context;
+  const sentMs = host.monotonicMs();
+  const taken: TakenMessages & Partial<Taking> = await runOperation(
+    "takeMessages",
+    local.takeMessages,
+    [context, name, { ...options, signal: grace ?? options.signal }],
+    (store) => {
+      const call = takeCall(context, name, options, waitMs);
+      if (grace === undefined || waitMs === 0) return store.call(call, grace ?? options.signal);
+      return store.call(call, options.signal).catch((error: unknown) => {
+        if (options.signal?.aborted !== true) throw error;
+        // A repeat with the same request ID returns what the canceled request has claimed, or prevents it from claiming anything.
+        const repeat = { ...call, path: call.path.replace(`wait=${waitMs}`, "wait=1"), waitMs: 1, lane: "release" } as const;
+        return store.call(resumedCall(repeat, host.monotonicMs() - sentMs), grace);
+      });
+    },
+  );
+  return { ...taken, sinceMs: sentMs + (taken.afterMs ?? 0) };
 }
 
 /** See `HttpStore.hibernates`. */

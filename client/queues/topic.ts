@@ -13,6 +13,7 @@ import {
   setRetention,
   subscribe,
 } from "../../core/recipes/queues/topic.ts";
+import { withRetries } from "../../core/recipes/retry.ts";
 import { deleteTopic } from "../operations/deletion.ts";
 import { publish, readEvents } from "./topic-operations.ts";
 import type { Codec } from "../keys/values.ts";
@@ -95,7 +96,7 @@ export class Topic<T, In = T> {
   async *subscribe({ after, consumer, signal }: SubscribeOptions = {}): AsyncGenerator<TopicMessage<T>, void, void> {
     let opened: Consumer<T>;
     try {
-      opened = await this.#openConsumer(consumer, signal);
+      opened = await withRetries(this.#context, () => this.#openConsumer(consumer, signal), { signal, until: Infinity });
     } catch (error) {
       if (signal?.aborted) return;
       throw error;

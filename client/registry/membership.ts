@@ -39,7 +39,7 @@ export class Membership {
     this.#registration = registration;
     this.#view = viewOf(unsliced(registryIn(groupPrefix(name), read)));
     let first: KeysAsOf | undefined = read;
-    this.#following = new WatchSupervisor(context.host, (attempt) => {
+    this.#following = new WatchSupervisor(context.host, `the watch of the group ${JSON.stringify(name)}`, (attempt) => {
       const views = rawViews(context, name, attempt, first);
       first = undefined; // a later attempt reads again
       return this.#follow(views, attempt.signal);

@@ -7,22 +7,26 @@
  */
 import type { Bytes } from "../../core/bytes/bytes.ts";
 import { type QuorateError, errSessionLost, isReason } from "../../core/errors.ts";
+import { REFUSED_MS, keepTrying } from "../../core/recipes/background-work.ts";
+import { CLEAN_UP, cleanUp, removeEventually } from "../../core/recipes/clean-up.ts";
 import type { CallOptions, RecipeContext } from "../../core/recipes/client-port.ts";
 import { type Duration, holdTtlSeconds } from "../../core/recipes/durations.ts";
 import type { RegisterOptions, Registered, RegistryEntryId } from "../../core/recipes/registry/registration.ts";
-import { REFUSED_MS, isTransient, isUnknown, withRetries } from "../../core/recipes/retry.ts";
+import { isTransient, isUnknown, withRetries, withUnknownOutcome } from "../../core/recipes/retry.ts";
 import { oneKey } from "../../core/recipes/requests.ts";
 import { type Value, randomSecret, registryKey } from "../../core/recipes/registry/registry.ts";
-import { openScope } from "../../core/recipes/scope.ts";
+import { openScope, unlessAborted, within } from "../../core/recipes/scope.ts";
 import { Session, finished, leaseFor, randomLease } from "../../core/recipes/session/session.ts";
 import { type Cancel, undoUnrenewed } from "../../core/recipes/session/undo.ts";
+import { type Expected, untilEvent } from "../../core/recipes/until-event.ts";
 import type { LeaseId } from "../../core/store/command.ts";
 import { jsonText } from "../keys/values.ts";
 import * as local from "../operations/recipes-here.ts";
 import { runOperation, operationStore, parseResponse, callOf, pathWith } from "../operations/operation.ts";
 import { cancellableRequest } from "../operations/cancel-request.ts";
 
-const RETRY_MS = 1_000;
+/** How long a program that stops waits for the store. */
+const STOP_MS = 2_000;
 /** Fraction of the TTL after which the entry is watched: about the first renewal. Short-lived programs need no watch. */
 const WATCH_AFTER_FRACTION = 0.3;
 
@@ -50,6 +54,11 @@ export class Registration {
   readonly #ttl: Duration | undefined;
   readonly #lost = new AbortController();
   readonly #left = new AbortController();
+  /** Ends the writes that are still in progress some time after `leave`. */
+  readonly #abandoned = new AbortController();
+  /** For the requests of the latest write, until it has succeeded. */
+  #cancels: Cancel[] = [];
+  #leaving: Promise<void> | undefined;
   /** Fires when `signal` is used, so that the watch starts at once. */
   readonly #watchRequested = new AbortController();
   #value: Value;
@@ -98,7 +107,7 @@ export class Registration {
           await Promise.all(cancels.map((cancel) => cancel()));
           await leave(context, target, id);
           // A plain transaction cannot be cancelled, but fails without its lease.
-          if (operationStore(context) === undefined) await context.store.revoke(id);
+          if (operationStore(context) === undefined) await context.store.revoke(id, CLEAN_UP);
         });
       }
       throw error;
@@ -137,8 +146,8 @@ export class Registration {
   }
 
   /**
-   * Changes the value. @throws QuorateError `conflict` if another client has taken the ID; `sessionLost` if it has left; errors that last
-   * longer than 5 s
+   * Changes the value. @throws QuorateError `conflict` if another client has taken the ID; `sessionLost` if it has left; the error of
+   * an outage
    */
   async update(change: (value: Value) => Value): Promise<void> {
     if (this.#left.signal.aborted) throw errSessionLost(`${JSON.stringify(this.id)} has already left`);
@@ -148,34 +157,59 @@ export class Registration {
     });
   }
 
-  /** Removes the entry, and records a graceful leave. If the store does not respond, the entry expires after its TTL. */
-  async leave(): Promise<void> {
-    if (this.#left.signal.aborted) return;
-    this.#left.abort();
-    await this.#write(async () => {
-      this.#session.detach(); // first, so that the entry is no longer renewed even if the rest fails
-      try {
-        await leave(this.#context, this.#target, this.#session.id);
-      } catch (error) {
-        if (!isTransient(error)) throw error;
-      }
-    });
+  /** Like `update`, for a program that stops: waits only briefly for the store, and never rejects. */
+  async updateBeforeLeaving(change: (value: Value) => Value): Promise<void> {
+    if (!this.#left.signal.aborted) await this.#whileStopping(this.update(change), STOP_MS);
   }
 
-  /** Like `leave`, for a call that fails after it has registered. Retries in the background, and never rejects. */
+  /** Removes the entry, and records a graceful leave. If the store does not respond, that continues in the background. Never rejects. */
+  leave(): Promise<void> {
+    this.#leaving ??= this.#whileStopping(this.#remove(), STOP_MS);
+    return this.#leaving;
+  }
+
+  /** Like `leave`, for a call that fails after it has registered. */
   undo(): Promise<void> {
-    this.#left.abort();
-    return undoUnrenewed(this.#context, this.#session.ttlSeconds, () =>
-      this.#write(() => {
-        this.#session.detach();
-        return leave(this.#context, this.#target, this.#session.id);
-      }),
-    );
+    return cleanUp(this.#context, this.#remove());
   }
 
   /** Like `leave`, but does not wait if the host finishes background work. */
   async [Symbol.asyncDispose](): Promise<void> {
     await finished(this.#context, this.leave());
+  }
+
+  get #what(): string {
+    return `the registration of ${JSON.stringify(this.id)} in ${this.#target.kind}/${this.#target.name}`;
+  }
+
+  /** Waits for a write, but not for an outage. A signal handler has nobody to catch an error, so a refusal is logged. */
+  async #whileStopping(write: Promise<unknown>, timeoutMs: number): Promise<void> {
+    const { host } = this.#context;
+    const ended = write.catch((error: unknown) => {
+      const isExpected = isTransient(error) || isReason(error, "conflict") || isReason(error, "sessionLost");
+      if (!isExpected) host.log?.("warn", `${this.#what} cannot be changed, and ends with its TTL: ${(error as Error).message}`);
+    });
+    host.background(ended);
+    await within(
+      host,
+      [],
+      timeoutMs,
+      (signal) => unlessAborted(ended, signal),
+      () => {},
+    );
+  }
+
+  async #remove(): Promise<void> {
+    this.#left.abort();
+    await this.#whileStopping(this.#writing, STOP_MS / 2);
+    this.#abandoned.abort(withUnknownOutcome(errSessionLost(`${JSON.stringify(this.id)} has left`)));
+    await this.#writing;
+    this.#session.detach();
+    await removeEventually(this.#context, this.#session.ttlSeconds, async () => {
+      // A write without a response could otherwise create the entry again.
+      await Promise.all(this.#cancels.map((cancel) => cancel()));
+      for (const lease of [this.#session.id, this.#nextLease]) if (lease) await leave(this.#context, this.#target, lease);
+    });
   }
 
   #write<T>(operation: () => Promise<T>): Promise<T> {
@@ -186,19 +220,22 @@ export class Registration {
 
   /** Uses the current session, or a new one if that is lost. */
   async #enroll(value: Value): Promise<void> {
+    this.#abandoned.signal.throwIfAborted();
+    this.#cancels = [];
     const session = this.#session.over.aborted ? undefined : this.#session;
     if (!session) this.#nextLease ??= randomLease(this.#context);
     this.#value = value;
     try {
-      const options = { session, ttl: this.#ttl, id: this.#nextLease, former: this.#session.id };
-      const entered = enter(this.#context, this.#target, value, options).catch((error: unknown) => {
+      const options = { session, ttl: this.#ttl, id: this.#nextLease, former: this.#session.id, signal: this.#abandoned.signal };
+      const entered = enter(this.#context, this.#target, value, options, this.#cancels).catch((error: unknown) => {
         // An entry that is older than this one's last write is no takeover: a restore has brought it back.
         const isRestored = isReason(error, "conflict") && Number(error.details["modRevision"]) < this.#entry.revision;
         if (!isRestored) throw error;
-        return enter(this.#context, this.#target, value, { ...options, former: undefined, replaces: true });
+        return enter(this.#context, this.#target, value, { ...options, former: undefined, replaces: true }, this.#cancels);
       });
       ({ session: this.#session, entry: this.#entry } = await entered);
       this.#nextLease = undefined;
+      this.#cancels = [];
     } catch (error) {
       if (isReason(error, "conflict")) this.#lose(error);
       throw error;
@@ -210,44 +247,44 @@ export class Registration {
     this.#session.detach();
   }
 
-  /** Waits until the entry is deleted, or another client has put it. */
-  async #untilTaken(key: Bytes, signal: AbortSignal): Promise<void> {
-    const request = { ...oneKey(key), startRevision: this.#entry.asOf + 1, signal };
-    for await (const { events } of this.#context.store.watch(request)) {
-      if (events.some(({ type, kv }) => type === "delete" || kv.lease !== this.#session.id)) return;
-    }
+  /** Waits until the entry is deleted, another client has put it, or its session is over. */
+  async #untilTaken(over: AbortSignal): Promise<void> {
+    const { host, store } = this.#context;
+    const taken: Expected = {
+      ...oneKey(registryKey(this.#target.prefix, this.id)),
+      isEnd: (events) => events.some(({ type, kv }) => type === "delete" || kv.lease !== this.#session.id),
+    };
+    await within(host, [over, this.#session.over], undefined, async (signal) => {
+      try {
+        await untilEvent(store, [taken], this.#entry.asOf, signal);
+      } catch {
+        // A client that may not watch the entry polls it instead: registering again shows its state, or the refusal.
+        await host.sleep(REFUSED_MS, signal).catch(() => {}); // the session or the registration is over
+      }
+    });
   }
 
   /** Creates the entry again whenever it is gone, until it leaves or another client has taken the ID. */
   async #keepRegistered(): Promise<void> {
     const { host } = this.#context;
-    const key = registryKey(this.#target.prefix, this.id);
     const scope = openScope(host, [this.#left.signal, this.#lost.signal]);
     const over = scope.signal;
     const delay = openScope(host, [over, this.#watchRequested.signal]);
     await host.sleep(this.#session.ttlSeconds * 1_000 * WATCH_AFTER_FRACTION, delay.signal).catch(() => {}); // `signal` was used, or the registration ended
     delay.close();
-    while (!over.aborted) {
-      const gone = openScope(host, [over, this.#session.over]);
-      try {
-        await this.#untilTaken(key, gone.signal);
-      } catch {
-        // The history was compacted, or the client may not watch the entry. Registering again shows the current state.
-        await host.sleep(REFUSED_MS, gone.signal).catch(() => {}); // it is gone
-      } finally {
-        gone.close();
-      }
-      if (over.aborted) return;
-      try {
-        await this.#write(async () => {
-          if (!over.aborted) await this.#enroll(this.#value);
+    let isRegistered = true;
+    await keepTrying(host, { signal: over, what: this.#what }, async (onSuccess) => {
+      for (;;) {
+        if (isRegistered) await this.#untilTaken(over);
+        isRegistered = false;
+        await this.#write(() => {
+          over.throwIfAborted();
+          return this.#enroll(this.#value);
         });
-      } catch (error) {
-        if (over.aborted) return;
-        if (!isTransient(error) && !isReason(error, "sessionLost")) return this.#lose(error as QuorateError);
-        await host.sleep(RETRY_MS + 4 * host.randomBytes(1)[0]!, over).catch(() => {});
+        isRegistered = true;
+        onSuccess();
       }
-    }
+    });
   }
 }
 
@@ -282,6 +319,6 @@ function leave(context: RecipeContext, target: Target, lease: LeaseId): Promise<
   const { kind, name, id } = target;
   const path = pathWith(`/v1/registrations/${lease}`, { kind, name, id });
   return runOperation("unregister", local.unregister, [context, target, lease], (store) =>
-    withRetries(context, () => store.call({ ...callOf<void>("DELETE", path), lane: "release" })),
+    store.call(callOf<void>("DELETE", path, undefined, undefined, CLEAN_UP)),
   );
 }

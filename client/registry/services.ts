@@ -37,10 +37,14 @@ export class ServiceRegistration {
     await this.#registration.update((value) => checkService({ ...(value as unknown as ServiceInfo), ...change }));
   }
 
-  /** Marks the instance as draining, so that it gets no new work, and removes it after `drainFor`. */
+  /**
+   * Marks the instance as draining, so that it gets no new work, and removes it after `drainFor`. An outage, a refusal or a takeover of the
+   * ID does not make it fail, so it is safe in a signal handler.
+   */
   async drain(drainFor: Duration, signal?: AbortSignal): Promise<void> {
-    await this.update({ status: "draining" });
-    await this.#context.host.sleep(milliseconds(drainFor, "drainFor"), signal);
+    const drainMs = milliseconds(drainFor, "drainFor");
+    await this.#registration.updateBeforeLeaving((value) => ({ ...value, status: "draining" }));
+    await this.#context.host.sleep(drainMs, signal);
     await this.leave();
   }
 

@@ -33,7 +33,9 @@ export function revokeWithMethod({ host }: RecipeContext, store: OperationStore,
       const path = mayBeShared ? `/v1/${ROUTES[kind] ?? kind}/${name}/${id}` : `/v1/leases/${id}`;
       const sentMs = host.monotonicMs();
       try {
-        await store.call(callOf("DELETE", path, undefined, undefined, { ...once, lane: "release", batchable: true }));
+        await store.call(
+          callOf("DELETE", path, undefined, undefined, { ...once, lane: "release", isCleanUp: !mayBeShared, batchable: true }),
+        );
         return true;
       } catch (error) {
         // `badField`: an earlier release of the server.

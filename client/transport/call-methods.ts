@@ -36,6 +36,7 @@ export function callMethods(wire: HttpWire, store: OperationStore): Omit<ClientS
     keepAlive,
     remaining: (id, { signal } = {}) => store.call(wire.remaining(id), signal),
     leaseKeys: async (id) => wire.leaseKeys && store.call(wire.leaseKeys(id)),
-    revoke: (id, { signal } = {}) => unless("leaseNotFound", send(wire.revoke(id), { lane: "release" }, signal), undefined),
+    revoke: (id, { signal, isCleanUp }: QueuedCallOptions = {}) =>
+      unless("leaseNotFound", send(wire.revoke(id), { lane: "release", isCleanUp }, signal), undefined),
   };
 }

@@ -7,22 +7,28 @@
  *
  * Calls share timestamps but no promises: in a Worker, a promise never settles once the request that created it has ended.
  */
+import { type QuorateError, errConnectionLost, errNoResponse, isQuorateError } from "../../core/errors.ts";
 import type { Host } from "../../core/recipes/client-port.ts";
-import { within } from "../../core/recipes/scope.ts";
-import type { Endpoint, Endpoints } from "./endpoints.ts";
+import { isTimeout, within } from "../../core/recipes/scope.ts";
+import type { Endpoint } from "./endpoints.ts";
+import type { KnownStore } from "./known-stores.ts";
 import type { Call } from "../wire/wire.ts";
 
 /** Time until a response is overdue, and the minimum wait for a probe. Short enough to renew a 2 s lease at another member. */
 export const OVERDUE_MS = 200;
 const CHECK_INTERVAL_MS = 2_000;
 const PROBE_TIMEOUT_MS = 3_000;
+/** With one endpoint, the silence after which a waiting call probes the store, and its timeout. Together they stay below ten seconds. */
+const IDLE_PROBE_MS = 6_000;
+const IDLE_PROBE_TIMEOUT_MS = 3_500;
+const OUTAGE_PROBE_MS = 1_000;
 
 /** Resolves if the member serves requests. Rejects if it does not, or when the signal fires. */
 export type Probe = (endpoint: Endpoint, signal: AbortSignal) => Promise<unknown>;
 
 type Timing = Pick<Call<unknown>, "waitMs" | "checkMs">;
 
-/** The health checks of one client. */
+/** The health checks of one client. Their results belong to all clients of the store. */
 export interface HealthChecks {
   /**
    * Resolves when another member is known to serve and this one does not.
@@ -36,7 +42,7 @@ export interface HealthChecks {
 }
 
 /** Creates the health checks for a cluster with several endpoints. */
-export function healthChecks(host: Host, endpoints: Endpoints, probe: Probe): HealthChecks {
+export function healthChecks(host: Host, { endpoints, status }: KnownStore, probe: Probe): HealthChecks {
   const timedProbe = async (endpoint: Endpoint, signal: AbortSignal): Promise<number> => {
     const sentMs = host.monotonicMs();
     await probe(endpoint, signal);
@@ -71,7 +77,7 @@ export function healthChecks(host: Host, endpoints: Endpoints, probe: Probe): He
       if (!(await isSilent(endpoint, graceMs, over))) return;
       endpoint.silentAt = host.monotonicMs();
       endpoints.suspend(endpoint);
-    }).catch(() => {}); // no member is better
+    }).catch((error: unknown) => status.failed(failureOf(endpoint.url, error), now)); // no member is better
     host.background(done);
     await done;
   };
@@ -93,4 +99,38 @@ export function healthChecks(host: Host, endpoints: Endpoints, probe: Probe): He
       }
     },
   };
+}
+
+/**
+ * With one endpoint, finds out whether a long poll is waiting or the store is silent. All waiting calls of a process share the probes.
+ * @param signal fires when the request is over
+ * @throws the signal's reason
+ */
+export async function probeWhileWaiting(host: Host, known: KnownStore, probe: Probe, signal: AbortSignal): Promise<void> {
+  const { status, endpoints } = known;
+  const startedMs = host.monotonicMs();
+  // Each request to a Durable Object is billed, so it is only asked whether an outage has ended.
+  while (!known.isHosted || status.failure) {
+    const nowMs = host.monotonicMs();
+    const intervalMs = status.failure ? OUTAGE_PROBE_MS : IDLE_PROBE_MS;
+    const leftMs = Math.max(startedMs, status.respondedMs, known.probedMs) + intervalMs - nowMs;
+    if (leftMs >= 1) {
+      await host.sleep(leftMs, signal);
+      continue;
+    }
+    known.probedMs = nowMs;
+    try {
+      await within(host, [signal], IDLE_PROBE_TIMEOUT_MS, (over) => probe(endpoints.all[0]!, over));
+    } catch (error) {
+      signal.throwIfAborted();
+      status.failed(failureOf(status.url, error), nowMs);
+    }
+  }
+}
+
+/** Why a probe, or the first of several, has failed. */
+function failureOf(url: string, error: unknown): QuorateError {
+  if (error instanceof AggregateError) return failureOf(url, error.errors[0]);
+  if (isTimeout(error)) return errNoResponse({ url });
+  return isQuorateError(error) ? error : errConnectionLost(url, error);
 }

@@ -1,43 +1,27 @@
-/**
- * The store over HTTP, for any wire protocol. This class chooses the endpoint, limits how long a request may take, and decides what is
- * retried and where.
- *
- * It retries calls that change nothing or are safe to repeat, and writes that certainly did not happen. If the outcome of a write is
- * unknown, the caller has to decide what to do: the call fails with `connectionLost`, `timeout`, `stopped` or `leaderChanged`.
- * A write with a request ID is also retried if there are several endpoints, if the only one reports a cluster that recognizes the repeat
- * (it may be a load balancer), or at a Durable Object, which every deployment restarts.
- * Nothing is retried at a Durable Object that is overloaded, because that would add to its load.
- */
-import { type QuorateError, errBadField, errConnectionLost, errNoResponse, errUnreachable, isQuorateError } from "../../core/errors.ts";
+/** The store over HTTP, for any wire protocol. It connects the queue of calls, their retries, the token and the watches to `fetch`. */
+import { errBadField, errUnreachable, isQuorateError } from "../../core/errors.ts";
 import type { AsOf, Host, WatchRequest } from "../../core/recipes/client-port.ts";
-import { isTransient, isUnknown, jittered, requestsFor, withUnknownOutcome } from "../../core/recipes/retry.ts";
-import { openScope, unlessAborted } from "../../core/recipes/scope.ts";
+import { isTransient } from "../../core/recipes/retry.ts";
+import { isTimeout, unlessAborted } from "../../core/recipes/scope.ts";
 import { callOf } from "../operations/operation.ts";
 import { callMethods } from "./call-methods.ts";
 import { callQueue } from "./call-queue.ts";
-import type { Endpoint, Endpoints } from "./endpoints.ts";
+import type { Endpoint } from "./endpoints.ts";
 import { foreignError } from "./foreign-error.ts";
-import { OVERDUE_MS, healthChecks } from "./health-checks.ts";
+import { healthChecks } from "./health-checks.ts";
+import { type KnownStore, learn } from "./known-stores.ts";
 import type { CallResponse, ProcessBatches } from "./process-batches.ts";
 import { resumedCall } from "./resumed-call.ts";
 import type { StoreClock } from "./store-clock.ts";
 import { type Token, tokenSource } from "./token-source.ts";
-import { isPrerenderInterrupt, uncached } from "./uncached.ts";
+import { uncached } from "./uncached.ts";
 import { type Watched, watchIterator } from "./watch-iterator.ts";
 import type { Call, HttpRequest, HttpWire, OperationStore, ClientStore } from "../wire/wire.ts";
-import { countsAsAttempt, coversEarlierAttempts, shouldRetry } from "./retry-policy.ts";
+import { isWorker } from "./request-context.ts";
+import { RetriedCall, type Sender } from "./retried-call.ts";
+import { ATTEMPT_MS, type RetryOptions, callTimeoutMs } from "./retry-policy.ts";
 
-/** How the client retries a request that fails. */
-export interface RetryOptions {
-  /**
-   * Maximum number of requests for a call. Default: two per endpoint, and at least six. Retries also stop once a call has lasted one
-   * timeout per endpoint (at least two, or three at one address of a cluster). By default, requests that a member without a leader
-   * refuses do not count.
-   */
-  attempts?: number;
-  /** Timeout of each attempt, in milliseconds. Default 5 s. */
-  attemptMs?: number;
-}
+export type { RetryOptions } from "./retry-policy.ts";
 
 /** The part of `fetch` that the client uses. */
 export type Fetch = (url: string, init: RequestInit) => Promise<Response>;
@@ -49,7 +33,7 @@ export type OpenSocket = (url: string, signal: AbortSignal) => ReadableStream<Ui
 
 export interface HttpStoreOptions {
   readonly wire: HttpWire;
-  readonly endpoints: Endpoints;
+  readonly known: KnownStore;
   readonly fetch: Fetch;
   readonly host: Host;
   readonly clock: StoreClock;
@@ -70,13 +54,10 @@ export interface HttpStoreOptions {
 /** Gets the response to one request. @param secret the token; empty if there is none */
 type Transmit<R> = (endpoint: Endpoint, secret: string, request: HttpRequest, signal: AbortSignal) => Promise<R>;
 
-const ATTEMPT_MS = 5_000;
 /**
  * Matches before the path segments `.` and `..`, which URLs drop even if encoded. A marker byte, which the server ignores, protects them.
  */
 const DOTS = /\/(?=(%2E){1,2}([/?]|$))/g;
-const BACKOFF_MS = 50;
-const BACKOFF_MS_MAX = 1_000;
 
 /** A store over HTTP. */
 export interface HttpStore extends ClientStore, OperationStore {
@@ -93,7 +74,7 @@ export interface HttpStore extends ClientStore, OperationStore {
 /** Creates a store that sends its calls over HTTP. */
 export function httpStore({
   wire,
-  endpoints,
+  known,
   fetch,
   host,
   clock,
@@ -105,13 +86,11 @@ export function httpStore({
   queueOwner,
   batches,
 }: HttpStoreOptions): HttpStore {
+  const { endpoints, status } = known;
   const attemptMs = retry?.attemptMs ?? ATTEMPT_MS;
-  const callMs = attemptMs * Math.max(2, endpoints.count);
+  const callMs = callTimeoutMs(attemptMs, endpoints.count);
   const tokens = tokenSource(host, token, attemptMs);
-  /** Whether the store is known to be a Durable Object. */
-  let isHosted = hibernates === true;
-  /** Whether the latest response came from a cluster that recognizes repeated requests. undefined: the store has not responded yet. */
-  let hasFailover: boolean | undefined;
+  known.isHosted ||= hibernates === true;
 
   const fetchAlone: Transmit<Response> = async ({ url }, secret, { method, path, headers, body }, signal) => {
     const all = {
@@ -128,18 +107,17 @@ export function httpStore({
     batches!.send({ url: endpoint.url, token: secret, request, signal, fetch: (one, over) => fetchAlone(endpoint, secret, one, over) });
 
   /**
-   * Sends a request once, and again with a new token if the store rejects the current one.
+   * Sends a request once.
    * @throws QuorateError `unreachable` if the request certainly did not arrive; the store's error; otherwise the error of `fetch`
    */
   const send = async <R extends CallResponse>(
     transmit: Transmit<R>,
     endpoint: Endpoint,
     request: HttpRequest,
+    used: Promise<string>,
     signal: AbortSignal,
-    isAgain = false,
   ): Promise<R> => {
     const { method, path, headers, body } = request;
-    const used = tokens.current();
     const secret = await unlessAborted(used, signal);
     // `fetch` would reject the header with an error that looks like a network failure.
     if (/[^\t\n\r -\xff]|[\n\r]\s*\S/.test(secret)) throw errBadField("token", "token has characters that a header cannot contain");
@@ -152,14 +130,21 @@ export function httpStore({
     }
     host.warn?.(response.headers.get("quorate-warning") ?? undefined);
     clock.learn(response.headers, sentMs, endpoint.url);
-    isHosted ||= response.headers.get("quorate-watch") === "websocket";
-    if (response.headers.has("quorate-time")) hasFailover = response.headers.has("quorate-failover");
-    if (socketBody && response.headers.has("quorate-time")) store.hibernates ||= response.headers.get("quorate-watch") === "websocket";
+    learn(known, response.headers);
     if (response.ok) return response;
     const text = await response.text();
-    const error = wire.errorOf(response.status, text, path) ?? foreignError(endpoint.url, response, text);
-    if (isAgain || !tokens.renews(error, used)) throw error;
-    return send(transmit, endpoint, request, signal, true);
+    throw wire.errorOf(response.status, text, path) ?? foreignError(endpoint.url, response, text);
+  };
+
+  const exchange: Sender["exchange"] = async (endpoint, call, used, signal) => {
+    // A call that waits needs a connection of its own: closing that is how the store learns that the caller has given up.
+    const transmit = batches && call.batchable && !call.waitMs ? fetchBatched : fetchAlone;
+    const response = await send(transmit, endpoint, call, used, signal);
+    const result = decodeResponse(call, endpoint.url, response, await response.text());
+    // etcd reports the revision only in the body.
+    const { revision = 0 } = Object(result) as Partial<AsOf>;
+    store.seen = Math.max(store.seen, revision, Number(response.headers.get("quorate-revision")));
+    return result;
   };
 
   /** A read that needs a quorum but no permissions. etcd serves an empty transaction without its leader, but not a lease lookup. */
@@ -167,146 +152,68 @@ export function httpStore({
   const probe = async (endpoint: Endpoint, signal: AbortSignal): Promise<void> => {
     const call = probeCall();
     try {
-      const response = await send(fetchAlone, endpoint, call, signal);
+      const response = await send(fetchAlone, endpoint, call, tokens.current(), signal);
       call.decode(await response.text(), response.headers);
     } catch (error) {
       if (signal.aborted || !isQuorateError(error) || isTransient(error)) throw error; // any other error shows that it serves
     }
+    status.responded();
   };
-  const health = endpoints.count > 1 ? healthChecks(host, endpoints, probe) : undefined;
+  const health = endpoints.count > 1 ? healthChecks(host, known, probe) : undefined;
   const takeSlot = callQueue(host, queueOwner, {
     url: endpoints.all[0]!.url,
     attemptMs,
     probe: (signal): Promise<unknown> => store.call(probeCall(), signal),
   });
 
-  /** @param onResponse called if the call ends with a result or a final error */
-  const sendWithRetries = async <T>(call: Call<T>, signal: AbortSignal | undefined, onResponse: () => void): Promise<T> => {
-    const { waitMs = 0 } = call;
-    // A call that waits needs a connection of its own: closing that is how the store learns that the caller has given up.
-    const transmit = batches && call.batchable && waitMs === 0 ? fetchBatched : fetchAlone;
-    const attempts = retry?.attempts ?? Math.max(6, 2 * endpoints.count);
-    const tried = new Set<Endpoint>();
-    const now = host.monotonicMs();
-    const limits = { attempts, isExact: Boolean(retry?.attempts), attemptMs, untilMs: now + waitMs + callMs, waitUntilMs: now + waitMs };
-    const key = call.headers?.["idempotency-key"];
-    const mayRepeat = (): boolean => call.repeatable || (key !== undefined && (health !== undefined || isHosted || hasFailover === true));
-    /** The first call of a client has to ask the store whether it may be repeated. */
-    const mustAsk = (): boolean => key !== undefined && hasFailover === undefined && !mayRepeat();
-    /** A later refusal does not show that this attempt had no effect. */
-    let unknown: QuorateError | undefined;
-    health?.recheck();
-    for (let count = 1, backoffMs = BACKOFF_MS, isFirst = true; ; count++, isFirst = false) {
-      const endpoint = endpoints.choose(tried);
-      const sentMs = host.monotonicMs();
-      const attempt = isFirst ? call : resumedCall(call, sentMs - now);
-      const scope = openScope(host, [signal], attemptMs + (attempt.waitMs ?? 0));
-      let isAbandoned = false;
-      const abandon = (): void => {
-        isAbandoned = mayRepeat() && count < attempts;
-        if (isAbandoned) scope.close();
-      };
-      health?.untilUnresponsive(endpoint, attempt, scope.signal).then(abandon, () => {}); // rejects when the attempt is over
-      try {
-        if (unknown && mustAsk()) {
-          await probe(endpoint, scope.signal);
-          hasFailover ??= false;
-        }
-        if (unknown && !mayRepeat()) throw unknown;
-        const response = await send(transmit, endpoint, attempt, scope.signal);
-        const result = decodeResponse(attempt, endpoint.url, response, await response.text());
-        // etcd reports the revision only in the body.
-        const { revision = 0 } = Object(result) as Partial<AsOf>;
-        store.seen = Math.max(store.seen, revision, Number(response.headers.get("quorate-revision")));
-        if (waitMs === 0) endpoints.responded(endpoint, host.monotonicMs() - sentMs);
-        onResponse();
-        return result;
-      } catch (thrown) {
-        if (signal?.aborted) health?.cancelled(endpoint, attempt);
-        signal?.throwIfAborted();
-        if (isPrerenderInterrupt(thrown)) throw thrown;
-        const known = isQuorateError(thrown) ? thrown : errConnectionLost(endpoint.url, thrown);
-        const error = scope.timedOut() || isAbandoned ? errNoResponse({ url: endpoint.url }) : known;
-        if (!isTransient(error)) {
-          onResponse();
-          throw unknown && call.method !== "GET" && !coversEarlierAttempts(error, key) ? withUnknownOutcome(error) : error;
-        }
-        isHosted ||= error.reason === "unavailable"; // from a Worker whose object has not responded
-        endpoints.failed(endpoint);
-        // The next call must not risk another slow failure.
-        const isSlow = host.monotonicMs() - sentMs >= OVERDUE_MS;
-        if (health && isSlow) endpoints.suspend(endpoint);
-        if (isUnknown(error)) {
-          // The failure of a probe says nothing about the write.
-          if (!unknown || mayRepeat()) unknown = error;
-          call.onUnknown?.();
-        }
-        const failure = {
-          error,
-          nowMs: host.monotonicMs(),
-          isAbandoned,
-          hasFailover: hasFailover === true,
-          isBalanced: store.mayBeBalanced(),
-        };
-        if (!countsAsAttempt(failure, limits)) count--;
-        const isWithinLimits = shouldRetry(failure, limits, count);
-        const isSafe = !unknown || mayRepeat() || mustAsk();
-        if (!isWithinLimits || !isSafe) {
-          requestsFor.set(unknown ?? error, { sent: isWithinLimits ? count : attempts, max: attempts });
-          throw unknown ?? error;
-        }
-      } finally {
-        scope.close();
-      }
-      tried.add(endpoint);
-      if (tried.size < endpoints.count) continue;
-      tried.clear();
-      await host.sleep(jittered(host, backoffMs), signal);
-      backoffMs = Math.min(2 * backoffMs, BACKOFF_MS_MAX);
-    }
-  };
+  const sender = { host, known, tokens, retry, health, probe, exchange };
 
   const store = {
     recipes: wire.methods ? undefined : (wire.recipes ?? (true as const)),
     seen: 0,
-    mayBeBalanced: (): boolean => health === undefined && hasFailover === true,
+    mayBeBalanced: (): boolean => endpoints.count === 1 && !known.isHosted && known.hasFailover !== false,
+    // A Worker drops the calls of a request that has ended, so they would be counted forever.
+    load: isWorker() ? { acquisitions: 0 } : known,
     expectCall: (): boolean => batches?.expect(endpoints.all) === true,
     identity: async () => [...origin, await tokens.current()],
-    hibernates: socketBody ? (hibernates as boolean | undefined) : false,
+    get hibernates(): boolean | undefined {
+      return socketBody ? (hibernates ?? known.prefersSockets) : false;
+    },
     call: async <T>(call: Call<T>, signal?: AbortSignal): Promise<T> => {
       signal?.throwIfAborted();
       const queuedMs = host.monotonicMs();
       const slot = takeSlot(call, (call.waitMs ?? 0) + Math.max(callMs, attemptMs * (retry?.attempts || 0)), signal);
-      let hasResponse = false;
+      let retried: RetriedCall<T> | undefined;
       try {
         if (slot.ready) {
           await slot.ready;
           signal?.throwIfAborted();
           call.onDequeue?.();
         }
-        return await sendWithRetries(
-          slot.ready ? resumedCall(call, host.monotonicMs() - queuedMs) : call,
-          signal,
-          () => (hasResponse = true),
-        );
+        retried = new RetriedCall(sender, slot.ready ? resumedCall(call, host.monotonicMs() - queuedMs) : call, signal);
+        return await retried.send();
+      } catch (error) {
+        if (isTransient(error) || isTimeout(error)) status.gaveUp(isTransient(error));
+        throw error;
       } finally {
-        slot.release(hasResponse);
+        if (retried?.hasResponse) status.responded();
+        slot.release(retried?.hasResponse === true);
       }
     },
     watch: (request: WatchRequest) => {
       let used: Promise<string> | undefined;
       const watched: Watched = {
         endpoints,
+        status,
         forms: () =>
           (wire.watchForms ?? ["stream"]).filter((form) => form !== "socket" || (socketBody && (wire.prefersSockets || store.hibernates))),
         callFor: (startRevision, form) => wire.watch({ ...request, startRevision }, form),
         open: async (endpoint, call, form, signal) => {
-          if (form !== "socket") {
-            const { body, headers, status } = await send(fetchAlone, endpoint, call, signal);
-            used = tokens.current();
-            return (status !== 204 && body) || Number(headers.get("quorate-revision"));
-          }
           used = tokens.current();
+          if (form !== "socket") {
+            const response = await send(fetchAlone, endpoint, call, used, signal);
+            return (response.status !== 204 && response.body) || Number(response.headers.get("quorate-revision"));
+          }
           const secret = await unlessAborted(used, signal);
           return socketBody!(endpoint.url + call.path + (secret && `&token=${encodeURIComponent(secret)}`), signal);
         },

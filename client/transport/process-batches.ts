@@ -3,7 +3,7 @@
  * that start in one iteration of the event loop share a request to `/v1/calls`, even if they come from different clients.
  *
  * The unit is one attempt of a call, which gets the response that it would have got alone. Timeouts, retries, request IDs and failover
- * therefore remain those of each call: see http-store.ts.
+ * therefore remain those of each call: see retried-call.ts.
  */
 import { fromUint8Array } from "../../core/bytes/bytes.ts";
 import { whenAborted } from "../../core/recipes/when-aborted.ts";

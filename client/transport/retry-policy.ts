@@ -1,13 +1,36 @@
 /** Decides whether a call is sent again. These functions have no effects. All times are on the monotonic clock. */
 import { type QuorateError, isQuorateError, isReason } from "../../core/errors.ts";
 import { REQUEST_ID_PREFIX } from "../../core/recipes/request-id.ts";
+import type { Call } from "../wire/wire.ts";
+import type { KnownStore } from "./known-stores.ts";
+import { TOKEN_SOURCE } from "./token-source.ts";
+
+/** How the client retries a request that fails. */
+export interface RetryOptions {
+  /**
+   * Maximum number of requests for a call. By default, a call is retried for one timeout per endpoint (at least two, or three at one address
+   * of a cluster). If the store has never responded, or asks for fewer requests, there are only two per endpoint, and at least six.
+   */
+  attempts?: number;
+  /** Timeout of each attempt, in milliseconds. Default 5 s. */
+  attemptMs?: number;
+}
+
+/** The default of `attemptMs`. */
+export const ATTEMPT_MS = 5_000;
+/** Timeout of a clean-up while the store is known to be down. A program that stops should not wait for it. */
+const OUTAGE_CLEAN_UP_MS = 1_000;
+/** What a member responds while it starts or stops, or during an election. */
+const RESTART_REASONS: ReadonlySet<string> = new Set(["noLeader", "stopped", "unavailable"]);
 
 /** What limits the attempts of one call. */
 export interface CallLimits {
   /** NaN if the user's option comes from an unset variable. */
   readonly attempts: number;
-  /** Whether the user has chosen that number. Then every attempt counts, and time does not. */
+  /** Whether every attempt counts, and time does not, as when the user has chosen their number. */
   readonly isExact: boolean;
+  /** See `Queueing.isCleanUp`. */
+  readonly isCleanUp: boolean;
   readonly attemptMs: number;
   /** When the call times out. */
   readonly untilMs: number;
@@ -19,9 +42,8 @@ export interface CallLimits {
 export interface Failure {
   readonly error: QuorateError;
   readonly nowMs: number;
-  /** Whether the client has given it up, because another member responds and this one does not. */
-  readonly isAbandoned: boolean;
-  readonly hasFailover: boolean;
+  /** See `KnownStore`. */
+  readonly hasAnswered: boolean;
   /** Whether one address stands for several members. */
   readonly isBalanced: boolean;
 }
@@ -29,14 +51,56 @@ export interface Failure {
 /** Whether the Durable Object of a hosted store has too much work. A retry would add to it. */
 export const isOverloaded = (error: unknown): boolean => isQuorateError(error) && error.details["overloaded"] === true;
 
-/** Whether a failure uses up one of the attempts. */
-export function countsAsAttempt({ error, nowMs, isAbandoned, hasFailover }: Failure, limits: CallLimits): boolean {
-  if (limits.isExact) return true;
-  // Such a refusal is immediate, so the attempts would be used up before a leader is elected or a load balancer picks another member.
-  if (isReason(error, "noLeader") && hasFailover) return false;
-  // A member that restarts does not respond, whereas a wrong path gets a status.
-  const isDown = isAbandoned || (isReason(error, "unreachable") && !error.details["httpStatus"]);
-  return !(isDown && nowMs < limits.waitUntilMs);
+/** The timeout of a whole call, without its wait. */
+export const callTimeoutMs = (attemptMs: number, endpointCount: number): number => attemptMs * Math.max(2, endpointCount);
+
+/** The limits of a call that begins now. */
+export function limitsOf(
+  call: Pick<Call<unknown>, "waitMs" | "isCleanUp">,
+  retry: RetryOptions | undefined,
+  known: KnownStore,
+  nowMs: number,
+): CallLimits {
+  const { waitMs = 0, isCleanUp = false } = call;
+  const { count } = known.endpoints;
+  const attemptMs = retry?.attemptMs ?? ATTEMPT_MS;
+  const attempts = retry?.attempts ?? Math.max(6, 2 * count);
+  const waitUntilMs = nowMs + waitMs;
+  const untilMs = waitUntilMs + callTimeoutMs(attemptMs, count);
+  const limits = { attempts, isExact: Boolean(retry?.attempts), isCleanUp, attemptMs, untilMs, waitUntilMs };
+  if (!isCleanUp || !known.status.isDown) return limits;
+  return { ...limits, attempts: Math.min(attempts, count), isExact: true, attemptMs: Math.min(attemptMs, OUTAGE_CLEAN_UP_MS) };
+}
+
+/**
+ * Whether a call may be sent again after an unknown outcome: it is idempotent, or the store recognizes its request ID, also at another
+ * member or after a restart.
+ * @returns undefined if the store has not said yet whether it does
+ */
+export function mayRepeat({ repeatable, headers }: Pick<Call<unknown>, "repeatable" | "headers">, known: KnownStore): boolean | undefined {
+  if (repeatable) return true;
+  if (headers?.["idempotency-key"] === undefined) return false;
+  return known.endpoints.count > 1 || known.isHosted || known.recognizesRepeats === true || known.hasFailover;
+}
+
+/** A member that restarts does not respond, whereas a wrong path gets a status. */
+const isWrongAddress = ({ error, hasAnswered }: Failure): boolean => !hasAnswered && error.details["httpStatus"] !== undefined;
+
+/** Whether a failure uses up one of the attempts. Those of a restart are immediate, and would use up all before the store is back. */
+export function countsAsAttempt(failure: Failure, limits: CallLimits): boolean {
+  const { error, nowMs, hasAnswered } = failure;
+  const { url } = error.details;
+  const hasNoResponse = url !== undefined && url !== TOKEN_SOURCE;
+  const mayBeRestart = hasNoResponse || RESTART_REASONS.has(error.reason);
+  if (limits.isExact || !mayBeRestart || isWrongAddress(failure)) return true;
+  if (limits.isCleanUp) return !(hasAnswered && isReason(error, "noLeader"));
+  return !hasAnswered && nowMs >= limits.waitUntilMs;
+}
+
+/** Whether the last failure of a call also ends the wait that it belongs to: see polls.ts. */
+export function endsWait(failure: Failure, limits: CallLimits): boolean {
+  const isShed = isOverloaded(failure.error) || isReason(failure.error, "tooManyRequests");
+  return limits.isExact || isShed || isWrongAddress(failure);
 }
 
 /** Whether the limits allow another attempt. @param attemptsUsed including this failure, if it counts */

@@ -2,7 +2,7 @@
  * A watch that survives its connections. When a connection ends, breaks or goes silent, or its member has no leader, the watch is opened
  * again, preferably at another endpoint, from the revision after the last one delivered.
  */
-import { type QuorateError, isQuorateError } from "../../core/errors.ts";
+import { type QuorateError, errConnectionLost, errNoResponse, isQuorateError } from "../../core/errors.ts";
 import type { Host, WatchBatch, WatchRequest } from "../../core/recipes/client-port.ts";
 import { isTransient, jittered } from "../../core/recipes/retry.ts";
 import { type Scope, openScope } from "../../core/recipes/scope.ts";
@@ -11,6 +11,7 @@ import { linesOf } from "./lines.ts";
 import { isPrerenderInterrupt } from "./uncached.ts";
 import type { WatchCall, WatchForm } from "../wire/wire.ts";
 import { isOverloaded } from "./retry-policy.ts";
+import type { StoreStatus } from "./store-status.ts";
 import { type WatchConnection, WatchPolicy, hasFailed } from "./watch-policy.ts";
 
 /** A new connection counts as caught up after this time, in which missed changes or an error arrive. */
@@ -18,6 +19,7 @@ const SETTLE_MS = 250;
 
 export interface Watched {
   readonly endpoints: Endpoints;
+  readonly status: StoreStatus;
   /** The transports to use, best first. */
   forms(): readonly WatchForm[];
   /** How to watch from this revision on. */
@@ -105,6 +107,7 @@ class ReconnectingWatch {
     this.#policy.onOpened(connection);
     if (typeof body === "number") {
       connection.hasReceived = true;
+      this.#hasRenewed = false;
       if (body >= this.#nextRevision) this.#nextRevision = body + 1;
       return "end";
     }
@@ -117,6 +120,7 @@ class ReconnectingWatch {
       const step: Read | undefined = call.read(line.value);
       if (step?.error) throw step.error;
       this.#hasRenewed = false;
+      if (this.#isFollowing) this.#watched.status.responded();
       signal.throwIfAborted();
       if (!step?.events) continue;
       this.#policy.onProgress();
@@ -129,7 +133,11 @@ class ReconnectingWatch {
   /** Closes the connection if the work takes too long. */
   async #inTime<T>(work: Promise<T>, connection: WatchConnection, { silenceMs }: WatchCall, scope: Scope): Promise<T> {
     const timer = new AbortController();
+    const { status, endpoints } = this.#watched;
+    // The silence of one member says nothing about the others.
+    const dueMs = endpoints.count === 1 ? this.#host.monotonicMs() : Infinity;
     const expire = (): void => {
+      status.failed(errNoResponse({ url: connection.endpoint.url }), dueMs);
       connection.hasTimedOut = true;
       scope.close();
     };
@@ -145,13 +153,21 @@ class ReconnectingWatch {
   #handleError(connection: WatchConnection, error: unknown): void {
     connection.isUnavailable = isTransient(error);
     connection.isOverloaded = isOverloaded(error);
+    if (connection.hasTimedOut) return;
+    const { status } = this.#watched;
     // Errors that do not come from the store mean that the connection broke.
-    if (!isQuorateError(error) || connection.isUnavailable || connection.hasTimedOut) return;
+    if (!isQuorateError(error)) return status.failed(errConnectionLost(connection.endpoint.url, error));
+    if (connection.isUnavailable) {
+      this.#hasRenewed = false; // the new token may expire during the outage
+      return status.failed(error);
+    }
+    status.responded();
     if (this.#hasRenewed || !this.#watched.renews(error)) throw error;
     this.#hasRenewed = true;
   }
 
   #caughtUp(connection: WatchConnection, signal: AbortSignal): void {
+    this.#watched.status.responded();
     this.#policy.onCaughtUp(connection);
     this.#report(true, signal);
   }

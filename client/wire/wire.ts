@@ -105,8 +105,10 @@ export interface WatchCall extends Omit<StreamCall, "read"> {
 export interface OperationStore {
   /** Newest revision in any response so far. */
   seen: number;
-  /** @internal Whether one address stands for several members, so that the client cannot check the member at which a request waits. */
+  /** @internal Whether one address may stand for several members, so that the client cannot check the member at which a request waits. */
   mayBeBalanced?(): boolean;
+  /** @internal The number of acquisitions that this process has in progress. */
+  readonly load?: { acquisitions: number };
   /** @internal Announces a call. @returns whether the process is so busy that the call is batched, unless it waits */
   expectCall?(): boolean;
   call<T>(call: Call<T>, signal?: AbortSignal): Promise<T>;

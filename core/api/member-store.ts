@@ -75,6 +75,7 @@ function listIn(request: RangeRequest | TxnRequest): RangeRequest | undefined {
 }
 
 export class MemberStore implements Store {
+  readonly hasFixedToken = true;
   readonly #member: Member;
   readonly #options: MemberStoreOptions;
   readonly #isForReader: boolean;

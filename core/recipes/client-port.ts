@@ -9,6 +9,7 @@
 // is never called.
 /// <reference lib="esnext.disposable" preserve="true" />
 import type { Bytes } from "../bytes/bytes.ts";
+import type { QuorateError } from "../errors.ts";
 import type { KeyRange, LeaseId, RangeRequest, RangeResult, RequestRecord, TxnRequest, TxnResult } from "../store/command.ts";
 import type { WatchEvent } from "../store/watch/watcher.ts";
 import type { DedupLayout } from "./dedup-parts.ts";
@@ -74,6 +75,8 @@ export interface Store {
   readonly hasTxnExtras?: boolean;
   /** @internal The shortest TTL with which `extras` may grant a lease. */
   readonly minLeaseTtlSeconds?: number;
+  /** @internal Whether it serves one request, whose token cannot be replaced. */
+  readonly hasFixedToken?: boolean;
   /** @throws QuorateError `compacted`, `futureRevision`, `noLeader` */
   range(request: RangeRequest, options?: ReadOptions): Promise<RangeResult & AsOf>;
   /** Runs a transaction. Puts, deletes and appends are transactions too. @throws QuorateError `leaseNotFound`, `noSpace`, `tooManyOps` … */
@@ -108,6 +111,18 @@ export interface Store {
   remaining(id: LeaseId, options?: CallOptions): Promise<number>;
 }
 
+/** @internal Whether a store responds to the clients of this process. */
+export interface Connection {
+  /** Its addresses, separated by commas. */
+  readonly url: string;
+  /** The latest transient error, unless the store has responded since. */
+  readonly failure: QuorateError | undefined;
+  /** When a request last failed in that way, on the monotonic clock. */
+  readonly failedMs: number;
+  /** Whether the failures have lasted long enough to be logged. */
+  readonly isDown: boolean;
+}
+
 /** Clocks, timers and random numbers of the runtime in which a recipe runs. */
 export interface Host {
   /** Monotonic clock in milliseconds, which never goes back. */
@@ -127,6 +142,12 @@ export interface Host {
   background(work: Promise<unknown>): void;
   /** @internal Reports a likely mistake in an option. Only clients have it. */
   warn?(warning: string | undefined): void;
+  /** @internal Reports what no call can throw. Only clients have this and the next two. */
+  log?(level: "warn" | "info", message: string): void;
+  /** @internal Like `sleep`, but lets the process exit. */
+  sleepUnref?(ms: number): Promise<void>;
+  /** @internal */
+  readonly connection?: Connection;
   /** Runs work on this many entries in time slices, yielding to other requests. Omitted on hosts that serve none. */
   inTurns?<T>(entries: number, work: Generator<void, T, void>): Promise<T>;
   /** Whether work passed to `background` is finished even after the response, so that callers need not wait for a release. */

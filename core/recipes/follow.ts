@@ -1,7 +1,7 @@
 /** Follows the keys under a prefix from revision to revision. */
 import type { Bytes } from "../bytes/bytes.ts";
 import { isReason } from "../errors.ts";
-import type { KeyValue } from "../store/command.ts";
+import type { KeyRange, KeyValue } from "../store/command.ts";
 import type { WatchEvent } from "../store/watch/watcher.ts";
 import type { AsOf, CallOptions, ReadOptions, RecipeContext, WatchRequest } from "./client-port.ts";
 import { type RecipeRetryOptions, isCompacted, readKeys } from "./retry.ts";
@@ -30,17 +30,20 @@ export interface KeysAsOf extends AsOf {
   readonly kvs: readonly KeyValue[];
 }
 
+/** @param keys a prefix, or any range */
+const rangeOf = (keys: Bytes | KeyRange): KeyRange => (typeof keys === "string" ? keysUnder(keys) : keys);
+
 /**
  * Reads all keys under a prefix. @param options.revision read them as of this revision; default: now @throws QuorateError `compacted`,
  * `futureRevision`
  */
 export async function readUnder(
   context: RecipeContext,
-  prefix: Bytes,
+  keys: Bytes | KeyRange,
   options: ReadOptions & RecipeRetryOptions & { readonly revision?: number | undefined } = {},
 ): Promise<KeysAsOf> {
   const { revision: at = 0, ...rest } = options;
-  const { kvs, revision } = await readKeys(context, readOf(keysUnder(prefix), { revision: at }), rest);
+  const { kvs, revision } = await readKeys(context, readOf(rangeOf(keys), { revision: at }), rest);
   return { kvs, revision: at === 0 ? revision : at };
 }
 
@@ -51,7 +54,7 @@ export async function readUnder(
  */
 export async function* follow(
   context: RecipeContext,
-  prefix: Bytes,
+  keys: Bytes | KeyRange,
   { after, signal, onFollowing }: FollowOptions = {},
   first?: KeysAsOf,
 ): AsyncGenerator<Followed, void, void> {
@@ -61,7 +64,7 @@ export async function* follow(
     while (!signal?.aborted) {
       let seen: KeysAsOf;
       try {
-        seen = read ?? (await readUnder(context, prefix, { revision: from, until: Infinity, signal }));
+        seen = read ?? (await readUnder(context, keys, { revision: from, until: Infinity, signal }));
         read = undefined;
       } catch (error) {
         if (from === undefined || !isHistoryGone(error)) throw error;
@@ -71,7 +74,7 @@ export async function* follow(
       yield { ...seen, isKnown: from !== undefined, events: [] };
       from = undefined;
       try {
-        const request = { ...keysUnder(prefix), startRevision: seen.revision + 1, prevKv: true, signal, onFollowing };
+        const request = { ...rangeOf(keys), startRevision: seen.revision + 1, prevKv: true, signal, onFollowing };
         for await (const { events } of context.store.watch(request)) yield* byRevision(events);
       } catch (error) {
         if (!isCompacted(error)) throw error;

@@ -2,7 +2,7 @@
  * Retries. All calls of recipes are safe to repeat, so an unknown outcome is resolved by calling again, and a call that failed for lack of
  * a leader may succeed a moment later.
  */
-import { QuorateError, isQuorateError, isReason } from "../errors.ts";
+import { QuorateError, errNoResponse, isQuorateError, isReason } from "../errors.ts";
 import type { RangeRequest, RangeResult, TxnRequest, TxnResult } from "../store/command.ts";
 import type { AsOf, CallOptions, Host, ReadOptions, RecipeContext } from "./client-port.ts";
 
@@ -18,9 +18,6 @@ const FIRST_BACKOFF_MS = 50;
 const BACKOFF_MS_MAX = 2_000;
 /** Default for how long to retry. */
 const TIMEOUT_MS = 5_000;
-
-/** Delay before retrying a request that the store has rejected, such as a watch without read permission. */
-export const REFUSED_MS = 5_000;
 
 export interface RecipeRetryOptions extends CallOptions {
   /** Deadline for retries, on the host's monotonic clock. Default: 5 s from now. Infinity: until the store responds. */
@@ -47,6 +44,8 @@ export const requestsFor = {
 interface RequestCount {
   readonly sent: number;
   readonly max: number;
+  /** Whether a wait must not continue with another request. */
+  readonly endsWait?: boolean;
 }
 
 /** A registered symbol, because the store may be from the package `quorate` and the recipe from `quorate-client`. */
@@ -55,6 +54,20 @@ const REQUEST_COUNT = /* @__PURE__ */ Symbol.for("quorate.requestCount");
 /** Whether an error is transient, so that a retry may succeed. */
 export function isTransient(error: unknown): boolean {
   return isQuorateError(error) && TRANSIENT.has(error.reason);
+}
+
+/** Whether a call has failed because the store is unavailable, also if that has ended its wait. An app would respond with status 503. */
+export function isUnavailable(error: unknown): boolean {
+  return isTransient(error) || (isQuorateError(error) && error.details["answered"] === false) || isReason(error, "issuerAway");
+}
+
+/** Adds the store's address and the cause of its silence to the error of a timeout. */
+export function errUnanswered({ connection }: Host, error: QuorateError = errNoResponse()): QuorateError {
+  if (connection === undefined) return error;
+  const { url, failure } = connection;
+  const isSilent = failure === undefined || failure.reason === "timeout";
+  const cause = isSilent ? `${url} does not respond` : failure.details["url"] ? failure.message : `${url}: ${failure.message}`;
+  return new QuorateError(error.code, error.reason, `${error.message}: ${cause}`, error.details, { cause: failure });
 }
 
 /** Whether a write failed with an unknown outcome. An error with any reason can have one, after an earlier attempt or step. */

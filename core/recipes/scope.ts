@@ -1,5 +1,5 @@
 /** Cancellation scopes, which combine several abort signals and a timeout. */
-import { QuorateError } from "../errors.ts";
+import { QuorateError, isReason } from "../errors.ts";
 import type { Host } from "./client-port.ts";
 import { type Duration, milliseconds } from "./durations.ts";
 import { whenAborted } from "./when-aborted.ts";
@@ -19,6 +19,12 @@ const errWaitOver = (): QuorateError => new QuorateError("deadlineExceeded", "wa
  * that way, and a new error would collect a stack trace.
  */
 const NO_LONGER_NEEDED: QuorateError = /* @__PURE__ */ errWaitOver();
+
+/** Whether a signal has fired because its time was over: that of a scope, or of `AbortSignal.timeout`. */
+export function isTimeout(reason: unknown): boolean {
+  if (isReason(reason, "waitOver")) return reason !== NO_LONGER_NEEDED;
+  return reason instanceof Error && reason.name === "TimeoutError";
+}
 
 /** @param waitMs undefined: no time limit */
 export function openScope(host: Host, signals: readonly (AbortSignal | undefined)[], waitMs?: number): Scope {

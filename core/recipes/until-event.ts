@@ -23,9 +23,9 @@ export async function untilEvent(
   store: Pick<Store, "watch">,
   expected: readonly Expected[],
   revision: number,
-  signal: AbortSignal,
+  signal: AbortSignal | undefined,
 ): Promise<void> {
-  signal.throwIfAborted();
+  signal?.throwIfAborted();
   const over = new AbortController();
   const unlink = whenAborted(signal, () => over.abort());
   const first = async ({ isEnd, ...range }: Expected): Promise<void> => {
@@ -41,7 +41,7 @@ export async function untilEvent(
     unlink();
     over.abort();
   }
-  signal.throwIfAborted();
+  signal?.throwIfAborted();
 }
 
 /** Waits until one of the keys is deleted after a revision, like `untilEvent`. */

@@ -4,8 +4,8 @@
  * The store can reject the watch, and the host can stop it silently: Workers do so when the request that started it ends, and other hosts
  * freeze a process for hours while its connections are closed. An overdue heartbeat timer detects this.
  */
+import { REFUSED_MS, keepTrying } from "./background-work.ts";
 import type { Host } from "./client-port.ts";
-import { REFUSED_MS } from "./retry.ts";
 
 /** The timer fires soon at first, because a short request may have ended already. */
 const FIRST_HEARTBEAT_MS = 50;
@@ -27,6 +27,7 @@ export interface Attempt {
 export class WatchSupervisor {
   readonly #host: Host;
   readonly #work: (attempt: Attempt) => Promise<void>;
+  readonly #what: string | undefined;
   #over = new AbortController();
   /** The time of the last heartbeat, on the monotonic clock and on the wall clock. */
   #heartbeatAtMs = 0;
@@ -38,12 +39,18 @@ export class WatchSupervisor {
   #isCurrent = false;
   #hasState = false;
   #wasRestarted = false;
+  /** Whether a failure before the first state has been logged. A program may never await `ready`. */
+  #hasLoggedStart = false;
   #failure: { readonly error: unknown } | undefined;
   #waiting: (() => void)[] = [];
 
-  /** @param work calls `arrived` for each state until the signal fires */
-  constructor(host: Host, work: (attempt: Attempt) => Promise<void>) {
+  /**
+   * @param what see `BackgroundOptions`
+   * @param work calls `arrived` for each state until the signal fires
+   */
+  constructor(host: Host, what: string | undefined, work: (attempt: Attempt) => Promise<void>) {
     this.#host = host;
+    this.#what = what;
     this.#work = work;
     this.#begin();
   }
@@ -90,7 +97,14 @@ export class WatchSupervisor {
    * Waits until a state is available. After a restart, also waits briefly for the current state.
    * @param hasState whether one is available; throws to end the wait
    */
-  async untilAvailable(hasState: () => boolean): Promise<void> {
+  untilAvailable(hasState: () => boolean): Promise<void> {
+    const available = this.#untilAvailable(hasState);
+    // Callers that await it still get the error.
+    available.catch(() => {});
+    return available;
+  }
+
+  async #untilAvailable(hasState: () => boolean): Promise<void> {
     const until = this.#host.monotonicMs() + CURRENT_MS;
     for (;;) {
       this.revive();
@@ -133,24 +147,32 @@ export class WatchSupervisor {
   }
 
   async #run(signal: AbortSignal): Promise<void> {
+    let onRecovered: (() => void) | undefined;
     const onFollowing = (isFollowing: boolean): void => {
       if (!signal.aborted) this.#isCurrent = isFollowing && this.#hasState && !this.#wasRestarted && this.#failure === undefined;
+      if (isFollowing) onRecovered?.();
     };
-    while (!signal.aborted) {
+    const attempt = async (onSuccess: () => void): Promise<void> => {
+      onRecovered = onSuccess;
       try {
-        return await this.#work({ signal, onFollowing });
+        await this.#work({ signal, onFollowing });
       } catch (error) {
         if (signal.aborted) return;
         this.#isCurrent = false;
         this.#failure = { error };
         this.changed();
+        throw error;
       }
-      if (this.#hasState) await this.#host.sleep(REFUSED_MS, signal).catch(() => {});
-      else {
-        // A program may drop a cache that never worked without closing it. Only its next use tries again, so that the program can exit.
-        this.end();
-        this.#expectHeartbeat(REFUSED_MS);
-      }
+    };
+    try {
+      await keepTrying(this.#host, { signal, what: this.#what, isAwaited: () => !this.#hasState }, attempt);
+    } catch (error) {
+      if (this.#what !== undefined && !this.#hasLoggedStart)
+        this.#host.log?.("warn", `${this.#what} cannot start: ${(error as Error).message}`);
+      this.#hasLoggedStart = true;
+      // A program may drop a cache that never worked without closing it. Only its next use tries again, so that the program can exit.
+      this.end();
+      this.#expectHeartbeat(REFUSED_MS);
     }
   }
 

@@ -1,11 +1,11 @@
 /** Shared by all middleware: resolves the client, and applies `timeout` and `onError` to calls to the store. */
 import type { Context } from "hono";
 import { HTTPException } from "hono/http-exception";
-import { type Client, type ConnectOptions, type Duration, type FullClient, fromEnv, isQuorateError } from "../../client/all.ts";
+import { type Client, type ConnectOptions, type Duration, type FullClient, fromEnv } from "../../client/all.ts";
 import { hasOwnStore } from "../../client/env.ts";
 import { isReason } from "../../core/errors.ts";
 import { timeoutOption } from "../../core/recipes/durations.ts";
-import { isTransient } from "../../core/recipes/retry.ts";
+import { errUnanswered, isUnavailable } from "../../core/recipes/retry.ts";
 import { openScope, unlessAborted, within } from "../../core/recipes/scope.ts";
 
 /** A client, or a function that returns the one for a request, such as `fromContext`. */
@@ -81,11 +81,11 @@ export async function callStore<T>(
     const pending = call(scope.signal);
     return await (cleansUp ? within(host, [], timeoutMs, (deadline) => unlessAborted(pending, deadline)) : pending);
   } catch (error) {
-    const isUnavailable = scope.timedOut() || isTransient(error) || isUnresponsive(error);
-    if (isUnavailable && options.onError === "allow") return undefined;
+    const isOutage = scope.timedOut() || isUnavailable(error);
+    if (isOutage && options.onError === "allow") return undefined;
     // A grant that expired before it arrived fails even with "allow", because another request may hold the lock.
-    if (!isUnavailable && !isReason(error, "sessionLost")) throw error;
-    throw httpError(503, "the store does not respond; try again later", { cause: error });
+    if (!isOutage && !isReason(error, "sessionLost")) throw error;
+    throw httpError(503, "the store does not respond; try again later", { cause: scope.timedOut() ? errUnanswered(host) : error });
   } finally {
     scope.close();
   }
@@ -94,11 +94,6 @@ export async function callStore<T>(
 /** How long to try to reach the store. */
 export function storeTimeoutMs(options: ReachOptions): number {
   return timeoutOption(options, 2_000);
-}
-
-/** Whether the store did not respond to a lock request, or cannot reach the token issuer. */
-function isUnresponsive(error: unknown): boolean {
-  return isQuorateError(error) && (error.details["answered"] === false || error.reason === "issuerAway");
 }
 
 /** A body that has not ended after this time is a stream, for which its response must not wait. */

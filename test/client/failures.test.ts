@@ -13,6 +13,7 @@ import {
   queueForLock,
   releaseLock,
   resumeLock,
+  isUnavailable,
   setLimit,
   withLock,
 } from "../../client/all.ts";
@@ -31,14 +32,14 @@ const CALLS: Readonly<Record<string, (q: FullClient, before: Before) => Promise<
   "write a key": (q) => q.kv.put("a", "1"),
   "write a key once": (q) => q.kv.put("a", "1", { idempotencyKey: "once" }),
   "write a key that expires": (q) => q.kv.put("a", "1", { ttl: "5s" }),
-  "acquire a lock": (q) => q.lock("a"),
+  "acquire a lock": (q) => q.lock("a", { wait: "9s" }),
   "try a lock": (q) => q.tryLock("a"),
-  "acquire two locks": (q) => q.locks(["a", "b"]),
+  "acquire two locks": (q) => q.locks(["a", "b"], { wait: "9s" }),
   "take a lock away": (q) => breakLock(q, "a"),
   "renew a lock": (_, { hold }) => hold.renew(),
   "release a lock by its lease": (q) => releaseLock(q, "a", "7"),
   "close a barrier": (q) => q.barrier("a").close(),
-  "wait at a barrier": (q) => q.barrier("a").wait(),
+  "wait at a barrier": (q) => q.barrier("a").wait({ wait: "9s" }),
   "put a message": (q) => q.queue("a").put("1"),
   "take messages": (q) => q.queue("a").take(),
   "acknowledge a message": (_, { message }) => message.ack(),
@@ -58,9 +59,6 @@ const CALLS: Readonly<Record<string, (q: FullClient, before: Before) => Promise<
   "list services": (q) => q.services.list("a"),
   "use a fence": (q) => q.fence("a", 1n),
 };
-
-/** They wait without a limit, in requests that take up to 55 s. */
-const ENDLESS = new Set(["acquire a lock", "wait at a barrier"]);
 
 /** They also try to remove what their requests may have created, for up to 500 ms. */
 const CLEANS_UP = new Set(["acquire a lock", "try a lock", "join a group", "register a service"]);
@@ -95,7 +93,9 @@ async function failing(call: (q: FullClient, before: Before) => Promise<unknown>
   fail(network);
   const [from, sent] = [store.time.now, network.requests.length];
   const error: unknown = await store.run(call(q, before)).catch((reason: unknown) => reason);
-  const found = { error, tookMs: store.time.now - from, requests: network.requests.length - sent };
+  const isRenewal = ({ method, path }: Network["requests"][number]): boolean => method === "PUT" && path.startsWith("/v1/leases/");
+  const requests = network.requests.slice(sent).filter((request) => !isRenewal(request)).length;
+  const found = { error, tookMs: store.time.now - from, requests };
   network.fault = () => "none";
   network.latencyMs = () => 0;
   network.heal();
@@ -104,11 +104,11 @@ async function failing(call: (q: FullClient, before: Before) => Promise<unknown>
 }
 
 describe.each(Object.entries(FAULTS))("a store that %s", (_, fail) => {
-  test.each(Object.entries(CALLS))("%s: fails after a few requests", async (name, call) => {
+  test.each(Object.entries(CALLS))("%s: fails within its timeout, with a backoff between its requests", async (name, call) => {
     const { error, tookMs, requests } = await failing(call, fail);
-    expect(error).toMatchObject({ code: "unavailable" });
-    expect(requests).toBeLessThanOrEqual(CLEANS_UP.has(name) ? 12 : 7);
-    expect(tookMs).toBeLessThan(ENDLESS.has(name) ? 120_000 : 12_000);
+    expect(isUnavailable(error), String(error)).toBe(true);
+    expect(requests).toBeLessThanOrEqual(CLEANS_UP.has(name) ? 26 : 21);
+    expect(tookMs).toBeLessThan(12_500);
   });
 });
 

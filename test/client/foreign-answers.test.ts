@@ -151,7 +151,10 @@ const OTHER_REQUESTS: Readonly<Record<string, Call>> = {
 };
 
 const STORE: Readonly<
-  Record<Exclude<keyof Store, "opsMax" | "hasTxnExtras" | "minLeaseTtlSeconds" | "watch" | "revokeWith" | "leaseKeys">, Call>
+  Record<
+    Exclude<keyof Store, "opsMax" | "hasFixedToken" | "hasTxnExtras" | "minLeaseTtlSeconds" | "watch" | "revokeWith" | "leaseKeys">,
+    Call
+  >
 > = {
   range: ({ store }) => store.range(readOf(oneKey(ascii("a")))),
   txn: ({ store }) => store.txn(txnOf([], [])),

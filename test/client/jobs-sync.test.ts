@@ -101,12 +101,12 @@ test("enqueue warns about a job without a target, and checks at most once a minu
   expect(warn.mock.calls.join()).toMatch(/jobs\.renamed has no target.*jobs\.unsynced has no target/);
 });
 
-test("enqueue succeeds without a warning if the target cannot be read", async () => {
+test("enqueue succeeds without a warning about the job if its target cannot be read", async () => {
   using warn = vi.spyOn(console, "warn").mockReturnValue();
   const { q: client, network } = store.client();
   network.latencyMs = ({ path }) => (path.endsWith("/target") ? 60_000 : 0);
   const startMs = store.time.now;
   await store.run(defineJobs({ unknown: plain }, { client }).unknown.enqueue());
   expect(store.time.now - startMs).toBeLessThanOrEqual(1_000);
-  expect(warn).not.toHaveBeenCalled();
+  expect(warn).not.toHaveBeenCalledWith(expect.stringContaining("unknown"));
 });

@@ -51,8 +51,8 @@ async function holds(count: Count, q: Client, elsewhere: <T>(work: (other: Clien
   const taken = await count("q.resume(hold)", () => q.resume(left.toJSON()));
   taken.session.detach(); // its renewals would be counted with what follows
   await count("q.tryLock(name)", () => q.tryLock("l"));
-  const wait = () => q.lock("l", { wait: "20s" }).catch(() => {});
-  await count('q.lock(name, { wait: "20s" })', wait);
+  const wait = () => q.lock("l", { wait: "5s" }).catch(() => {});
+  await count('q.lock(name, { wait: "5s" })', wait);
   await count("breakLock(q, name)", () => breakLock(q, "l"));
   const written = await count("q.rwlock(name).write()", () => q.rwlock("w").write());
   const reader = await count("writer.downgrade()", () => written.downgrade());
@@ -92,7 +92,7 @@ async function queues(count: Count, q: Client): Promise<void> {
   await count("message.ack()", () => first[0]!.ack());
   const second = await count("queue.take({ ack: messages, max: 10 })", () => queue.take({ ack: first.slice(1), max: 10 }));
   await count("Promise.all([message.ack(), …])", () => Promise.all(second.map((message) => message.ack())));
-  await count('queue.take({ wait: "20s" })', () => q.queue("empty").take({ wait: "20s" }));
+  await count('queue.take({ wait: "5s" })', () => q.queue("empty").take({ wait: "5s" }));
   const [next] = await queue.take();
   await count("message.nack()", () => next!.nack({ dead: true }));
   await count("queue.state()", () => queue.state());

@@ -24,6 +24,7 @@ import { type Steps, converted, inSlices } from "../../flow/steps.ts";
 import { jsonOf, storedIn } from "../stored.ts";
 import { whenAborted } from "../when-aborted.ts";
 import { spellingRanges } from "./key-spellings.ts";
+import { overlay } from "../../overlay.ts";
 
 const KIND = "config";
 const SCHEMA = ".schema";
@@ -307,7 +308,9 @@ export async function* newestConfig(
   namespace: string,
   options: FollowOptions = {},
 ): AsyncGenerator<ConfigSnapshot, void, void> {
-  const all = new NearConfig(context, namespace, options);
+  // Its errors are thrown, so they need not be logged.
+  const host = overlay(context.host, { log: () => {} });
+  const all = new NearConfig({ store: context.store, host }, namespace, options);
   try {
     for (let last = -1; ;) {
       const next = await all.newerThan(last);
@@ -331,7 +334,7 @@ export class NearConfig {
 
   /** Creates a local copy of a namespace and starts to watch it. */
   constructor(context: RecipeContext, namespace: string, { signal, after, onFollowing: listener }: FollowOptions = {}) {
-    this.#following = new WatchSupervisor(context.host, (attempt) => {
+    this.#following = new WatchSupervisor(context.host, `the copy of the configuration ${JSON.stringify(namespace)}`, (attempt) => {
       const onFollowing = (isFollowing: boolean): void => {
         attempt.onFollowing(isFollowing);
         listener?.(isFollowing);
@@ -342,9 +345,16 @@ export class NearConfig {
     whenAborted(signal, () => this.close());
   }
 
-  /** Resolves when a state is available. If the host has stopped the subscription, also waits up to a second for the current one. */
+  /**
+   * Resolves when a state is available. If the host has stopped the subscription, also waits up to a second for the current one. Rejects
+   * if the store refuses the subscription before the first state.
+   */
   get ready(): Promise<void> {
-    return this.#following.untilAvailable(() => this.#isClosed || this.#following.failure !== undefined || this.#current !== undefined);
+    return this.#following.untilAvailable(() => {
+      if (this.#isClosed || this.#current !== undefined) return true;
+      if (this.#following.failure) throw this.#following.failure.error;
+      return false;
+    });
   }
 
   /** Whether the state may be outdated because the watch is interrupted. It reconnects automatically until the copy is closed. */

@@ -9,11 +9,11 @@ import { errBadField } from "../../errors.ts";
 import type { KeyValue } from "../../store/command.ts";
 import type { CallOptions, ReadOptions, RecipeContext } from "../client-port.ts";
 import { type Duration, milliseconds, shownDuration } from "../durations.ts";
-import { follow, readUnder } from "../follow.ts";
+import { type FollowOptions, follow, readUnder } from "../follow.ts";
 import { nameOfSegment, prefixOf, segmentOf } from "../names.ts";
 import { commit } from "../retry.ts";
 import { foundAt, modifiedAt, oneKey, putOp, rangeOp, recordOps, txnOf } from "../requests.ts";
-import { within } from "../scope.ts";
+import { untilState } from "../until-state.ts";
 import { withSharedLease } from "../session/shared-lease.ts";
 import { converted, inSlices } from "../../flow/steps.ts";
 import type { WaitOptions } from "../locks/acquisition.ts";
@@ -78,7 +78,7 @@ export async function configRollout(context: RecipeContext, namespace: string, o
 /**
  * Waits until all current consumers use a revision or a newer one. With `atLeast`, it waits only until that many consumers do.
  * @returns the rollout; null on timeout
- * @throws the signal's reason
+ * @throws QuorateError if the store is unavailable at the timeout; the signal's reason
  */
 export async function whenRolledOut(
   context: RecipeContext,
@@ -87,21 +87,28 @@ export async function whenRolledOut(
   { wait, signal, atLeast }: WaitOptions & { atLeast?: number | undefined } = {},
 ): Promise<Rollout | null> {
   const prefix = prefixOf(KIND, namespace);
+  return untilState(
+    context,
+    { wait, signal },
+    {
+      follow: (options) => followRollout(context, prefix, options),
+      read: () => configRollout(context, namespace, { signal }),
+      isReached: (rollout) => isRolledOut(rollout, revision, atLeast),
+    },
+  );
+}
+
+async function* followRollout(context: RecipeContext, prefix: Bytes, options: FollowOptions): AsyncGenerator<Rollout, void, void> {
   const consumers = new Map<string, number>();
-  return within(context.host, [signal], wait, async (over) => {
-    for await (const step of follow(context, prefix, { signal: over })) {
-      if (step.kvs !== null) consumers.clear();
-      await recordAll(context, prefix, step.kvs ?? [], consumers);
-      for (const { type, kv } of step.events) {
-        if (type === "put") consumers.set(consumerIn(prefix, kv), reportedRevision(kv));
-        else consumers.delete(consumerIn(prefix, kv));
-      }
-      const rollout = { consumers, revision: step.revision };
-      if (isRolledOut(rollout, revision, atLeast)) return rollout;
+  for await (const step of follow(context, prefix, options)) {
+    if (step.kvs !== null) consumers.clear();
+    await recordAll(context, prefix, step.kvs ?? [], consumers);
+    for (const { type, kv } of step.events) {
+      if (type === "put") consumers.set(consumerIn(prefix, kv), reportedRevision(kv));
+      else consumers.delete(consumerIn(prefix, kv));
     }
-    signal?.throwIfAborted();
-    return null;
-  });
+    yield { consumers, revision: step.revision };
+  }
 }
 
 export function isRolledOut({ consumers }: Rollout, revision: number, atLeast?: number): boolean {

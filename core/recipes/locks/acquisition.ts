@@ -2,6 +2,7 @@
 import type { Bytes } from "../../bytes/bytes.ts";
 import { type QuorateError, errSessionLost, isReason } from "../../errors.ts";
 import type { Compare, KeyValue, LeaseId, Operation, TxnExtras, TxnRequest, TxnResult } from "../../store/command.ts";
+import { CLEAN_UP } from "../clean-up.ts";
 import type { AsOf, CallOptions, RecipeContext, Store } from "../client-port.ts";
 import type { Duration } from "../durations.ts";
 import { type WaitQueueEntry, ownKey, removeEntry } from "../session/hold.ts";
@@ -73,7 +74,7 @@ export async function withSession<T>(
   } catch (error) {
     session.detach();
     if (options.id === undefined && !keepsLease?.(error) && session.isDeferred !== true)
-      await undoUnrenewed(context, session.ttlSeconds, () => context.store.revoke(session.id));
+      await undoUnrenewed(context, session.ttlSeconds, () => context.store.revoke(session.id, CLEAN_UP));
     throw error;
   }
 }

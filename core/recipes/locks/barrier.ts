@@ -6,8 +6,9 @@ import { type Bytes, ascii } from "../../bytes/bytes.ts";
 import { QuorateError } from "../../errors.ts";
 import type { KeyValue, TxnResult } from "../../store/command.ts";
 import type { CallOptions, RecipeContext } from "../client-port.ts";
+import { follow } from "../follow.ts";
 import { segmentOf } from "../names.ts";
-import { type RecipeRetryOptions, isCompacted, mayHaveSucceeded, readKeys, withRetries } from "../retry.ts";
+import { type RecipeRetryOptions, mayHaveSucceeded, readKeys, withRetries } from "../retry.ts";
 import { createdAt, deleteOp, foundAt, oneKey, putOp, rangeOp, readOf, recordOps, txnOf } from "../requests.ts";
 import { within } from "../scope.ts";
 import type { Session, SessionOptions } from "../session/session.ts";
@@ -92,22 +93,12 @@ export async function barrierState(context: RecipeContext, name: string, options
 
 /** Yields the state of a barrier, now and after each change. Ends without an error when the signal fires. */
 export async function* observeBarrier(context: RecipeContext, name: string, signal: AbortSignal): AsyncGenerator<BarrierState, void, void> {
-  const key = keyOf(name);
   let last: number | null | undefined;
-  while (!signal.aborted) {
-    try {
-      const seen = await barrierState(context, name, { signal, until: Infinity });
-      if (seen.closed !== last) yield seen;
-      last = seen.closed;
-      for await (const { events } of context.store.watch({ ...oneKey(key), startRevision: seen.revision + 1, signal })) {
-        for (const { type, kv } of events) {
-          last = type === "delete" ? null : kv.createRevision;
-          yield { closed: last, revision: kv.modRevision };
-        }
-      }
-    } catch (error) {
-      if (!signal.aborted && !isCompacted(error)) throw error;
-    }
+  for await (const { kvs, events, revision } of follow(context, oneKey(keyOf(name)), { signal })) {
+    const [kv] = kvs ?? events.flatMap((event) => (event.type === "put" ? event.kv : []));
+    const closed = kv?.createRevision ?? null;
+    if (closed !== last || kvs === null) yield { closed, revision };
+    last = closed;
   }
 }
 

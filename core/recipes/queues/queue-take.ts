@@ -14,9 +14,10 @@ import type { Receipt } from "./queue-outcome.ts";
 import { type Ready, type Seen, readBodies, scan } from "./queue-scan.ts";
 import { checkSpan } from "./queue-settings.ts";
 import { type TakeRequest, type TakenMessages, Taker } from "./queue-taker.ts";
-import { isCompacted, isTransient, isUnknown, readKeys } from "../retry.ts";
+import { isTransient, isUnknown, readKeys } from "../retry.ts";
 import { extrasOp, foundAt, keysUnder, oneKey, readOf } from "../requests.ts";
-import { whenAborted } from "../when-aborted.ts";
+import { openScope } from "../scope.ts";
+import { type Expected, untilEvent } from "../until-event.ts";
 
 export type { Message } from "./queue-claim.ts";
 export type { TakenMessages } from "./queue-taker.ts";
@@ -276,28 +277,20 @@ export async function waitForMessages(
   { revision, nextAtMs }: TakenMessages,
   signal: AbortSignal,
 ): Promise<void> {
-  const over = new AbortController();
-  const unlink = whenAborted(signal, () => over.abort());
-  const changed = async (): Promise<void> => {
-    const watching = { ...keysUnder(queueKey(name, "")), startRevision: revision + 1, signal: over.signal };
-    try {
-      for await (const { events } of context.store.watch(watching)) {
-        if (events.some(({ type, kv }) => wakesConsumer(type, kv.key.slice(queueKey(name, "").length), nextAtMs))) return;
-      }
-    } catch (error) {
-      if (!isCompacted(error)) throw error; // the next take sees what has happened in the meantime
-    }
+  const { host, store } = context;
+  const prefix = queueKey(name, "");
+  const expected: Expected = {
+    ...keysUnder(prefix),
+    isEnd: (events) => events.some(({ type, kv }) => wakesConsumer(type, kv.key.slice(prefix.length), nextAtMs)),
   };
-  const due = async (): Promise<void> => {
-    if (nextAtMs === null) return new Promise(() => {});
-    await context.host.sleep(Math.max(1, nextAtMs - context.host.clockMs()), over.signal).catch(() => {}); // the wait is over
-  };
+  const dueInMs = nextAtMs === null ? undefined : Math.max(1, nextAtMs - host.clockMs());
+  const scope = openScope(host, [signal], dueInMs);
   try {
-    await Promise.race([changed(), due()]);
-    signal.throwIfAborted();
+    await untilEvent(store, [expected], revision, scope.signal);
+  } catch (error) {
+    if (!scope.timedOut()) throw error;
   } finally {
-    unlink();
-    over.abort();
+    scope.close();
   }
 }
 

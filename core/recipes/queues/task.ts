@@ -18,6 +18,7 @@ import { commit } from "../retry.ts";
 import { deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, recordOps, txnOf } from "../requests.ts";
 import { type Steps, converted, inSlices } from "../../flow/steps.ts";
 import { storedIn } from "../stored.ts";
+import { untilEvent } from "../until-event.ts";
 
 const KIND = "tasks";
 const NOTE_CHARS_MAX = 1_000;
@@ -144,11 +145,9 @@ export async function taskState(context: RecipeContext, name: string, options: R
   return { spec: spec?.value ?? null, modRevision: spec?.modRevision ?? 0, workers, revision: result.revision };
 }
 
-/** Waits for the next change after a revision. @throws the signal's reason */
+/** Waits for the next change after a revision. Also returns if that history is gone, as after a restore. @throws the signal's reason */
 export async function taskChange(context: RecipeContext, name: string, after: number, { signal }: CallOptions = {}): Promise<void> {
-  const watching = { ...keysUnder(prefixOf(KIND, name)), startRevision: after + 1, signal };
-  for await (const _ of context.store.watch(watching)) return;
-  signal?.throwIfAborted();
+  await untilEvent(context.store, [keysUnder(prefixOf(KIND, name))], after, signal);
 }
 
 /** Deletes a task and all its reports. */

@@ -12,9 +12,10 @@ import { prefixOf } from "../names.ts";
 import { highest } from "./rendezvous-hash.ts";
 import { type Entry, type RegistryChangeType, type RegistryState, readRegistry, watchRegistry } from "./registry.ts";
 import { type Steps, converted, inSlices, unsliced } from "../../flow/steps.ts";
-import { openScope, within } from "../scope.ts";
+import { openScope } from "../scope.ts";
 import type { WaitOptions } from "../locks/acquisition.ts";
 import { whenAborted } from "../when-aborted.ts";
+import { untilState } from "../until-state.ts";
 
 const KIND = "groups";
 
@@ -164,11 +165,11 @@ export async function whenGroup(
   isSo: (view: View) => boolean,
   { wait, signal }: WaitOptions = {},
 ): Promise<View | null> {
-  return within(context.host, [signal], wait, async (over) => {
-    for await (const view of watchGroup(context, name, { signal: over })) if (isSo(view)) return view;
-    signal?.throwIfAborted();
-    return null;
-  });
+  return untilState<View>(
+    context,
+    { wait, signal },
+    { follow: (options) => watchGroup(context, name, options), read: () => readGroup(context, name, { signal }), isReached: isSo },
+  );
 }
 
 /** Waits until the group has at least `n` members. */

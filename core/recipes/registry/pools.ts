@@ -111,7 +111,7 @@ export class Pool {
     let first: KeysAsOf | undefined = read;
     this.#picker = new Picker(context.host, options);
     this.#nodes = unsliced(stateOf(unsliced(registryIn(prefix, read)))).nodes;
-    this.#following = new WatchSupervisor(context.host, (attempt) => {
+    this.#following = new WatchSupervisor(context.host, `the watch of the pool ${JSON.stringify(pool)}`, (attempt) => {
       const registries = watchRegistry(context, prefix, attempt, first);
       first = undefined; // a restart reads again
       return this.#follow(registries, attempt.signal);

@@ -19,13 +19,15 @@
 import type { Bytes } from "../../bytes/bytes.ts";
 import { errSessionLost, isQuorateError, isReason } from "../../errors.ts";
 import type { KeyValue, LeaseId, TxnRequest, TxnResult } from "../../store/command.ts";
+import { keepTrying } from "../background-work.ts";
 import { cleanUp } from "../clean-up.ts";
 import type { AsOf, RecipeContext, Store } from "../client-port.ts";
-import { REFUSED_MS, isCompacted, isTransient, mayHaveSucceeded, readKeys, withRetries, withUnknownOutcome } from "../retry.ts";
+import { isTransient, mayHaveSucceeded, readKeys, withRetries, withUnknownOutcome } from "../retry.ts";
 import type { QueuedCallOptions } from "../queueing.ts";
 import { createdAt, deleteOp, foundAt, oneKey, rangeOp, readOf, txnOf } from "../requests.ts";
 import { openScope } from "../scope.ts";
-import { Session, finished } from "./session.ts";
+import { Session, finished, revokeLater } from "./session.ts";
+import { untilOneGone } from "../until-event.ts";
 import { whenAborted } from "../when-aborted.ts";
 import { ignoreForeignKeys, mayRevoke } from "./revocation.ts";
 
@@ -187,8 +189,8 @@ export class Hold {
   }
 
   /**
-   * Releases the hold. Has no effect if it was already released or lost. If the store does not respond, the hold expires after its TTL; one
-   * that shares a session is released as soon as the store recovers.
+   * Releases the hold. Has no effect if it was already released or lost. If the store does not respond, it is released as soon as the store
+   * recovers. One with an `id` of your own expires after its TTL instead.
    * @throws QuorateError if the store does not respond and the hold was resumed from a shared session: resume and release it again
    */
   async release(): Promise<void> {
@@ -270,23 +272,22 @@ export class Hold {
   }
 
   async #untilDeleted(end: AbortSignal): Promise<void> {
-    const { host } = this.context;
+    const { host, store } = this.context;
     const { signal, close } = openScope(host, [end, this.session.over]);
-    for (let revision = this.#entry.created; !signal.aborted;) {
-      try {
-        const request = { ...oneKey(this.key), noPut: true, startRevision: revision + 1, signal };
-        // If the revision is unknown, the key is read first.
-        if (revision > 0) for await (const _ of this.context.store.watch(request)) break;
+    let revision = this.#entry.created;
+    // While the watch fails, the session still reports a lost hold in time.
+    await keepTrying(host, { signal, what: `the watch of ${this.key}` }, async (onSuccess) => {
+      while (!signal.aborted) {
+        const after = revision;
+        revision = 0; // after a failure, the key is read first
+        if (after > 0) await untilOneGone(store, [this.key], after, signal);
         const seen = await readKeys(this.context, readOf(oneKey(this.key)), { signal });
         revision = seen.revision;
+        onSuccess();
         while (this.#committing) await this.#committing;
         if (seen.kvs[0]?.createRevision !== this.#entry.created && !signal.aborted) this.#lose();
-      } catch (error) {
-        revision = 0;
-        // The store is unavailable, or the client may no longer read the key. The session still reports a lost hold in time.
-        if (!isCompacted(error)) await host.sleep(REFUSED_MS, signal).catch(() => {});
       }
-    }
+    });
     close();
   }
 
@@ -363,12 +364,13 @@ export async function ownKey(context: RecipeContext, key: Bytes, signal?: AbortS
 }
 
 /**
- * Removes an entry. If the store does not respond, the entry expires with the session.
+ * Removes an entry. If the store does not respond, that is retried in the background, unless a later call could find the entry by its lease.
  * @returns false if the entry had already been removed by force
  */
 async function leave(context: RecipeContext, entry: WaitQueueEntry): Promise<boolean> {
   const isInUse = hasOtherClaims(entry);
   const endsLease = isLastOfLease(entry);
+  const wasOver = entry.session.isOver;
   stopRenewing(entry);
   try {
     if (endsLease && (await revokeWith(context, entry))) return true;
@@ -377,9 +379,14 @@ async function leave(context: RecipeContext, entry: WaitQueueEntry): Promise<boo
     if (!isNewer && endsLease) await endLease(context, entry.session);
     return wasThere;
   } catch (error) {
-    if (!isTransient(error)) throw error;
-    if (!entry.ownSession || isInUse) context.host.background(removeEventually(context, entry));
+    if (!isTransient(error)) {
+      // The signal of a lost session has reported the cause, such as an expired token.
+      if (wasOver && entry.session.signal.aborted) return true;
+      throw error;
+    }
+    if (!entry.ownSession || isInUse) context.host.background(removeWhenBack(context, entry));
     else if (entry.keepsLease === true) throw error; // it would not expire, because another process renews the lease
+    else if (!entry.session.mayBeShared) revokeLater(context, entry.session.toJSON());
     return true;
   }
 }
@@ -405,7 +412,7 @@ async function endLease(context: RecipeContext, session: Session): Promise<void>
 }
 
 /** Removes the entry of a shared session as soon as the store responds. Never rejects: the entry otherwise ends with the session. */
-async function removeEventually(context: RecipeContext, entry: WaitQueueEntry): Promise<void> {
+async function removeWhenBack(context: RecipeContext, entry: WaitQueueEntry): Promise<void> {
   const { session, key } = entry;
   const unclaim = session.claim(key);
   await withRetries(context, () => removeEntry(context, entry), { signal: session.over, until: Infinity }).then(unclaim, unclaim);

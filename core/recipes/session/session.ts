@@ -9,12 +9,13 @@
  * If the process is suspended, `validUntil` can pass unnoticed. A lease therefore does not make actions outside the store safe; fencing
  * tokens do.
  */
-import { errBadField, errSessionLost, isReason } from "../../errors.ts";
+import { errBadField, errSessionLost, isQuorateError, isReason } from "../../errors.ts";
 import type { LeaseId } from "../../store/command.ts";
+import { CLEAN_UP, removeEventually } from "../clean-up.ts";
 import type { CallOptions, RecipeContext } from "../client-port.ts";
 import { type Duration, type LongestTtl, holdTtlSeconds } from "../durations.ts";
 import type { QueuedCallOptions } from "../queueing.ts";
-import { isTransient, jittered, withRetries } from "../retry.ts";
+import { isTransient, isUnknown, jittered, withRetries } from "../retry.ts";
 import { randomLease } from "./random-lease.ts";
 import { abortQuietly, whenAborted } from "../when-aborted.ts";
 import { unitWarning } from "../unit-warning.ts";
@@ -59,6 +60,8 @@ export class Session {
   beforeRenewal: (() => void) | undefined;
   /** @internal Whether the caller has named the lease, so that it may have holds that this object does not know. */
   mayBeShared = false;
+  /** @internal Whether nobody can open the same lease again, so that a late revocation is harmless. */
+  hasRandomId = false;
   /** @internal Whether a transaction of this session has created the lease, see `deferred`. */
   isNew = false;
   /** @internal Whether the lease is still to be granted, see `deferred`. "unknown" after an attempt with an unknown outcome. */
@@ -80,6 +83,8 @@ export class Session {
   /** The same as `#over.signal.aborted`, without creating the signal, which costs about as much as a write. */
   #isOver = false;
   #isObserved = false;
+  /** Why the latest renewal has failed. */
+  #failure: Error | undefined;
 
   private constructor(context: RecipeContext, id: LeaseId, ttlSeconds: number, sentMs: number, isDeferred = false) {
     this.#context = context;
@@ -112,8 +117,15 @@ export class Session {
       sentMs = context.host.monotonicMs();
       return context.store.grant(lease, ttlSeconds, options);
     };
-    await withRetries(context, grant, { signal });
-    return new Session(context, lease, ttlSeconds, sentMs);
+    try {
+      await withRetries(context, grant, { signal });
+    } catch (error) {
+      if (id === undefined && isUnknown(error)) revokeLater(context, { lease, ttlSeconds });
+      throw error;
+    }
+    const session = new Session(context, lease, ttlSeconds, sentMs);
+    session.hasRandomId = id === undefined;
+    return session;
   }
 
   /**
@@ -150,7 +162,7 @@ export class Session {
   get signal(): AbortSignal {
     this.#observe();
     // After a freeze, the owner's code may run before the overdue timer does.
-    if (this.#context.host.monotonicMs() >= this.#validUntil) this.lose("it was not renewed in time");
+    if (this.#context.host.monotonicMs() >= this.#validUntil) this.#expire();
     return this.#lost.signal;
   }
 
@@ -238,15 +250,17 @@ export class Session {
     if (this.#isObserved) abortQuietly(this.#over);
   }
 
-  /** Revokes the session's lease and deletes its keys. If the store does not respond, they expire after the TTL. */
+  /** Revokes the session's lease and deletes its keys. If the store does not respond, that is retried in the background. */
   async end(): Promise<void> {
     this.detach();
     if (this.#children !== undefined) await Promise.all([...this.#children].map((child) => child.end()));
     if (this.isDeferred === true) return;
     try {
-      await withRetries(this.#context, () => this.#context.store.revoke(this.id), { until: this.#validUntil });
+      await withRetries(this.#context, () => this.#context.store.revoke(this.id, CLEAN_UP), { until: this.#validUntil });
     } catch (error) {
-      if (!isTransient(error)) throw error;
+      const isLost = this.#lost.signal.aborted; // its signal has reported the cause, such as an expired token
+      if (!isTransient(error) && !isLost) throw error;
+      if (isTransient(error) && this.hasRandomId) revokeLater(this.#context, this.toJSON());
     }
   }
 
@@ -266,7 +280,13 @@ export class Session {
     return ttlMs - Math.max(ttlMs * MARGIN_FRACTION, MARGIN_MS_MIN);
   }
 
+  #expire(): void {
+    const cause = this.#failure ?? this.#context.host.connection?.failure;
+    this.lose(`it was not renewed in time${cause ? `: ${cause.message}` : ""}`);
+  }
+
   #renewed(sentMs: number): void {
+    this.#failure = undefined;
     this.#validUntil = Math.max(this.#validUntil, sentMs + this.#usableMs);
   }
 
@@ -279,6 +299,12 @@ export class Session {
       this.#renewed(sentMs);
     } catch (error) {
       if (isGone(error) && !this.mayBeEnding) this.lose("its lease expired or was revoked");
+      if (isQuorateError(error)) this.#failure = error;
+      // The request that waits with this session must end while its lease lasts, so that its client can continue with a new token.
+      if (store.hasFixedToken && isReason(error, "invalidAuthToken")) {
+        this.#lost.abort(error);
+        this.detach();
+      }
       this.#lost.signal.throwIfAborted();
       throw error;
     }
@@ -288,7 +314,7 @@ export class Session {
     const { host } = this.#context;
     for (;;) {
       const left = this.#validUntil - host.monotonicMs();
-      if (left <= 0) return this.lose("it was not renewed in time");
+      if (left <= 0) return this.#expire();
       if (!(await this.#sleep(left))) return;
     }
   }
@@ -322,6 +348,12 @@ export class Session {
 /** Opens a session whose first key is written with `putForSession`. If the store can do that, the same log entry grants the lease. */
 export function openSession(context: RecipeContext, options: SessionOptions, longest?: LongestTtl): Session | Promise<Session> {
   return context.store.hasTxnExtras === true ? Session.deferred(context, options, longest) : Session.open(context, options, longest);
+}
+
+/** Revokes a lease that nobody uses again when the store is back. If that takes too long, it expires. */
+export function revokeLater(context: RecipeContext, { lease, ttlSeconds }: SessionJson): void {
+  const revoked = removeEventually(context, ttlSeconds, () => context.store.revoke(lease, CLEAN_UP));
+  context.host.background(revoked.catch(() => {}));
 }
 
 /** Time between renewals: a third of the TTL, or up to half of a long one. Each costs the store as much as any other request. */

@@ -3,16 +3,12 @@
  * removal is therefore retried in the background, and later calls of the session do not use the entry in the meantime.
  */
 import type { Bytes } from "../../bytes/bytes.ts";
-import { cleanUp } from "../clean-up.ts";
+import { cleanUp, removeEventually, retryCleanUp } from "../clean-up.ts";
 import type { RecipeContext } from "../client-port.ts";
 import type { QueuedCallOptions } from "../queueing.ts";
 import { createdAt, deleteOp, keysUnder, oneKey, readOf, txnOf } from "../requests.ts";
-import { isTransient, withRetries } from "../retry.ts";
 import { unlessAborted } from "../scope.ts";
 import type { Session } from "./session.ts";
-
-/** How long the entry of a lease that nobody renews is tried to be removed, at most. The retries keep a process from exiting. */
-const UNRENEWED_MS_MAX = 60_000;
 
 /** Prevents the requests of a failed call from taking effect later. Safe to repeat. @returns whether the call may have written an entry */
 export type Cancel = () => Promise<boolean>;
@@ -75,7 +71,7 @@ async function undo(context: RecipeContext, session: Session, prefix: Bytes, { c
     const mayHaveWritten = await Promise.all(cancels.map((cancel) => cancel()));
     if (mayHaveWritten.includes(true)) await removeIfNewer(context, session, prefix, seen);
   };
-  await retryUntil(context, attempt, () => session.validUntil).then(unclaim, unclaim);
+  await retryCleanUp(context, attempt, () => session.validUntil).then(unclaim, unclaim);
 }
 
 /** Deletes the session's keys under a prefix, unless one existed at a revision or is held. A late copy of the request deletes nothing. */
@@ -90,15 +86,7 @@ async function removeIfNewer({ store }: RecipeContext, session: Session, prefix:
   await store.txn(txnOf(unchanged, deletions), options);
 }
 
-/** Like `cleanUp`, for the entry of a lease that nobody renews. Retries until the lease has expired, for at most a minute. */
+/** Waits briefly for `removeEventually`, which then continues in the background. Never rejects. */
 export function undoUnrenewed(context: RecipeContext, ttlSeconds: number, remove: () => Promise<unknown>): Promise<void> {
-  const untilMs = context.host.monotonicMs() + Math.min(ttlSeconds * 1_000, UNRENEWED_MS_MAX);
-  const removed = retryUntil(context, remove, () => untilMs);
-  return cleanUp(context, removed);
-}
-
-/** Unlike with the `until` of `withRetries`, the deadline may move, and the store's limit on attempts does not apply. */
-function retryUntil(context: RecipeContext, attempt: () => Promise<unknown>, deadlineMs: () => number): Promise<unknown> {
-  const shouldRetry = (error: unknown): boolean => isTransient(error) && context.host.monotonicMs() < deadlineMs();
-  return withRetries(context, attempt, { until: Infinity, shouldRetry });
+  return cleanUp(context, removeEventually(context, ttlSeconds, remove));
 }

@@ -50,11 +50,14 @@ export class Network {
 
   readonly fetch: Fetch = (url, init) => {
     if (this.#server.handler === undefined) return this.#topology.whileDown();
-    const { promise, resolve, reject } = Promise.withResolvers<Response>();
-    this.#pending.add(reject);
-    init.signal?.addEventListener("abort", () => reject(init.signal!.reason));
-    this.links.fetch(url, init).then(resolve, reject);
-    return promise.finally(() => this.#pending.delete(reject));
+    let fail: (reason: unknown) => void;
+    const response = new Promise<Response>((resolve, reject) => {
+      fail = reject;
+      this.#pending.add(reject);
+      init.signal?.addEventListener("abort", () => reject(init.signal!.reason));
+      this.links.fetch(url, init).then(resolve, reject);
+    });
+    return response.finally(() => this.#pending.delete(fail));
   };
 
   /** Number of requests that wait for a response. */

@@ -1,0 +1,59 @@
+import { expect, test } from "vitest";
+import { QuorateError, errNoLeader, errTimeout, errUnreachable } from "../../core/errors.ts";
+import { platform } from "../host.ts";
+import { type KnownStore, knownStore } from "./known-stores.ts";
+import { type CallLimits, type Failure, countsAsAttempt, endsWait, limitsOf, mayRepeat, shouldRetry } from "./retry-policy.ts";
+import { TOKEN_SOURCE } from "./token-source.ts";
+
+const url = "http://store.test";
+const newStore = (urls = [url]): KnownStore => knownStore({ ...platform }, urls);
+const LIMITS = limitsOf({}, undefined, newStore(), 0);
+const REFUSED: Failure = { error: errUnreachable(url, "ECONNREFUSED"), nowMs: 1_000, hasAnswered: true, isBalanced: false };
+const errorOf = (reason: string, details = {}) => ({ error: new QuorateError("unavailable", reason, reason, details) });
+const NOT_FOUND = errorOf("unreachable", { url, httpStatus: 404 });
+
+test.each<[string, Partial<Failure>, Partial<CallLimits>, counts: boolean, ends: boolean]>([
+  ["a restart", {}, {}, false, false],
+  ["a restart behind a proxy that drops the route", NOT_FOUND, {}, false, false],
+  ["an election", { error: errNoLeader() }, {}, false, false],
+  ["a store that has never responded", { hasAnswered: false }, {}, true, false],
+  ["the same during a wait", { hasAnswered: false }, { waitUntilMs: 2_000 }, false, false],
+  ["a wrong path, even during a wait", { ...NOT_FOUND, hasAnswered: false }, { waitUntilMs: 2_000 }, true, true],
+  ["a timeout that the store reports", { error: errTimeout() }, {}, true, false],
+  ["too many requests", errorOf("tooManyRequests"), {}, true, true],
+  ["a failing token function", { error: errUnreachable(TOKEN_SOURCE, "down") }, {}, true, false],
+  ["a restart during a clean-up", {}, { isCleanUp: true }, true, false],
+  ["a restart with a chosen number of attempts", {}, { isExact: true }, true, true],
+])("whether it uses up an attempt, and ends a wait: %s", (_, failure, limits, counts, ends) => {
+  const given = [
+    { ...REFUSED, ...failure },
+    { ...LIMITS, ...limits },
+  ] as const;
+  expect([countsAsAttempt(...given), endsWait(...given)]).toEqual([counts, ends]);
+});
+
+test.each<[string, Partial<Failure>, Partial<CallLimits>, used: number, retries: boolean]>([
+  ["with time and attempts left", { nowMs: 9_999 }, {}, 5, true],
+  ["without attempts", {}, {}, 6, false],
+  ["at the timeout", { nowMs: 10_000 }, {}, 0, false],
+  ["at the timeout behind a load balancer", { nowMs: 10_000, isBalanced: true }, {}, 0, true],
+  ["the same without a leader", { nowMs: 10_000, isBalanced: true, error: errNoLeader() }, {}, 0, false],
+  ["at the timeout with a chosen number of attempts", { nowMs: 10_000 }, { isExact: true }, 5, true],
+  ["with attempts from an unset variable", {}, { attempts: NaN }, 0, false],
+  ["at an overloaded Durable Object", errorOf("unavailable", { overloaded: true }), {}, 0, false],
+])("whether there is another attempt %s", (_, failure, limits, used, retries) => {
+  expect(shouldRetry({ ...REFUSED, ...failure }, { ...LIMITS, ...limits }, used)).toBe(retries);
+});
+
+test.each<[string, Partial<KnownStore>, boolean | undefined]>([
+  ["a store that has not responded", {}, undefined],
+  ["a single server of an earlier release", { hasFailover: false }, false],
+  ["a single server that keeps its records", { hasFailover: false, recognizesRepeats: true }, true],
+  ["a cluster behind one address", { hasFailover: true }, true],
+  ["several addresses", newStore([url, "http://other.test"]), true],
+  ["a Durable Object", { isHosted: true }, true],
+])("whether a write may be repeated at %s", (_, facts, withId) => {
+  const known = { ...newStore(), ...facts };
+  expect(mayRepeat({ repeatable: false, headers: { "idempotency-key": "id" } }, known)).toBe(withId);
+  expect(mayRepeat({ repeatable: false }, known)).toBe(false);
+});

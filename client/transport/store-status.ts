@@ -1,0 +1,56 @@
+/** Tracks whether a store responds, and logs one line when an outage begins and one when it ends. All times are on the monotonic clock. */
+import type { QuorateError } from "../../core/errors.ts";
+import type { Connection } from "../../core/recipes/client-port.ts";
+import type { Platform } from "../host.ts";
+import { log } from "../log.ts";
+
+/** Longer than a failover or an election, which need no attention. */
+const OUTAGE_MS = 3_000;
+/** The same once a call has given up, because a function may not run for longer. */
+const FAILED_CALL_OUTAGE_MS = 500;
+
+export class StoreStatus implements Connection {
+  readonly url: string;
+  failure: QuorateError | undefined;
+  failedMs = -Infinity;
+  respondedMs = -Infinity;
+  isDown = false;
+  readonly #platform: Pick<Platform, "monotonicMs">;
+  /** When the first of the current failures began. */
+  #sinceMs = Infinity;
+
+  constructor(url: string, platform: Pick<Platform, "monotonicMs">) {
+    this.url = url;
+    this.#platform = platform;
+  }
+
+  /** Records a result or a refusal. */
+  responded(): void {
+    this.respondedMs = this.#platform.monotonicMs();
+    this.failure = undefined;
+    this.#sinceMs = Infinity;
+    if (!this.isDown) return;
+    this.isDown = false;
+    log("info", `the store at ${this.url} is available again`);
+  }
+
+  /** Records a transient error. @param dueMs since when a response was expected */
+  failed(error: QuorateError, dueMs = Infinity): void {
+    this.failure = error;
+    this.failedMs = this.#platform.monotonicMs();
+    this.#sinceMs = Math.min(this.#sinceMs, this.failedMs, Math.max(dueMs, this.respondedMs));
+    this.#reportAfter(OUTAGE_MS);
+  }
+
+  /** Records that a call has ended without a response. @param hasUsedAllAttempts false if its caller's timeout has ended it */
+  gaveUp(hasUsedAllAttempts: boolean): void {
+    const mayBeWrongAddress = hasUsedAllAttempts && this.respondedMs === -Infinity;
+    this.#reportAfter(mayBeWrongAddress ? 0 : FAILED_CALL_OUTAGE_MS);
+  }
+
+  #reportAfter(ms: number): void {
+    if (this.isDown || this.#platform.monotonicMs() - this.#sinceMs < ms) return;
+    this.isDown = true;
+    log("warn", `the store at ${this.url} is unavailable: ${this.failure!.message}`);
+  }
+}
