@@ -62,7 +62,7 @@ export const CONTENTS: readonly PageContents[] = [
     sections: [
       {
         title: "Connecting",
-        modules: /^client\/(all|full-client|connect|env|host|transport\/(http-store|token-source|binding))$/,
+        modules: /^client\/(all|full-client|connect|env|host|transport\/(http-store|retry-policy|token-source|binding))$/,
         first: ["fromEnv", "connect", "connectAll", "FullClient"],
         introduction:
           "`quorate-client` also exports `fromEnv` and `connect`. They take the same arguments, but return a [Client](#client), which has methods only for keys and transactions. The methods of both clients are listed [by topic](sdk.md#contents).",
@@ -70,8 +70,8 @@ export const CONTENTS: readonly PageContents[] = [
       SHARED,
       {
         title: "Errors",
-        modules: /^(core\/(errors|error-reasons)|client\/outcome)$/,
-        first: ["QuorateError", "isQuorateError", "isUnknown"],
+        modules: /^(core\/(errors|error-reasons)|client\/(outcome|log))$/,
+        first: ["QuorateError", "isQuorateError", "isUnknown", "isUnavailable"],
       },
       { title: "Scoped tokens", modules: /^(client\/tokens\/tokens|core\/tokens\/.*)$/ },
       { title: "Sharding", modules: /^client\/shards$/, first: ["connectShards", "connectAllShards"] },
