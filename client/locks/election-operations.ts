@@ -99,7 +99,7 @@ export async function runAsLeader(
   const ending = await keepTrying(context.host, { signal, isAwaited: () => true }, async () => {
     for (;;) {
       signal?.throwIfAborted();
-      const ended = await lead(await campaign(context, name, value, options), work);
+      const ended = await lead(context, await campaign(context, name, value, options), work);
       if (ended) return ended;
     }
   });
@@ -112,9 +112,11 @@ export async function runAsLeader(
  * @throws QuorateError if the work has failed because the store is unavailable
  */
 async function lead(
+  { host }: RecipeContext,
   leadership: Leadership,
   work: (leadership: Leadership) => Promise<void>,
 ): Promise<PromiseSettledResult<void> | undefined> {
+  const startedMs = host.monotonicMs();
   leadership.session.beforeRenewal = undefined; // it is released after the work, however long that takes
   try {
     leadership.session.check();
@@ -122,7 +124,8 @@ async function lead(
     return leadership.signal.aborted ? undefined : { status: "fulfilled", value: undefined };
   } catch (reason) {
     if (leadership.signal.aborted) return undefined;
-    if (isUnavailable(reason)) throw reason;
+    const hasOwnStoreFailed = (host.connection?.failedMs ?? Infinity) >= startedMs; // the work may also use another
+    if (isUnavailable(reason) && hasOwnStoreFailed) throw reason;
     return { status: "rejected", reason };
   } finally {
     await leadership.resign();

@@ -106,6 +106,8 @@ export function endsWait(failure: Failure, limits: CallLimits): boolean {
 /** Whether the limits allow another attempt. @param attemptsUsed including this failure, if it counts */
 export function shouldRetry({ error, nowMs, isBalanced }: Failure, limits: CallLimits, attemptsUsed: number): boolean {
   if (isOverloaded(error)) return false;
+  const isSilent = isReason(error, "timeout") && nowMs >= limits.waitUntilMs + limits.attemptMs - 1; // timers can be a millisecond early
+  if (limits.isCleanUp && isSilent && !isBalanced) return false;
   // A load balancer can pick the same member again before that one knows that it is cut off.
   const extraMs = isBalanced && !isReason(error, "noLeader") ? limits.attemptMs : 0;
   const isInTime = limits.isExact || nowMs < limits.untilMs + extraMs;

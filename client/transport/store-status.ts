@@ -18,6 +18,8 @@ export class StoreStatus implements Connection {
   readonly #platform: Pick<Platform, "monotonicMs">;
   /** When the first of the current failures began. */
   #sinceMs = Infinity;
+  /** Whether the line about this outage has named more than a timeout. */
+  #hasNamedCause = false;
 
   constructor(url: string, platform: Pick<Platform, "monotonicMs">) {
     this.url = url;
@@ -49,7 +51,12 @@ export class StoreStatus implements Connection {
   }
 
   #reportAfter(ms: number): void {
-    if (this.isDown || this.#platform.monotonicMs() - this.#sinceMs < ms) return;
+    if (this.#platform.monotonicMs() - this.#sinceMs < ms) return;
+    const namesCause = this.failure!.reason !== "timeout";
+    // A short timeout can come before the error that explains a wrong address or certificate.
+    const isNews = namesCause && !this.#hasNamedCause && this.respondedMs === -Infinity;
+    if (this.isDown && !isNews) return;
+    this.#hasNamedCause = namesCause;
     this.isDown = true;
     log("warn", `the store at ${this.url} is unavailable: ${this.failure!.message}`);
   }

@@ -48,12 +48,10 @@ test("the first call of a process does not wait long at a lost member behind a l
 
 test("many waiters behind a load balancer send about 50 requests a second", async () => {
   const { network, connect } = startProcess(true);
-  await store.run(connect().lock("a"));
+  const q = connect();
+  await store.run(q.lock("a"));
   const failures: unknown[] = [];
-  for (let n = 0; n < 500; n++)
-    connect()
-      .lock("a")
-      .catch((error: unknown) => failures.push(error));
+  for (let n = 0; n < 500; n++) q.lock("a").catch((error: unknown) => failures.push(error));
   await store.advance(5_000);
   const before = network.requests.length;
   await store.advance(10_000);
@@ -92,4 +90,30 @@ test("a logger that fails does not fail the call, and its line is printed", asyn
   network.fault = () => (store.time.now < 6_000 ? "refuse" : "none");
   expect(await store.run(q.kv.get("a"))).toMatchObject({ value: "1" });
   expect(printed.mock.calls.flat()).toEqual([expect.stringContaining("no leader"), expect.stringContaining("available again")]);
+});
+
+test("a release at a silent store ends after one request timeout", async () => {
+  const { q, network } = store.client();
+  const hold = await store.run(q.lock("a"));
+  network.partition();
+  await store.run(hold.release());
+  expect(store.time.now).toBeLessThan(6_000);
+});
+
+test("the cause at a new address is logged even if a short timeout was first", async () => {
+  const warn = vi.fn<(line: string) => void>();
+  setLogger({ warn, info: warn });
+  const { q, network } = store.client();
+  network.latencyMs = () => 1_500;
+  network.fault = () => "page";
+  await store.run(q.limiter("a", { limit: 1, per: "1m" }).take("ann"));
+  await expect(store.run(q.kv.get("a"))).rejects.toThrow("unexpected response");
+  expect(warn.mock.calls.flat()).toEqual([expect.stringContaining("in time"), expect.stringContaining("unexpected response")]);
+});
+
+test("the outage of another store is an error of the leader's function", async () => {
+  const [own, other] = [store.client(), store.client({ url: "http://other.test" })];
+  other.network.partition();
+  const work = vi.fn<() => Promise<void>>().mockImplementationOnce(async () => void (await other.q.kv.get("a")));
+  await expect(store.run(own.q.runAsLeader("e", work))).rejects.toMatchObject({ reason: "timeout" });
 });

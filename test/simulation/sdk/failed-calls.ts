@@ -14,7 +14,7 @@ export interface Ending {
 }
 
 /** Longer than a client retries a call. */
-const OUTAGE_MS = 12_000;
+const OUTAGE_MS = 18_000;
 /** Time for a request to join a wait queue. */
 const JOIN_MS = 200;
 /** Longer than any ending, plus the delay between two attempts of a clean-up. */
