@@ -92,11 +92,11 @@ test("a logger that fails does not fail the call, and its line is printed", asyn
   expect(printed.mock.calls.flat()).toEqual([expect.stringContaining("no leader"), expect.stringContaining("available again")]);
 });
 
-test("a release at a silent store ends after one request timeout", async () => {
+test("ending a session at a silent store takes one request timeout", async () => {
   const { q, network } = store.client();
-  const hold = await store.run(q.lock("a"));
+  const session = await store.run(q.session());
   network.partition();
-  await store.run(hold.release());
+  await store.run(session.end());
   expect(store.time.now).toBeLessThan(6_000);
 });
 
