@@ -27,8 +27,8 @@ const EXHAUSTIVE_STORAGE_TESTS = [
 const REPETITIONS = [
   // upgrade/{rolling,jobs} with the newest release, and upgrade/stored-data
   "test/upgrade/{clients,snapshots}.test.ts",
-  // simulation/simulation, sdk/{sdk,failed-calls}, recipes/{members,queue-schedule} and cluster/each-request
-  "test/simulation/{explore,recipes/schedule,recipes/cluster-schedule,recipes/each-await,sdk/on-release}.test.ts",
+  // simulation/simulation, sdk/{sdk,failed-calls}, recipes/{each-await,members,queue-schedule} and cluster/each-request
+  "test/simulation/{explore,recipes/schedule,recipes/cluster-schedule,sdk/on-release}.test.ts",
   // file-storage/recovery, simulation/log/log-run and cluster/damage
   "adapters/file-storage/crash.test.ts",
   "test/cluster/every-bit.test.ts",
