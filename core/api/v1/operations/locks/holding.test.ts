@@ -11,8 +11,8 @@ beforeEach(async () => {
 });
 afterEach(() => lab.close());
 
-/** Runs a request whose client disconnects at the moment when the lock is granted. @returns the remaining keys */
-async function hungUpWhenGranted(id: string | undefined, accept?: string): Promise<number> {
+/** Runs a request whose client disconnects at the moment when the lock is granted. */
+async function hungUpWhenGranted(id: string | undefined, accept?: string): Promise<void> {
   const { context } = lab.client();
   const query: AcquireQuery = { ttl: "10s", wait: undefined, id, owner: undefined, queue: false, hold: undefined };
   const hungUp = new AbortController();
@@ -39,13 +39,22 @@ async function hungUpWhenGranted(id: string | undefined, accept?: string): Promi
     );
   };
   await lab.run(work());
-  return lab.keys().length;
 }
+
+test("releases a hold if the client has disconnected, and does not reply that it is held", async () => {
+  await expect(hungUpWhenGranted(undefined)).rejects.toMatchObject({ name: "AbortError" });
+  expect(lab.keys()).toEqual([]);
+});
+
+test("releases a hold if the client of a stream has disconnected", async () => {
+  await hungUpWhenGranted(undefined, "text/event-stream");
+  expect(lab.keys()).toEqual([]);
+});
 
 test.each([
   ["a reply", undefined],
   ["a stream", "text/event-stream"],
-])("releases a hold if the client has disconnected, unless the client can resume it by its ID: %s", async (_, accept) => {
-  expect(await hungUpWhenGranted(undefined, accept)).toBe(0);
-  expect(await hungUpWhenGranted("4711", accept)).toBe(1);
+])("keeps a hold that the disconnected client can resume by its ID: %s", async (_, accept) => {
+  await hungUpWhenGranted("4711", accept);
+  expect(lab.keys()).toHaveLength(1);
 });
