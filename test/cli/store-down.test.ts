@@ -1,6 +1,7 @@
 /** What commands print while the store is unavailable, and when they exit. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
+import { writeFileSync } from "node:fs";
 import { type AddressInfo, createServer } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { freePort } from "../helpers/free-port.ts";
@@ -60,4 +61,34 @@ test("a waiting lock reports an outage once, and continues after it or stops dur
   server = await startQuorate(options);
   await fetch(`${url}/v1/locks/a/${lease}`, { method: "DELETE" });
   expect(await waiting.ended).toEqual({ code: 0, lines: [outage, expect.stringContaining("available again")] });
+});
+
+test("queue take --follow and lease keep-alive continue after an outage", async () => {
+  const options = { port: await freePort(), dataDir: tempDir("down") };
+  let server = await startQuorate(options);
+  onTestFinished(() => server.stop());
+  const { url } = server;
+  const send = (body: string) => fetch(`${url}/v1/queues/mails`, { method: "POST", body });
+  const lease = (action: string, body: object) => fetch(`${url}/v3/lease/${action}`, { method: "POST", body: JSON.stringify(body) });
+  // The program of the first message ends during the outage, so its acknowledgement has to wait.
+  const folder = tempDir("program");
+  writeFileSync(`${folder}/run.sh`, `echo "$(cat) $QUORATE_DELIVERIES"; until [ -e ${folder}/down ]; do sleep 0.1; done`);
+  await send("first");
+  const consumer = quorate(url, `queue take mails --follow --visibility 10m --command-timeout 2s -- sh ${folder}/run.sh`);
+  await consumer.prints("first 1");
+  await lease("grant", { ID: 7, TTL: 15 });
+  const keeper = quorate(url, "lease keep-alive 7 --command-timeout 2s");
+  await keeper.prints("keepalived");
+  await server.kill("SIGTERM");
+  writeFileSync(`${folder}/down`, "");
+  await Promise.all([consumer.prints("is unavailable"), keeper.prints("is unavailable")]);
+  server = await startQuorate(options);
+  await lease("revoke", { ID: 7 });
+  await send("second");
+  await consumer.prints("second 1");
+  expect(await keeper.ended).toMatchObject({ code: 0 });
+  await keeper.prints("expired or revoked");
+  consumer.child.kill("SIGTERM");
+  await consumer.ended;
+  expect(await (await fetch(`${url}/v1/queues/mails`)).json()).toMatchObject({ inFlight: 0 });
 });

@@ -4,6 +4,8 @@ import type { Command } from "commander";
 import { isQuorateError } from "../../../../core/errors.ts";
 import { type Run, hexOf, idOf, newCommand, onCluster, secondsOf } from "../../client-command.ts";
 import type { Header } from "../../connection/cluster.ts";
+import { printOutages } from "../../connection/outage-log.ts";
+import { throughOutages } from "../../connection/through-outages.ts";
 import { CommandError, EXIT } from "../../exit-codes.ts";
 import { goQuote } from "../../output/go-quote.ts";
 import { headerFields } from "../../connection/messages.ts";
@@ -109,8 +111,9 @@ function keepAlive(): Command {
     .option("--once", "renew once, and exit");
   return onCluster<{ once?: boolean }>(command, async (run, [id], { once = false }) => {
     const ID = idOf(id!, "lease ID arg");
+    if (!once) printOutages(() => run.cluster.hasResponded);
     for (;;) {
-      const seconds = await renew(run, ID);
+      const seconds = await throughOutages(run.cluster, { givesUp: () => once }, () => renew(run, ID));
       if (seconds === 0 && once) throw new CommandError("etcdserver: requested lease not found", EXIT.connection);
       if (seconds === 0) return run.print.write(`lease ${lease(ID)} expired or revoked.\n`);
       if (once) return;

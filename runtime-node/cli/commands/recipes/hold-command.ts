@@ -4,12 +4,12 @@
  */
 import { constants } from "node:os";
 import { deadlineOf } from "../../../../client/operations/polls.ts";
-import { keepTrying } from "../../../../core/recipes/background-work.ts";
 import type { Duration } from "../../../../core/recipes/durations.ts";
 import type { Hold } from "../../../../core/recipes/session/hold.ts";
 import { whenAborted } from "../../../../core/recipes/when-aborted.ts";
 import type { Cluster } from "../../connection/cluster.ts";
 import { printOutages } from "../../connection/outage-log.ts";
+import { throughOutages } from "../../connection/through-outages.ts";
 import { CommandError, RUNNER_EXIT } from "../../exit-codes.ts";
 import { startJob } from "./job.ts";
 
@@ -50,18 +50,7 @@ export async function acquireWithRetry<T>(
   const context = cluster.client();
   const untilMs = deadlineOf(context, wait);
   const leftMs = (): number => Math.max(0, Math.ceil(untilMs - context.host.monotonicMs()));
-  const failed = new AbortController();
-  const over = AbortSignal.any([signal, failed.signal]);
-  const hold = await keepTrying(context.host, { signal: over, isAwaited: () => true }, async () => {
-    try {
-      return await acquire(wait === undefined ? undefined : leftMs());
-    } catch (error) {
-      if (!cluster.hasResponded || leftMs() === 0) failed.abort(error);
-      throw error;
-    }
-  });
-  if (hold === undefined) throw over.reason as Error;
-  return hold;
+  return throughOutages(cluster, { signal, givesUp: () => leftMs() === 0 }, () => acquire(wait === undefined ? undefined : leftMs()));
 }
 
 /**

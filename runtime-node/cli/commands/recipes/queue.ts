@@ -4,13 +4,16 @@ import { takeMessages } from "../../../../client/queues/queue-operations.ts";
 import { cancelMessage } from "../../../../client/push/target.ts";
 import { type Bytes, fromUint8Array, toUint8Array } from "../../../../core/bytes/bytes.ts";
 import { utf8Encode } from "../../../../core/bytes/utf8.ts";
+import { isReason } from "../../../../core/errors.ts";
 import { deleteQueue } from "../../../../core/recipes/deletion.ts";
 import { enqueue } from "../../../../core/recipes/queues/queue.ts";
 import { acknowledge, rejectMessage, returnUndelivered } from "../../../../core/recipes/queues/queue-flight.ts";
 import { queueState } from "../../../../core/recipes/queues/queue-state.ts";
 import { type Message, waitForMessages } from "../../../../core/recipes/queues/queue-take.ts";
+import { printError } from "../../../visible-text.ts";
 import { durationOf, newCommand, onCluster, type Run, wholeOf } from "../../client-command.ts";
 import { printOutages } from "../../connection/outage-log.ts";
+import { throughOutages } from "../../connection/through-outages.ts";
 import { CommandError } from "../../exit-codes.ts";
 import { forwardSignals, shutdownSignal } from "./hold-command.ts";
 import { inBackground } from "./job.ts";
@@ -78,34 +81,46 @@ function take(): Command {
     const options = { visibilityMs: durationOf(visibility, "--visibility") };
     const context = run.cluster.client();
     if (follow) printOutages(() => run.cluster.hasResponded);
+    const givesUp = (): boolean => !follow || shutdown.aborted;
+    const retried = <T>(call: () => Promise<T>): Promise<T> => throughOutages(run.cluster, { signal: shutdown, givesUp }, call);
     while (!shutdown.aborted) {
-      const taken = await takeMessages(context, queue!, options);
+      const taken = await retried(() => takeMessages(context, queue!, options));
       const [message] = taken.messages;
       if (message !== undefined && shutdown.aborted) {
         // Already shutting down: release the message to the next consumer instead of starting the program.
         await returnUndelivered(context, queue!, [message]);
         break;
       }
-      if (message !== undefined) await handle(run, context, queue!, message, words);
+      if (message !== undefined) await handle(run, context, queue!, message, words, givesUp);
       if (!follow && message === undefined) throw new CommandError(`no message is available in ${queue}`);
       if (!follow) return;
-      if (message === undefined) await waitForMessages(context, queue!, taken, shutdown);
+      if (message === undefined) await retried(() => waitForMessages(context, queue!, taken, shutdown));
     }
     if (!follow) shutdown.throwIfAborted();
   });
 }
 
 async function handle(
-  { print }: Run,
+  { cluster, print }: Run,
   context: ReturnType<Run["cluster"]["client"]>,
   queue: string,
   message: Message,
   words: readonly string[],
+  givesUp: () => boolean,
 ) {
   const reject = (reason: string): Promise<unknown> => rejectMessage(context, queue, message.receipt!, { reason });
   const code = words.length === 0 ? 0 : await runWith(words, message).catch((error) => notRun(error as Error, reject));
-  if (code === 0) await acknowledge(context, queue, message.receipt!);
-  else await reject(`exit code ${code}`);
+  let attempts = 0;
+  try {
+    await throughOutages(cluster, { givesUp }, () => {
+      attempts++;
+      return code === 0 ? acknowledge(context, queue, message.receipt!) : reject(`exit code ${code}`);
+    });
+  } catch (error) {
+    const hasExpiredInOutage = attempts > 1 && isReason(error, "receiptExpired");
+    if (!hasExpiredInOutage) throw error;
+    return printError(`Warning: message ${message.id} is not removed, because its visibility timeout has expired during an outage.`);
+  }
   if (words.length === 0) print.write(`${message.body}\n` as Bytes);
   process.exitCode = code;
 }
