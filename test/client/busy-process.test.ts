@@ -211,7 +211,7 @@ test("a call that is repeated alone is recognized, even if fetch encodes its URL
   for (const hold of holds) await hold.release();
 });
 
-test("if the response breaks off, writes have an unknown outcome and reads are repeated", async () => {
+test("if the response breaks off, the calls are repeated, and a write takes effect once", async () => {
   proxy = async (path, forward) => {
     const response = await forward();
     return path === "/v1/calls" && batches().length === 1 ? new Response((await response.text()).slice(0, 20), response) : response;
@@ -220,8 +220,9 @@ test("if the response breaks off, writes have an unknown outcome and reads are r
   expect(await Promise.all(calls.map((call) => outcomeOf<unknown>(call)))).toMatchObject([
     { kind: "done" },
     { kind: "done" },
-    { kind: "unknown" },
+    { kind: "done" },
   ]);
+  expect(await client().kv.get("cut")).toMatchObject({ version: 1 });
 });
 
 test("the metrics count each call, and not the batch", async () => {

@@ -308,10 +308,15 @@ describe("concurrent calls", () => {
     expect([bad?.status, good?.status]).toEqual(["rejected", "fulfilled"]);
   });
 
-  test("if a batch is lost, reads are repeated and writes have an unknown outcome", async () => {
+  test.each([
+    ["done", true],
+    ["unknown", false],
+  ])("if a batch is lost, reads are repeated and writes are %s (store recognizes repeats: %s)", async (written, recognizesRepeats) => {
     const lost = new Set<unknown>();
     const asked = async (url: string, init: RequestInit) => {
-      const reply = await fetch(url, init);
+      const original = await fetch(url, init);
+      const reply = new Response(original.body, original);
+      if (!recognizesRepeats) reply.headers.delete("quorate-repeats");
       if (lost.size === lost.add(init.body).size) return reply; // it is a repetition
       throw new TypeError("cut");
     };
@@ -319,7 +324,8 @@ describe("concurrent calls", () => {
     const outcomes = await Promise.all(
       [keys.get("a"), keys.get("b"), keys.put("a", "1"), keys.put("b", "2")].map((one) => outcomeOf<unknown>(one)),
     );
-    expect(outcomes.map(({ kind }) => kind)).toEqual(["done", "done", "unknown", "unknown"]);
+    expect(outcomes.map(({ kind }) => kind)).toEqual(["done", "done", written, written]);
+    for (const key of ["a", "b"]) expect(await q.keys(prefix).get(key)).toMatchObject({ version: 1 });
   });
 
   test("if the answer to a batch is invalid, all outcomes are unknown", async () => {
