@@ -5,6 +5,7 @@ import type { AddressInfo } from "node:net";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { connect } from "../../client/connect.ts";
 import type { Keys } from "../../client/keys/keys.ts";
+import { revokeToken } from "../../client/tokens/tokens.ts";
 import { WAIT_TIMEOUT_MS } from "../helpers/wait-timeout.ts";
 import { startQuorate } from "../helpers/start-quorate.ts";
 import { startQuorateWorker, workerd } from "../helpers/start-quorate-worker.ts";
@@ -180,5 +181,33 @@ describe.skipIf(workerd === undefined)("a Durable Object (skipped if workerd is 
       code: expect.stringMatching(/unauthenticated|invalidArgument|permissionDenied/),
     });
     await expect(watching(q)).rejects.toMatchObject({ code: "unauthenticated" });
+  });
+
+  test("a watch through a WebSocket continues with a new token after a revocation", async () => {
+    const url = `${server.url}/ns/renewed`;
+    const post = (path: string, body: object, headers = {}) => fetch(url + path, { method: "POST", headers, body: JSON.stringify(body) });
+    await post("/v3/auth/user/add", { name: "root", password: "p" });
+    await post("/v3/auth/user/grant", { user: "root", role: "root" });
+    await post("/v3/auth/enable", {});
+    const issued: string[] = [];
+    const token = async (): Promise<string> => {
+      const reply = await post("/v1/tokens", { allow: ["kv:*:read,write"], ttl: "1h" }, { authorization: `Basic ${btoa("root:p")}` });
+      issued.push(((await reply.json()) as { token: string }).token);
+      return issued.at(-1)!;
+    };
+    const writer = connect({ url, token: await token() });
+    await writer.kv.put("s/k", "0");
+    const seen: string[] = [];
+    const following = new AbortController();
+    const done = follow(connect({ url, token }).keys("s/"), seen, following.signal);
+    await untilSeen(seen, "0");
+    await revokeToken(url, issued[1]!);
+    await writer.kv.put("s/k", "1");
+    await Promise.race([done, untilSeen(seen, "1")]);
+    expect(seen).toEqual(["0", "1"]);
+    expect(opened.slice(-2).map((socket) => new URL(socket).searchParams.get("token"))).toEqual(issued.slice(1));
+    expect(issued).toHaveLength(3);
+    following.abort();
+    await done;
   });
 });
