@@ -1,5 +1,4 @@
 /** Lets a command that runs until it is stopped continue after an outage. */
-import { platform } from "../../../client/host.ts";
 import { keepTrying } from "../../../core/recipes/background-work.ts";
 import type { Cluster } from "./cluster.ts";
 
@@ -16,7 +15,7 @@ interface OutageOptions {
 export async function throughOutages<T>(cluster: Cluster, { signal, givesUp }: OutageOptions, call: () => Promise<T>): Promise<T> {
   const failed = new AbortController();
   const over = signal === undefined ? failed.signal : AbortSignal.any([signal, failed.signal]);
-  const outcome = await keepTrying(platform, { signal: over, isAwaited: () => true }, async () => {
+  const outcome = await keepTrying(cluster.client().host, { signal: over, isAwaited: () => true }, async () => {
     try {
       return { value: await call() };
     } catch (error) {
