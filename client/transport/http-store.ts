@@ -151,13 +151,14 @@ export function httpStore({
   const probeCall = (): Call<unknown> => (wire.methods ? callOf<AsOf>("POST", "/v1/txn", "revision", {}) : wire.remaining("1"));
   const probe = async (endpoint: Endpoint, signal: AbortSignal): Promise<void> => {
     const call = probeCall();
+    const sentMs = host.monotonicMs();
     try {
       const response = await send(fetchAlone, endpoint, call, tokens.current(), signal);
       call.decode(await response.text(), response.headers);
     } catch (error) {
       if (signal.aborted || !isQuorateError(error) || isTransient(error)) throw error; // any other error shows that it serves
     }
-    status.responded();
+    status.responded(sentMs);
   };
   const health = endpoints.count > 1 ? healthChecks(host, known, probe) : undefined;
   const takeSlot = callQueue(host, queueOwner, {
@@ -196,7 +197,6 @@ export function httpStore({
         if (isTransient(error) || isTimeout(error)) status.gaveUp(isTransient(error));
         throw error;
       } finally {
-        if (retried?.hasResponse) status.responded();
         slot.release(retried?.hasResponse === true);
       }
     },

@@ -126,6 +126,7 @@ export class RetriedCall<T> {
       const result = await exchange(endpoint, call, token, scope.signal);
       if (waitMs === 0) known.endpoints.responded(endpoint, host.monotonicMs() - sentMs);
       known.hasAnswered = this.hasResponse = true;
+      known.status.responded(sentMs);
       return result;
     } catch (error) {
       if (signal?.aborted) {
@@ -143,7 +144,7 @@ export class RetriedCall<T> {
   }
 
   /** @throws the error, unless a new token may help */
-  #handleRefusal({ token }: Attempt, error: QuorateError): void {
+  #handleRefusal({ token, sentMs }: Attempt, error: QuorateError): void {
     const nowMs = this.#sender.host.monotonicMs();
     const mayHaveExpired = this.#renewedMs === undefined || (nowMs - this.#renewedMs >= TOKEN_AGE_MS && nowMs < this.#limits.waitUntilMs);
     if (mayHaveExpired && this.#sender.tokens.renews(error, token)) {
@@ -151,6 +152,7 @@ export class RetriedCall<T> {
       return;
     }
     this.hasResponse = true;
+    this.#sender.known.status.responded(sentMs);
     const { method, headers } = this.#call;
     const mayHaveWritten = this.#unknown && method !== "GET" && !coversEarlierAttempts(error, headers?.["idempotency-key"]);
     throw mayHaveWritten ? withUnknownOutcome(error) : error;

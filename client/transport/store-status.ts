@@ -26,8 +26,11 @@ export class StoreStatus implements Connection {
     this.#platform = platform;
   }
 
-  /** Records a result or a refusal. */
-  responded(): void {
+  /** Records a result or a refusal. @param sentMs when its request was sent */
+  responded(sentMs: number): void {
+    // A server that stops refuses new connections, but still responds on the open ones.
+    const refusesConnections = this.isDown && this.failure?.reason === "unreachable";
+    if (refusesConnections && sentMs < this.#sinceMs) return;
     this.respondedMs = this.#platform.monotonicMs();
     this.failure = undefined;
     this.#sinceMs = Infinity;

@@ -55,6 +55,8 @@ class ReconnectingWatch {
   #nextRevision: number;
   /** Whether the token has been replaced since the store last sent something. */
   #hasRenewed = false;
+  /** When the current connection was requested. */
+  #openedMs = 0;
   #isFollowing: boolean | undefined;
 
   constructor(host: Host, request: WatchRequest, watched: Watched) {
@@ -99,7 +101,7 @@ class ReconnectingWatch {
     const { endpoint, form } = connection;
     const [preferred] = forms();
     const call = callFor(this.#nextRevision, form);
-    const openedMs = this.#host.monotonicMs();
+    this.#openedMs = this.#host.monotonicMs();
     const inTime = <T>(work: Promise<T>): Promise<T> => this.#inTime(work, connection, call, scope);
     const body = await inTime(open(endpoint, call, form, scope.signal));
     // The response may be the first to say that the store prefers a WebSocket.
@@ -116,11 +118,11 @@ class ReconnectingWatch {
     for (let line = await lines.next(); !line.done; line = await lines.next()) {
       if (!connection.hasReceived) this.#host.sleep(SETTLE_MS, scope.signal).then(caughtUp, () => {}); // rejects if it has ended before
       connection.hasReceived = true;
-      if (this.#host.monotonicMs() - openedMs > call.silenceMs) this.#policy.onStable();
+      if (this.#host.monotonicMs() - this.#openedMs > call.silenceMs) this.#policy.onStable();
       const step: Read | undefined = call.read(line.value);
       if (step?.error) throw step.error;
       this.#hasRenewed = false;
-      if (this.#isFollowing) this.#watched.status.responded();
+      if (this.#isFollowing) this.#watched.status.responded(this.#openedMs);
       signal.throwIfAborted();
       if (!step?.events) continue;
       this.#policy.onProgress();
@@ -161,13 +163,13 @@ class ReconnectingWatch {
       this.#hasRenewed = false; // the new token may expire during the outage
       return status.failed(error);
     }
-    status.responded();
+    status.responded(this.#openedMs);
     if (this.#hasRenewed || !this.#watched.renews(error)) throw error;
     this.#hasRenewed = true;
   }
 
   #caughtUp(connection: WatchConnection, signal: AbortSignal): void {
-    this.#watched.status.responded();
+    this.#watched.status.responded(this.#openedMs);
     this.#policy.onCaughtUp(connection);
     this.#report(true, signal);
   }

@@ -117,3 +117,22 @@ test("the outage of another store is an error of the leader's function", async (
   const work = vi.fn<() => Promise<void>>().mockImplementationOnce(async () => void (await other.q.kv.get("a")));
   await expect(store.run(own.q.runAsLeader("e", work))).rejects.toMatchObject({ reason: "timeout" });
 });
+
+test.each([
+  ["call", (q: FullClient) => q.kv.get("a")],
+  ["watch", (q: FullClient) => Array.fromAsync(q.kv.watch({ after: 1 }))],
+])("the late response of a stopping server to a %s does not end the outage", async (_, start) => {
+  const levels: string[] = [];
+  setLogger({ warn: () => levels.push("warn"), info: () => levels.push("info") });
+  const { q, network } = store.client();
+  await store.run(q.kv.put("a", "1"));
+  network.latencyMs = ({ number }) => (number === 2 && store.time.now < 10 ? 4_400 : 0);
+  start(q).catch(() => {});
+  await store.advance(10);
+  network.fault = () => (store.time.now < 8_900 ? "unreachable" : "none");
+  const read = q.kv.get("a");
+  await store.advance(8_000);
+  expect(levels).toEqual(["warn"]);
+  await store.run(read);
+  expect(levels).toEqual(["warn", "info"]);
+});
