@@ -1,6 +1,7 @@
 /** Reports likely mistakes in the log. */
 import { type Duration, milliseconds } from "../core/recipes/durations.ts";
 import { type DurationField, unitWarning } from "../core/recipes/unit-warning.ts";
+import { warnUnknown } from "../core/recipes/unknown-options.ts";
 import { log } from "./log.ts";
 
 /** Shared by all clients, because edge functions create one for each request. */
@@ -13,13 +14,9 @@ export function warnOnce(warning: string | undefined, field: string | undefined 
   log("warn", `${warning}`);
 }
 
-/**
- * Warns about options that a call does not use. They are not refused, because programs that pass them must keep working.
- * @param ignored what is left of the options without the known ones
- */
+/** `warnUnknown` for a call that takes its options apart. @param ignored what is left without the known ones */
 export function warnIgnored(call: string, ignored: object): void {
-  for (const [name, value] of Object.entries(ignored))
-    if (value !== undefined) warnOnce(`${call} ignores the option ${JSON.stringify(name)}`, `${call} ${name}`);
+  warnUnknown({ warn: warnOnce }, call, ignored, []);
 }
 
 /** Like `milliseconds`, for an option that the user has written. Warns if it was probably meant as seconds. */

@@ -438,8 +438,8 @@ export function errBadProtobuf(what: string): QuorateError {
 }
 
 /** Client: a value does not match its type, when writing or reading it. */
-export function errBadValue(message: string, cause?: unknown): QuorateError {
-  return new QuorateError("invalidArgument", "badValue", message, {}, { cause });
+export function errBadValue(message: string, cause?: unknown, details: QuorateError["details"] = {}): QuorateError {
+  return new QuorateError("invalidArgument", "badValue", message, details, { cause });
 }
 
 /** The body is not the expected JSON message. The text says what is wrong, in the words of etcd's gateway. */

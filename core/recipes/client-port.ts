@@ -140,8 +140,8 @@ export interface Host {
    * is `ctx.waitUntil`; elsewhere it may do nothing.
    */
   background(work: Promise<unknown>): void;
-  /** @internal Reports a likely mistake in an option. Only clients have it. */
-  warn?(warning: string | undefined): void;
+  /** @internal Reports a likely mistake in an option, once for each `key`. Only clients have it. */
+  warn?(warning: string | undefined, key?: string): void;
   /** @internal Reports what no call can throw. Only clients have this and the next two. */
   log?(level: "warn" | "info", message: string): void;
   /** @internal Like `sleep`, but lets the process exit. */
