@@ -74,6 +74,7 @@ import { Topic } from "./queues/topic.ts";
 import { type Data, dataOf } from "./keys/txn.ts";
 import { type Codec, json, text } from "./keys/values.ts";
 import { parseDurationOption } from "./warnings.ts";
+import { warnUnknown } from "../core/recipes/unknown-options.ts";
 
 /** The default of tasks and elections, whose callers decode the values themselves. */
 const undecoded: Codec<Bytes, Data> = { encode: dataOf, decode: (value) => value };
@@ -99,6 +100,7 @@ export function scheduleOf({ every, body = "", catchUp = "one", ...rest }: Sched
 export class FullClient extends Client {
   /** Opens a session: a lease that the client keeps alive. Locks and keys can share it. */
   session(options?: SessionOptions): Promise<Session> {
+    warnUnknown(this.host, "session", options, ["ttl", "id", "signal"]);
     return Session.open(this, options);
   }
 

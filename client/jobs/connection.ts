@@ -6,6 +6,8 @@ import { FullClient } from "../full-client.ts";
 import { hasOwnStore } from "../env.ts";
 import { platformHmac } from "../push/hmac.ts";
 import { adviceForTests, testEnv } from "../test-env.ts";
+import { logRejection } from "../../core/recipes/callbacks.ts";
+import { log } from "../log.ts";
 
 const SECRET_CHARS_MIN = 24;
 
@@ -90,9 +92,13 @@ export class JobsConnection {
     return await deriveSecret(this.#config.secret ?? testEnv()?.target?.signingSecret ?? env.QUORATE_SIGNING_SECRET, queue);
   }
 
-  report(error: unknown, queue: string): void {
-    if (this.#config.onError) this.#config.onError(error, queue);
+  /** Resolves when `onError` has ended, because a function may be frozen after its response. Never rejects. */
+  async report(error: unknown, queue: string): Promise<void> {
+    const { onError } = this.#config;
     // oxlint-disable-next-line no-console -- the response has only the message, and the stack belongs in the application's log
-    else console.error(`quorate: ${queue} failed:`, error);
+    if (!onError) return console.error(`quorate: ${queue} failed:`, error);
+    const reported = new Promise((resolve) => resolve(onError(error, queue)));
+    logRejection({ log }, "onError", reported);
+    await reported.catch(() => {});
   }
 }

@@ -50,7 +50,7 @@ export async function receiveJob(connection: JobsConnection, jobs: ServedJobs, r
     return await respondToRun(q.host, request, isLast ? run.then(withoutRetry) : run, (error) => connection.report(error, queue));
   } catch (error) {
     if (isReason(error, "unauthenticated")) return refuse(401, error.message);
-    connection.report(error, definition ? queue : "a delivery");
+    await connection.report(error, definition ? queue : "a delivery");
     return respond(request, { status: 500, outcome: "retry", error: describeError(error) });
   }
 }
@@ -87,7 +87,7 @@ async function runJob(connection: JobsConnection, { codec, run }: JobDefinition,
       warnOnce(`${queue} returned a response with the status ${result.status}, and counts as done. Throw to retry it.`, `${queue} result`);
     return { status: 204, outcome: "done" };
   } catch (error) {
-    connection.report(error, queue);
+    await connection.report(error, queue);
     if (isDecoded || !isReason(error, "badValue"))
       return { status: 500, ...requestedOutcome(error, context.q.host.clockMs()), error: describeError(error) };
     // Another release may accept an input that this schema rejects, or need none. But no release enqueues malformed JSON.

@@ -53,7 +53,7 @@ export async function respondToRun(
   host: Host,
   request: Request,
   run: Promise<Result>,
-  onError: (error: unknown) => void,
+  onError: (error: unknown) => Promise<void>,
 ): Promise<Response> {
   const finishRequest = wantsReport(request) ? prepareEarlyReturn() : undefined;
   if (finishRequest === undefined) return respond(request, await run);
@@ -65,12 +65,12 @@ export async function respondToRun(
   if (quick) return respond(request, quick);
 
   // Not in `pull`, which is no longer called once the store has disconnected.
-  const finished = run.then((result): Result => {
+  const finished = run.then(async (result): Promise<Result> => {
     try {
       finishRequest();
       return result;
     } catch (error) {
-      onError(error);
+      await onError(error);
       return result.outcome === "done" ? { status: 500, outcome: "retry", error: describeError(error) } : result;
     }
   });

@@ -15,6 +15,7 @@ import type { JobsConnection } from "./connection.ts";
 import type { JobDefinition } from "./job.ts";
 import { logUndefinedJobs } from "./missing-targets.ts";
 import { withSyncLock } from "./sync-lock.ts";
+import { logRejection } from "../../core/recipes/callbacks.ts";
 
 const EARLIER_STORE = "the store cannot check the address, and takes any 2xx response for a finished job: upgrade it, and sync again";
 
@@ -57,10 +58,11 @@ export async function syncJobs(
   prefix: string,
   jobs: ReadonlyMap<string, JobDefinition>,
   // oxlint-disable-next-line no-console -- the difference belongs in the log of the deployment
-  { move = false, log = console.log, ...address }: SyncOptions,
+  { move = false, log: print = console.log, ...address }: SyncOptions,
 ): Promise<SyncResult> {
   const to = locate(address);
   const q = connection.client();
+  const log = (line: string): void => logRejection(q.host, "log", print(line));
   const declarations: Declaration[] = [];
   for (const [queue, job] of jobs)
     declarations.push({ ...job, queue, target: { ...job.target, ...address, secret: await connection.targetSecret(queue) } });

@@ -5,6 +5,7 @@
  * - a watch logs it and continues without it.
  */
 import type { Bytes } from "../../core/bytes/bytes.ts";
+import { utf8Decode } from "../../core/bytes/utf8.ts";
 import { errBadValue, isReason } from "../../core/errors.ts";
 import { log } from "../log.ts";
 import type { Codec } from "./values.ts";
@@ -22,11 +23,19 @@ export interface BadValue {
   readonly error: unknown;
   /** Names the source and the cause. */
   readonly message: string;
+  /** The cause alone. */
+  readonly reason: string;
 }
 
 export type Decoded<T> = { readonly value: T } | BadValue;
 
 type Decoder<T> = Pick<Codec<T>, "decode">;
+
+/** The source of a key's value. */
+export function keySource(bytes: Bytes): ValueSource {
+  const key = utf8Decode(bytes);
+  return { what: `the key ${JSON.stringify(key)}`, details: { key } };
+}
 
 /** Decodes a value, and never throws. @param source called only for a bad value */
 export async function tryDecode<T>(codec: Decoder<T>, bytes: Bytes, source: () => ValueSource): Promise<Decoded<T>> {
@@ -34,9 +43,10 @@ export async function tryDecode<T>(codec: Decoder<T>, bytes: Bytes, source: () =
     return { value: await codec.decode(bytes) };
   } catch (error) {
     const { what, details } = source();
-    const message = `${what}: ${error instanceof Error ? error.message : String(error)}`;
+    const reason = error instanceof Error ? error.message : String(error);
+    const message = `${what}: ${reason}`;
     // Programs may test for the errors of their own codec, so those are not wrapped.
-    return { message, error: isReason(error, "badValue") ? errBadValue(message, error.cause, details) : error };
+    return { message, reason, error: isReason(error, "badValue") ? errBadValue(message, error.cause, details) : error };
   }
 }
 

@@ -18,12 +18,14 @@ import { acknowledgeWith } from "../queues/acknowledge-with.ts";
 import { type Guard, type TypedKey, ttlSecondsOf } from "./txn.ts";
 import type { Codec } from "./values.ts";
 import type { OperationStore, TxnOptions, ClientStore } from "../wire/wire.ts";
+import { type Decoded, decodeValue, keySource, logBadValue, tryDecode, withValue } from "./decode.ts";
+import { warnUnknown } from "../../core/recipes/unknown-options.ts";
 
 /** A key with its value. */
 export interface Entry<T> {
   /** Key without the prefix. */
   key: string;
-  /** The decoded value. */
+  /** The decoded value. In a list, reading it throws `badValue` if it has another type. */
   value: T;
   /** Revision of the last change. */
   revision: number;
@@ -92,6 +94,9 @@ export type WatchStep<T> =
   | { kind: "reset"; entries: readonly Entry<T>[]; revision: number }
   | { kind: "changes"; changes: readonly Change<T>[]; revision: number };
 
+const READ_OPTIONS = ["atRevision", "minRevision", "serializable", "signal"] as const;
+const WRITE_OPTIONS = ["ifRevision", "ack", "idempotencyKey", "signal"] as const;
+
 const PAGE_SIZE = 500;
 /** Growth factor and limit of the backoff between the attempts of an update. */
 const BACKOFF_FACTOR = 3;
@@ -134,13 +139,16 @@ export class Keys<T, In = T> {
   }
 
   /** Reads a key. @returns null if the key does not exist @throws QuorateError `badValue` if the value has another type */
-  async get(key: string, { atRevision = 0, ...options }: GetOptions = {}): Promise<Entry<T> | null> {
-    const { kvs } = await this.#context.store.range(readOf(this.#one(key), { revision: atRevision }), options);
-    return kvs[0] === undefined ? null : this.#entry(kvs[0]);
+  async get(key: string, options: GetOptions = {}): Promise<Entry<T> | null> {
+    warnUnknown(this.#context.host, "keys.get", options, READ_OPTIONS);
+    const { atRevision = 0, ...more } = options;
+    const [kv] = (await this.#context.store.range(readOf(this.#one(key), { revision: atRevision }), more)).kvs;
+    return kv === undefined ? null : this.#entry(kv, await this.#value(kv));
   }
 
   /** Writes a key. @returns the revision of the write @throws QuorateError `conflict` if `ifRevision` is not the current revision */
   async put(key: string, value: In, options: PutOptions = {}): Promise<number> {
+    warnUnknown(this.#context.host, "keys.put", options, [...WRITE_OPTIONS, "lease", "ttl"]);
     return this.#putBytes(key, await this.#codec.encode(value), options);
   }
 
@@ -161,6 +169,7 @@ export class Keys<T, In = T> {
 
   /** Deletes a key. @returns whether it existed @throws QuorateError `conflict` if `ifRevision` is not the current revision */
   async delete(key: string, options: WriteOptions = {}): Promise<boolean> {
+    warnUnknown(this.#context.host, "keys.delete", options, WRITE_OPTIONS);
     const { response } = await this.#write(key, deleteOp(this.#one(key)), options);
     return response?.op === "delete" && response.deleted > 0;
   }
@@ -178,11 +187,12 @@ export class Keys<T, In = T> {
     options: CallOptions & Pick<PutOptions, "ttl"> = {},
   ): Promise<number> {
     const { store, host } = this.#context;
+    warnUnknown<PutOptions>(host, "keys.update", options, ["ttl", "ack", "idempotencyKey", "signal"]);
     const codec = this.#codec;
     for (let conflicts = 1; ; conflicts++) {
       const startMs = host.monotonicMs();
       const [seen] = (await store.range(readOf(this.#one(key)), options)).kvs;
-      const value = await change((seen && (await codec.decode(seen.value))) ?? null);
+      const value = await change((seen && (await this.#value(seen))) ?? null);
       const encoded = await (seen && codec.encodeUpdate ? codec.encodeUpdate(value, seen.value) : codec.encode(value));
       try {
         const lease = options.ttl === undefined ? seen?.lease : undefined;
@@ -198,7 +208,12 @@ export class Keys<T, In = T> {
 
   /** Reads all entries at one revision, sorted by key. */
   async all(options: ListOptions = {}): Promise<Listing<T>> {
-    const pages: Entry<T>[] = [];
+    const { entries, revision } = await this.#all(options);
+    return { entries: entries.map(listedEntry), revision };
+  }
+
+  async #all(options: ListOptions): Promise<Listing<Decoded<T>>> {
+    const pages: Entry<Decoded<T>>[] = [];
     let revision = 0;
     for await (const page of this.#pages(options)) {
       pages.push(...page.entries);
@@ -212,11 +227,12 @@ export class Keys<T, In = T> {
    * @throws QuorateError `compacted` if that revision is compacted between two pages
    */
   async *list(options: ListOptions = {}): AsyncGenerator<Entry<T>, void, void> {
-    for await (const { entries } of this.#pages(options)) yield* entries;
+    for await (const { entries } of this.#pages(options)) yield* entries.map(listedEntry);
   }
 
   /** Counts the keys. */
   async count(options: GetOptions = {}): Promise<number> {
+    warnUnknown(this.#context.host, "keys.count", options, READ_OPTIONS);
     const { atRevision = 0, ...more } = options;
     return (await this.#context.store.range(readOf(keysUnder(this.#start), { revision: atRevision, countOnly: true }), more)).count;
   }
@@ -224,14 +240,28 @@ export class Keys<T, In = T> {
   /**
    * Yields the current state, and then every change. There are no gaps or duplicates, across connections and endpoints. If the history that
    * it needs has been compacted, it yields a `reset` with the current state. Ends without an error when the signal fires.
+   * A value of another type is logged and left out.
    */
-  async *watch({ after, signal, onFollowing }: WatchOptions = {}): AsyncGenerator<WatchStep<T>, void, void> {
+  async *watch(options: WatchOptions = {}): AsyncGenerator<WatchStep<T>, void, void> {
+    warnUnknown(this.#context.host, "keys.watch", options, ["after", "signal", "onFollowing"]);
+    for await (const step of this.watchDecoded(options)) {
+      if (step.kind === "reset") {
+        yield { ...step, entries: step.entries.flatMap(validEntry) };
+        continue;
+      }
+      const changes = step.changes.flatMap(validChange);
+      if (changes.length > 0) yield { ...step, changes };
+    }
+  }
+
+  /** @internal Like `watch`, but includes the values that cannot be decoded. */
+  async *watchDecoded({ after, signal, onFollowing }: WatchOptions): AsyncGenerator<WatchStep<Decoded<T>>, void, void> {
     const { store } = this.#context;
     let from = after;
     while (!signal?.aborted) {
       try {
         if (from === undefined) {
-          const { entries, revision } = await withRetries(this.#context, () => this.all({ signal }), { signal, until: Infinity });
+          const { entries, revision } = await withRetries(this.#context, () => this.#all({ signal }), { signal, until: Infinity });
           yield { kind: "reset", entries, revision };
           from = revision;
         }
@@ -247,7 +277,8 @@ export class Keys<T, In = T> {
     }
   }
 
-  async *#pages(given: ListOptions): AsyncGenerator<Listing<T>, void, void> {
+  async *#pages(given: ListOptions): AsyncGenerator<Listing<Decoded<T>>, void, void> {
+    warnUnknown(this.#context.host, "listing keys", given, [...READ_OPTIONS, "pageSize", "limit", "reverse"]);
     const { pageSize = PAGE_SIZE, atRevision = 0, limit = Infinity, reverse, ...options } = given;
     if (!(limit >= 1) || limit % 1) throw errBadField("limit", `limit must be a whole number from 1; it is ${limit}`);
     const sortOrder = reverse ? "descend" : "none";
@@ -258,7 +289,7 @@ export class Keys<T, In = T> {
       const size = left === Infinity ? pageSize : Math.min(pageSize || left, left);
       const page = await this.#context.store.range(readOf(range, { revision, limit: size, sortOrder }), options);
       revision ||= page.revision;
-      yield { entries: await Promise.all(page.kvs.map((kv) => this.#entry(kv))), revision };
+      yield { entries: await Promise.all(page.kvs.map((kv) => this.#decoded(kv))), revision };
       left -= page.kvs.length;
       if (!page.more || left === 0) return;
       const last = page.kvs.at(-1)!.key;
@@ -316,18 +347,40 @@ export class Keys<T, In = T> {
     return oneKey((this.#start + utf8Encode(key)) as Bytes);
   }
 
-  async #entry(kv: KeyValue): Promise<Entry<T>> {
+  #value({ key, value }: KeyValue): Promise<T> {
+    return decodeValue(this.#codec, value, () => keySource(key));
+  }
+
+  async #decoded(kv: KeyValue): Promise<Entry<Decoded<T>>> {
+    return this.#entry(kv, await tryDecode(this.#codec, kv.value, () => keySource(kv.key)));
+  }
+
+  #entry<Value>(kv: KeyValue, value: Value): Entry<Value> {
     const { createRevision: created, modRevision: revision, version, lease } = kv;
-    const value = await this.#codec.decode(kv.value);
     return { key: this.#name(kv.key), value, revision, created, version, lease: lease === "0" ? null : lease };
   }
 
-  async #change({ type, kv }: WatchEvent): Promise<Change<T>> {
+  async #change({ type, kv }: WatchEvent): Promise<Change<Decoded<T>>> {
     const key = this.#name(kv.key);
-    return type === "delete" ? { type, key } : { type, key, entry: await this.#entry(kv) };
+    return type === "delete" ? { type, key } : { type, key, entry: await this.#decoded(kv) };
   }
 
   #name(key: Bytes): string {
     return utf8Decode(key.slice(this.#start.length) as Bytes);
   }
+}
+
+function listedEntry<T>(entry: Entry<Decoded<T>>): Entry<T> {
+  return withValue(entry, entry.value);
+}
+
+/** @returns the entry, or none if its value is bad */
+function validEntry<T>(entry: Entry<Decoded<T>>): Entry<T>[] {
+  if ("value" in entry.value) return [listedEntry(entry)];
+  logBadValue(entry.value);
+  return [];
+}
+
+function validChange<T>(change: Change<Decoded<T>>): Change<T>[] {
+  return change.type === "delete" ? [change] : validEntry(change.entry).map((entry) => ({ ...change, entry }));
 }

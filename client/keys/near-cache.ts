@@ -11,7 +11,9 @@ import { errBehind } from "../../core/errors.ts";
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import { type Attempt, WatchSupervisor } from "../../core/recipes/watch-supervisor.ts";
 import type { Change, Entry, Keys, WatchStep } from "./keys.ts";
-import type { Codec } from "./values.ts";
+import { type BadValue, type Decoded, logBadValue } from "./decode.ts";
+import { logRejection } from "../../core/recipes/callbacks.ts";
+import { warnUnknown } from "../../core/recipes/unknown-options.ts";
 
 /** The persisted state of a cache. Values are saved in decoded form. */
 export interface SavedCache {
@@ -37,29 +39,12 @@ export interface NearCacheOptions {
   name?: string | undefined;
   /** Called after each change of the cache. */
   onChange?: ((cache: NearCache<unknown>) => void) | undefined;
-  /** Called if the store rejects the watch, a value does not match its type, or the storage or `onChange` fails. The cache continues. */
+  /** Called if the store rejects the watch, a value does not match its type, or the storage or `onChange` fails. Default: it is logged. */
   onError?: ((error: unknown) => void) | undefined;
 }
 
 /** Minimum time between two writes to the storage. */
 const SAVE_MS = 1_000;
-
-/** A value, or why it cannot be decoded. */
-type Decoded<T> = { readonly value: T } | { readonly error: unknown };
-
-/** Keeps one invalid value from ending the watch of all keys. */
-function tolerant<T>(codec: Codec<T, never>): Codec<Decoded<T>, never> {
-  return {
-    encode: (value) => codec.encode(value),
-    decode: async (bytes) => {
-      try {
-        return { value: await codec.decode(bytes) };
-      } catch (error) {
-        return { error };
-      }
-    },
-  };
-}
 
 /** A local copy of the keys under a prefix, kept up to date. */
 export class NearCache<T> implements AsyncDisposable {
@@ -69,7 +54,7 @@ export class NearCache<T> implements AsyncDisposable {
   readonly #watch: WatchSupervisor;
   #entries = new Map<string, Entry<T>>();
   /** Keys whose current value cannot be decoded. They keep their last valid entry. */
-  readonly #invalid = new Map<string, { readonly error: unknown }>();
+  readonly #invalid = new Set<string>();
   #revision = 0;
   /** Whether a saved or current state is available. */
   #hasState = false;
@@ -82,6 +67,7 @@ export class NearCache<T> implements AsyncDisposable {
 
   /** Creates a cache of these keys and starts to watch them. Await `ready` before the first read. */
   constructor({ host }: RecipeContext, keys: Keys<T, never>, options: NearCacheOptions = {}) {
+    warnUnknown(host, "nearCache", options, ["storage", "name", "onChange", "onError"]);
     this.#keys = keys;
     this.#host = host;
     this.#options = options;
@@ -91,11 +77,11 @@ export class NearCache<T> implements AsyncDisposable {
 
   /**
    * Resolves when a saved or current state is available. If the host has stopped the watch, also waits up to a second for the current
-   * state. Before the first complete state, rejects if the cache is closed, the store rejects the watch, or a value is invalid.
+   * state. Before the first state, rejects if the cache is closed or the store rejects the watch.
    */
   get ready(): Promise<void> {
     return this.#watch.untilAvailable(() => {
-      const failure = this.#ended ?? this.#watch.failure ?? this.#invalid.values().next().value;
+      const failure = this.#ended ?? this.#watch.failure;
       if (!this.#hasState && failure !== undefined) throw failure.error;
       return this.#hasState;
     });
@@ -147,28 +133,37 @@ export class NearCache<T> implements AsyncDisposable {
 
   async #follow(attempt: Attempt): Promise<void> {
     const { onChange, onError } = this.#options;
-    if (!this.#hasState) await this.#load().catch((error: unknown) => onError?.(error));
+    if (!this.#hasState) await this.#load().catch((error: unknown) => this.#report("the storage", error));
     try {
-      for await (const step of this.#keys.withCodec(tolerant).watch(attempt)) {
+      for await (const step of this.#keys.watchDecoded(attempt)) {
         if (attempt.signal.aborted) return;
         // This member lags behind the cached state. Its later changes would not apply to that state, so reload.
         if (step.revision < this.#revision) throw errBehind({ revision: step.revision, minRevision: this.#revision });
-        const errors = this.#apply(step);
+        const badValues = this.#apply(step);
         this.#hasFollowed = true;
-        this.#hasState ||= this.#invalid.size === 0;
+        this.#hasState = true;
         this.#watch.arrived();
         this.#saveLater(attempt.signal);
-        try {
-          onChange?.(this as NearCache<unknown>);
-        } catch (error) {
-          errors.push(error);
+        // Not awaited, because a slow listener must not make the cache fall behind.
+        new Promise((resolve) => resolve(onChange?.(this as NearCache<unknown>))).catch((error: unknown) =>
+          this.#report("onChange", error),
+        );
+        for (const bad of badValues) {
+          if (onError) this.#report("the codec", bad.error);
+          else logBadValue(bad);
         }
-        for (const error of errors) onError?.(error);
       }
     } catch (error) {
-      onError?.(error);
+      if (onError) this.#report("the watch", error); // otherwise the supervisor logs it
       throw error;
     }
+  }
+
+  /** Passes an error to `onError`, or else to the log. Never throws. */
+  #report(part: string, error: unknown): void {
+    const { onError } = this.#options;
+    if (onError) logRejection(this.#host, "onError", new Promise((resolve) => resolve(onError(error))));
+    else this.#host.log?.("warn", `${part} of the cache of ${JSON.stringify(this.#keys.prefix)} has failed: ${String(error)}`);
   }
 
   async #load(): Promise<void> {
@@ -180,9 +175,8 @@ export class NearCache<T> implements AsyncDisposable {
     this.#watch.changed();
   }
 
-  /** @returns the errors of invalid values */
-  #apply(step: WatchStep<Decoded<T>>): unknown[] {
-    const errors: unknown[] = [];
+  #apply(step: WatchStep<Decoded<T>>): BadValue[] {
+    const badValues: BadValue[] = [];
     const before = this.#entries;
     if (step.kind === "reset") {
       this.#entries = new Map();
@@ -196,14 +190,14 @@ export class NearCache<T> implements AsyncDisposable {
       if (change.type === "delete") this.#entries.delete(key);
       else if ("value" in change.entry.value) this.#entries.set(key, { ...change.entry, value: change.entry.value.value });
       else {
-        errors.push(change.entry.value.error);
-        this.#invalid.set(key, change.entry.value);
+        badValues.push(change.entry.value);
+        this.#invalid.add(key);
         const last = before.get(key);
         if (last !== undefined) this.#entries.set(key, last);
       }
     }
     this.#revision = step.revision;
-    return errors;
+    return badValues;
   }
 
   #saveLater(signal: AbortSignal): void {
@@ -221,7 +215,7 @@ export class NearCache<T> implements AsyncDisposable {
     try {
       await this.#options.storage?.save(this.#name, { revision: this.#revision, entries: this.entries() });
     } catch (error) {
-      this.#options.onError?.(error);
+      this.#report("the storage", error);
     }
   }
 }

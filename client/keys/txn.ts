@@ -15,7 +15,8 @@ import { appendOp, createdAt, deleteOp, isAt, keysUnder, modifiedAt, oneKey, put
 import { bytes } from "./values.ts";
 import type { Compare, KeyValue, LeaseId, Operation, OperationResult, TxnRequest } from "../../core/store/command.ts";
 import type { TxnOptions, ClientStore } from "../wire/wire.ts";
-import { parseDurationOption } from "../warnings.ts";
+import { parseDurationOption, warnIgnored } from "../warnings.ts";
+import { isPromiseLike } from "../../core/recipes/callbacks.ts";
 
 /** A value as text or bytes. Text is encoded as UTF-8. */
 export type Data = string | Uint8Array;
@@ -133,7 +134,8 @@ export class TxnBranch {
     value: NoInfer<IfGiven<Given, string, Data, In>>,
     options?: TxnPutOptions,
   ): this;
-  put(key: AnyKey, value: unknown, { lease, ttl, keepLease }: TxnPutOptions = {}): this {
+  put(key: AnyKey, value: unknown, { lease, ttl, keepLease, ...ignored }: TxnPutOptions = {}): this {
+    warnIgnored("txn.put", ignored);
     const encode = (typeof key === "object" ? key.encode : dataOf) as TypedKey<unknown>["encode"];
     if (encode === dataOf && ttl === undefined) return this.#add(putOp(keyOf(key), dataOf(value as Data), lease, keepLease));
     const seconds = ttlSecondsOf(ttl, lease);
@@ -151,7 +153,9 @@ export class TxnBranch {
 
   /** Writes a new key: `prefix`, and the revision in 20 digits. Such keys sort in the order of writing. */
   append(prefix: string, value: Data, options: { readonly suffix?: string; readonly lease?: LeaseId } = {}): this {
-    return this.#add(appendOp(utf8Encode(prefix), utf8Encode(options.suffix ?? ""), dataOf(value), options.lease));
+    const { suffix, lease, ...ignored } = options;
+    warnIgnored("txn.append", ignored);
+    return this.#add(appendOp(utf8Encode(prefix), utf8Encode(suffix ?? ""), dataOf(value), lease));
   }
 
   /** Deletes a key. */
@@ -170,7 +174,8 @@ export class TxnBranch {
   }
 
   /** Reads all keys with this prefix, or the first `limit`. With `reverse`, it begins with the last key. */
-  list(prefix: string, { limit = 0, reverse }: { readonly limit?: number; readonly reverse?: boolean } = {}): this {
+  list(prefix: string, { limit = 0, reverse, ...ignored }: { readonly limit?: number; readonly reverse?: boolean } = {}): this {
+    warnIgnored("txn.list", ignored);
     return this.#add(rangeOp(keysUnder(utf8Encode(prefix)), { limit, sortOrder: reverse ? "descend" : "none" }));
   }
 
@@ -187,6 +192,8 @@ export class Txn extends TxnBranch {
   readonly #compare: Compare[] = [];
   readonly #guards: AppliedGuard[] = [];
   readonly #otherwise = new TxnBranch();
+  /** Async functions of `else` that have not succeeded. */
+  readonly #filling = new Set<PromiseLike<unknown>>();
   #isSent = false;
 
   /** @param host needed for typed keys, `ttl` and `enqueue` */
@@ -240,15 +247,22 @@ export class Txn extends TxnBranch {
     return this.#guardedBy(delivery, errReceiptExpired);
   }
 
-  /** What to do if a condition is not met. */
+  /** What to do if a condition is not met. If `fill` is async, `commit` waits for it. */
   else(fill: (branch: TxnBranch) => unknown): this {
-    fill(this.#otherwise);
+    const filled = fill(this.#otherwise);
+    if (!isPromiseLike(filled)) return this;
+    this.#filling.add(filled);
+    filled.then(
+      () => this.#filling.delete(filled),
+      () => {}, // `commit` throws it
+    );
     return this;
   }
 
   /** The request, for functions that take a transaction. @throws QuorateError `unsupported` with typed values, `ttl` or `enqueue` */
   request(): TxnRequest {
     if (this.#isDeferred()) throw errUnsupported("typed values, ttl and enqueue need commit()");
+    if (this.#filling.size > 0) throw errUnsupported("an async else needs commit()");
     this.#isSent = true; // by the caller
     return { compare: this.#compare, success: this.operations, failure: this.#otherwise.operations };
   }
@@ -266,6 +280,7 @@ export class Txn extends TxnBranch {
   }
 
   async #send(options: TxnOptions): Promise<TxnDone> {
+    for (const filled of this.#filling) await filled;
     this.#updateReceipts();
     const { succeeded, revision, responses } = await this.#store.txn(
       this.#host && this.#isDeferred() ? await this.#resolved(this.#host, options) : this.request(),

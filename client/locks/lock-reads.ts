@@ -1,7 +1,7 @@
 /** Reads keys together with the grant of a lock, or after it if the store cannot do that. */
 import type { Bytes } from "../../core/bytes/bytes.ts";
 import { utf8Decode, utf8Encode } from "../../core/bytes/utf8.ts";
-import { QuorateError, errBadField, errSessionLost, isReason } from "../../core/errors.ts";
+import { errBadField, errSessionLost, isReason } from "../../core/errors.ts";
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import type { LockOptions } from "../../core/recipes/locks/lock.ts";
 import { foundAt, oneKey, rangeOp, txnOf } from "../../core/recipes/requests.ts";
@@ -15,6 +15,7 @@ import { type KeyValueMessage, keyValueOf } from "../wire/v1-messages.ts";
 import type { Call, OperationStore } from "../wire/wire.ts";
 import { operationStore } from "../operations/operation.ts";
 import { requestId } from "../operations/request-id.ts";
+import { decodeValue, keySource } from "../keys/decode.ts";
 
 type ReadKey = string | TypedKey<never, unknown>;
 
@@ -119,13 +120,7 @@ export class LockReader {
     const kvs = new Map((this.#granted ?? (await this.#readSeparately(hold))).map((kv) => [kv.key, kv]));
     const entries = this.#keys.map(async ({ name, key, decode }) => {
       const kv = kvs.get(key);
-      try {
-        return [name, kv === undefined ? null : entryOf(kv, await decode(kv.value))] as const;
-      } catch (error) {
-        if (!isReason(error, "badValue")) throw error;
-        const message = `${JSON.stringify(utf8Decode(key))}: ${error.message}`;
-        throw new QuorateError(error.code, error.reason, message, error.details, { cause: error });
-      }
+      return [name, kv === undefined ? null : entryOf(kv, await decodeValue({ decode }, kv.value, () => keySource(key)))] as const;
     });
     return Object.fromEntries(await Promise.all(entries));
   }

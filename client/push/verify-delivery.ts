@@ -88,7 +88,7 @@ export async function verifyParts(
   const timestamp = required(headers, "webhook-timestamp");
   const signatures = signaturesIn(required(headers, "webhook-signature"));
   if (!/^\d{1,15}$/.test(timestamp)) throw errNotDelivery("webhook-timestamp must be a number of seconds");
-  const offMs = Math.abs(now() - Number(timestamp) * 1_000);
+  const offMs = Math.abs((await Promise.resolve(now())) - Number(timestamp) * 1_000);
   if (!(offMs <= toleranceMs)) throw errNotDelivery(`webhook-timestamp is ${Math.round(offMs / 1_000)} s from this machine's time`);
   const body = fromUint8Array(new Uint8Array(await readBody()));
   if (!(await isSigned(`${webhookId}.${timestamp}.${body}` as Bytes, keys, signatures)))

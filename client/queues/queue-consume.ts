@@ -14,6 +14,7 @@ import { openScope, unlessAborted } from "../../core/recipes/scope.ts";
 import { abortQuietly, whenAborted } from "../../core/recipes/when-aborted.ts";
 import { describeError } from "../jobs/describe-error.ts";
 import { handleMessage } from "./message-writes.ts";
+import { isPromiseLike, logRejection } from "../../core/recipes/callbacks.ts";
 
 const CONCURRENCY_MAX = 100;
 /** How long a consumer that stops waits for the outcome of its last take. Abandoning that would use up a delivery of each claimed message. */
@@ -63,9 +64,15 @@ export async function consumeMessages(
     failed ??= { error };
     end();
   };
+  // Not awaited, because it may itself wait for the consumer to stop.
+  const onError = (error: unknown, delivery: Delivery): void => {
+    const result: unknown = options.onError?.(error, delivery);
+    logRejection(context.host, "onError", result);
+    if (isPromiseLike(result)) result.then(undefined, fail);
+  };
   const ack = (delivery: Delivery): Promise<void> => unlessDown(context, delivery, over.signal, (down) => delivery.ack({ signal: down }));
   const acknowledgeEach = (all: readonly Delivery[]): Promise<unknown> =>
-    Promise.all(all.map((delivery) => ack(delivery).catch((error: unknown) => options.onError?.(error, delivery)))).catch(fail);
+    Promise.all(all.map((delivery) => ack(delivery).catch((error: unknown) => onError(error, delivery)))).catch(fail);
   /** Messages that were processed. The next take acknowledges them. */
   const processed: Delivery[] = [];
   let isTaking = false;
@@ -101,7 +108,7 @@ export async function consumeMessages(
       }
       for (const message of taken.messages) {
         const delivery = new Delivery(context, name, { ...message, receipt: message.receipt! }, visibilityMs, taken.sinceMs);
-        const work = workOn(delivery, handle, done, options)
+        const work = workOn(delivery, handle, done, { onError })
           .catch(fail)
           .finally(() => working.delete(work));
         working.add(work);

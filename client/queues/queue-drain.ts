@@ -48,9 +48,10 @@ export async function drainMessages(
   const process = async (delivery: Delivery): Promise<void> => {
     const own = openScope(host, [scope.signal, delivery.signal]);
     let hasFailed = false;
+    const reports: Promise<unknown>[] = [];
     const onError = (error: unknown): void => {
       hasFailed = true;
-      options.onError?.(error, delivery);
+      reports.push(Promise.resolve(options.onError?.(error, delivery)).catch((thrown: unknown) => errors.push(thrown)));
     };
     await workOn(
       delivery,
@@ -58,6 +59,7 @@ export async function drainMessages(
       () => delivery.ack(),
       { onError },
     ).catch((error: unknown) => errors.push(error));
+    await Promise.all(reports);
     own.close();
     finished++;
     if (hasFailed) drained.failed++;

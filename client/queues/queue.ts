@@ -50,6 +50,9 @@ import type { Operation, TxnRequest } from "../../core/store/command.ts";
 import type { Guard, TxnMessageOptions, TxnQueue } from "../keys/txn.ts";
 import type { Codec } from "../keys/values.ts";
 import { formatDuration, parseDurationOption, warnIgnored, warnOnce } from "../warnings.ts";
+import { type BadValue, type Decoded, logBadValue, tryDecode } from "../keys/decode.ts";
+import { isUnavailable } from "../../core/recipes/retry.ts";
+import { warnUnknown } from "../../core/recipes/unknown-options.ts";
 
 /** Options of a `Queue`. */
 export interface QueueOptions {
@@ -184,6 +187,11 @@ function deliveryTime(at: unknown, delay: unknown): Date | undefined {
   return undefined;
 }
 
+const CONSUME_OPTIONS = ["concurrency", "consumer", "onError", "signal"] as const;
+
+/** Whether every delivery would fail. Other errors of a codec may be temporary, such as a failure to get the key to decrypt. */
+const isPermanent = ({ error }: BadValue): boolean => isQuorateError(error) && !isUnavailable(error);
+
 /** A queue whose messages have type `T`. */
 export class Queue<T, In = T> implements TxnQueue<In> {
   readonly #context: RecipeContext;
@@ -192,7 +200,8 @@ export class Queue<T, In = T> implements TxnQueue<In> {
   readonly #visibilityMs: number;
 
   /** Creates an object for a queue, without sending a request. */
-  constructor(context: RecipeContext, name: string, codec: Codec<T, In>, { visibility }: QueueOptions = {}) {
+  constructor(context: RecipeContext, name: string, codec: Codec<T, In>, { visibility, ...ignored }: QueueOptions = {}) {
+    warnIgnored("queue", ignored);
     this.#context = context;
     this.#name = name;
     this.#codec = codec;
@@ -267,6 +276,7 @@ export class Queue<T, In = T> implements TxnQueue<In> {
    * @returns an empty array if none arrives within `wait` @throws QuorateError `timeout` if the store does not respond in time
    */
   take(options: TakeOptionsOf = {}): Promise<QueueMessage<T>[]> {
+    warnUnknown(this.#context.host, "take", options, ["max", "wait", "consumer", "ack", "signal"]);
     return withWaitTimeout(this.#context, options, (given) => this.#take(given), errNoResponse);
   }
 
@@ -278,7 +288,7 @@ export class Queue<T, In = T> implements TxnQueue<In> {
     for (;;) {
       const taken = await takeUntil(this.#context, this.#name, { ...options, acknowledge }, until);
       acknowledge = undefined;
-      const found = await Promise.all(taken.messages.map((one) => this.#fitting(this.#delivery(one, taken.sinceMs))));
+      const found = await Promise.all(taken.messages.map((one) => this.#forTake(this.#delivery(one, taken.sinceMs))));
       const messages = found.filter((one) => one !== undefined);
       if (messages.length > 0 || host.monotonicMs() >= until) return messages;
     }
@@ -291,9 +301,10 @@ export class Queue<T, In = T> implements TxnQueue<In> {
    */
   async consume(handle: (message: QueueMessage<T>) => Promise<unknown>, options: ConsumeOptionsOf = {}): Promise<void> {
     checkHandler(handle);
+    warnUnknown(this.#context.host, "consume", options, CONSUME_OPTIONS);
     const { onError, ...rest } = options;
     const work = async (delivery: Delivery): Promise<void> => {
-      const message = await this.#fitting(delivery);
+      const message = await this.#forHandler(delivery);
       if (message !== undefined) await this.#handle(message, handle, onError);
     };
     await consumeMessages(this.#context, this.#name, work, {
@@ -310,12 +321,13 @@ export class Queue<T, In = T> implements TxnQueue<In> {
    */
   async drain(handle: (message: QueueMessage<T>) => unknown, options: DrainOptions = {}): Promise<Drained> {
     checkHandler(handle);
+    warnUnknown(this.#context.host, "drain", options, [...CONSUME_OPTIONS, "deadline"]);
     const { deadline, onError, ...rest } = options;
     const { host } = this.#context;
     const span = deadline instanceof Date ? Math.max(0, deadline.getTime() - (host.wallMs?.() ?? host.clockMs())) : deadline;
     let undecodable = 0;
     const work = async (delivery: Delivery, signal: AbortSignal): Promise<void> => {
-      const message = await this.#fitting(delivery, signal);
+      const message = await this.#forHandler(delivery, signal);
       if (message === undefined) undecodable++;
       else await this.#handle(message, handle, onError);
     };
@@ -410,12 +422,8 @@ export class Queue<T, In = T> implements TxnQueue<In> {
   #decoded<M extends Peeked>(messages: readonly M[]): Promise<(M & ListedMessage<T>)[]> {
     return Promise.all(
       messages.map(async (message) => {
-        try {
-          return { ...message, value: await this.#codec.decode(message.body) };
-        } catch (error) {
-          if (!isQuorateError(error)) throw error;
-          return { ...message, value: undefined };
-        }
+        const decoded = await this.#decode(message);
+        return { ...message, value: "value" in decoded ? decoded.value : undefined };
       }),
     );
   }
@@ -424,15 +432,26 @@ export class Queue<T, In = T> implements TxnQueue<In> {
     return new Delivery(this.#context, this.#name, { ...message, receipt: message.receipt! }, this.#visibilityMs, sentMs);
   }
 
-  async #fitting(delivery: Delivery, signal?: AbortSignal): Promise<QueueMessage<T> | undefined> {
-    let value: T;
-    try {
-      value = await this.#codec.decode(delivery.message.body);
-    } catch (error) {
-      if (!isQuorateError(error)) throw error;
-      await delivery.reject({ dead: true, reason: error.message });
-      return undefined;
-    }
-    return new QueueMessage(delivery, value, signal);
+  #decode({ id, body }: Pick<Peeked, "id" | "body">): Promise<Decoded<T>> {
+    return tryDecode(this.#codec, body, () => ({ what: `the message ${id} of the queue ${JSON.stringify(this.#name)}` }));
   }
+
+  async #forTake(delivery: Delivery): Promise<QueueMessage<T> | undefined> {
+    const decoded = await this.#decode(delivery.message);
+    return "value" in decoded ? new QueueMessage(delivery, decoded.value) : rejectBadMessage(delivery, decoded);
+  }
+
+  /** @throws an error of the codec that may be temporary, which then counts as a failure of the handler */
+  async #forHandler(delivery: Delivery, signal?: AbortSignal): Promise<QueueMessage<T> | undefined> {
+    const decoded = await this.#decode(delivery.message);
+    if ("value" in decoded) return new QueueMessage(delivery, decoded.value, signal);
+    if (!isPermanent(decoded)) throw decoded.error;
+    return rejectBadMessage(delivery, decoded);
+  }
+}
+
+async function rejectBadMessage(delivery: Delivery, bad: BadValue): Promise<undefined> {
+  logBadValue(bad);
+  await delivery.reject({ dead: isPermanent(bad), reason: bad.reason });
+  return undefined;
 }

@@ -10,6 +10,15 @@ import { prefixOf } from "../../core/recipes/names.ts";
 import { within } from "../../core/recipes/scope.ts";
 import type { Hold } from "../../core/recipes/session/hold.ts";
 import { warnOnce } from "../warnings.ts";
+import { warnUnknown } from "../../core/recipes/unknown-options.ts";
+
+/** The options beyond those of every acquisition. */
+const OPTIONS_BY_KIND: Readonly<Record<string, readonly string[]>> = {
+  locks: ["owner", "read"],
+  rw: ["owner"],
+  sem: ["owner", "permits", "limit"],
+  elections: ["data"],
+};
 
 /**
  * Calls `acquire` with options under which it cannot get the entry of another call.
@@ -23,9 +32,16 @@ export async function acquireSeparately<O extends AcquireOptions, T extends Hold
   options: O,
   acquire: (options: O) => Promise<T>,
 ): Promise<T> {
-  const { session, timeout } = options as O & { readonly timeout?: unknown };
+  const { session, timeout, ...others } = options as O & { readonly timeout?: unknown };
   // Every acquisition passes here. Without a type check, this mistake would make it wait forever.
   if (timeout !== undefined) warnOnce('acquiring ignores the option "timeout": use "wait"');
+  warnUnknown<Record<string, unknown>>(context.host, "acquiring", others, [
+    "wait",
+    "ttl",
+    "id",
+    "signal",
+    ...(OPTIONS_BY_KIND[kind] ?? []),
+  ]);
   if (session === undefined) return acquire(options);
   const prefix = prefixOf(kind, name);
   if (session.listClaims(prefix).length === 0) {

@@ -11,6 +11,9 @@ import { openScope, unlessAborted, within } from "../../core/recipes/scope.ts";
 /** A client, or a function that returns the one for a request, such as `fromContext`. */
 export type ClientOf = Client | ((c: Context) => Client);
 
+/** Like `ClientOf`, but the function may be async. */
+export type ClientSource = Client | ((c: Context) => Client | Promise<Client>);
+
 /** What middleware does while the store is unavailable. */
 export interface ReachOptions {
   /**
@@ -23,6 +26,9 @@ export interface ReachOptions {
   /** @deprecated Use `timeout`. */
   patience?: Duration | undefined;
 }
+
+/** The names in `ReachOptions`. */
+export const REACH_OPTIONS = ["onError", "timeout", "patience"] as const;
 
 /** The shared client, on hosts with a process-wide environment. */
 let processClient: FullClient | undefined;
@@ -49,7 +55,7 @@ function waitUntilOf(c: Context): ConnectOptions["waitUntil"] {
 }
 
 /** Returns the client for a request. */
-export function clientFor(client: ClientOf, c: Context): Client {
+export function clientFor(client: ClientSource, c: Context): Client | Promise<Client> {
   return typeof client === "function" ? client(c) : client;
 }
 

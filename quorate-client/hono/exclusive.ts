@@ -5,8 +5,10 @@ import { cleanUp } from "../../core/recipes/clean-up.ts";
 import { milliseconds } from "../../core/recipes/durations.ts";
 import { nameFrom } from "../digest.ts";
 import { releaseAfterBody } from "./held-stream.ts";
-import { type ClientOf, type ReachOptions, clientFor, storeTimeoutMs, callStore, httpError } from "./call-store.ts";
+import { type ClientSource, type ReachOptions, REACH_OPTIONS, clientFor, storeTimeoutMs, callStore, httpError } from "./call-store.ts";
 import { unlessAborted } from "../../core/recipes/scope.ts";
+import { warnUnknown } from "../../core/recipes/unknown-options.ts";
+import { warnOnce } from "../../client/warnings.ts";
 
 /** Options of the `exclusive` middleware. */
 export interface ExclusiveOptions extends ReachOptions {
@@ -23,26 +25,27 @@ export interface ExclusiveOptions extends ReachOptions {
  * @param name the name of the lock, or a function that returns it for a request. An empty or overlong name is hashed
  */
 export function exclusive(
-  client: ClientOf,
-  name: string | ((c: Context) => string),
+  client: ClientSource,
+  name: string | ((c: Context) => string | Promise<string>),
   options?: ExclusiveOptions & { onError?: "deny" | undefined },
   // Hono infers `c.var` from the last type. The first keeps the result assignable where `hold` is declared as optional.
 ): MiddlewareHandler<{ Variables: { hold?: Hold } }> & MiddlewareHandler<{ Variables: { hold: Hold } }>;
 /** With `onError: "allow"`, the handler runs without `c.var.hold` while the store is unavailable. */
 export function exclusive(
-  client: ClientOf,
-  name: string | ((c: Context) => string),
+  client: ClientSource,
+  name: string | ((c: Context) => string | Promise<string>),
   options?: ExclusiveOptions,
 ): MiddlewareHandler<{ Variables: { hold?: Hold } }>;
 export function exclusive(
-  client: ClientOf,
-  name: string | ((c: Context) => string),
+  client: ClientSource,
+  name: string | ((c: Context) => string | Promise<string>),
   options: ExclusiveOptions = {},
 ): MiddlewareHandler<{ Variables: { hold?: Hold } }> {
+  warnUnknown({ warn: warnOnce }, "exclusive", options, [...REACH_OPTIONS, "wait", "ttl"]);
   const waitMs = milliseconds(options.wait ?? "10s", "wait");
   return async (c, next) => {
-    const q = clientFor(client, c);
-    const hold = await acquire(q, typeof name === "string" ? name : await nameFrom(name(c)), waitMs, options, c.req.raw.signal);
+    const q = await clientFor(client, c);
+    const hold = await acquire(q, typeof name === "string" ? name : await nameFrom(await name(c)), waitMs, options, c.req.raw.signal);
     if (hold === undefined) return next();
     c.set("hold", hold);
     let releasing: Promise<void> | undefined;

@@ -6,4 +6,4 @@ export { type ConfigOptions, config } from "./config.ts";
 export { type DeliveryOptions, delivery } from "./delivery.ts";
 export { type ExclusiveOptions, exclusive } from "./exclusive.ts";
 export { type IdempotentOptions, idempotent } from "./idempotent.ts";
-export { type ClientOf, type ReachOptions, fromContext } from "./call-store.ts";
+export { type ClientOf, type ClientSource, type ReachOptions, fromContext } from "./call-store.ts";

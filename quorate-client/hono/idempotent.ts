@@ -16,9 +16,19 @@ import { sharedLeaseFor } from "../../core/recipes/session/shared-lease.ts";
 import { digest } from "../digest.ts";
 import { credentialsIn } from "./credentials.ts";
 import { type Fingerprint, IdempotencyRecord, type Stored, type StoredResponse } from "./idempotency-record.ts";
-import { type ClientOf, type ReachOptions, atMost, clientFor, storeTimeoutMs, callStore, httpError } from "./call-store.ts";
+import {
+  type ClientSource,
+  type ReachOptions,
+  REACH_OPTIONS,
+  atMost,
+  clientFor,
+  storeTimeoutMs,
+  callStore,
+  httpError,
+} from "./call-store.ts";
 import { recordResponse } from "./recorded-response.ts";
 import { parseDurationOption, warnOnce } from "../../client/warnings.ts";
+import { warnUnknown } from "../../core/recipes/unknown-options.ts";
 
 /** Options of the `idempotent` middleware. */
 export interface IdempotentOptions extends ReachOptions {
@@ -39,7 +49,7 @@ export interface IdempotentOptions extends ReachOptions {
    */
   owner?: ((c: Context) => string | undefined | Promise<string | undefined>) | undefined;
   /** Whether to store a response. Otherwise a retry runs the handler again. Default: all except errors with `Retry-After`. */
-  shouldStore?: ((response: Response) => boolean) | undefined;
+  shouldStore?: ((response: Response) => boolean | Promise<boolean>) | undefined;
   /** @deprecated Use `shouldStore`. */
   keeps?: ((response: Response) => boolean) | undefined;
   /** Prefix of the keys in the store. Default: `idempotent/`. */
@@ -52,6 +62,8 @@ export interface IdempotentOptions extends ReachOptions {
  */
 const SAVE_MS = 10_000;
 
+const OPTIONS = [...REACH_OPTIONS, "retention", "keep", "ttl", "required", "owner", "shouldStore", "keeps", "prefix"] as const;
+
 /** What a missing user, or a missing `await`, leaves in a template. */
 const MISSING_IN_TEXT = /^(null)?$|\bundefined\b|\[object /;
 
@@ -60,7 +72,8 @@ const MISSING_IN_TEXT = /^(null)?$|\bundefined\b|\[object /;
  * with 409 while the first request is in progress, with 422 if the key was used for a different request, and with 410 if the response
  * cannot be replayed.
  */
-export function idempotent(client: ClientOf, options: IdempotentOptions = {}): MiddlewareHandler {
+export function idempotent(client: ClientSource, options: IdempotentOptions = {}): MiddlewareHandler {
+  warnUnknown({ warn: warnOnce }, "idempotent", options, OPTIONS);
   const { retention, ttl = "30s", required = false, owner, shouldStore = options.keeps ?? isFinal, prefix = "idempotent/" } = options;
   const retentionMs =
     retention === undefined ? parseDurationOption(options.keep ?? "1d", "keep") : parseDurationOption(retention, "retention");
@@ -71,7 +84,7 @@ export function idempotent(client: ClientOf, options: IdempotentOptions = {}): M
       if (required) throw httpError(400, "this request needs the header Idempotency-Key");
       return next();
     }
-    const q = clientFor(client, c);
+    const q = await clientFor(client, c);
     const { pathname, search } = new URL(c.req.url);
     const request = await digest([c.req.method, pathname + search], await bodyOf(c));
     const { isOwned, scope, sharedScope } = await scopeOf(c, owner);
@@ -100,7 +113,7 @@ export function idempotent(client: ClientOf, options: IdempotentOptions = {}): M
     q.host.background(record.keepAlive());
     try {
       await next();
-      if (!shouldStore(c.res)) return void (await atMost(q, storeTimeoutMs(options), record.release()));
+      if (!(await shouldStore(c.res))) return void (await atMost(q, storeTimeoutMs(options), record.release()));
     } catch (error) {
       record.abandon();
       throw error;

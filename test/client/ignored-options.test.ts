@@ -2,6 +2,7 @@
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { type FullClient, defineJobs, enqueue, job, text } from "../../client/all.ts";
 import { EMPTY } from "../../core/bytes/bytes.ts";
+import { exclusive, idempotent } from "../../quorate-client/hono/hono.ts";
 import type { TestStore } from "../../testing/test-store.ts";
 import { startTestStore } from "../helpers/deployed-test-store.ts";
 
@@ -28,6 +29,24 @@ test.each<[string, string, (options: object) => unknown]>([
   ["nack", "delayMs", nack],
   ["publish", "delay", (options) => q.topic("a", text).publish("", options)],
   ["withLock", "timeout", (options) => q.withLock("a", options, async () => {})],
+  ["lock", "retries", (options) => q.withLock("a", options, async () => {})],
+  ["lock", "permits", (options) => q.withLock("a", options, async () => {})],
+  ["session", "timeout", (options) => q.session(options)],
+  ["keys.get", "revision", (options) => q.kv.get("a", options)],
+  ["keys.put", "session", (options) => q.kv.put("a", "", options)],
+  ["keys.update", "lease", (options) => q.kv.update("a", () => "", options)],
+  ["keys.delete", "prefix", (options) => q.kv.delete("a", options)],
+  ["keys.all", "after", (options) => q.keys("a").all(options)],
+  ["keys.watch", "from", (options) => q.keys("a").watch(options).next()],
+  ["nearCache", "signal", (options) => q.nearCache(q.keys("a"), options)],
+  ["txn.put", "ifRevision", (options) => q.txn().put("a", "", options)],
+  ["txn.append", "ttl", (options) => q.txn().append("a", "", options)],
+  ["queue", "maxDeliveries", (options) => q.queue("c", options)],
+  ["take", "visibility", (options) => q.queue("c").take(options)],
+  ["consume", "visibility", (options) => q.queue("c").consume(async () => {}, { ...options, signal: AbortSignal.abort() })],
+  ["drain", "max", (options) => q.queue("c").drain(String, options)],
+  ["exclusive", "owner", (options) => exclusive(q, "a", options)],
+  ["idempotent", "header", (options) => idempotent(q, options)],
   ["job", "overlap", (options) => job(options, String)],
 ])("%s warns once that it ignores %s", async (_, option, call) => {
   using warn = vi.spyOn(console, "warn").mockReturnValue();

@@ -55,12 +55,12 @@ test("starts with the stored state, marked as stale, and continues when the stor
   expect((await idbCache().load("saved/"))?.entries.map(({ key }) => key)).toEqual(["a", "b"]);
 });
 
-test("reports why it stopped, and errors of its storage", async () => {
+test("reports bad values, and errors of its storage", async () => {
   const q = connect(server.client);
   await q.kv.put("bad/a", "{");
   const errors: unknown[] = [];
   const cache = new NearCache(q, q.keys("bad/", json()), { onError: (error) => errors.push(error) });
-  await expect(cache.ready).rejects.toMatchObject({ reason: "badValue" });
+  await cache.ready;
   const storage: CacheStorage = {
     load: async (): Promise<SavedCache | undefined> => undefined,
     save: () => Promise.reject(new Error("full")),

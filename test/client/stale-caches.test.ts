@@ -77,7 +77,7 @@ test("NearCache follows other keys while one has an invalid value", async () => 
   await put("first", "no JSON");
   await put("a", "1");
   await using cache = new NearCache(q, q.keys("f/", json()), { onError: (error) => errors.push(error) });
-  await expect(store.run(cache.ready)).rejects.toMatchObject({ reason: "badValue" });
+  await store.run(cache.ready);
   await put("a", "one");
   await put("b", "2");
   expect([cache.entries().map(({ value }) => value), cache.stale]).toEqual([[1, 2], true]);
