@@ -10,13 +10,15 @@ import { SharedRequests } from "../operations/shared-requests.ts";
 import { runOperation, callOf } from "../operations/operation.ts";
 import { putOnce } from "../operations/put-once.ts";
 import { keyOrRequestId } from "../operations/request-id.ts";
+import { warnUnknown } from "../../core/recipes/unknown-options.ts";
 
 /**
  * Adds to a counter and returns the total. After an error with an unknown outcome, calling it again can add twice, unless both calls have
  * the same `idempotencyKey`.
- * @throws QuorateError `conflict` if a bound would be crossed, or the stored value is not a number; `badField`
+ * @throws QuorateError `conflict` if a bound would be crossed, or the stored value is not a number; `contended`, `badField`
  */
 export function addToCounter(context: RecipeContext, name: string, n: bigint, options: AddOptions = {}): Promise<Count> {
+  warnUnknown(context.host, "counter.add", options, ["min", "max", "shards", "idempotencyKey", "signal"]);
   return runOperation("addToCounter", local.addToCounter, [context, name, n, options], async (store) => {
     const { min, max, shards, idempotencyKey, signal } = options;
     const message = { add: `${n}`, min: min?.toString(), max: max?.toString(), shards };
@@ -48,9 +50,14 @@ export interface Block {
   last: bigint;
 }
 
-/** Reserves `count` numbers of a sequence, which begins with 1. @throws QuorateError as `addToCounter` does */
+/**
+ * Reserves `count` numbers of a sequence, which begins with 1. It ignores `shards`, because each shard would give out the same numbers.
+ * @throws QuorateError as `addToCounter` does
+ */
 export async function reserve(context: RecipeContext, name: string, count: number, options: AddOptions = {}): Promise<Block> {
-  const { value } = await addToCounter(context, name, BigInt(checkCount(count, "count")), options);
+  warnUnknown(context.host, "reserve", options, ["min", "max", "idempotencyKey", "signal"]);
+  const { min, max, idempotencyKey, signal } = options;
+  const { value } = await addToCounter(context, name, BigInt(checkCount(count, "count")), { min, max, idempotencyKey, signal });
   return withJson({ first: value - BigInt(count) + 1n, last: value });
 }
 
@@ -67,7 +74,9 @@ export class Sequence {
   readonly #reservations: SharedRequests<bigint | undefined>;
 
   /** Creates a sequence. `block` is how many numbers it reserves with each request, 100 by default. */
-  constructor(context: RecipeContext, name: string, { block = 100 }: { readonly block?: number } = {}) {
+  constructor(context: RecipeContext, name: string, options: { readonly block?: number } = {}) {
+    warnUnknown(context.host, "sequence", options, ["block"]);
+    const { block = 100 } = options;
     this.#context = context;
     this.#name = name;
     this.#block = checkCount(block, "block");
@@ -92,6 +101,11 @@ export class Sequence {
     const lastBefore = this.#last;
     const { first, last } = await withRetries(this.#context, () => reserve(this.#context, this.#name, this.#block));
     if (this.#last !== lastBefore && first <= this.#last) return undefined;
+    if (first <= lastBefore) {
+      // A restore looks the same as a reset, after which programs expect the numbers to start again.
+      const change = `the sequence ${JSON.stringify(this.#name)} has gone back from ${lastBefore} to ${first}`;
+      this.#context.host.log?.("warn", `${change}, so numbers can repeat: its counter was lowered, deleted or restored from a backup`);
+    }
     this.#next = first + 1n;
     this.#last = last;
     return first;

@@ -5,8 +5,14 @@ import { foundAt, modifiedAt, oneKey, putOp, rangeOp, txnOf } from "../../core/r
 import { newRequestId } from "./request-id.ts";
 import type { ClientStore } from "../wire/wire.ts";
 
-export const putOnce: typeof putAt = async ({ store, host }: RecipeContext, _, key, value, { ifRevision, before = [], signal }) => {
-  const condition = ifRevision === undefined ? [] : [modifiedAt(key, ifRevision)];
+export const putOnce: typeof putAt = async (
+  { store, host }: RecipeContext,
+  _,
+  key,
+  value,
+  { ifRevision, compare = [], before = [], signal },
+) => {
+  const condition = ifRevision === undefined ? compare : [modifiedAt(key, ifRevision), ...compare];
   const request = txnOf(condition, [...before, putOp(key, value)], [rangeOp(oneKey(key))]);
   const result = await (store as ClientStore).txn(request, { signal, idempotencyKey: newRequestId(host) });
   return result.succeeded ? { done: true, revision: result.revision } : { done: false, now: foundAt(result, 0)[0] };

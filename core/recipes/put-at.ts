@@ -1,7 +1,7 @@
 /** Writes a value only if the key has not changed since it was read. */
 import type { Bytes } from "../bytes/bytes.ts";
 import { isQuorateError } from "../errors.ts";
-import type { KeyValue, Operation, TxnRequest, TxnResult } from "../store/command.ts";
+import type { Compare, KeyValue, Operation, TxnRequest, TxnResult } from "../store/command.ts";
 import type { AsOf, CallOptions, OnceOptions, RecipeContext } from "./client-port.ts";
 import { type DedupRequest, once } from "./dedup.ts";
 import { commit } from "./retry.ts";
@@ -10,6 +10,8 @@ import { foundAt, modifiedAt, oneKey, putOp, rangeOp, recordOps, txnOf } from ".
 export interface PutAtOptions extends CallOptions {
   /** Revision of the key's last change; 0: it does not exist; undefined: write in any case. */
   readonly ifRevision: number | undefined;
+  /** Further conditions. */
+  readonly compare?: readonly Compare[];
   /** Operations to carry out first, in the same transaction. */
   readonly before?: readonly Operation[];
 }
@@ -48,9 +50,9 @@ export async function putAt(
   of: Pick<DedupRequest, "kind" | "name">,
   key: Bytes,
   value: Bytes,
-  { ifRevision, before = [], signal }: PutAtOptions,
+  { ifRevision, compare = [], before = [], signal }: PutAtOptions,
 ): Promise<PutAt> {
-  const condition = ifRevision === undefined ? [] : [modifiedAt(key, ifRevision)];
+  const condition = ifRevision === undefined ? compare : [modifiedAt(key, ifRevision), ...compare];
   const idempotencyKey = retryKeyOf(context);
   return once(context, { ...of, key: idempotencyKey, request: [] }, async (parts): Promise<PutAt> => {
     const writes = [...before, putOp(key, value), ...parts.record()];

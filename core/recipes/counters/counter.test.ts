@@ -2,6 +2,10 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { withEachFault } from "../../../test/helpers/each-fault.ts";
 import { RecipeLab } from "../../../test/helpers/recipe-lab.ts";
 import { ascii } from "../../bytes/bytes.ts";
+import { errPermissionDenied } from "../../errors.ts";
+import { overlay } from "../../overlay.ts";
+import type { TxnRequest } from "../../store/command.ts";
+import type { RecipeContext, Store } from "../client-port.ts";
 import { putOp, txnOf } from "../requests.ts";
 import { Sequence, reserve } from "../../../client/counters/counter.ts";
 import { addToCounter, deleteCounter, readCounter, setCounter } from "./counter.ts";
@@ -82,6 +86,33 @@ describe("adding", () => {
     expect((await lab.run(readCounter(context, "hot"))).value).toBe(20n);
     expect(lab.keys("/quorate/counters/hot/").length).toBeGreaterThan(1);
     await expect(lab.run(addToCounter(context, "hot", 1n, { shards: 4, max: 5n }))).rejects.toMatchObject({ details: { field: "shards" } });
+  });
+});
+
+describe("while another client keeps adding to shards", () => {
+  /** A context in which `interfere` runs before each transaction. */
+  function after(interfere: (request: TxnRequest) => Promise<unknown>): RecipeContext {
+    const { context } = lab.client();
+    const txn: Store["txn"] = async (request, options) => (await interfere(request), context.store.txn(request, options));
+    return { ...context, store: overlay(context.store, { txn }) };
+  }
+  const addToShard = (): Promise<unknown> => addToCounter(lab.client().context, "c", 1n, { shards: 4 });
+
+  test("an addition without bounds succeeds", async () => {
+    expect((await lab.run(addToCounter(after(addToShard), "c", 100n))).value).toBeGreaterThan(100n);
+  });
+
+  test("an addition with a bound fails with contended, and changes nothing", async () => {
+    await expect(lab.run(addToCounter(after(addToShard), "c", 1n, { max: 1_000n }))).rejects.toMatchObject({ reason: "contended" });
+    expect(lab.keys().map(({ key }) => key)).not.toContain("/quorate/counters/c");
+  });
+
+  test("a role that may only use the counter's own key can still add", async () => {
+    await lab.run(addToShard());
+    const narrow = after(async (request) => {
+      if (JSON.stringify(request).includes("/counters/c/")) throw errPermissionDenied();
+    });
+    expect((await lab.run(addToCounter(narrow, "c", 5n))).value).toBe(5n);
   });
 });
 

@@ -4,25 +4,29 @@
  * commits.
  *
  *     /quorate/counters/<name>            the number, in decimal
- *     /quorate/counters/<name>/<shard>    with shards: the number is their sum
+ *     /quorate/counters/<name>/<shard>    with shards: the total is the sum of all these keys
  */
 import { type Bytes, ascii } from "../../bytes/bytes.ts";
-import { errBadField, errConflict } from "../../errors.ts";
-import type { KeyValue, Operation } from "../../store/command.ts";
+import { errBadField, errConflict, errContended, isReason } from "../../errors.ts";
+import type { Compare, KeyRange, KeyValue, Operation } from "../../store/command.ts";
 import type { AsOf, OnceOptions, ReadOptions, RecipeContext } from "../client-port.ts";
 import { type DedupParts, once } from "../dedup.ts";
 import { type LastSeen, remember } from "../last-seen.ts";
 import { prefixOf } from "../names.ts";
-import { isNotApplied, putAt } from "../put-at.ts";
-import { commit, withRetries } from "../retry.ts";
+import { type PutAt, isNotApplied, putAt } from "../put-at.ts";
+import { commit, readKeys, withRetries } from "../retry.ts";
 import { deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, recordOps, txnOf } from "../requests.ts";
 import { withJson } from "../with-json.ts";
+import { warnUnknown } from "../unknown-options.ts";
+import { holdsNumber, lastChangeOf, notDeleted, notWrittenAfter, sumOf } from "./counter-shards.ts";
 
 const KIND = "counters";
 const INT64_MIN = -0x8000_0000_0000_0000n;
 const INT64_MAX = 0x7fff_ffff_ffff_ffffn;
 const SHARDS_MAX = 256;
-const NUMBER = /^-?\d{1,19}$/;
+/** Additions to shards never wait for a bounded one. After this many lost races with them, it fails with `contended`. */
+const SHARD_RACES_MAX = 16;
+const CONTENDED_RETRY_MS = 100;
 
 export interface AddOptions extends OnceOptions {
   /** Lower bound. An add that would go below it is rejected and changes nothing. */
@@ -39,7 +43,7 @@ export interface Count extends AsOf {
   value: bigint;
 }
 
-/** The last known value of a counter. */
+/** The last known value of one key of a counter. */
 interface Seen {
   readonly value: bigint;
   /** 0: it did not exist. */
@@ -52,7 +56,7 @@ const lastSeen: LastSeen<Seen> = new WeakMap();
 /**
  * Adds to a counter and returns the total. Without an `idempotencyKey`, an unknown outcome is thrown as an error, because a retry could add
  * twice.
- * @throws QuorateError `conflict` if a bound would be crossed, or the stored value is not a number; `badField`
+ * @throws QuorateError `conflict` if a bound would be crossed, or the stored value is not a number; `contended`, `badField`
  */
 export async function addToCounter(context: RecipeContext, name: string, n: bigint, options: AddOptions = {}): Promise<Count> {
   const { idempotencyKey, shards = 1, signal } = options;
@@ -61,11 +65,12 @@ export async function addToCounter(context: RecipeContext, name: string, n: bigi
   if (shards > 1 && (options.min ?? options.max) !== undefined)
     throw errBadField("shards", "shards: not possible together with min or max");
   if ((options.min ?? INT64_MIN) > (options.max ?? INT64_MAX)) throw errBadField("min", "min: must not be above max");
-  const key = shards === 1 ? keyOf(name) : ((prefixOf(KIND, name) + (context.host.randomBytes(1)[0]! % shards).toString()) as Bytes);
+  const shard = shards === 1 ? undefined : ((prefixOf(KIND, name) + (context.host.randomBytes(1)[0]! % shards).toString()) as Bytes);
   const request = [n, options.min, options.max, shards].map(String);
   return once(context, { kind: KIND, name, key: idempotencyKey, request, signal }, async (parts) => {
     // With a dedup record, a retry finds the result of an earlier attempt. Without one, retrying is unsafe.
-    const attempt = (): Promise<Count> => add(context, key, n, options, parts);
+    const attempt = (): Promise<Count> =>
+      shard === undefined ? addToTotal(context, name, n, options, parts) : add(context, { key: shard }, n, options, parts);
     return idempotencyKey === undefined ? attempt() : withRetries(context, attempt, { signal });
   });
 }
@@ -80,44 +85,75 @@ export function addWithRecords(
   n: bigint,
   records: (total: bigint) => readonly Operation[],
 ): Promise<Count> {
-  return add(
+  return addToTotal(
     context,
-    keyOf(name),
+    name,
     n,
     {},
     { compare: [], reads: [], recorded: () => undefined, record: (total) => records(BigInt(total!)) },
   );
 }
 
-async function add(context: RecipeContext, key: Bytes, n: bigint, { min, max, signal }: AddOptions, parts: DedupParts): Promise<Count> {
+async function addToTotal(context: RecipeContext, name: string, n: bigint, options: AddOptions, parts: DedupParts): Promise<Count> {
+  const key = keyOf(name);
+  try {
+    return await add(context, { key, shardKeys: shardKeysOf(name) }, n, options, parts);
+  } catch (error) {
+    if (!isReason(error, "permissionDenied")) throw error;
+    // An etcd permission for the counter's own key is enough to add to it.
+    return add(context, { key }, n, options, parts);
+  }
+}
+
+/** The key that an addition writes, and the others that count towards its total. */
+interface Target {
+  readonly key: Bytes;
+  readonly shardKeys?: KeyRange;
+}
+
+async function add(
+  context: RecipeContext,
+  { key, shardKeys }: Target,
+  n: bigint,
+  { min, max, signal }: AddOptions,
+  parts: DedupParts,
+): Promise<Count> {
   const isMember = context.store.hasTxnExtras === true;
+  const isBounded = (min ?? max) !== undefined;
+  const read = [rangeOp(oneKey(key)), ...parts.reads, ...(shardKeys ? [rangeOp(shardKeys)] : [])];
   let seen = isMember ? await readLocally(context, key) : lastSeen.get(context.host)?.get(key);
-  for (;;) {
-    const value = (seen?.value ?? 0n) + n;
-    const refusal = seen === undefined ? null : refusalOf(value, min, max);
+  // Most counters have no shards, so the first attempt assumes that.
+  let shards: readonly KeyValue[] = [];
+  let shardRaces = 0;
+  for (let hasRead = false; ; hasRead = true) {
+    const own = (seen?.value ?? 0n) + n;
+    const value = own + sumOf(shards);
+    const refusal = refusalOf(value, min, max) ?? refusalOf(own);
+    if (refusal !== null && hasRead) throw refusal;
+    if (shardRaces > SHARD_RACES_MAX) throw errContended({ retryAfterMs: CONTENDED_RETRY_MS });
     const isTry = seen !== undefined && refusal === null;
-    const compare = isTry ? [modifiedAt(key, seen!.modRevision), ...parts.compare] : [];
-    const total = ascii(value.toString());
-    const write = isTry ? [putOp(key, total), ...parts.record(total)] : [];
-    const read = [rangeOp(oneKey(key)), ...parts.reads];
-    const request = isTry ? txnOf(compare, write, read) : txnOf([], read);
+    const compare = [modifiedAt(key, seen?.modRevision ?? 0), ...notDeleted(shards), ...parts.compare];
+    // Without a bound, the shards may change after this call has read them. Otherwise busy shards would keep it from ever succeeding.
+    if (shardKeys && (isBounded || !hasRead)) compare.push(notWrittenAfter(shardKeys, lastChangeOf(shards)));
+    const request = isTry ? txnOf(compare, [putOp(key, ascii(`${own}`)), ...parts.record(ascii(`${value}`))], read) : txnOf([], read);
     const result = await commit(context, request, { signal, shouldRetry: isNotApplied });
     if (isTry && result.succeeded) {
-      if (!isMember) remember(lastSeen, context.host, key, { value, modRevision: result.revision });
+      if (!isMember) remember(lastSeen, context.host, key, { value: own, modRevision: result.revision });
       return withJson({ value, revision: result.revision });
     }
-    const recorded = parts.recorded(foundAt(result, 1));
+    const recorded = parts.recorded(parts.reads.length > 0 ? foundAt(result, 1) : []);
     if (recorded !== undefined) return withJson({ value: BigInt(recorded.result), revision: recorded.revision });
-    const fresh = seenIn(foundAt(result, 0)[0]);
-    if (refusal !== null && fresh.modRevision === seen!.modRevision) throw refusal;
+    const fresh = seenIn(foundAt(result, 0));
+    if (fresh.modRevision === seen?.modRevision) shardRaces++;
     seen = fresh;
+    shards = foundAt(result, 1 + parts.reads.length);
   }
 }
 
 /** A member's own copy also has what others wrote, so that an uncontended add does not cost a failed transaction first. */
 async function readLocally({ store }: RecipeContext, key: Bytes): Promise<Seen | undefined> {
-  const [kv] = (await store.range(readOf(oneKey(key)), { serializable: true })).kvs;
-  return kv === undefined || NUMBER.test(kv.value) ? seenIn(kv) : undefined;
+  const { kvs } = await store.range(readOf(oneKey(key)), { serializable: true });
+  return kvs.every(holdsNumber) ? seenIn(kvs) : undefined;
 }
 
 function refusalOf(value: bigint, min = INT64_MIN, max = INT64_MAX): Error | null {
@@ -132,12 +168,10 @@ export async function readCounter(
   name: string,
   options: ReadOptions = {},
 ): Promise<Count & { modRevision: number }> {
-  const request = txnOf([], [rangeOp(oneKey(keyOf(name))), rangeOp(keysUnder(prefixOf(KIND, name)))]);
+  warnUnknown(context.host, "readCounter", options, ["signal", "serializable", "minRevision"]);
+  const request = txnOf([], [rangeOp(oneKey(keyOf(name))), rangeOp(shardKeysOf(name))]);
   const result = await commit(context, request, options);
-  const own = seenIn(foundAt(result, 0)[0]);
-  const shards = foundAt(result, 1).map(seenIn);
-  const value = shards.reduce((sum, shard) => sum + shard.value, own.value);
-  const modRevision = Math.max(own.modRevision, ...shards.map((shard) => shard.modRevision));
+  const { value, modRevision } = seenIn([...foundAt(result, 0), ...foundAt(result, 1)]);
   return withJson({ value, modRevision, revision: result.revision });
 }
 
@@ -160,15 +194,25 @@ export async function setCounterBy(
 ): Promise<Count> {
   const key = keyOf(name);
   if (value < INT64_MIN || value > INT64_MAX) throw errBadField("value", "value: must be a signed 64-bit number");
-  const before = [deleteOp(keysUnder(prefixOf(KIND, name)))];
-  const done = await put(context, { kind: KIND, name }, key, ascii(value.toString()), { ifRevision, before });
+  const shardKeys = shardKeysOf(name);
+  const setIf = (ownRevision: number | undefined, ...compare: Compare[]): Promise<PutAt> => {
+    if (ifRevision !== undefined) compare.push(notWrittenAfter(shardKeys, ifRevision));
+    return put(context, { kind: KIND, name }, key, ascii(`${value}`), { ifRevision: ownRevision, compare, before: [deleteOp(shardKeys)] });
+  };
+  let done = await setIf(ifRevision);
+  const ownRevision = done.done ? undefined : (done.now?.modRevision ?? 0);
+  if (ownRevision !== undefined && ownRevision < ifRevision!) {
+    // The last change may have been an addition to a shard.
+    const { kvs } = await readKeys(context, readOf(shardKeys));
+    if (lastChangeOf(kvs) === ifRevision) done = await setIf(ownRevision, ...notDeleted(kvs));
+  }
   if (!done.done) throw errConflict("the counter has been changed");
   return withJson({ value, revision: done.revision });
 }
 
 /** Deletes a counter. Its value is 0 afterwards. */
 export async function deleteCounter(context: RecipeContext, name: string): Promise<void> {
-  const all = [deleteOp(oneKey(keyOf(name))), deleteOp(keysUnder(prefixOf(KIND, name)))];
+  const all = [deleteOp(oneKey(keyOf(name))), deleteOp(shardKeysOf(name))];
   await commit(context, txnOf([], [...all, ...recordOps(context)]));
 }
 
@@ -176,9 +220,11 @@ function keyOf(name: string): Bytes {
   return prefixOf(KIND, name).slice(0, -1) as Bytes;
 }
 
-/** @throws QuorateError `conflict` if the key holds something else */
-function seenIn(kv: KeyValue | undefined): Seen {
-  if (kv === undefined) return { value: 0n, modRevision: 0 };
-  if (!NUMBER.test(kv.value)) throw errConflict("the key of the counter does not hold a number");
-  return { value: BigInt(kv.value), modRevision: kv.modRevision };
+function shardKeysOf(name: string): KeyRange {
+  return keysUnder(prefixOf(KIND, name));
+}
+
+/** @throws QuorateError `conflict` if a key holds something other than a number */
+function seenIn(kvs: readonly KeyValue[]): Seen {
+  return { value: sumOf(kvs), modRevision: lastChangeOf(kvs) };
 }
