@@ -15,8 +15,10 @@ import { Session, leaseFor } from "../../core/recipes/session/session.ts";
 import { type Cancel, undoUnrenewed } from "../../core/recipes/session/undo.ts";
 import * as local from "../operations/recipes-here.ts";
 import { runOperation, operationStore, callOf, withWaitTimeout, pathWith } from "../operations/operation.ts";
-import { deadlineOf, poll } from "../operations/polls.ts";
+import { deadlineOf, poll, pollOnce } from "../operations/polls.ts";
 import { cancellableRequest } from "../operations/cancel-request.ts";
+import { warnUnknown } from "../../core/recipes/unknown-options.ts";
+import { warnUnusedByEntry } from "./entry-options.ts";
 
 function pathOf(name: string): string {
   return `/v1/barriers/${segmentOf(name)}`;
@@ -29,6 +31,7 @@ interface BarrierMessage {
 
 /** Closes a barrier, unless it is already closed. @throws QuorateError `badField`, `sessionLost` */
 export async function closeBarrier(context: RecipeContext, name: string, options: CloseOptions = {}): Promise<Closing> {
+  warnUnusedByEntry(context, "barrier.close", options, "owner");
   const store = operationStore(context);
   const { session, ttl, id, owner, signal } = options;
   // Without a session to open, it is a single transaction.
@@ -67,6 +70,7 @@ export async function closeBarrier(context: RecipeContext, name: string, options
  * @throws QuorateError `held` on timeout, with `details.closed` for a further wait; the signal's reason
  */
 export function waitAtBarrier(context: RecipeContext, name: string, options: BarrierWait = {}): Promise<void> {
+  warnUnknown(context.host, "barrier.wait", options, ["wait", "closed", "signal"]);
   return withWaitTimeout(context, options, (given) => waitAt(context, name, given));
 }
 
@@ -74,7 +78,7 @@ function waitAt(context: RecipeContext, name: string, options: BarrierWait): Pro
   return runOperation("waitAtBarrier", local.waitAtBarrier, [context, name, options], async (store) => {
     let { closed } = options;
     const wait = { untilMs: deadlineOf(context, options.wait), signal: options.signal };
-    const isOpen = await poll(context, wait, async (waitMs) => {
+    const request = async (waitMs: number): Promise<BarrierMessage | undefined> => {
       try {
         return await store.call(
           callOf<BarrierMessage>("GET", pathWith(pathOf(name), { wait: waitMs, closed }), "closed", undefined, { waitMs }),
@@ -85,7 +89,13 @@ function waitAt(context: RecipeContext, name: string, options: BarrierWait): Pro
         closed ??= Number(error.details["closed"]);
         return undefined;
       }
-    });
+    };
+    if (closed === undefined) {
+      // Learn the closing first. If a long request broke before that, its repeat could miss an opening and wait for the next closing.
+      if (await pollOnce(context, wait, () => request(0))) return;
+      if (context.host.monotonicMs() >= wait.untilMs) throw errStillClosed(name, closed!);
+    }
+    const isOpen = await poll(context, wait, request);
     if (isOpen === undefined) throw errStillClosed(name, closed!);
   });
 }

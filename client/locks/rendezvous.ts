@@ -15,6 +15,8 @@ import { type CancellableRequest, cancellableRequest } from "../operations/cance
 import { mustLeave } from "./must-leave.ts";
 import { type Waited, deadlineOf, poll, rejoining, waitedIn } from "../operations/polls.ts";
 import type { OperationStore } from "../wire/wire.ts";
+import { warnUnknown } from "../../core/recipes/unknown-options.ts";
+import { warnUnusedByEntry } from "./entry-options.ts";
 
 /** One party of a complete round. */
 export class Rendezvous implements RendezvousTicket {
@@ -61,7 +63,7 @@ export class Rendezvous implements RendezvousTicket {
 
 /**
  * Enters a round, and waits until it is complete. Another call with the same `id` continues the same entry.
- * @throws QuorateError `held` on timeout; `conflict` if the first party gave another number; `sessionLost`, `badField`
+ * @throws QuorateError `held` on timeout; `conflict` if a waiting party gave another number; `sessionLost`, `badField`
  */
 export async function enterRendezvous(
   context: RecipeContext,
@@ -69,6 +71,7 @@ export async function enterRendezvous(
   parties: number,
   options: AcquireOptions = {},
 ): Promise<Rendezvous> {
+  warnUnusedByEntry(context, "rendezvous.enter", options, "wait");
   const met = await withWaitTimeout(context, options, (given) =>
     runOperation("enterRendezvous", local.enterRendezvous, [context, name, parties, given], async (store) => {
       const found = await rejoining(context, given, (untilMs) => enter(context, store, name, parties, { ...given, untilMs }, true));
@@ -86,6 +89,7 @@ export async function queueForRendezvous(
   parties: number,
   options: AcquireOptions = {},
 ): Promise<Rendezvous | RendezvousTicket> {
+  warnUnusedByEntry(context, "rendezvous.join", options, "wait");
   const found = await withWaitTimeout(context, options, (given) =>
     runOperation("queueForRendezvous", local.queueForRendezvous, [context, name, parties, given], (store) =>
       rejoining(context, given, (untilMs) => enter(context, store, name, parties, { ...given, untilMs }, false)),
@@ -177,6 +181,7 @@ function leaveRound(
   options: WaitOptions,
   endsLease: boolean,
 ): Promise<void> {
+  warnUnknown(context.host, "rendezvous.leave", options, ["wait", "signal"]);
   const leave = ({ wait, signal }: WaitOptions): Promise<void> =>
     runOperation("leaveRendezvous", local.leaveRendezvous, [context, name, { generation, lease }, { wait, signal }], async (store) => {
       const isOver = await poll(context, { untilMs: deadlineOf(context, wait), signal }, (waitMs) => {

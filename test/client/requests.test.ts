@@ -31,10 +31,12 @@ test("a lock is acquired, refused and released with one request each", async () 
   expect(store.leases()).toEqual([]);
 });
 
-test("every operation takes one request", async () => {
+test("every operation takes one request, except that a wait at a closed barrier first identifies the closing", async () => {
   const counted = await countRequests();
   expect(counted.length).toBeGreaterThan(35);
-  expect(counted.filter(({ requests }) => requests !== 1).map(({ code, requests }) => [code, requests])).toEqual([]);
+  expect(counted.filter(({ requests }) => requests !== 1).map(({ code, requests }) => [code, requests])).toEqual([
+    ["q.barrier(name).wait({ wait })", 2],
+  ]);
 });
 
 test("following a group or a pool takes one read, and a watch from that revision", async () => {

@@ -5,7 +5,7 @@
 import { type Bytes, ascii } from "../../bytes/bytes.ts";
 import { QuorateError } from "../../errors.ts";
 import type { KeyValue, TxnResult } from "../../store/command.ts";
-import type { CallOptions, RecipeContext } from "../client-port.ts";
+import type { CallOptions, ReadOptions, RecipeContext } from "../client-port.ts";
 import { follow } from "../follow.ts";
 import { segmentOf } from "../names.ts";
 import { type RecipeRetryOptions, mayHaveSucceeded, readKeys, withRetries } from "../retry.ts";
@@ -16,6 +16,7 @@ import { ownerValue } from "../stored.ts";
 import { type WaitOptions, putForSession, withSession } from "./acquisition.ts";
 import { untilOneGone } from "../until-event.ts";
 import { mayRevoke } from "../session/revocation.ts";
+import { warnUnknown } from "../unknown-options.ts";
 
 export interface CloseOptions extends SessionOptions {
   /**
@@ -70,6 +71,7 @@ export async function closeBarrier(context: RecipeContext, name: string, options
 
 /** Opens a barrier and releases all waiters. @returns false if it was already open; true after a lost response */
 export async function openBarrier(context: RecipeContext, name: string, options: CallOptions = {}): Promise<boolean> {
+  warnUnknown(context.host, "openBarrier", options, ["signal"]);
   const request = txnOf([], [deleteOp(oneKey(keyOf(name))), ...recordOps(context)]);
   const open = async (isAgain: boolean): Promise<boolean> => {
     const [response] = (await context.store.txn(request, options)).responses;
@@ -87,6 +89,14 @@ export interface BarrierState {
 
 /** Reads whether a barrier is closed. */
 export async function barrierState(context: RecipeContext, name: string, options: RecipeRetryOptions = {}): Promise<BarrierState> {
+  warnUnknown<RecipeRetryOptions & ReadOptions>(context.host, "barrierState", options, [
+    "signal",
+    "serializable",
+    "minRevision",
+    "until",
+    "shouldRetry",
+    "isPassing",
+  ]);
   const { kvs, revision } = await readKeys(context, readOf(oneKey(keyOf(name))), options);
   return { closed: kvs[0]?.createRevision ?? null, revision };
 }
@@ -117,7 +127,8 @@ export async function waitAtBarrier(context: RecipeContext, name: string, option
   let seen = await barrierState(context, name, { signal });
   const closed = options.closed ?? seen.closed;
   const untilOpen = async (over: AbortSignal): Promise<void> => {
-    while (seen.closed !== null && seen.closed === closed) {
+    // Only a later closing shows that the barrier has been open. A restore can bring back an earlier one.
+    while (seen.closed !== null && seen.closed <= closed!) {
       await untilOneGone(context.store, [key], seen.revision, over);
       seen = await barrierState(context, name, { signal: over, until: Infinity });
     }

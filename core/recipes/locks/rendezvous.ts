@@ -48,7 +48,7 @@ export function isMet(found: Met | RendezvousTicket): found is Met {
 
 /**
  * Enters a round, and waits until it is complete. Another call with the same `id` continues the same entry.
- * @throws QuorateError `held` on timeout; `conflict` if the first party gave another number; `sessionLost`, `badField`
+ * @throws QuorateError `held` on timeout; `conflict` if a waiting party gave another number; `sessionLost`, `badField`
  */
 export async function enterRendezvous(context: RecipeContext, name: string, parties: number, options: AcquireOptions = {}): Promise<Met> {
   const round = checkParties(name, parties);
@@ -173,8 +173,10 @@ async function joinSerialized(context: RecipeContext, round: Gathering, session:
       const entered = Number.parseInt(own.key.slice(prefix.length), 10);
       return { generation: entered, isReady: kvs.some(({ key }) => key === readyKey(round, entered)) };
     }
-    if (stored !== parties) throw errConflict(`the rendezvous ${JSON.stringify(name)} is for ${stored} parties`, { parties: stored });
     const others = kvs.filter(({ key }) => key.startsWith(memberKey(round, generation, "")));
+    if (others.length > 0 && stored !== parties) {
+      throw errConflict(`the rendezvous ${JSON.stringify(name)} is for ${stored} parties`, { parties: stored });
+    }
     const isLast = others.length === parties - 1;
     const compare = [modifiedAt(gen, kv?.modRevision ?? 0)];
     const puts: Operation[] = [putOp(memberKey(round, generation, session.id), ascii(""), session.id)];

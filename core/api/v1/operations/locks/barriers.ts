@@ -100,7 +100,7 @@ const enter = operation("POST", "/v1/rendezvous/{name}", () => ({
   replay: replayAcquisition,
   summary: "Enters a round, and waits for all parties.",
   description:
-    "Repeat the request with `id`, the lease of the reply, to continue waiting and renew the lease. Returns 409 if `parties` differs from the number that the first party gave.",
+    "Repeat the request with `id`, the lease of the reply, to continue waiting and renew the lease. Returns 409 if `parties` differs from the number that a waiting party gave.",
   params: namedParams,
   query: z.object({
     parties: z.coerce.number().pipe(z.int().min(1).max(100)).describe("Number of parties."),
