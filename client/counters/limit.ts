@@ -1,7 +1,7 @@
 /** Rate limits, decided with one request. See core/recipes/counters/limit.ts. */
 import { isQuorateError } from "../../core/errors.ts";
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
-import { type TakeOptions, type Taken, checkCount } from "../../core/recipes/counters/limit.ts";
+import { type TakeOptions, type Taken, checkCount, warnUnknownInRule } from "../../core/recipes/counters/limit.ts";
 import { rateOf } from "../../core/recipes/counters/gcra.ts";
 import { segmentOf } from "../../core/recipes/names.ts";
 import { errUnanswered } from "../../core/recipes/retry.ts";
@@ -10,6 +10,7 @@ import * as local from "../operations/recipes-here.ts";
 import { runOperation, parseResponse, callOf, pathWith } from "../operations/operation.ts";
 import { keyOrRequestId } from "../operations/request-id.ts";
 import { formatDuration, parseDurationOption } from "../warnings.ts";
+import { warnUnknown } from "../../core/recipes/unknown-options.ts";
 
 /** `until` limits retries, so a call whose deadline has already passed still gets this long. */
 const LAST_ATTEMPT_MS = 1_000;
@@ -24,6 +25,17 @@ const LAST_ATTEMPT_MS = 1_000;
  * @throws QuorateError `conflict` if there is no rule; `badField`
  */
 export function takeFromLimit(context: RecipeContext, name: string, subject: string, options: TakeOptions = {}): Promise<Taken> {
+  warnUnknown(context.host, "takeFromLimit", options, [
+    "n",
+    "reserve",
+    "rule",
+    "idempotencyKey",
+    "signal",
+    "until",
+    "shouldRetry",
+    "isPassing",
+  ]);
+  warnUnknownInRule(context, options.rule);
   return runOperation("takeFromLimit", local.takeFromLimit, [context, name, subject, options], async (store) => {
     const { n = 1, reserve = n, rule, idempotencyKey, signal, until = Infinity } = options;
     checkCount(n, "n");

@@ -2,13 +2,14 @@
 import type { CallOptions, ReadOptions, RecipeContext } from "../../core/recipes/client-port.ts";
 import { type Duration, milliseconds, timeoutOption } from "../../core/recipes/durations.ts";
 import { type Arrival, type Rule, rateOf, take } from "../../core/recipes/counters/gcra.ts";
-import { checkCount, setLimit } from "../../core/recipes/counters/limit.ts";
+import { checkCount, setLimit, warnUnknownInRule } from "../../core/recipes/counters/limit.ts";
 import type { LimitState } from "../../core/recipes/counters/limit-subject.ts";
 import { isTransient } from "../../core/recipes/retry.ts";
 import { SharedRequests } from "../operations/shared-requests.ts";
 import { deleteLimit } from "../operations/deletion.ts";
 import { takeFromLimit } from "./limit.ts";
 import { limitState, resetSubject } from "./limit-subject.ts";
+import { warnUnknown } from "../../core/recipes/unknown-options.ts";
 
 /** Maximum number of subjects that are remembered in memory. */
 const SUBJECTS_MAX = 10_000;
@@ -16,7 +17,7 @@ const RETRY_MS = 1_000;
 /** A request that has not even failed this long after its timeout was dropped by the host. */
 const OVERDUE_MARGIN_MS = 100;
 
-/** Options of a `Limiter`. Without `limit` and `per`, it uses the rule that is stored for its name. */
+/** Options of a `Limiter`. Unless it has both `limit` and `per`, it uses the rule that is stored for its name. */
 export interface LimiterOptions extends Partial<Rule> {
   /** Reserve up to this many tokens per request, and spend them locally. Unused ones are lost after `for`. */
   reserve?: number | undefined;
@@ -76,6 +77,7 @@ export class Limiter {
     this.#inFlight = new SharedRequests(context.host, this.#timeoutMs + OVERDUE_MARGIN_MS);
     if (this.#rule !== undefined) rateOf(this.#rule);
     if (typeof onError === "object") rateOf(onError.local);
+    warnUnused(context, options);
   }
 
   /**
@@ -103,6 +105,7 @@ export class Limiter {
    * @throws QuorateError `conflict` if there is no rule; `badField`
    */
   state(subject: string, options?: ReadOptions): Promise<LimitState> {
+    warnUnknown(this.#context.host, "limiter.state", options, ["signal", "serializable", "minRevision"]);
     return limitState(this.#context, this.#name, subject, { ...options, rule: this.#rule });
   }
 
@@ -113,16 +116,24 @@ export class Limiter {
 
   /** Makes the whole burst of a subject available again. A scoped token needs the verb `manage`. */
   async reset(subject: string, options?: CallOptions): Promise<void> {
+    const block = this.#blocks.get(subject);
     await resetSubject(this.#context, this.#name, subject, options);
-    this.#blocks.delete(subject);
+    this.#discard(subject, block);
     this.#local.delete(subject);
   }
 
   /** Deletes the stored rule, and what all subjects have taken. */
   async delete(options?: CallOptions): Promise<void> {
+    warnUnknown(this.#context.host, "limiter.delete", options, ["signal"]);
+    const blocks = [...this.#blocks];
     await deleteLimit(this.#context, this.#name, options);
-    this.#blocks.clear();
+    for (const [subject, block] of blocks) this.#discard(subject, block);
     this.#local.clear();
+  }
+
+  /** Discards a block, unless a later call has reserved another in the meantime. */
+  #discard(subject: string, block: Block | undefined): void {
+    if (this.#blocks.get(subject) === block) this.#blocks.delete(subject);
   }
 
   #spend(subject: string, n: number): LimiterAnswer | undefined {
@@ -166,10 +177,26 @@ export class Limiter {
     const { host } = this.#context;
     const { onError = "deny" } = this.#options;
     if (onError === "allow") return { ok: true, remaining: 0, retryAfterMs: 0, by: "error" };
-    if (onError === "deny") return { ok: false, remaining: 0, retryAfterMs: RETRY_MS, by: "error" };
+    if (typeof onError !== "object") return { ok: false, remaining: 0, retryAfterMs: RETRY_MS, by: "error" };
     const { ok, remaining, retryAfterMs, next } = take(rateOf(onError.local), this.#local.get(subject), host.monotonicMs(), n);
     if (next !== null) remember(this.#local, subject, next);
     return { ok, remaining, retryAfterMs, by: "error" };
+  }
+}
+
+/** Warns about options that are unknown, or have no effect without another. */
+function warnUnused(context: RecipeContext, options: LimiterOptions): void {
+  const { host } = context;
+  const { limit, per, burst, reserve, onError = "deny" } = options;
+  warnUnknown(host, "limiter", options, ["limit", "per", "burst", "reserve", "for", "onError", "timeout", "patience"]);
+  // Half a rule is not merged with the stored one, because overriding that needs a verb that the program may lack.
+  if (limit === undefined || per === undefined) {
+    warnUnknown(host, 'a limiter without both "limit" and "per" uses the stored rule, and', { limit, per, burst }, []);
+  }
+  if (reserve === undefined) warnUnknown(host, 'a limiter without "reserve"', { for: options.for }, []);
+  if (typeof onError === "object") warnUnknownInRule(context, onError.local);
+  else if (!["allow", "deny"].includes(onError)) {
+    host.warn?.('limiter ignores the option "onError" unless it is "allow", "deny" or { local }', "limiter onError");
   }
 }
 

@@ -200,6 +200,17 @@ describe("a limiter", () => {
     expect(lab.time.now - began).toBeLessThanOrEqual(1_000);
   });
 
+  test("keeps what it has reserved during a slow reset", async () => {
+    const client = lab.client();
+    const limiter = new Limiter(client.context, "api", { limit: 10, per: "1h", reserve: 10, for: "1m" });
+    client.latencyMs = () => 100;
+    const slow = limiter.reset("me");
+    await lab.advance(150); // carried out, but not yet reported
+    client.latencyMs = () => 0;
+    await lab.run(Promise.all([limiter.take("me"), slow]));
+    expect(await lab.run(limiter.take("me"))).toMatchObject({ ok: true, remaining: 8 });
+  });
+
   test("applies a local rule if the store does not respond", async () => {
     const client = lab.client();
     client.fault = () => "refuse";

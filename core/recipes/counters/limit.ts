@@ -21,6 +21,7 @@ import { type RecipeRetryOptions, commit, readKeys } from "../retry.ts";
 import { deleteOp, foundAt, modifiedAt, oneKey, putOp, rangeOp, readOf, recordOps, txnOf } from "../requests.ts";
 import { type HostWithLeasePolicy, type SharedLease, isShorterLease, sharedLeaseFor, withSharedLease } from "../session/shared-lease.ts";
 import { storedIn } from "../stored.ts";
+import { warnUnknown } from "../unknown-options.ts";
 
 const KIND = "limits";
 /** After this many lost races, the caller gets `contended`. */
@@ -199,6 +200,8 @@ export function decide(
  * @throws QuorateError `badField`
  */
 export async function setLimit(context: RecipeContext, name: string, rule: Rule, options: CallOptions = {}): Promise<AsOf> {
+  warnUnknown(context.host, "limiter.setRule", options, ["signal"]);
+  warnUnknownInRule(context, rule);
   const rate = rateOf(rule);
   const value = utf8Encode(JSON.stringify({ limit: rate.limit, per: rate.perMs, burst: rate.burst }));
   const needed = sharedLeaseFor(refillMs(rate));
@@ -218,7 +221,7 @@ export async function setLimit(context: RecipeContext, name: string, rule: Rule,
 /** Extends the subjects, unless the stored rule already keeps them for long enough. Returns whether it did. */
 async function extendIfSlower(context: RecipeContext, name: string, needed: SharedLease, options: CallOptions): Promise<boolean> {
   try {
-    const stored = await limitRule(context, name, options);
+    const stored = await limitRule(context, name, { signal: options.signal });
     if (stored !== null && sharedLeaseFor(refillMs(stored.rate)).keepMs >= needed.keepMs) return false;
     await extendSubjects(context, prefixOf(KIND, name), needed, options);
     return true;
@@ -235,6 +238,7 @@ export async function limitRule(
   name: string,
   options: ReadOptions = {},
 ): Promise<(AsOf & { rate: Rate; changed: number }) | null> {
+  warnUnknown(context.host, "limitRule", options, ["signal", "serializable", "minRevision"]);
   const { kvs, revision } = await readKeys(context, readOf(oneKey(ruleKey(name))), options);
   const [kv] = kvs;
   return kv === undefined ? null : { rate: rateIn(kv), changed: kv.modRevision, revision };
@@ -242,7 +246,13 @@ export async function limitRule(
 
 /** Makes the whole burst of a subject available again. */
 export async function resetLimit(context: RecipeContext, name: string, subject: string, options: CallOptions = {}): Promise<void> {
+  warnUnknown(context.host, "limiter.reset", options, ["signal"]);
   await commit(context, txnOf([], [deleteOp(oneKey(subjectKey(name, subject))), ...recordOps(context)]), options);
+}
+
+/** Warns about fields that a rule does not have. */
+export function warnUnknownInRule({ host }: RecipeContext, rule: Rule | undefined): void {
+  warnUnknown(host, "the rule of a rate limit", rule, ["limit", "per", "burst"]);
 }
 
 /** The key of the rule of a name. */
