@@ -9,6 +9,9 @@ import { callOf, pathWith, serverOf } from "../operations/operation.ts";
 import { requestId } from "../operations/request-id.ts";
 import { warnOnce } from "../warnings.ts";
 import { unitWarning } from "../../core/recipes/unit-warning.ts";
+import { warnUnknown } from "../../core/recipes/unknown-options.ts";
+import { REGISTRATION_OPTIONS } from "../../core/recipes/registry/option-names.ts";
+import { warnAboutAddress } from "./address-warning.ts";
 
 /** An instance, known by its `http` or `https` URL, or by its address. With a URL, a path is enough as the URL of its check. */
 export type AnnouncedService = ServiceInfo | (Omit<ServiceInfo, "address" | "port" | "scheme"> & { url: string });
@@ -45,8 +48,11 @@ export async function announceService(
   name: string,
   id: string,
   info: AnnouncedService,
-  { ttl = "1d", secret, force, signal }: AnnounceOptions = {},
+  options: AnnounceOptions = {},
 ): Promise<Announcement> {
+  warnUnknown(context.host, "services.announce", options, ["force", ...REGISTRATION_OPTIONS]);
+  warnAboutAddress(info);
+  const { ttl = "1d", secret, force, signal } = options;
   const ttlSeconds = holdTtlSeconds(ttl, "7d");
   warnOnce(unitWarning("ttl", ttl));
   const path = pathWith(instancePath(name, id), { ttl: `${ttlSeconds}s`, force });
@@ -63,6 +69,7 @@ export async function withdrawService(
   secret: string,
   options: CallOptions = {},
 ): Promise<void> {
+  warnUnknown(context.host, "services.withdraw", options, ["signal"]);
   const call = callOf<void>("DELETE", instancePath(name, id), undefined, undefined, headersOf(context, secret));
   return serverOf(context, "withdrawService").call(call, options.signal);
 }

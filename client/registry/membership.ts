@@ -18,6 +18,8 @@ import { unsliced } from "../../core/flow/steps.ts";
 import { randomLease } from "../../core/recipes/session/session.ts";
 import { Registration, type RegistrationOptions } from "./registration.ts";
 import { whenAborted } from "../../core/recipes/when-aborted.ts";
+import { warnUnknown } from "../../core/recipes/unknown-options.ts";
+import { REGISTRATION_OPTIONS } from "../../core/recipes/registry/option-names.ts";
 
 /** Options for joining a group. */
 export interface JoinOptions extends RegistrationOptions {
@@ -50,6 +52,7 @@ export class Membership {
 
   /** Joins a group. @throws QuorateError `conflict` if the ID belongs to another client; `badField` */
   static async join(context: RecipeContext, name: string, data: unknown, options: JoinOptions = {}): Promise<Membership> {
+    warnUnknown(context.host, "group.join", options, ["id", ...REGISTRATION_OPTIONS]);
     const { id = randomLease(context), ...rest } = options;
     const value = { data, since: context.host.clockMs() };
     const target = { kind: "groups", name, id, prefix: groupPrefix(name) } as const;
@@ -100,10 +103,10 @@ export class Membership {
 
   /**
    * Whether `assign` gives a key to this member. Other members may have a different view at the moment. Only a lock or a write with `guard`
-   * ensures that no two members act on the key.
+   * ensures that no two members act on the key. Always false after `leave`, or after another client has taken the ID.
    */
   owns(key: string): boolean {
-    return assign([key], this.view).get(key) === this.id;
+    return !this.#registration.ended.aborted && assign([key], this.view).get(key) === this.id;
   }
 
   /** Changes this member's data. */
@@ -127,7 +130,9 @@ export class Membership {
       if (signal.aborted) return;
       this.#view = view;
       this.#following.arrived();
-      if (!view.members.some(({ incarnation }) => incarnation === this.incarnation)) this.#registration.verify();
+      const listed = view.members.find(({ incarnation }) => incarnation === this.incarnation);
+      // A takeover with the same secret keeps the incarnation, but has its own time of joining.
+      if (listed?.since !== this.#registration.value["since"]) this.#registration.verify();
     }
   }
 }

@@ -7,10 +7,16 @@ import type { PickNodeOptions, PoolNode } from "../../core/recipes/registry/pool
 import type { Instance, PickInstanceOptions } from "../../core/recipes/registry/services.ts";
 import * as local from "../operations/recipes-here.ts";
 import { runOperation, sendRead, unless } from "../operations/operation.ts";
+import { warnUnknown } from "../../core/recipes/unknown-options.ts";
+import { FILTER_OPTIONS, READ_OPTIONS } from "../../core/recipes/registry/option-names.ts";
+import { urlInAddress } from "../../core/recipes/registry/address-url.ts";
+import { warnAboutStrategy } from "../../core/recipes/registry/picker.ts";
 
 /** Chooses a node for one call. For many calls, keep a `Pool`. @returns undefined if there is none */
 export function pickNode(context: RecipeContext, pool: string, options: PickNodeOptions = {}): Promise<PoolNode | undefined> {
+  warnUnknown(context.host, "pool.pick", options, ["strategy", "zone", "key", ...READ_OPTIONS]);
   const { strategy, zone, key } = options;
+  warnAboutStrategy(context.host, options, key);
   return runOperation("pickNode", local.pickNode, [context, pool, options], (store) =>
     unless(
       "nothingThere",
@@ -30,11 +36,14 @@ export function pickInstance(
   wanted: PickInstanceOptions = {},
   options: ReadOptions = {},
 ): Promise<Instance | undefined> {
+  warnUnknown(context.host, "services.pick", wanted, [...FILTER_OPTIONS, "key", "signal"]);
+  warnUnknown(context.host, "services.pick", options, READ_OPTIONS);
   const { key, status, tag, zone } = wanted;
+  const read = { ...options, signal: options.signal ?? wanted.signal };
   return runOperation("pickInstance", local.pickInstance, [context, name, wanted, options], (store) =>
     unless(
       "nothingThere",
-      sendRead<Instance>(store, `/v1/services/${segmentOf(name)}/pick`, "id", options, { key, status, tag, zone }),
+      sendRead<Instance>(store, `/v1/services/${segmentOf(name)}/pick`, "id", read, { key, status, tag, zone }),
       undefined,
     ),
   );
@@ -43,5 +52,5 @@ export function pickInstance(
 /** The URL that the instance was registered with, or that of its address. */
 export function instanceUrl({ url, scheme = "http", address, port }: Pick<Instance, "url" | "scheme" | "address" | "port">): string {
   const host = /^[^[]*:.*:/.test(address) ? `[${address}]` : address; // an IPv6 address, unless it has brackets already
-  return url ?? `${scheme}://${host}${port === undefined ? "" : `:${port}`}`;
+  return url ?? urlInAddress(address, port) ?? `${scheme}://${host}${port === undefined ? "" : `:${port}`}`;
 }

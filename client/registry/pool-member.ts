@@ -3,23 +3,29 @@ import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import { type NodeStatus, checkNode, poolPrefix } from "../../core/recipes/registry/pools.ts";
 import type { Value } from "../../core/recipes/registry/registry.ts";
 import { Registration, type RegistrationOptions } from "./registration.ts";
+import { warnUnknown } from "../../core/recipes/unknown-options.ts";
+import { REGISTRATION_OPTIONS } from "../../core/recipes/registry/option-names.ts";
+import { REPORT_TOLERANCE } from "../../core/recipes/registry/two-choices.ts";
+import { keepTrying } from "../../core/recipes/background-work.ts";
 
 const REPORT_MS = 1_000;
-/** Smaller changes are not reported. */
-const CHANGE = 0.1;
 
 /** Membership of a node in a pool. It renews itself. */
 export class PoolMember {
   readonly #context: RecipeContext;
   readonly #registration: Registration;
   #latest: NodeStatus;
+  /** The last report that was scheduled. Never rejects. */
   #reporting: Promise<void> | undefined;
+  /** A report that has not read `#latest` yet. */
+  #scheduled: Promise<void> | undefined;
+  #isRetrying = false;
   #reportedMs: number;
 
   private constructor(context: RecipeContext, registration: Registration, status: NodeStatus) {
     this.#context = context;
     this.#registration = registration;
-    this.#latest = status;
+    this.#latest = { ...status };
     this.#reportedMs = context.host.monotonicMs();
   }
 
@@ -31,6 +37,7 @@ export class PoolMember {
     status: NodeStatus,
     options: RegistrationOptions = {},
   ): Promise<PoolMember> {
+    warnUnknown(context.host, "pool.join", options, REGISTRATION_OPTIONS);
     const target = { kind: "pools", name: pool, id, prefix: poolPrefix(pool) } as const;
     const value = { ...checkNode(status), updatedAt: context.host.clockMs() };
     return new PoolMember(context, await Registration.open(context, target, value, options), status);
@@ -48,16 +55,14 @@ export class PoolMember {
 
   /**
    * Reports the status of the node. Fields that are left out keep their values. Reports are sent at most once a second, and only if a value
-   * has changed by more than a tenth.
+   * has changed by more than a tenth or the node has become idle. One that fails is sent again.
    * @throws QuorateError `badField`
    */
   report(status: NodeStatus): void {
     const latest = { ...this.#latest, ...status };
     checkNode(latest);
     this.#latest = latest;
-    if (this.#reporting !== undefined || !this.#isNews()) return;
-    this.#reporting = this.#sendReport().finally(() => (this.#reporting = undefined));
-    this.#context.host.background(this.#reporting);
+    if (this.#isNews()) void this.#schedule();
   }
 
   /**
@@ -79,26 +84,48 @@ export class PoolMember {
 
   #isNews(): boolean {
     const reported = this.#registration.value as NodeStatus;
-    const { capacity = 1, inflight = 0, cpu = 0, ...rest } = this.#latest;
-    const most = Math.max(capacity, reported.capacity!);
+    const { capacity = 1, inflight = 0, cpu = 0, ...rest } = checkNode(this.#latest) as NodeStatus;
+    const tolerance = REPORT_TOLERANCE * Math.max(capacity, reported.capacity!);
+    const hasBecomeIdle = inflight === 0 && reported.inflight !== 0;
     return (
-      Math.abs(capacity - reported.capacity!) > CHANGE * most ||
-      Math.abs(inflight - reported.inflight!) > CHANGE * most ||
-      Math.abs(cpu - (reported.cpu ?? 0)) > CHANGE ||
+      hasBecomeIdle ||
+      Math.abs(capacity - reported.capacity!) > tolerance ||
+      Math.abs(inflight - reported.inflight!) > tolerance ||
+      Math.abs(cpu - (reported.cpu ?? 0)) > REPORT_TOLERANCE ||
       Object.entries(rest).some(([field, value]) => value !== (reported as Value)[field])
     );
   }
 
-  async #sendReport(): Promise<void> {
+  /** @returns the report that will contain the latest status. Its failure is handled already */
+  #schedule(): Promise<void> {
+    if (this.#scheduled !== undefined) return this.#scheduled;
+    this.#scheduled = this.#sendAfter(this.#reporting);
+    this.#reporting = this.#scheduled.catch(() => this.#context.host.background(this.#retry()));
+    this.#context.host.background(this.#reporting);
+    return this.#scheduled;
+  }
+
+  async #sendAfter(previous: Promise<void> | undefined): Promise<void> {
     const { host } = this.#context;
-    try {
-      do {
-        await host.sleep(Math.max(0, this.#reportedMs + REPORT_MS - host.monotonicMs()), this.signal);
-        this.#reportedMs = host.monotonicMs();
-        await this.#registration.update(() => ({ ...checkNode(this.#latest), updatedAt: host.clockMs() }));
-      } while (this.#isNews());
-    } catch {
-      // The next report includes what this one could not send. If another client has taken the ID, the signal fires.
-    }
+    this.#registration.verify();
+    await previous;
+    await host.sleep(Math.max(0, this.#reportedMs + REPORT_MS - host.monotonicMs()), this.#registration.ended);
+    await this.#registration.update(() => {
+      this.#scheduled = undefined;
+      this.#reportedMs = host.monotonicMs();
+      return { ...checkNode(this.#latest), updatedAt: host.clockMs() };
+    });
+  }
+
+  /** A node that is listed as busy gets no calls, so it may never have a reason for another report. */
+  async #retry(): Promise<void> {
+    const signal = this.#registration.ended;
+    if (this.#isRetrying || signal.aborted) return;
+    this.#isRetrying = true;
+    await keepTrying(this.#context.host, { signal, what: `the report of the node ${JSON.stringify(this.id)}` }, async (onSuccess) => {
+      await this.#schedule();
+      this.#isRetrying = false;
+      onSuccess();
+    });
   }
 }

@@ -24,11 +24,14 @@ import { jsonText } from "../keys/values.ts";
 import * as local from "../operations/recipes-here.ts";
 import { runOperation, operationStore, parseResponse, callOf, pathWith } from "../operations/operation.ts";
 import { cancellableRequest } from "../operations/cancel-request.ts";
+import { warnOnce } from "../warnings.ts";
 
 /** How long a program that stops waits for the store. */
 const STOP_MS = 2_000;
 /** Fraction of the TTL after which the entry is watched: about the first renewal. Short-lived programs need no watch. */
 const WATCH_AFTER_FRACTION = 0.3;
+/** Limits the requests that are cancelled after a long outage. The latest ones are the most likely to be still on their way. */
+const UNANSWERED_MAX = 8;
 
 /** Options for registering a service instance, a group member or a pool node. */
 export interface RegistrationOptions extends CallOptions {
@@ -49,6 +52,8 @@ interface Target extends RegistryEntryId {
 export class Registration {
   readonly id: string;
   readonly secret: string;
+  /** Fires when it leaves, or another client has taken the ID. */
+  readonly ended: AbortSignal;
   readonly #context: RecipeContext;
   readonly #target: Target;
   readonly #ttl: Duration | undefined;
@@ -56,8 +61,10 @@ export class Registration {
   readonly #left = new AbortController();
   /** Ends the writes that are still in progress some time after `leave`. */
   readonly #abandoned = new AbortController();
-  /** For the requests of the latest write, until it has succeeded. */
+  /** For the requests with the current value that got no response. */
   #cancels: Cancel[] = [];
+  /** The same for earlier values. If such a request arrived late, it would undo a later write. */
+  #outdated: Cancel[] = [];
   #leaving: Promise<void> | undefined;
   /** Fires when `signal` is used, so that the watch starts at once. */
   readonly #watchRequested = new AbortController();
@@ -78,6 +85,7 @@ export class Registration {
     this.#entry = entry;
     this.id = target.id;
     this.secret = target.secret;
+    this.ended = openScope(context.host, [this.#left.signal, this.#lost.signal]).signal;
     context.host.background(this.#keepRegistered());
   }
 
@@ -90,19 +98,19 @@ export class Registration {
   ): Promise<Registration> {
     const target = { ...at, secret: secret ?? randomSecret(context) };
     registryKey(at.prefix, at.id); // reports an invalid ID before anything is sent
+    for (const option of ["ttl", "secret"]) {
+      if (value[option] !== undefined)
+        warnOnce(`"${option}" is published as data and has no effect: pass it in the options, which follow the fields`);
+    }
     const id = randomLease(context);
     const cancels: Cancel[] = [];
     try {
-      return new Registration(
-        context,
-        target,
-        ttl,
-        value,
-        await enter(context, target, value, { ttl, id, signal, replaces: secret === undefined }, cancels),
-      );
+      const registered = await enter(context, target, value, { ttl, id, signal, replaces: secret === undefined }, cancels);
+      const registration = new Registration(context, target, ttl, value, registered);
+      registration.#cancels = cancels;
+      return registration;
     } catch (error) {
-      // The registration may have succeeded anyway, or still be on its way.
-      if (isUnknown(error) || (isTransient(error) && !isReason(error, "unreachable")) || signal?.aborted) {
+      if (mayTakeEffect(error, signal)) {
         await undoUnrenewed(context, holdTtlSeconds(ttl), async () => {
           await Promise.all(cancels.map((cancel) => cancel()));
           await leave(context, target, id);
@@ -152,8 +160,16 @@ export class Registration {
   async update(change: (value: Value) => Value): Promise<void> {
     if (this.#left.signal.aborted) throw errSessionLost(`${JSON.stringify(this.id)} has already left`);
     await this.#write(async () => {
-      const value = change(this.#value);
-      await withRetries(this.#context, () => this.#enroll(value), { signal: this.#lost.signal });
+      const before = this.#value;
+      this.#setValue(change(before));
+      try {
+        await withRetries(this.#context, () => this.#enroll(), { signal: this.#lost.signal });
+      } catch (error) {
+        // A value that is refused, such as one that is too large, would make every later registration fail.
+        const isRefused = !isTransient(error) && !isUnknown(error) && !isReason(error, "sessionLost");
+        if (isRefused) this.#setValue(before);
+        throw error;
+      }
     });
   }
 
@@ -207,7 +223,7 @@ export class Registration {
     this.#session.detach();
     await removeEventually(this.#context, this.#session.ttlSeconds, async () => {
       // A write without a response could otherwise create the entry again.
-      await Promise.all(this.#cancels.map((cancel) => cancel()));
+      await Promise.all([...this.#outdated, ...this.#cancels].map((cancel) => cancel()));
       for (const lease of [this.#session.id, this.#nextLease]) if (lease) await leave(this.#context, this.#target, lease);
     });
   }
@@ -218,13 +234,22 @@ export class Registration {
     return done;
   }
 
-  /** Uses the current session, or a new one if that is lost. */
-  async #enroll(value: Value): Promise<void> {
+  #setValue(value: Value): void {
+    this.#value = value;
+    this.#outdated.push(...this.#cancels.splice(0));
+  }
+
+  /** Writes the value. Uses the current session, or a new one if that is lost. */
+  async #enroll(): Promise<void> {
     this.#abandoned.signal.throwIfAborted();
-    this.#cancels = [];
+    if (this.#outdated.length > 0) {
+      await unlessAborted(Promise.all(this.#outdated.map((cancel) => cancel())), this.#abandoned.signal);
+      this.#outdated = [];
+    }
+    this.#cancels = this.#cancels.slice(-UNANSWERED_MAX);
     const session = this.#session.over.aborted ? undefined : this.#session;
     if (!session) this.#nextLease ??= randomLease(this.#context);
-    this.#value = value;
+    const value = this.#value;
     try {
       const options = { session, ttl: this.#ttl, id: this.#nextLease, former: this.#session.id, signal: this.#abandoned.signal };
       const entered = enter(this.#context, this.#target, value, options, this.#cancels).catch((error: unknown) => {
@@ -235,7 +260,6 @@ export class Registration {
       });
       ({ session: this.#session, entry: this.#entry } = await entered);
       this.#nextLease = undefined;
-      this.#cancels = [];
     } catch (error) {
       if (isReason(error, "conflict")) this.#lose(error);
       throw error;
@@ -267,8 +291,7 @@ export class Registration {
   /** Creates the entry again whenever it is gone, until it leaves or another client has taken the ID. */
   async #keepRegistered(): Promise<void> {
     const { host } = this.#context;
-    const scope = openScope(host, [this.#left.signal, this.#lost.signal]);
-    const over = scope.signal;
+    const over = this.ended;
     const delay = openScope(host, [over, this.#watchRequested.signal]);
     await host.sleep(this.#session.ttlSeconds * 1_000 * WATCH_AFTER_FRACTION, delay.signal).catch(() => {}); // `signal` was used, or the registration ended
     delay.close();
@@ -279,7 +302,7 @@ export class Registration {
         isRegistered = false;
         await this.#write(() => {
           over.throwIfAborted();
-          return this.#enroll(this.#value);
+          return this.#enroll();
         });
         isRegistered = true;
         onSuccess();
@@ -288,7 +311,13 @@ export class Registration {
   }
 }
 
-/** Creates or updates an entry. Temporary errors are retried. @param cancels collects one for each request */
+/** Whether a failed request may have succeeded anyway, or still be on its way. */
+function mayTakeEffect(error: unknown, signal: AbortSignal | undefined): boolean {
+  const wasSent = isTransient(error) && !isReason(error, "unreachable");
+  return isUnknown(error) || wasSent || signal?.aborted === true;
+}
+
+/** Creates or updates an entry. Temporary errors are retried. @param cancels collects one for each request that may still take effect */
 function enter(context: RecipeContext, target: Target, value: Value, options: RegisterOptions, cancels?: Cancel[]): Promise<Registered> {
   return runOperation("register", local.register, [context, target, value, options], async (store) => {
     const { session, former, replaces, signal } = options;
@@ -306,9 +335,13 @@ function enter(context: RecipeContext, target: Target, value: Value, options: Re
       let sentMs = context.host.monotonicMs();
       const onDequeue = (): void => void (sentMs = context.host.monotonicMs());
       const { headers, cancel } = cancellableRequest(context, store);
-      cancels?.push(cancel);
-      const entry = await store.call({ ...call, headers, lane: "acquire", onDequeue }, signal);
-      return { session: session ?? Session.renewedAt(context, own, sentMs), entry };
+      try {
+        const entry = await store.call({ ...call, headers, lane: "acquire", onDequeue }, signal);
+        return { session: session ?? Session.renewedAt(context, own, sentMs), entry };
+      } catch (error) {
+        if (mayTakeEffect(error, signal)) cancels?.push(cancel);
+        throw error;
+      }
     };
     return withRetries(context, put, { signal });
   });

@@ -5,6 +5,7 @@ import { parseDuration } from "../../core/recipes/durations.ts";
 import { gatewayFailure } from "../../core/recipes/push/response.ts";
 import { type Instance, matchesFilter, statusesToPick } from "../../core/recipes/registry/services.ts";
 import { openScope } from "../../core/recipes/scope.ts";
+import { warnUnknown } from "../../core/recipes/unknown-options.ts";
 import { whenAborted } from "../../core/recipes/when-aborted.ts";
 import { neverSent } from "../transport/http-store.ts";
 import { instanceUrl } from "./pick.ts";
@@ -50,6 +51,7 @@ export function serviceFetch(
   name: string,
   options: ServiceFetchOptions = {},
 ): (input: string | URL | Request, init?: RequestInit) => Promise<Response> {
+  warnUnknown(context.host, "services.fetch", options, ["zone", "tag", "maxAge", "staleIfError", "attemptTimeout", "fetch"]);
   const { zone, tag, maxAge = "2s", staleIfError = "5m", attemptTimeout = "10s", fetch: send = (url, init) => fetch(url, init) } = options;
   const freshness = { maxAgeMs: parseOption("maxAge", maxAge), staleIfErrorMs: parseOption("staleIfError", staleIfError) };
   const timeoutMs = parseOption("attemptTimeout", attemptTimeout);

@@ -3,6 +3,9 @@ import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import { type Duration, milliseconds } from "../../core/recipes/durations.ts";
 import { type ServiceInfo, checkService, servicePrefix } from "../../core/recipes/registry/services.ts";
 import { Registration, type RegistrationOptions } from "./registration.ts";
+import { warnUnknown } from "../../core/recipes/unknown-options.ts";
+import { REGISTRATION_OPTIONS } from "../../core/recipes/registry/option-names.ts";
+import { warnAboutAddress } from "./address-warning.ts";
 
 const TTL = "30s";
 
@@ -34,6 +37,7 @@ export class ServiceRegistration {
 
   /** Updates the instance. Omitted fields stay the same. @throws QuorateError `conflict` if another client has taken the ID */
   async update(change: Partial<ServiceInfo>): Promise<void> {
+    warnAboutAddress(change);
     await this.#registration.update((value) => checkService({ ...(value as unknown as ServiceInfo), ...change }));
   }
 
@@ -68,8 +72,11 @@ export async function registerService(
   name: string,
   id: string,
   info: ServiceInfo,
-  { ttl = TTL, ...options }: RegistrationOptions = {},
+  options: RegistrationOptions = {},
 ): Promise<ServiceRegistration> {
+  warnUnknown(context.host, "services.register", options, REGISTRATION_OPTIONS);
+  warnAboutAddress(info);
+  const { ttl = TTL, secret, signal } = options;
   const target = { kind: "services", name, id, prefix: servicePrefix(name) } as const;
-  return new ServiceRegistration(context, await Registration.open(context, target, checkService(info), { ttl, ...options }));
+  return new ServiceRegistration(context, await Registration.open(context, target, checkService(info), { ttl, secret, signal }));
 }

@@ -4,13 +4,15 @@
  */
 import { firstIndex } from "../../first-index.ts";
 import type { Host } from "../client-port.ts";
-import { type Candidate, type Strategy, lessBusy, randomFraction } from "./picker.ts";
+import { type Candidate, type Strategy, randomFraction } from "./picker.ts";
 import { highest } from "./rendezvous-hash.ts";
+import { TwoChoices } from "./two-choices.ts";
 
 export class Candidates<T extends Candidate> {
   readonly #nodes: readonly T[];
   /** For each node, the sum of the weights up to and including its own. */
   readonly #sums: readonly number[];
+  #twoChoices: TwoChoices<T> | undefined;
 
   constructor(nodes: readonly T[]) {
     let sum = 0;
@@ -31,6 +33,7 @@ export class Candidates<T extends Candidate> {
       const point = randomFraction(host) * sums.at(-1)!;
       return nodes[firstIndex(nodes.length - 1, (at) => sums[at]! <= point)];
     }
-    return lessBusy(host, nodes, ({ inflight, capacity, weight }) => (inflight + 1) / (capacity * weight));
+    this.#twoChoices ??= new TwoChoices(nodes);
+    return this.#twoChoices.pick(() => randomFraction(host));
   }
 }

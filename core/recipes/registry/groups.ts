@@ -16,6 +16,8 @@ import { openScope } from "../scope.ts";
 import type { WaitOptions } from "../locks/acquisition.ts";
 import { whenAborted } from "../when-aborted.ts";
 import { untilState } from "../until-state.ts";
+import { warnUnknown } from "../unknown-options.ts";
+import { FOLLOW_OPTIONS, READ_OPTIONS, WAIT_OPTIONS } from "./option-names.ts";
 
 const KIND = "groups";
 
@@ -70,6 +72,7 @@ export function groupPrefix(name: string): Bytes {
 
 /** Reads who is in a group. */
 export async function readGroup(context: RecipeContext, name: string, options: ReadOptions = {}): Promise<View> {
+  warnUnknown(context.host, "readGroup", options, READ_OPTIONS);
   const registry = await readRegistry(context, groupPrefix(name), options);
   return inSlices(context.host, registry.entries.size, membersIn(registry));
 }
@@ -78,8 +81,10 @@ export async function readGroup(context: RecipeContext, name: string, options: R
 export async function* watchGroup(
   context: RecipeContext,
   name: string,
-  { stableFor, ...options }: WatchGroupOptions = {},
+  given: WatchGroupOptions = {},
 ): AsyncGenerator<ViewStep, void, void> {
+  warnUnknown(context.host, "group.watch", given, ["stableFor", ...FOLLOW_OPTIONS]);
+  const { stableFor, ...options } = given;
   if (stableFor === undefined) return yield* rawViews(context, name, options);
   const stableMs = milliseconds(stableFor, "stableFor");
   const scope = openScope(context.host, [options.signal]);
@@ -140,7 +145,7 @@ async function* damped(
         step = views.next();
         last = view;
         if (fresh === null) {
-          missing.clear();
+          for (const { id } of view.members) missing.delete(id);
           changes = null;
         }
         for (const change of fresh ?? []) {
@@ -158,17 +163,19 @@ async function* damped(
   }
 }
 
-/** Waits for a view that meets a condition. @returns the view; null on timeout @throws the signal's reason */
+/** Waits for a view that meets a condition, which may be async. @returns the view; null on timeout @throws the signal's reason */
 export async function whenGroup(
   context: RecipeContext,
   name: string,
-  isSo: (view: View) => boolean,
-  { wait, signal }: WaitOptions = {},
+  isSo: (view: View) => boolean | Promise<boolean>,
+  options: WaitOptions = {},
 ): Promise<View | null> {
+  warnUnknown(context.host, "a wait for a group", options, WAIT_OPTIONS);
+  const { wait, signal } = options;
   return untilState<View>(
     context,
     { wait, signal },
-    { follow: (options) => watchGroup(context, name, options), read: () => readGroup(context, name, { signal }), isReached: isSo },
+    { follow: (following) => watchGroup(context, name, following), read: () => readGroup(context, name, { signal }), isReached: isSo },
   );
 }
 

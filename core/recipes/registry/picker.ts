@@ -4,6 +4,8 @@
  */
 import type { Host } from "../client-port.ts";
 import { highest } from "./rendezvous-hash.ts";
+import { TwoChoices, sizeOf } from "./two-choices.ts";
+import { warnUnknown } from "../unknown-options.ts";
 
 /**
  * `p2c`: the less busy of two random nodes. `weighted`: at random, in proportion to the weights. `zone`: nodes of the same zone, as long as
@@ -41,7 +43,12 @@ export interface PickOptions {
 interface NodeStats {
   inflight: number;
   failures: number;
+  /** Ejections since the last success. */
   ejections: number;
+  /** All ejections so far. A call of an earlier epoch began before the latest one. */
+  epoch: number;
+  /** When it last reached the limit of failures, on the monotonic clock. */
+  failedMs: number;
   /** The node is avoided until this time, on the monotonic clock; 0: it is not avoided. */
   backMs: number;
 }
@@ -61,9 +68,14 @@ export class Picker {
   /** Usual capacity of the caller's zone. */
   #usual = 0;
   #usualAtMs = 0;
+  /** Its capacity since `#usualAtMs`. */
+  #present = 0;
 
   /** Creates a picker. `host` is that of a client. */
-  constructor(host: Host, { strategy = "p2c", zone }: PickOptions = {}) {
+  constructor(host: Host, options: PickOptions = {}) {
+    const { strategy = "p2c", zone } = options;
+    warnUnknown(host, "Picker", options, ["strategy", "zone"]);
+    warnAboutStrategy(host, { strategy, zone });
     this.#host = host;
     this.#strategy = strategy;
     this.#zone = zone;
@@ -71,6 +83,7 @@ export class Picker {
 
   /** Chooses a node. @param key for `hash`; without one, it works like `p2c` @returns undefined if there is no node to choose */
   pick<T extends Candidate>(nodes: readonly T[], key?: string): T | undefined {
+    if (key !== undefined) warnAboutStrategy(this.#host, { strategy: this.#strategy, zone: this.#zone }, key);
     const able = nodes.filter(({ capacity, weight }) => capacity > 0 && weight > 0);
     const aside = this.#ejected(able);
     const healthy = able.filter(({ id }) => !aside.has(id));
@@ -80,23 +93,41 @@ export class Picker {
     return this.#lessBusy(healthy);
   }
 
-  /** Records the beginning of a call to a node. */
-  began(id: string): void {
-    this.#of(id).inflight++;
+  /** Records the beginning of a call to a node. @returns the `epoch` for `ended` */
+  began(id: string): number {
+    const known = this.#of(id);
+    known.inflight++;
+    return known.epoch;
   }
 
-  /** Records the end of a call. A failed call counts against the node. */
-  ended(id: string, ok: boolean): void {
+  /**
+   * Records the end of a call. A failed call counts against the node.
+   * @param epoch what `began` has returned. With it, a call that began before the node was last avoided does not count
+   */
+  ended(id: string, ok: boolean, epoch?: number): void {
     const known = this.#of(id);
     known.inflight = Math.max(0, known.inflight - 1);
+    if (epoch !== undefined && epoch < known.epoch) return;
     if (ok) {
       known.failures = 0;
       known.ejections = 0;
+      if (epoch !== undefined) known.backMs = 0;
       return;
     }
     if (++known.failures < FAILURES) return;
+    const now = this.#host.monotonicMs();
     known.failures = 0;
-    known.backMs = this.#host.monotonicMs() + Math.min(EJECTED_MS * 2 ** known.ejections++, EJECTED_MS_MAX);
+    known.failedMs = now;
+    // An ejected node still gets calls if more than half are ejected. Their failures are no recurrence.
+    if (known.backMs > now) return;
+    known.epoch++;
+    known.backMs = now + Math.min(EJECTED_MS * 2 ** known.ejections++, EJECTED_MS_MAX);
+  }
+
+  /** @internal Records a change of the pool, so that the usual capacity is also known to a caller that rarely picks. */
+  observe(nodes: readonly Candidate[]): void {
+    this.keep(new Set(nodes.map(({ id }) => id)));
+    this.#usualNow(capacityOf(nodes.filter(({ zone }) => zone === this.#zone)));
   }
 
   /** Forgets nodes that no longer exist. */
@@ -106,28 +137,24 @@ export class Picker {
 
   #of(id: string): NodeStats {
     let known = this.#known.get(id);
-    if (known === undefined) this.#known.set(id, (known = { inflight: 0, failures: 0, ejections: 0, backMs: 0 }));
+    if (known === undefined) this.#known.set(id, (known = { inflight: 0, failures: 0, ejections: 0, epoch: 0, failedMs: 0, backMs: 0 }));
     return known;
   }
 
-  /** Ejected nodes: at most half of all, longest ejection first. */
+  /** Ejected nodes: at most half of all, latest failure first. */
   #ejected(nodes: readonly Candidate[]): ReadonlySet<string> {
     const now = this.#host.monotonicMs();
     const ejected = nodes.flatMap(({ id }) => {
-      const backMs = this.#known.get(id)?.backMs ?? 0;
-      return backMs > now ? [{ id, backMs }] : [];
+      const known = this.#known.get(id);
+      return known !== undefined && known.backMs > now ? [{ id, failedMs: known.failedMs }] : [];
     });
-    ejected.sort((a, b) => b.backMs - a.backMs);
+    ejected.sort((a, b) => b.failedMs - a.failedMs);
     return new Set(ejected.slice(0, Math.floor(nodes.length / 2)).map(({ id }) => id));
   }
 
   #lessBusy<T extends Candidate>(nodes: readonly T[]): T | undefined {
-    return lessBusy(this.#host, nodes, (node) => this.#load(node));
-  }
-
-  /** Counts one more call than there is, so that of two idle nodes the larger one is chosen. */
-  #load({ id, inflight, capacity, weight }: Candidate): number {
-    return (inflight + (this.#known.get(id)?.inflight ?? 0) + 1) / (capacity * weight);
+    const ownCalls = ({ id }: T): number => this.#known.get(id)?.inflight ?? 0;
+    return new TwoChoices(nodes).pick(() => randomFraction(this.#host), ownCalls);
   }
 
   #weighted<T extends Candidate>(nodes: readonly T[], weight: (node: T) => number): T | undefined {
@@ -151,19 +178,21 @@ export class Picker {
 
   #usualNow(present: number): number {
     const now = this.#host.monotonicMs();
-    const faded = (this.#usual - present) * 0.5 ** ((now - this.#usualAtMs) / USUAL_HALF_LIFE_MS);
-    [this.#usual, this.#usualAtMs] = [present + Math.max(0, faded), now];
+    const faded = (this.#usual - this.#present) * 0.5 ** ((now - this.#usualAtMs) / USUAL_HALF_LIFE_MS);
+    this.#usual = Math.max(present, this.#present + faded);
+    this.#usualAtMs = now;
+    this.#present = present;
     return this.#usual;
   }
 }
 
-/** Of two random nodes, returns the one with the lower load. */
-export function lessBusy<T>(host: Host, nodes: readonly T[], loadOf: (node: T) => number): T | undefined {
-  if (nodes.length < 2) return nodes[0];
-  const at = Math.floor(randomFraction(host) * nodes.length);
-  const step = 1 + Math.floor(randomFraction(host) * (nodes.length - 1));
-  const [one, two] = [nodes[at]!, nodes[(at + step) % nodes.length]!];
-  return loadOf(two) < loadOf(one) ? two : one;
+/** Warns about options that have no effect with the strategy. */
+export function warnAboutStrategy(host: Host, { strategy = "p2c", zone }: PickOptions, key?: string): void {
+  const warn = (message: string): void => host.warn?.(message, message);
+  if (!STRATEGIES.includes(strategy)) warn(`a pool has no strategy ${JSON.stringify(strategy)}: use one of ${STRATEGIES.join(", ")}`);
+  if (zone !== undefined && strategy !== "zone") warn('a pool ignores the zone unless the strategy is "zone"');
+  if (zone === undefined && strategy === "zone") warn('the strategy "zone" needs the option "zone"');
+  if (key !== undefined && strategy !== "hash") warn('a pool ignores the key unless the strategy is "hash"');
 }
 
 /** At least 0 and less than 1. */
@@ -174,5 +203,5 @@ export function randomFraction(host: Host): number {
 }
 
 function capacityOf(nodes: readonly Candidate[]): number {
-  return nodes.reduce((sum, { capacity, weight }) => sum + capacity * weight, 0);
+  return nodes.reduce((sum, node) => sum + sizeOf(node), 0);
 }

@@ -6,13 +6,24 @@
  */
 import type { Bytes } from "../../bytes/bytes.ts";
 import { errBadField } from "../../errors.ts";
-import type { ReadOptions, RecipeContext } from "../client-port.ts";
+import type { Host, ReadOptions, RecipeContext } from "../client-port.ts";
 import { WatchSupervisor } from "../watch-supervisor.ts";
 import { type FollowOptions, type KeysAsOf, readUnder, tagOf } from "../follow.ts";
 import { prefixOf } from "../names.ts";
 import { type PickOptions, Picker } from "./picker.ts";
-import { type Entry, type RegistryState, type Value, readRegistry, registryIn, userFields, watchRegistry } from "./registry.ts";
+import {
+  type Entry,
+  type RegistryState,
+  type Value,
+  readRegistry,
+  registryIn,
+  userFields,
+  warnBadEntry,
+  watchRegistry,
+} from "./registry.ts";
 import { type Steps, converted, inSlices, unsliced } from "../../flow/steps.ts";
+import { warnUnknown } from "../unknown-options.ts";
+import { FOLLOW_OPTIONS, READ_OPTIONS } from "./option-names.ts";
 
 const KIND = "lb";
 
@@ -63,19 +74,22 @@ export function checkNode(status: NodeStatus): Value {
   for (const [field, value] of Object.entries({ capacity, inflight, weight, cpu: cpu ?? 0 })) {
     if (!(value >= 0 && value <= 1e9)) throw errBadField(field, `${field} must be a number from 0 to 1000000000; it is ${value}`);
   }
-  return { ...status, capacity, inflight, weight };
+  // A number in a string, as from a variable, would be concatenated in the sums over all nodes.
+  return { ...status, capacity: Number(capacity), inflight: Number(inflight), weight: Number(weight) };
 }
 
 /** Reads the nodes of a pool. */
 export async function readPool(context: RecipeContext, pool: string, options: ReadOptions = {}): Promise<PoolState> {
+  warnUnknown(context.host, "readPool", options, READ_OPTIONS);
   const registry = await readRegistry(context, poolPrefix(pool), options);
-  return inSlices(context.host, registry.entries.size, stateOf(registry));
+  return inSlices(context.host, registry.entries.size, stateOf(context.host, pool, registry));
 }
 
 /** Yields the nodes, now and after each change, and nothing during an outage. Ends without an error when the signal fires. */
 export async function* watchPool(context: RecipeContext, pool: string, options: FollowOptions = {}): AsyncGenerator<PoolState, void, void> {
+  warnUnknown(context.host, "watchPool", options, FOLLOW_OPTIONS);
   for await (const registry of watchRegistry(context, poolPrefix(pool), options))
-    yield await inSlices(context.host, registry.entries.size, stateOf(registry));
+    yield await inSlices(context.host, registry.entries.size, stateOf(context.host, pool, registry));
 }
 
 export interface PickNodeOptions extends PickOptions, ReadOptions {
@@ -88,8 +102,9 @@ export interface PickNodeOptions extends PickOptions, ReadOptions {
  * @returns undefined if there is none
  */
 export async function pickNode(context: RecipeContext, pool: string, options: PickNodeOptions = {}): Promise<PoolNode | undefined> {
-  const { nodes } = await readPool(context, pool, options);
-  return new Picker(context.host, options).pick(nodes, options.key);
+  const { strategy, zone, key, ...read } = options;
+  const { nodes } = await readPool(context, pool, read);
+  return new Picker(context.host, { strategy, zone }).pick(nodes, key);
 }
 
 /** A node that was chosen for one call. */
@@ -104,13 +119,15 @@ export interface Picked {
 export class Pool {
   readonly #picker: Picker;
   readonly #following: WatchSupervisor;
+  readonly #nodesIn: (registry: RegistryState) => readonly PoolNode[];
   #nodes: readonly PoolNode[] = [];
 
-  private constructor(context: RecipeContext, pool: string, options: PickOptions, read: KeysAsOf) {
+  private constructor(context: RecipeContext, pool: string, { strategy, zone }: PickOptions, read: KeysAsOf) {
     const prefix = poolPrefix(pool);
     let first: KeysAsOf | undefined = read;
-    this.#picker = new Picker(context.host, options);
-    this.#nodes = unsliced(stateOf(unsliced(registryIn(prefix, read)))).nodes;
+    this.#picker = new Picker(context.host, { strategy, zone });
+    this.#nodesIn = (registry) => unsliced(stateOf(context.host, pool, registry)).nodes;
+    this.#nodes = this.#nodesIn(unsliced(registryIn(prefix, read)));
     this.#following = new WatchSupervisor(context.host, `the watch of the pool ${JSON.stringify(pool)}`, (attempt) => {
       const registries = watchRegistry(context, prefix, attempt, first);
       first = undefined; // a restart reads again
@@ -121,6 +138,7 @@ export class Pool {
 
   /** Reads a pool and follows its changes. */
   static async open(context: RecipeContext, pool: string, options: PickOptions & ReadOptions = {}): Promise<Pool> {
+    warnUnknown(context.host, "pool.open", options, ["strategy", "zone", ...READ_OPTIONS]);
     return new Pool(context, pool, options, await readUnder(context, poolPrefix(pool), options));
   }
 
@@ -150,10 +168,10 @@ export class Pool {
   pick(key?: string): Picked | undefined {
     const node = this.#picker.pick(this.nodes, key);
     if (node === undefined) return undefined;
-    this.#picker.began(node.id);
+    const epoch = this.#picker.began(node.id);
     let isOver = false;
     const done = ({ ok }: { readonly ok: boolean }): void => {
-      if (!isOver) this.#picker.ended(node.id, ok);
+      if (!isOver) this.#picker.ended(node.id, ok, epoch);
       isOver = true;
     };
     return { node, done };
@@ -167,15 +185,19 @@ export class Pool {
   async #follow(registries: AsyncIterable<RegistryState>, signal: AbortSignal): Promise<void> {
     for await (const registry of registries) {
       if (signal.aborted) return;
-      this.#nodes = unsliced(stateOf(registry)).nodes;
-      this.#picker.keep(new Set(this.#nodes.map((node) => node.id)));
+      this.#nodes = this.#nodesIn(registry);
+      this.#picker.observe(this.#nodes);
       this.#following.arrived();
     }
   }
 }
 
-function* stateOf({ entries, revision }: RegistryState): Steps<PoolState> {
-  const nodes = yield* converted(entries.values(), nodeOf);
+function* stateOf(host: Host, pool: string, { entries, revision }: RegistryState): Steps<PoolState> {
+  const nodes = yield* converted(entries.values(), (entry) => {
+    const node = nodeOf(entry);
+    if (node === undefined) warnBadEntry(host, poolPrefix(pool), entry.id, "a valid node");
+    return node;
+  });
   return { nodes, revision, etag: tagOf(nodes) };
 }
 

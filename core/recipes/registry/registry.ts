@@ -18,7 +18,7 @@ import { stringify } from "../../json/dense-values.ts";
 import { errConflict, errSessionLost, isReason } from "../../errors.ts";
 import type { KeyValue, LeaseId, Operation, TxnResult } from "../../store/command.ts";
 import type { WatchEvent } from "../../store/watch/watcher.ts";
-import type { AsOf, CallOptions, ReadOptions, RecipeContext } from "../client-port.ts";
+import type { AsOf, CallOptions, Host, ReadOptions, RecipeContext } from "../client-port.ts";
 import { type FollowOptions, type KeysAsOf, follow, readUnder } from "../follow.ts";
 import { nameOfSegment, segmentOf } from "../names.ts";
 import { commit, readKeys, withRetries } from "../retry.ts";
@@ -114,13 +114,33 @@ export interface EntryKey extends KeyValue {
   readonly entry?: Entry | undefined;
 }
 
+function isEntrySegment(segment: string): boolean {
+  return segment !== LEFT && segment !== "" && !segment.includes("/");
+}
+
+/** Reports, once, a value that readers continue without. @param expected such as `a JSON object` */
+export function warnBadEntry(host: Host, prefix: Bytes, id: string, expected: string): void {
+  const message = `ignoring the entry ${JSON.stringify(id)} under ${prefix}: it is not ${expected}`;
+  host.warn?.(message, message);
+}
+
+/** Reports the keys whose values have not become entries. */
+function warnUnparsed(host: Host, prefix: Bytes, kvs: readonly KeyValue[], entries: RegistryState["entries"]): void {
+  if (host.warn === undefined) return;
+  for (const { key } of kvs) {
+    const segment = key.slice(prefix.length);
+    const id = nameOfSegment(segment);
+    if (isEntrySegment(segment) && !entries.has(id)) warnBadEntry(host, prefix, id, "a JSON object");
+  }
+}
+
 /** undefined if the key or its value is not an entry. */
 export function entryIn(
   prefix: Bytes,
   { key, value, lease, createRevision, modRevision, entry, data = objectIn(value) }: EntryKey,
 ): Entry | undefined {
   const segment = key.slice(prefix.length) as Bytes;
-  if (segment === LEFT || segment === "" || segment.includes("/")) return undefined;
+  if (!isEntrySegment(segment)) return undefined;
   return entry ?? (data && { id: nameOfSegment(segment), value: data, lease, incarnation: createRevision, revision: modRevision });
 }
 
@@ -210,7 +230,9 @@ export async function enroll(
     } else if (known) {
       current = undefined; // a caller without write permission is refused by the write, rather than told of a conflict
     } else {
-      throw errConflict(`${JSON.stringify(id)} belongs to another client`, { id, modRevision: kv.modRevision });
+      const cause =
+        present === undefined ? `cannot be used, because ${key} does not hold a JSON object: delete that key` : "belongs to another client";
+      throw errConflict(`${JSON.stringify(id)} ${cause}`, { id, modRevision: kv.modRevision });
     }
   }
 }
@@ -334,7 +356,9 @@ export async function revise(
 /** Reads a registry. */
 export async function readRegistry(context: RecipeContext, prefix: Bytes, options: ReadOptions = {}): Promise<RegistryState> {
   const read = await readUnder(context, prefix, options);
-  return inSlices(context.host, read.kvs.length, registryIn(prefix, read));
+  const registry = await inSlices(context.host, read.kvs.length, registryIn(prefix, read));
+  warnUnparsed(context.host, prefix, read.kvs, registry.entries);
+  return registry;
 }
 
 /** Builds a registry from its keys. */
@@ -363,11 +387,14 @@ export async function* watchRegistry(
   for await (const { revision, kvs, isKnown, events } of follow(context, prefix, options, first)) {
     if (kvs !== null) {
       ({ entries } = await inSlices(context.host, kvs.length, registryIn(prefix, { kvs, revision })));
+      warnUnparsed(context.host, prefix, kvs, entries);
       yield { entries, revision, changes: isKnown ? [] : null };
       continue;
     }
     const next = await inSlices(context.host, entries.size + events.length, afterEvents(prefix, entries, events));
     ({ entries } = next);
+    const written = events.filter(({ type }) => type === "put").map(({ kv }) => kv);
+    warnUnparsed(context.host, prefix, written, entries);
     if (next.changes.length > 0) yield { ...next, revision };
   }
 }

@@ -7,7 +7,7 @@
  */
 import type { Bytes } from "../../bytes/bytes.ts";
 import { errBadField } from "../../errors.ts";
-import type { Host, ReadOptions, RecipeContext } from "../client-port.ts";
+import type { CallOptions, Host, ReadOptions, RecipeContext } from "../client-port.ts";
 import type { KeyValue } from "../../store/command.ts";
 import { type FollowOptions, readUnder, tagOf } from "../follow.ts";
 import { kindPrefix, nameOfSegment, prefixOf } from "../names.ts";
@@ -21,10 +21,14 @@ import {
   entryIn,
   readRegistry,
   userFields,
+  warnBadEntry,
   watchRegistry,
 } from "./registry.ts";
 import { type ServiceCheck, type Verdict, statusWith, checkSettingsOf } from "./service-check.ts";
 import { type Steps, converted, inSlices } from "../../flow/steps.ts";
+import { warnUnknown } from "../unknown-options.ts";
+import { FILTER_OPTIONS, FOLLOW_OPTIONS, READ_OPTIONS } from "./option-names.ts";
+import { urlInAddress } from "./address-url.ts";
 
 const KIND = "services";
 
@@ -62,7 +66,7 @@ export interface ServiceInfo {
 export interface Instance extends ServiceInfo {
   /** ID of the instance, unique within its service. */
   id: string;
-  /** Only if it was registered by its URL. */
+  /** Only if it was registered by its URL, or with a URL as its address. */
   url?: string | undefined;
   weight: number;
   /** Labels that callers can filter by. */
@@ -90,7 +94,7 @@ export interface ServiceFilter {
 }
 
 /** Options of `pickInstance`: which instances to consider, and how to choose one. */
-export interface PickInstanceOptions extends ServiceFilter {
+export interface PickInstanceOptions extends ServiceFilter, CallOptions {
   /** Choose the same instance for the same key, as long as it exists. Default: at random, in proportion to the weights. */
   key?: string | undefined;
 }
@@ -147,11 +151,13 @@ export function checkService(info: ServiceInfo): Value {
 export async function listServices(
   context: RecipeContext,
   name: string,
-  filter: ServiceFilter = {},
+  filter: ServiceFilter & CallOptions = {},
   options: ReadOptions = {},
 ): Promise<ServiceList> {
-  const registry = await readRegistry(context, servicePrefix(name), options);
-  return inSlices(context.host, registry.entries.size, listOf(registry, filter));
+  warnUnknown(context.host, "services.list", filter, [...FILTER_OPTIONS, "signal"]);
+  warnUnknown(context.host, "services.list", options, READ_OPTIONS);
+  const registry = await readRegistry(context, servicePrefix(name), { ...options, signal: options.signal ?? filter.signal });
+  return inSlices(context.host, registry.entries.size, listOf(context.host, name, registry, filter));
 }
 
 /** The last catalogue of each store. Clients poll all instances every few seconds, and parsing their JSON is most of the work. */
@@ -234,17 +240,22 @@ export function candidateOf(instance: Instance): Candidate & { readonly instance
 /**
  * Yields the instances of a service, now and after each change. During an outage it yields nothing: keep using the last list. Ends without
  * an error when the signal fires.
+ * @param filter may also contain the options
  */
 export async function* watchServices(
   context: RecipeContext,
   name: string,
-  filter: ServiceFilter = {},
+  filter: ServiceFilter & FollowOptions = {},
   options: FollowOptions = {},
 ): AsyncGenerator<ServiceStep, void, void> {
+  warnUnknown(context.host, "services.watch", filter, [...FILTER_OPTIONS, ...FOLLOW_OPTIONS]);
+  warnUnknown(context.host, "services.watch", options, FOLLOW_OPTIONS);
   const shown = (entry: Entry | undefined): Instance | undefined => chosen(filter, entry && instanceIn(entry));
   let before: RegistryState["entries"] = new Map();
-  for await (const registry of watchRegistry(context, servicePrefix(name), options)) {
-    const list = await inSlices(context.host, registry.entries.size, listOf(registry, filter));
+  const { signal, after, onFollowing } = filter;
+  const following = { signal: options.signal ?? signal, after: options.after ?? after, onFollowing: options.onFollowing ?? onFollowing };
+  for await (const registry of watchRegistry(context, servicePrefix(name), following)) {
+    const list = await inSlices(context.host, registry.entries.size, listOf(context.host, name, registry, filter));
     const changeOf = ({ type, entry: { id } }: RegistryChange) =>
       changeBetween(shown(before.get(id)), shown(registry.entries.get(id)), type);
     const changes = registry.changes && (await inSlices(context.host, registry.changes.length, converted(registry.changes, changeOf)));
@@ -266,8 +277,12 @@ function instanceIn(entry: Entry & { instance?: Instance | undefined }): Instanc
   return (entry.instance ??= instanceOf(entry));
 }
 
-function* listOf({ entries, revision }: RegistryState, filter: ServiceFilter): Steps<ServiceList> {
-  const instances = yield* converted(entries.values(), (entry) => chosen(filter, instanceIn(entry)));
+function* listOf(host: Host, name: string, { entries, revision }: RegistryState, filter: ServiceFilter): Steps<ServiceList> {
+  const instances = yield* converted(entries.values(), (entry) => {
+    const instance = instanceIn(entry);
+    if (instance === undefined) warnBadEntry(host, servicePrefix(name), entry.id, "a valid instance");
+    return chosen(filter, instance);
+  });
   return { instances, revision, etag: tagOf(instances) };
 }
 
@@ -303,6 +318,8 @@ export function instanceOf({ id, value, revision, incarnation }: Entry): Instanc
       ([name, field]) => !Object.hasOwn(TYPE_CHECKS, name) || TYPE_CHECKS[name]!(field),
     );
     const instance = checkService(Object.fromEntries(fields) as unknown as ServiceInfo) as unknown as Instance;
+    const url = instance.url ?? urlInAddress(instance.address, instance.port);
+    if (url !== undefined) instance.url = url;
     return { ...instance, status: statusWith(instance.status, instance.checked), id, revision, incarnation };
   } catch {
     return undefined;
