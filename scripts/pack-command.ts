@@ -13,7 +13,7 @@ import { build, transform } from "esbuild";
 const ROOT = join(import.meta.dirname, "..");
 const FOLDER = join(ROOT, "dist", "quorate");
 /** Loaded by few commands, and only when they need them. */
-const SEPARATE = ["@peculiar/x509", "reflect-metadata", "yaml"];
+const SEPARATE = ["@peculiar/x509", "jsonc-parser", "reflect-metadata", "yaml"];
 /** An import as esbuild prints it. */
 const IMPORT = /^import (?:(?<whole>\w+)(?:, )?)?(?:\* as (?<space>\w+)|\{(?<names>[^}]*)\})? from "(?<from>[^"]+)";$/gm;
 /** For libraries that `require` optional dependencies. */

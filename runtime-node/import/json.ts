@@ -45,12 +45,15 @@ const startsDocument = (line: string): boolean => /[[{,:]\s*$/.test(line);
  * @param first the first line that is not empty
  */
 export function isExport(file: InputFile, first: string): boolean {
-  let found: unknown;
   try {
-    found = JSON.parse(startsDocument(first) ? file.text() : first) as unknown;
+    return isExportValue(JSON.parse(startsDocument(first) ? file.text() : first));
   } catch {
     return true;
   }
+}
+
+/** Whether parsed JSON has the form of a store export. */
+export function isExportValue(found: unknown): boolean {
   const one = (Array.isArray(found) ? found[0] : found) as Record<string, unknown> | null | undefined;
   if (one === undefined) return true;
   if (typeof one !== "object" || one === null) return false;

@@ -10,11 +10,10 @@ async function read(
   { name = "it", format, separator }: { name?: string; format?: Format; separator?: string } = {},
 ) {
   const source = await readSource(InputFile.of(name, Buffer.from(text as string)), format, separator);
+  const entries = [...source.entries()];
   expect(source.isNamed).toBe(true);
   const decoded = (base64: string): string => Buffer.from(base64, "base64").toString();
-  return Object.fromEntries(
-    [...source.entries()].map((one) => ("leftOut" in one ? [one.leftOut, ""] : [decoded(one.key), decoded(one.value)])),
-  );
+  return Object.fromEntries(entries.map((one) => ("leftOut" in one ? [one.leftOut, ""] : [decoded(one.key), decoded(one.value)])));
 }
 
 const JSON_TEXT = `{
@@ -147,4 +146,37 @@ test.each(["", "%YAML 1.1\n---\n"])("merge keys yield to own keys and to earlier
     d: '[{"p":1.10,"q":2}]',
     "<<": "text",
   });
+});
+
+describe.each([{}, { format: "yaml" as const }])("JSON with comments, with the options %j,", (options) => {
+  test.each([
+    '{\n  "url": "http://a/*b*/", // the primary\n  "list": [1.10] // default\n}\n',
+    '// Settings: 😀\n{"url": "http://a/*b*/", "list": [1.10]}',
+    '/*\n * a: b\n */\n{ // first\r\n\t"url" /* c */ : "http://a/*b*/",\r\n\t// "old": 1,\r\n\t"list": [1.10, /* 2 */], // last\r\n}// end',
+    '{"url": "http://a/*b*/"\n, "list": [1.10,],}',
+  ])("is read without them: %j", async (text) => {
+    expect(await read(text, options)).toEqual({ url: "http://a/*b*/", list: "[1.10]" });
+  });
+
+  test.each([
+    ['{\n// one\n"a": 1\n"b": 2\n}', /line 4.*comma expected/],
+    ['/* 1\n2 */ {"a": 1,\n"a": 2}', /line 3: Map keys must be unique/],
+    ["{\na: 1 // one\n}", /not valid JSON/],
+    ['{"a": 1} // one\n{"b": 2}', /line [12]/],
+    ["a: 1\n// note: two", /line 2.*comments begin with #/],
+  ])("is refused if it has another mistake: %j", async (text, message) => {
+    await expect(read(text, options)).rejects.toThrow(message);
+  });
+});
+
+test("slashes in YAML stay text", async () => {
+  expect(await read("{a: http://b, /*: //c}", { format: "yaml" })).toEqual({ a: "http://b", "/*": "//c" });
+  expect(await read("/*: 7 // 2")).toEqual({ "/*": "7 // 2" });
+});
+
+test("several documents are never merged in silence", async () => {
+  const warningFor = async (text: string): Promise<unknown> => (await readSource(InputFile.of("it", Buffer.from(text)), undefined)).warning;
+  expect(await warningFor("a: 1\n---\nspring.config.activate.on-profile: dev\nb: 2")).toContain("it has 2 documents (lines 1, 3)");
+  expect(await warningFor("---\na: 1\n---\n# nothing\n")).toBeUndefined();
+  await expect(read("a: 1\n---\na: 2")).rejects.toThrow("in another document. If the documents are profiles, split the file");
 });

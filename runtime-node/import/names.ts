@@ -1,30 +1,42 @@
 /**
- * Reads files of names and values as keys: YAML, plain JSON (which is YAML) and `.env`. Such a file is small, so it is held in memory, and
+ * Reads files of names and values as keys: YAML, JSON (which is YAML without its comments) and `.env`. Such a file is small, so it is held in memory, and
  * all of it is checked before the first key is returned.
  */
 import { parseEnv } from "node:util";
-import { type Document, LineCounter, type Node, isMap, isScalar, isSeq, parseAllDocuments } from "yaml";
+import { type Document, LineCounter, type Node, isMap, isScalar, isSeq, parseAllDocuments, visit } from "yaml";
 import { CommandError, EXIT } from "../cli/exit-codes.ts";
 import { lookAlikeIn } from "../config/look-alikes.ts";
 import { adviceAt, problemIn } from "../config/yaml-advice.ts";
 import { expandAliases } from "../config/yaml-aliases.ts";
 import type { InputFile } from "./input-file.ts";
+import { parseCommentedJson } from "./json-comments.ts";
 import type { Source } from "./source.ts";
+
+const SPLIT_DOCUMENTS = "If the documents are profiles, split the file at --- and import each part with its own --prefix";
 
 /** Keys with their values and line numbers, so that an error for a duplicate can name both lines. */
 class Found {
   readonly #file: InputFile;
   readonly #values = new Map<string, { readonly value: string | Uint8Array; readonly line: number }>();
+  /** The first line of each YAML document that has names. */
+  readonly #documentLines: number[] = [];
 
   constructor(file: InputFile) {
     this.#file = file;
   }
 
+  beginDocument(line: number): void {
+    this.#documentLines.push(line);
+  }
+
   /** @throws CommandError for a key that occurs twice */
   add(key: string, value: string | Uint8Array, line: number): void {
     const before = this.#values.get(key);
-    if (before !== undefined)
-      throw this.refuse(line, `the key ${JSON.stringify(key)} is already in line ${before.line}; remove one of them`);
+    if (before !== undefined) {
+      const isInOtherDocument = before.line < (this.#documentLines.at(-1) ?? 0);
+      const advice = isInOtherDocument ? `, in another document. ${SPLIT_DOCUMENTS}` : "; remove one of them";
+      throw this.refuse(line, `the key ${JSON.stringify(key)} is already in line ${before.line}${advice}`);
+    }
     this.#values.set(key, { value, line });
   }
 
@@ -35,7 +47,9 @@ class Found {
   source(): Source {
     const base64 = (value: string | Uint8Array): string => Buffer.from(value as string).toString("base64");
     const pairs = [...this.#values].map(([key, { value }]) => ({ key: base64(key), value: base64(value) }));
-    return { isNamed: true, entries: () => pairs };
+    const lines = this.#documentLines;
+    const warning = `${this.#file.name} has ${lines.length} documents (lines ${lines.join(", ")}), whose keys are merged. ${SPLIT_DOCUMENTS}`;
+    return { isNamed: true, entries: () => pairs, ...(lines.length > 1 && { warning }) };
   }
 }
 
@@ -45,12 +59,22 @@ class Found {
  * @throws CommandError with the line for what cannot be a key
  */
 export function readYaml(file: InputFile, separator: string): Source {
-  const text = file.text();
+  const written = file.text();
+  const commented = parseCommentedJson(written);
+  const text = commented.kind === "valid" ? commented.json : written;
   const lines = new LineCounter();
   const found = new Found(file);
   const lineOf = (node: unknown): number => lines.linePos((node as Node | null)?.range?.[0] ?? 0).line;
   const documents = parseAllDocuments(text, { lineCounter: lines, prettyErrors: false });
   for (const document of documents as Document[]) {
+    const comment = misreadCommentIn(document);
+    if (comment !== undefined) {
+      if (commented.kind === "invalid") throw found.refuse(commented.line, `invalid JSON: ${commented.problem}`);
+      throw found.refuse(
+        lineOf(comment),
+        "this is not valid JSON, and in YAML comments begin with #. If // or /* is text, put it in quotes",
+      );
+    }
     const problem = document.errors[0] ?? document.warnings[0];
     if (problem !== undefined) {
       const { line } = lines.linePos(problem.pos[0]);
@@ -70,8 +94,29 @@ export function readYaml(file: InputFile, separator: string): Source {
       throw found.refuse(lineOf(node), `expected names with values, such as color: blue${adviceFor(text, lineOf(node))}`);
   };
   const refuse = (offset: number, why: string): Error => found.refuse(lines.linePos(offset).line, why);
-  for (const contents of expandAliases(documents, refuse)) take(contents, "", 1);
+  for (const contents of expandAliases(documents, refuse)) {
+    if (isMap(contents) && contents.items.length > 0) found.beginDocument(lineOf(contents));
+    take(contents, "", 1);
+  }
   return found.source();
+}
+
+/** `//` or `/*` after a space, before several words, or right after a JSON literal. URLs and paths do not match. */
+const JSON_COMMENT = /\s\/[/*]|^\/[/*].*\s|^(-?[\d.]+|true|false|null)\/[/*]/;
+
+/** Finds a name or value without quotes that has absorbed a comment in the style of JSON. */
+function misreadCommentIn(document: Document): Node | undefined {
+  const isInBraces = isMap(document.contents) && document.contents.flow === true;
+  let misread: Node | undefined;
+  visit(document, {
+    Scalar: (role, node) => {
+      if (node.type !== "PLAIN") return;
+      const { source = "" } = node;
+      const isCommentLine = role === "key" && /^\/[/*]\s/.test(source);
+      if (isInBraces ? JSON_COMMENT.test(source) : isCommentLine) misread ??= node;
+    },
+  });
+  return misread;
 }
 
 function adviceFor(text: string, line: number): string {

@@ -6,7 +6,7 @@ import { isBolt } from "./bolt-file.ts";
 import { readEtcdDatabase } from "./etcd-database.ts";
 import { readEtcdNamespaces } from "./etcd-state.ts";
 import type { InputFile } from "./input-file.ts";
-import { isExport, readJson } from "./json.ts";
+import { isExport, isExportValue, readJson } from "./json.ts";
 import { readQuorateBackup } from "./quorate-backup.ts";
 import type { Source } from "./source.ts";
 import { ZOOKEEPER_MAGIC, readZooKeeperSnapshot } from "./zookeeper-snapshot.ts";
@@ -44,10 +44,10 @@ const OTHER_NAMES = /\.(csv|tsv|toml|ini|properties|xml)(\.gz)?$/i;
 
 /** Opens a source. @param format undefined: detect it @throws CommandError or QuorateError for a damaged or unknown file */
 export async function readSource(file: InputFile, format: Format | undefined, separator = SEPARATOR): Promise<Source> {
-  return READERS[format ?? formatOf(file)](file, separator);
+  return READERS[format ?? (await formatOf(file))](file, separator);
 }
 
-function formatOf(file: InputFile): Format {
+async function formatOf(file: InputFile): Promise<Format> {
   if (isBolt(file)) return "etcd";
   const begin = file.bytes(0, 64);
   if (isBackup(begin)) return "quorate";
@@ -61,12 +61,24 @@ function formatOf(file: InputFile): Format {
 /** Lines that format detection skips: empty lines, comments and YAML document markers. */
 const isIgnorable = (line: string): boolean => /^\s*(#.*|---\s*)?$/.test(line);
 
-function textFormatOf(file: InputFile): Format {
+/** The format of a file that is one JSON document, with or without comments; otherwise undefined. */
+async function documentFormatOf(file: InputFile): Promise<Format | undefined> {
+  const { parseCommentedJson } = await import("./json-comments.ts");
+  const parsed = parseCommentedJson(file.text());
+  if (parsed.kind === "other") return undefined;
+  if (parsed.kind === "valid") return isExportValue(JSON.parse(parsed.json)) ? "json" : "yaml";
+  throw new CommandError(`${file.name}, line ${parsed.line} is not valid JSON: ${parsed.problem}`, EXIT.input);
+}
+
+async function textFormatOf(file: InputFile): Promise<Format> {
   const name = basename(file.name).replace(/\.gz$/i, "");
   let first: string | undefined;
   for (const line of file.lines()) {
     first ??= line.trim() === "" ? undefined : line;
     if (isIgnorable(line)) continue;
+    const mayBeJson = /^\s*[[{/]/.test(line);
+    const format = mayBeJson ? await documentFormatOf(file) : undefined;
+    if (format !== undefined) return format;
     if (/^\s*[[{]/.test(line) && line === first) return isExport(file, line) ? "json" : "yaml";
     if (/\.ya?ml$/i.test(name)) return "yaml";
     if (/^\.env(\.|$)|\.env$/i.test(name)) return "env";

@@ -33,6 +33,8 @@ export const LEASE_STAYS = "leases (their keys are kept)";
 export interface Source {
   /** Description such as "etcd snapshot at revision 7"; undefined if the format has no such information. */
   readonly about?: string;
+  /** A way in which the result may differ from what the author of the file means. */
+  readonly warning?: string;
   /** True if the file has names and values rather than keys of a store, so that a dry run shows what they become. */
   readonly isNamed?: boolean;
   /** Users and roles, if the format has them. */

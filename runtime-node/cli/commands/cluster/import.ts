@@ -58,7 +58,10 @@ export function command(): Command {
   command.addOption(new Option("--only <TEXT>", "only keys that start with this text").default("", "all keys"));
   command.addOption(new Option("--prefix <TEXT>", "text to put before each imported key").default("", "none"));
   command.addOption(
-    new Option("--format <NAME>", `${FORMAT_NAMES.join(", ")} (default: detected; yaml is also for plain JSON)`).choices(FORMAT_NAMES),
+    new Option(
+      "--format <NAME>",
+      `${FORMAT_NAMES.join(", ")} (default: detected; yaml is also for plain JSON, with or without comments)`,
+    ).choices(FORMAT_NAMES),
   );
   command.addOption(new Option("--separator <TEXT>", "text between nested names of YAML or plain JSON").default(SEPARATOR, SEPARATOR));
   command.option("--from-namespace <NAME>", "store of a cluster's backup to read, or default (default: the one in --endpoints)");
@@ -182,6 +185,7 @@ function scanSource(source: Source, flags: ImportFlags): { readonly count: numbe
     }
   }
   if (source.about !== undefined) console.error(source.about);
+  if (source.warning !== undefined) printError(`warning: ${source.warning}`);
   if (onLeases > 0)
     console.error(`keys with a lease, which will be deleted unless a client renews it (--no-leases keeps them): ${onLeases}`);
   if (unordered > 0)
