@@ -6,12 +6,15 @@ import {
   type ConfigChange,
   type PublishOptions,
   type RollBackOptions,
-  checkValues,
+  checkChanges,
   configSchema,
+  differences,
+  readConfig,
   readPastConfig,
 } from "../../core/recipes/config/config.ts";
 import type { Duration } from "../../core/recipes/durations.ts";
 import { segmentOf } from "../../core/recipes/names.ts";
+import { warnUnknown } from "../../core/recipes/unknown-options.ts";
 import * as local from "../operations/recipes-here.ts";
 import { runOperation, callOf, pathWith } from "../operations/operation.ts";
 import { asBytes } from "../operations/as-bytes.ts";
@@ -27,10 +30,13 @@ export async function publishConfig(
   given: readonly ConfigChange[],
   options: PublishOptions = {},
 ): Promise<AsOf> {
+  warnUnknown(context.host, "publishConfig", options, ["signal", "idempotencyKey", "check"]);
+  for (const change of given) warnUnknown(context.host, "a change of publishConfig", change, ["key", "value", "ifRevision"]);
   const changes = given.map((change) => ({ ...change, value: change.value === null ? null : asBytes(change.value) }));
   return runOperation("publishConfig", local.publishConfig, [context, namespace, changes, options], async (store) => {
     const { check, signal } = options;
-    if (check !== undefined) checkValues(await configSchema(context, namespace, { signal }), changes, check);
+    if (check !== undefined)
+      await checkChanges(context.host, namespace, await configSchema(context, namespace, { signal }), changes, check);
     if (new Set(changes.map(({ key }) => key)).size < changes.length) throw errDuplicateKey();
     const named = <T>(values: readonly (readonly [string, T])[]): Record<string, T> => Object.fromEntries(values);
     const message = {
@@ -60,12 +66,13 @@ export function rollBackConfig(
   to: number,
   options: RollBackOptions = {},
 ): Promise<{ revision: number; changed: readonly string[] }> {
+  warnUnknown(context.host, "rollBackConfig", options, ["signal", "idempotencyKey", "check", "ifRevisions"]);
   return runOperation("rollBackConfig", local.rollBackConfig, [context, namespace, to, options], async (store) => {
     const { ifRevisions, check, signal } = options;
     if (check !== undefined) {
-      const { entries } = await readPastConfig(context, namespace, { revision: to, signal });
-      const values = [...entries].map(([key, { value }]) => ({ key, value }));
-      checkValues(await configSchema(context, namespace, { signal }), values, check);
+      const old = await readPastConfig(context, namespace, { revision: to, signal });
+      const changes = differences(await readConfig(context, namespace, { signal }), old);
+      await checkChanges(context.host, namespace, await configSchema(context, namespace, { signal }), changes, check);
     }
     const once = repeatableKey(context.host, options.idempotencyKey);
     return store.call(
@@ -86,6 +93,7 @@ export async function acknowledgeConfig(
   revision: number,
   options: CallOptions & { ttl?: Duration | undefined } = {},
 ): Promise<void> {
+  warnUnknown(context.host, "acknowledgeConfig", options, ["signal", "ttl"]);
   const path = `${pathOf(namespace)}/rollout/${segmentOf(consumer, "consumer")}`;
   return runOperation("acknowledgeConfig", local.acknowledgeConfig, [context, namespace, consumer, revision, options], (store) =>
     store.call(callOf("PUT", pathWith(path, { ttl: options.ttl }), undefined, { revision }, requestId(context.host)), options.signal),

@@ -13,11 +13,18 @@ import {
 import { type Rollout, whenRolledOut } from "../../core/recipes/config/rollout.ts";
 import type { Duration } from "../../core/recipes/durations.ts";
 import { acknowledgeConfig, publishConfig, rollBackConfig } from "./config-operations.ts";
+import { isPromiseLike } from "../../core/recipes/callbacks.ts";
+import { describeConfigKey } from "../../core/recipes/config/values.ts";
+import { warnUnknown } from "../../core/recipes/unknown-options.ts";
+import { type Decoded, logBadValue, withValue } from "../keys/decode.ts";
 import type { Codec } from "../keys/values.ts";
+import { log } from "../log.ts";
+import { type ConfigDecoder, configDecoder } from "./config-decoder.ts";
+import { WriteOrder } from "./write-order.ts";
 
 /** Options of a `Config`. */
 export interface ConfigOptions {
-  /** Validates values against the schema in the client. Required with etcd, which does not validate. */
+  /** Validates values against the schema in the client. May be async. Required with etcd, which does not validate. */
   check?: SchemaCheck;
 }
 
@@ -63,19 +70,30 @@ interface PendingChange<In> extends ChangeOptions {
   readonly set?: { readonly value: In };
 }
 
+interface DecodedEntry<T> {
+  readonly key: string;
+  readonly revision: number;
+  readonly decoded: Decoded<T>;
+}
+
 /** A configuration namespace whose values have type `T`. */
 export class Config<T, In = T> {
   readonly #context: RecipeContext;
   readonly #namespace: string;
   readonly #codec: Codec<T, In>;
+  readonly #decode: ConfigDecoder<T>;
+  readonly #writes: WriteOrder;
   readonly #check: SchemaCheck | undefined;
 
   /** Creates an object for a configuration namespace, without sending a request. */
-  constructor(context: RecipeContext, namespace: string, codec: Codec<T, In>, { check }: ConfigOptions = {}) {
+  constructor(context: RecipeContext, namespace: string, codec: Codec<T, In>, options: ConfigOptions = {}) {
+    warnUnknown(context.host, "config", options, ["check"]);
     this.#context = context;
     this.#namespace = namespace;
     this.#codec = codec;
-    this.#check = check;
+    this.#decode = configDecoder(namespace, codec);
+    this.#writes = new WriteOrder(context.host);
+    this.#check = options.check;
   }
 
   /**
@@ -83,53 +101,80 @@ export class Config<T, In = T> {
    * `badField`
    */
   set(key: string, value: In, { ifRevision, ...options }: ChangeOptions & ConfigPublishOptions = {}): Promise<number> {
-    return this.#publish([{ key, set: { value }, ...(ifRevision === undefined ? {} : { ifRevision }) }], options);
+    return this.#publish("config.set", [{ key, set: { value }, ...(ifRevision === undefined ? {} : { ifRevision }) }], options);
   }
 
   /** Deletes a key. @returns the revision of the change @throws QuorateError `preconditionFailed` */
   delete(key: string, { ifRevision, ...options }: ChangeOptions & ConfigPublishOptions = {}): Promise<number> {
-    return this.#publish([{ key, ...(ifRevision === undefined ? {} : { ifRevision }) }], options);
+    return this.#publish("config.delete", [{ key, ...(ifRevision === undefined ? {} : { ifRevision }) }], options);
   }
 
   /**
-   * Publishes all changes that `build` makes, at one revision. Subscribers see all of them or none.
-   * @throws QuorateError as `set` does; nothing is published then
+   * Publishes all changes that `build` makes, at one revision. Subscribers see all of them or none. An async `build` is awaited.
+   * @throws QuorateError as `set` does, and what `build` throws; nothing is published then
    */
-  transact(build: (changes: ConfigChanges<In>) => void, options: ConfigPublishOptions = {}): Promise<number> {
+  async transact(build: (changes: ConfigChanges<In>) => unknown, options: ConfigPublishOptions = {}): Promise<number> {
     const wanted: PendingChange<In>[] = [];
-    build({
-      set: (key, value, only) => void wanted.push({ key, set: { value }, ...only }),
-      delete: (key, only) => void wanted.push({ key, ...only }),
+    let isBuilt = false;
+    const add = (change: PendingChange<In>, only: ChangeOptions | undefined): void => {
+      warnUnknown(this.#context.host, "a change of config.transact", only, ["ifRevision"]);
+      if (!isBuilt) wanted.push({ ...change, ifRevision: only?.ifRevision });
+      else log("warn", `${describeConfigKey(this.#namespace, change.key)} is not changed: the function of transact had already returned`);
+    };
+    const building = build({
+      set: (key, value, only) => add({ key, set: { value } }, only),
+      delete: (key, only) => add({ key }, only),
     });
-    return this.#publish(wanted, options);
+    // Awaiting a synchronous function would let a later call overtake this one.
+    if (isPromiseLike(building)) await building;
+    isBuilt = true;
+    return this.#publish("config.transact", wanted, options);
   }
 
-  /** Reads one value; null if the key does not exist. */
-  async get(key: string, options?: CallOptions): Promise<ConfigValue<T> | null> {
-    return (await this.read(options)).entries.get(key) ?? null;
+  /** Reads one value, optionally at a past revision; null if the key does not exist. @throws QuorateError `compacted`, `badValue` */
+  async get(key: string, options?: CallOptions & { readonly revision?: number }): Promise<ConfigValue<T> | null> {
+    const entry = (await readConfig(this.#context, this.#namespace, options)).entries.get(key);
+    if (entry === undefined) return null;
+    const decoded = await this.#decode(key, entry.value);
+    if ("error" in decoded) throw decoded.error;
+    return { value: decoded.value, revision: entry.revision };
   }
 
-  /** Reads the whole namespace, optionally at a past revision. @throws QuorateError `compacted`, `badValue` */
+  /**
+   * Reads the whole namespace, optionally at a past revision. A value that cannot be decoded throws `badValue` when it is used.
+   * @throws QuorateError `compacted`
+   */
   async read(options: CallOptions & { readonly revision?: number } = {}): Promise<ConfigView<T>> {
-    return this.#viewOf(await readConfig(this.#context, this.#namespace, options));
+    const snapshot = await readConfig(this.#context, this.#namespace, options);
+    return viewOf(await this.#decodeAll(snapshot), snapshot.revision);
   }
 
   /** Restores the state of revision `to` as a new revision. @throws QuorateError `compacted`, `schemaFailed`, `preconditionFailed` */
-  rollBack(to: number, options: ConfigPublishOptions = {}) {
-    return rollBackConfig(this.#context, this.#namespace, to, { ...options, check: this.#check });
+  rollBack(to: number, options: ConfigPublishOptions = {}): Promise<{ revision: number; changed: readonly string[] }> {
+    return this.#writes.run("all", options.signal, () =>
+      rollBackConfig(this.#context, this.#namespace, to, { check: this.#check, ...options }),
+    );
   }
 
-  /** Yields the current state, and then each later one. @throws QuorateError `badValue` */
+  /** Yields the current state, and then each later one. A value that cannot be decoded is logged and left out. */
   async *subscribe(options: CallOptions & Pick<WatchRequest, "onFollowing"> = {}): AsyncGenerator<ConfigUpdate<T>, void, void> {
     for await (const step of subscribeConfig(this.#context, this.#namespace, options)) {
-      const changed = step.changes === "reset" ? step.changes : [...step.changes.keys()];
-      yield { ...(await this.#viewOf(step)), changed };
+      const { changes } = step;
+      const valid: DecodedEntry<T>[] = [];
+      for (const entry of await this.#decodeAll(step)) {
+        if ("value" in entry.decoded) valid.push(entry);
+        else if (changes === "reset" || changes.has(entry.key)) logBadValue(entry.decoded);
+      }
+      yield { ...viewOf(valid, step.revision), changed: changes === "reset" ? changes : [...changes.keys()] };
     }
   }
 
-  /** Sets the JSON Schema that the store checks published values against. */
+  /**
+   * Sets the JSON Schema that the store checks published values against; null removes it. A schema of Zod, or of another library with
+   * Standard JSON Schema, is converted. @throws QuorateError `badField`
+   */
   setSchema(schema: unknown, options?: CallOptions): Promise<AsOf> {
-    return setConfigSchema(this.#context, this.#namespace, schema, options);
+    return this.#writes.run("all", options?.signal, () => setConfigSchema(this.#context, this.#namespace, schema, options));
   }
 
   /** Records that a consumer has applied a revision. */
@@ -146,24 +191,34 @@ export class Config<T, In = T> {
   }
 
   /** Creates a local copy that is kept up to date. */
-  near(signal?: AbortSignal): NearConfig {
-    return new NearConfig(this.#context, this.#namespace, { signal });
+  near(signal?: AbortSignal | CallOptions): NearConfig {
+    const options = !signal || "aborted" in signal ? { signal } : signal;
+    return new NearConfig(this.#context, this.#namespace, options);
   }
 
-  async #publish(wanted: readonly PendingChange<In>[], options: ConfigPublishOptions): Promise<number> {
-    const changes = wanted.map(async ({ key, set, ifRevision }): Promise<ConfigChange> => ({
-      key,
-      value: set === undefined ? null : await this.#codec.encode(set.value),
-      ifRevision,
-    }));
-    const all = await Promise.all(changes);
-    return (await publishConfig(this.#context, this.#namespace, all, { ...options, check: this.#check })).revision;
+  async #publish(call: string, wanted: readonly PendingChange<In>[], options: ConfigPublishOptions): Promise<number> {
+    warnUnknown(this.#context.host, call, options, ["signal", "idempotencyKey"]);
+    const { signal, idempotencyKey } = options;
+    // Encoding starts at once, because the caller may modify a value while this write waits for earlier ones.
+    const encoding = Promise.all(wanted.map((change) => this.#encode(change)));
+    encoding.catch(() => {}); // it is awaited after those writes
+    const send = async (): Promise<AsOf> =>
+      publishConfig(this.#context, this.#namespace, await encoding, { signal, idempotencyKey, check: this.#check });
+    const { revision } = await this.#writes.run(new Set(wanted.map(({ key }) => key)), signal, send);
+    return revision;
   }
 
-  async #viewOf({ entries, revision }: ConfigSnapshot): Promise<ConfigView<T>> {
-    const decoded = [...entries].map(
-      async ([key, entry]) => [key, { value: await this.#codec.decode(entry.value), revision: entry.revision }] as const,
+  async #encode({ key, set, ifRevision }: PendingChange<In>): Promise<ConfigChange> {
+    return { key, value: set === undefined ? null : await this.#codec.encode(set.value), ifRevision };
+  }
+
+  #decodeAll({ entries }: ConfigSnapshot): Promise<DecodedEntry<T>[]> {
+    return Promise.all(
+      [...entries].map(async ([key, { value, revision }]) => ({ key, revision, decoded: await this.#decode(key, value) })),
     );
-    return { entries: new Map(await Promise.all(decoded)), revision };
   }
+}
+
+function viewOf<T>(entries: readonly DecodedEntry<T>[], asOf: number): ConfigView<T> {
+  return { entries: new Map(entries.map(({ key, revision, decoded }) => [key, withValue({ revision }, decoded)])), revision: asOf };
 }

@@ -2,7 +2,7 @@
  * Formats JSON and YAML. In JSON, only white space changes, so that large numbers, duplicate names and their order are preserved. In YAML,
  * comments are preserved. The YAML package is as large as the rest of the console, so it is loaded on first use.
  */
-import { format } from "jsonc-parser";
+import { type ParseError, format, parseTree, stripComments } from "jsonc-parser";
 
 /** @returns the formatted text @throws Error with the position of the syntax error if the text is neither JSON nor YAML */
 export async function formatted(text: string): Promise<string> {
@@ -33,9 +33,22 @@ export function spacedJson(text: string): string {
 export async function jsonOf(text: string): Promise<string> {
   if (isJson(text)) return text;
   const { parse } = await import("yaml");
-  const value: unknown = parse(text, { intAsBigInt: true, merge: true });
+  const value: unknown = parse(withoutJsonComments(text), { intAsBigInt: true, merge: true });
   const json = JSON.stringify(value ?? null, (_, part: unknown) => (typeof part === "bigint" ? `${DIGITS}${part}` : part));
   return json.replace(new RegExp(`"${DIGITS}(-?\\d+)"`, "g"), "$1");
+}
+
+/** YAML would read the comments of JSON as parts of names and values. @throws SyntaxError for invalid JSON with comments */
+function withoutJsonComments(text: string): string {
+  const errors: ParseError[] = [];
+  const isCollection = parseTree(text, errors, { allowTrailingComma: true })?.children !== undefined;
+  if (!isCollection) return text;
+  if (errors[0] === undefined) return stripComments(text);
+  const validPart = text.slice(0, errors[0].offset);
+  const stripped = stripComments(validPart);
+  const isCommentedJson = stripped !== validPart && stripped.includes('"');
+  if (isCommentedJson) throw new SyntaxError(`Invalid JSON in line ${validPart.split("\n").length}.`);
+  return text;
 }
 
 /** Marks an integer that is temporarily written as a string, because `JSON.stringify` does not support BigInt. */

@@ -1,9 +1,14 @@
 /** Gives each request the current configuration. */
 import type { MiddlewareHandler } from "hono";
-import { type Client, Config, type Duration, text } from "../../client/client.ts";
+import { type Client, type Duration, readConfig } from "../../client/client.ts";
+import { warnOnce } from "../../client/warnings.ts";
+import { utf8Decode } from "../../core/bytes/utf8.ts";
+import { logRejection } from "../../core/recipes/callbacks.ts";
+import { describeConfigKey } from "../../core/recipes/config/values.ts";
+import { warnUnknown } from "../../core/recipes/unknown-options.ts";
 import { milliseconds } from "../../core/recipes/durations.ts";
 import { configValue } from "./config-value.ts";
-import { type ClientOf, type ReachOptions, clientFor, callStore } from "./call-store.ts";
+import { type ClientSource, type ReachOptions, REACH_OPTIONS, clientFor, callStore } from "./call-store.ts";
 
 /** Options of the `config` middleware. */
 export interface ConfigOptions extends ReachOptions {
@@ -14,8 +19,8 @@ export interface ConfigOptions extends ReachOptions {
    * 503. Later, the last known configuration is used. Default `"allow"`.
    */
   onError?: "allow" | "deny" | undefined;
-  /** Called at each read for a value that cannot have the type of its default. The default is used instead. */
-  onInvalid?: ((name: string, written: string) => void) | undefined;
+  /** Called at each read for a value that cannot have the type of its default. The default is used instead. Requests do not wait for it. Default: log once. */
+  onInvalid?: ((name: string, written: string) => unknown) | undefined;
 }
 
 /** After this fraction of `maxAge`, one request refreshes early, so that other requests of a busy instance never wait. */
@@ -35,11 +40,12 @@ const NEVER: Age = () => Infinity;
  * @param client must use the same store for all requests, because they share one cache
  */
 export function config<T extends object>(
-  client: ClientOf,
+  client: ClientSource,
   namespace: string,
   defaults: T,
   options: ConfigOptions = {},
 ): MiddlewareHandler<{ Variables: { config: Readonly<T>; configStale?: boolean } }> {
+  warnUnknown({ warn: warnOnce }, "the config middleware", options, [...REACH_OPTIONS, "maxAge", "onInvalid"]);
   const { maxAge = "5s", onError = "allow", onInvalid } = options;
   const maxAgeMs = milliseconds(maxAge, "maxAge");
   let known: T | undefined;
@@ -47,18 +53,28 @@ export function config<T extends object>(
   /** Reads are numbered, so that a late response does not replace a newer one. */
   let [started, applied] = [0, 0];
 
+  const reportInvalid = ({ host }: Client, name: string, written: string): void => {
+    if (onInvalid === undefined) {
+      const source = describeConfigKey(namespace, name);
+      return warnOnce(`ignoring ${source}: the value does not have the type of its default`, source);
+    }
+    const reporting = Promise.resolve(onInvalid(name, written));
+    logRejection(host, "onInvalid", reporting);
+    host.background(reporting.catch(() => {})); // a Worker would cancel it after the response
+  };
+
   /** Requests do not share a read: a Worker cancels it together with the request that began it. @returns whether the store responded */
   const refresh = async (q: Client): Promise<boolean> => {
     const number = ++started;
     const sinceSent = (sinceAttempt = ageFromNow(q));
-    const read = (signal: AbortSignal) => new Config(q, namespace, text).read({ signal });
+    const read = (signal: AbortSignal) => readConfig(q, namespace, { signal });
     const found = await callStore(q, { ...options, onError: known === undefined ? onError : "allow" }, read);
     sinceFailure = found === undefined ? ageFromNow(q) : NEVER;
     if (found === undefined || number < applied) return found !== undefined;
     const values = [...found.entries].map(([name, { value: written }]) => {
       const byDefault = Object.hasOwn(defaults, name) ? defaults[name as keyof T] : undefined;
       const value = configValue(written, byDefault);
-      if (value === undefined) onInvalid?.(name, written);
+      if (value === undefined) reportInvalid(q, name, utf8Decode(written));
       return [name, value === undefined ? byDefault : value] as const;
     });
     known = { ...defaults, ...Object.fromEntries(values) };
@@ -68,7 +84,7 @@ export function config<T extends object>(
   };
 
   return async (c, next) => {
-    const q = clientFor(client, c);
+    const q = await clientFor(client, c);
     // Soon after a failure, most requests do not wait for the store, and are marked stale instead.
     const mustRead = sinceRead(q) >= maxAgeMs && sinceFailure(q) >= maxAgeMs;
     const hasRead = (mustRead || sinceAttempt(q) >= maxAgeMs * REFRESH_FRACTION) && (await refresh(q));

@@ -2,7 +2,7 @@
  * Configuration: clients publish values, one or several at once, and subscribe to them. Values that are published together become visible
  * together, and every version can be read until the history is compacted.
  *
- *     /quorate/config/<namespace>/<key>             the value: any bytes, usually JSON
+ *     /quorate/config/<namespace>/<key>             the value: any bytes, usually JSON; see values.ts
  *     /quorate/config/<namespace>/.schema           a JSON Schema of an object; each value is checked as the property of its key
  *     /quorate/config-acks/<namespace>/<consumer>   the revision that a consumer uses, in decimal, on a lease; see rollout.ts
  */
@@ -11,23 +11,30 @@ import { utf8Encode } from "../../bytes/utf8.ts";
 import { QuorateError, errBadField, errPreconditionFailed, errSchemaFailed, isReason } from "../../errors.ts";
 import type { Compare, KeyValue } from "../../store/command.ts";
 import type { WatchEvent } from "../../store/watch/watcher.ts";
-import type { AsOf, CallOptions, OnceOptions, ReadOptions, RecipeContext } from "../client-port.ts";
+import type { AsOf, CallOptions, Host, OnceOptions, ReadOptions, RecipeContext } from "../client-port.ts";
 import { declareSetting } from "../declare.ts";
 import { once } from "../dedup.ts";
 import { type FollowOptions, follow, readUnder, tagOf } from "../follow.ts";
 import { type Attempt, WatchSupervisor } from "../watch-supervisor.ts";
 import { nameOfSegment, prefixOf, segmentOf } from "../names.ts";
 import { commitOnce, retryKeyOf } from "../put-at.ts";
-import { commit, isCompacted, readKeys } from "../retry.ts";
+import { type RecipeRetryOptions, commit, isCompacted, readKeys } from "../retry.ts";
 import { deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, recordOps, txnOf } from "../requests.ts";
 import { type Steps, converted, inSlices } from "../../flow/steps.ts";
 import { jsonOf, storedIn } from "../stored.ts";
 import { whenAborted } from "../when-aborted.ts";
 import { spellingRanges } from "./key-spellings.ts";
+import { isPromiseLike, logRejection } from "../callbacks.ts";
+import { warnUnknown } from "../unknown-options.ts";
+import { jsonSchemaOf } from "./json-schema.ts";
+import { BINARY_VALUE, describeConfigKey, parseConfigValue } from "./values.ts";
 import { overlay } from "../../overlay.ts";
 
 const KIND = "config";
 const SCHEMA = ".schema";
+const FOLLOW_OPTIONS = ["signal", "after", "onFollowing"] as const;
+/** A schema promises JSON to readers that parse the stored bytes themselves. */
+const NOT_JSON = "it is not valid JSON, or nested too deeply. With a schema, text needs double quotes";
 const ROLLBACK_TRIES = 5;
 /** The record of a rollback lists the changed keys up to this size, which leaves room for escapes. */
 const NOTE_BYTES_MAX = 24_000;
@@ -65,7 +72,7 @@ export interface ConfigChange {
 }
 
 /** Validates a value against a JSON Schema. @returns the error message, or null if it is valid */
-export type SchemaCheck = (schema: unknown, key: string, value: unknown) => string | null;
+export type SchemaCheck = (schema: unknown, key: string, value: unknown) => string | null | PromiseLike<string | null>;
 
 export interface PublishOptions extends OnceOptions {
   /**
@@ -133,11 +140,7 @@ async function publish(
       const recorded = parts.recorded(foundAt(seen, reads.length));
       if (recorded !== undefined) return { revision: recorded.revision };
       const [kv] = foundAt(seen, 0);
-      if (kv !== undefined) {
-        // Depending on the schema, validating even one value can be arbitrarily slow.
-        const checking = converted([schemaIn(kv)], (rules) => checkValues(rules, changes, check));
-        await inSlices(context.host, Infinity, checking);
-      }
+      await checkChanges(context.host, namespace, kv === undefined ? null : schemaIn(kv), changes, check);
       const compare = [modifiedAt(schema, kv?.modRevision ?? 0), ...conditions, ...more, ...parts.compare];
       const publishing = txnOf(compare, [...writes, ...parts.record(key === undefined ? note : undefined)], [...reads, ...parts.reads]);
       const result = await commitOnce(context, publishing, { idempotencyKey: key, signal });
@@ -167,21 +170,45 @@ function holds({ ifRevision }: ConfigChange, kv: KeyValue | undefined): boolean 
   return ifRevision === "any" ? kv !== undefined : (kv?.modRevision ?? 0) === ifRevision;
 }
 
-/** @param schema of the namespace; null if it has none @throws QuorateError `schemaFailed` */
-export function checkValues(schema: unknown, changes: readonly ConfigChange[], check: SchemaCheck | undefined): void {
-  if (schema === null) return;
+/** @internal Checks changes before they are published. @param schema null if there is none @throws QuorateError `schemaFailed` */
+export async function checkChanges(
+  host: Host,
+  namespace: string,
+  schema: unknown,
+  changes: readonly ConfigChange[],
+  check: SchemaCheck | undefined,
+): Promise<void> {
+  if (schema === null) {
+    const warning = `the configuration ${JSON.stringify(namespace)} ignores the option "check" until it has a schema`;
+    if (check !== undefined) host.warn?.(warning, warning);
+    return;
+  }
+  const start = (rules: unknown): Promise<void> => {
+    const checking = checkValues(rules, changes, check);
+    checking.catch(() => {}); // it is awaited only after the time slice
+    return checking;
+  };
+  // Depending on the schema, validating even one value can be arbitrarily slow.
+  await Promise.all(await inSlices(host, Infinity, converted([schema], start)));
+}
+
+/** Checks values against a schema. @throws QuorateError `schemaFailed` */
+export async function checkValues(schema: unknown, changes: readonly ConfigChange[], check: SchemaCheck | undefined): Promise<void> {
   if (check === undefined) throw errSchemaFailed("this configuration has a schema: publishing requires the option check");
   for (const { key, value } of changes) {
     if (value === null) continue;
     const parsed = jsonOf(value);
-    const wrong = parsed === undefined ? "it is not valid JSON, or nested too deeply" : check(schema, key, parsed.json);
+    const verdict = parsed === undefined ? NOT_JSON : check(schema, key, parsed.json);
+    // The store's own check is synchronous, and must stay within its time slice.
+    const wrong = isPromiseLike(verdict) ? await verdict : verdict;
     if (wrong !== null) throw errSchemaFailed(`${key}: ${wrong}`, { field: key });
   }
 }
 
 /**
- * Sets the JSON Schema of a namespace; null removes it. It describes an object with a property for each key. Values that are already
- * published are not checked.
+ * Sets the JSON Schema of a namespace; null removes it. It describes an object with a property for each key. A schema of Zod, or of another
+ * library with Standard JSON Schema, is converted. Values that are already published are not checked.
+ * @throws QuorateError `badField`
  */
 export async function setConfigSchema(
   context: RecipeContext,
@@ -190,7 +217,11 @@ export async function setConfigSchema(
   options: CallOptions = {},
 ): Promise<AsOf> {
   const key = schemaKey(namespace);
-  if (schema !== null) return { revision: await declareSetting(context, key, utf8Encode(JSON.stringify(schema)), options) };
+  warnUnknown(context.host, "setConfigSchema", options, ["signal"]);
+  if (schema !== null) {
+    const stored = utf8Encode(JSON.stringify(jsonSchemaOf(context.host, namespace, schema)));
+    return { revision: await declareSetting(context, key, stored, options) };
+  }
   const { revision } = await commit(context, txnOf([], [deleteOp(oneKey(key)), ...recordOps(context)]), options);
   return { revision };
 }
@@ -212,6 +243,13 @@ export async function readConfig(
   namespace: string,
   options: ReadOptions & { revision?: number | undefined } = {},
 ): Promise<ConfigSnapshot> {
+  warnUnknown<typeof options & RecipeRetryOptions>(context.host, "readConfig", options, [
+    "signal",
+    "revision",
+    "serializable",
+    "minRevision",
+    "until",
+  ]);
   const prefix = configPrefix(namespace);
   const { kvs, revision } = await readUnder(context, prefix, options);
   return snapshotOf(await inSlices(context.host, kvs.length, entriesIn(prefix, kvs)), revision);
@@ -270,6 +308,7 @@ export async function* subscribeConfig(
   namespace: string,
   options: FollowOptions = {},
 ): AsyncGenerator<ConfigStep, void, void> {
+  warnUnknown(context.host, "subscribeConfig", options, FOLLOW_OPTIONS);
   const prefix = configPrefix(namespace);
   let entries: ReadonlyMap<string, ConfigEntry> = new Map();
   for await (const { revision, kvs, isKnown, events } of follow(context, prefix, options)) {
@@ -308,9 +347,12 @@ export async function* newestConfig(
   namespace: string,
   options: FollowOptions = {},
 ): AsyncGenerator<ConfigSnapshot, void, void> {
+  warnUnknown(context.host, "newestConfig", options, FOLLOW_OPTIONS);
+  const { signal, after } = options;
+  const onFollowing = (isFollowing: boolean): void => logRejection(context.host, "onFollowing", options.onFollowing?.(isFollowing));
   // Its errors are thrown, so they need not be logged.
   const host = overlay(context.host, { log: () => {} });
-  const all = new NearConfig({ store: context.store, host }, namespace, options);
+  const all = new NearConfig({ store: context.store, host }, namespace, { signal, after, onFollowing });
   try {
     for (let last = -1; ;) {
       const next = await all.newerThan(last);
@@ -328,19 +370,25 @@ export async function* newestConfig(
  * host stops the subscription, as a Worker does at the end of a request, the next use restarts it.
  */
 export class NearConfig {
+  readonly #host: Host;
+  readonly #namespace: string;
   readonly #following: WatchSupervisor;
   #current: ConfigSnapshot | undefined;
   #isClosed = false;
 
   /** Creates a local copy of a namespace and starts to watch it. */
-  constructor(context: RecipeContext, namespace: string, { signal, after, onFollowing: listener }: FollowOptions = {}) {
+  constructor(context: RecipeContext, namespace: string, options: FollowOptions = {}) {
+    warnUnknown(context.host, "NearConfig", options, FOLLOW_OPTIONS);
+    const { signal, after, onFollowing: listener } = options;
+    this.#host = context.host;
+    this.#namespace = namespace;
     this.#following = new WatchSupervisor(context.host, `the copy of the configuration ${JSON.stringify(namespace)}`, (attempt) => {
       const onFollowing = (isFollowing: boolean): void => {
         attempt.onFollowing(isFollowing);
-        listener?.(isFollowing);
+        logRejection(context.host, "onFollowing", listener?.(isFollowing));
       };
-      const options = { ...attempt, onFollowing, after: this.#current === undefined ? after : undefined };
-      return this.#follow(subscribeConfig(context, namespace, options), attempt);
+      const request = { signal: attempt.signal, onFollowing, after: this.#current === undefined ? after : undefined };
+      return this.#follow(subscribeConfig(context, namespace, request), attempt);
     });
     whenAborted(signal, () => this.close());
   }
@@ -368,10 +416,16 @@ export class NearConfig {
     return this.#current;
   }
 
-  /** Returns the JSON of a value; undefined if there is none. */
+  /** Returns a value: parsed if it is JSON, and otherwise as text. undefined if there is none, or if it is binary, which is logged. */
   get(key: string): unknown {
     const entry = this.current?.entries.get(key);
-    return entry && jsonOf(entry.value)?.json;
+    if (entry === undefined) return undefined;
+    const value = parseConfigValue(entry.value);
+    if (value === undefined) {
+      const source = describeConfigKey(this.#namespace, key);
+      this.#host.warn?.(`ignoring ${source}: ${BINARY_VALUE}`, source);
+    }
+    return value;
   }
 
   /** Waits for a newer state; undefined if the copy is closed. @throws the error with which the store refuses the subscription */
@@ -479,7 +533,8 @@ function isAsExpected({ entries }: ConfigSnapshot, revisions: Readonly<Record<st
   return entries.size === Object.keys(revisions).length && [...entries].every(([key, { revision }]) => revisions[key] === revision);
 }
 
-function differences(now: ConfigSnapshot, old: ConfigSnapshot): ConfigChange[] {
+/** @internal The changes that turn the state `now` into `old`. */
+export function differences(now: ConfigSnapshot, old: ConfigSnapshot): ConfigChange[] {
   const back = [...old.entries].filter(([key, { value }]) => now.entries.get(key)?.value !== value);
   const gone = [...now.entries.keys()].filter((key) => !old.entries.has(key));
   return [...back.map(([key, { value }]) => ({ key, value })), ...gone.map((key) => ({ key, value: null }))];

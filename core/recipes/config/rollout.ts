@@ -13,6 +13,7 @@ import { type FollowOptions, follow, readUnder } from "../follow.ts";
 import { nameOfSegment, prefixOf, segmentOf } from "../names.ts";
 import { commit } from "../retry.ts";
 import { foundAt, modifiedAt, oneKey, putOp, rangeOp, recordOps, txnOf } from "../requests.ts";
+import { warnUnknown } from "../unknown-options.ts";
 import { untilState } from "../until-state.ts";
 import { withSharedLease } from "../session/shared-lease.ts";
 import { converted, inSlices } from "../../flow/steps.ts";
@@ -68,6 +69,7 @@ export async function acknowledgeConfig(
 
 /** Reads which revision each consumer uses. */
 export async function configRollout(context: RecipeContext, namespace: string, options: ReadOptions = {}): Promise<Rollout> {
+  warnUnknown(context.host, "configRollout", options, ["signal", "serializable", "minRevision"]);
   const prefix = prefixOf(KIND, namespace);
   const { kvs, revision } = await readUnder(context, prefix, options);
   const consumers = new Map<string, number>();
@@ -84,14 +86,16 @@ export async function whenRolledOut(
   context: RecipeContext,
   namespace: string,
   revision: number,
-  { wait, signal, atLeast }: WaitOptions & { atLeast?: number | undefined } = {},
+  options: WaitOptions & { atLeast?: number | undefined } = {},
 ): Promise<Rollout | null> {
+  warnUnknown(context.host, "whenRolledOut", options, ["wait", "signal", "atLeast"]);
+  const { wait, signal, atLeast } = options;
   const prefix = prefixOf(KIND, namespace);
   return untilState(
     context,
     { wait, signal },
     {
-      follow: (options) => followRollout(context, prefix, options),
+      follow: (following) => followRollout(context, prefix, following),
       read: () => configRollout(context, namespace, { signal }),
       isReached: (rollout) => isRolledOut(rollout, revision, atLeast),
     },

@@ -25,7 +25,11 @@ const NOT_REPLACEABLE = new Set(["EBUSY", "EROFS", "EACCES", "EPERM"]);
  * directly.
  * @returns whether an existing file was overwritten in place, so that a reader may have seen a part of it
  */
-export async function replaceFile(path: string, content: string, { mode = 0o666, inPlace = false }: ReplaceOptions = {}): Promise<boolean> {
+export async function replaceFile(
+  path: string,
+  content: string | Buffer,
+  { mode = 0o666, inPlace = false }: ReplaceOptions = {},
+): Promise<boolean> {
   const former = await stat(path).catch(unlessAbsent);
   if (former !== undefined && !former.isFile() && !former.isDirectory()) {
     await writeFile(path, content);
@@ -63,7 +67,7 @@ async function overwrite(path: string, content: Buffer): Promise<void> {
   }
 }
 
-async function renameOver(path: string, content: string, former: Stats | undefined, mode: number): Promise<void> {
+async function renameOver(path: string, content: string | Buffer, former: Stats | undefined, mode: number): Promise<void> {
   const target = (await realpath(path).catch(unlessAbsent)) ?? path;
   const directory = dirname(target);
   // Programs that read all files of a directory, such as *.conf, do not read this one.

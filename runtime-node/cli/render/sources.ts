@@ -8,6 +8,7 @@ import { authorityOf, inService } from "../../../core/discovery/instances.ts";
 import { parseExactly } from "../../../core/exact-json.ts";
 import type { RecipeContext } from "../../../core/recipes/client-port.ts";
 import { configPrefix } from "../../../core/recipes/config/config.ts";
+import { parseConfigValue, plainTextOf } from "../../../core/recipes/config/values.ts";
 import { type FollowOptions, follow } from "../../../core/recipes/follow.ts";
 import { nameOfKey, nameOfSegment } from "../../../core/recipes/names.ts";
 import { isCompacted, withRetries } from "../../../core/recipes/retry.ts";
@@ -146,7 +147,18 @@ function add(data: Data, { kind, name }: Source, kvs: readonly KeyValue[]): void
 }
 
 /** A value that is not UTF-8. Only templates that output it fail. */
-class BinaryValue {
+export class BinaryValue {
+  readonly #stored: Bytes;
+
+  constructor(stored: Bytes) {
+    this.#stored = stored;
+  }
+
+  /** Static, so that templates cannot reach it. */
+  static contentOf(value: BinaryValue): Buffer {
+    return Buffer.from(value.#stored, "latin1");
+  }
+
   toJSON(): never {
     throw new UnsafeValueError(this, "is not text in UTF-8");
   }
@@ -157,8 +169,7 @@ class BinaryValue {
 }
 
 function textIn(value: Bytes): string | BinaryValue {
-  const text = utf8Decode(value);
-  return utf8Encode(text) === value ? text : new BinaryValue();
+  return plainTextOf(value) ?? new BinaryValue(value);
 }
 
 function keyUnder(prefix: string, { key, value }: KeyValue): object {
@@ -185,15 +196,7 @@ function addConfig(config: Record<string, unknown>, kvs: readonly KeyValue[]): v
     const segment = key.slice(key.lastIndexOf("/") + 1);
     if (segment === "" || segment === ".schema") continue;
     const namespace = (config[nameOfKey("config", key)!] ??= named()) as Record<string, unknown>;
-    namespace[nameOfSegment(ascii(segment))] = valueOf(utf8Decode(value));
-  }
-}
-
-/** Values are usually JSON. Anything else is text. */
-function valueOf(text: string): unknown {
-  try {
-    return parseExactly(text);
-  } catch {
-    return text;
+    const parsed = parseConfigValue(value, parseExactly);
+    namespace[nameOfSegment(ascii(segment))] = parsed === undefined ? new BinaryValue(value) : parsed;
   }
 }

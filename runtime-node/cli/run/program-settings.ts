@@ -1,10 +1,12 @@
 /** Converts configuration to a program's environment variables, and to files for secrets. */
-import type { Data } from "../render/sources.ts";
+import { warnOnce } from "../../../client/warnings.ts";
+import { BINARY_VALUE } from "../../../core/recipes/config/values.ts";
+import { BinaryValue, type Data } from "../render/sources.ts";
 
 export interface ProgramSettings {
   readonly variables: Readonly<Record<string, string>>;
   /** File contents, by the variable that holds the path. */
-  readonly files: Readonly<Record<string, string>>;
+  readonly files: Readonly<Record<string, string | Buffer>>;
 }
 
 export interface Wanted {
@@ -40,6 +42,8 @@ export function variableFor(key: string): string {
     .toUpperCase();
 }
 
+const textOf = (value: unknown): string => (typeof value === "string" ? value : JSON.stringify(value));
+
 /** @throws UnusableSettings */
 export function settingsFor(data: Data, { namespaces, fileKeys, environment, overridden = [], kept = [] }: Wanted): ProgramSettings {
   const values = new Map<string, unknown>();
@@ -52,9 +56,15 @@ export function settingsFor(data: Data, { namespaces, fileKeys, environment, ove
   if (missing !== undefined) throw new MissingSettings(`there is no value ${missing}, which --file names`);
   const keys = new Map<string, string>();
   const variables: Record<string, string> = {};
-  const files: Record<string, string> = {};
+  const files: Record<string, string | Buffer> = {};
   for (const [key, value] of values) {
     const isFile = fileKeys.includes(key);
+    const isBinary = value instanceof BinaryValue;
+    if (isBinary && !isFile) {
+      const warning = `ignoring the key ${JSON.stringify(key)}: ${BINARY_VALUE}. Pass it with --file`;
+      warnOnce(warning, warning);
+      continue;
+    }
     const name = variableFor(key) + (isFile ? "_FILE" : "");
     const other = keys.get(name);
     if (other !== undefined) throw new UnusableSettings(`${other} and ${key} would both be the variable ${name}`);
@@ -62,14 +72,15 @@ export function settingsFor(data: Data, { namespaces, fileKeys, environment, ove
     const inherited = environment[name];
     if (inherited !== undefined && kept.includes(name)) continue;
     if (LOADERS.test(name)) throw new UnusableSettings(`${key} would be the variable ${name}, which makes programs run other code`);
-    const text = typeof value === "string" ? value : JSON.stringify(value);
-    if (inherited !== undefined && (isFile || inherited !== text) && !overridden.includes(name))
+    const content = isBinary ? BinaryValue.contentOf(value) : textOf(value);
+    if (inherited !== undefined && (isFile || inherited !== content) && !overridden.includes(name))
       throw new UnusableSettings(
         `${key} would replace the variable ${name}, which is set already: choose with --override ${name} or --keep ${name}`,
       );
-    if (!isFile && text.includes("\0"))
+    if (!isFile && content.includes("\0"))
       throw new UnusableSettings(`${key} has a zero byte, which variables cannot have: pass it with --file`);
-    (isFile ? files : variables)[name] = text;
+    if (isFile) files[name] = content;
+    else variables[name] = content.toString();
   }
   return { variables, files };
 }

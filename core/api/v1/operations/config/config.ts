@@ -16,6 +16,7 @@ import {
   setConfigSchema,
 } from "../../../../recipes/config/config.ts";
 import type { AsOf, RecipeContext } from "../../../../recipes/client-port.ts";
+import { plainTextOf } from "../../../../recipes/config/values.ts";
 import { declaredAt } from "../../../../recipes/declare.ts";
 import { sharedStore } from "../../../../recipes/registry/parsed-store.ts";
 import { inSlices } from "../../../../flow/steps.ts";
@@ -41,8 +42,10 @@ const keyParams = z.object({ namespace: nameParam, key: nameParam });
 const publishedOut = z.object({ revision: z.int() });
 
 const valuesOut = {
-  values: z.record(z.string(), z.unknown()).describe("Keys with JSON values."),
-  bytes: z.record(z.string(), z.string()).optional().describe("Keys with other values, in base64."),
+  values: z
+    .record(z.string(), z.unknown())
+    .describe("Values by key. Text that is not JSON is a string. Binary values are only in `bytes`."),
+  bytes: z.record(z.string(), z.string()).optional().describe("The stored form of the values that are not JSON, in base64."),
 };
 const snapshotOut = z.object({
   revision: z.int(),
@@ -131,7 +134,9 @@ const patch = operation("PATCH", "/v1/config/{namespace}", () => ({
   handle: async (call) => {
     const { body, request, context } = call;
     const deleted = new Set(body.delete);
-    const twice = Object.keys(body.bytes).find((key) => Object.hasOwn(body.set, key));
+    // A reply has plain text in both forms, and can be published again as it is.
+    const inBoth = Object.keys(body.bytes).filter((key) => Object.hasOwn(body.set, key));
+    const twice = inBoth.find((key) => body.set[key] !== plainTextOf(body.bytes[key]!));
     if (twice !== undefined) throw errBadField("bytes", `bytes: must not contain ${twice}, which is also in set`);
     const written = { ...body.set, ...body.bytes };
     const both = Object.keys(written).find((key) => deleted.has(key));
@@ -141,7 +146,9 @@ const patch = operation("PATCH", "/v1/config/{namespace}", () => ({
     const expected = new Map(Object.entries(body.if)); // a key can be named like an inherited property, such as toString
     const set = await inSlices(context.host, request.body.length / ENTRY_BYTES, valuesToSet(textOf(request.body, "body")));
     const changes: ConfigChange[] = [
-      ...[...set].map(([key, value]) => ({ key, value: utf8Encode(value), ifRevision: expected.get(key) })),
+      ...[...set]
+        .filter(([key]) => !Object.hasOwn(body.bytes, key))
+        .map(([key, value]) => ({ key, value: utf8Encode(value), ifRevision: expected.get(key) })),
       ...Object.entries(body.bytes).map(([key, value]) => ({ key, value, ifRevision: expected.get(key) })),
       ...[...deleted].map((key) => ({ key, value: null, ifRevision: expected.get(key) })),
     ];
@@ -175,7 +182,11 @@ const list = operation("GET", "/v1/config/{namespace}", () => ({
     "With `wait` and the ETag of an earlier reply in `If-None-Match`, waits until the values have changed. With `Accept: text/event-stream`, streams all values and then the changes of each revision, or `reset` if history has been compacted. With `conflate`, each event has the newest state.",
   params,
   query: z.object({
-    revision: revisionParam.optional().describe("The values at this revision. Returns 410 if that history has been compacted."),
+    revision: revisionParam
+      .optional()
+      .describe(
+        "The values at this revision; not for streams, which resume with `Last-Event-ID`. Returns 410 if that history has been compacted.",
+      ),
     wait: waitParam,
     conflate: flagParam.describe("For streams: a slow reader gets only the newest state."),
   }),
@@ -314,7 +325,9 @@ const rollout = operation("GET", "/v1/config/{namespace}/rollout", () => ({
   description: "With `wait`, waits until all consumers use this revision or a newer one. `done` is false if the wait times out.",
   params,
   query: z.object({
-    revision: revisionParam.optional().describe("Revision that consumers should use. Default: that of the last change."),
+    revision: revisionParam
+      .optional()
+      .describe("Revision that consumers should use. Default: that of the newest value, so pass it after a deletion."),
     quorum: z
       .union([z.literal("all"), z.coerce.number().pipe(z.int().min(1))])
       .default("all")
