@@ -6,6 +6,7 @@ import { type Candidature, Leadership } from "../../core/recipes/locks/election.
 import { prefixOf, segmentOf } from "../../core/recipes/names.ts";
 import { isUnavailable } from "../../core/recipes/retry.ts";
 import type { LeaveOptions, AcquireOptions, WaitOptions } from "../../core/recipes/locks/acquisition.ts";
+import { warnUnknown } from "../../core/recipes/unknown-options.ts";
 import type { LeaseId } from "../../core/store/command.ts";
 import * as local from "../operations/recipes-here.ts";
 import { runOperation, callOf, withWaitTimeout, pathWith } from "../operations/operation.ts";
@@ -48,6 +49,7 @@ export function queueForElection(
   value: Bytes,
   options: AcquireOptions = {},
 ): Promise<Leadership | Candidature> {
+  warnUnknown(context.host, "election.join", options, ["ttl", "id", "session", "wait", "signal"]);
   return runOperation("queueForElection", local.queueForElection, [context, name, value, options], (store) =>
     acquireOrQueue(context, store, resourceOf(name, value), options),
   );
@@ -60,6 +62,7 @@ export function resumeCampaign(
   lease: LeaseId,
   options: WaitOptions = {},
 ): Promise<Leadership | Candidature> {
+  warnUnknown(context.host, "election.resume", options, ["wait", "signal"]);
   return runOperation("resumeCampaign", local.resumeCampaign, [context, name, lease, options], (store) =>
     resumeAcquisition(context, store, resourceOf(name), lease, options),
   );
@@ -86,19 +89,21 @@ export function transferElection(context: RecipeContext, name: string, to: Lease
 /**
  * Runs `work` while this client is the leader. Campaigns again if leadership is lost or transferred, or if `work` fails because the store is
  * unavailable, until `work` finishes as the leader or the signal fires. `work` should stop when `leadership.signal` fires.
- * @throws what else `work` throws while this client is the leader, and permanent errors of a campaign
+ * @throws what else `work` throws while this client is the leader, and permanent errors of a campaign, such as the end of a given session
  */
 export async function runAsLeader(
   context: RecipeContext,
   name: string,
   value: Bytes,
   work: (leadership: Leadership) => Promise<void>,
-  options: Pick<AcquireOptions, "ttl" | "signal"> = {},
+  options: AcquireOptions = {},
 ): Promise<void> {
-  const { signal } = options;
-  const ending = await keepTrying(context.host, { signal, isAwaited: () => true }, async () => {
+  const { signal, session } = options;
+  const ending = await keepTrying(context.host, { signal, isAwaited: () => true }, async (): Promise<PromiseSettledResult<void>> => {
     for (;;) {
       signal?.throwIfAborted();
+      // No campaign can succeed with a session that has ended.
+      if (session?.signal.aborted) return { status: "rejected", reason: session.signal.reason };
       const ended = await lead(context, await campaign(context, name, value, options), work);
       if (ended) return ended;
     }

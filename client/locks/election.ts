@@ -1,14 +1,16 @@
 /** A leader election whose candidates publish typed values. */
-import type { RecipeContext } from "../../core/recipes/client-port.ts";
+import type { CallOptions, RecipeContext } from "../../core/recipes/client-port.ts";
 import type { AcquireOptions, WaitOptions } from "../../core/recipes/locks/acquisition.ts";
 import { type Candidate, type Candidature, type Leadership, electionState, observeElection } from "../../core/recipes/locks/election.ts";
 import { withJson } from "../../core/recipes/with-json.ts";
 import { campaign, queueForElection, releaseCandidature, resumeCampaign, transferElection } from "./election-operations.ts";
+import { CallOrder, encodeNow } from "../operations/call-order.ts";
+import { type ValueSource, decodeValue, tryDecode, withValue } from "../keys/decode.ts";
 import type { Codec } from "../keys/values.ts";
 
 /** A candidate with its decoded value. */
 export interface ElectionCandidate<T> extends Omit<Candidate, "value"> {
-  /** The value that the candidate has published, such as its address. */
+  /** The value that the candidate has published, such as its address. Reading it throws if the codec cannot decode it. */
   value: T;
 }
 
@@ -30,35 +32,44 @@ export interface Election<T, In = T> {
   transfer: (lease: string) => Promise<void>;
   /** Changes the value that observers see. Fails with `sessionLost` if the leadership has ended. */
   proclaim: (leadership: Leadership, value: In) => Promise<void>;
-  /** Reads the leader; null if there is none. */
+  /** Reads the leader; null if there is none. @throws QuorateError `badValue` if its value cannot be decoded */
   leader: () => Promise<ElectionCandidate<T> | null>;
   /** Reads the leader and the waiting candidates, in order. */
   state: () => Promise<{ leader: ElectionCandidate<T> | null; line: ElectionCandidate<T>[]; revision: number }>;
   /** Yields the leader, now and after each change. Ends without an error when the signal fires. */
-  observe: (signal?: AbortSignal) => AsyncGenerator<{ leader: ElectionCandidate<T> | null; revision: number }, void, void>;
+  observe: (options?: CallOptions | AbortSignal) => AsyncGenerator<{ leader: ElectionCandidate<T> | null; revision: number }, void, void>;
 }
 
 /** Creates an object for an election, without sending a request. */
 export function electionOf<T, In>(context: RecipeContext, name: string, codec: Codec<T, In>): Election<T, In> {
+  const encodings = new CallOrder(context.host); // an async codec may finish a later value first
+  const sourceOf = ({ lease, key }: Candidate): ValueSource => ({
+    what: `the candidate ${lease} of the election ${JSON.stringify(name)}`,
+    details: { lease, key },
+  });
+  // A candidate with a bad value is not skipped, because an observer would keep following the former leader.
   const decode = async (candidate: Candidate): Promise<ElectionCandidate<T>> =>
-    withJson({ ...candidate, value: await codec.decode(candidate.value) });
+    withJson(withValue(candidate, await tryDecode(codec, candidate.value, () => sourceOf(candidate))));
   return {
     campaign: async (value, options) => campaign(context, name, await codec.encode(value), options),
     join: async (value, options) => queueForElection(context, name, await codec.encode(value), options),
     resume: (lease, options) => resumeCampaign(context, name, lease, options),
     release: (lease) => releaseCandidature(context, name, lease),
     transfer: (lease) => transferElection(context, name, lease),
-    proclaim: async (leadership, value) => leadership.proclaim(await codec.encode(value)),
+    async proclaim(leadership, value) {
+      const encoded = encodeNow(codec, value);
+      await leadership.proclaim(await encodings.run(() => encoded));
+    },
     async leader() {
       const { leader } = await electionState(context, name);
-      return leader && decode(leader);
+      return leader && withJson({ ...leader, value: await decodeValue(codec, leader.value, () => sourceOf(leader)) });
     },
     async state() {
       const { leader, line, revision } = await electionState(context, name);
       return { leader: leader && (await decode(leader)), line: await Promise.all(line.map(decode)), revision };
     },
-    async *observe(signal) {
-      for await (const { leader, revision } of observeElection(context, name, signal)) {
+    async *observe(options) {
+      for await (const { leader, revision } of observeElection(context, name, options)) {
         yield { leader: leader && (await decode(leader)), revision };
       }
     },

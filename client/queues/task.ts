@@ -11,18 +11,24 @@ import {
 } from "../../core/recipes/queues/task.ts";
 import type { Session } from "../../core/recipes/session/session.ts";
 import { directTask } from "./task-operations.ts";
+import type { Duration } from "../../core/recipes/durations.ts";
+import { CallOrder, encodeNow } from "../operations/call-order.ts";
+import { tryDecode } from "../keys/decode.ts";
 import type { Codec } from "../keys/values.ts";
 
 /** A task whose specification has type `T`. */
 export interface Task<T, In = T> {
   /** Sets the specification. @throws QuorateError `conflict` if `ifRevision` is not the revision of its last change */
   direct: (spec: In, ifRevision?: number) => Promise<AsOf>;
-  /** Reports the progress of a worker. The worker counts as lost if the session ends before it has finished. */
-  report: (worker: string, progress: Progress, session: Session) => Promise<AsOf>;
-  /** Reads the specification, which is null if it is not set, and the progress of the workers. */
+  /** Reports the progress of a worker, by default as `running`. It counts as lost if the session ends before it has finished. */
+  report: (worker: string, progress: Partial<Progress>, session: Session) => Promise<AsOf>;
+  /** Reads the specification, which is null if it is not set, and the progress of the workers. A bad `spec` throws when it is used. */
   state: () => Promise<Omit<TaskState, "spec"> & { spec: T | null }>;
-  /** Waits for the next change after a revision. */
-  whenChanged: (after: number, options?: CallOptions) => Promise<void>;
+  /** Waits for the next change after a revision. With `wait`, it returns whether there was one in that time. */
+  whenChanged: {
+    (after: number, options: CallOptions & { wait: Duration }): Promise<boolean>;
+    (after: number, options?: CallOptions): Promise<void>;
+  };
   /** Deletes the report of a worker. */
   forget: (worker: string) => Promise<void>;
   /** Deletes the specification and all reports. */
@@ -31,15 +37,29 @@ export interface Task<T, In = T> {
 
 /** Creates an object for a task, without sending a request. */
 export function taskOf<T, In>(context: RecipeContext, name: string, codec: Codec<T, In>): Task<T, In> {
+  const order = new CallOrder(context.host);
   return {
-    direct: async (spec, ifRevision) => directTask(context, name, await codec.encode(spec), ifRevision),
-    report: (worker, progress, session) => reportProgress(context, name, worker, progress, session.id),
+    async direct(spec, ifRevision) {
+      const encoded = encodeNow(codec, spec);
+      return order.run(async () => directTask(context, name, await encoded, ifRevision));
+    },
+    // The progress is copied, because the caller may change it before it is sent.
+    report: async (worker, { ...progress }, session) => order.runShared(() => reportProgress(context, name, worker, progress, session.id)),
     async state() {
       const state = await taskState(context, name);
-      return { ...state, spec: state.spec === null ? null : await codec.decode(state.spec) };
+      if (state.spec === null) return { ...state, spec: null };
+      const what = `the specification of the task ${JSON.stringify(name)}`;
+      const decoded = await tryDecode(codec, state.spec, () => ({ what, details: { task: name } }));
+      if ("value" in decoded) return { ...state, spec: decoded.value };
+      return {
+        ...state,
+        get spec(): T {
+          throw decoded.error;
+        },
+      };
     },
-    whenChanged: (after, options) => taskChange(context, name, after, options),
-    forget: (worker) => forgetWorker(context, name, worker),
-    delete: () => deleteTask(context, name),
+    whenChanged: ((after: number, options?: CallOptions) => taskChange(context, name, after, options)) as Task<T>["whenChanged"],
+    forget: (worker) => order.run(() => forgetWorker(context, name, worker)),
+    delete: () => order.run(() => deleteTask(context, name)),
   };
 }

@@ -7,8 +7,10 @@ import {
   type EventsOptions,
   type Page,
   type PublishOptions,
+  parseAfter,
   readEvents as readByKeys,
 } from "../../core/recipes/queues/topic.ts";
+import { warnUnknown } from "../../core/recipes/unknown-options.ts";
 import * as local from "../operations/recipes-here.ts";
 import { runOperation, operationStore, parseResponse, callOf, minRevisionOf, pathWith } from "../operations/operation.ts";
 import { asBytes } from "../operations/as-bytes.ts";
@@ -33,13 +35,15 @@ export async function publish(context: RecipeContext, name: string, value: Bytes
 
 /** Reads the events after a cursor, in order. The page has `reset` if some may already have been deleted. */
 export async function readEvents(context: RecipeContext, name: string, options: EventsOptions = {}): Promise<Page> {
-  const { reset, ...page } = await readByKeys(context, name, options);
+  warnUnknown(context.host, "topic.read", options, ["after", "limit", "signal", "serializable", "minRevision"]);
+  const after = parseAfter(options.after ?? 0);
+  const { reset, ...page } = await readByKeys(context, name, { ...options, after });
   if (!reset) return page;
   const store = operationStore(context);
   const limit = page.events.length || 1;
   if (store === undefined || limit > EVENTS_DEFAULT) return { ...page, reset };
   // The keys cannot rule out a gap, but the server's history can. It responds with 204 if there are neither events nor a gap.
-  const path = pathWith(`/v1/topics/${segmentOf(name)}`, { after: options.after, limit, serializable: options.serializable });
+  const path = pathWith(`/v1/topics/${segmentOf(name)}`, { after, limit, serializable: options.serializable });
   const decode = (body: string): boolean => body !== "" && parseResponse<Page>(body, "events").reset === true;
   const more = { decode, ...minRevisionOf(store, { minRevision: page.revision }) };
   return (await store.call(callOf<boolean>("GET", path, undefined, undefined, more), options.signal)) ? { ...page, reset } : page;

@@ -8,7 +8,8 @@ import {
   type PublishOptions,
   type Retention,
   type TopicEvent,
-  moveCursor,
+  cursorKey,
+  parseAfter,
   readCursor,
   setRetention,
   subscribe,
@@ -16,6 +17,10 @@ import {
 import { withRetries } from "../../core/recipes/retry.ts";
 import { deleteTopic } from "../operations/deletion.ts";
 import { publish, readEvents } from "./topic-operations.ts";
+import { TopicAcks } from "./topic-acks.ts";
+import { CallOrder } from "../operations/call-order.ts";
+import { warnUnknown } from "../../core/recipes/unknown-options.ts";
+import { type ValueSource, tryDecode, withValue } from "../keys/decode.ts";
 import type { Codec } from "../keys/values.ts";
 
 /** Options of `Topic.subscribe`. */
@@ -32,10 +37,11 @@ export type TopicMessage<T> =
       kind: "event";
       /** Number of the event. */
       revision: number;
+      /** Reading it throws if the codec cannot decode the event. `ack` still works, and skips it. */
       value: T;
       /**
-       * Marks this event and all earlier ones as processed.
-       * @throws QuorateError `conflict` if another process has saved a position; `badField` without a consumer
+       * Marks this event and all earlier ones as processed. Calls may overlap and come in any order.
+       * @throws QuorateError `conflict` if another reader has saved a position; `badField` without a consumer
        */
       ack(options?: CallOptions): Promise<void>;
     }
@@ -58,12 +64,14 @@ export class Topic<T, In = T> {
   readonly #context: RecipeContext;
   readonly #name: string;
   readonly #codec: Codec<T, In>;
+  readonly #retentions: CallOrder;
 
   /** Creates an object for a topic, without sending a request. */
   constructor(context: RecipeContext, name: string, codec: Codec<T, In>) {
     this.#context = context;
     this.#name = name;
     this.#codec = codec;
+    this.#retentions = new CallOrder(context.host);
   }
 
   /**
@@ -74,29 +82,33 @@ export class Topic<T, In = T> {
     return publish(this.#context, this.#name, await this.#codec.encode(value), options);
   }
 
-  /** Sets the retention of the events that are published from now on. */
-  async setRetention(retention: Retention): Promise<void> {
-    await setRetention(this.#context, this.#name, retention);
+  /** Sets the retention of the events that are published from now on. Default: one day, and any number. */
+  async setRetention(retention: Partial<Retention>): Promise<void> {
+    const copy = { ...retention };
+    await this.#retentions.run(() => setRetention(this.#context, this.#name, copy));
   }
 
   /** Reads up to `limit` events without waiting. Without `after` and `consumer`, it starts at the oldest retained one. */
   async read({ consumer, ...options }: SubscribeOptions & { limit?: number } = {}): Promise<TopicPage<T>> {
-    const { position, messageOf } = await this.#openConsumer(consumer, options.signal);
-    const after = options.after ?? position ?? 0;
+    const { position, messageOf } = await this.#openConsumer(consumer, options.after, options.signal);
+    const after = parseAfter(options.after ?? position ?? 0);
     const { events, more, reset = false } = await readEvents(this.#context, this.#name, { ...options, after });
     return { events: await Promise.all(events.map(messageOf)), after, more, reset };
   }
 
   /** Deletes the topic with its events, cursors and retention. Subscriptions continue, and later events have higher numbers. */
   delete(options?: CallOptions): Promise<void> {
+    warnUnknown(this.#context.host, "topic.delete", options, ["signal"]);
     return deleteTopic(this.#context, this.#name, options);
   }
 
   /** Yields every event from the starting point on. Ends without an error when the signal fires. */
-  async *subscribe({ after, consumer, signal }: SubscribeOptions = {}): AsyncGenerator<TopicMessage<T>, void, void> {
+  async *subscribe(options: SubscribeOptions = {}): AsyncGenerator<TopicMessage<T>, void, void> {
+    const { after, consumer, signal } = options;
+    warnUnknown(this.#context.host, "topic.subscribe", options, ["after", "consumer", "signal"]);
     let opened: Consumer<T>;
     try {
-      opened = await withRetries(this.#context, () => this.#openConsumer(consumer, signal), { signal, until: Infinity });
+      opened = await withRetries(this.#context, () => this.#openConsumer(consumer, after, signal), { signal, until: Infinity });
     } catch (error) {
       if (signal?.aborted) return;
       throw error;
@@ -107,20 +119,23 @@ export class Topic<T, In = T> {
     }
   }
 
-  async #openConsumer(consumer: string | undefined, signal: AbortSignal | undefined): Promise<Consumer<T>> {
-    let cursor = consumer === undefined ? undefined : await readCursor(this.#context, this.#name, consumer, { signal });
-    return {
-      position: cursor?.after,
-      messageOf: async ({ revision, value }) => ({
-        kind: "event",
-        revision,
-        value: await this.#codec.decode(value),
-        ack: async (options = {}) => {
-          if (consumer === undefined) throw errBadField("consumer", "consumer: set it when subscribing, to save a position");
-          cursor = await moveCursor(this.#context, this.#name, consumer, revision, cursor!, options);
-        },
-      }),
+  async #openConsumer(consumer: string | undefined, after: number | undefined, signal: AbortSignal | undefined): Promise<Consumer<T>> {
+    if (consumer === undefined) return { position: undefined, messageOf: (event) => this.#messageOf(event, undefined) };
+    const cursor = await readCursor(this.#context, this.#name, consumer, { signal });
+    const acks = new TopicAcks(this.#context, cursorKey(this.#name, consumer), cursor, after ?? cursor.after);
+    return { position: cursor.after, messageOf: (event) => this.#messageOf(event, acks) };
+  }
+
+  async #messageOf({ revision, value }: TopicEvent, acks: TopicAcks | undefined): Promise<TopicPage<T>["events"][number]> {
+    const topic = this.#name;
+    const source = (): ValueSource => ({ what: `event ${revision} of the topic ${JSON.stringify(topic)}`, details: { topic, revision } });
+    const ack = async (options?: CallOptions): Promise<void> => {
+      warnUnknown(this.#context.host, "event.ack", options, ["signal"]);
+      if (acks === undefined) throw errBadField("consumer", "consumer: set it when subscribing, to save a position");
+      await acks.ack(revision, options?.signal);
     };
+    // A bad event is delivered too. If it were skipped, the next `ack` would mark it as processed.
+    return withValue({ kind: "event" as const, revision, ack }, await tryDecode(this.#codec, value, source));
   }
 }
 

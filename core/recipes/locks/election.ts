@@ -8,7 +8,7 @@
 import { type Bytes, EMPTY } from "../../bytes/bytes.ts";
 import { errConflict, errHeld, errSessionLost } from "../../errors.ts";
 import type { KeyValue, LeaseId, TxnRequest } from "../../store/command.ts";
-import type { ReadOptions, RecipeContext } from "../client-port.ts";
+import type { CallOptions, ReadOptions, RecipeContext } from "../client-port.ts";
 import { Hold, ownKey } from "../session/hold.ts";
 import { firstOp, followFirst, leaseWaitQueue } from "./wait-queue.ts";
 import { prefixOf } from "../names.ts";
@@ -26,6 +26,8 @@ import {
   resumeAcquisition,
   acquireOrLeave,
 } from "./acquisition.ts";
+import { LatestWrite } from "../latest-write.ts";
+import { warnUnknown } from "../unknown-options.ts";
 import { withJson } from "../with-json.ts";
 
 const KIND = "elections";
@@ -65,32 +67,33 @@ export interface Observation {
 
 /** Leadership of an election. */
 export class Leadership extends Hold {
-  /** Revision of the value, as far as this leader knows. */
-  #changed = Number(this.fence);
+  readonly #value = new LatestWrite(Number(this.fence));
 
   /** Number of this leadership, which increases from leader to leader. */
   get term(): bigint {
     return this.fence;
   }
 
-  /** Changes the value that observers see. @throws QuorateError `sessionLost` if this is no longer the leader */
+  /**
+   * Changes the value that observers see. If calls overlap, the value of the last one stays.
+   * @throws QuorateError `sessionLost` if this is no longer the leader
+   */
   async proclaim(value: Bytes): Promise<void> {
     const { key, lease, session } = this;
     if (this.context.store.hasTxnExtras === true) {
       // A member has a new object for each request. Reading the revision of the value saves it a transaction that would fail.
       const own = await ownKey(this.context, key, session.signal);
-      if (own !== undefined && own.value !== value) this.#changed = own.modRevision;
+      if (own !== undefined && own.value !== value) this.#value.modRevision = own.modRevision;
     }
-    for (;;) {
+    await this.#value.write(async (expected) => {
       // With this condition, a duplicate of the write can neither notify observers again nor replace a later value.
-      const request = this.guard(txnOf([modifiedAt(key, this.#changed)], [putOp(key, value, lease)], [rangeOp(oneKey(key))]));
+      const request = this.guard(txnOf([modifiedAt(key, expected)], [putOp(key, value, lease)], [rangeOp(oneKey(key))]));
       const result = await commit(this.context, request, { signal: session.signal });
-      if (result.succeeded) return void (this.#changed = result.revision);
+      if (result.succeeded) return { isDone: true, modRevision: result.revision };
       const [own] = foundAt(result, 0);
       if (own?.createRevision !== Number(this.fence)) throw errSessionLost("it is no longer the leader", { lease });
-      this.#changed = own.modRevision;
-      if (own.value === value) return;
-    }
+      return { isDone: own.value === value, modRevision: own.modRevision };
+    });
   }
 
   /** Resigns. The next candidate becomes the leader at once. */
@@ -160,6 +163,7 @@ export function releaseCandidature(context: RecipeContext, name: string, lease: 
 
 /** Reads the leader and the waiting candidates. */
 export async function electionState(context: RecipeContext, name: string, options: ReadOptions = {}): Promise<ElectionState> {
+  warnUnknown(context.host, "electionState", options, ["signal", "serializable", "minRevision"]);
   const line = readOf(keysUnder(prefixOf(KIND, name)), { sortTarget: "create", sortOrder: "ascend" });
   const { kvs, revision } = await readKeys(context, line, options);
   const [leader = null, ...rest] = kvs.map(candidateIn);
@@ -180,13 +184,20 @@ export async function electionLeader(context: RecipeContext, name: string, optio
 export async function* observeElection(
   context: RecipeContext,
   name: string,
-  signal?: AbortSignal,
+  options?: CallOptions | AbortSignal,
 ): AsyncGenerator<Observation, void, void> {
-  yield* observeUnder(context, prefixOf(KIND, name), signal);
+  yield* observeUnder(context, prefixOf(KIND, name), options);
 }
 
 /** Like `observeElection`, under a custom prefix. @param prefix ends with a slash */
-export async function* observeUnder(context: RecipeContext, prefix: Bytes, signal?: AbortSignal): AsyncGenerator<Observation, void, void> {
+export async function* observeUnder(
+  context: RecipeContext,
+  prefix: Bytes,
+  options?: CallOptions | AbortSignal,
+): AsyncGenerator<Observation, void, void> {
+  const given = options && "aborted" in options ? { signal: options } : options;
+  warnUnknown(context.host, "election.observe", given, ["signal"]);
+  const signal = given?.signal;
   const read = (request: TxnRequest) => commit(context, request, { signal, until: Infinity });
   for await (const { first, revision } of followFirst(context.store, read, prefix, signal)) {
     yield { leader: first === undefined ? null : candidateIn(first), revision };

@@ -9,15 +9,20 @@
 import type { Bytes } from "../../bytes/bytes.ts";
 import { utf8Encode } from "../../bytes/utf8.ts";
 import { errBadField, errConflict } from "../../errors.ts";
-import type { LeaseId, TxnRequest, TxnResult } from "../../store/command.ts";
-import type { AsOf, CallOptions, ReadOptions, RecipeContext } from "../client-port.ts";
+import type { KeyRange, KeyValue, LeaseId, TxnRequest, TxnResult } from "../../store/command.ts";
+import type { AsOf, CallOptions, ReadOptions, RecipeContext, Store } from "../client-port.ts";
 import { type LastSeen, remember } from "../last-seen.ts";
 import { nameOfSegment, prefixOf, segmentOf } from "../names.ts";
 import { putAt } from "../put-at.ts";
-import { commit } from "../retry.ts";
-import { deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, recordOps, txnOf } from "../requests.ts";
+import { commit, isCompacted, readKeys } from "../retry.ts";
+import { deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, recordOps, txnOf } from "../requests.ts";
 import { type Steps, converted, inSlices } from "../../flow/steps.ts";
-import { storedIn } from "../stored.ts";
+import type { Duration } from "../durations.ts";
+import { LatestWrite, type Swap } from "../latest-write.ts";
+import type { WaitOptions } from "../locks/acquisition.ts";
+import { within } from "../scope.ts";
+import { errForeignValue, objectIn } from "../stored.ts";
+import { warnUnknown } from "../unknown-options.ts";
 import { untilEvent } from "../until-event.ts";
 
 const KIND = "tasks";
@@ -25,6 +30,8 @@ const NOTE_CHARS_MAX = 1_000;
 
 /** Revisions of the reports of this client, so that the next one takes one request. */
 const lastReport: LastSeen<number> = new WeakMap();
+/** The reports that each client is sending, by their keys. */
+const openReports = new WeakMap<Store, Map<Bytes, LatestWrite>>();
 
 export interface Progress {
   /** `done` and `failed` mean that the task has ended. */
@@ -38,7 +45,7 @@ export interface Progress {
 export interface WorkerState extends Omit<Progress, "state"> {
   /** Name of the worker. */
   worker: string;
-  /** `lost`: its lease ended before it reported `done` or `failed`. */
+  /** `lost`: its lease ended before it reported `done` or `failed`, or its report is unreadable, as `note` then says. */
   state: Progress["state"] | "lost";
 }
 
@@ -81,7 +88,9 @@ interface ReportOptions extends CallOptions {
 }
 
 /**
- * Reports the progress of a worker. Once the worker has finished, its report no longer depends on the lease.
+ * Reports the progress of a worker. Once the worker has finished, its report no longer depends on the lease. If reports of
+ * one worker overlap, the last one stays.
+ * @param progress its `state` defaults to `running`
  * @param lease of the worker, which must still be alive
  * @throws QuorateError `leaseNotFound`; `badField`
  */
@@ -89,11 +98,18 @@ export async function reportProgress(
   context: RecipeContext,
   name: string,
   worker: string,
-  progress: Progress,
+  progress: Partial<Progress>,
   lease: LeaseId,
-  { signal, send }: ReportOptions = {},
+  options: ReportOptions = {},
 ): Promise<AsOf> {
-  const { state, percent, note } = progress;
+  warnUnknown(context.host, "reportProgress", options, ["signal", "send"]);
+  warnUnknown(context.host, "task.report", progress, ["state", "percent", "note"]);
+  const { signal, send } = options;
+  signal?.throwIfAborted();
+  const { state = "running", percent, note } = progress;
+  if (!["running", "done", "failed"].includes(state)) {
+    context.host.warn?.(`task.report counts the state ${JSON.stringify(state)} as finished: use running, done or failed`);
+  }
   if (percent !== undefined && !(percent >= 0 && percent <= 100)) throw errBadField("percent", "percent: must be from 0 to 100");
   if (note !== undefined && note.length > NOTE_CHARS_MAX) throw errBadField("note", `note: must have at most ${NOTE_CHARS_MAX} characters`);
   const value = utf8Encode(JSON.stringify({ state, percent, note }));
@@ -102,19 +118,31 @@ export async function reportProgress(
   const on: LeaseId = state === "running" ? lease : "0";
   const [report, marker] = [putOp(key, value, on), putOp(keyOf(name, `w/${segment}`), "" as Bytes)];
   const read = rangeOp(oneKey(key));
-  for (let before = lastReport.get(context.host)?.get(key) ?? 0; ;) {
+  const swap = async (before: number): Promise<Swap> => {
     const writes = before === 0 ? [report, marker] : [report]; // an earlier report has its marker
     // With a compare, because an abandoned attempt may arrive after a newer report and must not undo it.
     const request = txnOf([modifiedAt(key, before)], writes, [read]);
     const result = await (send?.(request) ?? commit(context, request, { signal }));
     const [found] = foundAt(result, 0);
     // If an earlier attempt succeeded, but its response was lost, the report is there.
-    const isThere = result.succeeded || (found?.value === value && found.lease === on);
-    before = result.succeeded ? result.revision : (found?.modRevision ?? 0);
-    if (!isThere) continue;
-    remember(lastReport, context.host, key, before);
-    return { revision: before };
+    const isDone = result.succeeded || (found?.value === value && found.lease === on);
+    return { isDone, modRevision: result.succeeded ? result.revision : (found?.modRevision ?? 0) };
+  };
+  // The reports that a member handles come from different callers, so none may get the outcome of another.
+  const open = send === undefined ? openReportsOf(context.store) : undefined;
+  const reports = open?.get(key) ?? new LatestWrite(lastReport.get(context.host)?.get(key) ?? 0);
+  open?.set(key, reports);
+  try {
+    return { revision: await reports.write(swap) };
+  } finally {
+    remember(lastReport, context.host, key, reports.modRevision);
+    if (reports.isIdle && open?.get(key) === reports) open.delete(key);
   }
+}
+
+function openReportsOf(store: Store): Map<Bytes, LatestWrite> {
+  if (!openReports.has(store)) openReports.set(store, new Map());
+  return openReports.get(store)!;
 }
 
 /** Reads only the specification of a task. */
@@ -126,6 +154,7 @@ export async function taskSpec(context: RecipeContext, name: string, options: Re
 
 /** Reads the specification of a task, and the progress of each worker. */
 export async function taskState(context: RecipeContext, name: string, options: ReadOptions = {}): Promise<TaskState> {
+  warnUnknown(context.host, "taskState", options, ["signal", "serializable", "minRevision"]);
   const request = txnOf(
     [],
     [rangeOp(oneKey(keyOf(name, "spec"))), rangeOp(keysUnder(keyOf(name, "p/"))), rangeOp(keysUnder(keyOf(name, "w/")))],
@@ -133,9 +162,9 @@ export async function taskState(context: RecipeContext, name: string, options: R
   const result = await commit(context, request, options);
   const [spec] = foundAt(result, 0);
   const [start, marked] = [keyOf(name, "p/").length, keyOf(name, "w/").length];
-  const reports = new Map<string, Progress>();
+  const reports = new Map<string, Omit<WorkerState, "worker">>();
   const read = function* (): Steps<WorkerState[]> {
-    for (const kv of foundAt(result, 1)) yield void reports.set(kv.key.slice(start), storedIn<Progress>(kv, "the report of a worker", []));
+    for (const kv of foundAt(result, 1)) yield void reports.set(kv.key.slice(start), reportIn(kv));
     return yield* converted(foundAt(result, 2), ({ key }): WorkerState => {
       const segment = key.slice(marked);
       return { worker: nameOfSegment(segment as Bytes), ...(reports.get(segment) ?? { state: "lost" }) };
@@ -145,9 +174,43 @@ export async function taskState(context: RecipeContext, name: string, options: R
   return { spec: spec?.value ?? null, modRevision: spec?.modRevision ?? 0, workers, revision: result.revision };
 }
 
+/** A report that was overwritten by hand must not hide the other workers. */
+function reportIn(kv: KeyValue): Omit<WorkerState, "worker"> {
+  return (objectIn(kv.value) as Progress | undefined) ?? { state: "lost", note: errForeignValue(kv, "the report of a worker").message };
+}
+
+/** Waits at most for `wait`. @returns false if the task has not changed after the revision */
+export function taskChange(
+  context: RecipeContext,
+  name: string,
+  after: number,
+  options: CallOptions & { wait: Duration },
+): Promise<boolean>;
 /** Waits for the next change after a revision. Also returns if that history is gone, as after a restore. @throws the signal's reason */
-export async function taskChange(context: RecipeContext, name: string, after: number, { signal }: CallOptions = {}): Promise<void> {
-  await untilEvent(context.store, [keysUnder(prefixOf(KIND, name))], after, signal);
+export function taskChange(context: RecipeContext, name: string, after: number, options?: CallOptions): Promise<void>;
+export async function taskChange(context: RecipeContext, name: string, after: number, options: WaitOptions = {}): Promise<boolean | void> {
+  warnUnknown(context.host, "task.whenChanged", options, ["wait", "signal"]);
+  const { wait, signal } = options;
+  const keys = keysUnder(prefixOf(KIND, name));
+  if (wait === undefined) return untilEvent(context.store, [keys], after, signal);
+  const watch = (over: AbortSignal): Promise<boolean> => untilEvent(context.store, [keys], after, over).then(() => true);
+  const isSeen = await within(context.host, [signal], wait, watch, () => false);
+  // A silent watch proves nothing, because it may not have been connected.
+  return isSeen || hasChanged(context, keys, after, { signal });
+}
+
+/** Whether the keys differ from those at a revision. Also true if that history is gone. */
+async function hasChanged(context: RecipeContext, keys: KeyRange, after: number, options: CallOptions): Promise<boolean> {
+  const now = await readKeys(context, readOf(keys, { keysOnly: true }), options);
+  if (now.revision <= after) return false;
+  if (now.kvs.some(({ modRevision }) => modRevision > after)) return true;
+  try {
+    const before = await readKeys(context, readOf(keys, { countOnly: true, revision: after }), options);
+    return before.count !== now.count;
+  } catch (error) {
+    if (isCompacted(error)) return true;
+    throw error;
+  }
 }
 
 /** Deletes a task and all its reports. */

@@ -4,12 +4,12 @@
  * cursor is saved in the same transaction as the effect.
  *
  *     /quorate/topics/<name>/e/<rev20>        events
- *     /quorate/topics/<name>/c/<consumer>     cursors: in decimal, followed by a space and a random ID of the move
+ *     /quorate/topics/<name>/c/<consumer>     cursors: in decimal, followed by a space and a random ID of the writer
  *     /quorate/topics/<name>/retention        how long and how many events are kept
  */
 import { type Bytes, ascii } from "../../bytes/bytes.ts";
 import { utf8Encode } from "../../bytes/utf8.ts";
-import { errBadField, errConflict, isReason } from "../../errors.ts";
+import { type QuorateError, errBadField, errConflict, isReason } from "../../errors.ts";
 import type { KeyValue, Operation, RangeResult, TxnResult } from "../../store/command.ts";
 import type { AsOf, CallOptions, OnceOptions, ReadOptions, RecipeContext } from "../client-port.ts";
 import { declareSetting } from "../declare.ts";
@@ -22,6 +22,7 @@ import { appendOp, deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rang
 import { type SharedLease, withSharedLease } from "../session/shared-lease.ts";
 import { converted, inSlices } from "../../flow/steps.ts";
 import { errForeignValue, storedIn } from "../stored.ts";
+import { warnUnknown } from "../unknown-options.ts";
 
 const KIND = "topics";
 const MINUTE_MS = 60_000;
@@ -67,7 +68,8 @@ export async function publish(context: RecipeContext, name: string, value: Bytes
   const { idempotencyKey, signal } = options;
   return once(context, { kind: KIND, name, key: idempotencyKey, request: [value], signal }, async (parts) => {
     for (;;) {
-      const { modRevision, retention } = lastSeen.get(context.host)?.get(eventsOf(name)) ?? (await readRetention(context, name, options));
+      const { modRevision, retention } =
+        lastSeen.get(context.host)?.get(eventsOf(name)) ?? (await readRetention(context, name, { signal }));
       const compare = [modifiedAt(retentionKey(name), modRevision), ...parts.compare];
       const trim = retention.maxCount === null ? [] : await planTrim(context, name, retention.maxCount, { signal });
       const write = async (lease: string) => {
@@ -109,6 +111,7 @@ export async function readRetention(
   name: string,
   options: ReadOptions = {},
 ): Promise<AsOf & { retention: Retention; modRevision: number }> {
+  warnUnknown(context.host, "readRetention", options, ["signal", "serializable", "minRevision"]);
   const request = readOf(oneKey(retentionKey(name)));
   const { kvs, revision } = await readKeys(context, request, options);
   const retention = kvs[0] === undefined ? { maxAgeMs: AGE_DEFAULT_MS, maxCount: null } : retentionIn(kvs[0]);
@@ -124,7 +127,14 @@ function retentionIn(kv: KeyValue): Retention {
 }
 
 /** Sets how long and how many events are kept. It applies to events published from now on. @throws QuorateError `badField` */
-export async function setRetention(context: RecipeContext, name: string, { maxAgeMs, maxCount }: Retention): Promise<AsOf> {
+export async function setRetention(context: RecipeContext, name: string, retention: Partial<Retention>): Promise<AsOf> {
+  const { maxAgeMs = AGE_DEFAULT_MS, maxCount = null, ...others } = retention;
+  const [unknown] = Object.keys(others);
+  // With a default in the place of a misspelled option, events could be deleted too early.
+  if (unknown !== undefined && retention.maxAgeMs === undefined) {
+    throw errBadField(unknown, `${unknown}: the options of setRetention are maxAgeMs and maxCount`);
+  }
+  warnUnknown(context.host, "setRetention", others, []);
   if (!(maxAgeMs >= MINUTE_MS && maxAgeMs <= AGE_MS_MAX)) throw errBadField("maxAge", "maxAge: must be from 1m to 366d");
   if (maxCount !== null && !(Number.isSafeInteger(maxCount) && maxCount >= 1)) {
     throw errBadField("maxCount", "maxCount: must be a whole number above 0");
@@ -153,6 +163,16 @@ export interface EventsOptions extends ReadOptions {
   after?: number;
   /** Maximum number of events to return. */
   limit?: number;
+}
+
+/**
+ * Accepts a position that a program has stored as text. Adding 1 to it would append a digit, and skip events.
+ * @throws QuorateError `badField`
+ */
+export function parseAfter(after: number | string): number {
+  const position = Number(after);
+  if (Number.isNaN(position)) throw errBadField("after", "after: must be the number of an event");
+  return position;
 }
 
 /** Reads the events after a cursor, in order. Sets `reset` unless the keys prove that none is missing. */
@@ -211,15 +231,14 @@ interface FromOptions extends CallOptions {
  * fires.
  * @throws QuorateError `badField`
  */
-export async function* subscribe(
-  context: RecipeContext,
-  name: string,
-  { after, signal, read = readRetainedEvents }: FromOptions = {},
-): AsyncGenerator<TopicStep, void, void> {
+export async function* subscribe(context: RecipeContext, name: string, options: FromOptions = {}): AsyncGenerator<TopicStep, void, void> {
+  warnUnknown(context.host, "topic.subscribe", options, ["after", "signal", "read"]);
+  const { after, signal, read = readRetainedEvents } = options;
+  const readRevision = async (): Promise<number> => (await readEvents(context, name, { limit: 1, signal })).revision;
   try {
-    let cursor = after ?? (await readEvents(context, name, { limit: 1, signal })).revision;
+    let cursor = parseAfter(after ?? (await withRetries(context, readRevision, { signal, until: Infinity })));
     // From the beginning, events that were already deleted do not count as missing.
-    for (let isSure = after !== 0; !signal?.aborted; isSure = true) {
+    for (let isSure = cursor !== 0; !signal?.aborted; isSure = true) {
       if (isSure) {
         try {
           const watching = { ...keysUnder(eventsOf(name)), startRevision: cursor + 1, noDelete: true, signal };
@@ -260,14 +279,16 @@ export interface Cursor {
   modRevision: number;
 }
 
-/** Reads the cursor of a consumer. */
+/** Reads the cursor of a consumer. @throws QuorateError `conflict` if its key holds something else */
 export async function readCursor(context: RecipeContext, name: string, consumer: string, options: ReadOptions = {}): Promise<Cursor> {
+  warnUnknown(context.host, "readCursor", options, ["signal", "serializable", "minRevision"]);
   const { kvs } = await readKeys(context, readOf(oneKey(cursorKey(name, consumer))), options);
+  if (Number.isNaN(positionIn(kvs[0]))) throw errForeignValue(kvs[0]!, "the position of a consumer");
   return { after: positionIn(kvs[0]), modRevision: kvs[0]?.modRevision ?? 0 };
 }
 
-/** @param kv of a cursor; undefined: there is none */
-function positionIn(kv: KeyValue | undefined): number {
+/** The position in a cursor. @param kv of a cursor; undefined: there is none */
+export function positionIn(kv: KeyValue | undefined): number {
   return Number.parseInt(kv?.value ?? "0", 10);
 }
 
@@ -284,12 +305,18 @@ export async function moveCursor(
   from: Pick<Cursor, "modRevision">,
   options: CallOptions = {},
 ): Promise<Cursor> {
+  warnUnknown(context.host, "moveCursor", options, ["signal"]);
   if (!Number.isSafeInteger(after) || after < 0) throw errBadField("after", "after: must be the number of an event");
   // The random ID shows a retry whether this call or another one moved the cursor to the same position.
   const value = `${after} ${context.host.randomBytes(8).join()}` as Bytes;
   const put = await putOwnAt(context, cursorKey(name, consumer), value, from.modRevision, options);
-  if (!put.done) throw errConflict("another process has moved the cursor", { after: positionIn(put.now) });
+  if (!put.done) throw errCursorChanged(put.now);
   return { after, modRevision: put.revision };
+}
+
+/** The error of a move whose comparison has failed. @param now the cursor; undefined: there is none */
+export function errCursorChanged(now: KeyValue | undefined): QuorateError {
+  return errConflict(now ? "another process has moved the cursor" : "the cursor has been deleted", { after: positionIn(now) });
 }
 
 /** A consumer's position and lag. */
@@ -346,7 +373,8 @@ export function retentionKey(name: string): Bytes {
   return keyOf(name, "retention");
 }
 
-function cursorKey(name: string, consumer: string): Bytes {
+/** The key that holds the position of a consumer. */
+export function cursorKey(name: string, consumer: string): Bytes {
   return (keyOf(name, "c/") + segmentOf(consumer, "consumer")) as Bytes;
 }
 

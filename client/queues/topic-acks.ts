@@ -1,0 +1,75 @@
+/**
+ * Saves the acknowledgements of one subscription or page in its consumer's cursor. They may overlap and come in any order. One write is in
+ * progress at a time, and the next one saves the highest position.
+ */
+import type { Bytes } from "../../core/bytes/bytes.ts";
+import type { RecipeContext } from "../../core/recipes/client-port.ts";
+import { putOwnAt } from "../../core/recipes/put-at.ts";
+import { type Cursor, errCursorChanged, positionIn } from "../../core/recipes/queues/topic.ts";
+import { oneKey, readOf } from "../../core/recipes/requests.ts";
+import { isCompacted, readKeys } from "../../core/recipes/retry.ts";
+import { unlessAborted } from "../../core/recipes/scope.ts";
+import type { KeyValue } from "../../core/store/command.ts";
+
+export class TopicAcks {
+  readonly #context: RecipeContext;
+  readonly #key: Bytes;
+  readonly #start: number;
+  /** Ends each value that this reader writes, so that it recognizes a write whose response was lost. */
+  readonly #suffix: string;
+  #cursor: Cursor;
+  #wanted = 0;
+  #saved = 0;
+  #saving: Promise<void> | undefined;
+
+  /** @param key of the cursor @param start the position after which the reader begins */
+  constructor(context: RecipeContext, key: Bytes, cursor: Cursor, start: number) {
+    this.#context = context;
+    this.#key = key;
+    this.#cursor = cursor;
+    this.#start = start;
+    this.#suffix = ` ${context.host.randomBytes(8).join()}`;
+  }
+
+  /** Returns when this event or a later one is saved. @throws QuorateError `conflict`; the signal's reason */
+  async ack(revision: number, signal: AbortSignal | undefined): Promise<void> {
+    signal?.throwIfAborted();
+    this.#wanted = Math.max(this.#wanted, revision);
+    while (this.#saved < revision) {
+      this.#saving ??= this.#trySave(this.#wanted).finally(() => (this.#saving = undefined));
+      await unlessAborted(this.#saving, signal);
+    }
+  }
+
+  /** Saves a position, or learns the cursor from which to try again. */
+  async #trySave(after: number): Promise<void> {
+    const put = await putOwnAt(this.#context, this.#key, `${after}${this.#suffix}` as Bytes, this.#cursor.modRevision, {});
+    if (put.done) {
+      this.#cursor = { after, modRevision: put.revision };
+      this.#saved = after;
+      return;
+    }
+    const mayContinue = put.now === undefined ? await this.#mayBeLostInRestore() : this.#mayReplace(put.now);
+    if (!mayContinue) throw errCursorChanged(put.now);
+    this.#cursor = { after: positionIn(put.now), modRevision: put.now?.modRevision ?? 0 };
+  }
+
+  #mayReplace(now: KeyValue): boolean {
+    const isOwn = now.value.endsWith(this.#suffix);
+    const isRestored = now.modRevision < this.#cursor.modRevision;
+    const isFromEarlierPage = positionIn(now) > this.#cursor.after && positionIn(now) <= this.#start;
+    return isOwn || isRestored || isFromEarlierPage;
+  }
+
+  /** A cursor that somebody has deleted is still in the history. After a compaction, the two cases look the same. */
+  async #mayBeLostInRestore(): Promise<boolean> {
+    try {
+      const { kvs } = await readKeys(this.#context, readOf(oneKey(this.#key), { revision: this.#cursor.modRevision }));
+      if (kvs.length > 0) return false;
+    } catch (error) {
+      if (!isCompacted(error)) throw error;
+    }
+    this.#context.host.log?.("warn", `saving the cursor ${this.#key} again, which a restore or a deletion has removed`);
+    return true;
+  }
+}
