@@ -103,7 +103,7 @@ export class Sequence {
     if (this.#last !== lastBefore && first <= this.#last) return undefined;
     if (first <= lastBefore) {
       // A restore looks the same as a reset, after which programs expect the numbers to start again.
-      const change = `the sequence ${JSON.stringify(this.#name)} has gone back from ${lastBefore} to ${first}`;
+      const change = `the sequence ${JSON.stringify(this.#name)} has gone back to ${first} after reaching ${lastBefore}`;
       this.#context.host.log?.("warn", `${change}, so numbers can repeat: its counter was lowered, deleted or restored from a backup`);
     }
     this.#next = first + 1n;

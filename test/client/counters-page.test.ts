@@ -163,7 +163,7 @@ describe("Failures", () => {
     await together(3, () => sequence.next());
     await run(counter.set(1n));
     expect(await together(2, () => sequence.next())).toEqual([2n, 3n]);
-    expect(warn.mock.calls).toEqual([[expect.stringContaining('the sequence "c" has gone back from 3 to 2')]]);
+    expect(warn.mock.calls).toEqual([[expect.stringContaining('the sequence "c" has gone back to 2 after reaching 3')]]);
   });
 
   test.each(["/quorate/counters/c", "/quorate/counters/c/1"])(
