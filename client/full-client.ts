@@ -75,6 +75,7 @@ import { type Data, dataOf } from "./keys/txn.ts";
 import { type Codec, json, text } from "./keys/values.ts";
 import { parseDurationOption } from "./warnings.ts";
 import { warnUnknown } from "../core/recipes/unknown-options.ts";
+import { CallOrder } from "./operations/call-order.ts";
 
 /** The default of tasks and elections, whose callers decode the values themselves. */
 const undecoded: Codec<Bytes, Data> = { encode: dataOf, decode: (value) => value };
@@ -222,8 +223,8 @@ export class FullClient extends Client {
        */
       fetch: (name: string, options?: ServiceFetchOptions) => serviceFetch(this, name, options),
       pick: (name: string, options?: PickInstanceOptions) => pickInstance(this, name, options),
-      list: async (name: string, filter?: ServiceFilter) => (await listServices(this, name, filter)).instances,
-      watch: (name: string, filter?: ServiceFilter, options: AbortSignal | FollowOptions = {}) =>
+      list: async (name: string, filter?: ServiceFilter & CallOptions) => (await listServices(this, name, filter)).instances,
+      watch: (name: string, filter?: ServiceFilter & FollowOptions, options: AbortSignal | FollowOptions = {}) =>
         watchServices(this, name, filter, "aborted" in options ? { signal: options } : options),
     };
   }
@@ -287,14 +288,15 @@ export class FullClient extends Client {
 
   /** A counter that any number of clients can add to. */
   counter(name: string) {
+    const order = new CallOrder(this.host);
     return {
       add: async (n: bigint | number = 1n, options?: AddOptions) => {
         if (typeof n !== "bigint" && !Number.isSafeInteger(n)) throw errBadField("n", `n must be a whole number; it is ${n}`);
-        return (await addToCounter(this, name, BigInt(n), options)).value;
+        return (await order.after(() => addToCounter(this, name, BigInt(n), options), { signal: options?.signal })).value;
       },
       get: async () => (await readCounter(this, name)).value,
-      set: (value: bigint, ifRevision?: number) => setCounter(this, name, value, ifRevision),
-      delete: () => deleteCounter(this, name),
+      set: (value: bigint, ifRevision?: number) => order.run(() => setCounter(this, name, value, ifRevision)),
+      delete: () => order.run(() => deleteCounter(this, name)),
     };
   }
 
@@ -319,9 +321,10 @@ export class FullClient extends Client {
 
   /** A barrier: while it is closed, clients wait at it. */
   barrier(name: string) {
+    const order = new CallOrder(this.host);
     return {
-      close: (options?: CloseOptions) => closeBarrier(this, name, options),
-      open: () => openBarrier(this, name),
+      close: (options?: CloseOptions) => order.run(() => closeBarrier(this, name, options), { signal: options?.signal }),
+      open: () => order.run(() => openBarrier(this, name)),
       wait: (options?: BarrierWait) => waitAtBarrier(this, name, options),
       state: () => barrierState(this, name),
     };

@@ -20,7 +20,7 @@ import { type Decoded, logBadValue, withValue } from "../keys/decode.ts";
 import type { Codec } from "../keys/values.ts";
 import { log } from "../log.ts";
 import { type ConfigDecoder, configDecoder } from "./config-decoder.ts";
-import { WriteOrder } from "./write-order.ts";
+import { CallOrder } from "../operations/call-order.ts";
 
 /** Options of a `Config`. */
 export interface ConfigOptions {
@@ -82,7 +82,7 @@ export class Config<T, In = T> {
   readonly #namespace: string;
   readonly #codec: Codec<T, In>;
   readonly #decode: ConfigDecoder<T>;
-  readonly #writes: WriteOrder;
+  readonly #writes: CallOrder;
   readonly #check: SchemaCheck | undefined;
 
   /** Creates an object for a configuration namespace, without sending a request. */
@@ -92,7 +92,7 @@ export class Config<T, In = T> {
     this.#namespace = namespace;
     this.#codec = codec;
     this.#decode = configDecoder(namespace, codec);
-    this.#writes = new WriteOrder(context.host);
+    this.#writes = new CallOrder(context.host);
     this.#check = options.check;
   }
 
@@ -151,9 +151,9 @@ export class Config<T, In = T> {
 
   /** Restores the state of revision `to` as a new revision. @throws QuorateError `compacted`, `schemaFailed`, `preconditionFailed` */
   rollBack(to: number, options: ConfigPublishOptions = {}): Promise<{ revision: number; changed: readonly string[] }> {
-    return this.#writes.run("all", options.signal, () =>
-      rollBackConfig(this.#context, this.#namespace, to, { check: this.#check, ...options }),
-    );
+    return this.#writes.run(() => rollBackConfig(this.#context, this.#namespace, to, { check: this.#check, ...options }), {
+      signal: options.signal,
+    });
   }
 
   /** Yields the current state, and then each later one. A value that cannot be decoded is logged and left out. */
@@ -174,7 +174,7 @@ export class Config<T, In = T> {
    * Standard JSON Schema, is converted. @throws QuorateError `badField`
    */
   setSchema(schema: unknown, options?: CallOptions): Promise<AsOf> {
-    return this.#writes.run("all", options?.signal, () => setConfigSchema(this.#context, this.#namespace, schema, options));
+    return this.#writes.run(() => setConfigSchema(this.#context, this.#namespace, schema, options), { signal: options?.signal });
   }
 
   /** Records that a consumer has applied a revision. */
@@ -204,7 +204,7 @@ export class Config<T, In = T> {
     encoding.catch(() => {}); // it is awaited after those writes
     const send = async (): Promise<AsOf> =>
       publishConfig(this.#context, this.#namespace, await encoding, { signal, idempotencyKey, check: this.#check });
-    const { revision } = await this.#writes.run(new Set(wanted.map(({ key }) => key)), signal, send);
+    const { revision } = await this.#writes.run(send, { scope: new Set(wanted.map(({ key }) => key)), signal });
     return revision;
   }
 

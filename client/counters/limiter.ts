@@ -10,6 +10,7 @@ import { deleteLimit } from "../operations/deletion.ts";
 import { takeFromLimit } from "./limit.ts";
 import { limitState, resetSubject } from "./limit-subject.ts";
 import { warnUnknown } from "../../core/recipes/unknown-options.ts";
+import { CallOrder } from "../operations/call-order.ts";
 
 /** Maximum number of subjects that are remembered in memory. */
 const SUBJECTS_MAX = 10_000;
@@ -55,6 +56,7 @@ interface Block {
 export class Limiter {
   readonly #context: RecipeContext;
   readonly #name: string;
+  readonly #order: CallOrder;
   readonly #options: LimiterOptions;
   readonly #rule: Rule | undefined;
   readonly #forMs: number;
@@ -69,6 +71,7 @@ export class Limiter {
     const { limit, per, burst, onError } = options;
     this.#context = context;
     this.#name = name;
+    this.#order = new CallOrder(context.host);
     this.#options = options;
     if (options.reserve !== undefined) checkCount(options.reserve, "reserve");
     this.#rule = limit === undefined || per === undefined ? undefined : { limit, per, burst };
@@ -111,7 +114,7 @@ export class Limiter {
 
   /** Stores the rule for all limiters of this name that have none of their own. */
   async setRule(rule: Rule, options?: CallOptions): Promise<void> {
-    await setLimit(this.#context, this.#name, rule, options);
+    await this.#order.run(() => setLimit(this.#context, this.#name, rule, options), { signal: options?.signal });
   }
 
   /** Makes the whole burst of a subject available again. A scoped token needs the verb `manage`. */
@@ -126,7 +129,7 @@ export class Limiter {
   async delete(options?: CallOptions): Promise<void> {
     warnUnknown(this.#context.host, "limiter.delete", options, ["signal"]);
     const blocks = [...this.#blocks];
-    await deleteLimit(this.#context, this.#name, options);
+    await this.#order.run(() => deleteLimit(this.#context, this.#name, options), { signal: options?.signal });
     for (const [subject, block] of blocks) this.#discard(subject, block);
     this.#local.clear();
   }

@@ -9,7 +9,6 @@ import { enterRendezvous } from "./locks/rendezvous.ts";
 import { putOp, txnOf } from "./requests.ts";
 import { fireSchedules, listSchedules, putSchedule } from "./queues/schedule.ts";
 import { acquirePermits, semaphoreState } from "./locks/semaphore.ts";
-import { taskState } from "./queues/task.ts";
 import { publish, readRetention } from "./queues/topic.ts";
 
 let lab: RecipeLab;
@@ -29,7 +28,6 @@ const USES: readonly (readonly [key: string, use: () => Promise<unknown>])[] = [
   ["/quorate/rendezvous/x/gen", () => enterRendezvous(context, "x", 2)],
   ["/quorate/sem/x/limit", () => semaphoreState(context, "x")],
   ["/quorate/sem/x/limit", () => acquirePermits(context, "x")],
-  ["/quorate/tasks/x/p/worker", () => taskState(context, "x")],
   ["/quorate/topics/x/retention", () => readRetention(context, "x")],
   ["/quorate/topics/x/retention", () => publish(context, "x", ascii("event"))],
 ];

@@ -120,7 +120,7 @@ test("the outage of another store is an error of the leader's function", async (
 
 test.each([
   ["call", (q: FullClient) => q.kv.get("a")],
-  ["watch", (q: FullClient) => Array.fromAsync(q.kv.watch({ after: 1 }))],
+  ["watch", (q: FullClient) => q.kv.watch({ after: 2 }).next()],
 ])("the late response of a stopping server to a %s does not end the outage", async (_, start) => {
   const levels: string[] = [];
   setLogger({ warn: () => levels.push("warn"), info: () => levels.push("info") });

@@ -72,7 +72,7 @@ export interface ConfigChange {
 }
 
 /** Validates a value against a JSON Schema. @returns the error message, or null if it is valid */
-export type SchemaCheck = (schema: unknown, key: string, value: unknown) => string | null | PromiseLike<string | null>;
+export type SchemaCheck = (schema: unknown, key: string, value: unknown) => string | null | Promise<string | null>;
 
 export interface PublishOptions extends OnceOptions {
   /**

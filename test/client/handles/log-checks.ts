@@ -4,6 +4,8 @@ import type { Situation } from "./situations.ts";
 import type { LogLine, World } from "./world.ts";
 
 const NAMED_WITHIN_MS = 10_000;
+/** What a sequence and a topic consumer log about their lost state. The tests of their pages check that. */
+const ABOUT_RESTORE = /restored from a backup|a restore or a deletion/;
 
 interface Period {
   readonly beganMs: number;
@@ -36,7 +38,8 @@ export function checkBackgroundLines(world: World, programs: readonly Program[],
   const expected = outage ? [] : background;
   if (expected === undefined) return [];
   return programs.flatMap(({ title, handle, context, process }) => {
-    const lines = world.lines.filter(({ text }) => text.includes(context.name) && !text.includes(process.domain));
+    const own = world.lines.filter(({ text }) => text.includes(context.name) && !text.includes(process.domain));
+    const lines = own.filter(({ text }) => !ABOUT_RESTORE.test(text));
     // A member of a group has two kinds of work: its registration and its watch.
     const isRepeated = new Set(lines.map(({ text }) => text)).size < lines.length;
     const levels = [...new Set(lines.map(({ level }) => level))].join();

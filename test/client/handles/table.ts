@@ -10,8 +10,6 @@
  *     out of service   it keeps trying, but the store does not have its entry
  *     closed           it has stopped within five seconds, without an error
  *     null             the situation does not apply, or adds nothing to the others
- *
- * Cells in `today` record behaviour that no rule promises, so that a change is noticed.
  */
 import * as calls from "./calls.ts";
 import * as leases from "./leases.ts";
@@ -29,7 +27,6 @@ export interface Row {
   readonly cells: Cells;
 }
 
-const today = (cell: string): string => cell;
 const inOutages = (cell: string | null) => ({ outage: cell, outageAcrossPolls: cell, silent: cell, restore: cell });
 const ifRefused = (cell: string | null) => ({ wrongToken: cell, noGrant: cell, tokenExpires: cell });
 
@@ -116,8 +113,6 @@ function fallback(cell: string, refusal = "refused"): Cells {
   };
 }
 
-const ENDS_AT_BAD_VALUE = { badValue: today("throws badValue") };
-
 function row(title: string, handle: Handle, exports: string, usual: Cells, differences: Partial<Cells> = {}): Row {
   return { title, handle, exports: exports.match(/\w+/g) ?? [], cells: { ...usual, ...differences } };
 }
@@ -125,21 +120,18 @@ function row(title: string, handle: Handle, exports: string, usual: Cells, diffe
 const { held, awaited } = leases;
 
 export const TABLE: readonly Row[] = [
-  row("keys.watch", watches.keysWatch, "Keys", WATCH, ENDS_AT_BAD_VALUE),
+  row("keys.watch", watches.keysWatch, "Keys", WATCH),
   row("unstorage watch", watches.unstorageWatch, "unstorageDriver nitroDriver default", WATCH, OPENED_BY_CALL),
-  row("config.subscribe", watches.configSubscribe, "Config subscribeConfig", WATCH, ENDS_AT_BAD_VALUE),
+  row("config.subscribe", watches.configSubscribe, "Config subscribeConfig", WATCH),
   row("newestConfig", watches.newestConfig, "newestConfig", WATCH),
-  row("topic consumer", watches.topicConsumer, "Topic subscribe", WATCH, {
-    ...ENDS_AT_BAD_VALUE,
-    restore: today("waits, then throws conflict"),
-  }),
+  row("topic consumer", watches.topicConsumer, "Topic subscribe", WATCH),
   row("group.watch", watches.groupWatch, "watchGroup", WATCH),
   row("group.watch with stableFor", watches.stableGroupWatch, "", WATCH),
   row("services.watch", watches.servicesWatch, "watchServices", WATCH),
   row("watchPool", watches.poolWatch, "watchPool", WATCH),
-  row("election.observe", watches.electionObserve, "observeElection observeUnder", WATCH, ENDS_AT_BAD_VALUE),
+  row("election.observe", watches.electionObserve, "observeElection observeUnder", WATCH),
   row("observeBarrier", watches.barrierObserve, "observeBarrier", WATCH),
-  row("task.whenChanged", watches.taskChanges, "taskChange", WATCH, ENDS_AT_BAD_VALUE),
+  row("task.whenChanged", watches.taskChanges, "taskChange", WATCH),
   row("consume", watches.consume, "Queue consumeMessages", WATCH),
   row("consume with a condition", watches.consumeWithCondition, "", WATCH),
   // After a longer outage, the visibility timeout decides whether the message is delivered again.
@@ -157,13 +149,13 @@ export const TABLE: readonly Row[] = [
   row("campaign", awaited(leases.leadership), "campaign campaignUnder queueForElection resumeCampaign", QUEUED),
   row("rendezvous.enter", leases.enterRendezvous, "enterRendezvous queueForRendezvous", QUEUED, { cutOff: CONTINUES }),
 
-  row("near cache", watches.nearCache, "NearCache", COPY, { badValue: today("stale") }),
+  row("near cache", watches.nearCache, "NearCache", COPY, { badValue: "stale" }),
   row("near cache with a saved state", watches.savedCache, "idbCache", COPY, {
     ...ifRefused("stale"),
     downAtStart: "stale, then on",
-    badValue: today("stale"),
+    badValue: "stale",
   }),
-  row("config.near", watches.nearConfig, "NearConfig", COPY, { badValue: today("on") }),
+  row("config.near", watches.nearConfig, "NearConfig", COPY),
   row("pool.open", watches.openPool, "Pool", COPY, OPENED_BY_CALL),
   row("group.join", leases.groupMember, "Membership", COPY, OPENED_BY_CALL),
   row("services.register", leases.serviceInstance, "registerService ServiceRegistration", REGISTRATION),
@@ -187,12 +179,12 @@ export const TABLE: readonly Row[] = [
     nextTokenLate: "refused, then throws leaseNotFound",
   }),
   row("sequence", calls.sequence, "Sequence", CALL, {
-    badValue: today("throws conflict"),
-    restore: today("unavailable, then repeats a number"),
+    badValue: "throws conflict",
+    restore: "unavailable, then repeats a number",
   }),
-  row("counter", calls.counter, "addToCounter", CALL, { badValue: today("throws conflict") }),
+  row("counter", calls.counter, "addToCounter", CALL, { badValue: "throws conflict" }),
   row("services.fetch", calls.serviceFetch, "serviceFetch", fallback("on"), { downAtStart: "unavailable, then on", badValue: "on" }),
-  row("limiter", calls.limiter, "Limiter", fallback("denies, then on"), { badValue: today("throws conflict") }),
+  row("limiter", calls.limiter, "Limiter", fallback("denies, then on"), { badValue: "throws conflict" }),
   row("rateLimitStore", calls.rateLimits, "rateLimitStore", fallback("denies, then on")),
   row("Hono config", calls.honoConfig, "config", fallback("stale, then on", "500"), { badValue: "on" }),
   row("Hono exclusive", calls.honoExclusive, "exclusive", fallback("503, then on", "500")),

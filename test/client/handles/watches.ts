@@ -39,7 +39,11 @@ const QUEUE: Source = {
   writeBadValue: ({ peer, name }) => peer.queue(name).put("oops"),
 };
 const ELECTION: Source = {
-  change: ({ peer, name }) => peer.election(name, sdk.json()).join(NEWS, { ...LONG, wait: 0 }),
+  async change({ peer, name }) {
+    const leader = await peer.election(name, sdk.text).leader();
+    if (leader?.value === "oops") await peer.election(name, sdk.text).release(leader.lease);
+    await peer.election(name, sdk.json()).join(NEWS, { ...LONG, wait: 0 });
+  },
   writeBadValue: ({ peer, name }) => peer.election(name, sdk.text).campaign("oops", LONG),
 };
 const TOPIC: Source = {
