@@ -23,7 +23,7 @@ import type { Metrics } from "../core/api/metrics-port.ts";
 import { type V1Deps, type V1Services, v1Services } from "../core/api/v1/framework/services.ts";
 import { CLUSTER_POLL_MS, ClusterEventLog } from "../core/api/v1/history/cluster-event-log.ts";
 import { countDeadLetters } from "../core/api/v1/jobs/failure-scans.ts";
-import { hasRefusedAppToken } from "../core/api/auth/revoked-token-use.ts";
+import { refusedNames } from "../core/api/auth/revoked-token-use.ts";
 import { findJobProblems, onePerJob } from "../core/api/v1/jobs/find-problems.ts";
 import { createJobs } from "../core/api/v1/jobs/create-jobs.ts";
 import type { V1Sockets } from "../core/api/v1/routes.ts";
@@ -86,9 +86,7 @@ export function buildApis(local: LocalMember, metrics: Metrics, cleanup: Cleanup
       .flatMap(({ namespace, jobProblems }) => jobProblems!().map((problem) => ({ ...problem, namespace })))
       .slice(0, SHARED_PROBLEMS_MAX),
   );
-  local.shareRefusedApps(() =>
-    [...ofNamespaces].flatMap((one) => (hasRefusedAppToken(one.member.store, one.wallMs()) ? one.namespace! : [])),
-  );
+  local.shareRefusedApps(() => [...ofNamespaces].flatMap((one) => refusedNames(one.member.store, one.namespace!, one.wallMs())));
   const files = consoleFiles();
   const rules = namespaceRules(settings);
   const main = store.serve({

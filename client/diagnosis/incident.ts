@@ -51,6 +51,8 @@ export interface Incident {
   /** Apps whose token, or with `onlyJobs` that of their jobs, was revoked with those of the administrator who issued it. */
   readonly revokedApps?: readonly {
     readonly name?: string;
+    /** Set if the token belongs to one service of the app. */
+    readonly service?: string;
     readonly onlyJobs?: boolean;
     /** A rotation has replaced the revoked token. */
     readonly replaced?: boolean;
@@ -58,7 +60,7 @@ export interface Incident {
     readonly unused?: boolean;
   }[];
   /** Apps with a token that has expired or expires within 30 days. */
-  readonly expiringApps?: readonly { readonly name?: string; readonly expiresAt: number }[];
+  readonly expiringApps?: readonly { readonly name?: string; readonly service?: string; readonly expiresAt: number }[];
   /** When the upgrade hold ends, in milliseconds since 1970. Absent once the upgrade is complete. */
   readonly upgradeHoldEndsAt?: number;
   /** Names of reachable members that did not report their settings, backups and leases. */
@@ -129,12 +131,21 @@ const KINDS = { locks: "lock", elections: "election", rw: "read-write lock", sem
 const JOBS = { target: "push target", schedule: "schedule", subscription: "subscription", check: "health check" } as const;
 const CONSUMED = { queues: "queue", topics: "topic", config: "configuration" } as const;
 
-/** A warning for each app whose token needs to be rotated. */
+/** Names an app, or one of its services. A Worker does not report the app's name. */
+function holderText(name: string | undefined, service: string | undefined): string {
+  if (service === undefined) return name === undefined ? "app" : `app ${name}`;
+  return name === undefined ? `service ${service}` : `service ${service} of app ${name}`;
+}
+
+const rotateCommand = (name: string | undefined, service: string | undefined): string =>
+  `quorate app rotate ${name ?? "NAME"}${service === undefined ? "" : ` --service ${service}`}`;
+
+/** A warning for each app or service whose token needs to be rotated. */
 export function expiringAppLines({ expiringApps = [], time = 0 }: Partial<Incident>): readonly IncidentLine[] {
-  return expiringApps.map(({ name, expiresAt }) => ({
-    what: name === undefined ? "app" : `app ${name}`,
+  return expiringApps.map(({ name, service, expiresAt }) => ({
+    what: holderText(name, service),
     state: "warning",
-    found: `its token ${expiresAt <= time ? "expired" : "expires"} on ${new Date(expiresAt).toISOString().slice(0, 10)}. Run quorate app rotate ${name ?? "NAME"}`,
+    found: `its token ${expiresAt <= time ? "expired" : "expires"} on ${new Date(expiresAt).toISOString().slice(0, 10)}. Run ${rotateCommand(name, service)}`,
   }));
 }
 
@@ -142,14 +153,14 @@ export function expiringAppLines({ expiringApps = [], time = 0 }: Partial<Incide
 export function revokedAppLines({ revokedApps = [] }: Partial<Incident>): readonly IncidentLine[] {
   return revokedApps
     .filter(({ unused }) => unused !== true)
-    .map(({ name, onlyJobs, replaced }) => ({
-      what: name === undefined ? "app" : `app ${name}`,
+    .map(({ name, service, onlyJobs, replaced }) => ({
+      what: holderText(name, service),
       state: "bad",
       found: onlyJobs
         ? "jobs have stopped, because the token that declared them was revoked with those of the administrator who issued it. If the app still uses that token, deploy its current one. Then run quorate app sync with the current token, or declare the jobs again"
         : replaced
           ? "its token from before the last rotation was revoked with those of the administrator who issued it. Deploy the current token wherever the earlier one is still in use, and sync the app's jobs"
-          : `its token was revoked with those of the administrator who issued it. Run quorate app rotate ${name ?? "NAME"}, deploy the new token, and sync the app's jobs`,
+          : `its token was revoked with those of the administrator who issued it. Run ${rotateCommand(name, service)}, deploy the new token, and sync the app's jobs`,
     }));
 }
 

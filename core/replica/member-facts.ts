@@ -47,7 +47,7 @@ export interface MemberFacts {
   readonly fingerprintsHeaders?: boolean;
   /** What it has seen while it leads. Earlier releases omit it. */
   readonly jobProblems?: readonly JobFact[];
-  /** The apps whose revoked token it has refused since its start. Earlier releases omit it. */
+  /** The apps and services (see `refusedName`) whose revoked token it has refused since its start. Earlier releases omit it. */
   readonly refusedApps?: readonly string[];
   /** Earlier releases omit this and the following fields. */
   readonly settings?: SharedSettings;

@@ -110,6 +110,19 @@ test("a replaced token that is revoked with its administrator's is reported duri
   expect(await reported()).toBeUndefined();
 });
 
+test("each service that loses its token with an administrator's is reported on its own", async () => {
+  for (const name of ["app.mail", "app.orders"]) {
+    await member.propose({ kind: "auth", change: { op: "userAdd", name, hash: "plain:pw" } });
+    await member.propose({ kind: "auth", change: { op: "userGrant", name, role: "root" } });
+    await issue({ user: name });
+  }
+  const ofOrders = await issue({ user: "app.orders" }, "bob");
+  await issue({ user: "app.mail" }, "bob");
+  await post("tokens/revoke", { user: "bob" });
+  expect(await statuses(ofOrders)).toEqual([401]);
+  expect((await reportApps(services, { user: "root" })).revokedApps).toEqual([{ service: "mail", unused: true }, { service: "orders" }]);
+});
+
 test("merging keeps the revocations and rotations of both stores, in any order and when repeated", () => {
   const [early, late] = [
     { below: 2, atMs: 10 },

@@ -9,7 +9,6 @@
 import { sha256 } from "../../bytes/digest.ts";
 import type { RecipeContext } from "../../recipes/client-port.ts";
 import type { StoreView } from "../../store/store-view.ts";
-import { APP_USER, isAppNamespace } from "./app-namespace.ts";
 import { type Generations, type TokenOwner, readGenerations, updateGenerations } from "./token-generations.ts";
 
 const TAG_CHARS = 8;
@@ -26,9 +25,9 @@ export const readOwnerName = (store: StoreView, id: string): string | undefined 
 /** Whether the token with this ID was revoked with all others of its owner. */
 export const isOwnerRevoked = (store: StoreView, id: string): boolean => readRecord(store, id).revokedBelow > 0;
 
-/** Whether the store is an app whose current token was revoked with all others of its owner, and has not been replaced. */
-export function hasRevokedAppToken(store: StoreView): boolean {
-  return isAppNamespace(store.auth) && readGenerations(store, APP_USER).ownerTags?.some((tag) => isOwnerRevoked(store, tag)) === true;
+/** Whether a user's current token was revoked with all others of its owner, and has not been replaced. */
+export function hasRevokedAppToken(store: StoreView, user: string): boolean {
+  return readGenerations(store, user).ownerTags?.some((tag) => isOwnerRevoked(store, tag)) === true;
 }
 
 /** Returns the tag for an owner's new tokens, and records it on first use. @param store must be up to date */

@@ -11,7 +11,7 @@ import { readSettings } from "../../config/config.ts";
 import { createLogger } from "../../observability/logger.ts";
 import { type RunningServer, type ServerOptions, startServer } from "../../server.ts";
 import { secureNamespace, signingSecret } from "../commands/auth/app-setup.ts";
-import { isCurrent, issueToken } from "../commands/auth/app.ts";
+import { WHOLE_APP, isCurrent, issueToken } from "../commands/auth/app-token.ts";
 import { formatVariables } from "../commands/auth/env-file.ts";
 import { pathOf } from "../commands/cluster/namespace.ts";
 import { readClientSettings } from "../connection/client-settings.ts";
@@ -116,6 +116,6 @@ async function createApp({ urls, failed, drain }: RunningServer, password: strin
 /** Keeps the token of the last session. A job runs with the token that has declared it, so a new one changes every job. */
 async function appToken(namespace: Cluster): Promise<string> {
   const saved = parseEnv(readIfExists(DEV_ENV_FILE))["QUORATE_TOKEN"] ?? "";
-  const isKept = (await isCurrent(namespace, saved)) && Date.now() / 1_000 - readToken(saved).root.iat < TOKEN_KEPT_SECONDS;
-  return isKept ? saved : issueToken(namespace, { ttl: "365d" });
+  const isKept = (await isCurrent(namespace, WHOLE_APP, saved)) && Date.now() / 1_000 - readToken(saved).root.iat < TOKEN_KEPT_SECONDS;
+  return isKept ? saved : issueToken(namespace, WHOLE_APP, { ttl: "365d" });
 }

@@ -3,6 +3,7 @@ import * as z from "zod";
 import { targetKeys } from "../../../recipes/push/target-keys.ts";
 import { targetIn } from "../../../recipes/push/target.ts";
 import { readOf } from "../../../recipes/requests.ts";
+import { appUsersOf } from "../../auth/app-namespace.ts";
 import { hasRevokedAppToken } from "../../auth/token-owners.ts";
 import type { V1Services } from "../framework/services.ts";
 import { countCriticalServices, countDeadLetters, findDeadLetters } from "./failure-scans.ts";
@@ -31,6 +32,6 @@ export async function countFailures(services: V1Services, ofLeader?: readonly Jo
     onlyDefinedJobs: [...jobs, ...(await findDeadLetters(services))].every(
       ({ queue }) => queue !== undefined && targetIn(queue, store.range(readOf(targetKeys(queue))).kvs)?.settings.protocol === "jobs",
     ),
-    revokedToken: hasRevokedAppToken(store),
+    revokedToken: appUsersOf(store.auth).some((user) => hasRevokedAppToken(store, user)),
   };
 }

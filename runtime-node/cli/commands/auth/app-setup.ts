@@ -10,6 +10,8 @@ import type { Cluster } from "../../connection/cluster.ts";
 
 const REPEATABLE = { repeatable: true };
 const ALL_KEYS = { permType: "READWRITE", key: btoa("\0"), range_end: btoa("\0") };
+/** The length of a signing secret, which needs no padding in base64. */
+export const SECRET_BYTES = 33;
 /** The app can write the key, so its value must be checked before it goes into a file or a shell. */
 const SECRET = /^whsec_[A-Za-z0-9+/]{44}$/;
 
@@ -26,25 +28,31 @@ export async function checkIsApp(namespace: Cluster, { name, authEnabled, keys }
 
 /** Adds the users, which have no passwords, and turns on authentication. */
 export async function secureNamespace(namespace: Cluster): Promise<void> {
-  const ensure = (path: string, message: object): Promise<unknown> =>
-    namespace.call(`auth/${path}`, message, REPEATABLE).catch((error: unknown) => {
-      if (!isQuorateError(error) || !error.message.endsWith("name already exists")) throw error;
-    });
-  for (const [user, roles] of Object.entries({ [ROOT]: [ROOT, APP_OWNER_ROLE], [APP_USER]: [APP_USER] })) {
-    await ensure("user/add", { name: user, options: { no_password: true } });
-    for (const role of roles) {
-      await ensure("role/add", { name: role });
-      await ensure("user/grant", { user, role });
-    }
+  await ensureUser(namespace, ROOT, [ROOT, APP_OWNER_ROLE]);
+  await ensureUser(namespace, APP_USER, [APP_USER]);
+  await ensure(namespace, "role/grant", { name: APP_USER, perm: ALL_KEYS });
+  await ensure(namespace, "enable", {});
+}
+
+/** Adds a user without a password, and its roles, unless they exist. */
+export async function ensureUser(namespace: Cluster, user: string, roles: readonly string[]): Promise<void> {
+  await ensure(namespace, "user/add", { name: user, options: { no_password: true } });
+  for (const role of roles) {
+    await ensure(namespace, "role/add", { name: role });
+    await ensure(namespace, "user/grant", { user, role });
   }
-  await ensure("role/grant", { name: APP_USER, perm: ALL_KEYS });
-  await ensure("enable", {});
+}
+
+async function ensure(namespace: Cluster, path: string, message: object): Promise<void> {
+  await namespace.call(`auth/${path}`, message, REPEATABLE).catch((error: unknown) => {
+    if (!isQuorateError(error) || !error.message.endsWith("name already exists")) throw error;
+  });
 }
 
 /** Returns the secret that signs the app's jobs. The namespace keeps it, so that every machine gets the same one. */
 export async function signingSecret(namespace: Cluster, { renew }: { readonly renew: boolean }): Promise<string> {
   const key = btoa(SIGNING_SECRET_KEY);
-  const put = { key, value: btoa(`whsec_${randomBytes(33).toString("base64")}`) };
+  const put = { key, value: btoa(`whsec_${randomBytes(SECRET_BYTES).toString("base64")}`) };
   const compare = renew ? [] : [{ key, target: "CREATE", create_revision: 0 }];
   await namespace.call("kv/txn", { compare, success: [{ request_put: put }] }, REPEATABLE);
   const secret = await readValue(namespace, key);
@@ -52,10 +60,10 @@ export async function signingSecret(namespace: Cluster, { renew }: { readonly re
   return secret;
 }
 
-/** Returns the generation of the app's tokens that were issued since the last rotation. */
-export async function currentGeneration(namespace: Cluster): Promise<number> {
-  const stored = await readValue(namespace, btoa(GENERATIONS_PREFIX + APP_USER));
-  return stored === "" ? 0 : (JSON.parse(stored) as Generations).current;
+/** Returns the generations that began with a user's last rotation and last revocation. */
+export async function generationsOf(namespace: Cluster, user: string): Promise<Pick<Generations, "current" | "revokedBelow">> {
+  const stored = await readValue(namespace, btoa(GENERATIONS_PREFIX + user));
+  return stored === "" ? { current: 0, revokedBelow: 0 } : (JSON.parse(stored) as Generations);
 }
 
 /** Reads a key given in base64. The value of a missing key is empty. */

@@ -1,29 +1,31 @@
-/** `quorate app`: gives an app its own namespace, user, token and signing secret. */
+/** `quorate app`: gives an app its own namespace, user, token and signing secret, and each of its services a narrower token. */
 import type { Command } from "commander";
 import type { NamespaceStatus } from "../../../../core/api/admin/namespace-admin.ts";
-import { APP_USER } from "../../../../core/api/auth/app-namespace.ts";
-import { parseGeneration } from "../../../../core/api/auth/revoked-tokens.ts";
+import { appUserOf, serviceOfUser } from "../../../../core/api/auth/app-namespace.ts";
 import { checkTtl } from "../../../../core/api/auth/token-checks.ts";
 import { DEFAULT_NAMESPACE } from "../../../../core/api/http/choose-namespace.ts";
 import { utf8Encode } from "../../../../core/bytes/utf8.ts";
 import { isQuorateError } from "../../../../core/errors.ts";
 import { parseDuration } from "../../../../core/recipes/durations.ts";
-import { isScopedToken, readToken } from "../../../../core/tokens/scoped-token.ts";
 import { printError } from "../../../visible-text.ts";
 import { type Run, newCommand, onCluster } from "../../client-command.ts";
+import { noteCreatedNamespace } from "../../connection/created-namespaces.ts";
 import { namespaceSettings } from "../../connection/namespaces.ts";
 import { CommandError, EXIT } from "../../exit-codes.ts";
 import { Cluster } from "../../connection/cluster.ts";
 import { pathOf } from "../cluster/namespace.ts";
 import { checkRequirements } from "./app-requirements.ts";
-import { checkIsApp, currentGeneration, secureNamespace, signingSecret } from "./app-setup.ts";
+import { checkServiceFlags, createAdvice, grantService, grantsOf, mayServeJobs, serviceSecret } from "./app-service.ts";
+import { checkIsApp, secureNamespace, signingSecret } from "./app-setup.ts";
 import { syncCommand } from "./app-sync.ts";
+import { type TokenHolder, WHOLE_APP, isCurrent, issueToken, userOfToken } from "./app-token.ts";
 import { formatVariables, prepareEnvFile, updateEnvFile } from "./env-file.ts";
 
-/** All keys of the namespace, and therefore all recipes. */
-const ALLOW = ["kv:*:read,write"];
+const SECRET_VARIABLE = "QUORATE_SIGNING_SECRET";
 
 interface AppFlags {
+  readonly service?: string;
+  readonly allow?: readonly string[];
   readonly out?: string;
   readonly ttl: string;
   /** Set for a rotation. */
@@ -36,6 +38,8 @@ export function command(): Command {
   const group = newCommand("app", "give an app its own namespace and credentials", [
     "app create shop --out .env.local --user root",
     "app create shop-preview --user root",
+    "app create shop --service orders --allow services:orders:register --out orders.env --user root",
+    "app rotate shop --service orders --out orders.env --user root",
     "app rotate shop --overlap 7d --out .env.local --user root",
     "app sync https://shop.example/api/jobs --from .env.production",
   ]);
@@ -43,6 +47,11 @@ export function command(): Command {
 "create" and "rotate" need an administrator of the default store. For a Worker, pass its ADMIN_TOKEN with --token.
 To list, limit or delete apps, use "quorate namespace".`);
   const create = newCommand("create", "create an app unless it exists, and print its environment variables");
+  create.option(
+    "--allow <GRANT>",
+    "add a grant to the service, as KIND:NAME:VERBS, such as config:shop:read; can be repeated",
+    (grant: string, earlier: string[] | undefined) => [...(earlier ?? []), grant],
+  );
   const rotate = newCommand("rotate", "issue a new token, and let the earlier ones expire");
   rotate.option("--overlap <DURATION>", "time for which the earlier tokens stay valid", "24h");
   rotate.addOption(
@@ -52,6 +61,7 @@ To list, limit or delete apps, use "quorate namespace".`);
   );
   for (const part of [create, rotate]) {
     part.argument("<name>", "name of the app and of its namespace");
+    part.option("--service <NAME>", "only this service of the app, which has its own token and grants");
     // Not --env-file: Node takes that flag for itself, wherever it stands.
     part.option("--out <FILE>", "set the variables in this file, such as .env.local, and make Git ignore it");
     part.option("--ttl <DURATION>", "time until the token expires", "365d");
@@ -61,43 +71,87 @@ To list, limit or delete apps, use "quorate namespace".`);
 }
 
 async function provide({ cluster, print }: Run, name: string, flags: AppFlags, given: Record<string, unknown>): Promise<void> {
-  const { out, overlap, revoke = false } = flags;
+  const { service, out, overlap, revoke = false } = flags;
   checkArguments(name, flags);
   const path = await pathOf(cluster, name);
   const jobsNote = await checkRequirements(cluster, name, given);
   const saved = out === undefined ? {} : prepareEnvFile(out);
-  const status = await (overlap === undefined ? cluster.v1<NamespaceStatus>("PUT", path, {}) : cluster.v1<NamespaceStatus>("GET", path));
+  checkNoOtherService(saved["QUORATE_TOKEN"], flags);
+  const status = await findOrCreate(cluster, { name, path }, flags);
   const namespace = await Cluster.open(namespaceSettings(cluster.settings, name));
   try {
     await checkIsApp(namespace, status);
     if (!status.authEnabled) await secureNamespace(namespace);
+    const holder = await prepareHolder(namespace, name, flags);
     // If the store refuses this TTL, the app must keep its token. The revocation ends the trial token too.
-    if (revoke) await issueToken(namespace, { ttl: flags.ttl });
+    if (revoke) await issueToken(namespace, holder, { ttl: flags.ttl });
     // First, so that a leaked token cannot read the new secret.
-    if (revoke) await namespace.v1("POST", "/v1/tokens/revoke", { user: APP_USER });
-    const secret = await signingSecret(namespace, { renew: revoke });
+    if (revoke) await namespace.v1("POST", "/v1/tokens/revoke", { user: holder.user });
+    const appSecret = await signingSecret(namespace, { renew: revoke && service === undefined });
+    const secret = service === undefined ? appSecret : await serviceSecret(namespace, service, appSecret);
+    const servesJobs = mayServeJobs(holder.allow);
     const url = namespace.settings.endpoints.join(",");
     const kept = overlap === undefined && saved["QUORATE_URL"] === url ? saved["QUORATE_TOKEN"] : undefined;
-    const token = kept !== undefined && (await isCurrent(namespace, kept)) ? kept : await issueToken(namespace, flags);
-    const variables = { QUORATE_URL: url, QUORATE_TOKEN: token, QUORATE_SIGNING_SECRET: secret };
+    const token = kept !== undefined && (await isCurrent(namespace, holder, kept)) ? kept : await issueToken(namespace, holder, flags);
+    const variables = { QUORATE_URL: url, QUORATE_TOKEN: token, ...(servesJobs && { [SECRET_VARIABLE]: secret }) };
     if (out === undefined) print.show({ simple: () => formatVariables(variables), json: () => variables });
     else {
-      updateEnvFile(out, variables);
-      print.show({ simple: () => utf8Encode(`Wrote the credentials of ${name} to ${out}\n`), json: () => ({ name, file: out }) });
-      if (kept !== undefined && kept !== token) printError("Note: the file's token was invalid or had been rotated. Deploy the new one.");
+      updateEnvFile(out, variables, servesJobs ? [] : [SECRET_VARIABLE]);
+      const whose = service === undefined ? name : `the service ${service} of ${name}`;
+      print.show({ simple: () => utf8Encode(`Wrote the credentials of ${whose} to ${out}\n`), json: () => ({ name, service, file: out }) });
+      if (kept !== undefined && kept !== token)
+        printError("Note: the file's token was invalid, had been rotated or had other grants. Deploy the new one.");
     }
+    if (overlap !== undefined) printError(`Note: ${rotationNote(flags, servesJobs)}`);
+    else if (!status.authEnabled && servesJobs) printError(`Note: ${jobsNote}`);
   } finally {
     namespace.close();
   }
-  if (revoke) printError("Note: the app's jobs have stopped. Deploy both new secrets, and then sync or declare the jobs again.");
-  else if (overlap !== undefined)
-    printError(
-      `Note: deploy the new token within ${overlap}, when the earlier ones expire. Then sync the jobs, which until then depend on the administrator who issued their token.`,
-    );
-  else if (!status.authEnabled) printError(`Note: ${jobsNote}`);
 }
 
-function checkArguments(name: string, { ttl, overlap }: AppFlags): void {
+/** Returns the status of the app's namespace. A new one is reported, because its name may be mistyped. */
+async function findOrCreate(
+  cluster: Cluster,
+  { name, path }: { readonly name: string; readonly path: string },
+  { service, allow, overlap }: AppFlags,
+): Promise<NamespaceStatus> {
+  try {
+    return await cluster.v1<NamespaceStatus>("GET", path);
+  } catch (error) {
+    const isMissing = isQuorateError(error) && error.code === "notFound";
+    if (!isMissing || overlap !== undefined) throw error;
+  }
+  if (service !== undefined && allow === undefined)
+    throw new CommandError(`there is no app ${name}. To create it, give the service's grants: ${createAdvice(name, service)}`);
+  const status = await cluster.v1<NamespaceStatus>("PUT", path, {});
+  noteCreatedNamespace(name);
+  return status;
+}
+
+/** Returns whom the token is for, after adding the grants of `--allow`. */
+async function prepareHolder(namespace: Cluster, name: string, { service, allow }: AppFlags): Promise<TokenHolder> {
+  if (service === undefined) return WHOLE_APP;
+  const grants = await (allow === undefined ? grantsOf(namespace, name, service) : grantService(namespace, service, allow));
+  return { user: appUserOf(service), allow: grants };
+}
+
+/** A forgotten or wrong `--service` would give a service the access of another or of the whole app, and rotate the wrong tokens. */
+function checkNoOtherService(savedToken: string | undefined, { service, out }: AppFlags): void {
+  const saved = serviceOfUser(userOfToken(savedToken ?? "") ?? "");
+  if (saved === undefined || saved === service) return;
+  throw new CommandError(`${out} has the token of the service ${saved}: pass --service ${saved}, or choose another file`, EXIT.usage);
+}
+
+function rotationNote({ service, overlap, revoke }: AppFlags, servesJobs: boolean): string {
+  if (revoke && !servesJobs) return "the service's earlier tokens are revoked. Deploy the new one.";
+  const holder = service === undefined ? "app" : "service";
+  if (revoke) return `the ${holder}'s jobs have stopped. Deploy both new secrets, and then sync or declare the jobs again.`;
+  const sync = servesJobs ? " Then sync the jobs, which until then depend on the administrator who issued their token." : "";
+  return `deploy the new token within ${overlap}, when the earlier ones expire.${sync}`;
+}
+
+function checkArguments(name: string, { service, allow, ttl, overlap }: AppFlags): void {
+  checkServiceFlags(service, allow);
   if (name === DEFAULT_NAMESPACE) throw new CommandError("the default store cannot be an app: choose another name", EXIT.usage);
   if (overlap !== undefined) durationMs("--overlap", overlap);
   const ttlMs = durationMs("--ttl", ttl);
@@ -110,29 +164,4 @@ function durationMs(flag: string, text: string): number {
   if (ms === undefined)
     throw new CommandError(`${flag} is ${JSON.stringify(text)}; expected a duration with a unit, such as 30d`, EXIT.usage);
   return ms;
-}
-
-/** Issues a token for the app of a namespace. */
-export async function issueToken(namespace: Cluster, { ttl, overlap }: AppFlags): Promise<string> {
-  return (await namespace.v1<{ token: string }>("POST", "/v1/tokens", { user: APP_USER, allow: ALLOW, ttl, overlap })).token;
-}
-
-/** Whether a token is valid, and no rotation is about to end it. */
-export async function isCurrent(namespace: Cluster, token: string): Promise<boolean> {
-  return (await isValid(namespace, token)) && parseGeneration(readToken(token).root.jti) === (await currentGeneration(namespace));
-}
-
-async function isValid({ settings }: Cluster, token: string): Promise<boolean> {
-  if (!isScopedToken(token)) return false;
-  const { login: _, ...connection } = settings;
-  const asApp = await Cluster.open({ ...connection, token });
-  try {
-    await asApp.v1("GET", "/v1/locks?limit=1");
-    return true;
-  } catch (error) {
-    if (isQuorateError(error) && error.code === "unauthenticated") return false;
-    throw error;
-  } finally {
-    asApp.close();
-  }
 }

@@ -45,11 +45,15 @@ export function readEnvFile(path: string): Partial<Variables> {
   return parseEnv(readLines(path));
 }
 
-/** Sets variables, and keeps all other lines. */
-export function updateEnvFile(path: string, variables: Variables): void {
+/** Matches the line of a variable, and captures what precedes its name. */
+const linePattern = (name: string): string => `^([ \\t]*(?:export +)?)${name}[ \\t]*=.*`;
+
+/** Sets and removes variables, and keeps all other lines. */
+export function updateEnvFile(path: string, variables: Variables, removed: readonly string[] = []): void {
   let text = readLines(path);
+  for (const name of removed) text = text.replace(new RegExp(`${linePattern(name)}\\r?\\n`, "gm"), "");
   for (const [name, value] of Object.entries(variables)) {
-    const line = new RegExp(`^([ \\t]*(?:export +)?)${name}[ \\t]*=.*`, "gm");
+    const line = new RegExp(linePattern(name), "gm");
     text = line.test(text)
       ? text.replace(line, (_, start: string) => `${start}${name}=${value}`)
       : `${text}${name}=${value}${lineEnding(text)}`;

@@ -1,0 +1,59 @@
+/** Issues the token of an app or of one of its services, and decides whether a saved one can stay. */
+import { isDeepStrictEqual } from "node:util";
+import { APP_USER } from "../../../../core/api/auth/app-namespace.ts";
+import { parseGeneration } from "../../../../core/api/auth/revoked-tokens.ts";
+import { isQuorateError } from "../../../../core/errors.ts";
+import { readToken } from "../../../../core/tokens/scoped-token.ts";
+import { Cluster } from "../../connection/cluster.ts";
+import { generationsOf } from "./app-setup.ts";
+
+/** Whom a token is for, and what it allows. */
+export interface TokenHolder {
+  readonly user: string;
+  readonly allow: readonly string[];
+}
+
+/** All keys of the namespace, and therefore all recipes. */
+export const WHOLE_APP: TokenHolder = { user: APP_USER, allow: ["kv:*:read,write"] };
+
+/** Issues a token. With an overlap, the holder's earlier tokens expire after it. */
+export async function issueToken(
+  namespace: Cluster,
+  holder: TokenHolder,
+  { ttl, overlap }: { readonly ttl: string; readonly overlap?: string },
+): Promise<string> {
+  return (await namespace.v1<{ token: string }>("POST", "/v1/tokens", { ...holder, ttl, overlap })).token;
+}
+
+/** The user that a token names, without verifying it; undefined if the text is no scoped token. */
+export function userOfToken(token: string): string | undefined {
+  try {
+    return readToken(token).root.sub;
+  } catch {
+    return undefined;
+  }
+}
+
+/** Whether a token is a valid one of this holder, and no rotation is about to end it. */
+export async function isCurrent(namespace: Cluster, { user, allow }: TokenHolder, token: string): Promise<boolean> {
+  if (userOfToken(token) !== user || !(await isValid(namespace, token))) return false;
+  const { root } = readToken(token);
+  const hasOtherGrants = user !== APP_USER && !isDeepStrictEqual(new Set(root.allow), new Set(allow));
+  return !hasOtherGrants && parseGeneration(root.jti) === (await generationsOf(namespace, user)).current;
+}
+
+async function isValid({ settings }: Cluster, token: string): Promise<boolean> {
+  const { login: _, ...connection } = settings;
+  const asApp = await Cluster.open({ ...connection, token });
+  try {
+    await asApp.v1("GET", "/v1/locks?limit=1");
+    return true;
+  } catch (error) {
+    if (isQuorateError(error) && error.code === "unauthenticated") return false;
+    // Only a valid token is checked for grants.
+    if (isQuorateError(error) && error.code === "permissionDenied") return true;
+    throw error;
+  } finally {
+    asApp.close();
+  }
+}
