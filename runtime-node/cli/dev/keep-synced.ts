@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { filterListening } from "./route-addresses.ts";
 import { RouteSync, type RouteSyncOptions } from "./route-sync.ts";
-import { sourceVersion } from "./source-version.ts";
+import { definesJobs, sourceVersion } from "./source-version.ts";
 
 const TICK_MS = 1_000;
 /**
@@ -17,6 +17,10 @@ const REPORT_TICK = 10;
 
 /** Options of `keepSynced`. */
 export interface SyncedRoute extends RouteSyncOptions {
+  /** The folders of the projects that use the store. */
+  readonly projects: readonly string[];
+  /** Whether the store has jobs from an earlier session. */
+  readonly hadJobs: boolean;
   /** Called while the app is listening, once a sync has been tried. */
   readonly onListening: () => void;
 }
@@ -25,12 +29,15 @@ export interface SyncedRoute extends RouteSyncOptions {
 export async function keepSynced(options: SyncedRoute): Promise<never> {
   const route = new RouteSync(options);
   let previous: string | undefined;
+  let expectsJobs = false;
   for (let tick = 0; ; tick++) {
     const open = await filterListening(options.addresses);
-    const current = `${open.join()} ${await sourceVersion(".")}`;
+    const current = `${open.join()} ${await sourceVersion(options.projects)}`;
     if (current !== previous) tick = 0;
     previous = current;
-    if (CHECK_TICKS.includes(tick) || tick % IDLE_TICKS === 0) await route.check(open, tick >= REPORT_TICK);
+    // The search continues in any case, because the jobs may be defined in a dependency.
+    if (tick === REPORT_TICK) expectsJobs = !options.isGuessed || options.hadJobs || (await definesJobs(options.projects));
+    if (CHECK_TICKS.includes(tick) || tick % IDLE_TICKS === 0) await route.check(open, expectsJobs && tick >= REPORT_TICK);
     if (open.length > 0) options.onListening();
     await sleep(TICK_MS, undefined, { signal: options.signal });
   }

@@ -1,5 +1,6 @@
 /** Starts the parts of `quorate dev`, and ends all of them when one ends. */
 import { once } from "node:events";
+import { dirname, resolve as resolvePath } from "node:path";
 import { type TargetState, listTargets } from "../../../client/push/target.ts";
 import { CleanupStack } from "../../cleanup-stack.ts";
 import { inOneLine } from "../../visible-text.ts";
@@ -12,7 +13,7 @@ import { DEV_ENV_FILE, startDevStore } from "./dev-store.ts";
 import { keepSynced } from "./keep-synced.ts";
 import { addressesOf, guessAddresses } from "./route-addresses.ts";
 import { logRuns } from "./run-log.ts";
-import { checkNoOtherStore, defaultVariablesFile } from "./variables-file.ts";
+import { checkNoOtherStore, defaultVariablesFile, otherStoreNotes } from "./variables-file.ts";
 
 /** Time between SIGTERM and SIGKILL. */
 const GRACE_MS = 5_000;
@@ -22,7 +23,7 @@ const APP_START_MS = 30_000;
 /** The flags of `quorate dev`. */
 export interface DevFlags {
   readonly url?: readonly string[];
-  readonly out?: string;
+  readonly out?: readonly string[];
   readonly reset?: true;
 }
 
@@ -37,12 +38,11 @@ function log(text: string): void {
  * @param command empty if the user starts the app
  * @returns the exit code of the command, or 0 after a signal
  */
-export async function runDev(command: readonly string[], { url, out = defaultVariablesFile(command), reset }: DevFlags): Promise<number> {
+export async function runDev(command: readonly string[], { url, out, reset }: DevFlags): Promise<number> {
   const routes = url?.map(addressesOf) ?? [await guessAddresses(command, process.env["PORT"])];
-  if (out !== undefined) {
-    checkNoOtherStore(out);
-    prepareEnvFile(out);
-  }
+  const files = [...new Set(out ?? [defaultVariablesFile(command)])].filter((file) => file !== undefined);
+  for (const file of files) checkNoOtherStore(file);
+  const savedUrls = new Map(files.map((file) => [file, prepareEnvFile(file)["QUORATE_URL"]]));
   const end = new AbortController();
   const { signal } = end;
   const endings = [once(signal, "abort").then(() => 0)];
@@ -62,11 +62,13 @@ export async function runDev(command: readonly string[], { url, out = defaultVar
     });
     const targets = await listTargets(namespace.client());
     setTimeout(startJobs, targets.length > 0 ? APP_START_MS : 0).unref();
-    if (out !== undefined) updateEnvFile(out, variables);
+    for (const file of files) updateEnvFile(file, variables);
     if (signal.aborted) return 0;
     log(`Store: ${variables.QUORATE_URL}`);
     log(`Console: ${consoleUrl}`);
-    log(`Variables: ${DEV_ENV_FILE}${out === undefined ? "" : `, ${out}`}`);
+    log(`Variables: ${[DEV_ENV_FILE, ...files].join(", ")}`);
+    const earlier = { exported: process.env["QUORATE_URL"], saved: savedUrls };
+    for (const line of otherStoreNotes(variables.QUORATE_URL, earlier, command.length > 0)) log(`! ${line}`);
     if (command.length > 0) {
       const job = inBackground(command, { ...process.env, ...variables });
       endings.push(job.ended);
@@ -77,10 +79,12 @@ export async function runDev(command: readonly string[], { url, out = defaultVar
     }
     const owners = findOwners(targets, routes.flat());
     const shared = { isGuessed: url === undefined, owners, secret: variables.QUORATE_SIGNING_SECRET, log, onListening: startJobs, signal };
+    const projects = [...new Set([".", ...files.map((file) => dirname(file))].map((folder) => resolvePath(folder)))];
+    const hadJobs = targets.some(({ protocol }) => protocol === "jobs");
     const tasks = Promise.all([
       failed.then(({ message }) => Promise.reject(new CommandError(`the store cannot continue: ${message}`))),
       logRuns(namespace, consoleUrl, log, signal),
-      ...routes.map((addresses) => keepSynced({ ...shared, addresses })),
+      ...routes.map((addresses) => keepSynced({ ...shared, addresses, projects, hadJobs })),
     ]);
     return await Promise.race([...endings, tasks.then(() => 0)]);
   } catch (error) {

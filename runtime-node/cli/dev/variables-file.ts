@@ -30,3 +30,24 @@ export function checkNoOtherStore(path: string): void {
     EXIT.usage,
   );
 }
+
+/** The values that `QUORATE_URL` had before the store started. */
+interface EarlierUrls {
+  readonly exported: string | undefined;
+  /** By file. */
+  readonly saved: ReadonlyMap<string, string | undefined>;
+}
+
+/** Says where `QUORATE_URL` named another store, whose services the app will not find. It quotes no URL, which may contain a password. */
+export function otherStoreNotes(url: string, { exported, saved }: EarlierUrls, hasCommand: boolean): string[] {
+  const isOther = (earlier: string | undefined): boolean => Boolean(earlier) && earlier !== url;
+  const sharing = "To share a store, run one quorate dev with an --out for each project";
+  const ofFiles = [...saved]
+    .filter(([, earlier]) => isOther(earlier))
+    .map(([file]) => `Replaced QUORATE_URL in ${file}, which had the address of another quorate dev. ${sharing}`);
+  if (!isOther(exported)) return ofFiles;
+  const ofExport = hasCommand
+    ? "The exported QUORATE_URL names another store, and is replaced for your command. To use that store, run it without quorate dev"
+    : "The exported QUORATE_URL names another store, and most programs prefer it to a file. Unset it where you start your app";
+  return [ofExport, ...ofFiles];
+}
