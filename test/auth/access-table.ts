@@ -76,6 +76,8 @@ export const V1_DOORS: Readonly<Record<string, Door>> = {
   "POST /v3/discovery:endpoints": { right: "keys", token: "services:*:read" },
   "GET /v1/members": { right: "user" },
   "POST /v1/services/{name}/{id}/heartbeat": { right: "keys", token: "services:*:register" },
+  "PUT /v1/services/{name}/{id}/maintenance": { right: "keys", token: "services:*:register" },
+  "DELETE /v1/services/{name}/{id}/maintenance": { right: "keys", token: "services:*:register" },
   "PATCH /v1/services/{name}/{id}": { right: "keys", token: "services:*:register" },
   "DELETE /v1/services/{name}/{id}": { right: "keys", token: "services:*:register" },
   "PUT /v1/groups/{name}/{id}": { right: "keys", token: "groups:*:join" },

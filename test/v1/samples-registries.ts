@@ -126,6 +126,19 @@ export const REGISTRY_SAMPLES: readonly Sample[] = [
     status: 200,
     request: async (s) => ({ path: `${await entered(s, "services", INFO)}/i1`, body: { status: "draining" }, headers }),
   },
+  {
+    method: "PUT",
+    path: `${INSTANCE}/maintenance`,
+    status: 204,
+    request: async (s) => ({ path: `${await entered(s, "services", INFO)}/i1/maintenance` }),
+  },
+  {
+    method: "DELETE",
+    path: `${INSTANCE}/maintenance`,
+    status: 204,
+    request: async (s) => ({ path: `${await entered(s, "services", INFO)}/i1/maintenance` }),
+  },
+  { method: "PUT", path: `${INSTANCE}/maintenance`, status: 404, request: () => ({ path: `${fresh("services")}/i1/maintenance` }) },
   { method: "PATCH", path: INSTANCE, status: 410, request: () => ({ path: `${fresh("services")}/i1`, body: {}, headers }) },
   {
     method: "GET",

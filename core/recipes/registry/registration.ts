@@ -11,11 +11,17 @@ import { type EnrollOptions, type Enrolled, type RegistryTarget, type Value, enr
 import { keepVerdict } from "./service-check.ts";
 import { servicePrefix } from "./services.ts";
 import { Session, type SessionOptions } from "../session/session.ts";
+import { maintenanceFlag } from "./maintenance.ts";
 
 export type RegistryKind = "services" | "groups" | "pools";
 
-const TARGETS: Readonly<Record<RegistryKind, (name: string) => Omit<RegistryTarget, "id" | "secret">>> = {
-  services: (name: string) => ({ prefix: servicePrefix(name), merge: keepVerdict }),
+/** Where an instance is stored, and what a registration keeps. */
+export function serviceTarget(name: string, id: string): Omit<RegistryTarget, "secret"> {
+  return { prefix: servicePrefix(name), id, merge: keepVerdict, flag: maintenanceFlag({ name, id }) };
+}
+
+const TARGETS: Readonly<Record<RegistryKind, (name: string, id: string) => Omit<RegistryTarget, "id" | "secret">>> = {
+  services: serviceTarget,
   groups: (name: string) => ({ prefix: groupPrefix(name), anew: true }),
   pools: (name: string) => ({ prefix: poolPrefix(name) }),
 };
@@ -63,7 +69,7 @@ export async function register(
   options: RegisterOptions,
 ): Promise<Registered> {
   const { former, replaces = false } = options;
-  const target = { ...TARGETS[kind](name), id, secret };
+  const target = { ...TARGETS[kind](name, id), id, secret };
   const session = options.session ?? (await Session.open(context, options));
   try {
     const onlyOn = former === undefined ? {} : { onlyOn: [session.id, former] };
@@ -81,7 +87,7 @@ export async function registerOnMember(
   value: Value,
   { owner, former, replaces = false, ttl, lease, ...more }: MemberEnrollment,
 ): Promise<Enrolled> {
-  const target = { ...TARGETS[kind](name), id, secret, owner };
+  const target = { ...TARGETS[kind](name, id), id, secret, owner };
   const session = Session.deferred(context, { id: lease, ttl });
   try {
     const seen = await readEntryKey(context, target);
@@ -111,5 +117,5 @@ export async function unregister(
   lease: LeaseId,
   options: CallOptions = {},
 ): Promise<void> {
-  await deregister(context, { ...TARGETS[kind](name), id }, lease, options);
+  await deregister(context, { ...TARGETS[kind](name, id), id }, lease, options);
 }

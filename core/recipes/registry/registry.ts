@@ -16,7 +16,7 @@ import { hexOf, sha256 } from "../../bytes/digest.ts";
 import { utf8Encode } from "../../bytes/utf8.ts";
 import { stringify } from "../../json/dense-values.ts";
 import { errConflict, errSessionLost, isReason } from "../../errors.ts";
-import type { KeyValue, LeaseId, Operation, TxnResult } from "../../store/command.ts";
+import type { Compare, KeyValue, LeaseId, Operation, TxnResult } from "../../store/command.ts";
 import type { WatchEvent } from "../../store/watch/watcher.ts";
 import type { AsOf, CallOptions, Host, ReadOptions, RecipeContext } from "../client-port.ts";
 import { type FollowOptions, type KeysAsOf, follow, readUnder } from "../follow.ts";
@@ -28,6 +28,7 @@ import { type Steps, inSlices } from "../../flow/steps.ts";
 import { objectIn } from "../stored.ts";
 import { putForSession } from "../locks/acquisition.ts";
 import { commitAndRevoke, mayRevoke } from "../session/revocation.ts";
+import { type EntryFlag, NO_FLAG, readFlag } from "./entry-flag.ts";
 
 export type Value = Readonly<Record<string, unknown>>;
 
@@ -74,6 +75,8 @@ export interface RegistryTarget {
   readonly merge?: ((value: Value, current: Value) => Value) | undefined;
   /** Whether an entry that replaces another one has a new incarnation, so that others see that the former owner has failed. */
   readonly anew?: boolean | undefined;
+  /** Applied to each registration, after `merge`. */
+  readonly flag?: EntryFlag | undefined;
 }
 
 /** Which existing entries a client may take over, and what a member adds to save log entries. */
@@ -194,17 +197,21 @@ export async function enroll(
   const owner = target.owner ?? (await ownerOf(secret));
   const mark = secret.startsWith(REPLACEABLE) ? { owner, replaceable: true } : { owner };
   const textOf = (data: Value): Bytes => utf8Encode(stringify({ ...data, ...mark }));
+  // A stale read only makes the first write fail.
+  let flag = target.flag ? await readFlag(context, target.flag, { serializable: true }) : NO_FLAG;
   let current: KeyValue | undefined;
   let bytes: Bytes | undefined; // default: the value as it is
   let former: number | undefined; // incarnation of the owner that is replaced
   const write = async (): Promise<SeenKey & { readonly succeeded: boolean }> => {
     const left = current !== undefined && current.lease !== lease && isOwnLease?.(current.lease) === true ? current.lease : undefined;
-    const put = putOp(key, (bytes ??= textOf(value)), lease);
+    const put = putOp(key, (bytes ??= textOf(flag.apply(value))), lease);
     // If the incarnation is to end, further writes follow.
     const isFinal = !anew || current === undefined || current.createRevision !== former;
     if (!isFinal) await context.recorder?.claim();
     const writer = isFinal ? context : { ...context, recorder: undefined };
-    const result = await putEntry(writer, session, { key, put, current, left, note: noteOf?.(current?.createRevision) ?? EMPTY });
+    const note = noteOf?.(current?.createRevision) ?? EMPTY;
+    const result = await putEntry(writer, session, { key, put, current, conditions: flag.unchanged, left, note });
+    if (!result.succeeded && target.flag) flag = await readFlag(context, target.flag);
     return { succeeded: result.succeeded, kv: foundAt(result, 0)[0] ?? foundAt(result, 1)[0], revision: result.revision };
   };
   for (let known = seen?.kv && seen; ; known = undefined) {
@@ -219,14 +226,14 @@ export async function enroll(
       await commit(context, txnOf([createdAt(key, kv.createRevision)], [deleteOp(oneKey(key))]));
       current = bytes = undefined;
     } else if (isOwn && (onlyOn === undefined || onlyOn.includes(kv.lease))) {
-      if (!succeeded) bytes = textOf(merge(value, present));
+      if (!succeeded) bytes = textOf(flag.apply(merge(value, present), present));
       // The result of a health check is appended to the value, so the same fields can be in another order.
       const isSame = (): boolean => kv.value === bytes || textOf(userFields(present)) === bytes;
       if (succeeded || (kv.lease === lease && isSame())) return { ...entry!, asOf: revision };
     } else if (present !== undefined && (force || (replaces && present["replaceable"] === true))) {
       former = kv.createRevision;
       // If the incarnation is to end, its value stays as it was until then.
-      bytes = textOf(anew ? present : merge(value, present));
+      bytes = textOf(anew ? present : flag.apply(merge(value, present), present));
     } else if (known) {
       current = undefined; // a caller without write permission is refused by the write, rather than told of a conflict
     } else {
@@ -242,6 +249,8 @@ interface EntryWrite {
   readonly put: Operation;
   /** The version to replace; undefined: there must be none. */
   readonly current: KeyValue | undefined;
+  /** Conditions on other keys. */
+  readonly conditions: readonly Compare[];
   /** A lease to revoke if the write succeeds. */
   readonly left: LeaseId | undefined;
   readonly note: Bytes;
@@ -251,10 +260,10 @@ interface EntryWrite {
 function putEntry(
   context: RecipeContext,
   session: Session | LeaseId,
-  { key, put, current, left, note }: EntryWrite,
+  { key, put, current, conditions, left, note }: EntryWrite,
 ): Promise<TxnResult & AsOf> {
   const read = rangeOp(oneKey(key));
-  const compare = [current === undefined ? createdAt(key, 0) : modifiedAt(key, current.modRevision)];
+  const compare = [current === undefined ? createdAt(key, 0) : modifiedAt(key, current.modRevision), ...conditions];
   const write = (writes: readonly Operation[]): Promise<TxnResult & AsOf> =>
     typeof session === "string"
       ? commit(context, txnOf(compare, [...writes, ...recordOps(context, note)], [read])).catch((error: unknown) => {

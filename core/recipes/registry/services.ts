@@ -3,7 +3,7 @@
  * draining should not be given new work.
  *
  *     /quorate/services/<name>/<instance>   {address, port?, scheme?, url?, zone?, weight, tags, version?, status, meta, check?,
- *                                           checked?, owner}; see registry.ts, and service-check.ts for the two checks
+ *                                           checked?, maintenance?, owner}; see registry.ts, service-check.ts and maintenance.ts
  */
 import type { Bytes } from "../../bytes/bytes.ts";
 import { errBadField } from "../../errors.ts";
@@ -77,6 +77,13 @@ export interface Instance extends ServiceInfo {
   meta: Readonly<Record<string, unknown>>;
   /** Latest result of the server's check, if there is one. */
   checked?: Verdict | undefined;
+  /** Set while an operator keeps it `draining`. */
+  maintenance?:
+    | {
+        /** The status that the instance reports itself. */
+        reported: ServiceStatus;
+      }
+    | undefined;
   /** Revision of the last change. */
   revision: number;
   /** Revision at which it was registered. It changes if the instance disappears and comes back. */

@@ -25,15 +25,17 @@ import { shutdownSignal } from "./hold-command.ts";
 import { holdSeconds } from "./hold-flags.ts";
 import { lineOf } from "../keys/past.ts";
 import type { Shown } from "../../output/printer.ts";
+import { maintenance, printMarks } from "./service-maintenance.ts";
 
 export function command(): Command {
   const group = newCommand("service", "register, list, watch and remove instances of services", [
     "service register web web-1 10.0.0.1 --port 8080 --tag blue   # until ctrl-C",
     "service list web --status passing",
     "service watch web",
+    "service maintenance web web-1   # out of traffic, until --off",
     "service remove web web-1",
   ]);
-  for (const part of [register(), list(), watch(), remove()]) group.addCommand(part);
+  for (const part of [register(), list(), watch(), maintenance(), remove()]) group.addCommand(part);
   return group;
 }
 
@@ -101,8 +103,8 @@ function weightOf(text: string): number {
 }
 
 const REMOVE_NOTES = `
-This needs the grant services:NAME:register, but not the secret of the instance. A process that keeps its instance registered adds it again,
-so stop that process instead.`;
+This needs the grant services:NAME:register, but not the secret of the instance. A process that keeps its instance registered adds it again.
+To take a running instance out of traffic, use "quorate service maintenance".`;
 
 function remove(): Command {
   const command = newCommand("remove", "remove an instance, such as an old deployment")
@@ -119,8 +121,9 @@ function remove(): Command {
     if (isPlainKey) await commit(client, txnOf([modifiedAt(kv.key, kv.modRevision)], [deleteOp(oneKey(kv.key))]));
     else await deregister(client, target, kv.lease);
     if ((await readEntryKey(client, target)).kv !== undefined)
-      throw new CommandError(`${name}/${id} has been registered again. Stop the process that registers it`);
+      throw new CommandError(`${name}/${id} has been registered again. Stop its process, or use "quorate service maintenance"`);
     print.write(`${name}/${id} is removed\n`);
+    process.stderr.write('If its process is running, it registers again. To keep it out of traffic, use "quorate service maintenance"\n');
   });
 }
 
@@ -176,8 +179,14 @@ function list(): Command {
     newCommand("list", "list the instances of a service, or of all").argument("[name]", "name of the service (default: all services)"),
   );
   return onCluster<FilterFlags>(command, async ({ cluster, print }, [name], flags) => {
-    if (name === undefined) print.show(shownByService((await listAllServices(cluster.client(), filterOf(flags))).services));
-    else print.show(shown((await listServices(cluster.client(), name, filterOf(flags))).instances));
+    const client = cluster.client();
+    if (name !== undefined) {
+      print.show(shown((await listServices(client, name, filterOf(flags))).instances));
+      return printMarks(client, name);
+    }
+    const { services } = await listAllServices(client, filterOf(flags));
+    print.show(shownByService(services));
+    return printMarks(client, undefined, services.keys());
   });
 }
 

@@ -52,6 +52,9 @@ import {
   unlessGone,
 } from "./registries.ts";
 import { type ServerEvent, eventStream, lastEventId, wantsEvents } from "../../framework/waiting.ts";
+import { asReported, isInMaintenance, withMaintenance } from "../../../../recipes/registry/maintenance.ts";
+import { serviceTarget } from "../../../../recipes/registry/registration.ts";
+import { maintenanceOperations } from "./service-maintenance.ts";
 
 const TTL = "30s";
 /** Number of checks in each TTL, if they are to renew it: one of them may come late, or fail. */
@@ -104,6 +107,10 @@ const instanceOut = z.looseObject({
   url: z.string().optional(),
   ...z.object(fields).partial({ port: true, scheme: true, zone: true, version: true, check: true }).shape,
   checked: checkedOut,
+  maintenance: z
+    .object({ reported: z.enum(STATUSES).describe("The status that the instance reports itself.") })
+    .optional()
+    .describe("Set while an operator keeps the instance `draining`."),
   incarnation: z.int(),
   revision: z.int(),
 });
@@ -140,7 +147,7 @@ const register = operation("PUT", "/v1/services/{name}/{id}", () => ({
     const value = checkService(withAddress(call.body));
     refuseCheck(value, call.services.prober);
     refuseRareChecks(value["check"] as ServiceCheck | undefined, ttl);
-    const target = { prefix: servicePrefix(name), id, merge: keepVerdict };
+    const target = serviceTarget(name, id);
     const defaultSecret = call.headers["quorate-secret"] === undefined ? await derivedSecret(target, call.request.body) : undefined;
     return enterReply(call, target, { ttl, longest: "7d", defaultSecret, force }, () => value);
   },
@@ -164,12 +171,12 @@ const change = operation("PATCH", "/v1/services/{name}/{id}", () => ({
     const secret = headers["quorate-secret"];
     const target = { prefix: servicePrefix(name), id, secret, owner: await knownOwner(secret) };
     const merged = (value: Value, { lease }: Entry) => {
-      const next = checkService(withAddress({ ...value, ...body }));
+      const next = checkService(withAddress({ ...asReported(value), ...body }));
       if (body.check !== undefined) {
         refuseCheck(next, services.prober);
         refuseRareChecks(next["check"] as ServiceCheck, `${services.member.store.lease(lease)?.ttlSeconds ?? 0}s`);
       }
-      return keepVerdict(next, value);
+      return withMaintenance(keepVerdict(next, value), isInMaintenance(value));
     };
     const { revision } = await revise(context, target, merged, { signal });
     return json(200, { revision }, revision, { etag: etagOf(revision) });
@@ -193,7 +200,7 @@ const leave = operation("DELETE", "/v1/services/{name}/{id}", () => ({
     const { context, headers, params, query, services, signal } = call;
     const target = { prefix: servicePrefix(params.name), id: params.id };
     if (query.drain !== undefined) {
-      const draining = (value: Value) => ({ ...value, status: "draining" });
+      const draining = (value: Value) => withMaintenance({ ...asReported(value), status: "draining" }, isInMaintenance(value));
       // Only the removal completes the request.
       await context.recorder?.claim();
       const entry = await unlessGone(
@@ -203,7 +210,8 @@ const leave = operation("DELETE", "/v1/services/{name}/{id}", () => ({
       await services.host.sleep(query.drain, signal);
       // An instance that has restarted and registered again meanwhile stays.
       const { kv } = await readEntryKey(context, target, { signal });
-      if (kv !== undefined && entryIn(target.prefix, kv)?.value["status"] !== "draining") return empty(204);
+      const reported = kv && asReported(entryIn(target.prefix, kv)?.value ?? {});
+      if (reported !== undefined && reported["status"] !== "draining") return empty(204);
     }
     return leaveReply(call, target);
   },
@@ -368,4 +376,4 @@ function listToJson({ instances, revision }: ServiceList): Listing {
   return new Listing({ instances, revision }, 2);
 }
 
-export const serviceOperations = [register, list, pick, listAll, heartbeat, change, leave] as const;
+export const serviceOperations = [register, list, pick, listAll, heartbeat, change, leave, ...maintenanceOperations] as const;
