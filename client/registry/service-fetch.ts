@@ -9,7 +9,7 @@ import { warnUnknown } from "../../core/recipes/unknown-options.ts";
 import { whenAborted } from "../../core/recipes/when-aborted.ts";
 import { neverSent } from "../transport/http-store.ts";
 import { instanceUrl } from "./pick.ts";
-import { isCanceled } from "./service-cache.ts";
+import { type ServiceCache, isCanceled } from "./service-cache.ts";
 import { sharedCache } from "./shared-service-caches.ts";
 
 /** Options of `serviceFetch`. Durations require a unit. */
@@ -33,8 +33,8 @@ const SAFE_METHODS = ["GET", "HEAD", "OPTIONS"];
 
 /**
  * Returns a `fetch` that sends each request to a healthy instance of a service. It uses only the path and query of the URL. A failed GET,
- * HEAD or OPTIONS request is retried on another instance; other requests only if no connection was made. Nothing runs between calls.
- * Clients with the same store and token share the list of instances and their recent failures.
+ * HEAD or OPTIONS request is retried on another instance; other requests only if no connection was made. Before it gives up, it reads the
+ * list again. Nothing runs between calls. Clients with the same store and token share the list of instances and their recent failures.
  * @returns a function that rejects with `nothingThere` if the service has no usable instance
  * @throws QuorateError `badField`
  * @example
@@ -59,33 +59,98 @@ export function serviceFetch(
 
   return async (input, given) => {
     const { host } = context;
-    const { url, init, signal, isSafe } = await prepareRequest(input, given);
+    const request = await prepareRequest(input, given);
+    const { signal } = request;
     const cache = await sharedCache(context, name, signal);
-    let untried = (await cache.list(context, freshness, signal)).filter((instance) => isUsable(instance, tag));
-    if (untried.length === 0)
+    const usable = (instances: readonly Instance[]): readonly Instance[] => instances.filter((instance) => isUsable(instance, tag));
+    const startMs = host.monotonicMs();
+    let known = usable(await cache.list(context, freshness, signal));
+    const wasCached = cache.readAtMs < startMs;
+    if (known.length === 0 && wasCached) known = usable(await cache.reread(context, signal));
+    if (known.length === 0)
       throw errNoSuch(
         `the service ${JSON.stringify(name)} has no healthy HTTP instance${tag ? ` with the tag ${JSON.stringify(tag)}` : ""}`,
       );
-    for (let attempt = 1; ; attempt++) {
-      signal?.throwIfAborted();
-      const instance = cache.pick(host, untried, zone);
-      untried = untried.filter((other) => other !== instance);
-      const isLast = attempt === ATTEMPTS_MAX || untried.length === 0;
-      const canRepeat = isSafe && !isLast;
-      const call = (limited: AbortSignal | undefined) => send(resolveUrl(instance, url), { ...init, signal: limited ?? null });
-      try {
-        const response = await (canRepeat ? withHeadersTimeout(host, timeoutMs, signal, call) : call(signal));
-        if (gatewayFailure(response.status, response.headers.get("server")) === undefined) return response;
-        cache.avoid(host, instance);
-        // No status makes a write safe to repeat: a handler that has run can pass on the response of its own upstream.
-        if (!canRepeat) return response;
-        await response.body?.cancel();
-      } catch (error) {
-        if (!isCanceled(signal)) cache.avoid(host, instance);
-        if (isLast || !(isSafe || failedToConnect(error))) throw error;
-      }
+
+    const delivery: Delivery = { host, cache, request, zone, timeoutMs, send, tried: new Set() };
+    const outcome = await tryInstances(delivery, known);
+    if (outcome.kind === "answered" || signal?.aborted === true) return responseOf(outcome);
+    if (outcome.kind === "failed") {
+      // The write is not repeated, but the next one needs a working instance. An error of the store must not hide its outcome.
+      if (known.every((instance) => cache.isAvoided(instance))) await cache.reread(context, signal).catch(() => {});
+      return responseOf(outcome);
     }
+    const current = await cache.reread(context, signal).then(usable, async (error: unknown) => {
+      await discard(outcome);
+      throw error;
+    });
+    const hasChanged = current.map(instanceUrl).join() !== known.map(instanceUrl).join();
+    const untried = current.filter((instance) => !delivery.tried.has(instanceUrl(instance)));
+    if (!hasChanged || untried.length === 0) return responseOf(outcome);
+    await discard(outcome);
+    return responseOf(await tryInstances(delivery, untried));
   };
+}
+
+/** One call of a service. */
+interface Delivery {
+  readonly host: Host;
+  readonly cache: ServiceCache;
+  readonly request: PreparedRequest;
+  readonly zone: string | undefined;
+  readonly timeoutMs: number;
+  readonly send: NonNullable<ServiceFetchOptions["fetch"]>;
+  /** URLs of the instances that it was sent to. */
+  readonly tried: Set<string>;
+}
+
+/** The response or the error of an attempt. */
+interface Outcome {
+  /** `repeatable`: it has failed, and another attempt cannot repeat a write. */
+  readonly kind: "answered" | "repeatable" | "failed";
+  readonly response?: Response;
+  readonly error?: unknown;
+}
+
+/** @param instances at least one @returns the outcome of the last attempt @throws the signal's reason */
+async function tryInstances(delivery: Delivery, instances: readonly Instance[]): Promise<Outcome> {
+  const { host, cache, request, zone, tried } = delivery;
+  let untried = instances;
+  for (let attempt = 1; ; attempt++) {
+    request.signal?.throwIfAborted();
+    const instance = cache.pick(host, untried, zone);
+    untried = untried.filter((other) => other !== instance);
+    tried.add(instanceUrl(instance));
+    const isLast = attempt === ATTEMPTS_MAX || untried.length === 0;
+    const outcome = await tryInstance(delivery, instance, isLast);
+    if (isLast || outcome.kind !== "repeatable") return outcome;
+    await discard(outcome);
+  }
+}
+
+async function tryInstance({ host, cache, request, timeoutMs, send }: Delivery, instance: Instance, isLast: boolean): Promise<Outcome> {
+  const { url, init, signal, isSafe } = request;
+  const call = (limited: AbortSignal | undefined) => send(resolveUrl(instance, url), { ...init, signal: limited ?? null });
+  try {
+    const response = await (isSafe && !isLast ? withHeadersTimeout(host, timeoutMs, signal, call) : call(signal));
+    if (gatewayFailure(response.status, response.headers.get("server")) === undefined) return { kind: "answered", response };
+    cache.avoid(host, instance);
+    // No status makes a write safe to repeat: a handler that has run can pass on the response of its own upstream.
+    return { kind: isSafe ? "repeatable" : "failed", response };
+  } catch (error) {
+    if (!isCanceled(signal)) cache.avoid(host, instance);
+    return { kind: isSafe || failedToConnect(error) ? "repeatable" : "failed", error };
+  }
+}
+
+function responseOf({ response, error }: Outcome): Response {
+  if (response === undefined) throw error;
+  return response;
+}
+
+/** Frees the connection of a response that nobody will read. */
+async function discard({ response }: Outcome): Promise<void> {
+  await response?.body?.cancel().catch(() => {}); // it is already closed
 }
 
 function parseOption(field: string, text: string): number {
