@@ -115,6 +115,52 @@ test("a deployment is not avoided for the failure of its predecessor", async () 
   expect(sent).toEqual(["near", "far", "next"]);
 });
 
+describe("when every cached instance fails", () => {
+  const replace = () => store.run(client.q.services.announce("api", "old", { url: "http://next" }));
+  beforeEach(async () => {
+    await announce({ old: {} });
+    await call();
+    [sent, answers] = [[], { old: failWith("ECONNREFUSED", "connect") }];
+  });
+
+  test.each(["GET", "POST"])("concurrent %s requests find the successor with one read", async (method) => {
+    await replace();
+    const before = client.network.requests.length;
+    const api = client.q.services.fetch("api", { fetch });
+    await store.run(Promise.all(Array.from({ length: 50 }, () => api("/", { method }))));
+    expect([sent.filter((host) => host === "next").length, client.network.requests.length - before]).toEqual([50, 1]);
+  });
+
+  test("a write that may have arrived is not repeated, and the next one goes to the successor", async () => {
+    await replace();
+    answers = { old: failWith("ECONNRESET", "read") };
+    await expect(call("POST")).rejects.toThrow("fetch failed");
+    await call("POST");
+    expect(sent).toEqual(["old", "next"]);
+  });
+
+  test("a service that stays down costs one read, and its response is returned", async () => {
+    answers = { old: () => new Response("busy", { status: 503 }) };
+    const before = client.network.requests.length;
+    for (let count = 0; count < 50; count++) expect(await (await call()).text()).toBe("busy");
+    expect([sent.length, client.network.requests.length - before]).toEqual([50, 1]);
+  });
+
+  test("only one call waits for a store that is down", async () => {
+    client.network.partition();
+    const startMs = store.time.now;
+    for (let count = 0; count < 5; count++) await expect(call()).rejects.toThrow("fetch failed");
+    expect(store.time.now - startMs).toBeLessThanOrEqual(1_000);
+  });
+});
+
+test("a cached list without a healthy instance is read again", async () => {
+  await expect(call()).rejects.toMatchObject({ reason: "nothingThere" });
+  await announce({ one: {} });
+  await store.advance(1);
+  expect((await call()).ok).toBe(true);
+});
+
 describe("with a client per request", () => {
   const newClient = (options: ConnectOptions = {}) =>
     connect({ url: "http://store", fetch: client.network.fetch, platform: client.q.host as Platform, ...options });

@@ -11,6 +11,7 @@ import { neverSent } from "../transport/http-store.ts";
 import { instanceUrl } from "./pick.ts";
 import { type ServiceCache, isCanceled } from "./service-cache.ts";
 import { sharedCache } from "./shared-service-caches.ts";
+import { resetAcceptEncoding, withDecodedHeaders } from "./content-encoding.ts";
 
 /** Options of `serviceFetch`. Durations require a unit. */
 export interface ServiceFetchOptions {
@@ -35,6 +36,7 @@ const SAFE_METHODS = ["GET", "HEAD", "OPTIONS"];
  * Returns a `fetch` that sends each request to a healthy instance of a service. It uses only the path and query of the URL. A failed GET,
  * HEAD or OPTIONS request is retried on another instance; other requests only if no connection was made. Before it gives up, it reads the
  * list again. Nothing runs between calls. Clients with the same store and token share the list of instances and their recent failures.
+ * To forward requests, pass it as `customFetch` to Hono's `proxy`, with `redirect: "manual"`.
  * @returns a function that rejects with `nothingThere` if the service has no usable instance
  * @throws QuorateError `badField`
  * @example
@@ -132,7 +134,8 @@ async function tryInstance({ host, cache, request, timeoutMs, send }: Delivery, 
   const { url, init, signal, isSafe } = request;
   const call = (limited: AbortSignal | undefined) => send(resolveUrl(instance, url), { ...init, signal: limited ?? null });
   try {
-    const response = await (isSafe && !isLast ? withHeadersTimeout(host, timeoutMs, signal, call) : call(signal));
+    const received = await (isSafe && !isLast ? withHeadersTimeout(host, timeoutMs, signal, call) : call(signal));
+    const response = withDecodedHeaders(received, init.headers);
     if (gatewayFailure(response.status, response.headers.get("server")) === undefined) return { kind: "answered", response };
     cache.avoid(host, instance);
     // No status makes a write safe to repeat: a handler that has run can pass on the response of its own upstream.
@@ -162,7 +165,7 @@ function parseOption(field: string, text: string): number {
 /** A request that can be sent more than once. */
 interface PreparedRequest {
   readonly url: URL;
-  readonly init: RequestInit;
+  readonly init: RequestInit & { readonly headers: Headers };
   readonly signal: AbortSignal | undefined;
   readonly isSafe: boolean;
 }
@@ -175,6 +178,7 @@ async function prepareRequest(input: string | URL | Request, given: RequestInit 
   const headers = new Headers(request.headers);
   // In a forwarded request, these describe the previous connection.
   for (const name of ["host", "connection", "keep-alive", "transfer-encoding", "expect"]) headers.delete(name);
+  resetAcceptEncoding(headers);
   const signal = given.signal ?? (isUrl ? undefined : input.signal);
   const body = await bufferBody(request, signal);
   // A connection refused after a redirect would look as if the write had not been sent.

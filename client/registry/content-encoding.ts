@@ -1,0 +1,29 @@
+/** `fetch` decompresses a body, but keeps the headers of the compressed one. Nobody could read such a response if a gateway returned it. */
+
+/** Lets `fetch` offer the encodings that it can decode, instead of those of a forwarded request. */
+export function resetAcceptEncoding(headers: Headers): void {
+  if (headers.get("accept-encoding") !== "identity") headers.delete("accept-encoding");
+}
+
+/** Returns a response whose headers describe its body. @param sent the headers of the request */
+export function withDecodedHeaders(response: Response, sent: Headers): Response {
+  const { status, statusText, url, redirected } = response;
+  const encoding = response.headers.get("content-encoding");
+  // A response without a URL comes straight from a handler, so nothing has decoded it.
+  if (encoding === null || url === "" || !decodedEncodings(sent).includes(encoding.toLowerCase())) return response;
+  const headers = new Headers(response.headers);
+  headers.delete("content-encoding");
+  headers.delete("content-length");
+  const hasBody = ![204, 205, 304].includes(status);
+  const decoded = new Response(hasBody ? response.body : null, { status, statusText, headers });
+  return Object.defineProperties(decoded, { url: { value: url }, redirected: { value: redirected } });
+}
+
+/** A response does not show whether it was decoded, and the runtimes differ. */
+function decodedEncodings(sent: Headers): readonly string[] {
+  const isDeno = "Deno" in globalThis;
+  const isWorker = "WebSocketPair" in globalThis;
+  const wantsOriginal = sent.has("range") || sent.get("accept-encoding") === "identity";
+  if (isDeno && wantsOriginal) return [];
+  return isDeno || isWorker ? ["gzip", "br"] : ["gzip", "x-gzip", "br", "deflate", "zstd"];
+}

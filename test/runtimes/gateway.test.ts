@@ -1,0 +1,119 @@
+/** Requests through a gateway that calls `services.fetch`, on each runtime. */
+import { once } from "node:events";
+import { type IncomingMessage, type ServerResponse, createServer, get } from "node:http";
+import type { AddressInfo } from "node:net";
+import { join } from "node:path";
+import { buffer, text } from "node:stream/consumers";
+import { brotliCompressSync, deflateSync, gzipSync, zstdCompressSync } from "node:zlib";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { connect } from "../../client/all.ts";
+import { freePort } from "../helpers/free-port.ts";
+import { RUNTIME_NAMES, type RuntimeName, runtime } from "../helpers/runtimes.ts";
+import { startQuorate } from "../helpers/start-quorate.ts";
+import { workerd } from "../helpers/start-quorate-worker.ts";
+import { type ServerProcess, startServer } from "../helpers/start-server.ts";
+import { type WorkerProcess, startWorker } from "../helpers/start-worker.ts";
+import { tempDir } from "../helpers/temp-dir.ts";
+import { untilTrue } from "../helpers/until-ready.ts";
+
+const BODY = "x".repeat(5_000);
+const COMPRESSED = { gzip: gzipSync(BODY), br: brotliCompressSync(BODY), deflate: deflateSync(BODY), zstd: zstdCompressSync(BODY) };
+const COOKIES = ["a=1; Expires=Fri, 01 Jan 2100 00:00:00 GMT", "b=2; HttpOnly"];
+
+let events: ServerResponse;
+const instance = createServer((request, response) => {
+  const { url = "", headers } = request;
+  const [, route, encoding = ""] = url.split("/");
+  const isAccepted = route === "negotiated" && headers["accept-encoding"]?.includes(encoding) === true;
+  response.setHeader("set-cookie", COOKIES);
+  if (isAccepted || route === "always") response.setHeader("content-encoding", encoding).end(COMPRESSED[encoding as "gzip"]);
+  else if (route === "negotiated") response.end(BODY);
+  else if (route === "login") response.writeHead(303, { location: `/home?${headers.cookie}` }).end();
+  else if (route === "events") (events = response).writeHead(200, { "content-type": "text/event-stream" }).write("data: 1\n\n");
+  else if (route === "echo") void buffer(request).then((body) => response.setHeader("content-type", headers["content-type"]!).end(body));
+  else response.end(`instance ${url}`);
+});
+
+let store: ServerProcess;
+beforeAll(async () => {
+  store = await startQuorate();
+  await once(instance.listen(0, "127.0.0.1"), "listening");
+  await connect(store.url).services.announce("orders", "one", { address: "127.0.0.1", port: (instance.address() as AddressInfo).port });
+});
+afterAll(async () => {
+  instance.close().closeAllConnections();
+  await store.stop();
+});
+
+async function startGateway(name: RuntimeName | "workerd"): Promise<WorkerProcess> {
+  if (name === "workerd") return startWorker(join(import.meta.dirname, "gateway/app.ts"), { STORE: store.url });
+  const { command, args: flags } = runtime(name)!;
+  const port = await freePort();
+  const args = [...flags, join(import.meta.dirname, "gateway/serve.ts"), store.url, String(port)];
+  const server = await startServer({ name, command, args, port, dataDir: tempDir("gateway"), waitReady: false });
+  await untilTrue(() => fetch(server.url).then(Boolean, () => false), { what: () => `the gateway responds: ${server.output()}` });
+  return server;
+}
+
+for (const name of [...RUNTIME_NAMES, "workerd"] as const) {
+  describe.skipIf((name === "workerd" ? workerd : runtime(name)) === undefined)(`on ${name} (skipped without it)`, () => {
+    let gateway: WorkerProcess;
+    beforeAll(async () => void (gateway = await startGateway(name)));
+    afterAll(() => gateway.stop());
+
+    test.each(Object.keys(COMPRESSED))("a response in %s can be read", async (encoding) => {
+      const direct = { "x-direct": "1" };
+      for (const [route, headers] of [
+        ["negotiated", { "accept-encoding": encoding }],
+        ["negotiated", { ...direct, "accept-encoding": encoding }],
+        ["always", direct],
+        ["always", { ...direct, "accept-encoding": "identity" }],
+        ["always", { ...direct, range: "bytes=0-" }],
+      ] as const) {
+        const response = await fetch(`${gateway.url}/${route}/${encoding}`, { headers });
+        expect((await response.text().catch(String)) === BODY, `${route} ${JSON.stringify(headers)}`).toBe(true);
+        expect(response.headers.getSetCookie()).toEqual(COOKIES);
+      }
+    });
+
+    test.each(["GET", "POST"])("the redirect of a %s arrives with its cookies", async (method) => {
+      const { status, headers } = await fetch(`${gateway.url}/login`, { method, redirect: "manual", headers: { cookie: "c=3" } });
+      expect([status, headers.get("location"), headers.getSetCookie()]).toEqual([303, "/home?c=3", COOKIES]);
+    });
+
+    test("uploads arrive whole, with and without a length", async () => {
+      const bytes = Buffer.alloc(2_000_000, COMPRESSED.gzip);
+      for (const body of [bytes, new Blob([bytes]).stream()]) {
+        const init = { method: "POST", body, duplex: "half", headers: { "content-type": "image/png" } } as const;
+        const response = await fetch(`${gateway.url}/echo`, init);
+        expect([response.headers.get("content-type"), bytes.equals(await response.bytes())]).toEqual(["image/png", true]);
+      }
+    });
+
+    test("events arrive one by one, and the stream ends when the caller leaves", async () => {
+      const reader = (await fetch(`${gateway.url}/events`)).body!.pipeThrough(new TextDecoderStream()).getReader();
+      expect((await reader.read()).value).toBe("data: 1\n\n");
+      events.write("data: 2\n\n");
+      expect((await reader.read()).value).toBe("data: 2\n\n");
+      await reader.cancel();
+      // Some servers only notice when they write.
+      await expect.poll(() => (events.write(":\n\n"), events.closed)).toBe(true);
+    });
+
+    test("no path chooses another host", async () => {
+      const { host } = new URL(store.url);
+      for (const path of [
+        `//${host}/version`,
+        `/\\${host}/version`,
+        `/.//${host}/version`,
+        `/@${host}/version`,
+        `/http://${host}/version`,
+        `http://${host}/version`,
+      ]) {
+        const [response] = (await once(get(gateway.url, { path }), "response")) as [IncomingMessage];
+        // Some servers refuse such a path. The store would answer with its version.
+        expect(`${response.statusCode} ${await text(response)}`, path).toMatch(/^(200 instance \/|400 $|500 Internal Server Error$)/);
+      }
+    });
+  });
+}

@@ -1,0 +1,10 @@
+/** A gateway that forwards requests with Hono's `proxy`, or without it if they have the header `x-direct`. */
+import { Hono } from "hono";
+import { proxy } from "hono/proxy";
+import { connect, serviceFetch } from "../../../client/client.ts";
+
+export default new Hono<{ Bindings: { STORE: string } }>().all("*", (c) => {
+  const customFetch = serviceFetch(connect(c.env.STORE), "orders");
+  if (c.req.header("x-direct") !== undefined) return customFetch(c.req.raw);
+  return proxy(c.req.url, { raw: c.req.raw, redirect: "manual", customFetch });
+});
