@@ -105,6 +105,7 @@ export function buildApis(local: LocalMember, metrics: Metrics, cleanup: Cleanup
   const open = (name: string): OpenNamespace => {
     const loaded = replica.namespace(name);
     const keyspace = withDnsOf(settings, tracing.member(loaded));
+    const exists = (): boolean => loaded.exists;
     // No signed tokens here: they would be valid in every namespace that has a user of the same name.
     const own = new NamespaceAuthenticator({
       ...authentication,
@@ -121,6 +122,7 @@ export function buildApis(local: LocalMember, metrics: Metrics, cleanup: Cleanup
       member: keyspace,
       authenticator: own,
       namespace: name,
+      namespaceExists: exists,
       quotaBytes: () => loaded.quotaBytes,
       onNotice: (level, message, details) => onNotice(level, message, { namespace: name, ...details }),
     });
@@ -137,7 +139,8 @@ export function buildApis(local: LocalMember, metrics: Metrics, cleanup: Cleanup
           () => clock.monotonicMs(),
         );
         const requests = { rate, open: new OpenRequests() };
-        return { ...apis, open: requests.open, served: { ...apis.served, ...requests }, grpc: { ...apis.grpc, ...requests } };
+        const served = { ...apis.served, ...requests, namespace: { name, exists } };
+        return { ...apis, open: requests.open, served, grpc: { ...apis.grpc, ...requests } };
       },
       retire: () => {
         jobs.stop();
@@ -194,19 +197,21 @@ function namespaceRules({ namespaces, "namespace-host-suffix": suffix }: Setting
 interface StoreOptions extends Pick<V1Deps, "member" | "authenticator" | "namespaceServices"> {
   /** Omitted for the default store. */
   readonly namespace?: string;
+  readonly namespaceExists?: () => boolean;
   readonly quotaBytes: () => number;
   readonly onNotice: LocalMember["onNotice"];
 }
 
 /** Creates the background jobs of a store. Its APIs take far more memory, so they are only built by `serve`. */
 function openStore(local: LocalMember, shared: SharedV1Deps, options: StoreOptions) {
-  const { member, authenticator, namespace, namespaceServices, quotaBytes, onNotice } = options;
+  const { member, authenticator, namespace, namespaceExists, namespaceServices, quotaBytes, onNotice } = options;
   const { settings, measures, tracing } = local;
   const v1: V1Deps = {
     ...shared,
     member,
     authenticator,
     namespace,
+    namespaceExists,
     namespaceServices,
     jobProblems: () => jobs.problems(),
     namespaceAlarms: namespace === undefined ? shared.namespaceAlarms : undefined,

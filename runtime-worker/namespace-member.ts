@@ -279,6 +279,7 @@ export class NamespaceMember {
       onJobRefused: ({ job, subject, error }) => onError(error, { what: `${job} ${subject}` }),
       version,
       nextTick,
+      namespaceExists: () => this.exists,
       leasePolicy: new QuietLeases(this.replica, settings.quotaBytes),
       outbound: workerOutbound(settings, this.#subrequests),
       prober: workerProber(settings, this.#subrequests),

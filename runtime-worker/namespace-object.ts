@@ -17,7 +17,7 @@ import { HibernatingSockets } from "./hibernating-sockets.ts";
 import { NamespaceMember } from "./namespace-member.ts";
 import { log, logAudit } from "./log.ts";
 import type { Audit, AuditRecord } from "../core/api/auth/audited-member.ts";
-import { DEFAULT_NAMESPACE } from "../core/api/http/choose-namespace.ts";
+import { CREATED_HEADER, DEFAULT_NAMESPACE } from "../core/api/http/choose-namespace.ts";
 import { ADMIN_PATH, MOUNT, namespaceOf } from "./namespaces.ts";
 import { mayAdminister, ownersRequest } from "./owner.ts";
 import { type Env, QUOTA_BYTES_MAX, type Settings, settingsOf } from "./settings.ts";
@@ -151,7 +151,10 @@ export class QuorateNamespace {
       }
       // The URL of the request is known to reach this namespace.
       if (!isOwnersUrl(sent.url)) this.#clientUrl = originOf(sent.url) + (sent.headers.get(MOUNT) ?? "") + base;
-      return withBase(await this.#respond(owners ?? request, open, owners && ROOT), base);
+      const existed = name === DEFAULT_NAMESPACE || member.exists;
+      const response = await this.#respond(owners ?? request, open, owners && ROOT);
+      if (!existed && member.exists) response.headers.set(CREATED_HEADER, name);
+      return withBase(response, base);
     });
   }
 

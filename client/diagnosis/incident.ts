@@ -11,6 +11,8 @@ export interface Incident {
   readonly alarms?: readonly { readonly member: string; readonly alarm: string }[];
   /** The namespace that the report is for. Absent for the default store. */
   readonly namespace?: string;
+  /** False if the namespace has been neither created nor written. Earlier releases omit it. */
+  readonly namespaceExists?: boolean;
   /** In the report of the default store. Only administrators get the names. */
   readonly namespaceAlarms?: readonly {
     readonly namespace?: string;

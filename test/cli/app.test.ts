@@ -121,6 +121,52 @@ describe.each(["a member", ...(workerd === undefined ? [] : ["a Worker"])])("on 
     expect(await create()).toEqual(second);
   });
 
+  test("a service keeps its grants, and is rotated and revoked on its own", async () => {
+    const orders = await app("create shared --service orders --allow services:orders:register --ttl 10d");
+    const mail = await app("create shared --service mail --allow queues:mail.*:manage");
+    const whole = await app("create shared");
+    expect(Object.keys(orders)).not.toContain("QUORATE_SIGNING_SECRET");
+    const { stdout } = await admin("doctor", isNode ? "" : "/ns/shared");
+    expect(stdout).toMatch(/warning service orders.*: its token expires on .* --service orders\n/);
+
+    const rotated = await app("rotate shared --service orders");
+    const register = async (name: string) => (await send(rotated, `services/${name}/a?ttl=1m`, "PUT", { url: server.url })).status;
+    expect([await register("orders"), await register("mail")]).toEqual([201, 403]);
+    const newMail = await app("rotate shared --service mail --revoke");
+    expect(await statuses(orders, rotated, mail, newMail, whole)).toEqual([200, 200, 401, 200, 200]);
+    const secrets = [mail, newMail, whole].map((env) => env["QUORATE_SIGNING_SECRET"]);
+    expect(new Set(secrets).size).toBe(3);
+    expect((await app("rotate shared --service mail --overlap 0s"))["QUORATE_SIGNING_SECRET"]).toBe(secrets[1]);
+    await app("rotate shared --revoke");
+    expect(await statuses(orders, rotated, newMail, whole)).toEqual([200, 200, 401, 401]);
+  });
+
+  test("a service's file never has the credentials of the whole app", async () => {
+    const file = join(tempDir("app"), ".env");
+    const saved = (): Env => parseEnv(readFileSync(file, "utf8"));
+    expect((await admin(`app create split --out ${file}`)).stderr).toContain("created the namespace split");
+    await app(`create split --service web --allow kv:a:write --out ${file}`);
+    const first = saved();
+    expect([first["QUORATE_SIGNING_SECRET"], (await send(first, "kv/b")).status]).toEqual([undefined, 403]);
+    expect(await admin(`app create split --service web --out ${file}`)).toMatchObject({ code: 0, stderr: "" });
+    expect((await admin(`app rotate split --out ${file}`)).stderr).toContain("pass --service web");
+    expect(saved()).toEqual(first);
+    expect((await admin(`app create split --service web --allow kv:b:read --out ${file}`)).stderr).toContain("earlier grants: kv:a:write");
+    expect((await send(saved(), "kv/b")).status).toBe(404);
+    expect((await admin("app rotate split --service wbe")).stderr).toContain("has no service wbe (it has web)");
+  });
+
+  test("doctor fails for a mistyped namespace, and the command that creates it says so", async () => {
+    expect(await admin("get a", "/ns/typo")).toMatchObject({ code: 0, stderr: "" });
+    expect(await admin("doctor", "/ns/typo")).toMatchObject({
+      code: 1,
+      stdout: expect.stringMatching(/bad +namespace typo: does not exist/),
+    });
+    expect((await admin("lease grant 60", "/ns/typo")).stderr).toBe("Note: created the namespace typo, which did not exist.\n");
+    expect((await admin("doctor", "/ns/typo")).stdout).not.toContain("does not exist");
+    expect((await admin("put a 1", "/ns/typo")).stderr).toBe("");
+  });
+
   test("sync declares the jobs of a running app, and moves them only with --move", async () => {
     const file = join(tempDir("app"), ".env");
     await app(`create synced --out ${file}`);

@@ -4,6 +4,8 @@
  */
 
 export const NAMESPACE_HEADER = "quorate-namespace";
+/** In a response: the name of its namespace, if that came into existence while the request was served. */
+export const CREATED_HEADER = "quorate-namespace-created";
 export const DEFAULT_NAMESPACE = "default";
 const PATH_PREFIX = "/ns/";
 /** The format of a host name label, so that every namespace can be addressed in all three ways. */

@@ -9,7 +9,14 @@
 import { EMPTY } from "../../bytes/bytes.ts";
 import { isQuorateError } from "../../errors.ts";
 import type { Access } from "./access.ts";
-import { DEFAULT_NAMESPACE, NAMESPACE_HEADER, type NamespaceRules, chooseNamespace, withoutNamespace } from "./choose-namespace.ts";
+import {
+  CREATED_HEADER,
+  DEFAULT_NAMESPACE,
+  NAMESPACE_HEADER,
+  type NamespaceRules,
+  chooseNamespace,
+  withoutNamespace,
+} from "./choose-namespace.ts";
 import type { ApiReply, ApiRequest, Route, Subrequest } from "./exchange.ts";
 import type { OpenRequests } from "./open-requests.ts";
 import { errorReply, headTooLargeReply, internalErrorReply, namespacesOffReply, textPage, unknownPathPage } from "./pages.ts";
@@ -39,6 +46,8 @@ export interface HttpStore {
   readonly rate?: RequestRate | undefined;
   /** For a store that may end before its server does. */
   readonly open?: OpenRequests | undefined;
+  /** For a store that its first write creates. */
+  readonly namespace?: { readonly name: string; exists(): boolean } | undefined;
 }
 
 /** Takes whole requests before the pipeline looks at them. This is how application middleware runs on the server's own listeners. */
@@ -146,7 +155,7 @@ export class Pipeline {
     if (method === "OPTIONS") return PREFLIGHT;
     const store = this.#selectStore(exchange, fullPath);
     if ("status" in store) return store;
-    const destination = routeWithin(store, exchange);
+    const destination = reportingCreation(store, routeWithin(store, exchange));
     const { rate, open } = store;
     if ((rate === undefined && open === undefined) || "status" in destination) return destination;
     const { path, kind, handle } = destination;
@@ -230,6 +239,19 @@ function routeWithin({ access, table, sockets }: HttpStore, exchange: Exchange):
   const { method, path } = exchange;
   if (exchange.canUpgrade && sockets?.isAt(path) === true) return access.refuseSocket(exchange) ?? upgrade(exchange, sockets);
   return access.refusePage(exchange) ?? (exchange.route = table.find(method, path)) ?? unrouted(exchange, table);
+}
+
+/** Lets the reply say that the request has created its namespace, whose name may be mistyped. */
+function reportingCreation({ namespace }: HttpStore, destination: Destination | ApiReply): Destination | ApiReply {
+  if (namespace === undefined || "status" in destination || namespace.exists()) return destination;
+  const { path, kind, handle } = destination;
+  const mark = (reply: ApiReply): ApiReply =>
+    namespace.exists() ? { ...reply, headers: { ...reply.headers, [CREATED_HEADER]: namespace.name } } : reply;
+  const handleAndMark: Destination["handle"] = (request) => {
+    const result = handle(request);
+    return result instanceof Promise ? result.then(mark) : mark(result);
+  };
+  return { path, kind, handle: handleAndMark };
 }
 
 function upgrade(exchange: Exchange, sockets: SocketRoutes): Destination {

@@ -18,6 +18,7 @@ import type { Call, HttpWire } from "../../../client/wire/wire.ts";
 import { QuorateError, errNoLeader, errTimeout, isQuorateError } from "../../../core/errors.ts";
 import { printError } from "../../visible-text.ts";
 import { choosePorts } from "./choose-ports.ts";
+import { notingCreatedNamespace } from "./created-namespaces.ts";
 import { fetchFromHealthy } from "./healthy-members.ts";
 import { type ClientSettings, isSecure, urlOf, withPassword } from "./client-settings.ts";
 import { type NodeFetch, nodeFetch } from "./node-fetch.ts";
@@ -51,7 +52,7 @@ export class Cluster {
   static async open(settings: ClientSettings): Promise<Cluster> {
     const complete = await withPassword(settings);
     const tls = await tlsOf(settings);
-    const net = nodeFetch(tls);
+    const net = notingCreatedNamespace(nodeFetch(tls));
     return new Cluster(await choosePorts(complete, net.fetch), tls.cert === undefined ? net : ignoringCertificate(net));
   }
 

@@ -2,10 +2,11 @@
 import type { ListedNamespace } from "../../../core/api/admin/namespace-admin.ts";
 import { isQuorateError } from "../../../core/errors.ts";
 import { humanBytes } from "../../snapshot/status.ts";
-import type { Cluster, Header, StatusReply } from "../connection/cluster.ts";
-import { type EndpointResult, callEach } from "../connection/each-endpoint.ts";
+import type { Cluster, Header } from "../connection/cluster.ts";
+import { callEach, hasLeader } from "../connection/each-endpoint.ts";
 import { listNamespaces, namespaceEndpoint, namespaceIn } from "../connection/namespaces.ts";
 import type { Finding } from "./finding.ts";
+import type { Views } from "./members.ts";
 import { metricsAt } from "./metrics.ts";
 
 /** As in the alert `QuorateNamespaceSpaceLow`. */
@@ -71,11 +72,23 @@ export function namespaceQuotas(survey: Survey): Finding[] {
   return [{ what: "namespaces", state: "ok", found: `${counted(namespaces.length)}, none with an alarm or near its quota` }];
 }
 
-/** Warns of endpoints whose namespace may be mistyped. One that does not exist responds like a healthy store at its first revision. */
-export function unusedNamespaces(statuses: readonly EndpointResult<StatusReply>[]): Finding[] {
-  const names = statuses.flatMap((one) => ("reply" in one && one.reply.header?.revision === "1" ? (namespaceIn(one.endpoint) ?? []) : []));
-  const found = "does not exist, or has never had a key. Compare the name in --endpoints with quorate namespace list";
-  return [...new Set(names)].map((name) => ({ what: `namespace ${name}`, state: "warning", found }));
+/** Reports endpoints whose namespace may be mistyped. One that does not exist responds like a healthy store at its first revision. */
+export function missingNamespaces({ statuses, reports }: Views): Finding[] {
+  const advice = "Compare the name in --endpoints with quorate namespace list";
+  const nameAt = (endpoint: string): string | undefined => reports.get(endpoint)?.namespace ?? namespaceIn(endpoint);
+  // One member is enough, because the others may lag behind it.
+  const existing = [...reports].flatMap(([endpoint, { namespaceExists }]) => (namespaceExists === true ? [nameAt(endpoint)] : []));
+  const findings = new Map<string, Finding>();
+  for (const one of statuses) {
+    const name = nameAt(one.endpoint);
+    if (name === undefined || existing.includes(name) || !("reply" in one)) continue;
+    const what = `namespace ${name}`;
+    const isKnownMissing = reports.get(one.endpoint)?.namespaceExists === false && hasLeader(one.reply);
+    const mayBeMissing = one.reply.header?.revision === "1" && !findings.has(name);
+    if (isKnownMissing) findings.set(name, { what, state: "bad", found: `does not exist. ${advice}` });
+    else if (mayBeMissing) findings.set(name, { what, state: "warning", found: `does not exist, or has never had a key. ${advice}` });
+  }
+  return [...findings.values()];
 }
 
 /** The reply to `maintenance/hashkv`. */

@@ -70,6 +70,8 @@ export interface V1Deps extends MemberStoreOptions {
   readonly clusterLog?: (() => readonly ClusterEvent[]) | undefined;
   /** Name of the namespace. Absent for the default store. */
   readonly namespace?: string | undefined;
+  /** Whether the namespace has been written or created. Absent for a store that always exists. */
+  readonly namespaceExists?: (() => boolean) | undefined;
   /** The active alarms of all namespaces. Only the default store of a cluster has it. */
   readonly namespaceAlarms?: (() => readonly NamespaceAlarm[]) | undefined;
   /** The services of all namespaces. Only the default store of a cluster has it. */

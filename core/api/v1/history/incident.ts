@@ -91,6 +91,7 @@ const incident = operation("GET", "/v1/incident", () => ({
         next: z.array(z.string()).describe("What to do, in this order. Commands are between backticks."),
         members: z.array(memberOut),
         namespace: z.string().optional().describe("The namespace that the report is for. Missing for the default store."),
+        namespaceExists: z.boolean().optional().describe("False if the namespace has been neither created nor written."),
         alarms: z.array(alarmOut),
         namespaceAlarms: z
           .array(alarmOut.extend({ namespace: z.string().optional().describe("Only administrators see it."), since: sinceOut }))
@@ -159,6 +160,7 @@ const incident = operation("GET", "/v1/incident", () => ({
     return json(200, {
       ...report,
       namespace,
+      namespaceExists: services.namespaceExists?.(),
       alarms: member.store.effectiveAlarms().map(({ memberId, alarm }) => ({ member: memberId, alarm })),
       ...(others.length === 0 ? {} : { namespaceAlarms: others.map(({ memberId, ...rest }) => ({ member: memberId, ...rest })) }),
       ...(brief

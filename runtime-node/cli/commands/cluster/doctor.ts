@@ -19,7 +19,7 @@ import { judgeHistory } from "../../doctor/history.ts";
 import { clientUrlsOf, isUnused, withAuthorityOf, withJoinedMembers } from "../../doctor/local-member.ts";
 import { metricsAt } from "../../doctor/metrics.ts";
 import { endpointFindings, missingReports, viewsOf } from "../../doctor/members.ts";
-import { namespaceAlarms, namespaceQuotas, surveyNamespaces, unusedNamespaces } from "../../doctor/namespaces.ts";
+import { missingNamespaces, namespaceAlarms, namespaceQuotas, surveyNamespaces } from "../../doctor/namespaces.ts";
 import { readTlsFiles } from "../../../tls/tls-files.ts";
 import { newCommand, onCluster, type Run, settingsOf } from "../../client-command.ts";
 import {
@@ -138,7 +138,7 @@ async function checkCluster({ cluster, settings }: Run, empty: Settings | undefi
     ...found,
     ...namespaceAlarms(survey, reported),
     ...namespaceQuotas(survey),
-    ...unusedNamespaces(views.statuses),
+    ...missingNamespaces(views),
     ...[judgeHistory(metrics), judgeBackups(metrics, Date.now()), clock].filter((one) => one !== undefined),
     ...addresses,
   ];

@@ -35,6 +35,7 @@ import type { Printer } from "../../output/printer.ts";
 import { Progress } from "../../output/progress.ts";
 import { addressedStore, inNamespace } from "../../whole-cluster.ts";
 import type { Cluster } from "../../connection/cluster.ts";
+import { noteCreatedNamespace } from "../../connection/created-namespaces.ts";
 
 interface RestoreFlags extends SourceOptions {
   readonly from?: string;
@@ -114,6 +115,7 @@ async function restore(restoring: Restore): Promise<void> {
     return print.write(`${name} would be created from ${backup}, with ${saved.keyCount} keys\n`);
   }
   const status = before === "absent" ? await create(restoring) : before;
+  if (before === "absent") noteCreatedNamespace(name);
   const plan = await planRestore(target, saved).catch((error: unknown) => {
     const isRefused = isQuorateError(error) && (error.code === "unauthenticated" || error.reason === "authFailed");
     if (!isRefused || typeof status === "string" || !status.authEnabled) throw error;
