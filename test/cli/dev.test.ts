@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseEnv } from "node:util";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { connectAll } from "../../client/all.ts";
 import { fromEnv } from "../../client/env.ts";
 import { programFor } from "../../runtime-node/main.ts";
@@ -162,6 +162,16 @@ test("allows health checks of local instances", async () => {
   const body = JSON.stringify({ url: new URL(QUORATE_URL!).origin, check: { url: "/health" } });
   const headers = { authorization: `Bearer ${QUORATE_TOKEN}` };
   expect((await fetch(`${QUORATE_URL}/v1/services/shop/local?ttl=1h`, { method: "PUT", headers, body })).status).toBe(201);
+});
+
+test("writes the variables for several projects, and says which one used another store", async () => {
+  const [gateway, orders] = [tempDir("dev"), tempDir("dev")];
+  writeFileSync(join(orders, ".env"), "QUORATE_URL=http://127.0.0.1:1/ns/quorate-dev\n");
+  vi.stubEnv("QUORATE_URL", "http://127.0.0.1:1");
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const { output } = await startDev(gateway, await freePort(), "--out", ".env", "--out", join(orders, ".env"), "--", "true").ended;
+  expect(variablesIn(orders, ".env")).toEqual(variablesIn(gateway, ".env"));
+  expect(output.match(/! .*/g)).toEqual([expect.stringMatching(/exported QUORATE_URL .* is replaced/), expect.stringContaining(orders)]);
 });
 
 test("keeps the data until --reset, and runs once in each folder", async () => {

@@ -14,6 +14,7 @@ import { mergeGenerations } from "./token-generations.ts";
 
 const HOUR = 3_600_000;
 const REQUEST = { allow: ["kv:*:read"], ttl: "10d" };
+const SERVICES = ["app.mail", "app.orders"];
 const factsOf = vi.fn();
 let member: LocalMember;
 let services: V1Services;
@@ -21,9 +22,10 @@ let app: ReturnType<typeof createApp>["app"];
 
 beforeEach(async () => {
   member = new LocalMember();
-  for (const name of ["root", "app", "ann", "bob"])
+  for (const name of ["root", "app", "ann", "bob", ...SERVICES])
     await member.propose({ kind: "auth", change: { op: "userAdd", name, hash: "plain:pw" } });
-  for (const name of ["root", "app", "bob"]) await member.propose({ kind: "auth", change: { op: "userGrant", name, role: "root" } });
+  for (const name of ["root", "app", "bob", ...SERVICES])
+    await member.propose({ kind: "auth", change: { op: "userGrant", name, role: "root" } });
   await member.propose({ kind: "auth", change: { op: "roleAdd", name: APP_OWNER_ROLE } });
   await member.propose({ kind: "auth", change: { op: "userGrant", name: "root", role: APP_OWNER_ROLE } });
   await member.propose({ kind: "auth", change: { op: "enable" } });
@@ -111,11 +113,7 @@ test("a replaced token that is revoked with its administrator's is reported duri
 });
 
 test("each service that loses its token with an administrator's is reported on its own", async () => {
-  for (const name of ["app.mail", "app.orders"]) {
-    await member.propose({ kind: "auth", change: { op: "userAdd", name, hash: "plain:pw" } });
-    await member.propose({ kind: "auth", change: { op: "userGrant", name, role: "root" } });
-    await issue({ user: name });
-  }
+  for (const user of SERVICES) await issue({ user });
   const ofOrders = await issue({ user: "app.orders" }, "bob");
   await issue({ user: "app.mail" }, "bob");
   await post("tokens/revoke", { user: "bob" });

@@ -25,8 +25,11 @@ export interface SyncedRoute extends RouteSyncOptions {
   readonly onListening: () => void;
 }
 
-/** Runs until the signal aborts, and then rejects. */
-export async function keepSynced(options: SyncedRoute): Promise<never> {
+/** Runs until the signal aborts, and then rejects. @param wait pauses between two ticks */
+export async function keepSynced(
+  options: SyncedRoute,
+  wait = (): Promise<void> => sleep(TICK_MS, undefined, { signal: options.signal }),
+): Promise<never> {
   const route = new RouteSync(options);
   let previous: string | undefined;
   let expectsJobs = false;
@@ -39,6 +42,6 @@ export async function keepSynced(options: SyncedRoute): Promise<never> {
     if (tick === REPORT_TICK) expectsJobs = !options.isGuessed || options.hadJobs || (await definesJobs(options.projects));
     if (CHECK_TICKS.includes(tick) || tick % IDLE_TICKS === 0) await route.check(open, expectsJobs && tick >= REPORT_TICK);
     if (open.length > 0) options.onListening();
-    await sleep(TICK_MS, undefined, { signal: options.signal });
+    await wait();
   }
 }
