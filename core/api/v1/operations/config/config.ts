@@ -8,14 +8,13 @@ import {
   configPrefix,
   configSchema,
   publishConfig,
-  readConfig,
   readPastConfig,
   readConfigEntry,
   rollBackConfig,
   rolledBackKeys,
   setConfigSchema,
 } from "../../../../recipes/config/config.ts";
-import type { AsOf, RecipeContext } from "../../../../recipes/client-port.ts";
+import type { AsOf } from "../../../../recipes/client-port.ts";
 import { plainTextOf } from "../../../../recipes/config/values.ts";
 import { declaredAt } from "../../../../recipes/declare.ts";
 import { sharedStore } from "../../../../recipes/registry/parsed-store.ts";
@@ -24,6 +23,7 @@ import { type Rollout, acknowledgeConfig, configRollout, isRolledOut, whenRolled
 import { ENTRY_BYTES, snapshotToJson, valuesToSet } from "./config-json.ts";
 import { configEvents, newestConfigEvents } from "./config-streams.ts";
 import { WatchProgress, progressReports } from "../watch-progress.ts";
+import { lastChange } from "./last-change.ts";
 import { readUnlessKnown } from "./config-tags.ts";
 import { conditionHeaders, idempotencyKey, revisionIn } from "../../framework/conditions.ts";
 import { isJson, textOf, withoutMark } from "../../framework/json-body.ts";
@@ -327,7 +327,9 @@ const rollout = operation("GET", "/v1/config/{namespace}/rollout", () => ({
   query: z.object({
     revision: revisionParam
       .optional()
-      .describe("Revision that consumers should use. Default: that of the newest value, so pass it after a deletion."),
+      .describe(
+        "Revision that consumers should use. Default: that of the last change. A deletion may no longer count once its history has been compacted.",
+      ),
     quorum: z
       .union([z.literal("all"), z.coerce.number().pipe(z.int().min(1))])
       .default("all")
@@ -335,8 +337,10 @@ const rollout = operation("GET", "/v1/config/{namespace}/rollout", () => ({
     wait: waitParam,
   }),
   replies: { 200: { description: "The current state.", schema: rolloutOut } },
-  handle: async ({ params: { namespace }, query, request, context, services, signal }) => {
-    const target = query.revision ?? (await lastChange(context, namespace, signal));
+  handle: async (call) => {
+    const { query, request, context, services, signal } = call;
+    const { namespace } = call.params;
+    const target = query.revision ?? (await lastChange(call, namespace));
     const atLeast = query.quorum === "all" ? undefined : query.quorum;
     const { wait = 0 } = query;
     const found = wait === 0 ? null : await whenRolledOut(context, namespace, target, { wait, atLeast, signal });
@@ -345,11 +349,6 @@ const rollout = operation("GET", "/v1/config/{namespace}/rollout", () => ({
     return listJson({ request, services }, new Listing(body, 2), now.revision, { "cache-control": "no-store" });
   },
 }));
-
-async function lastChange(context: RecipeContext, namespace: string, signal: AbortSignal): Promise<number> {
-  const { entries } = await readConfig(context, namespace, { signal });
-  return [...entries.values()].reduce((last, { revision }) => Math.max(last, revision), 0);
-}
 
 const acknowledge = operation("PUT", "/v1/config/{namespace}/rollout/{consumer}", () => ({
   tag: "config",
