@@ -61,6 +61,8 @@ export {
   type ConfigValue,
   type ConfigView,
 } from "./config/config.ts";
+export { TypedConfig, type TypedConfigChanges, type TypedConfigUpdate } from "./config/typed-config.ts";
+export type { TypedConfigView, TypedNearConfig } from "./config/typed-near-config.ts";
 export { type Codec, type StandardSchema, type SyncCodec, bytes, json, text } from "./keys/values.ts";
 export type { Wire } from "./wire/wire.ts";
 

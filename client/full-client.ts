@@ -65,6 +65,8 @@ import type { AcquireOptions, WaitOptions } from "../core/recipes/locks/acquisit
 import { Client } from "./connect.ts";
 import { type Election, electionOf } from "./locks/election.ts";
 import { Config, type ConfigOptions } from "./config/config.ts";
+import { isConfigSchema } from "./config/config-schema.ts";
+import { TypedConfig } from "./config/typed-config.ts";
 import type { Keys } from "./keys/keys.ts";
 import { NearCache, type NearCacheOptions } from "./keys/near-cache.ts";
 import type { GivenAs, IfGiven, PlainOptions } from "./overloads.ts";
@@ -72,7 +74,7 @@ import { Queue, type QueueOptions } from "./queues/queue.ts";
 import { type Task, taskOf } from "./queues/task.ts";
 import { Topic } from "./queues/topic.ts";
 import { type Data, dataOf } from "./keys/txn.ts";
-import { type Codec, json, text } from "./keys/values.ts";
+import { type Codec, type StandardSchema, json, text } from "./keys/values.ts";
 import { parseDurationOption } from "./warnings.ts";
 import { warnUnknown } from "../core/recipes/unknown-options.ts";
 import { CallOrder } from "./operations/call-order.ts";
@@ -244,6 +246,12 @@ export class FullClient extends Client {
 
   /** A configuration namespace. Without a codec, its values are any JSON. */
   config(namespace: string, options?: ConfigOptions): Config<unknown>;
+  /** A configuration namespace whose keys have the types and defaults of a schema, such as a Zod object. */
+  config<T extends object, In>(
+    namespace: string,
+    schema: StandardSchema<In, T> & (In extends string ? never : unknown),
+    options?: ConfigOptions,
+  ): TypedConfig<T, In>;
   /** A configuration namespace whose values have the type of the codec. */
   config<T, In>(namespace: string, codec: Codec<T, In>, options?: ConfigOptions): Config<T, In>;
   /** @hidden Makes the compiler name the wrong option: see client/overloads.ts. */
@@ -252,7 +260,12 @@ export class FullClient extends Client {
     first: GivenAs<Given, PlainOptions, ConfigOptions, Codec<T, In>>,
     options?: IfGiven<Given, PlainOptions, never, ConfigOptions>,
   ): Config<T, In>;
-  config(namespace: string, codec: Codec<unknown> | ConfigOptions = {}, options: ConfigOptions = {}): Config<unknown> {
+  config(
+    namespace: string,
+    codec: Codec<unknown> | StandardSchema<object> | ConfigOptions = {},
+    options: ConfigOptions = {},
+  ): Config<unknown> | TypedConfig<object> {
+    if (isConfigSchema(codec)) return new TypedConfig(this, namespace, codec, options);
     if ("decode" in codec) return new Config(this, namespace, codec, options);
     return new Config(this, namespace, json(), codec);
   }

@@ -38,18 +38,22 @@ export async function publishConfig(
     if (check !== undefined)
       await checkChanges(context.host, namespace, await configSchema(context, namespace, { signal }), changes, check);
     if (new Set(changes.map(({ key }) => key)).size < changes.length) throw errDuplicateKey();
-    const named = <T>(values: readonly (readonly [string, T])[]): Record<string, T> => Object.fromEntries(values);
-    const message = {
-      bytes: named(changes.flatMap(({ key, value }) => (value === null ? [] : [[key, encodeBase64(value)] as const]))),
-      delete: changes.filter(({ value }) => value === null).map(({ key }) => key),
-      if: named(changes.flatMap(({ key, ifRevision }) => (ifRevision === undefined ? [] : [[key, ifRevision] as const]))),
-    };
     const { revision } = await store.call(
-      callOf<AsOf>("PATCH", pathOf(namespace), "revision", message, repeatableKey(context.host, options.idempotencyKey)),
+      callOf<AsOf>("PATCH", pathOf(namespace), "revision", patchOf(changes), repeatableKey(context.host, options.idempotencyKey)),
       signal,
     );
     return { revision };
   });
+}
+
+/** @internal The body of the request that publishes changes. */
+export function patchOf(changes: readonly ConfigChange[]): object {
+  const named = <T>(values: readonly (readonly [string, T])[]): Record<string, T> => Object.fromEntries(values);
+  return {
+    bytes: named(changes.flatMap(({ key, value }) => (value === null ? [] : [[key, encodeBase64(value)] as const]))),
+    delete: changes.filter(({ value }) => value === null).map(({ key }) => key),
+    if: named(changes.flatMap(({ key, ifRevision }) => (ifRevision === undefined ? [] : [[key, ifRevision] as const]))),
+  };
 }
 
 function pathOf(namespace: string): string {

@@ -70,6 +70,9 @@ interface PendingChange<In> extends ChangeOptions {
   readonly set?: { readonly value: In };
 }
 
+/** Checks changes against the whole configuration, and throws to refuse them. */
+type ValidateChanges = (changes: readonly ConfigChange[], signal: AbortSignal | undefined) => Promise<void>;
+
 interface DecodedEntry<T> {
   readonly key: string;
   readonly revision: number;
@@ -84,9 +87,13 @@ export class Config<T, In = T> {
   readonly #decode: ConfigDecoder<T>;
   readonly #writes: CallOrder;
   readonly #check: SchemaCheck | undefined;
+  readonly #validate: ValidateChanges | undefined;
 
   /** Creates an object for a configuration namespace, without sending a request. */
-  constructor(context: RecipeContext, namespace: string, codec: Codec<T, In>, options: ConfigOptions = {}) {
+  constructor(context: RecipeContext, namespace: string, codec: Codec<T, In>, options?: ConfigOptions);
+  /** @internal */
+  constructor(context: RecipeContext, namespace: string, codec: Codec<T, In>, options: ConfigOptions, validate: ValidateChanges);
+  constructor(context: RecipeContext, namespace: string, codec: Codec<T, In>, options: ConfigOptions = {}, validate?: ValidateChanges) {
     warnUnknown(context.host, "config", options, ["check"]);
     this.#context = context;
     this.#namespace = namespace;
@@ -94,6 +101,7 @@ export class Config<T, In = T> {
     this.#decode = configDecoder(namespace, codec);
     this.#writes = new CallOrder(context.host);
     this.#check = options.check;
+    this.#validate = validate;
   }
 
   /**
@@ -192,8 +200,7 @@ export class Config<T, In = T> {
 
   /** Creates a local copy that is kept up to date. */
   near(signal?: AbortSignal | CallOptions): NearConfig {
-    const options = !signal || "aborted" in signal ? { signal } : signal;
-    return new NearConfig(this.#context, this.#namespace, options);
+    return new NearConfig(this.#context, this.#namespace, nearOptions(signal));
   }
 
   async #publish(call: string, wanted: readonly PendingChange<In>[], options: ConfigPublishOptions): Promise<number> {
@@ -202,9 +209,14 @@ export class Config<T, In = T> {
     // Encoding starts at once, because the caller may modify a value while this write waits for earlier ones.
     const encoding = Promise.all(wanted.map((change) => this.#encode(change)));
     encoding.catch(() => {}); // it is awaited after those writes
-    const send = async (): Promise<AsOf> =>
-      publishConfig(this.#context, this.#namespace, await encoding, { signal, idempotencyKey, check: this.#check });
-    const { revision } = await this.#writes.run(send, { scope: new Set(wanted.map(({ key }) => key)), signal });
+    const send = async (): Promise<AsOf> => {
+      const changes = await encoding;
+      if (this.#validate) await this.#validate(changes, signal);
+      return publishConfig(this.#context, this.#namespace, changes, { signal, idempotencyKey, check: this.#check });
+    };
+    // A check of the whole configuration depends on the earlier changes of all keys.
+    const order = this.#validate ? { signal } : { scope: new Set(wanted.map(({ key }) => key)), signal };
+    const { revision } = await this.#writes.run(send, order);
     return revision;
   }
 
@@ -217,6 +229,11 @@ export class Config<T, In = T> {
       [...entries].map(async ([key, { value, revision }]) => ({ key, revision, decoded: await this.#decode(key, value) })),
     );
   }
+}
+
+/** @internal Converts the argument of `near`. */
+export function nearOptions(signal: AbortSignal | CallOptions | undefined): CallOptions {
+  return !signal || "aborted" in signal ? { signal } : signal;
 }
 
 function viewOf<T>(entries: readonly DecodedEntry<T>[], asOf: number): ConfigView<T> {

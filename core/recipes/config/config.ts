@@ -365,6 +365,9 @@ export async function* newestConfig(
   }
 }
 
+/** Runs before a state becomes the current one of a copy. Its error counts as one of the subscription. */
+type PrepareState = (step: ConfigStep, signal: AbortSignal) => Promise<void>;
+
 /**
  * A local copy of a namespace, kept up to date. It never goes back to an earlier state, and serves the last one during an outage. If the
  * host stops the subscription, as a Worker does at the end of a request, the next use restarts it.
@@ -377,7 +380,10 @@ export class NearConfig {
   #isClosed = false;
 
   /** Creates a local copy of a namespace and starts to watch it. */
-  constructor(context: RecipeContext, namespace: string, options: FollowOptions = {}) {
+  constructor(context: RecipeContext, namespace: string, options?: FollowOptions);
+  /** @internal */
+  constructor(context: RecipeContext, namespace: string, options: FollowOptions, prepare: PrepareState);
+  constructor(context: RecipeContext, namespace: string, options: FollowOptions = {}, prepare?: PrepareState) {
     warnUnknown(context.host, "NearConfig", options, FOLLOW_OPTIONS);
     const { signal, after, onFollowing: listener } = options;
     this.#host = context.host;
@@ -388,7 +394,7 @@ export class NearConfig {
         logRejection(context.host, "onFollowing", listener?.(isFollowing));
       };
       const request = { signal: attempt.signal, onFollowing, after: this.#current === undefined ? after : undefined };
-      return this.#follow(subscribeConfig(context, namespace, request), attempt);
+      return this.#follow(subscribeConfig(context, namespace, request), attempt, prepare);
     });
     whenAborted(signal, () => this.close());
   }
@@ -446,11 +452,13 @@ export class NearConfig {
     this.#following.changed();
   }
 
-  async #follow(steps: AsyncIterable<ConfigSnapshot>, { signal }: Attempt): Promise<void> {
+  async #follow(steps: AsyncIterable<ConfigStep>, { signal }: Attempt, prepare: PrepareState | undefined): Promise<void> {
     for await (const step of steps) {
       if (signal.aborted) return;
       // Another member can lag behind the cached state.
       if (this.#current !== undefined && step.revision < this.#current.revision) continue;
+      if (prepare !== undefined) await prepare(step, signal);
+      if (signal.aborted) return;
       this.#current = step;
       this.#following.arrived();
     }
@@ -534,7 +542,7 @@ function isAsExpected({ entries }: ConfigSnapshot, revisions: Readonly<Record<st
 }
 
 /** @internal The changes that turn the state `now` into `old`. */
-export function differences(now: ConfigSnapshot, old: ConfigSnapshot): ConfigChange[] {
+export function differences(now: Pick<ConfigSnapshot, "entries">, old: ConfigSnapshot): ConfigChange[] {
   const back = [...old.entries].filter(([key, { value }]) => now.entries.get(key)?.value !== value);
   const gone = [...now.entries.keys()].filter((key) => !old.entries.has(key));
   return [...back.map(([key, { value }]) => ({ key, value })), ...gone.map((key) => ({ key, value: null }))];

@@ -123,6 +123,7 @@ export const TABLE: readonly Row[] = [
   row("keys.watch", watches.keysWatch, "Keys", WATCH),
   row("unstorage watch", watches.unstorageWatch, "unstorageDriver nitroDriver default", WATCH, OPENED_BY_CALL),
   row("config.subscribe", watches.configSubscribe, "Config subscribeConfig", WATCH),
+  row("config.subscribe with a schema", watches.typedConfigSubscribe, "TypedConfig", WATCH),
   row("newestConfig", watches.newestConfig, "newestConfig", WATCH),
   row("topic consumer", watches.topicConsumer, "Topic subscribe", WATCH),
   row("group.watch", watches.groupWatch, "watchGroup", WATCH),

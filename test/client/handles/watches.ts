@@ -1,5 +1,6 @@
 /** Handles that follow changes: iterations, waits for a state, local copies and consumers. */
 import { inspect } from "node:util";
+import * as z from "zod";
 import * as sdk from "../../../client/all.ts";
 import { unstorageDriver } from "../../../quorate-client/stores/unstorage.ts";
 import type { Context, Handle, Opened } from "./program.ts";
@@ -74,6 +75,8 @@ function waitFor(source: Source, wait: (context: Context) => Promise<unknown>): 
 
 export const keysWatch = iteration(KEYS, ({ q, name, signal }) => q().keys(`${name}/`, sdk.json()).watch({ signal }));
 export const configSubscribe = iteration(CONFIG, ({ q, name, signal }) => q().config(name).subscribe({ signal }));
+const SETTINGS = z.object({ key: z.string().default("") });
+export const typedConfigSubscribe = iteration(CONFIG, ({ q, name, signal }) => q().config(name, SETTINGS).subscribe({ signal }));
 export const newestConfig = iteration(CONFIG, ({ q, name, signal }) => sdk.newestConfig(q(), name, { signal }));
 export const groupWatch = iteration(GROUP, ({ q, name, signal }) => q().group(name).watch({ signal }));
 export const stableGroupWatch = iteration(GROUP, ({ q, name, signal }) => q().group(name).watch({ signal, stableFor: "1s" }));

@@ -1,0 +1,136 @@
+/** A configuration whose keys are typed by one schema. See valid-state.ts for what readers get while the published state is invalid. */
+import type { AsOf, CallOptions, RecipeContext, WatchRequest } from "../../core/recipes/client-port.ts";
+import { differences, readConfig, subscribeConfig } from "../../core/recipes/config/config.ts";
+import type { Rollout } from "../../core/recipes/config/rollout.ts";
+import type { Duration } from "../../core/recipes/durations.ts";
+import { type StandardSchema, json } from "../keys/values.ts";
+import { checkState, errInvalidConfig, issuesOfChanges } from "./config-schema.ts";
+import { type ChangeOptions, Config, type ConfigOptions, type ConfigPublishOptions, type ConfigValue, nearOptions } from "./config.ts";
+import { type TypedConfigView, TypedNearConfig, viewOfChoice } from "./typed-near-config.ts";
+import { type StateChoice, type TypedSource, chooseState } from "./valid-state.ts";
+
+/** A valid state after a change. */
+export interface TypedConfigUpdate<T> extends TypedConfigView<T> {
+  /** Keys that differ from the previous update. `reset`: the configuration was reloaded, so any key may have changed. */
+  changed: readonly string[] | "reset";
+}
+
+/** Collects changes that are checked and published together. */
+export interface TypedConfigChanges<In> {
+  /** Sets the value of a key. */
+  set<Key extends keyof In & string>(key: Key, value: Exclude<In[Key], undefined>, options?: ChangeOptions): void;
+  /** Deletes a key, so that its default applies. */
+  delete(key: keyof In & string, options?: ChangeOptions): void;
+}
+
+/**
+ * A configuration with a Standard Schema that has a property for each key. Reads return the output of the schema. `set`, `delete` and
+ * `transact` take its input, and read the configuration first to check the result.
+ */
+export class TypedConfig<T, In = T> {
+  readonly #source: TypedSource<T>;
+  readonly #untyped: Config<unknown>;
+  #lastRead: StateChoice<T> | undefined;
+
+  /** Creates an object for a configuration, without sending a request. */
+  constructor(context: RecipeContext, namespace: string, schema: StandardSchema<In, T>, options: ConfigOptions = {}) {
+    this.#source = { context, namespace, schema };
+    this.#untyped = new Config(context, namespace, json(), options, async (changes, signal) => {
+      const { entries } = await readConfig(context, namespace, { signal });
+      const issues = await issuesOfChanges(schema, entries, changes);
+      if (issues.length > 0) throw errInvalidConfig(namespace, issues, "would");
+    });
+  }
+
+  /** Publishes a value. @returns the revision of the change @throws QuorateError `badValue`, `preconditionFailed`, `schemaFailed` */
+  set<Key extends keyof In & string>(
+    key: Key,
+    value: Exclude<In[Key], undefined>,
+    options?: ChangeOptions & ConfigPublishOptions,
+  ): Promise<number> {
+    return this.#untyped.set(key, value, options);
+  }
+
+  /** Deletes a key, so that its default applies. @returns the revision of the change @throws QuorateError as `set` does */
+  delete(key: keyof In & string, options?: ChangeOptions & ConfigPublishOptions): Promise<number> {
+    return this.#untyped.delete(key, options);
+  }
+
+  /** Publishes all changes that `build` makes, at one revision. @throws QuorateError as `set` does, and what `build` throws */
+  transact(build: (changes: TypedConfigChanges<In>) => unknown, options?: ConfigPublishOptions): Promise<number> {
+    return this.#untyped.transact(build, options);
+  }
+
+  /** Reads one value of the state that `read` returns. A default has revision 0. @throws QuorateError as `read` does */
+  async get<Key extends keyof T & string>(
+    key: Key,
+    options: CallOptions & { readonly revision?: number } = {},
+  ): Promise<ConfigValue<T[Key]>> {
+    const choice = await this.#read(options);
+    return { value: viewOfChoice(choice).values[key], revision: choice.state?.entries.get(key)?.revision ?? 0 };
+  }
+
+  /**
+   * Reads the last valid state, or exactly the state at `revision`.
+   * @throws QuorateError `badValue` if there is no such state that is valid; `compacted`
+   */
+  async read(options: CallOptions & { readonly revision?: number } = {}): Promise<TypedConfigView<T>> {
+    return viewOfChoice(await this.#read(options));
+  }
+
+  /** Yields the last valid state, and then each later valid one. @throws QuorateError `badValue` if there is none to begin with */
+  async *subscribe(options: CallOptions & Pick<WatchRequest, "onFollowing"> = {}): AsyncGenerator<TypedConfigUpdate<T>, void, void> {
+    const { context, namespace } = this.#source;
+    const { signal } = options;
+    let choice: StateChoice<T> | undefined;
+    try {
+      for await (const step of subscribeConfig(context, namespace, options)) {
+        const before = choice?.state;
+        const isNext = step.changes !== "reset";
+        choice = await chooseState(this.#source, step, { previous: choice, isNext, signal, until: Infinity });
+        const view = viewOfChoice(choice);
+        if (choice.state === before) continue;
+        yield { ...view, changed: isNext && before ? differences(before, step).map(({ key }) => key) : "reset" };
+      }
+    } catch (error) {
+      if (!signal?.aborted) throw error;
+    }
+  }
+
+  /** Creates a local copy that is kept up to date. */
+  near(signal?: AbortSignal | CallOptions): TypedNearConfig<T> {
+    return new TypedNearConfig(this.#source, nearOptions(signal));
+  }
+
+  /** Restores the state of revision `to`, even if only an earlier schema accepts it. @throws QuorateError as `Config.rollBack` does */
+  rollBack(to: number, options?: ConfigPublishOptions): Promise<{ revision: number; changed: readonly string[] }> {
+    return this.#untyped.rollBack(to, options);
+  }
+
+  /** Sets the schema that the store checks the values of every publisher against; null removes it. @throws QuorateError `badField` */
+  setSchema(schema: unknown, options?: CallOptions): Promise<AsOf> {
+    return this.#untyped.setSchema(schema, options);
+  }
+
+  /** Records that a consumer has applied a revision. */
+  acknowledge(consumer: string, revision: number, options?: CallOptions & { ttl?: Duration }): Promise<void> {
+    return this.#untyped.acknowledge(consumer, revision, options);
+  }
+
+  /** Waits until the consumers have acknowledged a revision. @returns null on timeout */
+  whenRolledOut(revision: number, options?: CallOptions & { wait?: Duration; atLeast?: number }): Promise<Rollout | null> {
+    return this.#untyped.whenRolledOut(revision, options);
+  }
+
+  async #read(options: CallOptions & { readonly revision?: number }): Promise<StateChoice<T>> {
+    const { context, namespace, schema } = this.#source;
+    const snapshot = await readConfig(context, namespace, options);
+    if (!options.revision) {
+      this.#lastRead = await chooseState(this.#source, snapshot, { previous: this.#lastRead, signal: options.signal });
+      return this.#lastRead;
+    }
+    const checked = await checkState(schema, snapshot.entries);
+    if (checked.issues !== undefined) throw errInvalidConfig(namespace, checked.issues);
+    return { state: { ...snapshot, values: checked.values }, error: undefined, issues: [], etag: snapshot.etag };
+  }
+}
