@@ -11,6 +11,12 @@ import { expandAliases } from "../config/yaml-aliases.ts";
 import type { InputFile } from "./input-file.ts";
 import { parseCommentedJson } from "./json-comments.ts";
 import type { Source } from "./source.ts";
+import { jsonOfText } from "./typed-text.ts";
+
+interface NamesOptions {
+  /** For a configuration: each top-level name is a key, and its value is JSON. */
+  readonly keepsTypes?: boolean;
+}
 
 const SPLIT_DOCUMENTS = "If the documents are profiles, split the file at --- and import each part with its own --prefix";
 
@@ -58,7 +64,7 @@ class Found {
  * nothing of the longer one. Numbers keep their spelling, and null is an empty value.
  * @throws CommandError with the line for what cannot be a key
  */
-export function readYaml(file: InputFile, separator: string): Source {
+export function readYaml(file: InputFile, separator: string, { keepsTypes = false }: NamesOptions = {}): Source {
   const written = file.text();
   const commented = parseCommentedJson(written);
   const text = commented.kind === "valid" ? commented.json : written;
@@ -67,6 +73,8 @@ export function readYaml(file: InputFile, separator: string): Source {
   const lineOf = (node: unknown): number => lines.linePos((node as Node | null)?.range?.[0] ?? 0).line;
   const documents = parseAllDocuments(text, { lineCounter: lines, prettyErrors: false });
   for (const document of documents as Document[]) {
+    const isFurtherProfile = keepsTypes && document !== documents[0] && isMap(document.contents);
+    if (isFurtherProfile) throw found.refuse(lineOf(document.contents), "a configuration is one document: split the file at ---");
     const comment = misreadCommentIn(document);
     if (comment !== undefined) {
       if (commented.kind === "invalid") throw found.refuse(commented.line, `invalid JSON: ${commented.problem}`);
@@ -82,7 +90,11 @@ export function readYaml(file: InputFile, separator: string): Source {
     }
   }
   const take = (node: unknown, path: string, line: number): void => {
-    if (isMap(node) && node.items.length > 0) {
+    if (keepsTypes && path !== "") {
+      if (hasNonFiniteNumber(node)) throw found.refuse(line, `${path} has a number that JSON cannot hold. If it is text, put it in quotes`);
+      const isBinary = isScalar(node) && node.value instanceof Uint8Array;
+      found.add(path, isBinary ? valueOf(node) : jsonOf(node), line);
+    } else if (isMap(node) && node.items.length > 0) {
       for (const { key, value } of node.items) {
         const name = nameOf(key);
         const at = lineOf(key);
@@ -132,6 +144,12 @@ function valueOf(node: unknown): string | Uint8Array {
   return typeof value === "string" || value instanceof Uint8Array ? value : (node.source ?? String(value));
 }
 
+function hasNonFiniteNumber(node: unknown): boolean {
+  if (isSeq(node)) return node.items.some(hasNonFiniteNumber);
+  if (isMap(node)) return node.items.some(({ value }) => hasNonFiniteNumber(value));
+  return isScalar(node) && typeof node.value === "number" && !Number.isFinite(node.value);
+}
+
 /** A number as JSON writes it. Others, such as 0x1F, have to be converted. Source: RFC 8259 section 6 */
 const JSON_NUMBER = /^-?(0|[1-9]\d*)(\.\d+)?([eE][-+]?\d+)?$/;
 
@@ -156,7 +174,7 @@ function nameOf(key: unknown): string {
  * Source: https://nodejs.org/api/environment_variables.html#dotenv
  * @throws CommandError with the line
  */
-export function readEnv(file: InputFile): Source {
+export function readEnv(file: InputFile, { keepsTypes = false }: NamesOptions = {}): Source {
   const found = new Found(file);
   const lines = file.text().split("\n");
   for (let at = 0; at < lines.length; at++) {
@@ -182,7 +200,9 @@ export function readEnv(file: InputFile): Source {
       if (line[end - 1] === "\\" || !/^\s*(#.*)?$/.test(line.slice(end + 1)))
         throw found.refuse(number, `the value of ${name} has a ${quote} within its quotes: use another kind of quotes around it`);
     }
-    found.add(name, parseEnv(line)[name] ?? "", number);
+    const value = parseEnv(line)[name] ?? "";
+    if (keepsTypes) found.add(name, quote === undefined ? jsonOfText(value) : JSON.stringify(value), number);
+    else found.add(name, value, number);
   }
   return found.source();
 }

@@ -47,7 +47,8 @@ export async function readSource(file: InputFile, format: Format | undefined, se
   return READERS[format ?? (await formatOf(file))](file, separator);
 }
 
-async function formatOf(file: InputFile): Promise<Format> {
+/** Detects the format. @throws CommandError for a file that only resembles a supported one */
+export async function formatOf(file: InputFile): Promise<Format> {
   if (isBolt(file)) return "etcd";
   const begin = file.bytes(0, 64);
   if (isBackup(begin)) return "quorate";

@@ -3,10 +3,9 @@ import type { Command } from "commander";
 import type { Bytes } from "../../../../core/bytes/bytes.ts";
 import { utf8Decode } from "../../../../core/bytes/utf8.ts";
 import { type ConfigSnapshot, readConfig, subscribeConfig } from "../../../../core/recipes/config/config.ts";
-import { parseExactly } from "../../../../core/exact-json.ts";
 import { newCommand, onCluster, wholeOf } from "../../client-command.ts";
 import { printOutages } from "../../connection/outage-log.ts";
-import { CommandError, EXIT } from "../../exit-codes.ts";
+import { publishCommand } from "./config-publish.ts";
 import { shutdownSignal } from "./hold-command.ts";
 import type { Shown } from "../../output/printer.ts";
 
@@ -16,12 +15,13 @@ const NAMESPACE = "name of the configuration";
 export function command(): Command {
   const group = newCommand("config", "read, publish and watch configuration values", [
     "config publish shop color='\"blue\"' limit=10 old=     # one revision; deletes old",
+    "config publish shop settings.yaml --dry-run          # prints the difference",
     "config get shop",
     "config get shop --rev 42        # the values at revision 42",
     "config rollback shop 42",
     "config watch shop",
   ]);
-  for (const part of [get(), publish(), rollBack(), watch()]) group.addCommand(part);
+  for (const part of [get(), publishCommand(), rollBack(), watch()]) group.addCommand(part);
   return group;
 }
 
@@ -42,27 +42,6 @@ function get(): Command {
   command.option("--rev <N>", "the values at this revision (default: the latest)");
   return onCluster<{ rev?: string }>(command, async ({ cluster, print }, [namespace], { rev }) => {
     print.show(shown(await readConfig(cluster.client(), namespace!, { revision: rev === undefined ? undefined : wholeOf(rev, "--rev") })));
-  });
-}
-
-/** Sends the values to the v1 API, since the member checks the schema of the namespace. */
-function publish(): Command {
-  const command = newCommand("publish", "set and delete values in one revision")
-    .argument("<namespace>", NAMESPACE)
-    .argument("<key=value...>", "values as JSON or plain text (1.10 stays text, because JSON would drop the zero); KEY= deletes the key");
-  return onCluster(command, async ({ cluster, print }, [namespace, ...pairs]) => {
-    const change = { set: Object.create(null) as Record<string, unknown>, delete: [] as string[] };
-    for (const pair of pairs) {
-      const at = pair.indexOf("=");
-      if (at < 1) throw new CommandError(`invalid argument ${JSON.stringify(pair)}; expected KEY=VALUE`, EXIT.usage);
-      const [key, value] = [pair.slice(0, at), pair.slice(at + 1)];
-      if (Object.hasOwn(change.set, key) || change.delete.includes(key))
-        throw new CommandError(`${key} is given twice: leave one of them out`, EXIT.usage);
-      if (value === "") change.delete.push(key);
-      else change.set[key] = jsonOr(value);
-    }
-    const { revision } = await cluster.v1<{ revision: number }>("PATCH", `/v1/config/${encodeURIComponent(namespace!)}`, change);
-    print.show({ simple: () => `published at revision ${revision}\n`, json: () => ({ revision }) });
   });
 }
 
@@ -88,14 +67,4 @@ function watch(): Command {
       }
     },
   );
-}
-
-/** Parses JSON. Anything else is text, and so is a number that would change when printed: version 1.10 is not 1.1. */
-function jsonOr(text: string): unknown {
-  try {
-    const value = JSON.parse(text) as unknown;
-    return typeof value !== "number" ? parseExactly(text) : String(value) === text ? value : text;
-  } catch {
-    return text;
-  }
 }

@@ -1,0 +1,49 @@
+/** The difference between a configuration and the values to publish. */
+import type { Bytes } from "../../../../core/bytes/bytes.ts";
+import { utf8Encode } from "../../../../core/bytes/utf8.ts";
+import { parseExactly } from "../../../../core/exact-json.ts";
+import type { ConfigChange, ConfigSnapshot } from "../../../../core/recipes/config/config.ts";
+import { parseConfigValue } from "../../../../core/recipes/config/values.ts";
+import { inOneLine } from "../../../visible-text.ts";
+import { goQuote } from "../../output/go-quote.ts";
+import type { Shown } from "../../output/printer.ts";
+
+interface Difference {
+  readonly before: ConfigSnapshot;
+  readonly changes: readonly ConfigChange[];
+  /** Keys that the file lacks. */
+  readonly kept: readonly string[];
+  /** undefined: nothing was published. */
+  readonly publishedAt: number | undefined;
+}
+
+/** The changes that give keys the wanted values. Each requires that its key is still as it was read. */
+export function changesTo({ entries }: ConfigSnapshot, wanted: ReadonlyMap<string, Bytes | null>): ConfigChange[] {
+  return [...wanted]
+    .filter(([key, value]) => textOf(value) !== textOf(entries.get(key)?.value))
+    .map(([key, value]) => ({ key, value, ifRevision: entries.get(key)?.revision ?? 0 }));
+}
+
+/** The output of `config publish`. */
+export function shownDifference({ before, changes, kept, publishedAt }: Difference): Shown {
+  const rows = changes.map(({ key, value }) => ({ key, before: textOf(before.entries.get(key)?.value), after: textOf(value) }));
+  const lines: string[] = [];
+  for (const row of rows) {
+    if (row.before !== null) lines.push(`- ${row.key}=${row.before}`);
+    if (row.after !== null) lines.push(`+ ${row.key}=${row.after}`);
+  }
+  if (kept.length > 0) lines.push(`kept, although not in the file: ${kept.join(", ")} (the argument KEY= deletes a key)`);
+  if (publishedAt !== undefined) lines.push(`published at revision ${publishedAt}`);
+  else lines.push(changes.length === 0 ? "no changes to publish" : "dry run: nothing was published");
+  return {
+    simple: () => utf8Encode(lines.map((line) => `${inOneLine(line)}\n`).join("")),
+    json: () => ({ ...(publishedAt !== undefined && { revision: publishedAt }), changes: rows, kept }),
+  };
+}
+
+/** Compact JSON, so that the type is visible and spacing is no difference. null: there is no value. */
+function textOf(stored: Bytes | null | undefined): string | null {
+  if (stored === null || stored === undefined) return null;
+  const value = parseConfigValue(stored, parseExactly);
+  return value === undefined ? goQuote(stored) : JSON.stringify(value);
+}

@@ -1,0 +1,119 @@
+/** `quorate config publish`: publishes the values of a file and of arguments at one revision. */
+import { existsSync } from "node:fs";
+import { type Command, Option } from "commander";
+import { patchOf } from "../../../../client/config/config-operations.ts";
+import type { Bytes } from "../../../../core/bytes/bytes.ts";
+import { utf8Encode } from "../../../../core/bytes/utf8.ts";
+import { isReason } from "../../../../core/errors.ts";
+import { type ConfigChange, checkValues, configKey, configSchema, readConfig } from "../../../../core/recipes/config/config.ts";
+import type { ConfigFileOptions } from "../../../import/config-values.ts";
+import { InputFile } from "../../../import/input-file.ts";
+import { FORMAT_NAMES, type Format } from "../../../import/read-source.ts";
+import { jsonOfText } from "../../../import/typed-text.ts";
+import { type Run, newCommand, onCluster } from "../../client-command.ts";
+import type { Cluster } from "../../connection/cluster.ts";
+import { CommandError, EXIT } from "../../exit-codes.ts";
+import { readStandardInput } from "../../standard-input.ts";
+import { addressedStore } from "../../whole-cluster.ts";
+import { changesTo, shownDifference } from "./config-difference.ts";
+
+interface PublishFlags {
+  readonly dryRun?: boolean;
+  readonly format?: Format;
+}
+
+const NOTES = `The file has a format of quorate import; - is standard input. Each top-level name of YAML or JSON is a key, and its value keeps its
+type. In a .env file, a value in quotes is text, and others get their type as arguments do. Arguments override the file. Keys that
+the file lacks are kept and listed.`;
+
+export function publishCommand(): Command {
+  const command = newCommand("publish", "set and delete values in one revision");
+  command.usage("[options] <namespace> [file] [key=value...]");
+  command.argument("<namespace>", "name of the configuration");
+  command.argument(
+    "<key=value...>",
+    "values as JSON or plain text (1.10 stays text, because JSON would drop the zero); KEY= deletes the key",
+  );
+  command.option("--dry-run", "print the difference, and publish nothing");
+  command.addOption(
+    new Option("--format <NAME>", `${FORMAT_NAMES.join(", ")} (default: detected; yaml is also for plain JSON)`).choices(FORMAT_NAMES),
+  );
+  command.withNotes(NOTES);
+  return onCluster<PublishFlags>(command, (run, [namespace, ...given], flags) => publish(run, namespace!, given, flags));
+}
+
+async function publish(
+  { cluster, print }: Run,
+  namespace: string,
+  given: readonly string[],
+  { dryRun = false, format }: PublishFlags,
+): Promise<void> {
+  const { path, pairs } = parseArguments(given);
+  if (path === undefined && !dryRun) {
+    const revision = await send(
+      cluster,
+      namespace,
+      [...pairs].map(([key, value]) => ({ key, value })),
+    );
+    return print.show({ simple: () => `published at revision ${revision}\n`, json: () => ({ revision }) });
+  }
+  const inFile = path === undefined ? [] : await readFile(path, { namespace, format, store: addressedStore(cluster) });
+  const wanted = new Map([...inFile, ...pairs]);
+  const before = await readConfig(cluster.client(), namespace);
+  const changes = changesTo(before, wanted);
+  const kept = path === undefined ? [] : [...before.entries.keys()].filter((key) => !wanted.has(key));
+  if (dryRun) await checkAsStore(cluster, namespace, changes);
+  const publishedAt = dryRun || changes.length === 0 ? undefined : await send(cluster, namespace, changes);
+  print.show(shownDifference({ before, changes, kept, publishedAt }));
+}
+
+/** @returns the path of the file, and the values of the other arguments; null deletes a key */
+function parseArguments(given: readonly string[]): { path: string | undefined; pairs: Map<string, Bytes | null> } {
+  let path: string | undefined;
+  const pairs = new Map<string, Bytes | null>();
+  for (const argument of given) {
+    const at = argument.indexOf("=");
+    // A path such as env=prod/settings.yaml has the form of a pair.
+    const mayBePath = at < 0 || /[/\\]/.test(argument);
+    if (argument === "-" || (mayBePath && existsSync(argument))) {
+      if (path !== undefined) throw new CommandError(`${path} and ${argument} are both files: give only one`, EXIT.usage);
+      path = argument;
+      continue;
+    }
+    if (at < 1)
+      throw new CommandError(`invalid argument ${JSON.stringify(argument)}; expected KEY=VALUE, or a file that exists`, EXIT.usage);
+    const [key, value] = [argument.slice(0, at), argument.slice(at + 1)];
+    if (pairs.has(key)) throw new CommandError(`${key} is given twice: leave one of them out`, EXIT.usage);
+    pairs.set(key, value === "" ? null : utf8Encode(jsonOfText(value)));
+  }
+  return { path, pairs };
+}
+
+async function readFile(path: string, options: ConfigFileOptions): Promise<Map<string, Bytes>> {
+  const { readConfigValues } = await import("../../../import/config-values.ts");
+  const file = path === "-" ? InputFile.of("standard input", await readStandardInput("a file")) : InputFile.open(path);
+  return readConfigValues(file, options).finally(() => file.close());
+}
+
+/** Lets a dry run fail for the names and values that the store would refuse. */
+async function checkAsStore(cluster: Cluster, namespace: string, changes: readonly ConfigChange[]): Promise<void> {
+  for (const { key } of changes) configKey(namespace, key);
+  const schema = await configSchema(cluster.client(), namespace);
+  if (schema === null) return;
+  const { withSchemaCheck } = await import("../../../../core/api/v1/operations/config/schema-checks.ts");
+  await withSchemaCheck(undefined, (check) => checkValues(schema, changes, check));
+}
+
+/** Uses the v1 API, since the member checks the schema of the namespace. @returns the revision */
+async function send(cluster: Cluster, namespace: string, changes: readonly ConfigChange[]): Promise<number> {
+  try {
+    const path = `/v1/config/${encodeURIComponent(namespace)}`;
+    return (await cluster.v1<{ revision: number }>("PATCH", path, patchOf(changes))).revision;
+  } catch (error) {
+    if (!isReason(error, "preconditionFailed")) throw error;
+    throw new CommandError(
+      `nothing was published, because another client has just changed the configuration (${error.message}). See the new difference with --dry-run`,
+      EXIT.failed,
+    );
+  }
+}

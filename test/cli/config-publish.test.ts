@@ -1,0 +1,87 @@
+/** `quorate config publish` with a file, on a real server with authentication. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { type FullClient, connectAll, publishConfig, readConfig } from "../../client/all.ts";
+import { utf8Encode } from "../../core/bytes/utf8.ts";
+import { changesTo } from "../../runtime-node/cli/commands/recipes/config-difference.ts";
+import { readConfigValues } from "../../runtime-node/import/config-values.ts";
+import { InputFile } from "../../runtime-node/import/input-file.ts";
+import { runCommand } from "../helpers/run-command.ts";
+import { type DeployedServer, startDeployed } from "../helpers/start-deployed.ts";
+import { QUORATE_SCRIPT } from "../helpers/start-quorate.ts";
+import { tempDir } from "../helpers/temp-dir.ts";
+
+let server: DeployedServer;
+let q: FullClient;
+beforeAll(async () => {
+  server = await startDeployed({ allow: ["config:*:manage"] });
+  q = connectAll(server.client);
+});
+afterAll(() => server.stop());
+
+function publish(name: string, yaml: string, ...more: string[]): ReturnType<typeof runCommand> {
+  const path = join(tempDir("config-publish"), "env=prod.yaml");
+  writeFileSync(path, yaml);
+  const flags = ["--endpoints", server.url, "--token", server.client.token];
+  return runCommand(process.execPath, [QUORATE_SCRIPT, "config", "publish", name, path, ...more, ...flags]);
+}
+
+const read = (name: string, text: string): ReturnType<typeof readConfigValues> =>
+  readConfigValues(InputFile.of(name, Buffer.from(text)), { namespace: "shop", format: undefined, store: undefined });
+const exported = (...keys: string[]): string => keys.map((key) => JSON.stringify({ key: btoa(key), value: btoa("1") })).join("\n");
+
+test.each([
+  [
+    "a.yaml",
+    'n: 1\ns: "1"\nnone:\ndb: { on: true, id: 12345678901234567890 }',
+    { n: "1", s: '"1"', none: "null", db: '{"on":true,"id":12345678901234567890}' },
+  ],
+  ["a.json", '{ // comment\n"s": "true", "list": [1] }', { s: '"true"', list: "[1]" }],
+  [".env", 'N=1\nS="1"\nON=true\nV=1.10\nE=\nT=a b', { N: "1", S: '"1"', ON: "true", V: '"1.10"', E: '""', T: '"a b"' }],
+  ["plain.jsonl", exported("a", "b/c"), { a: "1", "b/c": "1" }],
+  ["store.jsonl", exported("a", "/quorate/config/shop/b%20c", "/quorate/config/shop/.schema", "/quorate/config/other/d"), { "b c": "1" }],
+])("the values of %s keep their types", async (name, text, values) => {
+  expect(Object.fromEntries(await read(name, text))).toEqual(values);
+});
+
+test.each([
+  ["", "has no values"],
+  ["a: [.inf]", "line 1: a has a number"],
+  ["a: 1\n---\nb: 2", "line 3: a configuration is one document"],
+])("the file %j is refused", async (text, message) => {
+  await expect(read("a.yaml", text)).rejects.toThrow(message);
+});
+
+test("only the difference is published, at one revision, and not in a dry run", async () => {
+  const first = await q.config("shop").transact((changes) => ["same", "limit", "other", "old"].forEach((key) => changes.set(key, 1)));
+  const yaml = "same: 1\nlimit: 2\ncolor: grün";
+  const difference =
+    '- limit=1\n+ limit=2\n+ color="grün"\n- old=1\nkept, although not in the file: other (the argument KEY= deletes a key)\n';
+  expect((await publish("shop", yaml, "old=", "--dry-run")).stdout).toBe(`${difference}dry run: nothing was published\n`);
+  const { stdout } = await publish("shop", yaml, "old=");
+  const { entries } = await q.config("shop").read();
+  const { revision } = entries.get("limit")!;
+  expect(stdout).toBe(`${difference}published at revision ${revision}\n`);
+  const unchanged = { value: 1, revision: first };
+  expect(Object.fromEntries(entries)).toEqual({
+    same: unchanged,
+    other: unchanged,
+    limit: { value: 2, revision },
+    color: { value: "grün", revision },
+  });
+  expect((await publish("shop", yaml, "old=")).stdout).toContain("no changes to publish");
+});
+
+test("a dry run fails for a value that the store would refuse", async () => {
+  await q.config("checked").setSchema({ properties: { limit: { type: "integer" } } });
+  expect(await publish("checked", "limit: many", "--dry-run")).toMatchObject({ code: 1, stderr: expect.stringContaining("limit: ") });
+});
+
+test("a difference does not overwrite a key that was added or changed since", async () => {
+  for (const theirs of ["added", "changed"]) {
+    const changes = changesTo(await readConfig(q, "raced"), new Map([["a", utf8Encode("1")]]));
+    await q.config("raced").set("a", theirs);
+    await expect(publishConfig(q, "raced", changes)).rejects.toMatchObject({ reason: "preconditionFailed" });
+  }
+});
