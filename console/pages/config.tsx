@@ -3,15 +3,16 @@ import { useMemo, useState } from "preact/hooks";
 import { utf8Encode } from "../../core/bytes/utf8.ts";
 import { prefixOf, segmentOf } from "../../core/recipes/names.ts";
 import { send } from "../api.ts";
-import { nameAt, percentOf, nameSegment, keySegment } from "../key-value.ts";
+import { nameAt, nameSegment, keySegment } from "../key-value.ts";
 import { Action, AsCurl } from "../parts/action.tsx";
 import { revisionNow, useLive } from "../parts/keys/changes.ts";
 import { ConfigValue, type Notation, NewValue, draftPath } from "../parts/recipes/config-value.tsx";
+import { ConfigChanges } from "../parts/recipes/config-changes.tsx";
 import { Code } from "../parts/code.tsx";
 import { Difference } from "../parts/editor/difference.tsx";
 import { drafts } from "../parts/editor/drafts.ts";
-import { Empty, Failure, Nothing, insteadOf, textOf as messageOf } from "../parts/failure.tsx";
-import { Choice, Field, Form } from "../parts/form.tsx";
+import { Empty, Failure, Nothing, insteadOf } from "../parts/failure.tsx";
+import { Choice, Form } from "../parts/form.tsx";
 import { Name } from "../parts/name.tsx";
 import { type NamespaceValue as Value, allOf, valuesIn } from "../parts/recipes/namespace-values.ts";
 import { NAMES_MAX } from "../parts/recipes/names-of.ts";
@@ -20,7 +21,6 @@ import { Paged } from "../parts/paged.tsx";
 import { usePoll } from "../parts/poll.ts";
 import { CONFIG, type Rollout, getConfig as get, rolloutsNow, upToDate } from "../parts/recipes/rollouts.ts";
 import { Table } from "../parts/table.tsx";
-import { toast } from "../parts/toasts.tsx";
 import { keysAt, useKeys } from "../parts/keys/use-keys.ts";
 import { Link } from "../router.tsx";
 import { readOnly } from "../state.ts";
@@ -132,7 +132,7 @@ function Configuration({ name }: { readonly name: string }) {
         }
       </Paged>
       {rollout !== undefined && <Consumers rollout={rollout} />}
-      <Rollback path={path} prefix={prefix} now={values} onDone={reload} />
+      <Rollback path={path} prefix={prefix} now={values} asOf={Number(stored.value.revision)} onDone={reload} />
     </>
   );
 }
@@ -188,6 +188,8 @@ interface RollbackProps {
   readonly path: string;
   readonly prefix: string;
   readonly now: readonly Value[];
+  /** Revision of `now`. */
+  readonly asOf: number;
   readonly onDone: () => void;
 }
 
@@ -195,11 +197,11 @@ interface RollbackProps {
  * Shows the diff to an earlier revision and offers a rollback. The rollback applies exactly that diff, and fails if a value has changed
  * since.
  */
-function Rollback({ path, prefix, now, onDone }: RollbackProps) {
-  const [to, setTo] = useState("");
+function Rollback({ path, prefix, now, asOf, onDone }: RollbackProps) {
+  const [to, setTo] = useState<number>();
   const load = async (signal: AbortSignal) => {
-    if (!/^[1-9]\d*$/.test(to)) return undefined;
-    return valuesIn(prefix, await keysAt(prefix, Number(to), signal));
+    if (to === undefined) return undefined;
+    return valuesIn(prefix, await keysAt(prefix, to, signal));
   };
   const { value: earlier, error } = usePoll(load, Infinity, to);
   if (readOnly.value === "yes") return null;
@@ -209,24 +211,19 @@ function Rollback({ path, prefix, now, onDone }: RollbackProps) {
   return (
     <section aria-label="Roll back">
       <h2>Roll back</h2>
+      <ConfigChanges prefix={prefix} asOf={asOf} chosen={to} onChoose={setTo} />
       <Form>
-        <div class="bar">
-          <Field label="To revision" type="number" value={to} onInput={setTo} />
-          <button type="button" onClick={() => void lastChange(prefix, now).then((revision) => setTo(String(revision - 1)), failed)}>
-            Previous revision
-          </button>
-        </div>
-        {to !== "" && error !== undefined && <Failure error={error} />}
+        {error !== undefined && <Failure error={error} />}
         {after !== undefined && before === after && <Nothing>The values at this revision are the same as now.</Nothing>}
         {before !== undefined && after !== undefined && before !== after && (
           <>
             <Difference title="Changes" before={before} after={after} />
             <Action
               label="Roll back"
-              call={{ method: "POST", path: `/v1/config/${path}/rollback`, body: { to: Number(to), if: revisions } }}
+              call={{ method: "POST", path: `/v1/config/${path}/rollback`, body: { to, if: revisions } }}
               done={`Rolled back to revision ${to}.`}
               onDone={() => {
-                setTo("");
+                setTo(undefined);
                 onDone();
               }}
             />
@@ -235,15 +232,4 @@ function Rollback({ path, prefix, now, onDone }: RollbackProps) {
       </Form>
     </section>
   );
-}
-
-const failed = (error: unknown): void => toast("failed", messageOf(error));
-
-/** Revision at which a value was last published or deleted. */
-async function lastChange(prefix: string, now: readonly Value[]): Promise<number> {
-  const { deletions } = await send<{ readonly deletions: readonly { readonly revision: number }[] }>({
-    method: "GET",
-    path: `/v1/deletions?prefix=${percentOf(utf8Encode(prefix))}`,
-  });
-  return Math.max(deletions[0]?.revision ?? 0, ...now.map(({ revision }) => revision));
 }

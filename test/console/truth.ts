@@ -49,7 +49,7 @@ export function truthSuite(lab: () => ConsoleLab): void {
       const second = await config.set("size", 2);
       await config.set("size", 3);
       await lab().open("config/back");
-      await page.getByLabel("To revision").fill(String(first));
+      await page.getByRole("radio", { name: String(first), exact: true }).check();
       await page.locator(".diff ins").getByText('"size": 1').waitFor();
       // The next revision loads slowly. Until it is here, there is nothing to roll back to.
       let answer = (): void => {};
@@ -58,7 +58,7 @@ export function truthSuite(lab: () => ConsoleLab): void {
         await held;
         await route.continue().catch(() => undefined);
       });
-      await page.getByLabel("To revision").fill(String(second));
+      await page.getByRole("radio", { name: String(second), exact: true }).check();
       await lab().button("Roll back").waitFor({ state: "detached" });
       answer();
       await page.locator(".diff ins").getByText('"size": 2').waitFor();
@@ -94,7 +94,8 @@ export function truthSuite(lab: () => ConsoleLab): void {
       await card.locator("pre").getByText("12345678901234567891").waitFor();
       await lab().confirm(lab().button("Delete …", card), "Delete");
       await card.waitFor({ state: "detached" });
-      await lab().button("Previous revision").click();
+      await page.locator("tr[data-version]", { hasText: "current" }).getByText("id (deleted)").waitFor();
+      await page.locator("tr[data-version]").nth(1).getByRole("radio").check();
       await lab().button("Roll back").click();
       await card.getByText("12345678901234567891").waitFor();
     });

@@ -16,12 +16,18 @@ export interface NamespaceValue {
 /** Reads the stored text, because the JSON of the API rounds large numbers. */
 export function valuesIn(prefix: string, keys: readonly Pick<StoredKey, "key" | "value" | "revision">[]): NamespaceValue[] {
   return keys.flatMap(({ key, value, revision }) => {
-    const segment = key.slice(prefix.length);
-    if (segment === ".schema" || segment.includes("/")) return [];
+    const name = nameIn(prefix, key);
+    if (name === undefined) return [];
     const text = textOf(value);
     const isValid = text !== undefined && isJson(text);
-    return [{ key: nameOfSegment(segment), text: isValid ? text : shown(value), isJson: isValid, revision: Number(revision) }];
+    return [{ key: name, text: isValid ? text : shown(value), isJson: isValid, revision: Number(revision) }];
   });
+}
+
+/** The name of the value in a stored key; undefined for keys that are not values. */
+export function nameIn(prefix: string, key: string): string | undefined {
+  const segment = key.slice(prefix.length);
+  return segment === ".schema" || segment.includes("/") ? undefined : nameOfSegment(segment);
 }
 
 /** A whole namespace as JSON, to compare two states of it. */

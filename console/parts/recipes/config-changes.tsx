@@ -1,0 +1,98 @@
+/** The recent changes of a configuration, from which the user chooses the state to roll back to. */
+import { useState } from "preact/hooks";
+import { utf8Encode } from "../../../core/bytes/utf8.ts";
+import { send } from "../../api.ts";
+import { By } from "../by.tsx";
+import { Failure, Nothing, insteadOf } from "../failure.tsx";
+import { type By as Author, queryOf } from "../history/past.ts";
+import { Name } from "../name.tsx";
+import { usePoll } from "../poll.ts";
+import { Table } from "../table.tsx";
+import { When } from "../when.tsx";
+import { nameIn } from "./namespace-values.ts";
+
+/** The most changes of keys that the API returns. */
+const HISTORY_MAX = 1_000;
+const ROWS_STEP = 10;
+const KEYS_SHOWN_MAX = 8;
+
+interface Origin {
+  readonly revision: number;
+  readonly time: number;
+  readonly by?: Author;
+}
+
+interface History {
+  readonly changes: readonly (Origin & { readonly type: "put" | "delete"; readonly key: string | object })[];
+}
+
+/** The changes of one revision. Without keys, it stands for the state before the oldest known change. */
+interface Version extends Origin {
+  readonly keys: string[];
+}
+
+interface ConfigChangesProps {
+  readonly prefix: string;
+  /** The list is reloaded when this changes. */
+  readonly asOf: number;
+  readonly chosen: number | undefined;
+  readonly onChoose: (revision: number) => void;
+}
+
+export function ConfigChanges({ prefix, asOf, chosen, onChoose }: ConfigChangesProps) {
+  const [rows, setRows] = useState(ROWS_STEP);
+  const polled = usePoll((signal) => readVersions(prefix, signal), Infinity, prefix, asOf);
+  const { value: versions, error } = polled;
+  if (versions === undefined) return insteadOf(polled, "the recent changes");
+  return (
+    <>
+      {error !== undefined && <Failure error={error} />}
+      {versions.length === 0 && <Nothing>The history has no changes of this configuration.</Nothing>}
+      {versions.length > 0 && (
+        <Table label="Recent changes" columns={["To revision", "Changed", "When", "By"]}>
+          {versions.slice(0, rows).map(({ revision, keys, time, by }, at) => (
+            <tr key={revision} data-version={revision}>
+              <th scope="row">
+                <label>
+                  <input type="radio" name="revision" checked={revision === chosen} onChange={() => onChoose(revision)} /> {revision}{" "}
+                  {at === 0 && <span class="tag">current</span>}
+                </label>
+              </th>
+              <td class="long">
+                {keys.length === 0 ? <span class="nothing">the state before these changes</span> : <Name text={summaryOf(keys)} />}
+              </td>
+              <td>{time > 0 && <When ms={time} />}</td>
+              <td>{keys.length > 0 && <By of={by} />}</td>
+            </tr>
+          ))}
+        </Table>
+      )}
+      {versions.length > rows && (
+        <button type="button" onClick={() => setRows(rows + ROWS_STEP)}>
+          Older changes
+        </button>
+      )}
+    </>
+  );
+}
+
+function summaryOf(keys: readonly string[]): string {
+  const listed = keys.toSorted().slice(0, KEYS_SHOWN_MAX).join(", ");
+  return keys.length > KEYS_SHOWN_MAX ? `${listed} and more` : listed;
+}
+
+/** Newest first. */
+async function readVersions(prefix: string, signal: AbortSignal): Promise<readonly Version[]> {
+  const path = `/v1/history?${queryOf({ prefix: utf8Encode(prefix) })}&limit=${HISTORY_MAX}`;
+  const { changes } = await send<History>({ method: "GET", path }, signal);
+  const versions: Version[] = [];
+  for (const { type, key, ...origin } of changes) {
+    const name = typeof key === "string" ? nameIn(prefix, key) : "a binary name";
+    if (name === undefined) continue;
+    if (versions.at(-1)?.revision !== origin.revision) versions.push({ ...origin, keys: [] });
+    versions.at(-1)!.keys.push(type === "delete" ? `${name} (deleted)` : name);
+  }
+  // The change that led to this state may have been compacted, but the state can still be restored.
+  const oldest = versions.at(-1);
+  return oldest === undefined ? [] : [...versions, { revision: oldest.revision - 1, time: 0, keys: [] }];
+}
