@@ -13,8 +13,10 @@ import { Name, inText } from "../parts/name.tsx";
 import { Paged } from "../parts/paged.tsx";
 import { Table } from "../parts/table.tsx";
 import { counted } from "../parts/units.ts";
-import { useKeys } from "../parts/keys/use-keys.ts";
+import { type StoredKey, useKeys } from "../parts/keys/use-keys.ts";
 import { Link } from "../router.tsx";
+import { markedBy } from "../../core/recipes/registry/maintenance.ts";
+import { EndMaintenance, StartMaintenance, UnappliedMarks } from "../parts/recipes/maintenance.tsx";
 
 const TONES: Readonly<Record<ServiceStatus, string>> = { passing: "good", warning: "warn", critical: "bad", draining: "" };
 
@@ -25,6 +27,7 @@ export function Services({ rest }: { readonly rest: string }) {
   const polled = useKeys([name === "" ? "/quorate/services/" : `/quorate/services/${segmentOf(name)}/`]);
   const { value, error } = polled;
   const instances = useMemo(() => (value?.keys[0] ?? []).flatMap(instanceIn), [value]);
+  const marks = useMemo(() => unappliedMarks(value?.keys[0] ?? [], instances), [value, instances]);
   if (value === undefined) return insteadOf(polled, "services");
   const found = instances.filter(({ service, id, status, address, zone }) =>
     [service, id, status, address, zone].some((text) => text.includes(wanted)),
@@ -75,16 +78,27 @@ export function Services({ rest }: { readonly rest: string }) {
           )}
         </Paged>
       )}
+      <UnappliedMarks marks={marks} />
     </>
   );
 }
 
+function unappliedMarks(keys: readonly StoredKey[], instances: readonly Instance[]) {
+  return keys.flatMap(({ key }) => {
+    const mark = markedBy(key);
+    if (mark === undefined) return [];
+    const instance = instances.find(({ service, id }) => service === mark.name && id === mark.id);
+    return instance?.inMaintenance === true ? [] : [{ ...mark, isRegistered: instance !== undefined }];
+  });
+}
+
 function Row({ instance }: { readonly instance: Instance }) {
-  const { stored, service, id, status, checked, address, zone, version } = instance;
+  const { stored, service, id, status, checked, address, zone, version, inMaintenance } = instance;
   return (
     <tr data-instance={`${service}/${id}`} data-status={status}>
       <td>
         <span class={`tag ${TONES[status]}`}>{status}</span>
+        {inMaintenance && <small>in maintenance</small>}
         {checked !== undefined && checked.output !== "" && (
           <small>
             <Name text={checked.output} />
@@ -112,6 +126,7 @@ function Row({ instance }: { readonly instance: Instance }) {
       </td>
       <td>{stored.lease === undefined ? "never" : <LeaseCountdown id={stored.lease} />}</td>
       <td class="does">
+        {inMaintenance ? <EndMaintenance name={service} id={id} /> : <StartMaintenance name={service} id={id} />}
         <Remove instance={instance} />
       </td>
     </tr>
@@ -129,8 +144,8 @@ function Remove({ instance: { stored, service, id } }: { readonly instance: Inst
       call={writeIfUnchanged(key, stored.revision, { request_delete_range: { key } })}
       done={`Removed ${name}.`}
     >
-      Clients no longer find this instance. If its process is still running, it registers again. Use this for instances that are gone or
-      wrongly named.
+      Clients no longer find this instance. If its process is still running, it registers again. To take a running instance out of traffic,
+      use maintenance.
     </Confirm>
   );
 }

@@ -338,6 +338,8 @@ export const CONSOLE_ACTIONS: Readonly<Record<string, string>> = {
   "Create a token": "POST /v1/tokens",
   "Revoke a token": "POST /v1/tokens/revoke",
   "Revoke all tokens": "POST /v1/tokens/void",
+  "Start the maintenance of an instance": "PUT /v1/services/{name}/{id}/maintenance",
+  "End the maintenance of an instance": "DELETE /v1/services/{name}/{id}/maintenance",
   "Set a value of a configuration": "PUT /v1/config/{namespace}/{key}",
   "Delete a value of a configuration": "PATCH /v1/config/{namespace}",
   "Roll back a configuration": "POST /v1/config/{namespace}/rollback",

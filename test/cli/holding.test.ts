@@ -305,6 +305,18 @@ test("quorate service remove needs no secret, and reports an ID that is not regi
   await fetch(`${url}/v2`, { method: "DELETE", headers: init.headers });
 });
 
+test("quorate service maintenance marks an instance, and the list names the mark until it is removed", async () => {
+  const service = (...args: string[]) => quorate("service", ...args).ended;
+  await fetch(`${server.url}/v1/services/orders/one?ttl=1h`, { method: "PUT", body: '{"address":"10.0.0.1"}' });
+  expect(await service("maintenance", "orders", "one")).toMatchObject({
+    stdout: "orders/one is in maintenance, and is draining\n",
+    stderr: expect.stringContaining("no healthy instance left"),
+  });
+  expect((await service("remove", "orders", "one")).stderr).toContain("quorate service maintenance");
+  expect((await service("list")).stderr).toContain("orders/one is in maintenance and not registered");
+  for (const code of [0, 1]) expect(await service("maintenance", "orders", "one", "--off")).toMatchObject({ code });
+});
+
 describe("quorate service register", () => {
   const instances = async (): Promise<readonly { port?: number }[]> =>
     ((await (await fetch(`${server.url}/v1/services/web`)).json()) as { instances: { port?: number }[] }).instances;

@@ -29,6 +29,25 @@ export function recipesSuite(lab: () => ConsoleLab): void {
       await page.getByText("Removed mail/b.").waitFor();
     });
 
+    test("maintenance takes an instance out of traffic, and can be ended after it has left", async () => {
+      const { page } = lab();
+      const { services } = connectAll(lab().url);
+      await using _stays = await services.register("orders", "a/1", { address: "10.0.0.7" });
+      await using leaves = await services.register("orders", "b", { address: "10.0.0.8" });
+      await lab().open("services/orders");
+      const rowOf = (id: string) => page.locator(`tr[data-instance="orders/${id}"]`);
+      for (const row of [rowOf("a/1"), rowOf("b")]) {
+        await lab().confirm(lab().button("Maintenance …", row), "Start maintenance");
+        await row.getByText("in maintenance").waitFor();
+      }
+      await leaves.leave();
+      const mark = page.locator('tr[data-mark="orders/b"]');
+      await mark.getByText("Not registered").waitFor();
+      for (const row of [mark, rowOf("a/1")]) await lab().confirm(lab().button("End maintenance …", row), "End maintenance");
+      await mark.waitFor({ state: "detached" });
+      await rowOf("a/1").getByText("passing").waitFor();
+    });
+
     test("queues show their message counts, and next messages and dead letters, which can be retried or purged", async () => {
       const { page } = lab();
       const q = connectAll(lab().url);
@@ -86,7 +105,7 @@ export function recipesSuite(lab: () => ConsoleLab): void {
       await limits.getByText("max: 4").waitFor();
       await page.getByLabel("View as").selectOption("json");
 
-      await page.getByLabel("To revision").fill(String(first));
+      await page.getByRole("radio", { name: String(first), exact: true }).check();
       await page.locator(".diff ins").getByText('"max": 1').waitFor();
       await lab().button("Roll back").click();
       await limits.locator("pre").getByText('"max": 1').waitFor();

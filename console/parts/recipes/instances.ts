@@ -4,6 +4,7 @@ import { type Bytes } from "../../../core/bytes/bytes.ts";
 import { entryIn } from "../../../core/recipes/registry/registry.ts";
 import { type Instance as Registered, instanceOf } from "../../../core/recipes/registry/services.ts";
 import type { StoredKey } from "../keys/use-keys.ts";
+import { isInMaintenance } from "../../../core/recipes/registry/maintenance.ts";
 
 export interface Instance extends Pick<Registered, "id" | "status" | "checked"> {
   readonly stored: StoredKey;
@@ -11,6 +12,7 @@ export interface Instance extends Pick<Registered, "id" | "status" | "checked"> 
   readonly address: string;
   readonly zone: string;
   readonly version: string;
+  readonly inMaintenance: boolean;
 }
 
 /** Parse cache: there may be thousands of keys, of which few change at a time. */
@@ -33,5 +35,6 @@ function readInstance(stored: StoredKey): readonly Instance[] {
   if (instance === undefined) return [];
   const { id, status, checked, scheme, port, zone = "", version = "" } = instance;
   const address = `${scheme === undefined ? "" : `${scheme}://`}${instance.address}${port === undefined ? "" : `:${port}`}`;
-  return [{ stored, service: nameOfSegment(prefix[1]!), id, status, checked, address, zone, version }];
+  const inMaintenance = isInMaintenance(entry!.value);
+  return [{ stored, service: nameOfSegment(prefix[1]!), id, status, checked, address, zone, version, inMaintenance }];
 }

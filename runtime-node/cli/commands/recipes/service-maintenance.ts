@@ -33,7 +33,8 @@ export function maintenance(): Command {
   return onCluster<{ readonly off?: boolean }>(command, async ({ cluster, print }, [name, id], { off = false }) => {
     const client = cluster.client();
     const at = { name: name!, id: id! };
-    const wasMarked = (await listMarks(client, at.name)).some((mark) => mark.id === id);
+    const marks = await unless("permissionDenied", listMarks(client, at.name), []); // the write names the grant that is needed
+    const wasMarked = marks.some((mark) => mark.id === id);
     await send(client, off ? "DELETE" : "PUT", at);
     const list = await listServices(client, at.name);
     const status = list.instances.find((instance) => instance.id === id)?.status;
