@@ -208,6 +208,6 @@ test("a mistyped namespace is not reported as healthy", async () => {
   const url = await withShop();
   const [right, mistyped] = await Promise.all([doctor(`${url}/ns/shop`), doctor(`${url}/ns/shpo`)]);
   expect(right).toMatchObject({ code: 0, stdout: expect.not.stringContaining("does not exist") });
-  expect(mistyped.stdout).toMatch(/^warning namespace shpo: does not exist.*quorate namespace list/m);
+  expect(mistyped.stdout).toMatch(/^bad +namespace shpo: does not exist.*quorate namespace list/m);
   expect(mistyped.stdout).not.toContain("Nothing is wrong");
 });

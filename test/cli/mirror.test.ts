@@ -116,6 +116,9 @@ async function contentOf({ urls }: Running): Promise<Map<string, string>> {
   return new Map(kvs.filter(({ key }) => !key.startsWith("/quorate/")).map(({ key, value }) => [utf8Decode(key), utf8Decode(value)]));
 }
 
+/** Printed by whichever run first writes to a new namespace. */
+const CREATED_NOTE = "Note: created the namespace moved, which did not exist.\n";
+
 const WAYS = [
   { name: "three members, whose leader is killed, to a Durable Object", from: cluster, to: object, skip: workerd === undefined },
   { name: "a Durable Object to a member", from: object, to: node, skip: workerd === undefined },
@@ -136,7 +139,7 @@ describe.concurrent(`a mirror that is killed, seed ${SEED}`, () => {
       const mirror = new Program(process.execPath, [QUORATE_SCRIPT, ...mirrorArgs(source, dest)]);
       await new Promise((resolve) => setTimeout(resolve, rng.int(600, 1_800)));
       await mirror.kill("SIGKILL");
-      expect(mirror.stderr).toBe("");
+      expect(mirror.stderr.replace(CREATED_NOTE, "")).toBe("");
       if (kills === 1) await source.hurt?.();
     }
     // Replicated changes alone must make the destination equal to the source, without the full comparison of a cut-over.
@@ -151,7 +154,7 @@ describe.concurrent(`a mirror that is killed, seed ${SEED}`, () => {
     const status = await quorate(...mirrorArgs(source, dest, "--status"));
     expect(status.stdout).toMatch(/^"" to "": (copying|following), at revision \d+ of the source, whose latest is \d+\n$/);
     const cut = await quorate(...mirrorArgs(source, dest, "--cut-over", "--allow-lower-revision"));
-    expect(cut.stderr).toBe("");
+    expect(cut.stderr.replace(CREATED_NOTE, "")).toBe("");
     expect(cut.stdout).toMatch(/^copied \d+ keys and 2 leases as of revision \d+ of the source/);
     await writing;
 
