@@ -89,6 +89,7 @@ export function json(schema?: StandardSchema): Codec<unknown> {
 
 /** @throws QuorateError `badValue` */
 export function jsonText(value: unknown): string {
+  if (value instanceof Promise) throw errBadValue("the value is a promise: await it");
   let written: string | undefined;
   try {
     written = JSON.stringify(value);

@@ -71,3 +71,7 @@ test.each([
   expect(lines).toEqual([expect.stringContaining(`the message ${id} of the queue "a"`)]);
   expect([...(await store.run(queue.delayed())), ...(await store.run(queue.dead.list()))]).toMatchObject([{ id, value: undefined }]);
 });
+
+test("a forgotten await does not store an empty object", async () => {
+  await expect(store.run(q.keys("n/", json()).put("good", Promise.resolve(2)))).rejects.toThrow("await it");
+});

@@ -193,7 +193,7 @@ describe("a read replica", () => {
     const q = connect({ url: "http://edge.test", fetch: (url, init) => edge(new Request(url, init)) });
     await closeBarrier(q, "gate");
     const waiting = waitAtBarrier(q, "gate", { wait: "50s" });
-    const waits = (): number => asked.filter((one) => one.startsWith("GET /v1/barriers/gate?wait=")).length;
+    const waits = (): number => asked.filter((one) => /^GET \/v1\/barriers\/gate\?wait=[1-9]/.test(one)).length;
     await untilTrue(async () => waits() > 0, { what: () => "the store is asked to wait" });
     await openBarrier(q, "gate");
     await waiting;
