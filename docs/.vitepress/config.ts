@@ -29,7 +29,17 @@ function pagesIn(folder: string, first: readonly string[] = []): Link[] {
   });
 }
 
-const GETTING_STARTED = ["quick-start", "concepts", "installation", "cloudflare-workers", "deno", "node", "nextjs-vercel", "aws-lambda"];
+const GETTING_STARTED = [
+  "quick-start",
+  "gateway",
+  "concepts",
+  "installation",
+  "cloudflare-workers",
+  "deno",
+  "node",
+  "nextjs-vercel",
+  "aws-lambda",
+];
 const OPERATIONS = [
   "deployment",
   "cluster",

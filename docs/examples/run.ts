@@ -1,8 +1,7 @@
 /**
- * `npm run example -- NAME` runs the shell session of an example's page, command by command, with its edge functions in workerd.
+ * `npm run example -- NAME` runs the shell session of an example's page, command by command, with its edge function in workerd.
  *
- * `Q` is the address of the store: `QUORATE_URL`, or else a new, empty server. `EDGE` is the address of the edge function, and `EDGE_STOCK`
- * that of `edge-stock.ts`.
+ * `Q` is the address of the store: `QUORATE_URL`, or else a new, empty server. `EDGE` is the address of the edge function.
  */
 import { randomBytes } from "node:crypto";
 import { existsSync, readFileSync, readdirSync } from "node:fs";
@@ -10,7 +9,7 @@ import { join } from "node:path";
 import { scriptArguments } from "../../scripts/script-arguments.ts";
 import { createApp } from "../../test/helpers/create-app.ts";
 import { startQuorate } from "../../test/helpers/start-quorate.ts";
-import { type WorkerProcess, startWorker } from "../../test/helpers/start-worker.ts";
+import { startWorker } from "../../test/helpers/start-worker.ts";
 import { blocksOf, playSession } from "./session.ts";
 
 const FOLDER = import.meta.dirname;
@@ -26,19 +25,14 @@ async function play(name: string): Promise<void> {
   const flags = ["--service-check-hosts", "127.0.0.1", "--push-hosts", "127.0.0.1", ...(isApp ? ["--namespaces", "*"] : [])];
   const store = given ?? started.adopt(await startQuorate({ flags }), (server) => server.stop()).url;
   const variables = { QUORATE_URL: store, ...SECRETS, ...(isApp && (await createApp(name, [store]))) };
-  const env: Record<string, string> = { Q: store };
-  const workers: WorkerProcess[] = [];
-  for (const file of readdirSync(join(FOLDER, name)).filter((one) => /^edge.*\.ts$/.test(one))) {
-    const worker = started.adopt(await startWorker(join(FOLDER, name, file), variables), (edge) => edge.stop());
-    env[file.slice(0, -".ts".length).replace("-", "_").toUpperCase()] = worker.url;
-    workers.push(worker);
-  }
+  const worker = started.adopt(await startWorker(join(FOLDER, name, "edge.ts"), variables), (edge) => edge.stop());
+  const env = { Q: store, EDGE: worker.url };
   const output = Object.entries(env).map(([variable, value]) => `${variable}=${value}`);
   show(`# ${name}: ${output.join(" ")}\n\n`);
   try {
     await playSession(blocksOf(readFileSync(join(FOLDER, name, "README.md"), "utf8")), { env, show });
   } catch (error) {
-    throw new Error([(error as Error).message, ...workers.map((worker) => worker.output())].join("\n"), { cause: error });
+    throw new Error([(error as Error).message, worker.output()].join("\n"), { cause: error });
   }
   show(`# ${name}: all as the page says\n`);
 }

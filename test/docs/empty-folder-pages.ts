@@ -2,6 +2,7 @@
 export const FROM_EMPTY_FOLDER: readonly string[] = [
   "installation.md",
   "quick-start.md",
+  "gateway.md",
   "node.md",
   "deno.md",
   "aws-lambda.md",

@@ -41,6 +41,11 @@ function useOwnStore(): Block[] {
 
 /** By the name of the page. */
 export const AFTER_GUIDE: Readonly<Record<string, readonly Block[]>> = {
+  "gateway.md": [
+    step("until curl -fs http://127.0.0.1:8000/orders; do sleep 0.2; done", "…orders from …"),
+    step("until curl -fs http://127.0.0.1:8000/prices; do sleep 0.2; done", '…{"tea":3}…'),
+    step("curl -fsS http://127.0.0.1:8000/", "…hello…"),
+  ],
   "deno.md": addJobAndStop("deno.md", "main.ts", "http://127.0.0.1:8000"),
   "nextjs-vercel.md": [
     ...addJobAndStop("nextjs-vercel.md", "jobs.ts", "http://127.0.0.1:3000"),

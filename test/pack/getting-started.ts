@@ -36,7 +36,7 @@ function testsOfGuide(): Block[] {
 describe("getting started", () => {
   test.for(FROM_EMPTY_FOLDER)("%s works as written", { timeout: 4 * INSTALL_MS }, async (page, { skip }) => {
     if (LARGE.includes(page) && DEPTH < 1) skip("runs only at full depth, because of its downloads");
-    const deno = page === "deno.md" ? (runtime("deno")?.command ?? skip("Deno is not available")) : undefined;
+    const deno = ["deno.md", "gateway.md"].includes(page) ? (runtime("deno")?.command ?? skip("Deno is not available")) : undefined;
     await followPage(page, {
       tarballs: [packedServer().tarball, packedClient().tarball],
       ...(page !== "installation.md" && { command: join(newProject(), "node_modules", ".bin", "quorate") }),

@@ -1,16 +1,13 @@
 /** Forwards a request to the less busy of two random nodes. */
-import { fromEnv } from "quorate-client/all";
+import { Hono } from "hono";
+import { proxy } from "hono/proxy";
+import { fromContext } from "quorate-client/hono";
 
-export default {
-  async fetch(request: Request, env: { readonly QUORATE_URL: string }): Promise<Response> {
-    const node = await fromEnv(env).pool("web").pick({ strategy: "p2c" });
-    if (node === undefined) return new Response("no node of web is alive\n", { status: 503 });
-    const { pathname, search } = new URL(request.url);
-    try {
-      const reply = await fetch(new Request(`http://${node.address}${pathname}${search}`, request));
-      return new Response(reply.body, { status: reply.status, headers: { ...Object.fromEntries(reply.headers), "x-node": node.id } });
-    } catch {
-      return new Response(`${node.id} does not answer\n`, { status: 502, headers: { "x-node": node.id } });
-    }
-  },
-};
+export default new Hono().all("*", async (c) => {
+  const node = await fromContext(c).pool("web").pick();
+  if (node === undefined) return c.text("no node of web is alive\n", 503);
+  const { pathname, search } = new URL(c.req.url);
+  const response = await proxy(`http://${node.address}${pathname}${search}`, { raw: c.req.raw, redirect: "manual" });
+  response.headers.set("x-node", node.id);
+  return response;
+});
