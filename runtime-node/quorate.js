@@ -3,7 +3,7 @@
  * The `quorate` command. It is plain JavaScript, so that an old version of Node can report what it lacks. In a clone it runs the TypeScript
  * sources, in the published package the bundle that scripts/pack-command.ts builds from them.
  */
-const WANTED = [22, 18];
+const REQUIRED = "Node.js 22.18+ or 24.3+";
 
 /** An import would evaluate every export of a module, some of which load others: a tenth of the time of a short command. */
 const builtin = (name) => process.getBuiltinModule?.(name) ?? import(name);
@@ -11,8 +11,10 @@ const builtin = (name) => process.getBuiltinModule?.(name) ?? import(name);
 const { existsSync } = await builtin("node:fs");
 const inRepository = existsSync(new URL("main.ts", import.meta.url));
 const [major, minor] = process.versions.node.split(".").map(Number);
-if (major < WANTED[0] || (major === WANTED[0] && minor < WANTED[1])) {
-  console.error(`quorate needs Node ${WANTED.join(".")} or later, but this is ${process.versions.node} (${process.execPath}).`);
+const isBefore = (otherMajor, otherMinor) => major < otherMajor || (major === otherMajor && minor < otherMinor);
+const mismatch = () => `quorate needs ${REQUIRED}, but this is ${process.versions.node} (${process.execPath}).`;
+if (isBefore(22, 18)) {
+  console.error(mismatch());
   console.error(
     inRepository
       ? "Use npx quorate, which runs on the version that npm ci has installed."
@@ -23,6 +25,12 @@ if (major < WANTED[0] || (major === WANTED[0] && minor < WANTED[1])) {
 
 const { useOneArena } = await import("./one-arena.js");
 useOneArena();
+
+// These versions lack features that 22.18 has. Earlier releases accepted them, so they are not refused.
+const isUnsupported = major > 22 && isBefore(24, 3);
+const isNode = process.versions.deno === undefined && process.versions.bun === undefined;
+if (isNode && isUnsupported) console.error(`Warning: ${mismatch()}`);
+
 const { enableCompileCache } = await builtin("node:module");
 enableCompileCache?.(); // Deno lacks it, and caches compiled code by itself
 const { main } = await import(inRepository ? "./main.ts" : "../dist/quorate/main.js");

@@ -15,7 +15,7 @@ const hasBinaries = process.platform === "linux" && process.arch === "x64";
 
 test("the oldest pinned Node is the one that package.json requires", () => {
   const { engines } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")) as { engines: { node: string } };
-  expect(readFileSync(join(VERSIONS, "package.json"), "utf8")).toContain(`@${engines.node.replace(">=", "")}.0"`);
+  expect(readFileSync(join(VERSIONS, "package.json"), "utf8")).toContain(`@${/\d+\.\d+/.exec(engines.node)![0]}.0"`);
 });
 
 test.runIf(hasBinaries).each(["oldest", ...onlyInMatrix("newest")])(
