@@ -115,6 +115,15 @@ describe.skipIf(skipped("helm"))(`the Helm chart${skipped("helm")}`, () => {
     expect(hookIn(manifests).spec!.template.metadata!.labels).not.toMatchObject(template.metadata!.labels!);
   });
 
+  test.each([
+    { replicas: 1, isReached: true },
+    { replicas: 3, isReached: false },
+  ])("sends clients to a draining member only if there is no other: $replicas", async ({ replicas, isReached }) => {
+    const service = (await render({ replicas })).find(({ kind, metadata }) => kind === "Service" && metadata.name === "quorate");
+    const { publishNotReadyAddresses = false } = service!.spec as NonNullable<Service["spec"]>;
+    expect(publishNotReadyAddresses).toBe(isReached);
+  });
+
   test("customizes the pods, and keeps the fields that Kubernetes cannot change in an installed release", async () => {
     const { template, replicas: _, updateStrategy, ...immutable } = statefulSetIn(await render(VARIANTS["everything optional"])).spec!;
     const matchLabels = { "app.kubernetes.io/name": "quorate", "app.kubernetes.io/instance": "quorate" };

@@ -6,6 +6,10 @@ metadata:
   namespace: {{ .Release.Namespace | quote }}
   labels: {{- include "quorate.labels" . | nindent 4 }}
 spec:
+  {{- if eq (int .Values.replicas) 1 }}
+  # A draining member fails /readyz, but running jobs must still commit through it when there is no other.
+  publishNotReadyAddresses: true
+  {{- end }}
   selector: {{- include "quorate.selector" . | nindent 4 }}
   ports:
     - { name: client, port: 2379, targetPort: client }
