@@ -1,4 +1,7 @@
-/** The client of `quorate/client/all`, which has every recipe as a method. */
+/**
+ * The client of `quorate/client/all`, which has every recipe as a method. Methods without options look at `arguments`, because programs
+ * without type checks can pass some.
+ */
 import type { Bytes } from "../core/bytes/bytes.ts";
 import { errBadField } from "../core/errors.ts";
 import type { CallOptions } from "../core/recipes/client-port.ts";
@@ -75,7 +78,7 @@ import { type Task, taskOf } from "./queues/task.ts";
 import { Topic } from "./queues/topic.ts";
 import { type Data, dataOf } from "./keys/txn.ts";
 import { type Codec, type StandardSchema, json, text } from "./keys/values.ts";
-import { parseDurationOption } from "./warnings.ts";
+import { parseDurationOption, warnIgnored } from "./warnings.ts";
 import { warnUnknown } from "../core/recipes/unknown-options.ts";
 import { CallOrder } from "./operations/call-order.ts";
 
@@ -233,6 +236,7 @@ export class FullClient extends Client {
 
   /** A group, whose members can see which others are alive. */
   group(name: string) {
+    warnIgnored("q.group", arguments[1] as object);
     return {
       join: (data: unknown, options?: JoinOptions) => Membership.join(this, name, data, options),
       view: () => readGroup(this, name),
@@ -277,6 +281,7 @@ export class FullClient extends Client {
 
   /** A pool of nodes for load balancing. */
   pool(name: string) {
+    warnIgnored("q.pool", arguments[1] as object);
     return {
       open: (options?: PickOptions) => Pool.open(this, name, options),
       pick: (options?: PickNodeOptions) => pickNode(this, name, options),
@@ -291,6 +296,7 @@ export class FullClient extends Client {
 
   /** A read-write lock: many readers or one writer. */
   rwlock(name: string) {
+    warnIgnored("q.rwlock", arguments[1] as object);
     return {
       read: (options?: RwOptions) => acquireRead(this, name, options),
       write: (options?: RwOptions) => acquireWrite(this, name, options),
@@ -301,6 +307,7 @@ export class FullClient extends Client {
 
   /** A counter that any number of clients can add to. */
   counter(name: string) {
+    warnIgnored("q.counter", arguments[1] as object);
     const order = new CallOrder(this.host);
     return {
       add: async (n: bigint | number = 1n, options?: AddOptions) => {
@@ -320,6 +327,7 @@ export class FullClient extends Client {
 
   /** A semaphore. The first client that specifies `limit` sets it. */
   semaphore(name: string, limit?: number) {
+    warnIgnored("q.semaphore", arguments[2] as object);
     type Options = Omit<SemaphoreOptions, "permits" | "limit">;
     return {
       acquire: (permits = 1, options?: Options) => acquirePermits(this, name, { ...options, permits, limit }),
@@ -334,6 +342,7 @@ export class FullClient extends Client {
 
   /** A barrier: while it is closed, clients wait at it. */
   barrier(name: string) {
+    warnIgnored("q.barrier", arguments[1] as object);
     const order = new CallOrder(this.host);
     return {
       close: (options?: CloseOptions) => order.run(() => closeBarrier(this, name, options), { signal: options?.signal }),
@@ -345,6 +354,7 @@ export class FullClient extends Client {
 
   /** A rendezvous: clients wait until `parties` of them have entered, and then continue together. */
   rendezvous(name: string, parties: number) {
+    warnIgnored("q.rendezvous", arguments[2] as object);
     return {
       enter: (options?: AcquireOptions) => enterRendezvous(this, name, parties, options),
       /** Like `enter`, but returns a ticket on timeout, and stays in the round. */

@@ -16,11 +16,12 @@ import { acknowledgeConfig, publishConfig, rollBackConfig } from "./config-opera
 import { isPromiseLike } from "../../core/recipes/callbacks.ts";
 import { describeConfigKey } from "../../core/recipes/config/values.ts";
 import { warnUnknown } from "../../core/recipes/unknown-options.ts";
-import { type Decoded, logBadValue, withValue } from "../keys/decode.ts";
+import { type Decoded, withValue } from "../keys/decode.ts";
 import type { Codec } from "../keys/values.ts";
 import { log } from "../log.ts";
 import { type ConfigDecoder, configDecoder } from "./config-decoder.ts";
 import { CallOrder } from "../operations/call-order.ts";
+import { ValidEntries } from "./valid-entries.ts";
 
 /** Options of a `Config`. */
 export interface ConfigOptions {
@@ -164,23 +165,17 @@ export class Config<T, In = T> {
     });
   }
 
-  /** Yields the current state, and then each later one. A value that cannot be decoded is logged and left out. */
+  /** Yields the current state, and then each later one. A value that cannot be decoded is logged, and its key keeps the last valid one. */
   async *subscribe(options: CallOptions & Pick<WatchRequest, "onFollowing"> = {}): AsyncGenerator<ConfigUpdate<T>, void, void> {
+    const valid = new ValidEntries(this.#decode);
     for await (const step of subscribeConfig(this.#context, this.#namespace, options)) {
       const { changes } = step;
-      const valid: DecodedEntry<T>[] = [];
-      for (const entry of await this.#decodeAll(step)) {
-        if ("value" in entry.decoded) valid.push(entry);
-        else if (changes === "reset" || changes.has(entry.key)) logBadValue(entry.decoded);
-      }
-      yield { ...viewOf(valid, step.revision), changed: changes === "reset" ? changes : [...changes.keys()] };
+      await valid.update(step);
+      yield { ...viewOf(await this.#decodeAll(valid), step.revision), changed: changes === "reset" ? changes : [...changes.keys()] };
     }
   }
 
-  /**
-   * Sets the JSON Schema that the store checks published values against; null removes it. A schema of Zod, or of another library with
-   * Standard JSON Schema, is converted. @throws QuorateError `badField`
-   */
+  /** Sets the JSON Schema that the store checks published values against; null removes it. @throws QuorateError `badField` */
   setSchema(schema: unknown, options?: CallOptions): Promise<AsOf> {
     return this.#writes.run(() => setConfigSchema(this.#context, this.#namespace, schema, options), { signal: options?.signal });
   }
@@ -200,7 +195,10 @@ export class Config<T, In = T> {
 
   /** Creates a local copy that is kept up to date. */
   near(signal?: AbortSignal | CallOptions): NearConfig {
-    return new NearConfig(this.#context, this.#namespace, nearOptions(signal));
+    const valid = new ValidEntries(this.#decode);
+    return new NearConfig(this.#context, this.#namespace, nearOptions(signal), async (step) =>
+      (await valid.update(step)) ? undefined : valid.entries,
+    );
   }
 
   async #publish(call: string, wanted: readonly PendingChange<In>[], options: ConfigPublishOptions): Promise<number> {
@@ -224,7 +222,7 @@ export class Config<T, In = T> {
     return { key, value: set === undefined ? null : await this.#codec.encode(set.value), ifRevision };
   }
 
-  #decodeAll({ entries }: ConfigSnapshot): Promise<DecodedEntry<T>[]> {
+  #decodeAll({ entries }: Pick<ConfigSnapshot, "entries">): Promise<DecodedEntry<T>[]> {
     return Promise.all(
       [...entries].map(async ([key, { value, revision }]) => ({ key, revision, decoded: await this.#decode(key, value) })),
     );

@@ -179,7 +179,9 @@ export const CONTENTS: readonly PageContents[] = [
     name: "config",
     title: "Configuration",
     guides: ["recipes/config"],
-    sections: [{ title: "Publishing and reading values", modules: recipe("config|rollout"), first: ["q.config"] }],
+    sections: [
+      { title: "Publishing and reading values", modules: recipe("config|typed-config|typed-near-config|rollout"), first: ["q.config"] },
+    ],
   },
   {
     name: "counters",

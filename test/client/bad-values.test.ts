@@ -1,5 +1,6 @@
 /** One bad value harms only its own key, and the error names it. The tests of the recipes' pages cover their own values. */
 import { afterEach, beforeEach, expect, test } from "vitest";
+import * as z from "zod";
 import { type Codec, type FullClient, json, setLogger, text } from "../../client/all.ts";
 import { TestStore } from "../../testing/test-store.ts";
 
@@ -74,4 +75,19 @@ test.each([
 
 test("a forgotten await does not store an empty object", async () => {
   await expect(store.run(q.keys("n/", json()).put("good", Promise.resolve(2)))).rejects.toThrow("await it");
+});
+
+test("a subscription and a local copy of a configuration keep the last valid value", async () => {
+  const config = q.config("app", json(z.number()));
+  await store.run(config.set("port", 80));
+  const [updates, copy] = [config.subscribe(), config.near()];
+  await store.run(Promise.all([updates.next(), copy.ready]));
+  await store.run(q.config("app", text).transact((changes) => ["port", "new"].map((key) => changes.set(key, "80x"))));
+  const { entries } = (await store.run(updates.next())).value!;
+  await store.advance(1_000);
+  expect([...entries]).toMatchObject([["port", { value: 80 }]]);
+  expect([copy.get("port"), copy.get("new"), copy.stale]).toEqual([80, undefined, true]);
+  await store.run(config.transact((changes) => [changes.set("port", 81), changes.delete("new")]));
+  await store.advance(1_000);
+  expect([copy.get("port"), copy.stale]).toEqual([81, false]);
 });

@@ -15,7 +15,7 @@ let config: Config<unknown>;
 let other: Config<unknown>;
 let warnings: string[];
 beforeEach(async () => {
-  store = await startTestStore({ allow: ["config:app:manage"] });
+  store = await startTestStore({ allow: ["config:app:manage", "config:zod:manage"] });
   ({ q, network } = store.client());
   config = q.config("app");
   other = store.client().q.config("app");
@@ -187,12 +187,12 @@ describe("Guarantees", () => {
     expect(await stored()).toEqual({ port: 2 });
   });
 
-  test("a change that never ends delays only its key, for 30 seconds or until the signal fires", async () => {
+  test("a slow change delays only its key, and a signal ends the wait", async () => {
     const stuck = q.config("app", {
       ...text,
-      encode: (value: string) => (value === "never" ? new Promise<never>(() => {}) : text.encode(value)),
+      encode: (value: string) => q.host.sleep(value === "slow" ? 30_000 : 0).then(() => text.encode(value)),
     });
-    void stuck.set("a", "never");
+    void stuck.set("a", "slow");
     await expect(store.run(stuck.set("a", "0", { signal: AbortSignal.abort(new Error("stop")) }))).rejects.toThrow("stop");
     void stuck.set("a", "1");
     await store.run(stuck.set("b", "1"));
@@ -254,23 +254,19 @@ describe("Failures", () => {
 });
 
 describe("Validate values", () => {
-  test("setSchema also takes a Zod object", async () => {
-    const schema = z.object({ port: z.int(), host: z.string() });
-    await store.run(config.setSchema(schema));
-    await expect(store.run(config.set("port", "x"))).rejects.toMatchObject(SCHEMA_FAILED);
-    await store.run(Promise.all([config.set("port", 1), config.set("more", 1)]));
-    // Zod's own conversion forbids other keys, and is stored as it is.
+  test("setSchema needs a Zod object to be converted, and says so", async () => {
+    const schema = z.object({ port: z.coerce.number() });
+    await store.run(q.config("zod").setSchema(schema));
+    await store.run(q.config("zod").set("port", "80"));
     await store.run(config.setSchema(z.toJSONSchema(schema)));
-    await expect(store.run(config.set("more", 2))).rejects.toMatchObject(SCHEMA_FAILED);
-    expect(warnings).toEqual([]);
+    await expect(store.run(config.set("port", "x"))).rejects.toMatchObject(SCHEMA_FAILED);
+    expect(warnings).toEqual([expect.stringMatching(/"zod" checks no key.*toJSONSchema/)]);
   });
 
-  test("a schema that cannot be applied in full is reported", async () => {
+  test("a schema that cannot be applied is reported", async () => {
     await expect(store.run(config.setSchema(JSON.stringify(PORTS)))).rejects.toMatchObject({ reason: "badField" });
     await store.run(config.setSchema(PORTS.properties));
-    await store.run(config.setSchema(z.object({ port: z.int(), since: z.coerce.date() })));
-    await expect(store.run(config.set("port", "x"))).rejects.toMatchObject(SCHEMA_FAILED);
-    expect(warnings).toEqual([expect.stringContaining("checks no key"), expect.stringContaining("only in part")]);
+    expect(warnings).toEqual([expect.stringContaining("checks no key")]);
   });
 
   test("check is reported as ignored without a schema", async () => {

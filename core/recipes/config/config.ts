@@ -206,8 +206,8 @@ export async function checkValues(schema: unknown, changes: readonly ConfigChang
 }
 
 /**
- * Sets the JSON Schema of a namespace; null removes it. It describes an object with a property for each key. A schema of Zod, or of another
- * library with Standard JSON Schema, is converted. Values that are already published are not checked.
+ * Sets the JSON Schema of a namespace; null removes it. It describes an object with a property for each key.
+ * Values that are already published are not checked.
  * @throws QuorateError `badField`
  */
 export async function setConfigSchema(
@@ -365,8 +365,11 @@ export async function* newestConfig(
   }
 }
 
-/** Runs before a state becomes the current one of a copy. Its error counts as one of the subscription. */
-type PrepareState = (step: ConfigStep, signal: AbortSignal) => Promise<void>;
+/**
+ * Runs before a state becomes the current one of a copy. Its error counts as one of the subscription.
+ * @returns the entries that `get` uses instead, if some values are bad
+ */
+type PrepareState = (step: ConfigStep, signal: AbortSignal) => Promise<ConfigSnapshot["entries"] | void>;
 
 /**
  * A local copy of a namespace, kept up to date. It never goes back to an earlier state, and serves the last one during an outage. If the
@@ -377,6 +380,8 @@ export class NearConfig {
   readonly #namespace: string;
   readonly #following: WatchSupervisor;
   #current: ConfigSnapshot | undefined;
+  /** Set while some of the current values are bad. */
+  #validEntries: ConfigSnapshot["entries"] | undefined;
   #isClosed = false;
 
   /** Creates a local copy of a namespace and starts to watch it. */
@@ -411,9 +416,9 @@ export class NearConfig {
     });
   }
 
-  /** Whether the state may be outdated because the watch is interrupted. It reconnects automatically until the copy is closed. */
+  /** Whether the state may be outdated because the watch is interrupted, or the codec refuses a value. The copy recovers by itself. */
   get stale(): boolean {
-    return !this.#following.isCurrent;
+    return !this.#following.isCurrent || this.#validEntries !== undefined;
   }
 
   /** undefined until the first state has arrived. */
@@ -424,7 +429,8 @@ export class NearConfig {
 
   /** Returns a value: parsed if it is JSON, and otherwise as text. undefined if there is none, or if it is binary, which is logged. */
   get(key: string): unknown {
-    const entry = this.current?.entries.get(key);
+    const { current } = this;
+    const entry = (this.#validEntries ?? current?.entries)?.get(key);
     if (entry === undefined) return undefined;
     const value = parseConfigValue(entry.value);
     if (value === undefined) {
@@ -457,8 +463,9 @@ export class NearConfig {
       if (signal.aborted) return;
       // Another member can lag behind the cached state.
       if (this.#current !== undefined && step.revision < this.#current.revision) continue;
-      if (prepare !== undefined) await prepare(step, signal);
+      const validEntries = await prepare?.(step, signal);
       if (signal.aborted) return;
+      this.#validEntries = validEntries ?? undefined;
       this.#current = step;
       this.#following.arrived();
     }
