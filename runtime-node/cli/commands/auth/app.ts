@@ -145,7 +145,9 @@ function checkNoOtherService(savedToken: string | undefined, { service, out }: A
 function rotationNote({ service, overlap, revoke }: AppFlags, servesJobs: boolean): string {
   if (revoke && !servesJobs) return "the service's earlier tokens are revoked. Deploy the new one.";
   const holder = service === undefined ? "app" : "service";
-  if (revoke) return `the ${holder}'s jobs have stopped. Deploy both new secrets, and then sync or declare the jobs again.`;
+  // Their secrets can be derived from the one that has leaked.
+  const others = service === undefined ? " Services with jobs need a new signing secret too: rotate each with --service." : "";
+  if (revoke) return `the ${holder}'s jobs have stopped. Deploy both new secrets, and then sync or declare the jobs again.${others}`;
   const sync = servesJobs ? " Then sync the jobs, which until then depend on the administrator who issued their token." : "";
   return `deploy the new token within ${overlap}, when the earlier ones expire.${sync}`;
 }
