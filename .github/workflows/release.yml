@@ -10,7 +10,7 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 5
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - name: Compare the packages with the tag
@@ -39,11 +39,13 @@ jobs:
     permissions:
       id-token: write
     steps:
-      - uses: actions/setup-node@v6
+      - uses: actions/setup-node@v7
         with:
           node-version: 24
+          # `npm stage` needs npm 11.15, which early versions of Node 24 do not include.
+          check-latest: true
           package-manager-cache: false
-      - uses: actions/download-artifact@v7
+      - uses: actions/download-artifact@v8
         with:
           name: packages
       - name: Publish
@@ -52,11 +54,16 @@ jobs:
           # Only for the first release: a package must exist before it can have a trusted publisher.
           NPM_TOKEN: ${{ secrets.NPM_TOKEN }}
         run: |
+          tarball="./$PACKAGE-${GITHUB_REF_NAME#v}.tgz"
           if [ -n "$NPM_TOKEN" ]; then
             url="$(npm config get registry)"
             npm config set "${url#https:}:_authToken" "$NPM_TOKEN"
+            # A token may only stage a version.
+            npm stage publish "$tarball" --provenance
+            echo "::warning::$PACKAGE is not public until a maintainer runs npm stage approve with the ID in this log."
+          else
+            npm publish "$tarball" --provenance
           fi
-          npm publish "./$PACKAGE-${GITHUB_REF_NAME#v}.tgz" --provenance
 
   release:
     needs: publish
@@ -65,7 +72,7 @@ jobs:
     permissions:
       contents: write
     steps:
-      - uses: actions/download-artifact@v7
+      - uses: actions/download-artifact@v8
         with:
           name: packages
       - run: gh release create "$GITHUB_REF_NAME" ./*.tgz quorate.cdx.json --verify-tag --generate-notes

@@ -26,20 +26,20 @@ jobs:
       run:
         shell: bash
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # upgrade tests run earlier commits
           persist-credentials: false
       - name: Make the container's user own the checkout, as Git requires
         run: chown -R "$(id -u):$(id -g)" . "$HOME"
-      - uses: actions/setup-node@v6
+      - uses: actions/setup-node@v7
         with:
           node-version: 24
-      - uses: actions/setup-go@v6
+      - uses: actions/setup-go@v7
         with:
           go-version-file: test/go/go.mod
           cache-dependency-path: test/**/go.sum
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
       - name: Choose a seed
