@@ -1,10 +1,16 @@
-/** The web console on Workers. Its files are static assets, so they neither enlarge the bundle nor wake an object. */
+/**
+ * The web console on Workers, served without waking an object. The package contains its files as a module, because a Worker has only one
+ * folder of static assets, which belongs to the app. A Worker that is bundled from the sources reads them from the binding `CONSOLE`.
+ */
 import { type ConsoleFiles, consoleReply, isVisit, toConsole } from "../core/api/app/console.ts";
 import { type Chosen, DEFAULT_NAMESPACE } from "../core/api/http/choose-namespace.ts";
 import { fromUint8Array, toUint8Array } from "../core/bytes/bytes.ts";
+import { BUNDLED_CONSOLE } from "./bundled-console.ts";
 
 /** All requests of the page go to the Worker that has served it. */
 const NO_MEMBERS = { members: () => [] };
+/** Distinguishes the console's page from the home page of an app. */
+const TITLE = "<title>Quorate</title>";
 
 /**
  * Handles a request for the console, or a browser's request for the store's root.
@@ -18,8 +24,11 @@ export async function consoleResponse(
   const namespace = name === DEFAULT_NAMESPACE ? undefined : name;
   const head = { method: request.method, path, namespace, header: (field: string) => request.headers.get(field) ?? undefined };
   const isWithin = path === "/console" || path.startsWith("/console/");
-  if (!isWithin && (path !== "/" || assets === undefined || !isVisit(head))) return undefined;
-  const { status, headers, body } = isWithin ? await consoleReply(head, NO_MEMBERS, async () => filesIn(assets)) : toConsole(head);
+  const hasFiles = BUNDLED_CONSOLE !== undefined || assets !== undefined;
+  const isRedirected = path === "/" && hasFiles && isVisit(head);
+  if (!isWithin && !isRedirected) return undefined;
+  const load = async (): Promise<ConsoleFiles> => BUNDLED_CONSOLE ?? filesIn(assets);
+  const { status, headers, body } = isWithin ? await consoleReply(head, NO_MEMBERS, load) : toConsole(head);
   return new Response(toUint8Array(body as Parameters<typeof toUint8Array>[0]), { status, headers });
 }
 
@@ -27,10 +36,12 @@ function filesIn(assets: StaticAssets | undefined): ConsoleFiles {
   if (assets === undefined) throw new Error("bind its files to this Worker as static assets with the name CONSOLE");
   return {
     get: async (name) => {
+      const isPage = name === "index.html";
       // The platform redirects requests for index.html.
-      const reply = await assets.fetch(`https://console/${name === "index.html" ? "" : name}`);
-      if (reply.status !== 200) return undefined;
-      return { contentType: reply.headers.get("content-type") ?? "", body: fromUint8Array(new Uint8Array(await reply.arrayBuffer())) };
+      const reply = await assets.fetch(`https://console/${isPage ? "" : name}`);
+      const body = fromUint8Array(new Uint8Array(await reply.arrayBuffer()));
+      if (isPage && !body.includes(TITLE)) throw new Error("the static assets with the name CONSOLE are not the files of dist/console");
+      return reply.status === 200 ? { contentType: reply.headers.get("content-type") ?? "", body } : undefined;
     },
   };
 }

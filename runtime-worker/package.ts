@@ -19,7 +19,7 @@ export type { ObjectBinding, QuorateApp };
 export interface StoreBindings {
   readonly NAMESPACES: ObjectBinding;
   readonly DIRECTORY: ObjectBinding;
-  /** Static assets that enable the web console. */
+  /** The web console's files, for a Worker that is bundled from Quorate's sources. The package contains them, and ignores this. */
   readonly CONSOLE?: { fetch(url: string): Promise<Response> };
   /** An R2 bucket that enables backups. */
   readonly BACKUPS?: object;

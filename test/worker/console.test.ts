@@ -84,7 +84,7 @@ describe.skipIf(!isPossible)("the console of a hosted store (skipped where worke
     });
   });
 
-  test("its files are not bundled in the Worker, and their absence is explained", async () => {
+  test("a Worker that is bundled from the sources explains that it lacks the files", async () => {
     const bare = await startMiniflare({ entry: join(import.meta.dirname, "shop.ts"), fromSource: true });
     const reply = await bare.dispatchFetch("http://shop.example/store/console");
     expect([reply.status, await reply.text()]).toEqual([503, expect.stringContaining("static assets with the name CONSOLE")]);
