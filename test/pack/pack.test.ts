@@ -108,7 +108,7 @@ describe("the package", () => {
     const script = join(folder, "node_modules", "quorate", "runtime-node", "quorate.js");
     const { status, stdout, stderr } = spawnSync(process.execPath, ["--import", old, script, "get", "a"], { encoding: "utf8" });
     expect({ status, stdout }).toEqual({ status: 1, stdout: "" });
-    expect(stderr).toMatch(/^quorate needs Node 22\.18 or later, but this is 20\.1\.0 .*\nInstall a newer version from /);
+    expect(stderr).toMatch(/^quorate needs Node\.js .+, but this is 20\.1\.0 .*\nInstall a newer version from /);
   });
 
   test("does not include the repository's own copy of Node", () => {
@@ -172,13 +172,14 @@ describe("the package", () => {
     "npx quorate init worker writes a Worker with a store (skipped where workerd is not there for this machine)",
     async () => {
       const init = () => spawnSync("npx", ["quorate", "init", "worker", "shop"], { cwd: folder, env: SHELL, encoding: "utf8" });
-      expect(init().stdout).toMatch(/cd shop && npm install \S+\.tgz && npx wrangler dev/);
+      expect(init().stdout).toMatch(/cd shop\n.*\n  npm install \.\/vendor\/\S+\.tgz\n  npx wrangler dev/);
       expect(init()).toMatchObject({ status: 128, stderr: expect.stringContaining("wrangler.toml and src/index.ts exist already") });
       expectCompiles(join(folder, "shop"), []);
       const worker = await startMiniflare({ entry: join(folder, "shop", "src", "index.ts"), vars: { ADMIN_TOKEN: "secret" } });
       const ask = async (path: string) => (await worker.dispatchFetch(`http://shop.example${path}`)).text();
       expect([await ask("/"), await ask("/")]).toEqual(["visit 1\n", "visit 2\n"]);
       expect(await ask("/store/v1/kv/a")).toContain("this store has no users yet");
+      expect(await ask("/store/console")).toContain("<title>Quorate</title>");
       const asOwner = { method: "POST", headers: { authorization: "Bearer secret" } };
       const lock = await worker.dispatchFetch("http://shop.example/store/v1/locks/deploy", asOwner);
       expect(await lock.json()).toMatchObject({ fence: expect.any(Number) });

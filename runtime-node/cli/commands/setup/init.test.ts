@@ -19,10 +19,12 @@ test("init worker does not make npm look for quorate in the registry", async () 
   for (const directory of [project, installed]) writeFileSync(join(directory, "package.json"), "{}");
   mkdirSync(join(installed, "node_modules", "quorate"), { recursive: true });
 
-  expect(await init(empty)).toMatch(/ && npm install \/path\/to\/quorate-[\d.]+tgz && npx wrangler dev/);
+  expect(await init(empty)).toMatch(
+    /cp \/path\/to\/(\S+) vendor\/\n  npm install \.\/vendor\/\1\n  npx wrangler dev --config wrangler.toml/,
+  );
   expect(readFileSync(join(empty, "package.json"), "utf8")).not.toContain('"quorate":');
-  expect(await init(project)).toMatch(/ && npm install \/path\/to\/quorate-[\d.]+tgz hono && /);
-  expect(await init(installed)).toContain(" && npm install hono && ");
+  expect(await init(project)).toMatch(/npm install \.\/vendor\/quorate-[\d.]+tgz hono\n/);
+  expect(await init(installed)).toContain("npm install hono\n");
 });
 
 test.each([

@@ -19,6 +19,8 @@ export function command(): Command {
 
 /** If one of these exists, Wrangler ignores wrangler.toml. */
 const READ_FIRST = ["wrangler.json", "wrangler.jsonc"];
+/** Without this, Wrangler prefers such a file even in a parent folder, and would deploy the surrounding app instead. */
+const CONFIG = "--config wrangler.toml";
 
 function initWorker(directory: string): void {
   const files = workerFiles(nameOf(directory));
@@ -37,14 +39,23 @@ function initWorker(directory: string): void {
     console.log(`wrote ${join(directory, path)}`);
   }
   extendGitignore(join(directory, ".gitignore"));
-  const enter = resolve(directory) === process.cwd() ? "" : `cd ${quoted(directory)} && `;
-  // Quorate is not on npm, so neither this command nor package.json may ask the registry for it by name.
+  printNextSteps(directory, hasPackage);
+}
+
+function printNextSteps(directory: string, hasPackage: boolean): void {
+  // Quorate is not on npm, so neither these commands nor package.json may ask the registry for it by name.
   const isInstalled = existsSync(join(directory, "node_modules", "quorate"));
-  const tarball = isInstalled ? "" : ` /path/to/quorate-${packageVersion()}.tgz`;
-  const install = `npm install${tarball}${hasPackage ? " hono && npm install --save-dev wrangler" : ""}`;
-  console.log(`\nNext, run it on this machine:\n\n  ${enter}${install} && npx wrangler dev`);
+  const tarball = `quorate-${packageVersion()}.tgz`;
+  const commands: string[] = [];
+  if (resolve(directory) !== process.cwd()) commands.push(`cd ${quoted(directory)}`);
+  // npm records the tarball's path, which exists on other machines only if it is within the project.
+  if (!isInstalled) commands.push(`mkdir -p vendor && cp /path/to/${tarball} vendor/`);
+  commands.push(`npm install${isInstalled ? "" : ` ./vendor/${tarball}`}${hasPackage ? " hono" : ""}`);
+  if (hasPackage) commands.push("npm install --save-dev wrangler");
+  commands.push(`npx wrangler dev ${CONFIG}`);
+  console.log(`\nNext, run it on this machine:\n\n  ${commands.join("\n  ")}`);
   if (!isInstalled)
-    console.log("\nUse the path of the file that npm pack creates in a clone of Quorate, or the Git URL of the repository.");
+    console.log("\nnpm pack creates the tarball in a clone of Quorate. Commit vendor/, so that other machines can install the project.");
 }
 
 /** Wrangler reads secrets from `.dev.vars` or `.dev.vars.ENVIRONMENT`, and keeps the local store in `.wrangler`. */
@@ -79,7 +90,7 @@ export function workerFiles(name: string): Map<string, string> {
     name,
     private: true,
     type: "module",
-    scripts: { dev: "wrangler dev", deploy: "wrangler deploy", types: "tsc" },
+    scripts: { dev: `wrangler dev ${CONFIG}`, deploy: `wrangler deploy ${CONFIG}`, types: "tsc" },
     dependencies: { hono: "^5" },
     devDependencies: { typescript: "^7", wrangler: "^4" },
   };
@@ -130,12 +141,6 @@ new_sqlite_classes = ["QuorateNamespace", "QuorateDirectory"]
 # [[r2_buckets]]
 # binding = "BACKUPS"
 # bucket_name = "quorate-backups"
-
-# The files of its web console, which is at /store/console. All other paths are those of your app.
-[assets]
-binding = "CONSOLE"
-directory = "node_modules/quorate/dist/console"
-run_worker_first = true
 `;
 
 const INDEX = `import { Hono } from "hono";
@@ -153,7 +158,8 @@ app.get("/", async (context) => {
   return context.text(\`visit \${visits}\\n\`);
 });
 
-// The public API. It refuses all requests until the secret ADMIN_TOKEN is set or users exist: npx wrangler secret put ADMIN_TOKEN
+// The public API, with the console at /store/console. It refuses all requests until the secret ADMIN_TOKEN is set or users exist:
+//   npx wrangler secret put ADMIN_TOKEN ${CONFIG}
 app.route("/store", store);
 
 export default app;
