@@ -1,7 +1,8 @@
 /** The steps that the platform guides describe in prose: adding a job, Ctrl-C, and a deployment, which is made on this machine. */
 import type { Block } from "../../docs/examples/session.ts";
 import { readPage, step } from "./follow-page.ts";
-import { NEXT_CACHING } from "./next-caching.ts";
+import { INSTALL_ELSEWHERE } from "./install-elsewhere.ts";
+import { NEXT_CACHING, save } from "./next-caching.ts";
 
 function addJobAndStop(page: string, file: string, app: string): Block[] {
   const [, definition] = /^Add `(tick: .*?)`/m.exec(readPage(page))!;
@@ -21,21 +22,63 @@ function syncAndRun(routes: string, variablesFile: string): Block[] {
   ];
 }
 
-/** Moves the store into the app's Worker, with the statements that the page gives. */
+const WORKER = "http://127.0.0.1:8787";
+
+/** Opens the console as a browser does, and compares each of its files with the original, which a bundler must not have changed. */
+function openConsole(store: string): Block[] {
+  const original = "node_modules/quorate/dist/console/assets";
+  return [
+    step(`curl -sL -H 'Sec-Fetch-Mode: navigate' -H 'Accept: text/html' ${store}/`, "…<title>Quorate</title>…"),
+    step(`for file in $(ls ${original}); do curl -s ${store}/console/assets/$file | cmp - ${original}/$file; done 2>&1 | wc -l`, "0"),
+  ];
+}
+
+/** Moves the store into the app's Worker, with the code and the settings that the page gives. */
 function useOwnStore(): Block[] {
-  const [, sentence] = /In `index\.ts`, add (.*)/.exec(readPage("cloudflare-workers.md"))!;
+  const page = readPage("cloudflare-workers.md");
+  const [, sentence] = /In `index\.ts`, add (.*)/.exec(page)!;
   const statements = [...sentence!.matchAll(/`(.*?)`/g)].map(([, code]) => `${code};`);
+  const [, mount] = /After `new Hono\(\)`, add `(.*?)`/.exec(page)!;
+  const [, settings] = /^```toml\n(\[exports[^]*?)^```/m.exec(page)!;
   return [
     step('stop_server "$WORKER_PORT"\nstop_server "$STORE_PORT"'),
-    step(`echo '${statements.join(" ")}' >> index.ts`),
-    step(
-      `sed -e 's|src/||' -e 's/"nodejs_compat"/&, "global_fetch_strictly_public"/' -e '/^.assets/,$d' store/wrangler.toml > wrangler.toml`,
+    step(`echo '${statements.join(" ")}' >> index.ts\nsed -i.bak 's|new Hono()|&${mount}|' index.ts`),
+    step(`cat >> wrangler.toml <<'END_OF_FILE'\n${settings}END_OF_FILE`),
+    step(`printf 'PUSH_HOSTS=127.0.0.1\\nADMIN_TOKEN=secret\\nQUORATE_SIGNING_SECRET=${"s".repeat(24)}\\n' > .dev.vars`),
+    step(`rm .dev.vars.preview\nshop() { quorate "$@" --endpoints ${WORKER}/store --token secret; }`),
+    step("npx wrangler dev --port 8787"),
+    ...syncAndRun(WORKER, ".dev.vars"),
+    ...openConsole(`${WORKER}/store`),
+  ];
+}
+
+/** Makes that Worker a single-page app, as docs/operations/durable-objects.md describes, and runs its preview with Wrangler and with Vite. */
+function addOwnPages(): Block[] {
+  const assets = `[assets]
+directory = "public"
+not_found_handling = "single-page-application"
+run_worker_first = ["/store/*", "/jobs", "/signup"]`;
+  const check = (start: string): Block[] => [
+    step(`stop_server "$WORKER_PORT"\nrm -rf .wrangler/state\n${start} --port 8787`),
+    step(`curl -s ${WORKER}/basket`, "…my shop…"),
+    ...syncAndRun(WORKER, ".dev.vars"),
+    ...openConsole(`${WORKER}/store`),
+  ];
+  const vite = 'server "$WORKER_PORT" Local: node_modules/.bin/vite';
+  return [
+    save("public/index.html", "<h1>my shop</h1>"),
+    step(`cat >> wrangler.toml <<'END_OF_FILE'\n${assets}\nEND_OF_FILE`),
+    ...check("npx wrangler dev --env preview"),
+    step('stop_server "$WORKER_PORT"\nnpm install vite @cloudflare/vite-plugin\nmv public/index.html .'),
+    save(
+      "vite.config.mjs",
+      'import { cloudflare } from "@cloudflare/vite-plugin";\nexport default { plugins: [cloudflare({ inspectorPort: false })] };',
     ),
-    step(`printf 'PUSH_HOSTS=127.0.0.1\\nQUORATE_SIGNING_SECRET=${"s".repeat(24)}\\n' > .dev.vars`),
-    // This store has no public API, so the app shows what the job has written.
-    step(`sed -i.bak 's|new Hono()|&.get("/mail", async (c) => c.text((await fromContext(c).kv.get("mail"))?.value ?? ""))|' index.ts`),
-    step("shop() { curl -s http://127.0.0.1:8787/mail; }\nnpx wrangler dev --port 8787"),
-    ...syncAndRun("http://127.0.0.1:8787", ".dev.vars"),
+    ...check(`${vite} dev --host 127.0.0.1`),
+    ...check(`CLOUDFLARE_ENV=preview npx vite build\n${vite} preview --host 127.0.0.1`),
+    step("npx wrangler deploy --dry-run --env preview", "…env.NAMESPACES…"),
+    // The app's build must not redirect the deployment of a separate store.
+    step("(cd store && npm run deploy -- --dry-run)", "…env.NAMESPACES…"),
   ];
 }
 
@@ -57,12 +100,15 @@ export const AFTER_GUIDE: Readonly<Record<string, readonly Block[]>> = {
   ],
   "cloudflare-workers.md": [
     ...addJobAndStop("cloudflare-workers.md", "jobs.ts", "http://127.0.0.1:8787"),
-    step("npx quorate init worker store\ncd store\nnpm install ~/quorate/quorate-0.1.0.tgz"),
+    step(`eval "$(npx quorate init worker store | sed -n '/wrangler dev/d; s|/path/to|~/quorate|; s/^  //p')"`),
+    ...INSTALL_ELSEWHERE,
     step("printf 'ADMIN_TOKEN=secret\\nPUSH_HOSTS=127.0.0.1\\n' > .dev.vars\nnpx wrangler dev --port 2379\ncd .."),
     step("quorate app create shop --out .dev.vars.preview --endpoints http://127.0.0.1:2379/store --token secret"),
     step('shop() { quorate "$@" --endpoints http://127.0.0.1:2379/store/ns/shop --token secret; }'),
     step("npx wrangler dev --env preview --port 8787"),
     ...syncAndRun("http://127.0.0.1:8787", ".dev.vars.preview"),
+    ...openConsole("http://127.0.0.1:2379/store"),
     ...useOwnStore(),
+    ...addOwnPages(),
   ],
 };

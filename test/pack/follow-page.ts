@@ -68,7 +68,7 @@ export async function followPage(name: string, { tarballs, command, programs = [
     ? [...filesOf(text), ...blocksOf(text)]
     : [...filesOf(text), ...blocksOf(text)].toSorted((a, b) => a.line - b.line);
   const blocks = [...ordered.filter(({ code }) => !NOT_TYPED.test(code)), ...after].map(({ code, prints, line }) => ({
-    code: here(code),
+    code: here(code).replaceAll('every: "1m"', 'every: "5s"'), // to shorten the wait for the first run
     prints: prints && here(prints),
     line,
   }));

@@ -9,6 +9,7 @@ import { Cluster } from "../helpers/start-cluster.ts";
 import { PAGES, codeBlocks } from "../docs/pages.ts";
 import { AFTER_GUIDE } from "./after-guides.ts";
 import { followPage, readPage, step } from "./follow-page.ts";
+import { INSTALL_ELSEWHERE } from "./install-elsewhere.ts";
 import { INSTALL_MS, newProject, packedClient, packedServer } from "./install.ts";
 import { save } from "./next-caching.ts";
 
@@ -41,7 +42,7 @@ describe("getting started", () => {
       tarballs: [packedServer().tarball, packedClient().tarball],
       ...(page !== "installation.md" && { command: join(newProject(), "node_modules", ".bin", "quorate") }),
       ...(page === "nextjs-vercel.md" && { members: await startMembers() }),
-      after: AFTER_GUIDE[page] ?? [],
+      after: [...(AFTER_GUIDE[page] ?? []), ...INSTALL_ELSEWHERE],
       programs: deno !== undefined && isAbsolute(deno) ? [deno] : [],
     });
   });
@@ -53,9 +54,14 @@ describe("getting started", () => {
     }),
   );
 
-  test.each([...LARGE, "deno.md"])("%s runs its app with two commands and 30 lines of TypeScript", (page) => {
+  test.each(FROM_EMPTY_FOLDER)("%s has no schedule in seconds, which could use up Cloudflare's free plan", (page) => {
+    expect(readPage(page)).not.toMatch(/every: "\d+m?s"/);
+  });
+
+  test.each([...LARGE, "deno.md"])("%s copies the tarballs, and runs its app with two commands and 30 lines of TypeScript", (page) => {
     const text = readPage(page);
     expect(commandsOf(blocksOf(text)[0]!.code)).toEqual([
+      expect.stringMatching(/^mkdir vendor && cp /),
       expect.stringMatching(/^npm install /),
       expect.stringMatching(/^npx quorate dev -- /),
     ]);
