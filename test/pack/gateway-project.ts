@@ -20,7 +20,9 @@ export const COMMANDS: readonly string[] = blocksOf(PAGE)
   .flatMap(({ code }) => commandsOf(code));
 
 const [, ADMIN_FLAGS] = /add `(--endpoints .*?)`/.exec(PAGE)!;
-const OPERATIONS = [...PAGE.matchAll(/`(quorate .*?)`/g)].map(([, command]) => `${command} ${ADMIN_FLAGS}`);
+const OPERATIONS = [...PAGE.matchAll(/`(quorate .*?)`/g)].map(([, command]) =>
+  command!.includes("--endpoints") ? command! : `${command} ${ADMIN_FLAGS}`,
+);
 
 /** Text of the page, and what is typed instead. */
 type Replacements = Readonly<Record<string, string>>;
