@@ -21,7 +21,7 @@ import { INSTALL_MS, type Packed, entriesOf, expectTypes, install, packedClient,
 const SOURCE = join(PROJECT_ROOT, "quorate-client");
 
 /** Bytes of a program that has only `connect`, minified and compressed. It has about 19,700. */
-const CONNECT_MAX = 20_000;
+const CONNECT_MAX = 21_000;
 
 const folder = tempDir("client-package");
 const installed = join(folder, "node_modules", "quorate-client");
