@@ -1,11 +1,11 @@
 /** The list of all namespaces in a Durable Object, because the platform has no such list. Only worker.ts sends requests to it. */
 import type { NamespaceRecord } from "../core/store/namespace-registry.ts";
-import type { Env } from "./settings.ts";
+import { type Env, objectBindingOf } from "./settings.ts";
 import { type ObjectAddress, fetchObject } from "./stubs.ts";
 
 /** Sends a request to the single directory object. It contains only names and IDs, but is in the same jurisdiction as the namespaces. */
 export function fetchDirectory(env: Pick<Env, "DIRECTORY">, settings: ObjectAddress["settings"], request: Request): Promise<Response> {
-  return fetchObject({ binding: env.DIRECTORY, name: "directory", settings }, request);
+  return fetchObject({ binding: objectBindingOf(env, "DIRECTORY"), name: "directory", settings }, request);
 }
 
 /** The name of the namespace that has or had a cluster ID; undefined if this deployment does not know the ID. */

@@ -12,7 +12,8 @@ import { type NameHistory, fetchDirectory, findNamespace } from "./directory-obj
 import { isOwnersUrl } from "../core/owner-address.ts";
 import { ROOT } from "../core/store/auth/auth-store.ts";
 import { administer, administerBackups, administerSnapshot } from "./administration.ts";
-import { noNamespace, adminRefusal, adminRequired, refusal } from "./refusal.ts";
+import { noNamespace, adminRefusal, adminRequired, badSetting, refusal } from "./refusal.ts";
+import { checkedSettings } from "./checked-settings.ts";
 import { HibernatingSockets } from "./hibernating-sockets.ts";
 import { NamespaceMember } from "./namespace-member.ts";
 import { log, logAudit } from "./log.ts";
@@ -20,7 +21,7 @@ import type { Audit, AuditRecord } from "../core/api/auth/audited-member.ts";
 import { CREATED_HEADER, DEFAULT_NAMESPACE } from "../core/api/http/choose-namespace.ts";
 import { ADMIN_PATH, MOUNT, namespaceOf } from "./namespaces.ts";
 import { mayAdminister, ownersRequest } from "./owner.ts";
-import { type Env, QUOTA_BYTES_MAX, type Settings, settingsOf } from "./settings.ts";
+import { type Env, QUOTA_BYTES_MAX, SettingError, type Settings } from "./settings.ts";
 import { VERSION } from "./version.ts";
 import type { AuditedOperation } from "./administered.ts";
 
@@ -41,6 +42,8 @@ function warnOfOpenStore(namespace: string | null): void {
 const RESPONSE_MS = 100;
 /** Delay for an alarm that the next instance must handle. */
 const NEXT_INSTANCE_MS = 1_000;
+/** Interval at which an alarm is postponed while a variable is invalid. */
+const BAD_SETTING_RETRY_MS = 60_000;
 /** RFC 6455 section 7.4.1. */
 const GOING_AWAY = 1001;
 
@@ -54,9 +57,9 @@ interface Open {
 export class QuorateNamespace {
   readonly #state: DurableObjectState;
   readonly #env: Env;
-  /** null while there are no tables. */
+  /** null while there are no tables, or a variable is invalid. */
   #opened: Promise<Open> | null = null;
-  #settings: Settings | undefined;
+  readonly #settings: Settings | SettingError;
   #name: string | null = null;
   #clientUrl: string | null = null;
   /** Requests that have no response yet. */
@@ -67,18 +70,20 @@ export class QuorateNamespace {
     this.#env = env;
     // The platform answers pings itself, without waking the object.
     state.setWebSocketAutoResponse(new WebSocketRequestResponsePair("ping", "pong"));
-    if (hasTables(state.storage.sql)) void this.#open();
+    this.#settings = checkedSettings(env);
+    // An exception would reach clients as a lost connection.
+    if (this.#settings instanceof SettingError) return;
+    if (hasTables(state.storage.sql)) void this.#open(this.#settings);
   }
 
   /** @param history required if there are no tables */
-  #open(history?: NameHistory): Promise<Open> {
-    return (this.#opened ??= this.#state.blockConcurrencyWhile(() => this.#assemble(history)));
+  #open(settings: Settings, history?: NameHistory): Promise<Open> {
+    return (this.#opened ??= this.#state.blockConcurrencyWhile(() => this.#assemble(settings, history)));
   }
 
-  async #assemble(history: NameHistory | undefined): Promise<Open> {
+  async #assemble(settings: Settings, history: NameHistory | undefined): Promise<Open> {
     const onError = (error: unknown, where: Readonly<Record<string, unknown>>): void =>
       log("error", "a request failed", { namespace: this.#name, ...where, error });
-    const settings = (this.#settings ??= settingsOf(this.#env));
     const audit = settings.hasAuditLog ? (record: AuditRecord) => logAudit({ ...this.#within(), ...record }) : undefined;
     const member = await NamespaceMember.open({
       storage: this.#state.storage,
@@ -113,7 +118,8 @@ export class QuorateNamespace {
 
   /** Handles requests from worker.ts, and from the bindings of the owner's Workers. */
   async fetch(sent: Request): Promise<Response> {
-    const settings = (this.#settings ??= settingsOf(this.#env));
+    const settings = this.#settings;
+    if (settings instanceof SettingError) return badSetting(sent, this.#env, settings);
     const [, administered, part] = ADMIN_PATH.exec(pathAndQuery(sent.url).path) ?? [];
     if (this.#isReplaced) return replaced();
     this.#requests++;
@@ -123,6 +129,9 @@ export class QuorateNamespace {
       if (!(await mayAdminister(sent, settings))) return adminRequired();
       this.#name ??= administered;
       return await this.#administer(sent, part, settings).catch(adminRefusal);
+    } catch (error) {
+      if (error instanceof SettingError) return badSetting(sent, this.#env, error);
+      throw error;
     } finally {
       this.#requests--;
     }
@@ -187,7 +196,7 @@ export class QuorateNamespace {
   /** Opens the namespace for a request, and lists it once it exists. */
   async #whileOpen(settings: Settings, respond: (open: Open) => Promise<Response>): Promise<Response> {
     const history = this.#opened === null ? await this.#nameHistory(settings) : undefined;
-    const open = await this.#open(history);
+    const open = await this.#open(settings, history);
     if (this.#isReplaced) return replaced();
     const { member } = open;
     const existed = member.exists;
@@ -274,6 +283,8 @@ export class QuorateNamespace {
   }
 
   async alarm(): Promise<void> {
+    // The platform drops an alarm that keeps failing. Schedules would then not continue after the correction.
+    if (this.#settings instanceof SettingError) return this.#state.storage.setAlarm(Date.now() + BAD_SETTING_RETRY_MS);
     const open = await this.#opened;
     if (open === null || this.#isDeleted) return;
     if (this.#isReplaced) return this.#state.storage.setAlarm(Date.now() + NEXT_INSTANCE_MS);
@@ -284,6 +295,7 @@ export class QuorateNamespace {
   }
 
   async webSocketMessage(socket: HibernatableWebSocket, data: string | ArrayBuffer): Promise<void> {
+    if (this.#settings instanceof SettingError) return closeSocket(socket, GOING_AWAY, "a variable of the Worker is invalid");
     const open = await this.#opened;
     if (open === null) closeSocket(socket, GOING_AWAY, "the namespace was deleted");
     else open.sockets.message(socket, data);

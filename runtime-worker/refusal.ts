@@ -3,7 +3,10 @@ import { Access } from "../core/api/http/access.ts";
 import type { NotChosen } from "../core/api/http/choose-namespace.ts";
 import { headersFor } from "../core/api/admin/namespace-admin.ts";
 import { problemOf } from "../core/api/http/problem.ts";
-import { isQuorateError } from "../core/errors.ts";
+import { pathAndQuery } from "../core/api/http/exchange-fetch.ts";
+import { errorReply } from "../core/api/http/pages.ts";
+import { QuorateError, isQuorateError } from "../core/errors.ts";
+import { type Env, type SettingError, corsOriginsOf } from "./settings.ts";
 import { isOverloaded, isRead } from "./stubs.ts";
 
 /** When a client may send its request again. */
@@ -41,8 +44,8 @@ interface Failure {
   readonly error: unknown;
 }
 
-/** Error response for a request that its object has not answered. The platform does not say whether a write has happened. */
-export function unavailable(request: Request, { path, corsOrigins, error }: Failure): Response {
+/** Lets the pages of allowed origins read an error response. */
+function withCors(response: Response, request: Request, { path, corsOrigins }: Omit<Failure, "error">): Response {
   const access = new Access({ corsOrigins, hosts: ["*"] });
   const isPreflight = request.method === "OPTIONS";
   const cors = {
@@ -51,11 +54,28 @@ export function unavailable(request: Request, { path, corsOrigins, error }: Fail
   };
   // After a failed preflight, a browser would not let the page see this error.
   if (isPreflight) return new Response(null, { status: 204, headers: cors });
+  for (const [name, value] of Object.entries(cors)) response.headers.set(name, value);
+  return response;
+}
+
+/** Error response for a request that its object has not answered. The platform does not say whether a write has happened. */
+export function unavailable(request: Request, { path, corsOrigins, error }: Failure): Response {
   const overloaded = isOverloaded(error);
   const seconds = RETRY_AFTER_SECONDS[overloaded ? "overloaded" : "failed"];
   const detail = overloaded ? "the namespace is overloaded: send fewer requests" : "the namespace did not respond: try again";
   const fields = { outcome: isRead(request, path) ? "none" : "unknown", retryAfterMs: seconds * 1_000, ...(overloaded && { overloaded }) };
-  return refusal(503, "unavailable", detail, { ...cors, "retry-after": String(seconds) }, fields);
+  return withCors(refusal(503, "unavailable", detail, { "retry-after": String(seconds) }, fields), request, { path, corsOrigins });
+}
+
+/** Error response for an invalid variable, in the format of the request's API. Clients would take any other format for an outage. */
+export function badSetting(request: Request, env: Env, error: SettingError): Response {
+  const path = pathAndQuery(request.url).path.replace(/^\/ns\/[^/]+/, "");
+  const readers = { path, corsOrigins: corsOriginsOf(env) };
+  const message = `the store's Worker is misconfigured: ${error.message}`;
+  const isEtcdApi = /^\/(v2|v3|v3beta)\//.test(path);
+  if (!isEtcdApi) return withCors(refusal(500, "bad_setting", message), request, readers);
+  const { body, headers } = errorReply(path, new QuorateError("failedPrecondition", "badSetting", message));
+  return withCors(new Response(body as string, { status: 500, headers }), request, readers);
 }
 
 /** Error response for an `/admin` request that is not from the owner. */

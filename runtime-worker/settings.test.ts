@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { type Env, settingsOf } from "./settings.ts";
+import { type Env, SettingError, settingsOf, warningsOf } from "./settings.ts";
 
 const of = (vars: Record<string, unknown>) => settingsOf(vars as unknown as Env);
 
@@ -60,7 +60,7 @@ test.each([
   ["LOCATION_HINT", "moon"],
   ["ENABLE_V2", "yes"],
 ])("%s=%s is refused by name", (name, value) => {
-  expect(() => of({ [name]: value })).toThrow(`${name} is "${value}"; expected `);
+  expect(() => of({ [name]: value })).toThrow(`${name} is invalid; expected `);
 });
 
 test("booleans, numbers and arrays of wrangler.toml are read", () => {
@@ -77,4 +77,27 @@ test.each([
   ["HOST_SUFFIX", { a: 1 }],
 ])("%s = %j has the wrong type, and is refused by name", (name, value) => {
   expect(() => of({ [name]: value })).toThrow(`${name} is `);
+});
+
+test("every variable is refused by name, and without its value", () => {
+  const names = new Set<string>();
+  of(new Proxy({}, { get: (_, name: string) => void names.add(name) }));
+  expect(names.size).toBeGreaterThan(20);
+  const acceptsAnyText = ["NAMESPACE_NAMES", "HOST_SUFFIX", "ADMIN_TOKEN", "CORS"];
+  const rules = [{ claims: { sub: "a" }, user: "a", allow: ["hunter2"] }];
+  const tables = [{ issuer: "https://issuer.example", audience: "a", rules }];
+  for (const name of names) {
+    for (const value of acceptsAnyText.includes(name) ? [tables] : [tables, "hunter2!"]) {
+      const read = () => of({ [name]: value });
+      expect(read).toThrow(SettingError);
+      expect(read).toThrow(name);
+      expect(read).not.toThrow("hunter2");
+    }
+  }
+});
+
+test("values that can never match get a warning", () => {
+  expect(warningsOf(of({ HOST_SUFFIX: "store.example", CORS: "*, http://localhost:5173, capacitor://localhost" }))).toEqual([]);
+  const warnings = warningsOf(of({ HOST_SUFFIX: "*.store.example", CORS: "shop.example, https://shop.example/" }));
+  expect(warnings.map((warning) => warning.split(" matches")[0])).toEqual(["HOST_SUFFIX", "entry 1 of CORS", "entry 2 of CORS"]);
 });

@@ -90,7 +90,7 @@ export interface Settings {
 /** A Durable Object can store 10 GB. A tenth is reserved for indexes, space not yet freed, and deletions when the quota is reached. */
 export const QUOTA_BYTES_MAX = 9_000_000_000;
 
-/** A variable has an invalid value. */
+/** A variable or binding is invalid. Anybody can get the message, so it never quotes the value, which may be a misplaced secret. */
 export class SettingError extends Error {}
 
 /** @throws SettingError that names the variable */
@@ -117,23 +117,51 @@ export function settingsOf(env: Env): Settings {
     backupEveryMs: durationMs(env, "BACKUP_EVERY", { from: 0, to: 31_536_000, otherwise: 86_400 }),
     backupsKept: whole(env, "BACKUPS_KEPT", { from: 0, to: 10_000, otherwise: 30 }),
     pushHosts: hostsOf(env, "PUSH_HOSTS"),
-    pushBindings: new Map(listOf(env, "PUSH_BINDINGS", "").map((name) => [name, bindingOf(env, name)])),
+    pushBindings: new Map(listOf(env, "PUSH_BINDINGS", "").map((name, index) => [name, bindingOf(env, name, index)])),
     serviceCheckHosts: hostsOf(env, "SERVICE_CHECK_HOSTS"),
     trustedIssuers: issuersOf(env),
   };
 }
 
+/** Describes values that can never match. They are not refused, because the rest of such a store works. */
+export function warningsOf({ hostSuffix, corsOrigins }: Settings): string[] {
+  const warnings: string[] = [];
+  if (/[/*\s]/.test(hostSuffix ?? "")) warnings.push("HOST_SUFFIX matches no host; expected a domain such as store.example");
+  for (const [index, origin] of corsOrigins.entries()) {
+    const canMatch = origin === "*" || origin === "null" || /^[^/]+:\/\/[^/*]+$/.test(origin);
+    if (!canMatch) warnings.push(`entry ${index + 1} of CORS matches no page; expected an origin such as https://shop.example`);
+  }
+  return warnings;
+}
+
+/** The origins whose pages may read a `SettingError`: none if `CORS` is itself invalid. */
+export function corsOriginsOf(env: Env): readonly string[] {
+  try {
+    return listOf(env, "CORS");
+  } catch {
+    return [];
+  }
+}
+
+/** Returns a binding of the store. It is checked on use, because not every request needs both. @throws SettingError */
+export function objectBindingOf(env: Partial<Env>, name: "NAMESPACES" | "DIRECTORY"): DurableObjectNamespace {
+  const binding = env[name];
+  if (typeof binding?.idFromName === "function") return binding;
+  throw new SettingError(`${name} is not a Durable Object binding of this Worker; each Wrangler environment must declare it`);
+}
+
 function hostsOf(env: Env, name: "PUSH_HOSTS" | "SERVICE_CHECK_HOSTS"): string[] {
   const hosts = listOf(env, name, "");
-  const invalid = hosts.find((host) => !isHostPattern(host));
-  if (invalid !== undefined) throw new SettingError(`${name} has ${JSON.stringify(invalid)}; expected ${HOST_PATTERNS}, or *`);
+  const invalid = hosts.findIndex((host) => !isHostPattern(host));
+  const expected = `hosts without a scheme, port or path: ${HOST_PATTERNS}, or *`;
+  if (invalid >= 0) throw new SettingError(`entry ${invalid + 1} of ${name} is invalid; expected ${expected}`);
   return hosts;
 }
 
-function bindingOf(env: Env, name: string): ServiceBinding {
+function bindingOf(env: Env, name: string, index: number): ServiceBinding {
   const binding = Reflect.get(env, name) as Partial<ServiceBinding> | null | undefined;
   if (typeof binding?.fetch === "function") return binding as ServiceBinding;
-  throw new SettingError(`PUSH_BINDINGS has ${JSON.stringify(name)}, which is not a service binding of this Worker`);
+  throw new SettingError(`entry ${index + 1} of PUSH_BINDINGS is not a service binding of this Worker`);
 }
 
 function issuersOf({ TRUSTED_ISSUERS: value = "" }: Env): readonly TrustedIssuer[] {
@@ -141,12 +169,16 @@ function issuersOf({ TRUSTED_ISSUERS: value = "" }: Env): readonly TrustedIssuer
   let given: unknown = value;
   try {
     if (typeof value === "string") given = JSON.parse(value);
-  } catch (error) {
-    throw new SettingError(`TRUSTED_ISSUERS is not valid JSON: ${(error as Error).message}`);
+  } catch {
+    throw new SettingError("TRUSTED_ISSUERS is not valid JSON"); // the parser's message quotes the text
   }
   const { data, error } = trustedIssuers.safeParse(given);
-  if (error !== undefined)
-    throw new SettingError(`${["TRUSTED_ISSUERS", ...error.issues[0]!.path].join(".")}: ${error.issues[0]!.message}`);
+  if (error !== undefined) {
+    const { path, message } = error.issues[0]!;
+    const quotesGrant = path[3] === "allow";
+    const problem = quotesGrant ? "must list grants as KIND:NAME:VERBS, such as config:shop:read" : message;
+    throw new SettingError(`${["TRUSTED_ISSUERS", ...path].join(".")}: ${problem}`);
+  }
   if (data.some(({ keys }) => keys !== undefined && !/^https?:/i.test(keys)))
     throw new SettingError("TRUSTED_ISSUERS: keys must be an https URL, because a Worker has no files");
   return data;
@@ -169,7 +201,7 @@ function adminTokenOf(env: Env): string | null {
 function listOf(env: Env, name: keyof Env, otherwise = "*"): string[] {
   const items = [env[name] ?? otherwise].flat();
   if (items.some((item) => typeof item !== "string" && typeof item !== "number"))
-    throw new SettingError(`${name} is ${JSON.stringify(env[name])}; expected a list of names, or text with commas between them`);
+    throw new SettingError(`${name} is invalid; expected a list of names, or text with commas between them`);
   return items
     .flatMap((item) => String(item).split(","))
     .map((one) => one.trim())
@@ -183,8 +215,7 @@ function suffixOf(text: string | null): string | null {
 
 function oneOf(env: Env, name: keyof Env, known: readonly string[]): string | null {
   const value = textOf(env, name);
-  if (value !== null && !known.includes(value))
-    throw new SettingError(`${name} is ${JSON.stringify(value)}; expected one of ${known.join(", ")}`);
+  if (value !== null && !known.includes(value)) throw new SettingError(`${name} is invalid; expected one of ${known.join(", ")}`);
   return value;
 }
 
@@ -200,7 +231,7 @@ function durationMs(env: Env, name: keyof Env, { from, to, otherwise }: Limits):
   const value = textOf(env, name);
   const seconds = value === null ? otherwise : Math.ceil(Math.round(parseDuration(value, "s") ?? Number.NaN) / 1_000);
   if (seconds >= from && seconds <= to) return seconds * 1_000;
-  throw new SettingError(`${name} is ${JSON.stringify(value)}; expected from ${from} to ${to} seconds, or a duration such as 1h30m`);
+  throw new SettingError(`${name} is invalid; expected from ${from} to ${to} seconds, or a duration such as 1h30m`);
 }
 
 function whole(env: Env, name: keyof Env, { from, to, otherwise }: Limits): number {
@@ -208,5 +239,5 @@ function whole(env: Env, name: keyof Env, { from, to, otherwise }: Limits): numb
   if (value === null) return otherwise;
   const number = Number(value);
   if (/^\d+$/.test(value) && number >= from && number <= to) return number;
-  throw new SettingError(`${name} is ${JSON.stringify(value)}; expected a whole number from ${from} to ${to}`);
+  throw new SettingError(`${name} is invalid; expected a whole number from ${from} to ${to}`);
 }

@@ -4,6 +4,7 @@
  */
 import { pathAndQuery, withBase } from "../core/api/http/exchange-fetch.ts";
 import { readListRequest } from "../core/api/admin/namespace-admin.ts";
+import { checkedSettings } from "./checked-settings.ts";
 import { consoleResponse } from "./console.ts";
 import { QuorateDirectory, fetchDirectory } from "./directory-object.ts";
 import { log } from "./log.ts";
@@ -12,8 +13,8 @@ import { mountOf } from "../core/api/app/mountable.ts";
 import { spoofsOwnerAddress } from "../core/owner-address.ts";
 import { ADMIN_PATH, MOUNT, namedNamespace, namespaceOf } from "./namespaces.ts";
 import { hasAdminToken } from "./owner.ts";
-import { noNamespace, adminRefusal, adminRequired, refusal, unavailable } from "./refusal.ts";
-import { type Env, SettingError, type Settings, settingsOf } from "./settings.ts";
+import { noNamespace, adminRefusal, adminRequired, badSetting, refusal, unavailable } from "./refusal.ts";
+import { type Env, SettingError, type Settings, objectBindingOf } from "./settings.ts";
 import { type ObjectAddress, fetchObject, isOverloaded, isRead } from "./stubs.ts";
 
 export { QuorateDirectory, QuorateNamespace };
@@ -23,30 +24,23 @@ const STREAMS = /^\/(v3\/(watch|lease\/keepalive|maintenance\/snapshot)|v2\/keys
 
 export default {
   async fetch(request: Request, env: Env): Promise<Response> {
+    const settings = checkedSettings(env);
+    if (settings instanceof SettingError) return badSetting(request, env, settings);
     try {
-      return await answer(request, env, settingsIn(env));
+      return await answer(request, env, settings);
     } catch (error) {
-      if (error instanceof SettingError) return refusal(500, "bad_setting", error.message);
+      if (error instanceof SettingError) return badSetting(request, env, error);
       const { path } = pathAndQuery(request.url);
       log("error", "a request failed", { url: path, error });
-      const settings = settingsIn(env);
       const chosen = namespaceOf(request, settings);
       return unavailable(request, { path: "why" in chosen ? path : chosen.path, corsOrigins: settings.corsOrigins, error });
     }
   },
 };
 
-/** Cached for all requests of an isolate. */
-const settingsBy = new WeakMap<Env, Settings>();
 /** Two seconds in total, which is far more than an object needs to restart. */
 const RESTART_TRIES = 100;
 const RESTART_POLL_MS = 20;
-
-function settingsIn(env: Env): Settings {
-  let settings = settingsBy.get(env);
-  if (settings === undefined) settingsBy.set(env, (settings = settingsOf(env)));
-  return settings;
-}
 
 async function answer(request: Request, env: Env, settings: Settings): Promise<Response> {
   if (request.headers.get("content-type")?.startsWith("application/grpc") === true) return noGrpc();
@@ -83,7 +77,7 @@ interface Deployment {
 }
 
 function objectOf(name: string, { env, settings }: Deployment): ObjectAddress {
-  return { binding: env.NAMESPACES, name, settings };
+  return { binding: objectBindingOf(env, "NAMESPACES"), name, settings };
 }
 
 function uncompressed(response: Response): Response {
