@@ -19,7 +19,7 @@ import { type Fact, durationText, shownFacts, shownLine, shownRows } from "./tar
 export function command(): Command {
   const group = newCommand("schedule", "add a message to a queue at set times", [
     'schedule set nightly --cron "30 4 * * *" --url https://app.example.com/jobs/nightly',
-    "schedule set poll --every 10s --overlap skip",
+    "schedule set poll --every 5m --overlap skip",
     "schedule get nightly",
     "schedule pause nightly",
     "schedule list",
