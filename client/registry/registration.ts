@@ -267,6 +267,7 @@ export class Registration {
   }
 
   #lose(error: QuorateError): void {
+    if (!this.ended.aborted) this.#context.host.log?.("warn", `${this.#what} has ended: ${error.message}`);
     this.#lost.abort(error);
     this.#session.detach();
   }

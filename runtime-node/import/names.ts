@@ -91,7 +91,7 @@ export function readYaml(file: InputFile, separator: string, { keepsTypes = fals
   }
   const take = (node: unknown, path: string, line: number): void => {
     if (keepsTypes && path !== "") {
-      if (hasNonFiniteNumber(node)) throw found.refuse(line, `${path} has a number that JSON cannot hold. If it is text, put it in quotes`);
+      if (hasNonJsonNumber(node)) throw found.refuse(line, `${path} has a number that JSON cannot hold. If it is text, put it in quotes`);
       const isBinary = isScalar(node) && node.value instanceof Uint8Array;
       found.add(path, isBinary ? valueOf(node) : jsonOf(node), line);
     } else if (isMap(node) && node.items.length > 0) {
@@ -144,10 +144,12 @@ function valueOf(node: unknown): string | Uint8Array {
   return typeof value === "string" || value instanceof Uint8Array ? value : (node.source ?? String(value));
 }
 
-function hasNonFiniteNumber(node: unknown): boolean {
-  if (isSeq(node)) return node.items.some(hasNonFiniteNumber);
-  if (isMap(node)) return node.items.some(({ value }) => hasNonFiniteNumber(value));
-  return isScalar(node) && typeof node.value === "number" && !Number.isFinite(node.value);
+/** Infinity, NaN, or leading zeros, which may mean a postal code or an octal number. */
+function hasNonJsonNumber(node: unknown): boolean {
+  if (isSeq(node)) return node.items.some(hasNonJsonNumber);
+  if (isMap(node)) return node.items.some(({ value }) => hasNonJsonNumber(value));
+  if (!isScalar(node) || typeof node.value !== "number") return false;
+  return !Number.isFinite(node.value) || /^0\d/.test(node.source ?? "");
 }
 
 /** A number as JSON writes it. Others, such as 0x1F, have to be converted. Source: RFC 8259 section 6 */

@@ -47,6 +47,7 @@ test.each([
 
 test.each([
   ["", "has no values"],
+  ["zip: 01234", "line 1: zip has a number"],
   ["a: [.inf]", "line 1: a has a number"],
   ["a: 1\n---\nb: 2", "line 3: a configuration is one document"],
 ])("the file %j is refused", async (text, message) => {
@@ -84,4 +85,9 @@ test("a difference does not overwrite a key that was added or changed since", as
     await q.config("raced").set("a", theirs);
     await expect(publishConfig(q, "raced", changes)).rejects.toMatchObject({ reason: "preconditionFailed" });
   }
+});
+
+test("a new configuration is pointed out, because its name may be mistyped", async () => {
+  expect((await publish("shpo", "a: 1")).stderr).toContain("the configuration shpo had no values");
+  expect((await publish("shpo", "a: 2")).stderr).toBe("");
 });

@@ -136,3 +136,12 @@ test.each([
   await store.run(read);
   expect(levels).toEqual(["warn", "info"]);
 });
+
+test("a server whose ID is taken over says that it is no longer listed", async () => {
+  const lines: string[] = [];
+  setLogger({ warn: (line) => lines.push(line), info: () => {} });
+  const { services } = store.client().q;
+  for (const port of [1, 2]) await store.run(services.register("api", "host", { address: "127.0.0.1", port }));
+  await store.advance(30_000);
+  expect(lines).toEqual([expect.stringMatching(/"host".* has ended/)]);
+});

@@ -171,7 +171,10 @@ describe("commands in the text", () => {
     const shown = codeBlocks(page)
       .filter(({ language }) => language === "sh" || (language === "text" && page.path.endsWith("cli.md")))
       .flatMap(({ code, line }) =>
-        code.split("\n").map((text, n) => ({ place: at(page, line + n), text, mentioned: /[<[][a-z]/.test(text) })),
+        code
+          .replaceAll("\\\n", "")
+          .split("\n")
+          .map((text, n) => ({ place: at(page, line + n), text, mentioned: /[<[][a-z]/.test(text) })),
       );
     return [...inline, ...shown].flatMap(({ text, ...rest }) =>
       commandsIn(text).map((words) => ({ ...rest, words: words[0] === "npx" && words[1] === "quorate" ? words.slice(1) : words })),

@@ -20,7 +20,7 @@ import { INSTALL_MS, type Packed, entriesOf, expectTypes, install, packedClient,
 
 const SOURCE = join(PROJECT_ROOT, "quorate-client");
 
-/** Bytes of a program that has only `connect`, minified and compressed. It has about 19,700. */
+/** Bytes of a program that has only `connect`, minified and compressed. It has about 20,500. */
 const CONNECT_MAX = 21_000;
 
 const folder = tempDir("client-package");

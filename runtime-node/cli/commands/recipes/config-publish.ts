@@ -16,6 +16,7 @@ import { CommandError, EXIT } from "../../exit-codes.ts";
 import { readStandardInput } from "../../standard-input.ts";
 import { addressedStore } from "../../whole-cluster.ts";
 import { changesTo, shownDifference } from "./config-difference.ts";
+import { printError } from "../../../visible-text.ts";
 
 interface PublishFlags {
   readonly dryRun?: boolean;
@@ -64,6 +65,8 @@ async function publish(
   const kept = path === undefined ? [] : [...before.entries.keys()].filter((key) => !wanted.has(key));
   if (dryRun) await checkAsStore(cluster, namespace, changes);
   const publishedAt = dryRun || changes.length === 0 ? undefined : await send(cluster, namespace, changes);
+  if (before.entries.size === 0)
+    printError(`Note: the configuration ${namespace} had no values. If it should, check its name and --endpoints.`);
   print.show(shownDifference({ before, changes, kept, publishedAt }));
 }
 
