@@ -69,7 +69,7 @@ export async function refuseArgument(connection: JobsConnection, value: unknown,
   const refusal = (): Response => respond({ headers }, { status: 500, outcome: "retry", error: { message } });
   const outgoing = isNodeRequest(given) ? [second, given.res].find(isNodeResponse) : undefined;
   if (outgoing) await sendUnlessAnswered(outgoing, refusal());
-  connection.report(errBadField("request", message), "a delivery");
+  await connection.report(errBadField("request", message), "a delivery");
   return refusal();
 }
 
