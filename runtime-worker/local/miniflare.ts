@@ -1,8 +1,7 @@
 /** Runs a Worker locally in miniflare, with static assets, buckets and alarms. For `npm run dev:worker` and tests, on Node only. */
-import { mkdirSync, writeFileSync } from "node:fs";
+import { lstatSync, mkdirSync, symlinkSync, unlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import type { Readable } from "node:stream";
-import { Miniflare, kCurrentWorker } from "miniflare";
+import { Miniflare, convertV4MiniflareOptions, kCurrentWorker } from "miniflare";
 import { buildConsole } from "../../scripts/build-console.ts";
 import { bundleWorker } from "./bundle.ts";
 import { OBJECTS, WORKER, compatibility } from "./workerd.ts";
@@ -36,7 +35,7 @@ export async function startMiniflare(options: MiniflareOptions): Promise<Minifla
   const script = join(directory, "worker.js");
   await bundleWorker(entry, script, options.alias, fromSource ? ["quorate-source"] : []);
   const { date, flags } = compatibility();
-  const started = new Miniflare({
+  const converted = convertV4MiniflareOptions({
     host: "127.0.0.1",
     port,
     modules: [{ type: "ESModule", path: script }],
@@ -49,18 +48,32 @@ export async function startMiniflare(options: MiniflareOptions): Promise<Minifla
     durableObjects: Object.fromEntries(
       Object.entries(OBJECTS).map(([name, className]) => [name, { className, useSQLite: true, unsafeUniqueKey: className }]),
     ),
-    durableObjectsPersist: isDurable && join(directory, "objects"),
     r2Buckets: ["BACKUPS"],
-    r2Persist: isDurable && join(directory, "buckets"),
+    ...(isDurable && { resourcePersistencePath: linkDataFolders(directory) }),
     ...(hasConsole && { assets: await consoleAssets(join(directory, "console")) }),
-    ...(onOutput !== undefined && {
-      handleRuntimeStdio: (...streams: Readable[]) =>
-        streams.forEach((stream) => stream.on("data", (part: Buffer) => onOutput(part.toString()))),
-    }),
+    ...(onOutput !== undefined && { handleStructuredLogs: ({ message }) => onOutput(`${message}\n`) }),
     cf: false, // or it would fetch this machine's location from Cloudflare
   });
+  const started = new Miniflare(converted);
   await started.ready;
   return started;
+}
+
+/**
+ * Links miniflare's fixed folder names to the folders in which earlier releases and plain workerd keep their data.
+ * @returns the folder with the links
+ */
+function linkDataFolders(directory: string): string {
+  const links = join(directory, "miniflare");
+  mkdirSync(links, { recursive: true });
+  for (const [name, folder] of Object.entries({ do: "objects", r2: "buckets" })) {
+    const link = join(links, name);
+    mkdirSync(join(directory, folder), { recursive: true });
+    // A junction, which needs no privileges on Windows, stores an absolute path. It is outdated if the folder has moved.
+    if (lstatSync(link, { throwIfNoEntry: false }) !== undefined) unlinkSync(link);
+    symlinkSync(join("..", folder), link, "junction");
+  }
+  return links;
 }
 
 /** Static files that only the Worker can read, as `run_worker_first` in wrangler.toml. */
