@@ -155,6 +155,6 @@ describe("a client with a binding", () => {
 
   test("refuses an unknown jurisdiction or location", () => {
     expect(() => fromEnv({ ...failing().env, JURISDICTION: "mars" })).toThrow(/jurisdiction is "mars"; expected one of eu/);
-    expect(() => fromEnv({ ...failing().env, LOCATION_HINT: "moon" })).toThrow(/locationHint is "moon"/);
+    expect(() => fromEnv({ ...failing().env, LOCATION_HINT: "moon" })).toThrow(/locationHint is "moon".*LOCATION_HINT/);
   });
 });

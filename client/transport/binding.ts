@@ -38,8 +38,8 @@ type Upgraded = Response & { readonly webSocket?: (MessageSocket & { accept(): v
 
 /** @throws QuorateError `badField` */
 export function throughBinding(binding: ObjectBinding, { namespace = "default", jurisdiction, locationHint }: Placement): BindingTransport {
-  checkOneOf("jurisdiction", jurisdiction, JURISDICTIONS);
-  checkOneOf("locationHint", locationHint, LOCATION_HINTS);
+  checkOneOf("jurisdiction", "JURISDICTION", jurisdiction, JURISDICTIONS);
+  checkOneOf("locationHint", "LOCATION_HINT", locationHint, LOCATION_HINTS);
   const objects = jurisdiction ? binding.jurisdiction!(jurisdiction) : binding;
   const fetch: Fetch = async (url, init) => {
     try {
@@ -64,6 +64,7 @@ export function throughBinding(binding: ObjectBinding, { namespace = "default", 
   return { url: `${OWNER_ADDRESS}/ns/${encodeURIComponent(namespace)}`, fetch, openSocket };
 }
 
-function checkOneOf(field: string, value: string | undefined, known: readonly string[]): void {
-  if (value && !known.includes(value)) throw errBadField(field, `${field} is "${value}"; expected one of ${known.join(", ")}`);
+function checkOneOf(field: string, variable: string, value: string | undefined, known: readonly string[]): void {
+  if (value && !known.includes(value))
+    throw errBadField(field, `${field} is "${value}"; expected one of ${known.join(", ")} (fromEnv reads ${variable})`);
 }
