@@ -16,6 +16,7 @@ import { type Duration, milliseconds } from "../core/recipes/durations.ts";
 import { storeUrl } from "./transport/store-url.ts";
 import { uncached } from "./transport/uncached.ts";
 import { refuseBatch, withoutBatchOffer } from "./transport/without-batches.ts";
+import { acrossRequests } from "./transport/request-context.ts";
 
 /** Options of `edgeReplica`. */
 export interface EdgeOptions {
@@ -193,7 +194,8 @@ class EdgeReplica {
     };
     if (running === undefined || this.#now() - running.sentMs > SHARED_READ_MS) return begin();
     const { next } = running;
-    if (next !== null) return within(SHARED_READ_MS, undefined, next).then((result) => result ?? Promise.race([next, begin()]));
+    if (next !== null)
+      return within(SHARED_READ_MS, undefined, next).then((result) => result ?? Promise.race([acrossRequests(next), begin()]));
     running.next = within(OVERDUE_MS_MAX, undefined, running.now).then(begin, begin);
     keepAlive(context, running.next);
     return running.next;
@@ -397,7 +399,7 @@ function within<T>(ms: number, signal: AbortSignal | undefined, work: Promise<T>
       settle();
     };
     signal?.addEventListener("abort", stop);
-    work.then(
+    acrossRequests(work).then(
       (value) => done(() => resolve(value)),
       (error: Error) => done(() => reject(error)),
     );

@@ -4,7 +4,7 @@ import type { Codec } from "../keys/values.ts";
 import type { CallOptions, Host } from "../../core/recipes/client-port.ts";
 import { unlessAborted, within } from "../../core/recipes/scope.ts";
 import { isUnavailable } from "../../core/recipes/retry.ts";
-import { isWorker } from "../transport/request-context.ts";
+import { acrossRequests, isWorker } from "../transport/request-context.ts";
 
 /** A Worker drops the calls and timers of a request that has ended. So each call has a heartbeat there, and is skipped once that stops. */
 const HEARTBEAT_MS = 250;
@@ -73,7 +73,7 @@ export class CallOrder {
     const removeDropped = (): void => {
       for (const [n, call] of earlier.entries()) if (call.heartbeats === before[n]) this.#pending.delete(call);
     };
-    return within(this.#host, [signal], DROPPED_MS, (over) => unlessAborted(settled, over), removeDropped);
+    return within(this.#host, [signal], DROPPED_MS, (over) => unlessAborted(acrossRequests(settled), over), removeDropped);
   }
 
   async #beat(call: PendingCall): Promise<void> {

@@ -4,6 +4,7 @@
  */
 import type { Host } from "../../core/recipes/client-port.ts";
 import { type Scope, openScope } from "../../core/recipes/scope.ts";
+import { acrossRequests } from "../transport/request-context.ts";
 
 interface PendingRequest<T> {
   readonly settled: Promise<[PromiseSettledResult<T>]>;
@@ -57,7 +58,7 @@ export class SharedRequests<T> {
           timer = openScope(this.#host, [signal], Math.ceil(pending.overdueAtMs - now));
           timer.signal.addEventListener("abort", () => wake());
         }
-        void pending.settled.then(([outcome]) => {
+        void acrossRequests(pending.settled).then(([outcome]) => {
           awaited = outcome;
           wake();
         });

@@ -17,7 +17,7 @@ import { type Token, tokenSource } from "./token-source.ts";
 import { uncached } from "./uncached.ts";
 import { type Watched, watchIterator } from "./watch-iterator.ts";
 import type { Call, HttpRequest, HttpWire, OperationStore, ClientStore } from "../wire/wire.ts";
-import { isWorker } from "./request-context.ts";
+import { acrossRequests, isWorker } from "./request-context.ts";
 import { RetriedCall, type Sender } from "./retried-call.ts";
 import { ATTEMPT_MS, type RetryOptions, callTimeoutMs } from "./retry-policy.ts";
 
@@ -118,7 +118,7 @@ export function httpStore({
     signal: AbortSignal,
   ): Promise<R> => {
     const { method, path, headers, body } = request;
-    const secret = await unlessAborted(used, signal);
+    const secret = await unlessAborted(acrossRequests(used), signal);
     // `fetch` would reject the header with an error that looks like a network failure.
     if (/[^\t\n\r -\xff]|[\n\r]\s*\S/.test(secret)) throw errBadField("token", "token has characters that a header cannot contain");
     const sentMs = host.monotonicMs();
@@ -176,7 +176,7 @@ export function httpStore({
     // A Worker drops the calls of a request that has ended, so they would be counted forever.
     load: isWorker() ? { acquisitions: 0 } : known,
     expectCall: (): boolean => batches?.expect(endpoints.all) === true,
-    identity: async () => [...origin, await tokens.current()],
+    identity: async () => [...origin, await acrossRequests(tokens.current())],
     get hibernates(): boolean | undefined {
       return socketBody ? (hibernates ?? known.prefersSockets) : false;
     },
@@ -214,7 +214,7 @@ export function httpStore({
             const response = await send(fetchAlone, endpoint, call, used, signal);
             return (response.status !== 204 && response.body) || Number(response.headers.get("quorate-revision"));
           }
-          const secret = await unlessAborted(used, signal);
+          const secret = await unlessAborted(acrossRequests(used), signal);
           return socketBody!(endpoint.url + call.path + (secret && `&token=${encodeURIComponent(secret)}`), signal);
         },
         renews: (error) => tokens.renews(error, used),

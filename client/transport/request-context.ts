@@ -22,6 +22,19 @@ export function isWorker(): boolean {
   return "WebSocketPair" in globalThis || "EdgeRuntime" in globalThis;
 }
 
+/**
+ * Lets a request wait for a promise that another may have created. Once that request has ended, newer versions of workerd reject the wait,
+ * and older ones leave it pending. Here it always stays pending, so that the waiter's own timeout covers both.
+ */
+export function acrossRequests<T>(shared: Promise<T>): Promise<T> {
+  if (!isWorker()) return shared;
+  return shared.catch((error: unknown) => {
+    const isDropped = error instanceof Error && error.message.includes("request that has since ended");
+    if (!isDropped) throw error;
+    return new Promise<never>(() => {});
+  });
+}
+
 /** Returns `setImmediate`; undefined in browsers, and on Workers and similar hosts, which end a `fetch` with its incoming request. */
 export function hostDefer(): Defer | undefined {
   if (isWorker()) return undefined;

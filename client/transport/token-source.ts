@@ -3,6 +3,7 @@ import { type QuorateError, errUnreachable, isQuorateError } from "../../core/er
 import type { Host } from "../../core/recipes/client-port.ts";
 import { isTransient } from "../../core/recipes/retry.ts";
 import { isPrerenderInterrupt } from "./uncached.ts";
+import { acrossRequests } from "./request-context.ts";
 
 /**
  * An access token, or a function that returns one. The function is called again when the store rejects the last token. An empty string
@@ -40,7 +41,7 @@ export function tokenSource(host: Host, token: Token | undefined, timeoutMs: num
       overdueAtMs = host.monotonicMs() + timeoutMs;
       const fetched = fetchToken(token);
       // The earlier call may only be slow.
-      const current = Promise.race([fetched, latest ?? fetched]);
+      const current = Promise.race([fetched, acrossRequests(latest ?? fetched)]);
       latest = current;
       current.then(
         () => latest === current && (overdueAtMs = Infinity),

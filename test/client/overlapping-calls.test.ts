@@ -49,5 +49,7 @@ test.skipIf(workerd === undefined)("a Worker waits for a slow call, but not for 
   const worker = await startWorker(join(import.meta.dirname, "overlapping-worker.ts"), { QUORATE_URL: server.url });
   onTestFinished(() => worker.stop());
   await fetch(`${worker.url}/forget`);
-  expect(await (await fetch(`${worker.url}/write`)).json()).toMatchObject({ value: "0", version: 2 });
+  const response = await fetch(`${worker.url}/write`);
+  expect(response.status, worker.output()).toBe(200);
+  expect(await response.json()).toMatchObject({ value: "0", version: 2 });
 });
