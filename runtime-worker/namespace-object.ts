@@ -26,7 +26,7 @@ import { VERSION } from "./version.ts";
 import type { AuditedOperation } from "./administered.ts";
 
 const CLOSED =
-  "this store has no users yet, so it answers only its owner: send the variable ADMIN_TOKEN as a bearer token, and create users; " +
+  "this store has no users yet, so it answers only its owner: set the secret ADMIN_TOKEN, send it as a bearer token, and create users; " +
   'or set OPEN to "true" to let everybody read and write';
 /** Throttles warnings, since an object restarts on every wake-up. */
 const WARN_MS = 3_600_000;
