@@ -9,7 +9,7 @@ import { stateStorageContract } from "../contract/state-storage-port.ts";
 import { versionStoreModel } from "../contract/version-store-model.ts";
 import { versionStoreContract } from "../contract/version-store-port.ts";
 import { sampleState } from "./sample-state.ts";
-import { type Report, run } from "./vitest-shim.ts";
+import { run } from "./vitest-shim.ts";
 
 interface State {
   readonly storage: SqlTransactions;
@@ -21,6 +21,10 @@ const TABLES =
 
 /** Makes checkpoints and splits frequent. */
 const SMALL_PAGES = { journalSlots: 3, pageBytes: 300, changedBytesMax: 4_000 };
+
+/** workerd resets an object whose writes stay uncommitted for long. So each test is committed, and random inputs are spread over rounds. */
+const ROUNDS = 2;
+const RUNS = 20;
 
 export class ContractObject {
   readonly #storage: SqlTransactions;
@@ -60,12 +64,17 @@ export class ContractObject {
       const db = this.#fresh();
       return Response.json(await sampleState(new SqlStateStorage(db), (work) => db.transactionSync(work)));
     }
-    return Response.json(await this.#contracts());
+    for (let round = 0; round < ROUNDS; round++) this.#defineContracts();
+    const report = await run(() => {
+      this.#drop();
+      return this.#storage.sync();
+    });
+    return Response.json(report);
   }
 
-  #contracts(): Promise<Report> {
+  #defineContracts(): void {
     versionStoreContract("SqlVersionStore", () => new SqlStateStorage(this.#fresh()).versions);
-    versionStoreModel("SqlVersionStore", () => new SqlStateStorage(this.#fresh()).versions, 40);
+    versionStoreModel("SqlVersionStore", () => new SqlStateStorage(this.#fresh()).versions, RUNS);
     stateStorageContract(
       "SqlStateStorage",
       () => {
@@ -80,10 +89,9 @@ export class ContractObject {
           sessions: (charsMax) => new SqlSessionTable(new SqlStateStorage(this.#fresh()).tables, charsMax),
         };
       },
-      40,
+      RUNS,
     );
     leaseDeadlinesContract("SqlLeaseDeadlines", () => new SqlLeaseDeadlines(new SqlStateStorage(this.#fresh()).tables));
-    return run(() => this.#drop());
   }
 }
 

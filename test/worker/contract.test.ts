@@ -28,7 +28,7 @@ describe.skipIf(workerd === undefined)("a Durable Object's storage (skipped wher
     expect(reply.status, `${text}\n${server.output()}`).toBe(200);
     const { passed, failed } = JSON.parse(text) as Report;
     expect(failed).toEqual([]);
-    expect(passed).toBeGreaterThan(50);
+    expect(passed).toBeGreaterThan(100);
   });
 
   test("the same log results in the same hash and snapshot as in memory on Node", async () => {

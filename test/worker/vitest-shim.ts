@@ -41,11 +41,11 @@ export interface Report {
 }
 
 /** Runs and clears the collected tests. @param before called before each test */
-export async function run(before: () => void = () => {}): Promise<Report> {
+export async function run(before: Body = () => {}): Promise<Report> {
   const failed: { name: string; error: string }[] = [];
   const all = gathered.splice(0);
   for (const { name, body, after } of all) {
-    before();
+    await before();
     try {
       await body();
     } catch (error) {
