@@ -187,6 +187,12 @@ describe("Guarantees", () => {
     expect(await stored()).toEqual({ port: 2 });
   });
 
+  test("a transact counts from the end of its function", async () => {
+    const slow = config.transact((changes) => q.host.sleep(100).then(() => changes.set("a", 1)));
+    await store.run(Promise.all([slow, config.set("a", 2)]));
+    expect(await stored()).toEqual({ a: 1 });
+  });
+
   test("a slow change delays only its key, and a signal ends the wait", async () => {
     const stuck = q.config("app", {
       ...text,

@@ -67,7 +67,10 @@ describe.skipIf(chromiumProgram === undefined)("with a keyboard", () => {
       let before: EventTarget | null = null;
       document.addEventListener("focusin", ({ target }) => {
         if (target === before) return; // its row has moved, and the table has restored the focus
-        const all: (EventTarget | null)[] = [...document.querySelectorAll(`main :is(${usable})`)].filter((one) => one.checkVisibility());
+        const visible = [...document.querySelectorAll<HTMLInputElement>(`main :is(${usable})`)].filter((one) => one.checkVisibility());
+        // Tab stops once in a group of radio buttons, and the arrow keys move within it.
+        const isStop = (one: HTMLInputElement): boolean => one.type !== "radio" || one === visible.find(({ name }) => name === one.name);
+        const all: (EventTarget | null)[] = visible.filter(isStop);
         document.body.dataset["step"] = JSON.stringify({
           isNext: all.indexOf(target) === all.indexOf(before) + 1,
           isLast: target === all.at(-1),
@@ -104,6 +107,11 @@ describe.skipIf(chromiumProgram === undefined)("with a keyboard", () => {
       const now = await focused();
       expect(now).toMatchObject({ isNext: true, isVisible: true });
       ({ isLast } = now);
+    }
+    const radios = page.locator("main").getByRole("radio");
+    if ((await radios.count()) > 1) {
+      await radios.first().press("ArrowDown");
+      expect(await radios.nth(1).isChecked()).toBe(true);
     }
     // The first button of each name that opens a dialog.
     const asks = await page.evaluate(() =>
