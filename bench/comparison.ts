@@ -6,7 +6,7 @@ const TIE = 1.25;
 
 /** How many times better `value` is than `other`. A rate is better when it is higher, everything else when it is lower. */
 export function advantage(measure: string, value: number, other: number): number {
-  return measure.endsWith("/s") ? value / other : other / value;
+  return /\/s\b/.test(measure) ? value / other : other / value;
 }
 
 /** The figures of a row, by system. */

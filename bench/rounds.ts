@@ -20,10 +20,27 @@ export async function compareInRounds<System extends { readonly name: string }>(
     for (const { system, samples } of round % 2 === 1 ? results : results.toReversed()) {
       const sample = await sampleOf(system);
       samples.push(sample);
-      const figures = Object.entries(sample).map(([measure, value]) => `${figure(value)} ${measure}`);
-      progress(`${workload} round ${round} ${system.name}: ${figures.join(", ")}`);
+      progress(`${workload} round ${round} ${system.name}: ${describeSample(sample)}`);
     }
   }
+  return medianRows(workload, results);
+}
+
+/** The figures of a round, for a progress message. */
+export function describeSample(sample: Sample): string {
+  return Object.entries(sample)
+    .map(([measure, value]) => `${figure(value)} ${measure}`)
+    .join(", ");
+}
+
+/**
+ * @param results Quorate first
+ * @returns a row for each measure of Quorate, with the medians of the rounds
+ */
+export function medianRows(
+  workload: string,
+  results: readonly { readonly system: { readonly name: string }; readonly samples: readonly Sample[] }[],
+): Row[] {
   return Object.keys(results[0]!.samples[0]!).map((measure) => {
     const [ours, ...rest] = results
       .filter(({ samples }) => measure in samples[0]!)

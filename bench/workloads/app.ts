@@ -3,47 +3,57 @@
  * load comes from another process, so that the calls do not start together. Only on Linux.
  */
 import { withCleanup } from "../cleanup.ts";
+import { type LoadedSystem, RATE, compareColdAndWarm } from "../cold-and-warm.ts";
 import { type AppProcess, appRequest, forkApp } from "../load/app-process.ts";
 import type { LoadResult } from "../load/load-result.ts";
 import type { Operations } from "../load/production-operations.ts";
 import { hasWrk, runLoad } from "../load/run-load.ts";
 import { cpuMicroseconds } from "../process-cpu.ts";
-import { type Sample, compareInRounds } from "../rounds.ts";
+import type { Sample } from "../rounds.ts";
 import type { Row } from "../row.ts";
 import { startSecuredStores } from "../secured-stores.ts";
 import type { ThroughputOptions } from "./throughput.ts";
 
 const CONNECTIONS = 64;
+/** Two operations have enough systems to fill the idle minute of each with the rounds of the others. */
+const GROUPS = [
+  ["get", "put"],
+  ["rate limit", "locked update"],
+] as const;
+/** The sustained rate, as a multiple of etcd's. */
+const RATE_TARGETS: Readonly<Record<string, number>> = { "app, get": 3, "app, put": 2.5, "app, locked update": 2.5 };
 
-interface System {
-  readonly name: string;
-  readonly storePid: number;
-  readonly app: AppProcess;
-}
-
-export function busyApp(options: ThroughputOptions): Promise<Row[]> {
-  return withCleanup(async (defer) => {
-    const systems: System[] = [];
-    for (const { name, pid, newAccess } of await startSecuredStores(defer, options.progress)) {
-      systems.push({ name, storePid: pid, app: await forkApp(await newAccess(), defer) });
-    }
-    const rows: Row[] = [];
-    for (const name of ["get", "put", "rate limit", "locked update"] as const) {
-      const able = systems.filter(({ app }) => app.operations.includes(name));
-      // One round that is not counted warms up the just-in-time compiler.
-      for (const system of able) await load(system.app, name, options.seconds);
-      rows.push(...(await compareInRounds(`app, ${name}`, able, options, (system) => measure(system, name, options.seconds))));
-    }
-    return rows;
+/** Takes about ten minutes with three rounds of three seconds. */
+export async function busyApp(options: ThroughputOptions): Promise<Row[]> {
+  const rows: Row[] = [];
+  for (const group of GROUPS) rows.push(...(await compareOperations(group, options)));
+  return rows.map((row) => {
+    const atLeast = row.measure === RATE ? RATE_TARGETS[row.workload] : undefined;
+    return atLeast === undefined ? row : { ...row, target: { of: "ratio", atLeast } };
   });
 }
 
-async function measure({ storePid, app }: System, name: keyof Operations, seconds: number): Promise<Sample> {
+function compareOperations(operations: readonly (keyof Operations)[], options: ThroughputOptions): Promise<Row[]> {
+  return withCleanup(async (defer) => {
+    const systems: LoadedSystem[] = [];
+    // Each operation has its own stores and apps. Operations share most of their code, so one would warm up the next.
+    for (const operation of operations) {
+      for (const { name, pid, newAccess } of await startSecuredStores(defer, options.progress)) {
+        const app = await forkApp(await newAccess(), defer);
+        if (!app.operations.includes(operation)) continue;
+        systems.push({ workload: `app, ${operation}`, name, load: (seconds) => measure(pid, app, operation, seconds) });
+      }
+    }
+    return compareColdAndWarm(systems, options);
+  });
+}
+
+async function measure(storePid: number, app: AppProcess, name: keyof Operations, seconds: number): Promise<Sample> {
   const [serverBefore, appBefore] = [cpuMicroseconds(storePid), cpuMicroseconds(app.pid)];
   const result = await load(app, name, seconds);
   if (result.replies === 0) throw new Error(`${name}: the app answered no request in ${seconds} s; is the machine busy?`);
   return {
-    "requests/s": result.replies / result.seconds,
+    [RATE]: result.replies / result.seconds,
     "median ms": result.p50,
     "server CPU µs": (cpuMicroseconds(storePid) - serverBefore) / result.replies,
     "app CPU µs": (cpuMicroseconds(app.pid) - appBefore) / result.replies,

@@ -37,16 +37,22 @@ export function production(options: ThroughputOptions): Promise<Row[]> {
     for (const name of ["put", "get", "lock + release", "rate limit"] as const) {
       const able = stores.filter(({ clients }) => name in clients[0]!);
       for (const store of able) await measure(store, name, WARM_UP);
-      rows.push(...(await compareInRounds(`${name}, ${CALLERS} callers`, able, options, (store) => measure(store, name, { seconds }))));
+      rows.push(...(await compareInRounds(`${name}, ${CALLERS} callers`, able, options, (store) => measureWarm(store, name, seconds))));
     }
     for (const name of ["put", "get"] as const) {
       const alone = await compareInRounds(`${name}, 1 caller`, stores, options, (store) =>
-        measure({ ...store, clients: store.clients.slice(0, 1) }, name, { seconds }),
+        measureWarm({ ...store, clients: store.clients.slice(0, 1) }, name, seconds),
       );
       rows.push(...alone.filter((row) => row.measure === "median ms"));
     }
     return rows;
   });
+}
+
+/** A store is idle while the others run, and V8 can discard optimized code in that time. */
+async function measureWarm(store: Load, name: keyof Operations, seconds: number): Promise<Sample> {
+  await measure(store, name, WARM_UP);
+  return measure(store, name, { seconds });
 }
 
 /** Each client repeats the operation until one of the limits is reached. */
