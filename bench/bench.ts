@@ -19,6 +19,7 @@ import { busyApp } from "./workloads/app.ts";
 import { bystander, bystanderAtExtremes } from "./workloads/bystander.ts";
 import { memoryAndRestart } from "./workloads/memory-and-restart.ts";
 import { clusterThroughput, failover } from "./workloads/cluster.ts";
+import { distantMembers } from "./workloads/distant-members.ts";
 import { production } from "./workloads/production.ts";
 import { jobs } from "./workloads/jobs.ts";
 import { lockedUpdate } from "./workloads/locked-update.ts";
@@ -88,6 +89,7 @@ const WORKLOADS: Readonly<Record<string, () => Promise<readonly Row[]>>> = {
   restore: () => restore(SMALL_STORE, runOptions),
   "restore-large": () => restore(LARGE_STORE, runOptions),
   cluster: () => clusterThroughput(runOptions),
+  "distant-members": () => distantMembers(runOptions),
   "hosted-rows": ifPresent(
     () => workerdBinary() !== undefined,
     "workerd is not available for this machine, so written rows are skipped",

@@ -1,7 +1,7 @@
 /** Starts and stops the servers that are compared. */
 import { execFileSync } from "node:child_process";
 import { join, resolve } from "node:path";
-import { Cluster } from "../test/helpers/start-cluster.ts";
+import { Cluster, type ClusterOptions } from "../test/helpers/start-cluster.ts";
 import { etcdVersion, startEtcd } from "../test/helpers/start-etcd.ts";
 import { PROJECT_ROOT, startQuorate } from "../test/helpers/start-quorate.ts";
 import type { ServerProcess } from "../test/helpers/start-server.ts";
@@ -16,7 +16,7 @@ export interface Contender {
   /** @param at a stopped server of this contender, whose port and data the new one gets */
   start(at?: ServerPlace, options?: { readonly flags?: readonly string[]; readonly waitReady?: boolean }): Promise<ServerProcess>;
   /** Starts three members. */
-  startCluster(): Promise<Cluster>;
+  startCluster(options?: Pick<ClusterOptions, "advertise" | "flags">): Promise<Cluster>;
 }
 
 /** Measures the packaged build, which needs less memory and starts faster than the sources. */
@@ -24,7 +24,7 @@ const quorate: Contender = {
   name: "quorate",
   api: "quorate",
   start: (at, options) => startQuorate({ ...placeOf(at), ...options, script: builtCommand() }),
-  startCluster: () => Cluster.start({ size: 3, defaultTiming: true, script: builtCommand }),
+  startCluster: (options) => Cluster.start({ ...options, size: 3, defaultTiming: true, script: builtCommand }),
 };
 
 let built: string | undefined;
@@ -46,7 +46,7 @@ const etcd = (program?: string): Contender => ({
   name: "etcd",
   api: "etcd",
   start: (at, options) => startEtcd({ ...placeOf(at), ...options, ...(program !== undefined && { program }) }),
-  startCluster: () => Cluster.start({ size: 3, defaultTiming: true, kind: "etcd" }),
+  startCluster: (options) => Cluster.start({ ...options, size: 3, defaultTiming: true, kind: "etcd" }),
 });
 
 function placeOf(at: ServerPlace | undefined): { port?: number; dataDir?: string } {
@@ -58,7 +58,7 @@ const earlier = (clone: string): Contender => ({
   name: "earlier",
   api: "quorate",
   start: (at, options) => startQuorate({ ...placeOf(at), ...options, script: commandIn(clone) }),
-  startCluster: () => Cluster.start({ size: 3, defaultTiming: true, script: () => commandIn(clone) }),
+  startCluster: (options) => Cluster.start({ ...options, size: 3, defaultTiming: true, script: () => commandIn(clone) }),
 });
 
 const commandIn = (clone: string): string => join(clone, "runtime-node", "quorate.js");

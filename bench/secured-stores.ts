@@ -1,14 +1,14 @@
 /** Starts Quorate, etcd and Redis with authentication and TLS. Each also has a port without TLS, which only the setup uses. */
-import { rejects } from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import tls from "node:tls";
 import { Authority, type Issued } from "../test/helpers/authority.ts";
 import { freePort } from "../test/helpers/free-port.ts";
 import { HAS_V2 } from "../test/helpers/start-etcd.ts";
 import { tempDir } from "../test/helpers/temp-dir.ts";
+import { PASSWORD, USER, enableAuthentication, grantPrefixes } from "./authentication.ts";
 import type { Defer } from "./cleanup.ts";
 import { type Contender, contenders } from "./contender.ts";
-import { type Send, jsonSender } from "./load/json-sender.ts";
+import { jsonSender } from "./load/json-sender.ts";
 import { ETCD_PREFIXES, GRANTS } from "./load/production-operations.ts";
 import { base64 } from "./load/requests.ts";
 import { packageProblem } from "./peers/packages.ts";
@@ -17,8 +17,6 @@ import type { Progress } from "./row.ts";
 import type { Access } from "./secured-clients.ts";
 
 const NAMESPACE = "shop";
-const USER = "app";
-const PASSWORD = "password of the benchmark";
 
 /** A running store. */
 export interface SecuredStore {
@@ -81,12 +79,7 @@ async function securedQuorate(contender: Contender, setup: Setup): Promise<Secur
 
 async function securedEtcd(contender: Contender, setup: Setup): Promise<SecuredStore> {
   const { pid, plain, secure } = await startWithTls(contender, setup);
-  await enableAuthentication(plain, async (send) => {
-    for (const prefix of ETCD_PREFIXES) {
-      const perm = { permType: "READWRITE", key: base64(prefix), range_end: base64(`${prefix}~`) };
-      await send("POST", "/v3/auth/role/grant", { name: USER, perm });
-    }
-  });
+  await enableAuthentication(plain, (send) => grantPrefixes(send, ETCD_PREFIXES));
   const access: Access = { api: "etcd", url: secure, ca: setup.ca, user: USER, secret: PASSWORD };
   return { name: contender.name, pid, newAccess: async () => access };
 }
@@ -103,20 +96,4 @@ async function securedRedis({ cert, key, ca, defer }: Setup): Promise<SecuredSto
   defer(() => server.stop());
   const access: Access = { api: "redis", url: `rediss://127.0.0.1:${port}`, ca, secret: PASSWORD };
   return { name: "Redis", pid: server.pid, newAccess: async () => access };
-}
-
-/**
- * @param grant gives the user's role its permissions
- * @throws AssertionError if the server still accepts a write without credentials
- */
-async function enableAuthentication(url: string, grant: (send: Send) => Promise<unknown>): Promise<void> {
-  const send = jsonSender(url);
-  for (const name of ["root", USER]) {
-    await send("POST", "/v3/auth/user/add", { name, password: PASSWORD });
-    await send("POST", "/v3/auth/role/add", { name });
-    await send("POST", "/v3/auth/user/grant", { user: name, role: name });
-  }
-  await grant(send);
-  await send("POST", "/v3/auth/enable", {});
-  await rejects(send("POST", "/v3/kv/put", { key: base64("key") }), /user name is empty/);
 }

@@ -2,11 +2,13 @@
 import { type FullClient, connectAll } from "../../client/all.ts";
 import type { Defer } from "../cleanup.ts";
 import { REDIS_UNLOCK, connectRedis } from "../redis.ts";
-import { jsonSender } from "./json-sender.ts";
+import { type Send, jsonSender } from "./json-sender.ts";
 import { base64 } from "./requests.ts";
 
 const LOCK = "invoices";
 const KEY = "last-invoice";
+/** The prefixes of the keys that a counter uses in etcd. */
+export const COUNTER_PREFIXES = [LOCK, KEY];
 /** Longer than a round, so that the peers need no renewals. */
 const TTL_SECONDS = 600;
 const REDIS_GUARDED_SET = "if redis.call('GET', KEYS[1]) == ARGV[1] then return redis.call('SET', KEYS[2], ARGV[2]) end";
@@ -47,10 +49,12 @@ export const separateCounter = quorateCounter((q) =>
   }),
 );
 
+/** The counter of `openEtcdCounter`, without authentication. */
+export const etcdCounter: OpenCounter = (url, onRequest) => openEtcdCounter(jsonSender(url), onRequest);
+
 /** Uses etcd's lock service, because the lock of etcd3 cannot wait. The caller keeps one lease, whose grant is not measured. */
-export const etcdCounter: OpenCounter = async (url, onRequest) => {
-  const send = jsonSender(url);
-  const post = <T>(path: string, body: object): Promise<T> => (onRequest(), send<T>("POST", `/v3/${path}`, body));
+export async function openEtcdCounter(send: Send, onRequest?: () => void): Promise<LockedCounter> {
+  const post = <T>(path: string, body: object): Promise<T> => (onRequest?.(), send<T>("POST", `/v3/${path}`, body));
   const { ID: lease } = await post<{ ID: string }>("lease/grant", { TTL: TTL_SECONDS });
   const read = async (): Promise<number> => {
     const { kvs } = await post<{ kvs?: { value: string }[] }>("kv/range", { key: base64(KEY) });
@@ -63,7 +67,7 @@ export const etcdCounter: OpenCounter = async (url, onRequest) => {
     await post("lock/unlock", { key });
   };
   return { read, increment };
-};
+}
 
 /** Redis has no queue of waiters. Retrying without a pause gives it the highest rate, at the cost of more requests. */
 export const redisCounter: OpenCounter = async (url, onRequest, defer) => {
