@@ -1,4 +1,5 @@
 /** Selects the figures of the README and the chart. */
+import { RATE_AFTER_IDLE } from "./cold-and-warm.ts";
 import { advantage, cellOf, figureTable, figuresOf } from "./comparison.ts";
 import type { Bar } from "./ratio-chart.ts";
 import { type Row, type Run, figure } from "./row.ts";
@@ -8,8 +9,8 @@ interface Headline {
   readonly title: string;
   readonly workload: string;
   readonly measure: string;
-  /** Whether the median latency follows in parentheses. */
-  readonly hasLatency?: true;
+  /** A second measure of the workload, which follows in parentheses. */
+  readonly detail?: string;
   readonly peers: readonly ("etcd" | "Redis" | "BullMQ")[];
 }
 
@@ -20,7 +21,7 @@ const ofApp = (title: string, operation: string, peers: Headline["peers"] = BOTH
   title,
   workload: `app, ${operation}`,
   measure: "requests/s",
-  hasLatency: true,
+  detail: LATENCY,
   peers,
 });
 
@@ -30,28 +31,30 @@ export const HEADLINES: readonly Headline[] = [
   ofApp("App writes a key", "put"),
   ofApp("App takes from a rate limit", "rate limit", ["Redis"]),
   ofApp("App makes a locked update", "locked update"),
-  { title: "16 separate clients write", workload: "put, 16 callers", measure: "operations/s", hasLatency: true, peers: BOTH },
+  { title: "App makes a locked update", workload: "app, locked update", measure: RATE_AFTER_IDLE, peers: BOTH },
+  { title: "16 separate clients write", workload: "put, 16 callers", measure: "operations/s", detail: LATENCY, peers: BOTH },
+  { title: "Locked update, members 50 ms apart", workload: "distant members, locked update", measure: "ms at the leader", peers: ["etcd"] },
 ];
 
 /** The second table of the README. */
 export const MORE_HEADLINES: readonly Headline[] = [
   { title: "Locked update, 20 callers 30 ms away", workload: "locked update, 20 callers", measure: "updates/s", peers: BOTH },
-  { title: "Background jobs", workload: "steady load", measure: "jobs/s", peers: ["BullMQ"] },
+  { title: "Jobs, ten at a time (BullMQ: one)", workload: "steady load", measure: "jobs/s", peers: ["BullMQ"] },
   { title: "Leader's process crashes", workload: "three members, leader killed", measure: "ms without writes", peers: ["etcd"] },
-  { title: "100,000 keys", workload: "100,000 keys of 256 B", measure: "memory MB", peers: ["etcd"] },
+  { title: "100,000 keys", workload: "100,000 keys of 256 B", measure: "memory MB", detail: "idle MB", peers: ["etcd"] },
 ];
 
 /** The table and its caption. @throws Error unless one run has all figures */
 export function headlineTable(headlines: readonly Headline[], runs: readonly Run[]): string {
   const run = runOf(headlines, runs);
   const lines = headlines.map((headline) => {
-    const { title, measure, hasLatency, peers } = headline;
+    const { title, measure, detail, peers } = headline;
     const cell = (system: string): string => {
-      const latency = hasLatency && figuresOf(rowOf(run, { ...headline, measure: LATENCY }))[system];
-      return cellOf(rowOf(run, headline), system) + (latency === undefined ? "" : ` (${figure(latency)})`);
+      const second = detail === undefined ? undefined : figuresOf(rowOf(run, { ...headline, measure: detail }))[system];
+      return cellOf(rowOf(run, headline), system) + (second === undefined ? "" : ` (${figure(second)})`);
     };
     const redis = peers.includes("BullMQ") ? `${cell("BullMQ")} with BullMQ` : cell("Redis");
-    return [title, hasLatency ? `${measure} (${LATENCY})` : measure, cell("Quorate"), cell("etcd"), redis];
+    return [title, detail === undefined ? measure : `${measure} (${detail})`, cell("Quorate"), cell("etcd"), redis];
   });
   const { etcd, Redis, Node } = run.versions;
   const caption = `${run === runs[0] ? "One" : "An earlier"} run with rounds of ${run.seconds} s on ${run.machine}, with Node ${Node}.`;

@@ -28,6 +28,10 @@ test("a table gets the rows that its comment names, with the better figure in bo
   expect(page).not.toMatch(/old|watch/);
 });
 
+test("a higher rate is better also if words follow its unit", () => {
+  expect(withFigures(pageOf("put"), [runOf(row("put", 250, "requests/s after idling"))])).toContain("| **250** | 100 |");
+});
+
 test("neither figure of a tie is bold", () => {
   expect(withFigures(pageOf("put"), [runOf(row("put", 110))])).toContain("| 110 | 100 |");
 });
@@ -72,6 +76,7 @@ const otherRun = (jobPeers: Record<string, number>): Run =>
     of("steady load", "jobs/s", 400, jobPeers),
     of("three members, leader killed", "ms without writes", 10),
     of("100,000 keys of 256 B", "memory MB", 150),
+    of("100,000 keys of 256 B", "idle MB", 120),
   );
 
 test("the headlines show a dash for a peer that lacks the operation, and a later run replaces the caption", () => {
@@ -81,10 +86,22 @@ test("the headlines show a dash for a peer that lacks the operation, and a later
   expect(page).toContain("|\n\n_One run with rounds of 2 s on 8 cores, with Node 24.0.0._\n\nMore.");
 });
 
+test("the headlines have the rate after idling, and distant members", () => {
+  const page = withFigures(pageOf("headlines"), [appRun]);
+  expect(page).toContain("| requests/s after idling | 200 | 100 | **800** |");
+  expect(page).toContain("apart | ms at the leader | 200 | **100** | – |");
+});
+
 test("the headlines name their peers, and say if their run is an earlier one", () => {
   const page = withFigures(pageOf("more-headlines"), [appRun, otherRun({ BullMQ: 800, "Graphile Worker": 900 })]);
   expect(page).toContain("| jobs/s | 400 | – | **800** with BullMQ |");
   expect(page).toContain("_An earlier run with");
+});
+
+test("the headlines show the memory after a load, and that of an idle member beside it", () => {
+  expect(withFigures(pageOf("more-headlines"), [otherRun({ BullMQ: 800 })])).toContain(
+    "| memory MB (idle MB) | 150 (120) | **100** (100) | – |",
+  );
 });
 
 test("a run that skipped a peer of the headlines is refused", () => {
