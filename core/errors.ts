@@ -226,6 +226,11 @@ export function errConflict(message: string, details: ErrorDetails = {}): Quorat
   return new QuorateError("aborted", "conflict", message, details);
 }
 
+/** @internal See `EXPECTED_KEYS`. */
+export function errLeaseShared(): QuorateError {
+  return errConflict("the lease has further keys", { isLeaseShared: true });
+}
+
 export const errLimited = make("resourceExhausted", "limited", "the rate limit has been reached");
 /** A value does not match the schema of its namespace. */
 export function errSchemaFailed(message: string, details: ErrorDetails = {}): QuorateError {

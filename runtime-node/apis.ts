@@ -152,6 +152,7 @@ export function buildApis(local: LocalMember, metrics: Metrics, cleanup: Cleanup
   replica.namespacesMax = limits.namespacesMax;
   const namespaces = rules && new ServedNamespaces({ replica, rules, open, monotonicMs: () => clock.monotonicMs() });
   cleanup.defer(() => namespaces?.stop());
+  replica.serveNamespace = (name) => void namespaces?.storeOf(name);
 
   const runJobs = (): void => {
     store.tick();

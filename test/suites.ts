@@ -97,7 +97,7 @@ export const RULES: readonly (readonly [suite: Suite, patterns: readonly string[
     "short",
     [
       "test/{client,v1,auth}/*.test.ts",
-      "test/simulation/{simulation,paper,traps-*,s2/s2,sdk/sdk,sdk/leader-failure}.test.ts",
+      "test/simulation/{simulation,paper,round-trips,traps-*,s2/s2,sdk/sdk,sdk/leader-failure}.test.ts",
       "test/{conformance/one-member,cluster/crash,cluster/push,worker/serve,worker/push}.test.ts",
       "test/{cli/app,cli/app-sync,cli/dev,bugs/mutants}.test.ts",
       "test/upgrade/{names,newest-release}.test.ts",

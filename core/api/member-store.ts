@@ -123,6 +123,10 @@ export class MemberStore implements Store {
     return this.#member.store.hasTxnExtras === true;
   }
 
+  get isReplica(): boolean {
+    return this.#member.members().length > 1;
+  }
+
   get minLeaseTtlSeconds(): number {
     return this.#options.minLeaseTtlSeconds;
   }
@@ -336,6 +340,10 @@ export class MemberStore implements Store {
 
   async leaseKeys(id: LeaseId): Promise<readonly Bytes[] | undefined> {
     await this.#member.readBarrier();
+    return this.localLeaseKeys(id);
+  }
+
+  localLeaseKeys(id: LeaseId): readonly Bytes[] | undefined {
     const lease = this.#member.store.lease(id);
     return lease instanceof LazyLease || lease?.isPartial === true ? undefined : (lease?.keys ?? []);
   }

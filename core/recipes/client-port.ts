@@ -77,6 +77,10 @@ export interface Store {
   readonly minLeaseTtlSeconds?: number;
   /** @internal Whether it serves one request, whose token cannot be replaced. */
   readonly hasFixedToken?: boolean;
+  /** @internal Whether it is the own store of a member with peers. A serializable read is free there, and any other takes a round trip. */
+  readonly isReplica?: boolean;
+  /** @internal Like `leaseKeys`, from the local data of a member. */
+  localLeaseKeys?(id: LeaseId): readonly Bytes[] | undefined;
   /** @throws QuorateError `compacted`, `futureRevision`, `noLeader` */
   range(request: RangeRequest, options?: ReadOptions): Promise<RangeResult & AsOf>;
   /** Runs a transaction. Puts, deletes and appends are transactions too. @throws QuorateError `leaseNotFound`, `noSpace`, `tooManyOps` … */

@@ -5,9 +5,17 @@
 import type { KeyedOptions, KeyedSemaphore } from "../flow/semaphore.ts";
 import type { Host } from "./client-port.ts";
 
+/** Gives a follower access to the permits of the leader. */
+export interface PermitLender {
+  readonly isFollower: boolean;
+  /** Tries to get all permits of a key, and waits until this member has applied what the leader had. @returns a function to return them */
+  borrow(key: string, permits: number): Promise<() => void>;
+}
+
 /** The host of a member. The host of a client has no semaphore. */
 export interface HostWithSemaphore extends Host {
   readonly semaphore?: KeyedSemaphore;
+  readonly leaderPermits?: PermitLender;
 }
 
 /** Runs a task with a permit for `key`, or immediately if the host has no semaphore. */

@@ -16,12 +16,13 @@ import { HistoryHolds } from "./history-holds.ts";
 import { LeaseClock } from "./lease-clock.ts";
 import { Lessor, type LessorOptions } from "./lessor.ts";
 import { COMPACTION_SLICE } from "./limits.ts";
-import type { Member, MemberStatus, PeerInfo, ProposalAttributes, Cluster, ClusterChange } from "./member.ts";
+import type { Member, MemberStatus, PeerInfo, ProposalAttributes, Cluster, ClusterChange, RequestForwarding } from "./member.ts";
 import { QuotaManager, type QuotaManagerOptions } from "./quota-manager.ts";
 import { ForwardingCluster } from "./forwarding.ts";
 import type { ReplicaOptions } from "./replica-options.ts";
 import { KeyspaceStats } from "./stats.ts";
 import { NAMESPACE_STATE_VERSION } from "../store/state-machine-version.ts";
+import type { LeaderRequests } from "./leader-requests.ts";
 
 const BUDGET_CHECK_MS = 10_000;
 
@@ -32,6 +33,7 @@ export interface KeyspaceHost
     Pick<QuotaManagerOptions, "appliedIndex" | "hasReplayed" | "logReserve"> {
   /** Its `propose` appends to the shared log. */
   readonly cluster: Cluster & Pick<Member, "propose">;
+  readonly leaderRequests: Pick<LeaderRequests, "send">;
   readonly autoCompaction: AutoCompactionPolicy;
   /** See `MemberMeta.foundedAt`. */
   readonly foundedAt: () => number | undefined;
@@ -63,6 +65,7 @@ export class Keyspace extends ForwardingCluster implements Member {
   readonly lessor: Lessor;
   readonly quota: QuotaManager;
   readonly alarms: AlarmManager;
+  readonly forwarding: RequestForwarding;
   readonly stats = new KeyspaceStats();
   readonly #host: KeyspaceHost;
   readonly #autoCompaction: AutoCompaction;
@@ -109,6 +112,10 @@ export class Keyspace extends ForwardingCluster implements Member {
       readBarrier: () => this.readBarrier(),
       callLeader: (request, here, signal) => host.callLeader({ ...(request as object), ...label }, here, signal),
     });
+    this.forwarding = {
+      isFollower: () => host.leaderTerm() === null,
+      send: (...request) => host.leaderRequests.send({ ...label, generation: this.generation }, ...request),
+    };
     this.alarms = new AlarmManager({ ...shared, memberId: () => this.memberId });
     this.quota = new QuotaManager({
       ...shared,
@@ -132,6 +139,11 @@ export class Keyspace extends ForwardingCluster implements Member {
   /** The quota that applies, without temporary reductions under memory pressure. */
   get quotaBytes(): number {
     return this.store.limits.quotaBytes ?? this.#defaultQuotaBytes;
+  }
+
+  /** See `NamespaceRecord.generation`. 0 for the default store. */
+  get generation(): number {
+    return this.store.state.parent?.generation ?? 0;
   }
 
   /** Whether this is part of the replicated state. A namespace that has only been read is not. */
@@ -179,9 +191,8 @@ export class Keyspace extends ForwardingCluster implements Member {
   propose<B extends CommandBody>(body: B, attributes?: ProposalAttributes): Promise<Applied<ResultOf<B["kind"]>>> {
     const { cluster, untilUpgraded, creating } = this.#host;
     if (this.isDefault) return cluster.propose(body, attributes);
-    const { name } = this;
+    const { name, generation } = this;
     if (this.#isDropped) return Promise.reject(errNamespaceGone(name));
-    const { generation } = this.store.state.parent!;
     const command = { kind: "namespace", name, ...(generation > 0 && { generation }), command: body as StoreCommand } as const;
     const propose = () => cluster.propose(command, attributes) as Promise<Applied<ResultOf<B["kind"]>>>;
     const send = () => (this.exists ? propose() : creating(name, propose));

@@ -49,6 +49,8 @@ export class Leadership {
   #bytes = 0;
   /** The first tick since the leader was lost, on the monotonic clock; Infinity while there is one. */
   #leaderlessSinceMs = Infinity;
+  /** The last term whose leader runs a release that lacks the calls of `callIfSupported`. */
+  #termOfEarlierRelease: Term | null = null;
   readonly #leaderlessListeners = new Set<() => void>();
 
   constructor(options: LeadershipOptions) {
@@ -133,6 +135,25 @@ export class Leadership {
     } finally {
       done();
     }
+  }
+
+  /** Like `call`, for the calls that e37e182e and earlier releases lack. @returns undefined if the leader runs one; nothing was done */
+  async callIfSupported(...call: Parameters<Leadership["call"]>): Promise<unknown> {
+    const term = this.#term;
+    if (term === this.#termOfEarlierRelease) return undefined;
+    try {
+      return await this.call(...call);
+    } catch (error) {
+      const isUnsupported = isQuorateError(error) && error.reason === "badField" && error.details["field"] === "request";
+      if (!isUnsupported) throw error;
+      this.#termOfEarlierRelease = term;
+      return undefined;
+    }
+  }
+
+  /** Sends a request to the leader once. Only for requests whose loss does no harm, because failures are ignored. */
+  notify(request: unknown): void {
+    this.#options.consensus.callLeader(request, FORWARD_MS_MAX).catch(() => {});
   }
 
   async #untilAnswered(request: unknown, here: () => Promise<unknown>, signal: AbortSignal | undefined): Promise<unknown> {

@@ -45,6 +45,8 @@ export interface MemberFacts {
   readonly certificates?: readonly CertificateExpiry[];
   /** Whether it recognises idempotency keys whose fingerprint includes headers. Earlier releases omit it. */
   readonly fingerprintsHeaders?: boolean;
+  /** Whether it leaves requests that would compete for a key to the leader. Earlier releases omit it. */
+  readonly forwardsRequests?: boolean;
   /** What it has seen while it leads. Earlier releases omit it. */
   readonly jobProblems?: readonly JobFact[];
   /** The apps and services (see `refusedName`) whose revoked token it has refused since its start. Earlier releases omit it. */

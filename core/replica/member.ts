@@ -114,6 +114,28 @@ export interface RequestAudit {
   refused(error: unknown): void;
 }
 
+/**
+ * @internal Handles a request that a follower has forwarded.
+ * @param signal fires if nobody waits for the reply any more
+ * @returns undefined to decline the request, which must then have had no effect
+ */
+export type RequestHandler = (request: unknown, signal: AbortSignal) => Promise<unknown>;
+
+/** @internal Lets the leader handle API requests that have arrived at other members. */
+export interface RequestForwarding {
+  /** Whether this member does not lead. */
+  isFollower(): boolean;
+  /**
+   * Resolves with the leader's reply, once this member has applied what the leader had.
+   * @param bytes the memory of the request
+   * @returns undefined if nothing was done, and this member has to handle the request
+   * @throws QuorateError noLeader or stopped if it was not sent; timeout if the outcome is unknown
+   */
+  send(request: unknown, bytes: number, signal: AbortSignal): Promise<unknown>;
+  /** Handles the requests of others while this member leads. */
+  handler?: RequestHandler;
+}
+
 /** One keyspace, as a member of the cluster serves it. */
 export interface Member extends Cluster {
   readonly store: StoreView;
@@ -121,6 +143,8 @@ export interface Member extends Cluster {
   readonly onRevoked?: OnRevoked | undefined;
   /** Set if this member acts for a client, and there is an audit log. */
   readonly audit?: RequestAudit | undefined;
+  /** @internal Omitted by members that always lead, and by those that act for a client. */
+  readonly forwarding?: RequestForwarding | undefined;
   /**
    * Proposes a command. Resolves when it is durable on a quorum and applied on this member.
    * @param attributes `session` identifies a client that may repeat the command if it does not get the response; the command then takes

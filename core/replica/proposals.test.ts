@@ -2,7 +2,7 @@ import { describe, expect, test, vi } from "vitest";
 import { EMPTY, ascii } from "../bytes/bytes.ts";
 import { type QuorateError, errLeaderChanged, errNoSpace, errPermissionDenied, errTimeout } from "../errors.ts";
 import type { Entry } from "../raft/types.ts";
-import type { Command, Outcome } from "../store/command.ts";
+import { EXPECTED_KEYS, type Command, type Outcome } from "../store/command.ts";
 import { decodeCommand, encodeCommand } from "../store/command-codec.ts";
 import type { Consensus } from "./consensus-port.ts";
 import { HEAVY_BATCH_KEYS } from "./heavy-writes.ts";
@@ -44,7 +44,8 @@ function createProposals({ leading = true, isKnown = true, cost = 0 } = {}) {
   const call = vi.fn<(request: { propose: Uint8Array }) => Promise<unknown>>().mockResolvedValue({ applied: DONE, index: 5 });
   const proposals = new Proposals({
     consensus: { propose },
-    leadership: { leading, call },
+    leadership: { leading, call, callIfSupported: async (_: unknown, here: () => unknown) => (leading ? here() : undefined) },
+    isCaughtUp: () => false,
     clock: { monotonicMs: () => state.nowMs },
     time: { isKnown, stamp: () => STAMP },
     keyspaceOf: () => keyspace,
@@ -219,4 +220,17 @@ describe("on a follower", () => {
     respond({ applied: null, index: 5 });
     expect(await applied()).toBe(LARGE);
   });
+});
+
+test.each([
+  ["a leader that has entries to apply", true],
+  ["the follower of an earlier release", false],
+])("%s checks the expected keys of a lease after a read barrier", async (_, leading) => {
+  const { keyspace, log, call, start } = createProposals({ leading });
+  const keys = [ascii("lock")];
+  const extras = { revokes: ["7"], [EXPECTED_KEYS]: [...keys] };
+  Object.assign(keyspace, { readBarrier: async () => keys.push(ascii("another lock")) });
+  Object.assign(keyspace.store, { lease: () => ({ keys }) });
+  const outcome = start({ kind: "txn", compare: [], success: [], failure: [], extras });
+  expect([await outcome(), log, call.mock.calls]).toEqual(["conflict", [], []]);
 });

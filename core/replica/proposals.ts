@@ -27,6 +27,8 @@ import type { ProposalAttributes } from "./member.ts";
 import type { Leadership } from "./leadership.ts";
 import type { ClockSync } from "./clock-sync.ts";
 import type { Keyspace } from "./keyspace.ts";
+import { expectedKeysOf } from "../store/txn-extras.ts";
+import { checkExpectedKeys } from "./expected-keys.ts";
 
 export interface ProposalsOptions {
   readonly consensus: Consensus;
@@ -39,6 +41,8 @@ export interface ProposalsOptions {
   readonly stats: { proposalsFailed: number };
   /** Index of the last entry applied on this member. */
   readonly appliedIndex: () => Index;
+  /** On a leader: whether it has applied the entries of earlier leaders, and all that it has committed. */
+  readonly isCaughtUp: () => boolean;
   /** See `AuthLimit.admit`. */
   readonly admitAuth: (command: CommandBody) => void;
   /** Yields to the event loop. */
@@ -104,7 +108,9 @@ export class Proposals {
     return new Promise<Applied>((resolve, reject) => {
       try {
         const cost = this.#costOf(body);
-        if (cost > LIGHT_KEYS) this.#proposeHeavy(body, cost).then(resolve, reject);
+        const expectedKeys = expectedKeysOf(unwrap(body));
+        if (expectedKeys !== undefined) this.#forward(body, expectedKeys).then(resolve, reject);
+        else if (cost > LIGHT_KEYS) this.#proposeHeavy(body, cost).then(resolve, reject);
         else if (this.#propose(body, resolve, reject) === null) this.#forward(body).then(resolve, reject);
       } catch (error) {
         this.#options.stats.proposalsFailed++;
@@ -119,8 +125,9 @@ export class Proposals {
    * @param withLong whether to return large results too, which earlier releases need
    * @returns undefined if this member does not lead; nothing was proposed
    */
-  async answer(data: Uint8Array, withLong: boolean): Promise<Forwarded | undefined> {
-    const done = await this.#proposeHere(decodeCommand(data));
+  async answer(data: Uint8Array, withLong: boolean, expectedKeys?: readonly string[]): Promise<Forwarded | undefined> {
+    const body = decodeCommand(data);
+    const done = await (expectedKeys === undefined ? this.#proposeHere(body) : this.#checkAndPropose(body, expectedKeys));
     if (done === undefined || done.applied === null) return done;
     const lists = listsOf(done.applied.result);
     if (hasLazyList(lists)) {
@@ -174,22 +181,40 @@ export class Proposals {
    * Forwards a command to the leader. It is only sent again if it certainly was not proposed. If the outcome is unknown, the caller gets an
    * error that says so.
    */
-  async #forward(body: Proposal): Promise<Applied> {
+  async #forward(body: Proposal, expectedKeys?: readonly string[]): Promise<Applied> {
     if (isLeaderCommand(unwrap(body))) throw errNotLeader(); // must not take effect under another leader
-    const data = encodeCommand({ ...body, time: 0 } as Command);
-    const { leadership } = this.#options;
-    const bytes = 2 * data.length; // decoded and encoded
     this.#forwarding++;
     try {
-      const request = { propose: data, withLong: false };
-      const { applied, index } = (await leadership.call(request, () => this.#proposeHere(body), bytes)) as Forwarded;
-      await this.#untilApplied(index);
+      const { applied, index } = await this.#callLeader(body, expectedKeys);
+      await this.untilApplied(index);
       const known = applied ?? this.#results.get(index)?.applied;
       if (known === undefined) throw errTimeout(); // this member lags far behind, or got a snapshot instead of the entry
       return known;
     } finally {
       if (--this.#forwarding === 0) this.#results.clear();
     }
+  }
+
+  async #callLeader(body: Proposal, expectedKeys: readonly string[] | undefined): Promise<Forwarded> {
+    const { leadership, keyspaceOf } = this.#options;
+    const data = encodeCommand({ ...body, time: 0 } as Command);
+    const bytes = 2 * data.length; // decoded and encoded
+    if (expectedKeys !== undefined) {
+      const here = () => this.#checkAndPropose(body, expectedKeys);
+      const done = await leadership.callIfSupported({ proposeIf: data, leaseKeys: expectedKeys }, here, bytes);
+      if (done !== undefined) return done as Forwarded;
+      await keyspaceOf(body).readBarrier();
+      checkExpectedKeys(keyspaceOf(body).store, unwrap(body), expectedKeys);
+    }
+    return (await leadership.call({ propose: data, withLong: false }, () => this.#proposeHere(body), bytes)) as Forwarded;
+  }
+
+  /** See expected-keys.ts. A heavy command is queued after its check, so it needs the barrier. */
+  async #checkAndPropose(body: Proposal, expectedKeys: readonly string[]): Promise<Forwarded | undefined> {
+    const keyspace = this.#options.keyspaceOf(body);
+    if (!this.#options.isCaughtUp() || this.#costOf(body) > LIGHT_KEYS) await keyspace.readBarrier();
+    checkExpectedKeys(keyspace.store, unwrap(body), expectedKeys);
+    return this.#proposeHere(body);
   }
 
   #costOf(body: Proposal): number {
@@ -227,7 +252,7 @@ export class Proposals {
 
   /** Resolves when all proposals so far are applied, or after a timeout. */
   #whenApplied(): Promise<void> {
-    return this.#waiters.size === 0 ? Promise.resolve() : this.#untilApplied(this.#lastProposed);
+    return this.#waiters.size === 0 ? Promise.resolve() : this.untilApplied(this.#lastProposed);
   }
 
   async #proposeNow(body: Proposal): Promise<Forwarded | undefined> {
@@ -283,7 +308,7 @@ export class Proposals {
    * Waits until this member has applied a forwarded command, so that the client finds its write here even with a serializable read. Has a
    * timeout: the command has succeeded, and reporting this must not depend on how far this member lags.
    */
-  async #untilApplied(index: Index): Promise<void> {
+  async untilApplied(index: Index): Promise<void> {
     if (this.#options.appliedIndex() >= index) return;
     const deadline = this.#options.clock.monotonicMs() + FORWARD_MS_MAX;
     await new Promise<void>((resolve) => this.#untilIndex.push({ index, deadline, resolve }));

@@ -7,7 +7,7 @@
 import { hexId } from "../bytes/hex-id.ts";
 import { InvariantError, assert } from "../invariant.ts";
 import { QuorateError, errBadField, errLeaderChanged, errNotLeader, errNotUpgraded, errStopped } from "../errors.ts";
-import type { Entry, Index, SnapshotMeta, Term } from "../raft/types.ts";
+import type { Entry, Index, NodeId, SnapshotMeta, Term } from "../raft/types.ts";
 import type { Applied, CommandBody, LeaseId, NamespaceResult, ResultOf, Outcome } from "../store/command.ts";
 import {
   AUTHOR_STATE_VERSION,
@@ -25,7 +25,7 @@ import { FLUSH_SLICES } from "../store/watch/watch-hub.ts";
 import { AuthLimit } from "./auth-limit.ts";
 import type { StoredHost } from "./consensus-port.ts";
 import { COMPACTION_SLICE, FORWARD_MS_MAX, LEASES_MAX, SNAPSHOT_LOG_BYTES } from "./limits.ts";
-import type { Member, MemberStatus, PeerInfo, ProposalAttributes, ClusterChange } from "./member.ts";
+import type { Member, MemberStatus, PeerInfo, ProposalAttributes, ClusterChange, RequestForwarding, RequestHandler } from "./member.ts";
 import { Membership } from "./membership.ts";
 import { Leadership } from "./leadership.ts";
 import { Proposals } from "./proposals.ts";
@@ -38,6 +38,7 @@ import { Keyspace, type KeyspaceHost } from "./keyspace.ts";
 import { ReplicaStats } from "./stats.ts";
 import type { SessionRow } from "../store/state-storage-port.ts";
 import { BackgroundTask, batchSteps } from "../flow/background-task.ts";
+import { type KeyspaceLabel, LeaderRequests } from "./leader-requests.ts";
 
 /** After a batch that took this long to apply, queued writes run before watchers are notified. */
 const LONG_BATCH_MS = 20;
@@ -54,6 +55,7 @@ export class Replica implements Member {
   readonly #membership: Membership;
   readonly #leadership: Leadership;
   readonly #proposals: Proposals;
+  readonly #leaderRequests: LeaderRequests;
   readonly #versionMonitor: VersionMonitor;
   readonly #authLimit: AuthLimit;
   /** By namespace. The default store comes first, under null. */
@@ -62,6 +64,8 @@ export class Replica implements Member {
   readonly stats = new ReplicaStats();
   /** This member proposes no new namespace once there are this many. */
   namespacesMax = Infinity;
+  /** Builds the APIs of a namespace, which may be needed for a forwarded request before any client has used it on this member. */
+  serveNamespace: ((name: string) => void) | undefined;
   /** Namespaces that proposals of this member are creating, with the number of these proposals. */
   readonly #creating = new Map<string, number>();
   #onDropped: ((name: string) => void) | null = null;
@@ -140,10 +144,17 @@ export class Replica implements Member {
       time: this.#time,
       stats: this.stats,
       appliedIndex: () => this.#appliedIndex,
+      isCaughtUp: () => this.#appliedIndex >= Math.max(this.#inheritedIndex, this.#consensus.status().commit),
       admitAuth: (command) => this.#authLimit.admit(command),
       meter: options.meters?.heavy_writes,
       pause: options.pause,
       throwIfStopped,
+    });
+    this.#leaderRequests = new LeaderRequests({
+      leadership: this.#leadership,
+      handlerOf: (keyspace) => this.#handlerOf(keyspace),
+      appliedIndex: () => this.#appliedIndex,
+      untilApplied: (index) => this.#proposals.untilApplied(index),
     });
     this.#snapshots = new SnapshotTaker({
       consensus: this.#consensus,
@@ -182,6 +193,7 @@ export class Replica implements Member {
     const host: KeyspaceHost = {
       ...options,
       cluster: this,
+      leaderRequests: this.#leaderRequests,
       foundedAt: () => this.#membership.foundedAt,
       isFull: (reserve) => this.#leaseCount >= (options.leasesMax ?? LEASES_MAX) + reserve,
       leaderTerm,
@@ -284,7 +296,7 @@ export class Replica implements Member {
       refuse: (index, error) => this.#refuse(index, error),
       restore: (meta, chunks, isOwn) => this.#restore(meta, chunks, isOwn),
       leadershipChanged: (leading, term, leader) => this.#leadershipChanged(leading, term, leader),
-      answer: (_from, request) => this.#handlePeerRequest(request),
+      answer: (from, request) => this.#handlePeerRequest(from, request),
       rules: () => this.#store.rules,
       failed: (error) => this.#fail(error),
       removed: () => this.#options.onRemoved(),
@@ -308,6 +320,11 @@ export class Replica implements Member {
 
   get store(): StoreView {
     return this.#store;
+  }
+
+  /** @internal */
+  get forwarding(): RequestForwarding {
+    return this.defaultKeyspace.forwarding;
   }
 
   /** Number of commands proposed on this member and not applied yet. */
@@ -356,18 +373,30 @@ export class Replica implements Member {
   }
 
   /** Handles an unvalidated peer request. All but `facts` require this member to be the leader. */
-  async #handlePeerRequest(request: unknown): Promise<unknown> {
-    const { facts, propose, withLong, membership, time, holdHistory, namespace, ...rest } = (request ?? {}) as Record<string, unknown>;
+  async #handlePeerRequest(from: NodeId, call: unknown): Promise<unknown> {
+    const { facts, propose, withLong, membership, time, holdHistory, namespace, ...rest } = (call ?? {}) as Record<string, unknown>;
+    const { proposeIf, leaseKeys, request, cancelRequest } = rest;
     if (facts !== undefined && this.#options.facts !== undefined) return this.#options.facts();
     if (!this.#leadership.leading) throw errNotLeader();
     if (time !== undefined) return this.#time.answer();
     if (propose instanceof Uint8Array) return requireLeader(await this.#proposals.answer(propose, withLong !== false));
+    if (proposeIf instanceof Uint8Array && Array.isArray(leaseKeys))
+      return requireLeader(await this.#proposals.answer(proposeIf, false, leaseKeys as string[]));
+    if (typeof request === "object" && request !== null) return this.#leaderRequests.answer(from, request);
+    if (typeof cancelRequest === "number") return this.#leaderRequests.cancel(from, cancelRequest);
     if (membership !== undefined) return this.#membership.answer(membership);
     if (typeof holdHistory === "number")
       return (typeof namespace === "string" ? this.existingNamespace(namespace) : this.defaultKeyspace)?.holdHistory(holdHistory) ?? false;
     const ofLease = (typeof namespace === "string" ? this.namespace(namespace) : this.defaultKeyspace).lessor.answer(rest);
     if (ofLease !== undefined) return requireLeader(await ofLease);
     throw errBadField("request", "this member does not support this request");
+  }
+
+  #handlerOf({ namespace, generation }: KeyspaceLabel): RequestHandler | undefined {
+    const keyspace = namespace === undefined ? this.defaultKeyspace : this.existingNamespace(namespace);
+    if (keyspace?.generation !== generation) return undefined;
+    if (namespace !== undefined) this.serveNamespace?.(namespace);
+    return keyspace.forwarding.handler;
   }
 
   // ---- applying
@@ -584,9 +613,9 @@ export class Replica implements Member {
     return this.#membership.reconfigure(change);
   }
 
-  /** The numbers of unfinished commands: those in this member's log, and those that wait for another member. */
+  /** The numbers of unfinished writes: those in this member's log, and those that were forwarded to or from another member. */
   get writesInProgress(): { readonly proposed: number; readonly forwarded: number } {
-    return { proposed: this.#proposals.pending, forwarded: this.#proposals.forwarding };
+    return { proposed: this.#proposals.pending, forwarded: this.#proposals.forwarding + this.#leaderRequests.pending };
   }
 
   /** Makes new commands wait, so that none is pending when this member hands over leadership. */

@@ -127,12 +127,17 @@ export interface TxnRequest {
   extras?: TxnExtras | undefined;
 }
 
+/** @internal A field of `TxnExtras`. It is a symbol because it is not part of the log entry. */
+export const EXPECTED_KEYS: unique symbol = /* @__PURE__ */ Symbol.for("quorate.expectedKeys");
+
 /** @internal What a transaction changes besides keys. Since state-machine version 7, see txn-extras.ts. */
 export interface TxnExtras {
   /** Granted before the operations. If one exists, the transaction is refused with `leaseExists`, whatever its comparisons. */
   readonly grants?: readonly LeaseGrant[];
   /** Revoked after the operations, in the same revision. Missing leases are ignored. */
   readonly revokes?: readonly LeaseId[];
+  /** If a revoked lease has any other key, the transaction is not proposed, and fails with `errLeaseShared`. */
+  readonly [EXPECTED_KEYS]?: readonly Bytes[];
   /** Stored with the revision. If one exists, the transaction is refused with `requestRepeated`, whatever its comparisons. */
   readonly records?: readonly RequestRecord[];
 }

@@ -5,7 +5,7 @@
  * Like the operations of a transaction, extras are checked before the first write, and cannot fail afterwards.
  */
 import { errDuplicateKey, errLeaseExists, errLeaseNotFound, errLeaseTtlTooLarge, errRequestRepeated } from "../errors.ts";
-import { type LeaseId, NO_LEASE, type PutRequest, type TxnExtras, type TxnRequest } from "./command.ts";
+import { type CommandBody, EXPECTED_KEYS, type LeaseId, NO_LEASE, type PutRequest, type TxnExtras, type TxnRequest } from "./command.ts";
 import { LEASE_TTL_SECONDS_MAX } from "./lease/lease-table.ts";
 import type { LeasedKeys } from "./lease/leased-keys.ts";
 import type { LeaseTable, SessionTable } from "./state-storage-port.ts";
@@ -26,6 +26,11 @@ export function revokedBy(request: TxnRequest): LeaseId[] {
   const leases: LeaseId[] = [];
   for (const { revokes = [] } of extrasIn(request)) for (const lease of revokes) leases.push(lease);
   return leases;
+}
+
+/** The `EXPECTED_KEYS` of a command, if it has any. */
+export function expectedKeysOf(command: CommandBody): readonly string[] | undefined {
+  return command.kind === "txn" ? extrasIn(command).find((extras) => EXPECTED_KEYS in extras)?.[EXPECTED_KEYS] : undefined;
 }
 
 /**

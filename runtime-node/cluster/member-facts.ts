@@ -34,6 +34,7 @@ export async function ownFacts({ clock, version, directory, slowestWriteMs, stat
     slowestWriteMs: Math.round(slowestWriteMs()),
     clockMs: clock.wallMs(),
     fingerprintsHeaders: true,
+    forwardsRequests: true,
   };
 }
 

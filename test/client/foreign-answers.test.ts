@@ -152,7 +152,18 @@ const OTHER_REQUESTS: Readonly<Record<string, Call>> = {
 
 const STORE: Readonly<
   Record<
-    Exclude<keyof Store, "opsMax" | "hasFixedToken" | "hasTxnExtras" | "minLeaseTtlSeconds" | "watch" | "revokeWith" | "leaseKeys">,
+    Exclude<
+      keyof Store,
+      | "opsMax"
+      | "hasFixedToken"
+      | "hasTxnExtras"
+      | "minLeaseTtlSeconds"
+      | "watch"
+      | "revokeWith"
+      | "leaseKeys"
+      | "isReplica"
+      | "localLeaseKeys"
+    >,
     Call
   >
 > = {

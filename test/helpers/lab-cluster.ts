@@ -51,6 +51,8 @@ export class LabCluster {
   /** Descriptions of revisions that differ between members, and of members that failed. */
   readonly differences: string[] = [];
   readonly store: Store;
+  /** How long a message between members takes. */
+  delayMs: (from: Id, to: Id) => number = () => this.#rng.int(1, 8);
   readonly #time: VirtualTime;
   readonly #rng: SeededRandom;
   readonly #prng: Xoshiro128;
@@ -72,7 +74,7 @@ export class LabCluster {
     this.#rng = new SeededRandom(seed, "members");
     this.#prng = new Xoshiro128(seed, "members' bytes");
     this.#network = new MemoryNetwork((deliver, from, to) => {
-      this.#time.after(this.#rng.int(1, 8), () => {
+      this.#time.after(this.delayMs(from as Id, to as Id), () => {
         if (this.#reaches(from as Id, to as Id)) deliver();
         else this.#dropped(from as Id, to as Id);
       });
@@ -155,6 +157,11 @@ export class LabCluster {
   /** The replica of a running member. A restart replaces it. */
   replica(id: Id): Replica {
     return this.#up.get(id)!.replica;
+  }
+
+  /** Sends a call of docs/formats/peer.md from a follower to the leader. */
+  callLeader(request: unknown): Promise<unknown> {
+    return this.#up.get(IDS.find((id) => id !== this.leader)!)!.consensus.callLeader(request, CALL_MS);
   }
 
   /** The store under test on a running member. */

@@ -142,6 +142,12 @@ export class V1Cluster implements AsyncDisposable {
     return this.members[0]!.store.revision;
   }
 
+  /** Lets a follower catch up. From then on, everything reaches it half a second late. */
+  async lag(member: number): Promise<void> {
+    await this.sync();
+    this.lab.delayMs = (_, to) => (to === this.members[member]!.memberId ? 500 : 1);
+  }
+
   /** Compacts all history, and runs `work` while the store exceeds its quota. */
   async whileFull<T>(work: () => Promise<T>): Promise<T> {
     await this.sync();

@@ -7,7 +7,7 @@
  * in etcd. If signing keys are configured, signed tokens are used instead: see signed-tokens.ts.
  */
 import { decodeBase64 } from "../../bytes/base64.ts";
-import { EMPTY } from "../../bytes/bytes.ts";
+import { type Bytes, EMPTY } from "../../bytes/bytes.ts";
 import { utf8Decode } from "../../bytes/utf8.ts";
 import { errAuthFailed, errAuthNotEnabled, errNoLeader } from "../../errors.ts";
 import type { Member } from "../../replica/member.ts";
@@ -29,6 +29,7 @@ import { ScopedTokenReader, bareTokenIn, scopedTokenIn } from "./scoped-tokens.t
 import { SignedTokenReader, type SignedToken, type SignedTokens } from "./signed-tokens.ts";
 import { readOwnerName } from "./token-owners.ts";
 import type { Requester } from "../requester.ts";
+import { type ForwardedCaller, ForwardedCallers } from "./forwarded-caller.ts";
 
 /** Slow password hashing, off the event loop. */
 export interface Passwords {
@@ -80,6 +81,7 @@ export class Authenticator {
   readonly #signed: SignedTokenReader<SignedToken> | null;
   readonly #identities: SignedTokenReader<PlatformIdentity> | null;
   readonly #scoped: ScopedTokenReader;
+  readonly #forwarded: ForwardedCallers;
   readonly #idleMs: number;
   /** Shared by all anonymous requests, which are the majority while authentication is off. */
   readonly #anonymous: Member;
@@ -107,6 +109,7 @@ export class Authenticator {
       wallMs: options.wallMs,
       caughtUp: () => this.#caughtUp(),
     });
+    this.#forwarded = new ForwardedCallers(options.member, options.wallMs, options.audit !== undefined);
     this.#idleMs = options.tokenIdleMs ?? TOKEN_IDLE_MS;
     this.#anonymous = new AuthorisedMember(options.member, ANONYMOUS);
     options.member.store.auth.listen({
@@ -201,9 +204,23 @@ export class Authenticator {
     let caller = ANONYMOUS;
     if (!hasPassword(request) || this.#isLocked) caller = this.callerOf(request);
     else if (member.store.auth.enabled) caller = await this.basicCaller(request);
-    const permissionsKey = caller.permissionsKey ?? formatPermissionsKey(caller);
-    const restricted = permissionsKey === "" ? this.#anonymous : new AuthorisedMember(member, caller);
-    return { caller, member: this.signedBy(caller, request, restricted), permissionsKey };
+    return this.#withMember({ caller, permissionsKey: caller.permissionsKey ?? formatPermissionsKey(caller) }, request);
+  }
+
+  #withMember({ caller, author = caller, permissionsKey }: ForwardedCaller, request: Credentials): ResolvedCaller {
+    const restricted = permissionsKey === "" ? this.#anonymous : new AuthorisedMember(this.#options.member, caller);
+    return { caller, member: this.signedBy(author, request, restricted), permissionsKey };
+  }
+
+  /** See `ForwardedCallers.format`. */
+  describeCaller(caller: ForwardedCaller): Bytes | undefined {
+    return this.#forwarded.format(caller);
+  }
+
+  /** Like `resolveCaller`, for a caller that another member has authenticated. @returns undefined as `ForwardedCallers.parse` does */
+  resolveForwarded(description: Bytes, request: Credentials): ResolvedCaller | undefined {
+    const caller = this.#forwarded.parse(description);
+    return caller && this.#withMember(caller, request);
   }
 
   /**

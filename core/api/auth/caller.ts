@@ -43,6 +43,8 @@ export interface ResolvedCaller {
   readonly member: Member;
   /** Requests to a store with the same value have the same user, token and permissions, so one command can serve them all. */
   readonly permissionsKey: string;
+  /** Whom the history and the audit log name. Default: `caller`. */
+  readonly author?: Caller | undefined;
 }
 
 /** See `ResolvedCaller.permissionsKey`. A derived token has the ID of its parent, but may allow less or end earlier. */

@@ -119,7 +119,7 @@ export class NamespaceAuthenticator extends Authenticator {
     const caller = this.#admit(mainCaller);
     // All administrators are one user here, but each can lose the role. The namespace may also have a user of the same name.
     const permissionsKey = caller === REFUSED ? formatPermissionsKey(caller) : `main ${caller.user} ${formatPermissionsKey(mainCaller)}`;
-    return { caller, member: this.#memberAs(mainCaller, request), permissionsKey };
+    return { caller, member: this.#memberAs(mainCaller, request), permissionsKey, author: mainCaller };
   }
 
   override checkRead(request: Credentials, range: KeyRange): void {

@@ -15,6 +15,7 @@ import { checkKeepsRevocations } from "../../store/revocation-list.ts";
 import { isAdministrator } from "./before-proposing.ts";
 import { userAccess } from "./lease-access.ts";
 import { checkVerbs, leasesRevoked } from "./verb-access.ts";
+import { expectedKeysOf } from "../../store/txn-extras.ts";
 
 /** Commands that need nothing but access to keys. No other command may run in the name of `root`. */
 const KEY_COMMANDS: ReadonlySet<CommandBody["kind"]> = new Set<CommandBody["kind"]>([
@@ -52,9 +53,9 @@ export function proposerOf(member: Member, user: string, body: CommandBody, isFr
   }
 }
 
-/** Whether `proposerOf` decides by the keys of a lease, which a member that is behind may not know. */
+/** Whether `proposerOf` decides by the keys of a lease, which a member that is behind may not know. The leader checks expected ones. */
 export function dependsOnLeases(auth: AuthView, user: string, body: CommandBody): boolean {
-  return auth.entriesOf(user).length > 0 && leasesRevoked(body).length > 0;
+  return auth.entriesOf(user).length > 0 && leasesRevoked(body).length > 0 && expectedKeysOf(body) === undefined;
 }
 
 /** Whether the state machine also checks the keys of a lease, which `isWithinRanges` leaves out. */

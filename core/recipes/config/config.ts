@@ -9,7 +9,7 @@
 import { type Bytes, ascii } from "../../bytes/bytes.ts";
 import { utf8Encode } from "../../bytes/utf8.ts";
 import { QuorateError, errBadField, errPreconditionFailed, errSchemaFailed, isReason } from "../../errors.ts";
-import type { Compare, KeyValue } from "../../store/command.ts";
+import type { Compare, KeyValue, TxnResult } from "../../store/command.ts";
 import type { WatchEvent } from "../../store/watch/watcher.ts";
 import type { AsOf, CallOptions, Host, OnceOptions, ReadOptions, RecipeContext } from "../client-port.ts";
 import { declareSetting } from "../declare.ts";
@@ -29,6 +29,7 @@ import { warnUnknown } from "../unknown-options.ts";
 import { jsonSchemaOf } from "./json-schema.ts";
 import { BINARY_VALUE, describeConfigKey, parseConfigValue } from "./values.ts";
 import { overlay } from "../../overlay.ts";
+import { planWrite } from "../plan-write.ts";
 
 const KIND = "config";
 const SCHEMA = ".schema";
@@ -135,12 +136,17 @@ async function publish(
   // Even without an idempotency key, a late retry must not undo newer changes.
   const key = idempotencyKey ?? retryKeyOf(context);
   return once(context, { kind: KIND, name: namespace, key, request, signal }, async (parts) => {
-    let seen = await commit(context, txnOf([], [...reads, ...parts.reads]), { signal });
-    for (;;) {
+    const validate = async (seen: TxnResult) => {
       const recorded = parts.recorded(foundAt(seen, reads.length));
-      if (recorded !== undefined) return { revision: recorded.revision };
       const [kv] = foundAt(seen, 0);
-      await checkChanges(context.host, namespace, kv === undefined ? null : schemaIn(kv), changes, check);
+      if (recorded === undefined) await checkChanges(context.host, namespace, kv === undefined ? null : schemaIn(kv), changes, check);
+      return { recorded, kv };
+    };
+    const read = txnOf([], [...reads, ...parts.reads]);
+    let valid = await planWrite(context, { read, plan: validate, writes: ({ recorded }) => recorded === undefined }, { signal });
+    for (;;) {
+      const { recorded, kv } = valid;
+      if (recorded !== undefined) return { revision: recorded.revision };
       const compare = [modifiedAt(schema, kv?.modRevision ?? 0), ...conditions, ...more, ...parts.compare];
       const publishing = txnOf(compare, [...writes, ...parts.record(key === undefined ? note : undefined)], [...reads, ...parts.reads]);
       const result = await commitOnce(context, publishing, { idempotencyKey: key, signal });
@@ -154,7 +160,7 @@ async function publish(
       if (more.length > 0 && isSchemaSame && foundAt(result, reads.length).length === 0) {
         throw errPreconditionFailed("the configuration has been changed in the meantime", 0);
       }
-      seen = result;
+      valid = await validate(result);
     }
   });
 }

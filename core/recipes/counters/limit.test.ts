@@ -107,14 +107,24 @@ describe("taking", () => {
     expect(await taking(2, { reserve: 50 })).toMatchObject({ ok: true, taken: 3, remaining: 0 });
   });
 
-  test("by many clients at once never exceeds the limit, and reports contention", async () => {
+  const takeAtOnce = (withinMs?: number) => {
     const all = Array.from({ length: 30 }, () => {
       const client = lab.client();
       client.latencyMs = () => 1;
-      return takeFromLimit(client.context, "api", "me", { rule: { limit: 1, per: "1h", burst: 20 } });
+      const until = withinMs && client.context.host.monotonicMs() + withinMs;
+      return takeFromLimit(client.context, "api", "me", { rule: { limit: 1, per: "1h", burst: 20 }, until });
     });
-    const answers = await lab.run(Promise.all(all));
-    expect(answers.filter(({ ok }) => ok).length).toBeLessThanOrEqual(20);
+    return lab.run(Promise.all(all));
+  };
+
+  test("by many clients at once grants exactly the limit", async () => {
+    const answers = await takeAtOnce();
+    expect(answers.filter(({ ok }) => ok)).toHaveLength(20);
+    expect(answers.filter(({ contended }) => contended)).toEqual([]);
+  });
+
+  test("by a client that loses every race ends at its deadline", async () => {
+    const answers = await takeAtOnce(10);
     expect(answers.filter(({ contended }) => contended).length).toBeGreaterThan(0);
     expect(answers.filter(({ ok, contended }) => ok && contended)).toEqual([]);
   });

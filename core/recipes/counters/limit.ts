@@ -9,8 +9,8 @@
  */
 import { type Bytes, ascii } from "../../bytes/bytes.ts";
 import { utf8Encode } from "../../bytes/utf8.ts";
-import { QuorateError, errBadField, errConflict, isQuorateError, isReason } from "../../errors.ts";
-import type { KeyValue, Operation } from "../../store/command.ts";
+import { QuorateError, errBadField, errConflict, errPermissionDenied, isQuorateError, isReason } from "../../errors.ts";
+import type { Compare, KeyValue, Operation, TxnResult } from "../../store/command.ts";
 import type { AsOf, CallOptions, OnceOptions, ReadOptions, RecipeContext } from "../client-port.ts";
 import { type DedupParts, once } from "../dedup.ts";
 import { type RateResult, type Arrival, type Rate, type Rule, rateOf, refillMs, rescale, take } from "./gcra.ts";
@@ -20,12 +20,13 @@ import { declareSetting } from "../declare.ts";
 import { type RecipeRetryOptions, commit, readKeys } from "../retry.ts";
 import { deleteOp, foundAt, modifiedAt, oneKey, putOp, rangeOp, readOf, recordOps, txnOf } from "../requests.ts";
 import { type HostWithLeasePolicy, type SharedLease, isShorterLease, sharedLeaseFor, withSharedLease } from "../session/shared-lease.ts";
-import { storedIn } from "../stored.ts";
+import { objectIn, storedIn } from "../stored.ts";
 import { warnUnknown } from "../unknown-options.ts";
+import { planWrite } from "../plan-write.ts";
 
 const KIND = "limits";
-/** After this many lost races, the caller gets `contended`. */
-const TRIES = 6;
+/** How long a client that runs this recipe itself competes with others, unless it has a deadline. */
+const CONTENTION_MS = 5_000;
 const CONTENDED_RETRY_MS = 100;
 /** A timestamp further in the future than this came from a wrong clock, and is not waited for. */
 const SKEW_MS_MAX = 1_000;
@@ -43,7 +44,7 @@ export interface TakeOptions extends RecipeRetryOptions, OnceOptions {
 export interface Taken extends RateResult {
   /** `limit` of the rule that was applied. */
   limit: number;
-  /** True if contention between clients prevented a decision. */
+  /** True if other clients prevented a decision until the deadline. Only with etcd, or with a server of an earlier release. */
   contended: boolean;
   /** Revision of the store as of which this result is correct. */
   revision: number;
@@ -56,7 +57,18 @@ export interface Taken extends RateResult {
  * undercounted. With an `idempotencyKey`, they are counted exactly once.
  * @throws QuorateError `conflict` if there is no rule; `badField`
  */
-export async function takeFromLimit(context: RecipeContext, name: string, subject: string, options: TakeOptions = {}): Promise<Taken> {
+export function takeFromLimit(context: RecipeContext, name: string, subject: string, options: TakeOptions = {}): Promise<Taken> {
+  return takeOne(context, name, subject, options, { competeUntil: options.until ?? context.host.monotonicMs() + CONTENTION_MS });
+}
+
+/** @internal Like `takeFromLimit`, with the policy of the caller. */
+export async function takeOne(
+  context: RecipeContext,
+  name: string,
+  subject: string,
+  options: TakeOptions,
+  policy: TakePolicy,
+): Promise<Taken> {
   const { n = 1, reserve, signal } = options;
   // A client's store would send the key with each transaction, and refuse the second one as a different request.
   const { idempotencyKey: key, ...retryOptions } = options;
@@ -65,7 +77,7 @@ export async function takeFromLimit(context: RecipeContext, name: string, subjec
   subjectKey(name, subject); // refuses a bad name before a lease is granted
   return once(context, { kind: KIND, name, key, request, signal }, async (parts) => {
     const records = ([one]: readonly Verdict[]) => (isAllowed(one!) ? parts.record(utf8Encode(JSON.stringify(one))) : []);
-    const demands = { rate, demands: [{ n, reserve }], records, dedup: parts };
+    const demands = { ...policy, rate, demands: [{ n, reserve }], records, dedup: parts };
     const { verdicts, revision } = await takeAll(context, name, subject, demands, retryOptions);
     const verdict = verdicts[0]!;
     if (verdict instanceof QuorateError) throw verdict;
@@ -82,7 +94,15 @@ export interface Demand {
 /** @internal The decision about a demand, or why it is invalid. */
 export type Verdict = Omit<Taken, "revision"> | QuorateError;
 
-interface Demands {
+/** @internal What differs between a client and a member. */
+export interface TakePolicy {
+  /** From this time of the monotonic clock on, a lost race gives the result `contended`. Default: never. */
+  readonly competeUntil?: number;
+  /** Whether the caller may use a rule that differs from the stored one. Default: yes. */
+  readonly mayOverride?: (() => Promise<boolean>) | undefined;
+}
+
+interface Demands extends TakePolicy {
   /** Default: the stored rule. */
   readonly rate: Rate | undefined;
   readonly demands: readonly Demand[];
@@ -100,43 +120,83 @@ interface Usage extends Arrival {
   readonly under?: readonly [atMs: number, limit: number, perMs: number] | undefined;
 }
 
-/** @internal Decides several demands in order, with at most one write. @throws QuorateError as `takeFromLimit` */
+interface Decided extends AsOf {
+  readonly verdicts: readonly Verdict[];
+  /** The transaction that makes the verdicts valid, if they need one. */
+  readonly write?: {
+    readonly compare: readonly Compare[];
+    readonly records: readonly Operation[];
+    /** null if all were refused, and only that is recorded. */
+    readonly next: Usage | null;
+    readonly needed: SharedLease;
+  };
+}
+
+/** @internal Decides several demands in order, with at most one write. @throws QuorateError as `takeFromLimit`; `permissionDenied` */
 export async function takeAll(
   context: RecipeContext,
   name: string,
   subject: string,
-  { rate: given, demands, records, dedup }: Demands,
+  wanted: Demands,
   options: RecipeRetryOptions = {},
 ): Promise<AsOf & { readonly verdicts: readonly Verdict[] }> {
   const host: HostWithLeasePolicy = context.host;
   const keys = { rule: ruleKey(name), subject: subjectKey(name, subject) };
   const by = [...host.randomBytes(6)].map((byte) => byte.toString(36)).join("");
-  const reads = [rangeOp(oneKey(keys.subject)), rangeOp(oneKey(keys.rule)), ...(dedup?.reads ?? [])];
-  let result = await commit(context, txnOf([], reads), options);
-  let mine: readonly Verdict[] | undefined;
-  for (let tries = 1; ; tries++) {
-    const [[kv], [ruleKv]] = [foundAt(result, 0), foundAt(result, 1)];
-    const recorded = dedup?.recorded(foundAt(result, 2));
-    if (recorded !== undefined) return { verdicts: [JSON.parse(recorded.result) as Verdict], revision: recorded.revision };
-    const last = arrivalIn(kv);
-    // The response of an earlier attempt was lost, and this is its result.
-    if (mine !== undefined && last?.by === by) return { verdicts: mine, revision: kv!.modRevision };
-    const rate = given ?? rateIn(ruleKv);
-    const needed = sharedLeaseFor(refillMs(rate));
-    const expiresEarly = kv !== undefined && isShorterLease(kv.lease, needed);
-    const { next, verdicts } = decideEach(rate, last, Math.floor(host.clockMs()), demands, expiresEarly);
-    const { revision } = result;
-    if (next === null) return { verdicts, revision };
-    if (tries >= TRIES) return { verdicts: verdicts.map(asContended), revision };
-    mine = verdicts;
-    const value = utf8Encode(JSON.stringify({ ...next, by }));
-    const compare = [modifiedAt(keys.subject, kv?.modRevision ?? 0), ...(dedup?.compare ?? [])];
-    if (given === undefined) compare.push(modifiedAt(keys.rule, ruleKv!.modRevision));
-    const write = (lease: string) =>
-      commit(context, txnOf(compare, [putOp(keys.subject, value, lease), ...records(verdicts)], reads), options);
-    result = await withSharedLease(context, host.leasePolicy?.choose(needed) ?? needed, write, options);
+  const reads = [rangeOp(oneKey(keys.subject)), rangeOp(oneKey(keys.rule)), ...(wanted.dedup?.reads ?? [])];
+  const plan = (seen: TxnResult & AsOf): Promise<Decided> => decideFrom(context, keys, seen, wanted);
+  let decided = await planWrite(context, { read: txnOf([], reads), plan, writes: ({ write }) => write !== undefined }, options);
+  for (let hasLost = false; decided.write !== undefined; hasLost = true) {
+    const { verdicts, revision } = decided;
+    const { compare, records, next, needed } = decided.write;
+    if (hasLost && host.monotonicMs() >= (wanted.competeUntil ?? Infinity)) return { verdicts: verdicts.map(asContended), revision };
+    const send = (...puts: Operation[]) => commit(context, txnOf(compare, [...puts, ...records], reads), options);
+    const put = (lease: string) => send(putOp(keys.subject, utf8Encode(JSON.stringify({ ...next, by })), lease));
+    let result: TxnResult & AsOf;
+    try {
+      result = await (next === null ? send() : withSharedLease(context, host.leasePolicy?.choose(needed) ?? needed, put, options));
+    } catch (error) {
+      if (next !== null || !isReason(error, "noSpace")) throw error;
+      return takeAll(context, name, subject, { ...wanted, records: () => [] }, options); // a refusal needs no space
+    }
     if (result.succeeded) return { verdicts, revision: result.revision };
+    const [kv] = foundAt(result, 0);
+    // The response of an earlier attempt was lost, and this is its result.
+    if (arrivalIn(kv)?.by === by) return { verdicts, revision: kv!.modRevision };
+    decided = await plan(result);
   }
+  return decided;
+}
+
+/** @param seen the subject, the rule and the dedup record */
+async function decideFrom(
+  { host, store }: RecipeContext,
+  keys: Readonly<Record<"rule" | "subject", Bytes>>,
+  seen: TxnResult & AsOf,
+  { rate: given, demands, records: recordsFor, dedup, mayOverride }: Demands,
+): Promise<Decided> {
+  const [[kv], [ruleKv]] = [foundAt(seen, 0), foundAt(seen, 1)];
+  const recorded = dedup?.recorded(foundAt(seen, 2));
+  if (recorded !== undefined) return { verdicts: [JSON.parse(recorded.result) as Verdict], revision: recorded.revision };
+  const isOverride = given !== undefined && ruleKv !== undefined && !isStoredAs(given, ruleKv);
+  if (isOverride && (await mayOverride?.()) === false) throw errPermissionDenied();
+  const rate = given ?? rateIn(ruleKv);
+  const needed = sharedLeaseFor(refillMs(rate));
+  const expiresEarly = kv !== undefined && isShorterLease(kv.lease, needed);
+  const { next, verdicts } = decideEach(rate, arrivalIn(kv), Math.floor(host.clockMs()), demands, expiresEarly);
+  const { revision } = seen;
+  // The API would record a refusal anyway. If that transaction compares the subject, it replaces the linearizable read.
+  const records = next !== null || store.isReplica === true ? recordsFor(verdicts) : [];
+  if (next === null && records.length === 0) return { verdicts, revision };
+  const compare = [modifiedAt(keys.subject, kv?.modRevision ?? 0), ...(dedup?.compare ?? [])];
+  if (given === undefined || mayOverride !== undefined) compare.push(modifiedAt(keys.rule, ruleKv?.modRevision ?? 0));
+  return { verdicts, revision, write: { compare, records, next, needed } };
+}
+
+/** A malformed rule is no error here, because a request with a rule of its own does not need it. */
+function isStoredAs({ limit, perMs, burst }: Rate, rule: KeyValue): boolean {
+  const stored = objectIn(rule.value);
+  return stored?.["limit"] === limit && stored["per"] === perMs && stored["burst"] === burst;
 }
 
 function isAllowed(verdict: Verdict): boolean {

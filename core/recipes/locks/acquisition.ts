@@ -12,7 +12,7 @@ import { within } from "../scope.ts";
 import { Session, type SessionOptions, checkLease, openSession } from "../session/session.ts";
 import { type Cancel, undoIfFailed, undoUnrenewed } from "../session/undo.ts";
 import { untilOneGone } from "../until-event.ts";
-import { commitAndRevoke, mayRevoke, prepareTimeoutRevocation } from "../session/revocation.ts";
+import { commitAndRevoke, mayRevoke, prepareTimeoutRevocation, releaseOnlyHold } from "../session/revocation.ts";
 
 export interface WaitOptions extends CallOptions {
   /** How long to wait. Default: until the signal fires. */
@@ -262,8 +262,11 @@ export async function leaveWaitQueue(
   { keepsLease = false }: LeaveOptions = {},
 ): Promise<void> {
   checkLease(lease);
-  const revokes = !keepsLease && (await mayRevoke(context, lease, (key) => key.startsWith(queue.prefix)));
-  await commitAndRevoke(context, revokes ? lease : undefined, (revocation) => queue.leave(lease, [...revocation, ...recordOps(context)]));
+  const isNamed = (key: Bytes): boolean => key.startsWith(queue.prefix);
+  const leave = (revocation: readonly Operation[]): Promise<void> => queue.leave(lease, [...revocation, ...recordOps(context)]);
+  if (keepsLease) return leave([]);
+  if (await releaseOnlyHold(context, lease, isNamed, leave)) return;
+  await commitAndRevoke(context, (await mayRevoke(context, lease, isNamed)) ? lease : undefined, leave);
 }
 
 /**

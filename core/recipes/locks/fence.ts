@@ -12,6 +12,8 @@ import { segmentOf } from "../names.ts";
 import { commit } from "../retry.ts";
 import { foundAt, modifiedAt, oneKey, putOp, rangeOp, recordOps, txnOf } from "../requests.ts";
 import { withJson } from "../with-json.ts";
+import { planWrite } from "../plan-write.ts";
+import type { TxnResult } from "../../store/command.ts";
 
 export interface FenceCheck {
   /** Whether no higher token has been seen. */
@@ -27,13 +29,18 @@ export async function checkFence(context: RecipeContext, name: string, fence: bi
   if (fence < 0n || fence > FENCE_MAX) throw errBadField("fence", `fence must be a whole number from 0 to 2^63 - 1; it is ${fence}`);
   const key = ascii(`/quorate/fences/${segmentOf(name)}`);
   const read = rangeOp(oneKey(key));
-  let seen = await commit(context, txnOf([], [read]), options);
+  let seen = await planWrite(context, { read: txnOf([], [read]), plan: registerIn, writes: ({ highest }) => fence > highest }, options);
   for (;;) {
-    const [kv] = foundAt(seen, 0);
-    const highest = kv === undefined || !/^\d+$/.test(kv.value) ? -1n : BigInt(kv.value);
+    const { highest, modRevision } = seen;
     if (fence <= highest) return withJson({ accepted: fence === highest, highest });
-    const request = txnOf([modifiedAt(key, kv?.modRevision ?? 0)], [putOp(key, ascii(fence.toString())), ...recordOps(context)], [read]);
-    seen = await commit(context, request, options);
-    if (seen.succeeded) return withJson({ accepted: true, highest: fence });
+    const request = txnOf([modifiedAt(key, modRevision)], [putOp(key, ascii(fence.toString())), ...recordOps(context)], [read]);
+    const result = await commit(context, request, options);
+    if (result.succeeded) return withJson({ accepted: true, highest: fence });
+    seen = registerIn(result);
   }
+}
+
+function registerIn(result: TxnResult): { readonly highest: bigint; readonly modRevision: number } {
+  const [kv] = foundAt(result, 0);
+  return { highest: kv === undefined || !/^\d+$/.test(kv.value) ? -1n : BigInt(kv.value), modRevision: kv?.modRevision ?? 0 };
 }

@@ -3,7 +3,7 @@
  * that none were added since, and that the maximum has not changed. An unbounded queue needs neither.
  */
 import { EMPTY } from "../../bytes/bytes.ts";
-import type { Compare, KeyRange, Operation } from "../../store/command.ts";
+import type { Compare, KeyRange, Operation, TxnResult } from "../../store/command.ts";
 import type { CallOptions, RecipeContext } from "../client-port.ts";
 import { withPermit } from "../permits.ts";
 import { type LastSeen, remember } from "../last-seen.ts";
@@ -11,6 +11,7 @@ import { PART, STATE, queueKey, settingsKey } from "./queue-keys.ts";
 import { settingsIn, settingsOp } from "./queue-settings.ts";
 import { commit } from "../retry.ts";
 import { foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, txnOf } from "../requests.ts";
+import { planWrite } from "../plan-write.ts";
 
 /** The last known maximum. It may be outdated; the transaction checks it. */
 interface Bound {
@@ -36,22 +37,31 @@ export function pendingRanges(name: string): KeyRange[] {
   return [STATE.visible, STATE.delayed, STATE.inFlight].map((state) => keysUnder(queueKey(name, state)));
 }
 
+export interface CapacityOptions extends CallOptions {
+  /** Number of messages that the caller will add under `compare` if they fit. `free` may then be stale, unless it is lower than this. */
+  readonly adding?: number;
+}
+
 /** Returns how many messages can be added. The maximum is read once and remembered until `forgetBound` is called. */
-export async function queueCapacity(context: RecipeContext, name: string, options: CallOptions = {}): Promise<QueueCapacity> {
+export async function queueCapacity(context: RecipeContext, name: string, options: CapacityOptions = {}): Promise<QueueCapacity> {
+  const { adding = Infinity, signal } = options;
   const { maxLength, modRevision } = await boundOf(context, name, options);
   const same = modifiedAt(settingsKey(name), modRevision);
   if (maxLength === null) return { free: Infinity, maxLength, compare: [same], count: [] };
   const counter = queueKey(name, PART.length);
   const counts = pendingRanges(name).map((range) => rangeOp(range, { countOnly: true }));
-  const result = await commit(context, txnOf([same], [rangeOp(oneKey(counter)), ...counts]), options);
+  const plan = (seen: TxnResult): QueueCapacity | undefined => {
+    if (!seen.succeeded) return undefined;
+    const length = seen.responses.slice(1).reduce((sum, one) => sum + (one.op === "range" ? one.count : 0), 0);
+    const nobodyElse = modifiedAt(counter, foundAt(seen, 0)[0]?.modRevision ?? 0);
+    return { free: maxLength - length, maxLength, compare: [same, nobodyElse], count: [putOp(counter, EMPTY)] };
+  };
+  const read = txnOf([same], [rangeOp(oneKey(counter)), ...counts]);
+  const capacity = await planWrite(context, { read, plan, writes: (found) => found !== undefined && found.free >= adding }, { signal });
+  if (capacity !== undefined) return capacity;
   // A full queue is refused without a write, so nothing else would notice that the maximum was raised.
-  if (!result.succeeded) {
-    forgetBound(context, name);
-    return queueCapacity(context, name, options);
-  }
-  const length = result.responses.slice(1).reduce((sum, one) => sum + (one.op === "range" ? one.count : 0), 0);
-  const nobodyElse = modifiedAt(counter, foundAt(result, 0)[0]?.modRevision ?? 0);
-  return { free: maxLength - length, maxLength, compare: [same, nobodyElse], count: [putOp(counter, EMPTY)] };
+  forgetBound(context, name);
+  return queueCapacity(context, name, options);
 }
 
 /** Runs work that adds messages. For a bounded queue it is serialized, because only one concurrent attempt could succeed. */

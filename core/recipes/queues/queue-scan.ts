@@ -52,6 +52,8 @@ export interface ScanOptions extends CallOptions {
   readonly leaving: readonly Receipt[];
   /** Find more than are wanted, because other consumers take the first ones. */
   readonly isWide: boolean;
+  /** See `ReadOptions`. */
+  readonly serializable?: boolean | undefined;
 }
 
 /** The first messages in a range of visible keys that can be claimed: at most one of each group, and none of a busy one. */
@@ -110,7 +112,7 @@ export async function scan(context: RecipeContext, name: string, options: ScanOp
 }
 
 async function scanOnce(context: RecipeContext, queuePrefix: Bytes, options: ScanOptions): Promise<Seen> {
-  const { leaving, isWide, signal } = options;
+  const { leaving, isWide, signal, serializable = false } = options;
   const { candidateFinder: finder } = context.host as HostWithFinder;
   const key = (rest: string): Bytes => (queuePrefix + rest) as Bytes;
   const first = (prefix: Bytes, limit: number, revision = 0): Operation =>
@@ -124,7 +126,8 @@ async function scanOnce(context: RecipeContext, queuePrefix: Bytes, options: Sca
     const count = Math.max(options.count, isWide ? (isWeighted ? WIDE_WEIGHTED_KEYS : WIDE_KEYS) : 0);
     const prefixes = isWeighted ? Array.from({ length: 10 }, (_, priority) => key(visiblePrefix(priority))) : [key(STATE.visible)];
     const reads = [...readState(0), rangeOp(oneKey(key(PART.settings))), ...prefixes.map((prefix) => first(prefix, count))];
-    const result = await commit(context, txnOf([], finder === undefined ? [...reads, first(key(PART.groups), 0)] : reads), { signal });
+    const request = txnOf([], finder === undefined ? [...reads, first(key(PART.groups), 0)] : reads);
+    const result = await commit(context, request, { signal, serializable });
     const settings = settingsIn(foundAt(result, SETTINGS)[0]);
     const hasForeignKeys = timedLimit < PROMOTE_MAX && ![DELAYED, IN_FLIGHT].every((at) => foundAt(result, at).every(isItem));
     if (hasForeignKeys) timedLimit = PROMOTE_MAX;

@@ -57,7 +57,8 @@ export function takeMessages(context: RecipeContext, name: string, options: Take
 }
 
 /** What requests must have in common to be served together. */
-export type SharedTakeOptions = Pick<TakeMessagesOptions, "visibilityMs" | "pop" | "signal"> & Pick<TakeOptions, "beside" | "watchesGroup">;
+export type SharedTakeOptions = Pick<TakeMessagesOptions, "visibilityMs" | "pop" | "signal"> &
+  Pick<TakeOptions, "beside" | "watchesGroup" | "readsLocally" | "pauseOthers">;
 
 /**
  * Serves requests in their order, and settles them. Together they may take up to 100 messages, and acknowledge as many.
@@ -67,14 +68,17 @@ export async function takeFor(
   context: RecipeContext,
   name: string,
   requests: readonly TakeRequest[],
-  { visibilityMs = VISIBILITY_MS, pop = false, signal, beside, watchesGroup }: SharedTakeOptions,
+  { visibilityMs = VISIBILITY_MS, pop = false, signal, beside, watchesGroup, readsLocally, pauseOthers }: SharedTakeOptions,
 ): Promise<void> {
   checkSpan(visibilityMs, VISIBILITY_MS_MAX, "visibility");
-  await new Take(context, name, requests, { visibilityMs, pop, signal, beside, watchesGroup }).run();
+  await new Take(context, name, requests, { visibilityMs, pop, signal, beside, watchesGroup, readsLocally, pauseOthers }).run();
 }
 
 /** `gone` if another client was faster; `overtaken` if another message goes first, or the first one may not be claimed now. */
 type ClaimOutcome = "claimed" | "gone" | "overtaken" | "tooLarge";
+
+/** Pauses the takes of other members. @returns a function that resumes them */
+export type PauseOthers = () => Promise<() => void>;
 
 interface TakeOptions extends CallOptions {
   readonly visibilityMs: number;
@@ -83,6 +87,13 @@ interface TakeOptions extends CallOptions {
   readonly beside?: readonly Operation[] | undefined;
   /** Whether the caller notices new members of the group in a `members` condition, so that it needs no time to check again. */
   readonly watchesGroup?: boolean | undefined;
+  /**
+   * Scans the member's local data, which saves a round trip. The claim compares the messages that it takes, but cannot notice those that
+   * the scan has missed. So the caller must have made a linearizable read on this member since it began, and must watch the queue.
+   */
+  readonly readsLocally?: boolean | undefined;
+  /** Called after a lost race, if messages are left. Set on a follower, which would otherwise lose every race against a busy leader. */
+  readonly pauseOthers?: PauseOthers | undefined;
 }
 
 class Take {
@@ -93,6 +104,9 @@ class Take {
   /** The acknowledgements of all requests, until they are done. Only the first claim can have any. */
   #receipts: readonly Receipt[] = [];
   #position: Omit<TakenMessages, "messages"> = { revision: 0, nextAtMs: null };
+  /** Whether a claim of a follower has failed. The member has applied that entry, so its local data is recent enough from then on. */
+  #hasLost = false;
+  #resumeOthers: (() => void) | undefined;
 
   constructor(context: RecipeContext, name: string, requests: readonly TakeRequest[], options: TakeOptions) {
     this.#context = context;
@@ -112,6 +126,10 @@ class Take {
     return this.#takers.reduce((sum, { wanted }) => sum + wanted, 0);
   }
 
+  get #needsPause(): boolean {
+    return this.#hasLost && this.#resumeOthers === undefined;
+  }
+
   async run(): Promise<void> {
     try {
       await this.#serve();
@@ -119,16 +137,23 @@ class Take {
       // Return what was claimed; the error will occur again.
       for (const taker of this.#takers) if (taker.messages.length > 0) taker.resolve(this.#position);
       throw error;
+    } finally {
+      this.#resumeOthers?.();
     }
     for (const taker of this.#takers) taker.resolve(this.#position);
   }
 
   async #serve(): Promise<void> {
-    const [context, name, { signal }] = [this.#context, this.#name, this.#options];
+    const [context, name, { signal, readsLocally, pauseOthers }] = [this.#context, this.#name, this.#options];
     const { host } = context;
     let [promotions, isMoreDue, isWide] = [0, false, false];
     for (let scans = 1; this.#wanted > 0; scans++) {
-      const seen = await scan(context, name, { count: this.#wanted, leaving: this.#receipts, isWide, signal });
+      const serializable = readsLocally === true || this.#hasLost;
+      const seen = await scan(context, name, { count: this.#wanted, leaving: this.#receipts, isWide, signal, serializable });
+      if (this.#needsPause && seen.ready.length > 0) {
+        this.#resumeOthers = await pauseOthers!();
+        continue;
+      }
       const { condition, revision } = seen;
       const mayPromote = promotions === 0 || (isMoreDue && seen.ready.length === 0 && promotions < PROMOTIONS_MAX);
       if (mayPromote && (seen.nextAtMs ?? Infinity) < host.clockMs() + 1) {
@@ -201,6 +226,7 @@ class Take {
       if (ready.length === 1 || !(isReason(error, "tooManyOps") || isReason(error, "noSpace"))) throw error;
       outcome = "tooLarge";
     }
+    if (this.#needsPause) return true;
     if (outcome === "claimed" || ready.length === 1) return outcome === "overtaken";
     if (outcome === "tooLarge") await Promise.all(this.#takers.map((taker) => taker.allowSeveralWrites()));
     const half = Math.ceil(ready.length / 2);
@@ -230,6 +256,7 @@ class Take {
     try {
       // A claim whose response was lost must not be retried: the retry would not recognize its own claim.
       const result = await context.store.txn(request, { signal });
+      this.#hasLost ||= !result.succeeded && this.#options.pauseOthers !== undefined;
       if (!result.succeeded) return foundAt(result, 0)[0]?.modRevision === ready[0]?.kv.modRevision ? "overtaken" : "gone";
       for (const { taker, handovers } of shares) {
         for (const { claimed, flight } of handovers) taker.messages.push(messageOf(claimed, flight, result.revision));

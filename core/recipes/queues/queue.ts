@@ -84,7 +84,7 @@ async function putSerialized(context: RecipeContext, name: string, putting: Putt
   // Saves a read after the write, and costs less than a range in it.
   const hasNoCondition: Operation = { op: "txn", ...txnOf([createdAt(conditionKey(name), 0)], []) };
   for (;;) {
-    const capacity = await queueCapacity(context, name, { signal });
+    const capacity = await queueCapacity(context, name, { adding: puts.length, signal });
     if (capacity.free < puts.length) {
       // On a retry, the queue may be full because of the first attempt.
       const lookup = parts.reads.length === 0 ? undefined : await commit(context, txnOf([], parts.reads), { signal });

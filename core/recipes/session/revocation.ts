@@ -1,10 +1,10 @@
 /** Decides whether a release may revoke its lease, and revokes it with as few log entries as the store allows. */
 import type { Bytes } from "../../bytes/bytes.ts";
-import { isReason } from "../../errors.ts";
-import type { LeaseId, Operation } from "../../store/command.ts";
+import { isQuorateError, isReason } from "../../errors.ts";
+import { EXPECTED_KEYS, type LeaseId, type Operation } from "../../store/command.ts";
 import type { RecipeContext } from "../client-port.ts";
 import { extrasOp } from "../requests.ts";
-import { withRetries } from "../retry.ts";
+import { isUnknown, withRetries } from "../retry.ts";
 import type { Session } from "./session.ts";
 
 /**
@@ -19,6 +19,32 @@ export async function mayRevoke(context: RecipeContext, lease: LeaseId, isNamed?
   // The locks and elections of etcd's clients can have any prefix.
   const suffix = `/${BigInt(lease).toString(16)}`;
   return keys.every((key) => isNamed?.(key) === true || !(key.startsWith("/quorate/") || key.endsWith(suffix)));
+}
+
+/**
+ * Releases the only hold of a lease without a read barrier, which `mayRevoke` and the check of the caller's roles would each need. Both
+ * rest on this member's copy of the lease instead, and the leader checks that the lease has no other key.
+ * @param write commits the release together with `revocation`
+ * @returns undefined if that was not possible, and the hold still has to be released
+ */
+export async function releaseOnlyHold<T>(
+  { store }: RecipeContext,
+  lease: LeaseId,
+  isNamed: (key: Bytes) => boolean,
+  write: (revocation: readonly Operation[]) => Promise<T>,
+): Promise<{ readonly result: T } | undefined> {
+  if (store.isReplica !== true || store.hasTxnExtras !== true) return undefined;
+  try {
+    const expectedKeys = store.localLeaseKeys?.(lease) ?? [];
+    if (expectedKeys.length === 0 || !expectedKeys.every(isNamed)) return undefined;
+    return { result: await write([extrasOp({ revokes: [lease], [EXPECTED_KEYS]: expectedKeys })]) };
+  } catch (error) {
+    if (!isQuorateError(error)) throw error;
+    // This member may not know the user yet, or may have just learnt of a key beyond the caller's permissions.
+    const mayBeStale = error.reason === "permissionDenied" && !isUnknown(error);
+    if (!mayBeStale && error.details["isLeaseShared"] !== true) throw error;
+    return undefined;
+  }
 }
 
 /** Handles the refusal to list or revoke a lease that also has keys beyond the caller's permissions. That lease must continue anyway. */

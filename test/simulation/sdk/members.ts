@@ -26,6 +26,7 @@ const FACTS: SeenFacts = {
   freeBytes: null,
   slowestWriteMs: 0,
   fingerprintsHeaders: true,
+  forwardsRequests: true,
   problems: [],
   aheadMs: 0,
   tookMs: 10,

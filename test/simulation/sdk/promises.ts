@@ -139,6 +139,7 @@ export const PROMISES: Readonly<Record<string, Readonly<Record<string, Checkers>
   },
   "limits.md": {
     "In any period of length `per`, by the store's clock, the store grants a subject at most `limit + burst` tokens.": ["limit-per-period"],
+    "The store refuses a request only if too few tokens are left, however many clients and members are involved.": ["limit-contended"],
     "Tokens refill evenly, one every `per / limit`.": ["limit-refill"],
     "After `retryAfterMs`, the same request is allowed, unless another request has taken the tokens first.": ["limit-retry-after"],
   },

@@ -43,6 +43,8 @@ import type { V1Services } from "./services.ts";
 import { scheduleSteps } from "../../scheduled-reads.ts";
 import { WARNING_HEADER } from "../../../recipes/unit-warning.ts";
 import { UnitWarnings } from "./unit-warnings.ts";
+import { ForwardedRequest, forwardToLeader, inOnePiece, isForLeader } from "./at-leader.ts";
+import { isPermitRequest } from "./leader-permits.ts";
 
 /** An operation, with everything that is the same for all its requests. */
 export interface Entry {
@@ -79,6 +81,10 @@ export class Dispatcher {
     this.#deduplicator = new Deduplicator(services);
     this.#recipeOptions = { ...services, maxTxnOps: Math.max(services.maxTxnOps, RECIPE_OPS_MAX) };
     this.#checkedRecipeOptions = { ...this.#recipeOptions, txnAttributes: { isFromRecipe: true } };
+    const { forwarding } = services.member;
+    if (forwarding === undefined) return;
+    forwarding.handler = (content, signal) =>
+      isPermitRequest(content) ? services.leaderPermits.answer(content) : this.#handleForwarded(new ForwardedRequest(content, signal));
   }
 
   /** Handles a request. Never throws: errors become replies. */
@@ -87,9 +93,7 @@ export class Dispatcher {
     try {
       reply = await this.#respond(request);
     } catch (error) {
-      const known = isQuorateError(error) ? error : undefined;
-      if (known === undefined) this.#services.onInternalError(error, request.source);
-      reply = problemReply(withCredentialsDetail(known ?? errInternal(), request));
+      reply = this.#problemReply(error, request);
     }
     const { member, host, isDurable } = this.#services;
     const time = String(Math.floor(host.clockMs()));
@@ -112,6 +116,20 @@ export class Dispatcher {
     return { ...reply, headers: { ...headers, ...length }, body: EMPTY };
   }
 
+  /** The follower adds the headers that every reply has. @returns undefined to decline the request */
+  async #handleForwarded(request: ForwardedRequest): Promise<ApiReply | undefined> {
+    const caller = this.#services.authenticator.resolveForwarded(request.caller, request);
+    if (caller === undefined) return undefined;
+    const reply = await this.#respond(request, caller).catch((error: unknown) => this.#problemReply(error, request));
+    return request.isAccepted ? await inOnePiece(reply) : undefined;
+  }
+
+  #problemReply(error: unknown, request: ApiRequest): ApiReply {
+    const known = isQuorateError(error) ? error : undefined;
+    if (known === undefined) this.#services.onInternalError(error, request.source);
+    return problemReply(withCredentialsDetail(known ?? errInternal(), request));
+  }
+
   /** See `Route`. */
   pathOf(request: Pick<ApiRequest, "method" | "path">): string | undefined {
     return this.#find(request)?.operation.path;
@@ -127,20 +145,21 @@ export class Dispatcher {
     return allow === "" ? problemReply(errNothingThere(path)) : problemReply(errMethodNotAllowed(method, allow), { allow });
   }
 
-  async #respond(request: ApiRequest): Promise<ApiReply> {
+  /** @param forwarded the caller, if another member has authenticated it */
+  async #respond(request: ApiRequest, forwarded?: ResolvedCaller): Promise<ApiReply> {
     const entry = this.#find(request);
     if (entry === undefined) return this.#unmatched(request);
     const { operation } = entry;
     if (request.body.length > this.#services.maxRequestBytes && operation.inSteps === undefined) throw errRequestTooLarge();
     const isLong = request.body.length > shortBytesOf(operation, this.#services.maxRequestBytes);
     if (isLong) request.keepOrder?.();
-    const { caller, permissionsKey, member: resolved } = await resolveCaller(this.#services, request);
+    const { caller, author, permissionsKey, member: resolved } = forwarded ?? (await resolveCaller(this.#services, request));
     const allowed = isLeaderless(this.#services.member) ? withoutWaiting(resolved) : resolved;
     const member = entry.readsLocally ? withReadConsistency(allowed, request) : allowed;
     const params = check(operation.params, paramsOf(entry, request.path), "path");
     const query = checkedQuery(entry, request);
     const headers = check(operation.headers, headersOf(operation, request), "header");
-    const head = { params, query, headers, request, member, caller, permissionsKey };
+    const head = { params, query, headers, request, member, caller, author, permissionsKey };
     if (!isLong) return await this.#call(entry, head, bodyOf(operation, request));
     const read = (): Promise<unknown> => scheduleSteps(this.#services.scheduler, Infinity, this.#longBodyOf(operation, request), true);
     const use = (body: unknown): Promise<ApiReply> => this.#call(entry, head, body);
@@ -157,6 +176,9 @@ export class Dispatcher {
       if (entry.operation.needsTxnExtras?.(body as never) === true) await this.#awaitTxnExtras();
       const key = idempotencyKeyOf(head.request);
       const call = this.#callOf(entry, head, body);
+      if (head.request instanceof ForwardedRequest) head.request.isAccepted = true;
+      const ofLeader = isForLeader(entry.operation, call) ? await forwardToLeader(entry.operation, call, head.author) : undefined;
+      if (ofLeader !== undefined) return ofLeader;
       const reply = await (key === undefined || isStream(entry, head)
         ? entry.operation.handle(call)
         : this.#deduplicator.handle(entry.operation, call, key));

@@ -85,6 +85,8 @@ export interface OperationSpec<P extends z.ZodObject, Q extends z.ZodObject, H e
   readonly replyCodec?: ReplyCodec;
   /** Whether a request needs `Store.hasTxnExtras`. It then waits briefly for that, which a new cluster has a moment after its election. */
   readonly needsTxnExtras?: (body: BodyOf<B>) => boolean;
+  /** Whether a follower leaves a request to the leader: see at-leader.ts. It must not wait for other clients, or have a large reply. */
+  readonly runsAtLeader?: (call: Call<z.output<P>, z.output<Q>, z.output<H>, BodyOf<B>>) => boolean;
   /** One sentence. */
   readonly summary: string;
   readonly description?: string;
@@ -145,11 +147,12 @@ export interface Call<P = unknown, Q = unknown, H = unknown, B = unknown> extend
 /** An operation without its type parameters, for the router and the OpenAPI document. */
 export type Operation = Omit<
   OperationSpec<z.ZodObject, z.ZodObject, z.ZodObject, z.ZodType | typeof BYTES>,
-  "handle" | "replay" | "needsTxnExtras"
+  "handle" | "replay" | "needsTxnExtras" | "runsAtLeader"
 > & {
   readonly method: Method;
   readonly path: string;
   readonly needsTxnExtras?: (body: never) => boolean;
+  readonly runsAtLeader?: (call: never) => boolean;
   readonly repeat: RepeatPolicy;
   readonly replay: ((call: Call, recorded: RecordedWrite) => Promise<ApiReply> | ApiReply) | undefined;
   readonly handle: (call: Call) => Promise<ApiReply> | ApiReply;

@@ -20,6 +20,7 @@ import type { SchemaHost } from "../operations/config/schema-checks.ts";
 import { QueueIndexes } from "../operations/queues/queue-indexes.ts";
 import type { MemberStoreOptions } from "../../member-store.ts";
 import { scheduleSteps } from "../../scheduled-reads.ts";
+import { LeaderPermits } from "./leader-permits.ts";
 
 /** A background job that was denied permission. */
 export interface JobRefusal {
@@ -87,6 +88,7 @@ export interface V1Deps extends MemberStoreOptions {
 export interface V1Services extends V1Deps {
   /** Clock and random numbers for recipes on this member. */
   readonly host: Host;
+  readonly leaderPermits: LeaderPermits;
 }
 
 /** Background jobs have their own services, but share the semaphore with requests. */
@@ -96,6 +98,7 @@ export function v1Services(deps: V1Deps): V1Services {
   const { member, monotonicMs, randomBytes, after, scheduler } = deps;
   const semaphore = semaphores.get(member) ?? new KeyedSemaphore(scheduler.meters.recipes);
   semaphores.set(member, semaphore);
+  const leaderPermits = new LeaderPermits({ member, semaphore, after });
   const host: HostWithSemaphore & HostWithFinder & HostWithLeasePolicy = {
     monotonicMs,
     clockMs: () => member.time().dueMs,
@@ -116,9 +119,10 @@ export function v1Services(deps: V1Deps): V1Services {
       }),
     background: () => {}, // a server keeps running anyway
     semaphore,
+    leaderPermits,
     leasePolicy: deps.leasePolicy,
     candidateFinder: new QueueIndexes(member, () => scheduler.pause()),
     inTurns: (entries, steps) => scheduleSteps(scheduler, entries, steps),
   };
-  return { ...deps, host };
+  return { ...deps, host, leaderPermits };
 }

@@ -93,7 +93,7 @@ async function runWithin(
     const rooms: QueueCapacity[] = [];
     let full: QueueCapacity | undefined;
     for (const [queue, count] of counts) {
-      const room = await queueCapacity(context, queue, { signal });
+      const room = await queueCapacity(context, queue, { adding: count, signal });
       rooms.push(room);
       if (room.free < count) full ??= room;
     }

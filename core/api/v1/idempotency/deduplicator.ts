@@ -7,10 +7,11 @@ import { CheckedCall } from "../framework/checked-call.ts";
 import type { Call, Operation } from "../framework/operation.ts";
 import type { V1Services } from "../framework/services.ts";
 import { recordsOfCaller } from "./caller-records.ts";
-import { FingerprintSupport, mayWriteDedupKeys, refuseRepeat } from "./earlier-releases.ts";
+import { mayWriteDedupKeys, refuseRepeat } from "./earlier-releases.ts";
 import { IDEMPOTENCY_KEY, commandSessions, isRequestId, leaseOfSession, replySession, withEitherFingerprint } from "./idempotency-key.ts";
 import { planDeduplication } from "./plan.ts";
 import { type Delivery, RepeatedRequests } from "./repeated-requests.ts";
+import { PeerSupport } from "../framework/peer-support.ts";
 
 interface KeyedRequest {
   readonly operation: Operation;
@@ -24,12 +25,13 @@ interface KeyedRequest {
 export class Deduplicator {
   readonly #services: V1Services;
   readonly #repeatedRequests: RepeatedRequests;
-  readonly #fingerprints: FingerprintSupport;
+  /** A member that does not know fingerprints with headers would refuse a retry as a different request. */
+  readonly #fingerprints: PeerSupport;
 
   constructor(services: V1Services) {
     this.#services = services;
     this.#repeatedRequests = new RepeatedRequests(services);
-    this.#fingerprints = new FingerprintSupport(services);
+    this.#fingerprints = new PeerSupport(services, "fingerprintsHeaders");
   }
 
   /** Runs the handler of an operation, or returns the outcome of an earlier delivery. */
@@ -52,7 +54,7 @@ export class Deduplicator {
     const isGenerated = isRequestId(key);
     // The session of a request ID may hold the reply, so the commands need another one.
     const name = isGenerated && operation.recordsReply !== undefined ? `commands of ${key}` : key;
-    const includesHeaders = !isGenerated && (await this.#fingerprints.includesHeaders());
+    const includesHeaders = !isGenerated && (await this.#fingerprints.current());
     const { once, otherFingerprint } = await commandSessions(call, sender, name, includesHeaders);
     return withEitherFingerprint(store, once, otherFingerprint, (session) =>
       operation.handle(new CheckedCall({ ...call, once: session, otherFingerprint }, call)),

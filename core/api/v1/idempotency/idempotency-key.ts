@@ -19,7 +19,7 @@ export const IDEMPOTENCY_KEY = "idempotency-key";
 const KEY_CHARS_MAX = 256;
 const REQUEST_ID = new RegExp(`^${REQUEST_ID_PREFIX}[0-9a-f]{24,32}$`);
 /** Headers that change what a request does, or that authorise it. Stored fingerprints depend on this list and its order. */
-const SIGNIFICANT_HEADERS = ["if-match", "if-none-match", "quorate-guard", "quorate-secret"];
+export const SIGNIFICANT_HEADERS = ["if-match", "if-none-match", "quorate-guard", "quorate-secret"];
 
 /** The key of a request, if it has one. @throws QuorateError badField */
 export function idempotencyKeyOf(request: ApiRequest): string | undefined {

@@ -24,7 +24,7 @@ export class CounterAdds {
   readonly #writes: SharedWrites<Addition, Count>;
   #added = 0;
 
-  /** @param hasOthers whether the cluster has other members */
+  /** @param hasOthers see `SharedWrites` */
   constructor(hasOthers = (): boolean => false) {
     this.#writes = new SharedWrites(hasOthers);
   }

@@ -9,7 +9,7 @@ import { operation } from "../framework/operation.ts";
 import { empty, etagOf, json } from "../framework/reply.ts";
 import type { V1Services } from "../framework/services.ts";
 import type { ApiReply } from "../../http/exchange.ts";
-import { sharingOf } from "./shared-writes.ts";
+import { competesWithPeers, sharingOf } from "./shared-writes.ts";
 
 const params = z.object({ name: nameParam });
 
@@ -20,13 +20,14 @@ const pendingAdds = new WeakMap<V1Services, CounterAdds>();
 
 function addsOf(services: V1Services): CounterAdds {
   let adds = pendingAdds.get(services);
-  if (adds === undefined) pendingAdds.set(services, (adds = new CounterAdds(() => services.member.members().length > 1)));
+  if (adds === undefined) pendingAdds.set(services, (adds = new CounterAdds(competesWithPeers(services))));
   return adds;
 }
 
 const add = operation("POST", "/v1/counters/{name}", () => ({
   tag: "counters",
   repeat: "note",
+  runsAtLeader: () => true,
   summary: "Adds to a counter, and returns the total.",
   params,
   headers: z.object({ "idempotency-key": idempotencyKey }),

@@ -4,7 +4,7 @@ import { EMPTY, ascii } from "../../../bytes/bytes.ts";
 import { type ErrorDetails, errBadField, errLeaseNotFound, errStaleHolder, isReason } from "../../../errors.ts";
 import { extrasOp, oneKey, recordOps, txnOf } from "../../../recipes/requests.ts";
 import { randomLease } from "../../../recipes/session/session.ts";
-import type { Compare, LeaseId } from "../../../store/command.ts";
+import type { Compare, LeaseId, Operation } from "../../../store/command.ts";
 import { LazyLease } from "../../../store/lease/lease-keys.ts";
 import { mayBeInternalId } from "../../../store/lease/lease-table.ts";
 import { ONE_COMMAND } from "../../../store/sessions.ts";
@@ -18,6 +18,7 @@ import { pastChanges } from "../history/past-changes.ts";
 import { empty, json } from "../framework/reply.ts";
 import { bytesOut, bytesToJson } from "../framework/wire.ts";
 import type { Steps } from "../../../flow/steps.ts";
+import { releaseOnlyHold } from "../../../recipes/session/revocation.ts";
 
 /** Clock skew between members can be this large, so a smaller difference does not order two events. */
 const CLOCK_SKEW_MS_MAX = 1_000;
@@ -114,8 +115,10 @@ const revoke = operation("DELETE", "/v1/leases/{lease}", () => ({
     const { compares } = conditionsOf(headers, EMPTY, context.host.clockMs);
     // A transaction cannot revoke a TTL of v2.
     if (context.recorder !== undefined && !mayBeInternalId(params.lease)) {
-      const revoking = txnOf(compares, [extrasOp({ revokes: [params.lease] }), ...recordOps(context)]);
-      if ((await store.txn(revoking, { signal })).succeeded) return empty(204);
+      const write = (revocation: readonly Operation[]) => store.txn(txnOf(compares, [...revocation, ...recordOps(context)]), { signal });
+      const direct = compares.length === 0 ? undefined : await releaseOnlyHold(context, params.lease, () => true, write);
+      const { succeeded } = direct?.result ?? (await write([extrasOp({ revokes: [params.lease] })]));
+      if (succeeded) return empty(204);
       throw errStaleHolder(await endOf(call, params.lease, compares[0]!));
     }
     await context.recorder?.claim();

@@ -7,11 +7,11 @@ import { QuorateError } from "../../../errors.ts";
 import type { Batched, Client } from "../../../flow/keyed-batcher.ts";
 import type { RecipeContext } from "../../../recipes/client-port.ts";
 import type { Rate } from "../../../recipes/counters/gcra.ts";
-import { type Demand, type Taken, type Verdict, takeAll, takeFromLimit } from "../../../recipes/counters/limit.ts";
+import { type Demand, type TakePolicy, type Taken, type Verdict, takeAll, takeOne } from "../../../recipes/counters/limit.ts";
 import { type SharedWrite, SharedWrites, type Sharing, recordsOf } from "./shared-writes.ts";
 
 /** The options of a decision. */
-export interface TakeTerms extends Demand, Sharing {
+export interface TakeTerms extends Demand, Sharing, Pick<TakePolicy, "mayOverride"> {
   /** Default: the stored rule. */
   readonly rate?: Rate | undefined;
   readonly idempotencyKey?: string | undefined;
@@ -23,7 +23,7 @@ type Batch = readonly Batched<Take, Taken>[];
 export class LimitTakes {
   readonly #writes: SharedWrites<Take, Taken>;
 
-  /** @param hasOthers whether the cluster has other members */
+  /** @param hasOthers see `SharedWrites` */
   constructor(hasOthers = (): boolean => false) {
     this.#writes = new SharedWrites(hasOthers);
   }
@@ -40,14 +40,14 @@ export class LimitTakes {
 
 async function decideAll(name: string, subject: string, batch: Batch): Promise<void> {
   const { item, resolve: resolveFirst } = batch[0]!;
-  const { n, reserve, rate, idempotencyKey } = item.terms;
+  const { n, reserve, rate, idempotencyKey, mayOverride } = item.terms;
   if (idempotencyKey !== undefined) {
     const rule = rate && { limit: rate.limit, per: rate.perMs, burst: rate.burst };
-    return resolveFirst(await takeFromLimit(item.context, name, subject, { n, reserve, rule, idempotencyKey }));
+    return resolveFirst(await takeOne(item.context, name, subject, { n, reserve, rule, idempotencyKey }, { mayOverride }));
   }
   const demands = batch.map((one) => one.item.terms);
   const records = (verdicts: readonly Verdict[]) => recordsOf(batch, (at) => noteOf(verdicts[at]!));
-  const { verdicts, revision } = await takeAll(item.context, name, subject, { rate, demands, records });
+  const { verdicts, revision } = await takeAll(item.context, name, subject, { rate, demands, records, mayOverride });
   for (const [at, { resolve, reject }] of batch.entries()) {
     const verdict = verdicts[at]!;
     if (verdict instanceof QuorateError) reject(verdict);
@@ -60,7 +60,7 @@ function canJoin({ terms: { rate, idempotencyKey } }: Take, first: Take): boolea
 }
 
 /** Whether two rules are the same, or both are missing. */
-export function isSameRate(a: Rate | undefined, b: Rate | undefined): boolean {
+function isSameRate(a: Rate | undefined, b: Rate | undefined): boolean {
   return a?.limit === b?.limit && a?.perMs === b?.perMs && a?.burst === b?.burst;
 }
 

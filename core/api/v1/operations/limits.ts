@@ -1,6 +1,6 @@
 /** Operations for rate limits: see core/recipes/counters/limit.ts. */
 import * as z from "zod";
-import { errContended, errLimited, errNoSuch, errPermissionDenied } from "../../../errors.ts";
+import { errLimited, errNoSuch } from "../../../errors.ts";
 import { type Rate, rateOf } from "../../../recipes/counters/gcra.ts";
 import { declaredAt } from "../../../recipes/declare.ts";
 import { type Taken, limitRule, setLimit } from "../../../recipes/counters/limit.ts";
@@ -13,9 +13,9 @@ import { problemReply } from "../../http/problem.ts";
 import type { ApiReply } from "../../http/exchange.ts";
 import { etagOf, json } from "../framework/reply.ts";
 import type { V1Services } from "../framework/services.ts";
-import { LimitTakes, isSameRate, takenIn } from "./limit-takes.ts";
+import { LimitTakes, takenIn } from "./limit-takes.ts";
 import { ruleInQuery } from "./limit-subjects.ts";
-import { sharingOf } from "./shared-writes.ts";
+import { competesWithPeers, sharingOf } from "./shared-writes.ts";
 
 const params = z.object({ name: nameParam });
 const countParam = z.coerce.number().pipe(z.int().min(1));
@@ -44,17 +44,17 @@ const pendingTakes = new WeakMap<V1Services, LimitTakes>();
 
 function takesOf(services: V1Services): LimitTakes {
   let takes = pendingTakes.get(services);
-  if (takes === undefined) pendingTakes.set(services, (takes = new LimitTakes(() => services.member.members().length > 1)));
+  if (takes === undefined) pendingTakes.set(services, (takes = new LimitTakes(competesWithPeers(services))));
   return takes;
 }
 
 const take = operation("POST", "/v1/limits/{name}/{subject}", () => ({
   tag: "limits",
   repeat: "note",
+  runsAtLeader: () => true,
   summary:
     "Takes from the limit of a subject. Returns 429 if the limit is reached; `retryAfterMs` is the time after which the same request is allowed.",
-  description:
-    "Uses the rule in the query, or otherwise the stored rule. A refused request does not count. Also returns 429, with the code `contended`, if other members or clients keep updating this subject at the same time.",
+  description: "Uses the rule in the query, or otherwise the stored rule. A refused request does not count.",
   params: z.object({ name: nameParam, subject: nameParam }),
   query: z.object({
     n: countParam.default(1).describe("Number to take. Default: 1."),
@@ -85,11 +85,8 @@ const take = operation("POST", "/v1/limits/{name}/{subject}", () => ({
     const rule = ruleInQuery(query);
     const rate = rule && rateOf(rule);
     // A caller that may only take must not override the rule.
-    if (rate !== undefined && !(await manages(call, prefixOf("limits", name)))) {
-      const stored = await limitRule(context, name, { signal: call.signal });
-      if (stored !== null && !isSameRate(rate, stored.rate)) throw errPermissionDenied();
-    }
-    const terms = { n, reserve, rate, idempotencyKey: headers["idempotency-key"], ...sharingOf(call) };
+    const mayOverride = (): Promise<boolean> => manages(call, prefixOf("limits", name));
+    const terms = { n, reserve, rate, mayOverride, idempotencyKey: headers["idempotency-key"], ...sharingOf(call) };
     return takenReply(await takesOf(services).take(context, name, subject, terms, call), query);
   },
   replay: ({ query }, { note, revision }) => takenReply(takenIn(note, revision), query),
@@ -98,8 +95,7 @@ const take = operation("POST", "/v1/limits/{name}/{subject}", () => ({
 function takenReply(taken: Taken, query: { readonly reserve?: number | undefined; readonly for: number }): ApiReply {
   const fields = limitHeaders(taken);
   const { retryAfterMs, remaining, limit, resetMs, revision } = taken;
-  if (!taken.ok)
-    return problemReply((taken.contended ? errContended : errLimited)({ retryAfterMs, remaining, limit, resetMs, revision }), fields);
+  if (!taken.ok) return problemReply(errLimited({ retryAfterMs, remaining, limit, resetMs, revision }), fields);
   const spend = query.reserve === undefined ? {} : { spendWithinMs: query.for };
   return json(200, { taken: taken.taken, remaining, limit, resetMs, ...spend }, revision, fields);
 }

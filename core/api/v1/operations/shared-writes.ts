@@ -1,7 +1,7 @@
 /**
- * Lets concurrent requests that update one key share a transaction. Each member sends one transaction per key at a time, so that its own
- * requests do not fail each other's comparisons, and those that arrive in the meantime are sent together. Correctness rests on the
- * comparisons alone: other members update the same key independently.
+ * Lets concurrent requests that update one key share a transaction. A member sends one transaction per key at a time, so that its
+ * requests do not fail each other's comparisons, and those that arrive in the meantime are sent together. That member is normally the leader
+ * (framework/at-leader.ts), but correctness rests on the comparisons alone.
  */
 import { type Bytes, EMPTY } from "../../../bytes/bytes.ts";
 import { isReason } from "../../../errors.ts";
@@ -11,6 +11,8 @@ import { extrasOp } from "../../../recipes/requests.ts";
 import type { Operation } from "../../../store/command.ts";
 import { GuardedStore } from "../framework/guarded-store.ts";
 import type { Call } from "../framework/operation.ts";
+import { PeerSupport } from "../framework/peer-support.ts";
+import type { V1Services } from "../framework/services.ts";
 
 /** Who may share a write. */
 export interface Sharing {
@@ -38,8 +40,8 @@ export interface BatchWriter<Item, Result> {
 /** Keeps the records of one log entry to about a hundred kilobytes. */
 const BATCH_REQUESTS_MAX = 500;
 /**
- * The leader learns each value first and would win every comparison. So after this many consecutive batches, a member backs off for a
- * fraction of the time that they took.
+ * During an upgrade, each member writes by itself. The leader learns each value first and would win every comparison. So after this many
+ * consecutive batches, a member backs off for a fraction of the time that they took.
  */
 const BATCHES_BEFORE_BACKOFF = 16;
 const BACKOFF_FRACTION = 1 / 4;
@@ -49,7 +51,7 @@ export class SharedWrites<Item extends SharedWrite, Result> {
   readonly #hasOthers: () => boolean;
   readonly #batcher = new KeyedBatcher<Item, Result>();
 
-  /** @param hasOthers whether the cluster has other members */
+  /** @param hasOthers whether other members write the same keys */
   constructor(hasOthers: () => boolean) {
     this.#hasOthers = hasOthers;
   }
@@ -119,4 +121,10 @@ export function recordsOf(batch: readonly { readonly item: SharedWrite }[], note
 /** Requests share a write if they have the same user and token, and no guard. */
 export function sharingOf({ permissionsKey, store }: Call): Sharing {
   return { permissions: permissionsKey, isAlone: store instanceof GuardedStore };
+}
+
+/** Returns a test for whether another member runs a release that does not leave these writes to the leader. */
+export function competesWithPeers(services: V1Services): () => boolean {
+  const forwarding = new PeerSupport(services, "forwardsRequests");
+  return () => !forwarding.lastKnown();
 }

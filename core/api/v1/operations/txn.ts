@@ -26,6 +26,7 @@ import { txnIn, txnOut, txnToJson } from "../framework/wire.ts";
 import { scheduleRead } from "../../scheduled-reads.ts";
 import { flowOf } from "../../requester.ts";
 import { runAndRelease } from "./locks/txn-release.ts";
+import { addsToBounded } from "./queues/bounded-queues.ts";
 
 /** Above this size, a batch starts its transactions in groups, and yields between them. */
 const GROUP_BYTES = 64 * 1024;
@@ -47,6 +48,7 @@ const txn = operation("POST", "/v1/txn", () => ({
   body: txnIn,
   inSteps: txnInSteps,
   fastParse: parsePlainTxn,
+  runsAtLeader: ({ services, body }) => addsToBounded(services, [body]),
   replies: {
     200: {
       description: "The results.",
@@ -81,6 +83,7 @@ const batch = operation("POST", "/v1/batch", () => ({
   headers: z.object({ "idempotency-key": idempotencyKey }),
   body: batchIn,
   inSteps: (body) => batchInSteps(batchIn, body),
+  runsAtLeader: ({ services, body }) => addsToBounded(services, body.txns),
   replies: {
     200: {
       description: "The result of each transaction, in the order of the request, with `problem` for those that failed.",

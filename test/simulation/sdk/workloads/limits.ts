@@ -52,7 +52,7 @@ function checkRate({ report }: Lab, allowed: readonly Allowed[]): void {
 /** Takes from a subject that nobody else uses. If that is refused, tries again exactly when the answer says. */
 async function retryAfter(lab: Lab, { q, name }: ClientProcess, limit: string): Promise<void> {
   const first = await lab.attempt(takeFromLimit(q, limit, name));
-  if (first.kind !== "done" || first.value.ok || first.value.contended) return;
+  if (first.kind !== "done" || first.value.ok) return;
   const { retryAfterMs, revision } = first.value;
   const refusal = `${name} was told at ${lab.now} ms to retry after ${retryAfterMs} ms`;
   lab.report.check("limit-refill", retryAfterMs <= REFILL_MS + CLOCK_ERROR_MS, refusal);
@@ -76,7 +76,7 @@ async function changeRule(lab: Lab, { q, name }: ClientProcess, limit: string): 
   lab.report.check("changed-limit-applies", second.value.ok, `at ${lab.now} ms, ${limit} refuses one period after its rule was relaxed`);
 }
 
-/** All take at once from a subject that has enough for all. The only valid refusal is `contended`, and it costs nothing. */
+/** All take at once from a subject that has enough for all. None may be refused. */
 async function contend(lab: Lab, clients: readonly ClientProcess[], subject: string): Promise<void> {
   const rule = { limit: 1, per: "1h", burst: 1_000 };
   // A member combines its own requests, so it takes a steady load at several members for one of them to keep losing.
@@ -87,13 +87,8 @@ async function contend(lab: Lab, clients: readonly ClientProcess[], subject: str
   };
   const outcomes = (await Promise.all(clients.map(takeMany))).flat();
   for (const outcome of outcomes) {
-    if (outcome.kind !== "done" || outcome.value.ok) continue;
-    const { contended, taken, retryAfterMs } = outcome.value;
-    lab.report.check(
-      "limit-contended",
-      contended && taken === 0 && retryAfterMs > 0,
-      `${subject} refused: ${JSON.stringify(outcome.value)}`,
-    );
+    if (outcome.kind !== "done") continue;
+    lab.report.check("limit-contended", outcome.value.ok, `${subject} refused: ${JSON.stringify(outcome.value)}`);
   }
   const allowed = outcomes.filter((one) => one.kind === "unknown" || (one.kind === "done" && one.value.ok)).length;
   const charged = lab.writes(`/quorate/limits/wide/${subject}`).length;

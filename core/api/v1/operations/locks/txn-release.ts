@@ -2,7 +2,7 @@
 import { EMPTY } from "../../../../bytes/bytes.ts";
 import { errBadField, isQuorateError } from "../../../../errors.ts";
 import { deleteOp, extrasOp, oneKey } from "../../../../recipes/requests.ts";
-import { mayRevoke } from "../../../../recipes/session/revocation.ts";
+import { mayRevoke, releaseOnlyHold } from "../../../../recipes/session/revocation.ts";
 import type { LeaseId, Operation, TxnRequest } from "../../../../store/command.ts";
 import { type ConditionHeaders, conditionsOf } from "../../framework/conditions.ts";
 import type { Call } from "../../framework/operation.ts";
@@ -24,10 +24,14 @@ export async function runAndRelease<T extends { readonly succeeded: boolean }>(
   if (hex === undefined) throw errBadField("quorate-guard", "quorate-guard: must be the guard of a lock if release is set");
   const lease = BigInt(`0x${hex}`).toString();
   const { hasTxnExtras } = store;
-  const revokes = hasTxnExtras && (await mayRevoke(context, lease, (one) => one === key));
-  if (revokes && usesLease(body.success, lease))
-    throw errBadField("lease", "lease: must not be that of the lock, which this transaction releases");
-  const done = await run([deleteOp(oneKey(key)), ...(revokes ? [extrasOp({ revokes: [lease] })] : [])]);
+  const isLock = (one: string): boolean => one === key;
+  const release = (revocation: readonly Operation[]): Promise<T> => run([deleteOp(oneKey(key)), ...revocation]);
+  const needsLease = usesLease(body.success, lease);
+  const direct = needsLease ? undefined : await releaseOnlyHold(context, lease, isLock, release);
+  if (direct !== undefined) return { ...direct.result, released: direct.result.succeeded };
+  const revokes = hasTxnExtras && (await mayRevoke(context, lease, isLock));
+  if (revokes && needsLease) throw errBadField("lease", "lease: must not be that of the lock, which this transaction releases");
+  const done = await release(revokes ? [extrasOp({ revokes: [lease] })] : []);
   try {
     // During an upgrade, a transaction cannot revoke a lease.
     if (done.succeeded && !hasTxnExtras && (await mayRevoke(context, lease))) await store.revoke(lease);

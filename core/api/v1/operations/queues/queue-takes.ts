@@ -7,8 +7,8 @@ import { EMPTY } from "../../../../bytes/bytes.ts";
 import { isReason } from "../../../../errors.ts";
 import { withUnknownOutcome } from "../../../../recipes/retry.ts";
 import type { RecipeContext } from "../../../../recipes/client-port.ts";
-import { withPermit } from "../../../../recipes/permits.ts";
-import { type TakeMessagesOptions, type TakenMessages, takeFor } from "../../../../recipes/queues/queue-take.ts";
+import { type HostWithSemaphore, withPermit } from "../../../../recipes/permits.ts";
+import { type PauseOthers, type TakeMessagesOptions, type TakenMessages, takeFor } from "../../../../recipes/queues/queue-take.ts";
 import type { TakeRequest } from "../../../../recipes/queues/queue-taker.ts";
 import { type Client, KeyedBatcher, type SendBatch } from "../../../../flow/keyed-batcher.ts";
 
@@ -18,9 +18,13 @@ const BATCH_MESSAGES_MAX = 100;
 /** Takes of one queue that cannot be combined read and compete for the same messages. With two, one reads while the other writes. */
 const CONCURRENT_TAKES = 2;
 
-/** Limits the concurrent takes of a queue. */
-export const withTakePermit = <T>({ host }: RecipeContext, name: string, take: () => Promise<T>): Promise<T> =>
-  withPermit(host, `take ${name}`, take, { permits: CONCURRENT_TAKES });
+/** Limits the concurrent takes of a queue. @param take gets the option `pauseOthers` on a follower */
+export function withTakePermit<T>({ host }: RecipeContext, name: string, take: (pauseOthers?: PauseOthers) => Promise<T>): Promise<T> {
+  const { leaderPermits }: HostWithSemaphore = host;
+  const key = `take ${name}`;
+  const run = (): Promise<T> => take(leaderPermits?.isFollower === true ? () => leaderPermits.borrow(key, CONCURRENT_TAKES) : undefined);
+  return withPermit(host, key, run, { permits: CONCURRENT_TAKES });
+}
 
 export interface QueuedTake extends TakeMessagesOptions, Pick<TakeRequest, "recorder" | "waits"> {
   readonly client?: Client;
@@ -42,14 +46,15 @@ export class QueueTakes {
   take(permissions: string, context: RecipeContext, name: string, options: QueuedTake): Promise<TakenMessages> {
     const { visibilityMs, pop, client } = options;
     const send: SendBatch<BatchedTake, TakenMessages> = (take) =>
-      withTakePermit(context, name, async () => {
+      withTakePermit(context, name, async (pauseOthers) => {
         const batch = take(fitsBatch());
         const requests = batch.map(({ item: { max = 1, consumer, acknowledge = [], recorder, waits = false }, resolve, reject }) => {
           return { max, consumer, acknowledge, recorder, waits, resolve, reject };
         });
         // Not the context that started the first batch: that request has ended, and its login may have too.
         const first = batch[0]?.item;
-        if (first !== undefined) await takeFor((batch.length === 1 && first.own) || first.context, name, requests, { visibilityMs, pop });
+        if (first !== undefined)
+          await takeFor((batch.length === 1 && first.own) || first.context, name, requests, { visibilityMs, pop, pauseOthers });
       });
     const taken = this.#batcher.submit(JSON.stringify([permissions, name, visibilityMs, pop]), { ...options, context }, send, client);
     if (options.acknowledge === undefined) return taken;

@@ -8,7 +8,13 @@
 import { errRequestRepeated } from "../../../../errors.ts";
 import type { RecipeContext, RequestRecorder } from "../../../../recipes/client-port.ts";
 import { returnUndelivered } from "../../../../recipes/queues/queue-flight.ts";
-import { type TakeMessagesOptions, type TakenMessages, takeFor, waitForMessages } from "../../../../recipes/queues/queue-take.ts";
+import {
+  type PauseOthers,
+  type TakeMessagesOptions,
+  type TakenMessages,
+  takeFor,
+  waitForMessages,
+} from "../../../../recipes/queues/queue-take.ts";
 import { withTakePermit } from "./queue-takes.ts";
 import { leave, within } from "../../framework/waiting.ts";
 import type { V1Services } from "../../framework/services.ts";
@@ -45,7 +51,7 @@ export class QueueWaiters {
   readonly #waiters = new Map<string, Waiter[]>();
 
   /**
-   * Takes messages, and waits if there are none.
+   * Waits for messages and takes them. Call it after a linearizable take of the same request has found none.
    * @returns undefined on timeout
    * @throws QuorateError as `takeMessages`; `requestRepeated`; the signal's reason
    */
@@ -81,7 +87,7 @@ export class QueueWaiters {
       const [first] = waiting;
       if (first === undefined) return void this.#waiters.delete(key);
       try {
-        const taken = await withTakePermit(first.context, name, () => claimFor(first));
+        const taken = await withTakePermit(first.context, name, (pauseOthers) => claimFor(first, pauseOthers));
         if (taken.messages.length > 0) await handOver(waiting, first, taken);
         else if (first.isOverdue) {
           leave(waiting, first);
@@ -101,7 +107,7 @@ export class QueueWaiters {
 }
 
 /** Takes the messages that are available for a request. */
-async function claimFor(waiter: Waiter): Promise<TakenAfterWait> {
+async function claimFor(waiter: Waiter, pauseOthers: PauseOthers | undefined): Promise<TakenAfterWait> {
   const { context, name, options, recorder, over } = waiter;
   over.throwIfAborted();
   waiter.isServed = true;
@@ -111,7 +117,7 @@ async function claimFor(waiter: Waiter): Promise<TakenAfterWait> {
   const signal = recorder && over;
   const taken = await new Promise<TakenMessages>((resolve, reject) => {
     const request = { max, consumer, acknowledge: [], recorder, waitedMs, resolve, reject };
-    takeFor(context, name, [request], { visibilityMs, pop, signal }).catch(reject);
+    takeFor(context, name, [request], { visibilityMs, pop, signal, pauseOthers, readsLocally: true }).catch(reject);
   });
   return { ...taken, waitedMs };
 }

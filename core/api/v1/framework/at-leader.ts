@@ -1,0 +1,101 @@
+/**
+ * Requests that run at the leader, wherever they arrive. If each member read and compared the same key, the leader would see every change
+ * first, and followers would lose nearly all races. In one place, the requests are queued or combined instead.
+ *
+ * The follower authenticates and validates the request. If the leader declines it, or runs an earlier release, the follower handles it.
+ */
+import type { Bytes } from "../../../bytes/bytes.ts";
+import { type QuorateError, errInvalidAuthToken } from "../../../errors.ts";
+import { whenAborted } from "../../../recipes/when-aborted.ts";
+import type { Caller } from "../../auth/caller.ts";
+import type { ApiReply, ApiRequest, RequestSource } from "../../http/exchange.ts";
+import { IDEMPOTENCY_KEY, SIGNIFICANT_HEADERS } from "../idempotency/idempotency-key.ts";
+import { identifyCaller } from "./callers.ts";
+import type { Call, Operation } from "./operation.ts";
+import { queryWithoutToken } from "./request-credentials.ts";
+
+/** A request between members. See docs/formats/peer.md. */
+interface RequestContent extends Pick<ApiRequest, "method" | "path" | "query" | "body"> {
+  readonly headers: Readonly<Record<string, string | undefined>>;
+  readonly source: RequestSource;
+  /** From `Authenticator.describeCaller`. */
+  readonly caller: Bytes;
+}
+
+/** Whether this member has to offer a request to the leader. A request is never forwarded twice. */
+export function isForLeader({ runsAtLeader }: Operation, call: Call): boolean {
+  if (runsAtLeader === undefined || call.request instanceof ForwardedRequest) return false;
+  return call.services.member.forwarding?.isFollower() === true && runsAtLeader(call as never);
+}
+
+/**
+ * Returns the leader's reply; undefined if this member has to handle the request.
+ * @param author see `ResolvedCaller`
+ * @throws QuorateError invalidAuthToken, and as `RequestForwarding.send`
+ */
+export async function forwardToLeader(operation: Operation, call: Call, author: Caller | undefined): Promise<ApiReply | undefined> {
+  const { request, permissionsKey, services, signal } = call;
+  const sender = request.header(IDEMPOTENCY_KEY) === undefined ? call.caller : await identifyCaller(call);
+  const named = author ?? (sender === call.caller ? undefined : call.caller);
+  const caller = services.authenticator.describeCaller({ caller: sender, author: named, permissionsKey });
+  if (caller === undefined) return undefined;
+  const { method, path, query, body, source = {} } = request;
+  const names = [IDEMPOTENCY_KEY, ...SIGNIFICANT_HEADERS, ...Object.keys(operation.headers?.shape ?? {})];
+  const headers = Object.fromEntries(names.map((name) => [name, request.header(name)]));
+  const content: RequestContent = { method, path, query: queryWithoutToken(query), headers, body, source, caller };
+  // The signal of a call also fires if its client has only half-closed the connection, and still reads.
+  const gone = new AbortController();
+  whenAborted(signal, () => void (request.isGone?.() === true && gone.abort(signal.reason)));
+  const reply = (await services.member.forwarding!.send(content, 2 * body.length, gone.signal)) as ApiReply | undefined;
+  // The leader may have declined because of a new password, which this member has applied by now.
+  if (reply === undefined && call.caller.isLoggedIn?.() === false) throw errInvalidAuthToken();
+  return reply;
+}
+
+/** A reply as it is sent to the follower. That of a transaction with many operations is chunked, even without values. */
+export async function inOnePiece({ status, headers, body, sent }: ApiReply): Promise<ApiReply> {
+  let whole = "";
+  if (typeof body === "string") whole = body;
+  else for await (const chunk of body as AsyncIterable<Bytes>) whole += chunk;
+  sent?.();
+  return { status, headers, body: whole as Bytes };
+}
+
+/** A request as the leader receives it. */
+export class ForwardedRequest implements ApiRequest {
+  readonly method: string;
+  readonly path: string;
+  readonly query: string;
+  readonly body: Bytes;
+  readonly source: RequestSource;
+  readonly caller: Bytes;
+  /** Set once it has passed validation here too. It may not, if the follower has other limits or runs a newer release. */
+  isAccepted = false;
+  readonly #headers: RequestContent["headers"];
+  readonly #signal: AbortSignal;
+
+  /** See `RequestHandler`. */
+  constructor(content: unknown, signal: AbortSignal) {
+    const { method, path, query, headers, body, source, caller } = content as RequestContent;
+    this.method = method;
+    this.path = path;
+    this.query = query;
+    this.body = body;
+    this.source = source;
+    this.caller = caller;
+    this.#headers = headers;
+    this.#signal = signal;
+  }
+
+  header(name: string): string | undefined {
+    return this.#headers[name];
+  }
+
+  onHangUp(listener: (why?: QuorateError) => void): void {
+    whenAborted(this.#signal, () => listener());
+  }
+
+  isGone(): boolean {
+    return this.#signal.aborted;
+  }
+}

@@ -1,0 +1,89 @@
+/**
+ * Lets a follower borrow all of the leader's permits for a key (core/recipes/permits.ts), so that its next compare-and-swap has no
+ * competition from there. This is for work that cannot run at the leader (at-leader.ts). It only provides fairness: the comparisons decide,
+ * so a loan may fail or time out at any moment.
+ */
+import { isQuorateError } from "../../../errors.ts";
+import type { KeyedSemaphore } from "../../../flow/semaphore.ts";
+import type { PermitLender } from "../../../recipes/permits.ts";
+import type { Member } from "../../../replica/member.ts";
+
+/** How long a follower that has failed can keep the permits, and how long one waits for them. */
+const LOAN_MS_MAX = 1_000;
+const WAIT_MS_MAX = 2_000;
+
+/** See docs/formats/peer.md. */
+type PermitRequest = { readonly borrow: string; readonly key: string; readonly permits: number } | { readonly release: string };
+
+interface LeaderPermitsOptions {
+  readonly member: Member;
+  readonly semaphore: KeyedSemaphore;
+  /** See `V1Deps`. */
+  readonly after: (ms: number, callback: () => void) => () => void;
+}
+
+/** Whether the content of a peer's request is for `LeaderPermits.answer`. */
+export function isPermitRequest(content: unknown): content is PermitRequest {
+  return typeof content === "object" && content !== null && ("borrow" in content || "release" in content);
+}
+
+/** Both ends of the loans of one store. */
+export class LeaderPermits implements PermitLender {
+  readonly #options: LeaderPermitsOptions;
+  /** On the leader: ends a loan, by its ID. */
+  readonly #loans = new Map<string, () => void>();
+  #count = 0;
+
+  constructor(options: LeaderPermitsOptions) {
+    this.#options = options;
+  }
+
+  get isFollower(): boolean {
+    return this.#options.member.forwarding?.isFollower() === true;
+  }
+
+  async borrow(key: string, permits: number): Promise<() => void> {
+    const id = `${this.#options.member.memberId} ${++this.#count}`;
+    await this.#send({ borrow: id, key, permits });
+    return () => void this.#send({ release: id });
+  }
+
+  async #send(request: PermitRequest): Promise<void> {
+    try {
+      await this.#options.member.forwarding?.send(request, 0, new AbortController().signal);
+    } catch (error) {
+      if (!isQuorateError(error)) throw error; // otherwise the work goes on without the permits, or the loan times out
+    }
+  }
+
+  /** On the leader: resolves when a loan has begun or ended. */
+  async answer(request: PermitRequest): Promise<true> {
+    if ("release" in request) this.#loans.get(request.release)?.();
+    else await this.#lend(request.borrow, request.key, request.permits);
+    return true;
+  }
+
+  async #lend(id: string, key: string, permits: number): Promise<void> {
+    const { semaphore, after } = this.#options;
+    let end = (): void => {};
+    const ended = new Promise<void>((resolve) => (end = resolve));
+    const acquire = (): Promise<void> =>
+      new Promise((onAcquired) => {
+        const hold = (): Promise<void> => {
+          onAcquired();
+          return ended;
+        };
+        semaphore.run(key, hold, { permits }).catch(end);
+      });
+    const stopWaiting = after(WAIT_MS_MAX, end);
+    // All are requested in one step. Otherwise two followers could each get one of them.
+    await Promise.race([Promise.all(Array.from({ length: permits }, acquire)), ended]);
+    stopWaiting();
+    const stopTimer = after(LOAN_MS_MAX, end);
+    this.#loans.set(id, end);
+    void ended.then(() => {
+      stopTimer();
+      this.#loans.delete(id);
+    });
+  }
+}

@@ -1,0 +1,102 @@
+/**
+ * Carries API requests from a follower to the leader, and their replies back. Their content means nothing here: see
+ * core/api/v1/framework/at-leader.ts. The calls are described in docs/formats/peer.md.
+ */
+import { errWaitCanceled } from "../errors.ts";
+import type { Index, NodeId } from "../raft/types.ts";
+import type { Leadership } from "./leadership.ts";
+import type { RequestHandler } from "./member.ts";
+
+/** Identifies a keyspace. */
+export interface KeyspaceLabel {
+  /** Absent for the default store. */
+  readonly namespace?: string;
+  /** Differs after the namespace was deleted and created again. */
+  readonly generation: number;
+}
+
+export interface LeaderRequestsOptions {
+  readonly leadership: Leadership;
+  /** undefined if this member does not serve the keyspace. */
+  readonly handlerOf: (keyspace: KeyspaceLabel) => RequestHandler | undefined;
+  readonly appliedIndex: () => Index;
+  /** See `Proposals.untilApplied`. */
+  readonly untilApplied: (index: Index) => Promise<void>;
+}
+
+interface RequestCall extends KeyspaceLabel {
+  /** Unique among the pending requests of the sender. */
+  readonly id: number;
+  readonly content: unknown;
+}
+
+interface RequestAnswer {
+  /** null if the request was declined. */
+  readonly reply: unknown;
+  /** What the leader had applied when it replied. */
+  readonly index: Index;
+}
+
+const DECLINED: RequestAnswer = { reply: null, index: 0 };
+
+/** Both ends of the forwarded requests of one member. */
+export class LeaderRequests {
+  readonly #options: LeaderRequestsOptions;
+  /** The requests that this member handles for others, by sender and ID. */
+  readonly #running = new Map<string, AbortController>();
+  #lastId = 0;
+  #pending = 0;
+
+  constructor(options: LeaderRequestsOptions) {
+    this.#options = options;
+  }
+
+  /** Number of requests that this member has sent or received, and that have no reply yet. */
+  get pending(): number {
+    return this.#pending;
+  }
+
+  /** See `RequestForwarding.send`. */
+  async send(keyspace: KeyspaceLabel, content: unknown, bytes: number, signal: AbortSignal): Promise<unknown> {
+    const { leadership, untilApplied } = this.#options;
+    const request: RequestCall = { ...keyspace, id: ++this.#lastId, content };
+    // Otherwise an overloaded leader would spend its time on requests that no client waits for.
+    const cancel = (): void => leadership.notify({ cancelRequest: request.id });
+    signal.addEventListener("abort", cancel);
+    this.#pending++;
+    try {
+      const answer = await leadership.callIfSupported({ request }, () => Promise.resolve(DECLINED), bytes, signal);
+      const { reply, index } = (answer ?? DECLINED) as RequestAnswer;
+      await untilApplied(index);
+      return reply ?? undefined;
+    } catch (error) {
+      cancel();
+      throw error;
+    } finally {
+      this.#pending--;
+      signal.removeEventListener("abort", cancel);
+    }
+  }
+
+  /** Handles the call `{ request }` of a follower. */
+  async answer(from: NodeId, request: object): Promise<RequestAnswer> {
+    const { id, content, ...keyspace } = request as RequestCall;
+    const canceled = new AbortController();
+    const key = `${from} ${id}`;
+    this.#running.set(key, canceled);
+    this.#pending++;
+    try {
+      const reply = await this.#options.handlerOf(keyspace)?.(content, canceled.signal);
+      return { reply: reply ?? null, index: this.#options.appliedIndex() };
+    } finally {
+      this.#pending--;
+      this.#running.delete(key);
+    }
+  }
+
+  /** Handles the call `{ cancelRequest }` of a follower. */
+  cancel(from: NodeId, id: number): true {
+    this.#running.get(`${from} ${id}`)?.abort(errWaitCanceled());
+    return true;
+  }
+}
