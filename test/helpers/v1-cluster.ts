@@ -142,6 +142,11 @@ export class V1Cluster implements AsyncDisposable {
     return this.members[0]!.store.revision;
   }
 
+  /** Makes each member handle its requests by itself, as it does under a leader of an earlier release. */
+  stopForwarding(): void {
+    for (const { forwarding } of this.members) forwarding!.isFollower = () => false;
+  }
+
   /** Lets a follower catch up. From then on, everything reaches it half a second late. */
   async lag(member: number): Promise<void> {
     await this.sync();

@@ -54,7 +54,7 @@ describe.each([
 ])("a lagging member that %s", (_, forwards) => {
   test.each(Object.entries(CASES))("knows that %s", (__, { known, missed, request, status }) =>
     V1Cluster.run(async (cluster) => {
-      if (!forwards) cluster.members[1]!.forwarding!.isFollower = () => false;
+      if (!forwards) cluster.stopForwarding();
       for (const one of known) expect((await cluster.request(...one)(1)).ok).toBe(true);
       await cluster.lag(1);
       expect((await cluster.request(...missed)(0)).ok).toBe(true);

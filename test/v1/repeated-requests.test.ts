@@ -116,6 +116,7 @@ test("a reply that could not be recorded at once is recorded later", () =>
 
 test("a claim whose answer was lost does not block the retry", () =>
   V1Cluster.run(async (cluster) => {
+    cluster.stopForwarding();
     const member = cluster.members[1]!;
     const propose = member.propose.bind(member);
     vi.spyOn(member, "propose").mockImplementationOnce((...given) => propose(...given).then(() => Promise.reject(errTimeout())));
@@ -162,6 +163,7 @@ test("an addition is recorded with its write, so its repeat gets the reply whate
 
 test("if a separate reply was never recorded, an addition is unknown and not repeated, and a deletion runs again", () =>
   V1Cluster.run(async (cluster) => {
+    cluster.stopForwarding();
     loseRecords(cluster, 1);
     const add = cluster.request("POST", "/v1/counters/c", undefined, ID);
     await add(1);
