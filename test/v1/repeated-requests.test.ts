@@ -30,6 +30,7 @@ async function addUsers(cluster: V1Cluster): Promise<void> {
 
 /** Lets a member lose records of replies, as if it stopped right after the effect. */
 function loseRecords({ members }: V1Cluster, at: number, count = Infinity): void {
+  cluster.stopForwarding();
   const member = members[at]!;
   const propose = member.propose.bind(member);
   vi.spyOn(member, "propose").mockImplementation((body, attributes) =>
@@ -163,7 +164,6 @@ test("an addition is recorded with its write, so its repeat gets the reply whate
 
 test("if a separate reply was never recorded, an addition is unknown and not repeated, and a deletion runs again", () =>
   V1Cluster.run(async (cluster) => {
-    cluster.stopForwarding();
     loseRecords(cluster, 1);
     const add = cluster.request("POST", "/v1/counters/c", undefined, ID);
     await add(1);
