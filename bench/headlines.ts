@@ -41,7 +41,7 @@ export const MORE_HEADLINES: readonly Headline[] = [
   { title: "Locked update, 20 callers 30 ms away", workload: "locked update, 20 callers", measure: "updates/s", peers: BOTH },
   { title: "Jobs, ten at a time (BullMQ: one)", workload: "steady load", measure: "jobs/s", peers: ["BullMQ"] },
   { title: "Leader's process crashes", workload: "three members, leader killed", measure: "ms without writes", peers: ["etcd"] },
-  { title: "100,000 keys", workload: "100,000 keys of 256 B", measure: "memory MB", detail: "idle MB", peers: ["etcd"] },
+  { title: "100,000 keys", workload: "100,000 keys of 256 B", measure: "memory MB", peers: ["etcd"] },
 ];
 
 /** The table and its caption. @throws Error unless one run has all figures */

@@ -76,7 +76,6 @@ const otherRun = (jobPeers: Record<string, number>): Run =>
     of("steady load", "jobs/s", 400, jobPeers),
     of("three members, leader killed", "ms without writes", 10),
     of("100,000 keys of 256 B", "memory MB", 150),
-    of("100,000 keys of 256 B", "idle MB", 120),
   );
 
 test("the headlines show a dash for a peer that lacks the operation, and a later run replaces the caption", () => {
@@ -96,12 +95,6 @@ test("the headlines name their peers, and say if their run is an earlier one", (
   const page = withFigures(pageOf("more-headlines"), [appRun, otherRun({ BullMQ: 800, "Graphile Worker": 900 })]);
   expect(page).toContain("| jobs/s | 400 | – | **800** with BullMQ |");
   expect(page).toContain("_An earlier run with");
-});
-
-test("the headlines show the memory after a load, and that of an idle member beside it", () => {
-  expect(withFigures(pageOf("more-headlines"), [otherRun({ BullMQ: 800 })])).toContain(
-    "| memory MB (idle MB) | 150 (120) | **100** (100) | – |",
-  );
 });
 
 test("a run that skipped a peer of the headlines is refused", () => {

@@ -58,7 +58,7 @@ test("the old generation has about as much garbage as data, and not three times 
 const IDLE = `
 const { tuneForStartup, tuneForRequests } = await import(process.argv[1]);
 tuneForStartup();
-tuneForRequests({ totalBytes: 2 ** 29, heapBytes: 2 ** 28 });
+tuneForRequests();
 const kept = [];
 for (const end = performance.now() + 2_000; performance.now() < end;) {
   for (let n = 0; n < 100_000; n++) kept[n] = [n, n, n, n];
@@ -70,34 +70,8 @@ while (process.memoryUsage().heapTotal > most / 2) await new Promise((resolve) =
 console.log("given back");
 `;
 
-test("a small member releases memory soon after a load, although timers keep running", async () => {
+test("memory is released soon after a load, although timers keep running", async () => {
   expect(await run(IDLE)).toBe("given back");
-});
-
-/** Simulates the clocks of a member that is busy in its 60th and 300th second, and prints when it starts and stops releasing memory. */
-const PAUSES = `
-import { syncBuiltinESMExports } from "node:module";
-import v8 from "node:v8";
-const { tuneForRequests } = await import(process.argv[1]);
-let [second, tick] = [0, undefined];
-v8.setFlagsFromString = (flag) => flag.endsWith("optimize-for-size") && console.log(flag.startsWith("--no") ? "stop" : "start", String(second));
-syncBuiltinESMExports();
-performance.now = () => 1_000 * second;
-process.cpuUsage = () => ({ user: second === 60 || second === 300 ? 500_000 : 0, system: 0 });
-globalThis.setInterval = (call) => ((tick = call), { unref() {} });
-tuneForRequests({ totalBytes: process.argv[2] * 2 ** 20, heapBytes: process.argv[3] * 2 ** 20 });
-while (second++ < 300) tick();
-`;
-
-test("a member with ample memory asks V8 to release it only after two idle minutes", async () => {
-  expect((await run(PAUSES, "2048", "1024")).split("\n")).toEqual(["start 181", "stop 300"]);
-});
-
-test.each([
-  ["1024", "4096"],
-  ["8192", "512"],
-])("a member with %s MiB and a heap limit of %s MiB releases memory in every pause", async (total, heap) => {
-  expect((await run(PAUSES, total, heap)).split("\n")).toEqual(["start 1", "stop 60", "start 61", "stop 300"]);
 });
 
 /** Makes hundreds of functions hot at once, like a first load, and prints V8's peak memory outside its heap, in MiB. */

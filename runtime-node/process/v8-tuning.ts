@@ -1,7 +1,6 @@
 /** V8 flags for the `quorate` command. They affect the whole process, so `startServer` never sets them. */
 import { availableParallelism } from "node:os";
 import { getHeapSpaceStatistics, setFlagsFromString } from "node:v8";
-import { type Memory, memoryOfProcess } from "./memory.ts";
 import { TICKER_MS, onTick } from "./ticker.ts";
 
 /** Both semi-spaces together. A larger young generation has longer pauses, and a smaller one promotes objects just before they die. */
@@ -9,9 +8,6 @@ const YOUNG_BYTES_MAX = 16 * 2 ** 20;
 /** A member is idle while it uses less than `IDLE_CPU_MS` of CPU time in each period of `IDLE_MS`. */
 const IDLE_MS = 1_000;
 const IDLE_CPU_MS = 50;
-/** How long a member with at least `AMPLE_MEMORY` is idle before it releases memory. A smaller one needs the headroom, and does not wait. */
-const RELEASE_DELAY_MS = 120_000;
-const AMPLE_MEMORY: Memory = { totalBytes: 2 * 2 ** 30, heapBytes: 2 ** 30 };
 /** Older versions lack some of the flags. */
 const IS_V8_13 = Number.parseInt(process.versions.v8, 10) >= 13;
 
@@ -27,12 +23,11 @@ export function tuneForStartup(): void {
 }
 
 /** Call once, when the member is ready. These flags would slow down recovery, where most new objects stay alive. */
-export function tuneForRequests(memory: Memory = memoryOfProcess()): void {
+export function tuneForRequests(): void {
   // By default, the old generation grows to four times its live size. It holds only the index here, so collecting earlier is cheap.
   setFlagsFromString("--heap-growing-percent=100");
   if (IS_V8_13) limitBackgroundThreads();
-  const isAmple = memory.totalBytes >= AMPLE_MEMORY.totalBytes && memory.heapBytes >= AMPLE_MEMORY.heapBytes;
-  releaseMemoryWhenIdle(isAmple ? RELEASE_DELAY_MS : 0);
+  releaseMemoryWhenIdle();
 }
 
 /** Stops or resumes the growth of the young generation. Commands that only stream data gain nothing from a large one. */
@@ -64,14 +59,11 @@ function limitBackgroundThreads(): void {
 }
 
 /**
- * V8 shrinks the heap of an idle program, but heartbeats make a member look busy. `--optimize-for-size` shrinks it anyway. Under load it
- * causes full collections, so it is cleared as soon as load returns. Without the flag, V8 can still shrink the heap 100 s after
- * its last full collection.
- * @param delayMs shrinking discards optimized code, which doubles the CPU time of the next few thousand requests
+ * V8 shrinks the heap of an idle program, but heartbeats make a member look busy. `--optimize-for-size` shrinks it anyway, and does not
+ * affect compiled code. Under load it causes full collections, so it is cleared as soon as load returns.
  */
-function releaseMemoryWhenIdle(delayMs: number): void {
-  let isReleasing = false;
-  let lastBusyMs = performance.now();
+function releaseMemoryWhenIdle(): void {
+  let isIdle = false;
   let [usage, sinceMs] = [process.cpuUsage(), performance.now()];
   onTick(TICKER_MS, () => {
     const elapsedMs = performance.now() - sinceMs;
@@ -80,10 +72,8 @@ function releaseMemoryWhenIdle(delayMs: number): void {
     const isBusy = cpuMs > IDLE_CPU_MS;
     if (!isBusy && elapsedMs < IDLE_MS) return;
     [usage, sinceMs] = [process.cpuUsage(), performance.now()];
-    if (isBusy) lastBusyMs = sinceMs;
-    const isDue = sinceMs - lastBusyMs > delayMs;
-    if (isDue === isReleasing) return;
-    isReleasing = isDue;
-    setFlagsFromString(`--${isReleasing ? "" : "no-"}optimize-for-size`);
+    if (isIdle !== isBusy) return;
+    isIdle = !isBusy;
+    setFlagsFromString(`--${isIdle ? "" : "no-"}optimize-for-size`);
   });
 }
