@@ -59,6 +59,12 @@ export function untilWritesEnd({ replica }: Pick<LocalMember, "replica">): Promi
   return waitUntil(() => replica.writesInProgress.proposed + replica.writesInProgress.forwarded === 0, DRAIN_MS.writes);
 }
 
+/** Resolves when the member has replied to the requests that followers forwarded while it led, or the time is over. */
+export async function untilPeersAreAnswered({ replica }: Pick<LocalMember, "replica">): Promise<void> {
+  await waitUntil(() => replica.peerRequestsInProgress === 0, DRAIN_MS.writes);
+  await new Promise((resolve) => setImmediate(resolve)); // the transport writes its frames then
+}
+
 /** If this member leads and another can take over, transfers leadership. New writes wait, and then go to the successor. */
 async function handOver(member: DrainedMember): Promise<void> {
   const { replica, consensus } = member;

@@ -7,7 +7,7 @@ import type { Apis } from "./apis.ts";
 import type { CleanupStack } from "./cleanup-stack.ts";
 import { advertised, type ClientUrl, addressesOf } from "./config/client-url.ts";
 import { keepAliveTimes } from "./config/config.ts";
-import { untilWritesEnd } from "./drain.ts";
+import { untilPeersAreAnswered, untilWritesEnd } from "./drain.ts";
 import { hostOf, servesGrpc } from "./host.ts";
 import { HttpListener, type HttpListenerOptions } from "../adapters/node-http/http-listener.ts";
 import { answerHttp2 } from "../adapters/node-http/http2-requests.ts";
@@ -36,6 +36,7 @@ export async function openListeners(local: LocalMember, apis: Apis, app: MemberA
   const listeners: HttpListener[] = [];
   const grpc = grpcServer(local, apis, pipeline);
   local.shedders.push(grpc, { shed: () => listeners.reduce((ended, listener) => ended + listener.tracker.shed(), 0) });
+  cleanup.defer(() => untilPeersAreAnswered(local));
   cleanup.defer(() => Promise.all([grpc.close(() => untilWritesEnd(local)), ...listeners.map((listener) => listener.close())]));
   // The listeners would wait for idle long polls. Writes come first, because they may still give some of them a result.
   cleanup.defer(() => void untilWritesEnd(local).then(() => apis.waits.end(errStopped())));

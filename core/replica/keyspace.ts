@@ -281,6 +281,7 @@ export class Keyspace extends ForwardingCluster implements Member {
     this.#holds = new HistoryHolds();
     this.quota.leadershipChanged();
     this.lessor.leadershipChanged();
+    if (this.forwarding.isFollower()) this.forwarding.onFollowing?.();
   }
 
   /** Called when no compacted history is left to free. */

@@ -6,6 +6,7 @@ import { errWaitCanceled } from "../errors.ts";
 import type { Index, NodeId } from "../raft/types.ts";
 import type { Leadership } from "./leadership.ts";
 import type { RequestHandler } from "./member.ts";
+import { FORWARD_REQUEST_MS_MAX } from "./limits.ts";
 
 /** Identifies a keyspace. */
 export interface KeyspaceLabel {
@@ -45,15 +46,15 @@ export class LeaderRequests {
   /** The requests that this member handles for others, by sender and ID. */
   readonly #running = new Map<string, AbortController>();
   #lastId = 0;
-  #pending = 0;
+  #answering = 0;
 
   constructor(options: LeaderRequestsOptions) {
     this.#options = options;
   }
 
-  /** Number of requests that this member has sent or received, and that have no reply yet. */
-  get pending(): number {
-    return this.#pending;
+  /** Number of requests that this member is handling for others. */
+  get answering(): number {
+    return this.#answering;
   }
 
   /** See `RequestForwarding.send`. */
@@ -63,9 +64,8 @@ export class LeaderRequests {
     // Otherwise an overloaded leader would spend its time on requests that no client waits for.
     const cancel = (): void => leadership.notify({ cancelRequest: request.id });
     signal.addEventListener("abort", cancel);
-    this.#pending++;
     try {
-      const answer = await leadership.callIfSupported({ request }, () => Promise.resolve(DECLINED), bytes, signal);
+      const answer = await leadership.callIfSupported({ request }, () => Promise.resolve(DECLINED), bytes, signal, FORWARD_REQUEST_MS_MAX);
       const { reply, index } = (answer ?? DECLINED) as RequestAnswer;
       await untilApplied(index);
       return reply ?? undefined;
@@ -73,7 +73,6 @@ export class LeaderRequests {
       cancel();
       throw error;
     } finally {
-      this.#pending--;
       signal.removeEventListener("abort", cancel);
     }
   }
@@ -84,12 +83,12 @@ export class LeaderRequests {
     const canceled = new AbortController();
     const key = `${from} ${id}`;
     this.#running.set(key, canceled);
-    this.#pending++;
+    this.#answering++;
     try {
       const reply = await this.#options.handlerOf(keyspace)?.(content, canceled.signal);
       return { reply: reply ?? null, index: this.#options.appliedIndex() };
     } finally {
-      this.#pending--;
+      this.#answering--;
       this.#running.delete(key);
     }
   }

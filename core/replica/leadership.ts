@@ -125,13 +125,20 @@ export class Leadership {
    * @param here resolves to undefined if this member turns out not to lead
    * @param contentBytes the memory of its keys and values
    * @param signal stops the retries, so that an abandoned renewal does not extend a lease when a partition heals
+   * @param timeoutMs for the response, once the request is sent
    * @throws QuorateError noLeader if no leader was found in time, or too many wait for one; stopped
    */
-  async call(request: unknown, here: () => Promise<unknown>, contentBytes = 0, signal?: AbortSignal): Promise<unknown> {
+  async call(
+    request: unknown,
+    here: () => Promise<unknown>,
+    contentBytes = 0,
+    signal?: AbortSignal,
+    timeoutMs = FORWARD_MS_MAX,
+  ): Promise<unknown> {
     if (!this.#hasCapacity(contentBytes)) throw errNoLeader();
     const done = this.#count(contentBytes);
     try {
-      return await this.#untilAnswered(request, here, signal);
+      return await this.#untilAnswered(request, here, signal, timeoutMs);
     } finally {
       done();
     }
@@ -156,7 +163,12 @@ export class Leadership {
     this.#options.consensus.callLeader(request, FORWARD_MS_MAX).catch(() => {});
   }
 
-  async #untilAnswered(request: unknown, here: () => Promise<unknown>, signal: AbortSignal | undefined): Promise<unknown> {
+  async #untilAnswered(
+    request: unknown,
+    here: () => Promise<unknown>,
+    signal: AbortSignal | undefined,
+    timeoutMs: number,
+  ): Promise<unknown> {
     const { clock, consensus, throwIfStopped } = this.#options;
     const deadline = clock.monotonicMs() + FORWARD_MS_MAX;
     for (;;) {
@@ -166,7 +178,7 @@ export class Leadership {
         if (done !== undefined) return done;
       } else if (this.#leader !== null) {
         try {
-          return await consensus.callLeader(request, FORWARD_MS_MAX);
+          return await consensus.callLeader(request, timeoutMs);
         } catch (error) {
           if (!isQuorateError(error) || !SAFE_TO_RETRY.has(error.reason)) throw error;
         }

@@ -51,6 +51,8 @@ export const SNAPSHOT_BACKOFF = { MS_MIN: 250, TIMES: 4, ENTRIES_TIMES: 4 } as c
 export const COMPACTION_SLICE = 2_000;
 /** How long a follower tries to forward a request to the leader: etcd's request timeout of 5 s, plus two election timeouts. */
 export const FORWARD_MS_MAX = 7_000;
+/** The same for a forwarded API request, which may be queued behind many others. A silent leader fails the call much sooner. */
+export const FORWARD_REQUEST_MS_MAX = 5 * 60_000;
 /** How long a promotion waits for a responsive learner to catch up. Scripts promote it as soon as it is healthy. */
 export const CATCH_UP_MS_MAX = 2_000;
 

@@ -125,6 +125,8 @@ export type RequestHandler = (request: unknown, signal: AbortSignal) => Promise<
 export interface RequestForwarding {
   /** Whether this member does not lead. */
   isFollower(): boolean;
+  /** Called when this member stops leading, or learns of another leader. */
+  onFollowing?: () => void;
   /**
    * Resolves with the leader's reply, once this member has applied what the leader had.
    * @param bytes the memory of the request

@@ -613,9 +613,14 @@ export class Replica implements Member {
     return this.#membership.reconfigure(change);
   }
 
-  /** The numbers of unfinished writes: those in this member's log, and those that were forwarded to or from another member. */
+  /** The numbers of unfinished commands: those in this member's log, and those that wait for another member. */
   get writesInProgress(): { readonly proposed: number; readonly forwarded: number } {
-    return { proposed: this.#proposals.pending, forwarded: this.#proposals.forwarding + this.#leaderRequests.pending };
+    return { proposed: this.#proposals.pending, forwarded: this.#proposals.forwarding };
+  }
+
+  /** Number of API requests that other members have forwarded to this one, and that have no reply yet. */
+  get peerRequestsInProgress(): number {
+    return this.#leaderRequests.answering;
   }
 
   /** Makes new commands wait, so that none is pending when this member hands over leadership. */

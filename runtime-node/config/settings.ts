@@ -282,7 +282,7 @@ const SETTINGS = {
       .describe("Region of the bucket. Default: AWS_REGION, or us-east-1."),
   },
   Logging: {
-    "audit-log": path().optional().describe("File that records every change requested by a client of this member."),
+    "audit-log": path().optional().describe("File that records every change that this member makes for a client."),
     "log-level": word(Object.keys(LOG_LEVELS) as (keyof typeof LOG_LEVELS)[], "LEVEL")
       .default("info")
       .describe("Lowest level that is logged."),

@@ -114,13 +114,16 @@ test.each([1, 3])("a second signal abandons the deliveries, which say why and co
   expect(await attemptsAt(url, "charges")).toMatchObject([{ outcome: "dead", error: STOPPED }]);
 });
 
-test("writes through the other members do not fail while the leader stops, even without retries", async () => {
+test.each([
+  ["PUT", "/v1/kv/key"],
+  ["POST", "/v1/counters/c"],
+])("%s %s through the other members does not fail while the leader stops, even without retries", async (method, path) => {
   const cluster = await startCluster(3);
   const leader = cluster.member(await cluster.untilLeader());
   const statuses: number[] = [];
   const write = async (url: string): Promise<void> => {
     while (leader.process.exit() === undefined) {
-      const reply = await fetch(`${url}/v1/kv/key`, { method: "PUT", body: "1" });
+      const reply = await fetch(url + path, { method, body: "{}" });
       await reply.arrayBuffer();
       statuses.push(reply.status);
     }

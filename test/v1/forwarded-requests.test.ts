@@ -1,7 +1,8 @@
 /** Requests that a follower leaves to the leader: see core/api/v1/framework/at-leader.ts. */
-import { expect, test, vi } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { APP, NAMESPACE, signIn } from "../helpers/deployment.ts";
 import { V1Cluster } from "../helpers/v1-cluster.ts";
+import { MemoryTransport } from "../helpers/memory-transport.ts";
 
 const COUNTER = "/v1/counters/c";
 
@@ -100,4 +101,68 @@ test("a lost reply has an unknown outcome, and the follower does not repeat the 
     await cluster.time.sleep(70);
     cluster.lab.isolate(cluster.lab.leader!, 10_000);
     expect([await (await adding).json(), totalOf(cluster)]).toMatchObject([{ outcome: "unknown" }, 1]);
+  }));
+
+/** Sends a request again and again, with two callers so that the key is never idle. @returns what `work` returns, or "starved" */
+async function whileBusy<T>(cluster: V1Cluster, send: () => Promise<Response>, work: () => Promise<T>): Promise<T | "starved"> {
+  let isBusy = true;
+  const callers = [1, 2].map(async () => {
+    for (;;) {
+      await send();
+      if (!isBusy) return;
+    }
+  });
+  const result = await Promise.race([work(), cluster.time.sleep(3_000).then(() => "starved" as const)]);
+  isBusy = false;
+  await Promise.all(callers);
+  return result;
+}
+
+test("a transaction that stays at a follower can add to a bounded queue that is busy", () =>
+  V1Cluster.run(async (cluster) => {
+    await cluster.request("PUT", "/v1/queues/q", { maxLength: 1_000 })(1);
+    cluster.lab.delayMs = () => 20;
+    const enqueue = cluster.request("POST", "/v1/queues/q", "m");
+    const txn = cluster.request("POST", "/v1/txn", {
+      success: [
+        { op: "get", key: "a" },
+        { op: "enqueue", queue: "q", value: "m" },
+      ],
+    });
+    expect(
+      await whileBusy(
+        cluster,
+        () => enqueue(0),
+        async () => (await txn(1)).status,
+      ),
+    ).toBe(200);
+  }));
+
+test.each([COUNTER, "/v1/limits/l/s?limit=1000&per=1h"])("a former leader finishes %s although its successor is busy", (path) =>
+  V1Cluster.run(async (cluster) => {
+    const send = cluster.request("POST", path);
+    await send(0);
+    cluster.lab.delayMs = () => 20;
+    const leader = cluster.lab.replica(cluster.lab.leader!);
+    leader.holdProposals(true);
+    const pending = Promise.all([send(2), send(2)]);
+    await cluster.time.sleep(50);
+    await leader.reconfigure({ op: "moveLeader", id: cluster.members[1]!.memberId });
+    expect(
+      await whileBusy(
+        cluster,
+        () => send(1),
+        async () => (await pending).map(({ status }) => status),
+      ),
+    ).toEqual([200, 200]);
+  }),
+);
+
+test("a request may be queued at the leader for longer than a command", () =>
+  V1Cluster.run(async (cluster) => {
+    const call = vi.spyOn(MemoryTransport.prototype, "call");
+    onTestFinished(() => call.mockRestore());
+    await cluster.request("POST", COUNTER)(1);
+    const [, , timeoutMs] = call.mock.calls.find(([, request]) => "request" in (request as object)) as unknown[];
+    expect(timeoutMs).toBeGreaterThan(60_000);
   }));

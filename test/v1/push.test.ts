@@ -668,7 +668,7 @@ test.each([200, 429, 500])("an attempt with status %i is recorded without anothe
   expect([member.store.revision - revision, (await call("GET", `${TARGET}/attempts`)).json]).toMatchObject([2, [{ status: code }]]);
 });
 
-test("a message on an idle queue costs three log entries, and one read barrier before it is sent", async () => {
+test("a message on an idle queue costs three log entries, and no read barrier", async () => {
   await declare();
   await enqueue("loads the target and the settings");
   await runDue();
@@ -678,8 +678,8 @@ test("a message on an idle queue costs three log entries, and one read barrier b
   respond = () => ((whenSent = costs()), status(204));
   await enqueue("m");
   await runDue();
-  expect(whenSent).toEqual({ entries: 2, barriers: 1 });
-  expect(costs()).toEqual({ entries: 3, barriers: 2 });
+  expect(whenSent).toEqual({ entries: 2, barriers: 0 });
+  expect(costs()).toEqual({ entries: 3, barriers: 0 });
 });
 
 test("a delivery is signed with the HMAC of the runtime", async () => {

@@ -29,9 +29,9 @@ async function addUsers(cluster: V1Cluster): Promise<void> {
 }
 
 /** Lets a member lose records of replies, as if it stopped right after the effect. */
-function loseRecords({ members }: V1Cluster, at: number, count = Infinity): void {
+function loseRecords(cluster: V1Cluster, at: number, count = Infinity): void {
   cluster.stopForwarding();
-  const member = members[at]!;
+  const member = cluster.members[at]!;
   const propose = member.propose.bind(member);
   vi.spyOn(member, "propose").mockImplementation((body, attributes) =>
     body.kind === "request" && body.action === "record" && count-- > 0 ? Promise.reject(errTimeout()) : propose(body, attributes),

@@ -5,7 +5,7 @@
 import { EMPTY } from "../../bytes/bytes.ts";
 import type { Compare, KeyRange, Operation, TxnResult } from "../../store/command.ts";
 import type { CallOptions, RecipeContext } from "../client-port.ts";
-import { withPermit } from "../permits.ts";
+import { withClusterPermit } from "../permits.ts";
 import { type LastSeen, remember } from "../last-seen.ts";
 import { PART, STATE, queueKey, settingsKey } from "./queue-keys.ts";
 import { settingsIn, settingsOp } from "./queue-settings.ts";
@@ -74,7 +74,7 @@ export async function whenAdding<T>(
   const { maxLength } = await boundOf(context, name, options);
   return maxLength === null
     ? work()
-    : withPermit(context.host, queueKey(name, PART.length), work, { priority: options.priority ?? "normal" });
+    : withClusterPermit(context.host, queueKey(name, PART.length), work, { priority: options.priority ?? "normal" });
 }
 
 /** To be called if the conditions were not met. */

@@ -1,7 +1,7 @@
 /**
  * Lets a follower borrow all of the leader's permits for a key (core/recipes/permits.ts), so that its next compare-and-swap has no
- * competition from there. This is for work that cannot run at the leader (at-leader.ts). It only provides fairness: the comparisons decide,
- * so a loan may fail or time out at any moment.
+ * competition from there. This is for work that cannot run at the leader (at-leader.ts), or has outlasted its leadership.
+ * It only provides fairness: the comparisons decide, so a loan may fail or time out at any moment.
  */
 import { isQuorateError } from "../../../errors.ts";
 import type { KeyedSemaphore } from "../../../flow/semaphore.ts";
@@ -10,7 +10,7 @@ import type { Member } from "../../../replica/member.ts";
 
 /** How long a follower that has failed can keep the permits, and how long one waits for them. */
 const LOAN_MS_MAX = 1_000;
-const WAIT_MS_MAX = 2_000;
+const WAIT_MS_MAX = 5_000;
 
 /** See docs/formats/peer.md. */
 type PermitRequest = { readonly borrow: string; readonly key: string; readonly permits: number } | { readonly release: string };
@@ -32,14 +32,31 @@ export class LeaderPermits implements PermitLender {
   readonly #options: LeaderPermitsOptions;
   /** On the leader: ends a loan, by its ID. */
   readonly #loans = new Map<string, () => void>();
+  /** For each task of `run`, a function that borrows its permit unless it has done so. */
+  readonly #running = new Set<() => unknown>();
   #count = 0;
 
   constructor(options: LeaderPermitsOptions) {
     this.#options = options;
+    const { forwarding } = options.member;
+    if (forwarding !== undefined) forwarding.onFollowing = () => this.#running.forEach((borrow) => borrow());
   }
 
   get isFollower(): boolean {
     return this.#options.member.forwarding?.isFollower() === true;
+  }
+
+  async run<T>(key: string, task: () => Promise<T>): Promise<T> {
+    let loan: Promise<() => void> | undefined;
+    const borrow = (): Promise<unknown> => (loan ??= this.borrow(key, 1));
+    this.#running.add(borrow);
+    try {
+      if (this.isFollower) await borrow();
+      return await task();
+    } finally {
+      this.#running.delete(borrow);
+      void loan?.then((end) => end());
+    }
   }
 
   async borrow(key: string, permits: number): Promise<() => void> {

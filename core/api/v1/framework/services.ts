@@ -91,14 +91,22 @@ export interface V1Services extends V1Deps {
   readonly leaderPermits: LeaderPermits;
 }
 
-/** Background jobs have their own services, but share the semaphore with requests. */
-const semaphores = new WeakMap<object, KeyedSemaphore>();
+type Permits = Pick<V1Services, "leaderPermits"> & { readonly semaphore: KeyedSemaphore };
+
+/** Background jobs have their own services, but share the permits with requests. */
+const permitsByMember = new WeakMap<Member, Permits>();
+
+function permitsOf({ member, scheduler, after }: V1Deps): Permits {
+  if (!permitsByMember.has(member)) {
+    const semaphore = new KeyedSemaphore(scheduler.meters.recipes);
+    permitsByMember.set(member, { semaphore, leaderPermits: new LeaderPermits({ member, semaphore, after }) });
+  }
+  return permitsByMember.get(member)!;
+}
 
 export function v1Services(deps: V1Deps): V1Services {
   const { member, monotonicMs, randomBytes, after, scheduler } = deps;
-  const semaphore = semaphores.get(member) ?? new KeyedSemaphore(scheduler.meters.recipes);
-  semaphores.set(member, semaphore);
-  const leaderPermits = new LeaderPermits({ member, semaphore, after });
+  const { semaphore, leaderPermits } = permitsOf(deps);
   const host: HostWithSemaphore & HostWithFinder & HostWithLeasePolicy = {
     monotonicMs,
     clockMs: () => member.time().dueMs,

@@ -13,6 +13,7 @@ import { GuardedStore } from "../framework/guarded-store.ts";
 import type { Call } from "../framework/operation.ts";
 import { PeerSupport } from "../framework/peer-support.ts";
 import type { V1Services } from "../framework/services.ts";
+import { withClusterPermit } from "../../../recipes/permits.ts";
 
 /** Who may share a write. */
 export interface Sharing {
@@ -65,8 +66,10 @@ export class SharedWrites<Item extends SharedWrite, Result> {
         if (sent > 1 && this.#hasOthers()) await host.sleep(Math.min(BACKOFF_MS_MAX, (host.monotonicMs() - sinceMs) * BACKOFF_FRACTION));
         sinceMs = host.monotonicMs();
       }
-      const batch = take(fitting(writer.canJoin));
-      if (batch.length > 0) await writeBatch(batch, writer);
+      await withClusterPermit(host, `write ${key}`, async () => {
+        const batch = take(fitting(writer.canJoin));
+        if (batch.length > 0) await writeBatch(batch, writer);
+      });
     };
     return this.#batcher.submit(key, item, send, client);
   }
