@@ -6,7 +6,7 @@ export const BUGS: readonly Mutant[] = [
   {
     id: "answer-before-applied-here",
     what: "a member acknowledges a forwarded write before applying it, so the client cannot read it there",
-    edits: [{ file: "core/replica/proposals.ts", find: "await this.#untilApplied(index);", replace: "" }],
+    edits: [{ file: "core/replica/proposals.ts", find: "await this.untilApplied(index);", replace: "" }],
   },
   {
     id: "answer-repeated-after-timeout",
