@@ -34,6 +34,7 @@ describe.skipIf(!isInstalled("rclone"))("with rclone serve s3 (skipped if rclone
 
   beforeAll(async () => {
     s3 = await startS3();
+    for (const name of ["many", "source"]) mkdirSync(join(s3.folder, name));
     await once(proxy.listen(0, "127.0.0.1"), "listening");
     endpoint = `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
   });
@@ -98,7 +99,6 @@ describe.skipIf(!isInstalled("rclone"))("with rclone serve s3 (skipped if rclone
   });
 
   test("a list has all of its pages", async () => {
-    mkdirSync(join(s3.folder, "many"));
     for (let n = 0; n < 1_005; n++) writeFileSync(join(s3.folder, "many", `file-${n}`), "");
     expect([new Set((await storageAt("s3://backups/many").list()).map(({ name }) => name)).size, seen.length]).toEqual([1_005, 2]);
   });
@@ -118,7 +118,6 @@ describe.skipIf(!isInstalled("rclone"))("with rclone serve s3 (skipped if rclone
   });
 
   test("a source is a prefix or an object, and an interrupted download is no reason to take an older backup", async () => {
-    mkdirSync(join(s3.folder, "source"));
     const names = ["20270101T000000Z-a-00000001-r5.snap", "20270101T010000Z-a-00000001-r6.snap", "by-hand"];
     const [content] = names.map((name) => writeBackup(join(s3.folder, "source", name)));
     const notices: string[] = [];

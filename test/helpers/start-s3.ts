@@ -12,7 +12,7 @@ export const isInstalled = (program: string): boolean => spawnSync("which", [pro
 
 export interface S3Server {
   readonly endpoint: string;
-  /** Has the objects of the bucket `backups`. */
+  /** Has the objects of the bucket `backups`. The server does not notice files that are added to a directory which it has read. */
   readonly folder: string;
   readonly environment: { readonly AWS_ACCESS_KEY_ID: string; readonly AWS_SECRET_ACCESS_KEY: string };
   stop(): Promise<void>;
@@ -23,19 +23,8 @@ export async function startS3(): Promise<S3Server> {
   const [dataDir, port] = [tempDir("s3"), await freePort()];
   const folder = join(dataDir, "backups");
   mkdirSync(folder);
-  const args = [
-    "serve",
-    "s3",
-    dataDir,
-    "--addr",
-    `127.0.0.1:${port}`,
-    "--auth-key",
-    "tester,secret",
-    "--config",
-    "",
-    "--dir-cache-time",
-    "0s",
-  ];
+  // The directory cache stays on: with `--dir-cache-time 0s`, rclone is very slow and can hang.
+  const args = ["serve", "s3", dataDir, "--addr", `127.0.0.1:${port}`, "--auth-key", "tester,secret", "--config", ""];
   const server = await startServer({ name: "rclone", command: "rclone", args, port, dataDir, waitReady: false });
   await untilTrue(() => fetch(server.url).then(Boolean, () => false), { what: () => `rclone listens: ${server.output()}` });
   return {
