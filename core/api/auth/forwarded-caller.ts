@@ -39,7 +39,7 @@ export class ForwardedCallers {
   readonly #member: Member;
   readonly #wallMs: () => number;
   readonly #isAudited: boolean;
-  /** Parsing a scope costs more than most requests. */
+  /** Saves parsing the scope for each request. */
   readonly #cache = new TextCache<ForwardedCaller & Pick<Description, "auth" | "isAudited">>(BUDGET);
 
   /** @param isAudited whether this member has an audit log */

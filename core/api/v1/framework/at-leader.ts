@@ -36,6 +36,7 @@ export function isForLeader({ runsAtLeader }: Operation, call: Call): boolean {
 export async function forwardToLeader(operation: Operation, call: Call, author: Caller | undefined): Promise<ApiReply | undefined> {
   const { request, permissionsKey, services, signal } = call;
   const sender = request.header(IDEMPOTENCY_KEY) === undefined ? call.caller : await identifyCaller(call);
+  // While authentication is off, a password selects the idempotency keys, but the author stays anonymous.
   const named = author ?? (sender === call.caller ? undefined : call.caller);
   const caller = services.authenticator.describeCaller({ caller: sender, author: named, permissionsKey });
   if (caller === undefined) return undefined;
@@ -52,7 +53,7 @@ export async function forwardToLeader(operation: Operation, call: Call, author: 
   return reply;
 }
 
-/** A reply as it is sent to the follower. That of a transaction with many operations is chunked, even without values. */
+/** A reply as it is sent to the follower. A call between members cannot carry chunks. */
 export async function inOnePiece({ status, headers, body, sent }: ApiReply): Promise<ApiReply> {
   let whole = "";
   if (typeof body === "string") whole = body;
