@@ -77,7 +77,8 @@ export class NearCache<T> implements AsyncDisposable {
 
   /**
    * Resolves when a saved or current state is available. If the host has stopped the watch, also waits up to a second for the current
-   * state. Before the first state, rejects if the cache is closed or the store rejects the watch.
+   * state. Before the first state, rejects if the cache is closed or the store rejects the watch, and after about a minute at an address
+   * that has never responded.
    */
   get ready(): Promise<void> {
     return this.#watch.untilAvailable(() => {

@@ -92,7 +92,7 @@ function waitAt(context: RecipeContext, name: string, options: BarrierWait): Pro
     };
     if (closed === undefined) {
       // Learn the closing first. If a long request broke before that, its repeat could miss an opening and wait for the next closing.
-      if (await pollOnce(context, wait, () => request(0))) return;
+      if (await pollOnce(context, { ...wait, isFirst: true }, () => request(0))) return;
       if (context.host.monotonicMs() >= wait.untilMs) throw errStillClosed(name, closed!);
     }
     const isOpen = await poll(context, wait, request);

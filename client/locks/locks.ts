@@ -12,8 +12,8 @@ import { acquireLock } from "./lock.ts";
  */
 export function acquireLocks(context: RecipeContext, names: readonly string[], options: LockOptions = {}): Promise<Holds> {
   return withWaitTimeout(context, options, (given) =>
-    rejoining(context, given, (untilMs) =>
-      pollOnce(context, { untilMs, signal: given.signal }, (_waitMs, _isLast, nowMs) => {
+    rejoining(context, given, (untilMs, isFirst) =>
+      pollOnce(context, { untilMs, signal: given.signal, isFirst }, (_waitMs, _isLast, nowMs) => {
         const wait = untilMs === Infinity ? undefined : Math.ceil(Math.max(0, untilMs - nowMs));
         return acquireAll(acquireLock, context, names, { ...given, wait });
       }),

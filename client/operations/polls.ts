@@ -4,6 +4,7 @@ import type { CallOptions, RecipeContext } from "../../core/recipes/client-port.
 import { type Duration, milliseconds } from "../../core/recipes/durations.ts";
 import type { AcquireOptions } from "../../core/recipes/locks/acquisition.ts";
 import { isTransient, requestsFor, withRetries } from "../../core/recipes/retry.ts";
+import { firstResponse } from "../../core/recipes/unlimited-wait.ts";
 import type { LeaseId } from "../../core/store/command.ts";
 import { parseResponse } from "./operation.ts";
 
@@ -37,18 +38,25 @@ export function deadlineOf({ host }: RecipeContext, wait: Duration | undefined):
   return wait === undefined ? Infinity : host.monotonicMs() + milliseconds(wait, "wait");
 }
 
+/** One request of a wait. */
+interface Poll extends Wait {
+  /** Whether it begins a call of the program. Without a deadline, `firstResponse` then decides how long it is retried. */
+  readonly isFirst?: boolean;
+}
+
 /** Gets the response to the next request of a wait, however long the store is unavailable before the deadline. */
-export function pollOnce<T>(context: RecipeContext, { untilMs, signal, longestMs }: Wait, request: Request<T>): Promise<T> {
+export function pollOnce<T>(context: RecipeContext, { untilMs, signal, longestMs, isFirst }: Poll, request: Request<T>): Promise<T> {
   const { host } = context;
-  const send = (): Promise<T> => {
+  const send = (mayWait: boolean): Promise<T> => {
     const nowMs = host.monotonicMs();
-    const pollMs = Math.min(POLL_MS, longestMs?.() ?? POLL_MS);
+    const pollMs = mayWait ? Math.min(POLL_MS, longestMs?.() ?? POLL_MS) : 0;
     const leftMs = Math.max(0, untilMs - nowMs);
     return request(Math.ceil(Math.min(pollMs, leftMs)), leftMs <= pollMs, nowMs);
   };
   const shouldRetry = (error: unknown): boolean =>
     isTransient(error) && !requestsFor.get(error as object)?.endsWait && host.monotonicMs() < untilMs;
-  return withRetries(context, send, { signal, until: Infinity, shouldRetry });
+  if (isFirst && untilMs === Infinity) return firstResponse(context, send, { signal, shouldRetry });
+  return withRetries(context, () => send(true), { signal, until: Infinity, shouldRetry });
 }
 
 /** Sends requests until one returns a result. @returns undefined on timeout */
@@ -57,9 +65,9 @@ export async function poll<T extends object | true>(
   wait: Wait,
   request: Request<T | undefined>,
 ): Promise<T | undefined> {
-  for (;;) {
+  for (let isFirst = true; ; isFirst = false) {
     let wasLast = false;
-    const result = await pollOnce(context, wait, (waitMs, isLast, nowMs) => {
+    const result = await pollOnce(context, { ...wait, isFirst }, (waitMs, isLast, nowMs) => {
       wasLast = isLast;
       return request(waitMs, isLast, nowMs);
     });
@@ -71,14 +79,18 @@ export async function poll<T extends object | true>(
  * Calls `join` again for the rest of the wait if an outage has cost it a lease that nobody else knows. A lease that was revoked while the
  * store was available still ends the wait.
  */
-export async function rejoining<T>(context: RecipeContext, options: AcquireOptions, join: (untilMs: number) => Promise<T>): Promise<T> {
+export async function rejoining<T>(
+  context: RecipeContext,
+  options: AcquireOptions,
+  join: (untilMs: number, isFirst: boolean) => Promise<T>,
+): Promise<T> {
   const { host } = context;
   const untilMs = deadlineOf(context, options.wait);
   const isOwnLease = options.session === undefined && options.id === undefined;
-  for (;;) {
+  for (let isFirst = true; ; isFirst = false) {
     const joinedMs = host.monotonicMs();
     try {
-      return await join(untilMs);
+      return await join(untilMs, isFirst);
     } catch (error) {
       const wasInterrupted = (host.connection?.failedMs ?? -Infinity) > joinedMs;
       const isOver = options.signal?.aborted || host.monotonicMs() >= untilMs;

@@ -14,7 +14,7 @@ import {
   setRetention,
   subscribe,
 } from "../../core/recipes/queues/topic.ts";
-import { withRetries } from "../../core/recipes/retry.ts";
+import { firstResponse } from "../../core/recipes/unlimited-wait.ts";
 import { deleteTopic } from "../operations/deletion.ts";
 import { publish, readEvents } from "./topic-operations.ts";
 import { TopicAcks } from "./topic-acks.ts";
@@ -108,7 +108,7 @@ export class Topic<T, In = T> {
     warnUnknown(this.#context.host, "topic.subscribe", options, ["after", "consumer", "signal"]);
     let opened: Consumer<T>;
     try {
-      opened = await withRetries(this.#context, () => this.#openConsumer(consumer, after, signal), { signal, until: Infinity });
+      opened = await firstResponse(this.#context, () => this.#openConsumer(consumer, after, signal), { signal, isLongLived: true });
     } catch (error) {
       if (signal?.aborted) return;
       throw error;

@@ -45,8 +45,11 @@ const CHECK_MS = POLL_SLOT_MS / 2;
 
 /** The right to send one call, including its retries. */
 export interface Slot {
-  /** Set if the call must wait. Rejects with `unreachable` if the store stops responding, or with the signal's reason. */
-  readonly ready: Promise<void> | undefined;
+  /**
+   * Set if the call must wait. Resolves with the milliseconds that it has been queued since the store last served a call. Rejects with
+   * `unreachable` if the store stops responding, or with the signal's reason.
+   */
+  readonly ready: Promise<number> | undefined;
   /** Must always be called. @param hasResponse whether the store has served the call */
   release(hasResponse: boolean): void;
 }
@@ -68,7 +71,7 @@ interface Entry {
   readonly probe: CallQueueOptions["probe"];
   sentMs?: number;
   /** Set if the call had to wait. */
-  resolve?: () => void;
+  resolve?: (stalledMs: number) => void;
   reject?: (reason: unknown) => void;
 }
 
@@ -116,6 +119,8 @@ function sharedQueue(host: Host, url: string, attemptMs: number): SharedQueue {
     servedMs = Math.max(servedMs, sentMs);
   };
 
+  const stalledMs = ({ queuedMs }: Entry, nowMs: number): number => nowMs - Math.max(queuedMs, respondedMs);
+
   /** Gives the free slots to queued calls, and starts or stops the timer. */
   const admit = (): void => {
     const now = host.monotonicMs();
@@ -138,7 +143,7 @@ function sharedQueue(host: Host, url: string, attemptMs: number): SharedQueue {
         active.add(entry);
         if (!polls) shared++;
         entry.sentMs = now;
-        entry.resolve?.();
+        entry.resolve?.(stalledMs(entry, now));
       }
     }
     if (lanes.some(({ queued }) => queued.size > 0)) {
@@ -158,7 +163,7 @@ function sharedQueue(host: Host, url: string, attemptMs: number): SharedQueue {
       if (now - respondedMs >= attemptMs) {
         for (const { queued } of lanes) {
           for (const entry of queued) {
-            if (now - Math.max(entry.queuedMs, respondedMs) < entry.silenceMs) continue;
+            if (stalledMs(entry, now) < entry.silenceMs) continue;
             queued.delete(entry);
             entry.reject!(errUnreachable(url, "earlier calls got no response, so this one was not sent"));
           }

@@ -186,12 +186,13 @@ export function httpStore({
       const slot = takeSlot(call, (call.waitMs ?? 0) + Math.max(callMs, attemptMs * (retry?.attempts || 0)), signal);
       let retried: RetriedCall<T> | undefined;
       try {
+        let stalledMs = 0;
         if (slot.ready) {
-          await slot.ready;
+          stalledMs = Math.max(0, (await slot.ready) - (call.waitMs ?? 0)); // it uses up the wait first
           signal?.throwIfAborted();
           call.onDequeue?.();
         }
-        retried = new RetriedCall(sender, slot.ready ? resumedCall(call, host.monotonicMs() - queuedMs) : call, signal);
+        retried = new RetriedCall(sender, slot.ready ? resumedCall(call, host.monotonicMs() - queuedMs) : call, signal, stalledMs);
         return await retried.send();
       } catch (error) {
         if (isTransient(error) || isTimeout(error)) status.gaveUp(isTransient(error));

@@ -59,7 +59,7 @@ export function learn(known: KnownStore, headers: Pick<Headers, "get" | "has">):
   const prefersSockets = headers.get("quorate-watch") === "websocket";
   known.isHosted ||= prefersSockets;
   if (!headers.has("quorate-time")) return;
-  known.hasAnswered = true;
+  known.hasAnswered = known.status.hasAnswered = true;
   known.prefersSockets ||= prefersSockets;
   known.hasFailover = headers.has("quorate-failover");
   known.recognizesRepeats = headers.has("quorate-repeats");

@@ -11,6 +11,7 @@ import { resumedCall } from "./resumed-call.ts";
 import {
   type CallLimits,
   type RetryOptions,
+  attemptTimeoutMs,
   countsAsAttempt,
   coversEarlierAttempts,
   endsWait,
@@ -61,12 +62,13 @@ export class RetriedCall<T> {
   #mayHaveArrived = false;
   #renewedMs: number | undefined;
 
-  constructor(sender: Sender, call: Call<T>, signal: AbortSignal | undefined) {
+  /** @param stalledMs see `limitsOf` */
+  constructor(sender: Sender, call: Call<T>, signal: AbortSignal | undefined, stalledMs = 0) {
     this.#sender = sender;
     this.#call = call;
     this.#signal = signal;
     this.#startedMs = sender.host.monotonicMs();
-    this.#limits = limitsOf(call, sender.retry, sender.known, this.#startedMs);
+    this.#limits = limitsOf(call, sender.retry, sender.known, this.#startedMs, stalledMs);
   }
 
   /** @throws QuorateError; the signal's reason */
@@ -110,7 +112,7 @@ export class RetriedCall<T> {
   async #attempt({ endpoint, token, sentMs, waitMs }: Attempt, call: Call<T>): Promise<T> {
     const { host, known, health, probe, exchange } = this.#sender;
     const signal = this.#signal;
-    const scope = openScope(host, [signal], this.#limits.attemptMs + waitMs);
+    const scope = openScope(host, [signal], attemptTimeoutMs(this.#limits, sentMs) + waitMs);
     const abandon = (): void => {
       if (this.#mayRepeat && this.#attemptsUsed + 1 < this.#limits.attempts) scope.close();
     };

@@ -20,6 +20,8 @@ export interface RetryOptions {
 export const ATTEMPT_MS = 5_000;
 /** Timeout of a clean-up while the store is known to be down. A program that stops should not wait for it. */
 const OUTAGE_CLEAN_UP_MS = 1_000;
+/** Shortest timeout of an attempt whose call has spent most of its time in the queue. */
+const LAST_ATTEMPT_MS = 1_000;
 /** What a member responds while it starts or stops, or during an election. */
 const RESTART_REASONS: ReadonlySet<string> = new Set(["noLeader", "stopped", "unavailable"]);
 
@@ -32,6 +34,8 @@ export interface CallLimits {
   /** See `Queueing.isCleanUp`. */
   readonly isCleanUp: boolean;
   readonly attemptMs: number;
+  /** Whether it has spent a part of its timeout in the queue. */
+  readonly isShortened: boolean;
   /** When the call times out. */
   readonly untilMs: number;
   /** When its wait ends. */
@@ -54,22 +58,34 @@ export const isOverloaded = (error: unknown): boolean => isQuorateError(error) &
 /** The timeout of a whole call, without its wait. */
 export const callTimeoutMs = (attemptMs: number, endpointCount: number): number => attemptMs * Math.max(2, endpointCount);
 
-/** The limits of a call that begins now. */
+/**
+ * The limits of a call that begins now.
+ * @param stalledMs how long it was queued while the store served no call. In an outage, this counts towards its timeout
+ */
 export function limitsOf(
   call: Pick<Call<unknown>, "waitMs" | "isCleanUp">,
   retry: RetryOptions | undefined,
   known: KnownStore,
   nowMs: number,
+  stalledMs = 0,
 ): CallLimits {
   const { waitMs = 0, isCleanUp = false } = call;
   const { count } = known.endpoints;
   const attemptMs = retry?.attemptMs ?? ATTEMPT_MS;
   const attempts = retry?.attempts ?? Math.max(6, 2 * count);
   const waitUntilMs = nowMs + waitMs;
-  const untilMs = waitUntilMs + callTimeoutMs(attemptMs, count);
-  const limits = { attempts, isExact: Boolean(retry?.attempts), isCleanUp, attemptMs, untilMs, waitUntilMs };
+  const isExact = Boolean(retry?.attempts);
+  const isShortened = stalledMs > 0 && !isExact && known.status.failure !== undefined;
+  const untilMs = waitUntilMs + callTimeoutMs(attemptMs, count) - (isShortened ? stalledMs : 0);
+  const limits = { attempts, isExact, isCleanUp, isShortened, attemptMs, untilMs, waitUntilMs };
   if (!isCleanUp || !known.status.isDown) return limits;
   return { ...limits, attempts: Math.min(attempts, count), isExact: true, attemptMs: Math.min(attemptMs, OUTAGE_CLEAN_UP_MS) };
+}
+
+/** The timeout of an attempt that begins now, without its wait. */
+export function attemptTimeoutMs({ attemptMs, isShortened, untilMs }: CallLimits, nowMs: number): number {
+  if (!isShortened) return attemptMs;
+  return Math.min(attemptMs, Math.max(LAST_ATTEMPT_MS, Math.ceil(untilMs - nowMs)));
 }
 
 /**

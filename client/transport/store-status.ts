@@ -11,6 +11,7 @@ const FAILED_CALL_OUTAGE_MS = 500;
 
 export class StoreStatus implements Connection {
   readonly url: string;
+  hasAnswered = false;
   failure: QuorateError | undefined;
   failedMs = -Infinity;
   respondedMs = -Infinity;
@@ -28,6 +29,7 @@ export class StoreStatus implements Connection {
 
   /** Records a result or a refusal. @param sentMs when its request was sent */
   responded(sentMs: number): void {
+    this.hasAnswered = true;
     // A server that stops refuses new connections, but still responds on the open ones.
     const refusesConnections = this.isDown && this.failure?.reason === "unreachable";
     if (refusesConnections && sentMs < this.#sinceMs) return;
@@ -41,6 +43,7 @@ export class StoreStatus implements Connection {
 
   /** Records a transient error. @param dueMs since when a response was expected */
   failed(error: QuorateError, dueMs = Infinity): void {
+    this.hasAnswered ||= error.reason === "noLeader"; // etcd has no header by which `learn` would recognize it
     this.failure = error;
     this.failedMs = this.#platform.monotonicMs();
     this.#sinceMs = Math.min(this.#sinceMs, this.failedMs, Math.max(dueMs, this.respondedMs));

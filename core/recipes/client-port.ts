@@ -119,6 +119,8 @@ export interface Store {
 export interface Connection {
   /** Its addresses, separated by commas. */
   readonly url: string;
+  /** Whether it has ever responded, even if only to say that it is unavailable. */
+  readonly hasAnswered: boolean;
   /** The latest transient error, unless the store has responded since. */
   readonly failure: QuorateError | undefined;
   /** When a request last failed in that way, on the monotonic clock. */

@@ -4,6 +4,7 @@ import type { FollowOptions } from "./follow.ts";
 import type { WaitOptions } from "./locks/acquisition.ts";
 import { errUnanswered } from "./retry.ts";
 import { within } from "./scope.ts";
+import { untilReachable } from "./unlimited-wait.ts";
 
 /** A state, and what is waited for. */
 export interface AwaitedState<T> {
@@ -14,7 +15,9 @@ export interface AwaitedState<T> {
 }
 
 /** @returns null on timeout @throws QuorateError if the store is unavailable then; the signal's reason */
-export async function untilState<T>({ host }: RecipeContext, { wait, signal }: WaitOptions, awaited: AwaitedState<T>): Promise<T | null> {
+export async function untilState<T>(context: RecipeContext, { wait, signal }: WaitOptions, awaited: AwaitedState<T>): Promise<T | null> {
+  const { host } = context;
+  if (wait === undefined) await untilReachable(context, awaited.read, { signal });
   let isCurrent = false;
   const onFollowing = (isFollowing: boolean): void => void (isCurrent = isFollowing);
   const reached = await within(host, [signal], wait, async (over) => {

@@ -6,6 +6,8 @@
  */
 import { REFUSED_MS, keepTrying } from "./background-work.ts";
 import type { Host } from "./client-port.ts";
+import { errUnanswered } from "./retry.ts";
+import { seemsWrongAddress } from "./unlimited-wait.ts";
 
 /** The timer fires soon at first, because a short request may have ended already. */
 const FIRST_HEARTBEAT_MS = 50;
@@ -96,6 +98,7 @@ export class WatchSupervisor {
   /**
    * Waits until a state is available. After a restart, also waits briefly for the current state.
    * @param hasState whether one is available; throws to end the wait
+   * @throws QuorateError if the store has never responded. The watch keeps trying
    */
   untilAvailable(hasState: () => boolean): Promise<void> {
     const available = this.#untilAvailable(hasState);
@@ -105,10 +108,12 @@ export class WatchSupervisor {
   }
 
   async #untilAvailable(hasState: () => boolean): Promise<void> {
-    const until = this.#host.monotonicMs() + CURRENT_MS;
+    const startedMs = this.#host.monotonicMs();
+    const until = startedMs + CURRENT_MS;
     for (;;) {
       this.revive();
       if (hasState() && !(this.#wasRestarted && this.#host.monotonicMs() < until)) return;
+      if (seemsWrongAddress(this.#host, startedMs)) throw errUnanswered(this.#host);
       await this.untilChange();
     }
   }

@@ -412,7 +412,7 @@ export class NearConfig {
 
   /**
    * Resolves when a state is available. If the host has stopped the subscription, also waits up to a second for the current one. Rejects
-   * if the store refuses the subscription before the first state.
+   * if the store refuses the subscription before the first state, and after about a minute at an address that has never responded.
    */
   get ready(): Promise<void> {
     return this.#following.untilAvailable(() => {

@@ -15,6 +15,7 @@ import { type LastSeen, remember } from "../last-seen.ts";
 import { nameOfSegment, prefixOf, segmentOf } from "../names.ts";
 import { putAt } from "../put-at.ts";
 import { commit, isCompacted, readKeys } from "../retry.ts";
+import { untilReachable } from "../unlimited-wait.ts";
 import { deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, recordOps, txnOf } from "../requests.ts";
 import { type Steps, converted, inSlices } from "../../flow/steps.ts";
 import type { Duration } from "../durations.ts";
@@ -192,7 +193,10 @@ export async function taskChange(context: RecipeContext, name: string, after: nu
   warnUnknown(context.host, "task.whenChanged", options, ["wait", "signal"]);
   const { wait, signal } = options;
   const keys = keysUnder(prefixOf(KIND, name));
-  if (wait === undefined) return untilEvent(context.store, [keys], after, signal);
+  if (wait === undefined) {
+    await untilReachable(context, () => readKeys(context, readOf(keys, { keysOnly: true, limit: 1 }), { signal }), { signal });
+    return untilEvent(context.store, [keys], after, signal);
+  }
   const watch = (over: AbortSignal): Promise<boolean> => untilEvent(context.store, [keys], after, over).then(() => true);
   const isSeen = await within(context.host, [signal], wait, watch, () => false);
   // A silent watch proves nothing, because it may not have been connected.

@@ -18,6 +18,7 @@ import { type LastSeen, remember } from "../last-seen.ts";
 import { nameOfSegment, prefixOf, rev20, revisionAt, segmentOf } from "../names.ts";
 import { putOwnAt } from "../put-at.ts";
 import { commit, readKeys, withRetries } from "../retry.ts";
+import { firstResponse, untilReachable } from "../unlimited-wait.ts";
 import { appendOp, deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, recordOps, txnOf } from "../requests.ts";
 import { type SharedLease, withSharedLease } from "../session/shared-lease.ts";
 import { converted, inSlices } from "../../flow/steps.ts";
@@ -236,7 +237,9 @@ export async function* subscribe(context: RecipeContext, name: string, options: 
   const { after, signal, read = readRetainedEvents } = options;
   const readRevision = async (): Promise<number> => (await readEvents(context, name, { limit: 1, signal })).revision;
   try {
-    let cursor = parseAfter(after ?? (await withRetries(context, readRevision, { signal, until: Infinity })));
+    const starting = { signal, isLongLived: true };
+    let cursor = parseAfter(after ?? (await firstResponse(context, readRevision, starting)));
+    if (after !== undefined) await untilReachable(context, readRevision, starting);
     // From the beginning, events that were already deleted do not count as missing.
     for (let isSure = cursor !== 0; !signal?.aborted; isSure = true) {
       if (isSure) {
