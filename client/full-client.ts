@@ -147,7 +147,7 @@ export class FullClient extends Client {
    * import { fromEnv } from "quorate-client/all";
    *
    * const q = fromEnv();
-   * await q.withLock("invoices", { read: ["last"] }, async (hold, { values }) => {
+   * await q.withLock("invoices", { read: ["last"], wait: "5s" }, async (hold, { values }) => {
    *   const next = Number(values.last?.value ?? 0) + 1;
    *   await hold.txn().put("last", `${next}`).commitAndRelease();
    * });

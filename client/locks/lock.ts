@@ -192,7 +192,7 @@ export async function breakLock(context: RecipeContext, name: string): Promise<L
  * import { fromEnv, withLock } from "quorate-client";
  *
  * const q = fromEnv();
- * await withLock(q, "invoices", { read: ["last"] }, async (hold, { values }) => {
+ * await withLock(q, "invoices", { read: ["last"], wait: "5s" }, async (hold, { values }) => {
  *   const next = Number(values.last?.value ?? 0) + 1;
  *   await hold.txn().put("last", `${next}`).commitAndRelease();
  * });
