@@ -122,7 +122,6 @@ async function lead(
   work: (leadership: Leadership) => Promise<void>,
 ): Promise<PromiseSettledResult<void> | undefined> {
   const startedMs = host.monotonicMs();
-  leadership.session.beforeRenewal = undefined; // it is released after the work, however long that takes
   try {
     leadership.session.check();
     await work(leadership);

@@ -6,7 +6,7 @@ import { errBadField } from "../../errors.ts";
 import type { TxnRequest } from "../../store/command.ts";
 import type { RecipeContext } from "../client-port.ts";
 import { milliseconds } from "../durations.ts";
-import { Hold, expireIfLeaked } from "../session/hold.ts";
+import { Hold } from "../session/hold.ts";
 import type { LockOptions, acquireLock } from "./lock.ts";
 import { isEmpty, waitQueueKey } from "./wait-queue.ts";
 import { prefixOf, segmentOf } from "../names.ts";
@@ -27,14 +27,12 @@ export class Holds {
   /** In the order of the requested names. */
   readonly holds: readonly Hold[];
   readonly #ownSession: boolean;
-  readonly #used: () => void;
   /** Created on the first use of `signal`. */
   #lost: AbortController | undefined;
 
-  /** @internal @param used called with each use */
-  constructor(session: Session, ownSession: boolean, holds: readonly Hold[], used = (): void => {}) {
+  /** @internal */
+  constructor(session: Session, ownSession: boolean, holds: readonly Hold[]) {
     this.session = session;
-    this.#used = used;
     this.#ownSession = ownSession;
     this.holds = holds;
   }
@@ -50,7 +48,6 @@ export class Holds {
 
   /** Makes a transaction depend on all locks. @throws QuorateError `sessionLost` */
   guard(txn: TxnRequest): TxnRequest {
-    this.#used();
     return this.holds.reduce((guarded, hold) => hold.guard(guarded), txn);
   }
 
@@ -90,11 +87,10 @@ export async function acquireAll(
   const sorted = names.map((name) => ({ name, segment: segmentOf(name) })).sort((a, b) => (a.segment < b.segment ? -1 : 1));
   if (new Set(names).size < names.length) throw errBadField("names", "names must not contain a lock twice");
   return withSession(context, options, async (session, ownSession) => {
-    const used = ownSession ? expireIfLeaked(context, session) : undefined;
     // Usually all are free. If the call is aborted meanwhile, they are released with their session.
     const isTogether = ownSession && names.length <= (context.store.opsMax ?? OPS_MAX);
     const free = isTogether && (await unlessAborted(tryAll(context, names, options, session), options.signal));
-    if (free) return new Holds(session, ownSession, free, used);
+    if (free) return new Holds(session, ownSession, free);
     const { host } = context;
     const until = options.wait === undefined ? undefined : host.monotonicMs() + milliseconds(options.wait, "wait");
     const held = new Map<string, Hold>();
@@ -111,7 +107,6 @@ export async function acquireAll(
       session,
       ownSession,
       names.map((name) => held.get(name)!),
-      used,
     );
   });
 }

@@ -114,26 +114,19 @@ test("withLock() fails if the lock was broken, even if its work never checked", 
   expect(await lab.run(withLock(context, "x", async () => "done"))).toBe("done");
 });
 
-test("an unreleased hold expires after a day without use, unless its signal was read or its work still runs", async () => {
+test("a hold lasts for days without any use", async () => {
   const { context } = lab.client();
   const options = { ttl: "1h" };
-  const [forgotten, used, watched] = await lab.run(
-    Promise.all(["forgotten", "used", "watched"].map((name) => acquireLock(context, name, options))),
+  const holds = await lab.run(
+    Promise.all([
+      acquireLock(context, "alone", options),
+      acquireLocks(context, ["one", "two"], options),
+      campaign(context, "e", ascii("me"), options),
+    ]),
   );
-  const both = await lab.run(acquireLocks(context, ["one", "two"], options));
-  const { signal } = watched!;
-  let finish = (): void => {};
-  const working = withLock(context, "working", () => new Promise<void>((resolve) => (finish = resolve)), options);
-  const session = await lab.run(Session.open(context, options));
-  await lab.advance(20 * 3_600_000);
-  expect(lab.leases()).toHaveLength(6);
-  used!.guard(txnOf([], []));
-  await lab.advance(10 * 3_600_000);
-  expect(lab.keys("/quorate/locks/").map(({ key }) => key.split("/")[3])).toEqual(["used", "watched", "working"]);
-  expect(() => forgotten!.guard(txnOf([], []))).toThrow(/it has not been used/);
-  expect([both.signal.aborted, signal.aborted, session.over.aborted]).toEqual([true, false, false]);
-  finish();
-  await lab.run(working);
-  await lab.run(Promise.all([used!.release(), watched!.release(), session.end()]));
+  await lab.advance(50 * 3_600_000);
+  expect(lab.leases()).toHaveLength(3);
+  expect(holds.map(({ signal }) => signal.aborted)).toEqual([false, false, false]);
+  await lab.run(Promise.all(holds.map((hold) => hold.release())));
   expect(lab.leases()).toEqual([]);
 });

@@ -31,9 +31,6 @@ import { untilOneGone } from "../until-event.ts";
 import { whenAborted } from "../when-aborted.ts";
 import { ignoreForeignKeys, mayRevoke } from "./revocation.ts";
 
-/** A hold that is unused for this long counts as leaked: it was forgotten, or an error prevented its release. */
-const LEAKED_MS = 86_400_000;
-
 /** A session's key, which is granted or still waiting. */
 export interface WaitQueueEntry {
   session: Session;
@@ -106,7 +103,6 @@ export class Hold {
   /** Pending while `releaseWith` runs. Until then, a deleted key does not show that the hold was lost. Never rejects. */
   #committing: Promise<unknown> | undefined;
   #mayBeCommitted = false;
-  readonly #used: () => void;
   readonly #unclaim: () => void;
 
   /** @internal @param fence default: the revision at which the key was created */
@@ -117,7 +113,6 @@ export class Hold {
     this.key = entry.key;
     this.fence = BigInt(fence);
     this.#unclaim = this.session.claim(this.key);
-    this.#used = entry.ownSession ? expireIfLeaked(context, entry.session) : () => {};
   }
 
   /** @internal */
@@ -263,7 +258,6 @@ export class Hold {
 
   #watch(): void {
     const end = (this.#watching = new AbortController());
-    this.session.beforeRenewal = undefined; // a hold whose signal is in use is not leaked
     const { signal } = this.session;
     const unlink = whenAborted(signal, () => this.#lost.abort(signal.reason));
     if (signal.aborted) return;
@@ -301,20 +295,10 @@ export class Hold {
   }
 
   #check(): void {
-    this.#used();
     this.session.check();
     if (this.#entered === 0) throw errSessionLost("the hold was released", { lease: this.lease });
     this.#lost.signal.throwIfAborted();
   }
-}
-
-/** Marks a hold's own session as lost if the hold is unused for a day. @returns a function to call with each use */
-export function expireIfLeaked({ host }: RecipeContext, session: Session): () => void {
-  let usedMs = host.monotonicMs();
-  session.beforeRenewal = () => {
-    if (host.monotonicMs() - usedMs > LEAKED_MS) session.lose("it has not been used for a day");
-  };
-  return () => void (usedMs = host.monotonicMs());
 }
 
 /**
@@ -322,7 +306,6 @@ export function expireIfLeaked({ host }: RecipeContext, session: Session): () =>
  * @throws QuorateError `sessionLost` if the hold was lost in the meantime, whatever `work` did; otherwise what `work` throws
  */
 export async function whileHeld<T>(hold: Hold, work: (hold: Hold) => Promise<T>): Promise<T> {
-  hold.session.beforeRenewal = undefined; // it is released after the work, however long that takes
   try {
     hold.session.check();
     const result = await work(hold);

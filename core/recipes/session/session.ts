@@ -56,8 +56,6 @@ export class Session {
   readonly id: LeaseId;
   /** TTL of the lease, in seconds. */
   readonly ttlSeconds: number;
-  /** @internal Called before each renewal, so that the owner can mark the session as lost instead. */
-  beforeRenewal: (() => void) | undefined;
   /** @internal Whether the caller has named the lease, so that it may have holds that this object does not know. */
   mayBeShared = false;
   /** @internal Whether nobody can open the same lease again, so that a late revocation is harmless. */
@@ -238,7 +236,6 @@ export class Session {
   /** @internal Makes another session end, detach and get lost together with this one. */
   adopt(child: Session): void {
     const children = (this.#children ??= new Set()).add(child);
-    child.beforeRenewal = undefined; // the holds of a shared session never count as leaked
     // After `detach`, `end` must still find the child.
     whenAborted(child.over, () => this.#isOver || children.delete(child));
   }
@@ -326,7 +323,6 @@ export class Session {
     // Counted from the last renewal and not from its response, so that a slow response leaves as much time for a failover.
     const due = (): number => Math.max(retry, this.renewedAt + usual - this.#context.host.monotonicMs());
     for (let delayMs = due(); await this.#sleep(jittered(this.#context.host, delayMs * JITTER) + delayMs * (1 - JITTER));) {
-      this.beforeRenewal?.();
       try {
         await this.#renew();
         delayMs = due();
