@@ -25,3 +25,19 @@ test.each([1_000, -1_000])("random bytes from before a memory snapshot are not u
   expect(fetches).toHaveBeenCalledOnce();
   expect(bytes).toEqual((fetches.mock.results[0]!.value as Uint8Array).slice(0, 12));
 });
+
+test("a sleep that is longer than any timer ends on time, and can be aborted until then", async () => {
+  vi.useRealTimers();
+  vi.useFakeTimers();
+  const monthMs = 30 * 86_400_000;
+  const stop = new AbortController();
+  const ends: unknown[] = [];
+  void platform.sleep(monthMs).then(() => ends.push("on time"));
+  platform.sleep(Infinity, stop.signal).catch((reason: unknown) => ends.push(reason));
+  await vi.advanceTimersByTimeAsync(monthMs - 1);
+  expect(ends).toEqual([]);
+  stop.abort("aborted");
+  await vi.advanceTimersByTimeAsync(1);
+  expect(ends).toEqual(["aborted", "on time"]);
+  expect(vi.getTimerCount()).toBe(0);
+});

@@ -56,7 +56,11 @@ export const platform: Platform = {
         unlink();
         resolve();
       };
-      const timer = setTimeout(end, Math.min(Math.ceil(ms), TIMER_MS_MAX));
+      let timer: ReturnType<typeof setTimeout>;
+      const wait = (leftMs: number): void => {
+        timer = leftMs > TIMER_MS_MAX ? setTimeout(() => wait(leftMs - TIMER_MS_MAX), TIMER_MS_MAX) : setTimeout(end, leftMs);
+      };
+      wait(Math.ceil(ms));
       const unlink = whenAborted(signal, () => {
         clearTimeout(timer);
         reject(signal!.reason as Error);

@@ -151,6 +151,12 @@ describe("idempotent", () => {
     expect([(await pay(otherInstance())).status, runs]).toEqual([201, 2]);
   });
 
+  test("keeps the key for as long as its handler runs", async () => {
+    void start(appWith(() => new Promise<Response>(() => {}), { retention: "10m" }));
+    await store.advance(70 * 60_000);
+    expect([(await pay(otherInstance())).status, runs]).toEqual([409, 1]);
+  });
+
   test("releases a claim whose responses were lost before it responds with 503", async () => {
     client.network.fault = ({ path }) => (path.includes("/leases") ? "none" : "loseReply");
     expect((await pay(appWith())).status).toBe(503);

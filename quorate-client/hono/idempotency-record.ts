@@ -40,8 +40,6 @@ const RETRY_MS = 500;
 /** About five minutes or more. Attempts are counted instead of time, so that a function that was frozen still tries when it resumes. */
 const SAVE_ATTEMPTS_MAX = 600;
 const RENEWALS_PER_TTL = 4;
-/** A handler that never returns keeps its claim as long as a response would be kept, and at least this long. */
-const RENEW_MS_MIN = 3_600_000;
 
 /** Responses that the store has not accepted yet, by key. They belong to a client, because clients may use different stores. */
 const unsavedByClient = new WeakMap<Client, Map<string, Stored>>();
@@ -87,8 +85,7 @@ export class IdempotencyRecord {
     const { host, store } = this.#q;
     const { signal } = this.#renewing;
     const intervalMs = this.#leases.claim.keepMs / RENEWALS_PER_TTL;
-    const until = host.monotonicMs() + Math.max(this.#leases.response.keepMs, RENEW_MS_MIN);
-    for (let delayMs = intervalMs; !signal.aborted && host.monotonicMs() < until;) {
+    for (let delayMs = intervalMs; !signal.aborted;) {
       try {
         await host.sleep(delayMs, signal);
         await this.#replaceClaim(this.#claim, signal);
