@@ -20,7 +20,24 @@ export function patternOf(expression: string, tz: string | undefined): CronPatte
   // AWS requires `?` in one of its day fields. With the seconds first, these would be the hour and the month, where no dialect has it.
   const isAws = wrapped !== undefined || (fields.length === 6 && (fields[2] === "?" || fields[4] === "?"));
   const all = isAws ? ["0", ...fields.with(4, awsWeekdays(fields[4]!))] : fields;
-  return { pattern: all.map((field) => (field === "?" ? "*" : field)).join(" "), timezone: zone ?? tz ?? "UTC" };
+  const timeSizes = all.length === 5 ? [60, 24] : [60, 60, 24];
+  const listed = all.map((field, at) =>
+    at < timeSizes.length ? field.replace(/[^,]+/g, (part) => expandSteps(part, timeSizes[at]!)) : field,
+  );
+  return { pattern: listed.map((field) => (field === "?" ? "*" : field)).join(" "), timezone: zone ?? tz ?? "UTC" };
+}
+
+/**
+ * Writes a range with a step, such as `2-14/6`, as a list. When the clocks change, a crontab treats it as fixed times, but croner as an
+ * interval. Anything else is left for croner to accept or refuse.
+ * @param size the number of values that the field has
+ */
+function expandSteps(part: string, size: number): string {
+  const [from = 0, to = 0, step = 0] = /^(\d\d?)-(\d\d?)\/(\d\d?)$/.exec(part)?.slice(1).map(Number) ?? [];
+  const isValidRange = from <= to && to < size;
+  const isValidStep = step > 0 && step <= size;
+  if (!isValidRange || !isValidStep) return part;
+  return Array.from({ length: Math.floor((to - from) / step) + 1 }, (_, index) => from + index * step).join();
 }
 
 /** AWS numbers Sunday as 1, cron as 0. Numbers after `#` and `/` are not weekdays. */

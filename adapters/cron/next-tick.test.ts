@@ -49,3 +49,55 @@ test.each([
 test("an unknown time zone is refused with an example of a valid one", () => {
   expect(() => times("@daily", "Berlin")).toThrow(/^"Berlin" is not a known time zone: use a name such as Europe\/Berlin$/);
 });
+
+/** The runs in the first hours of a day in Berlin, as local times. Those in summer time end with "s". */
+function runsInBerlin(cron: string, midnight: string, hours: number): string {
+  const schedule = { cron, tz: "Europe/Berlin", queue: "q", body: "", catchUp: "one" } as const;
+  const format = new Intl.DateTimeFormat("en-GB", {
+    timeZone: schedule.tz,
+    hour: "2-digit",
+    minute: "2-digit",
+    timeZoneName: "shortOffset",
+  });
+  const endMs = Date.parse(midnight) + hours * 3_600_000;
+  const runs = new Set<number>();
+  // A schedule can be saved or resumed at any moment, also within the repeated hour.
+  for (let ms = Date.parse(midnight); ms < endMs; ms += 15 * 60_000) {
+    const next = nextTick(schedule, ms)!;
+    expect(next).toBeGreaterThan(ms);
+    if (next < endMs) runs.add(next);
+  }
+  return Array.from(runs, (ms) => format.format(ms).replace(" GMT+2", "s").replace(" GMT+1", "")).join(" ");
+}
+
+test.each([
+  ["30 2 * * *", "03:00s", "02:30s"],
+  ["30 2,14 * * *", "03:00s", "02:30s"],
+  ["15,45 2 * * *", "03:00s", "02:15s 02:45s"],
+  ["30 1-3 * * *", "01:30 03:00s 03:30s", "01:30s 02:30s 03:30"],
+  ["0 2,3 * * *", "03:00s", "02:00s 03:00"],
+  ["0 30 2,14 * * *", "03:00s", "02:30s"],
+  ["cron(30 2,14 * * ? *)", "03:00s", "02:30s"],
+  ["30 2-14/12 * * *", "03:00s", "02:30s"],
+  ["0-30/30 2 * * *", "03:00s", "02:00s 02:30s"],
+  ["30 * * * *", "00:30 01:30 03:30s", "00:30s 01:30s 02:30s 02:30 03:30"],
+  ["@hourly", "01:00 03:00s", "01:00s 02:00s 02:00 03:00"],
+  ["30 */2 * * *", "00:30", "00:30s 02:30s 02:30"],
+  ["*/30 2 * * *", "", "02:00s 02:30s 02:00 02:30"],
+  ["0/30 2 * * *", "", "02:00s 02:30s 02:00 02:30"],
+])("before 04:00, %j runs at %j when the clocks go forward, and at %j when they go back", (cron, forward, back) => {
+  expect(runsInBerlin(cron, "2027-03-28T00:00+01:00", 3)).toBe(forward);
+  expect(runsInBerlin(cron, "2027-10-31T00:00+02:00", 5)).toBe(back);
+});
+
+test.each(["0 2-24/12 * * *", "0 5-2/2 * * *", "0 2-5/0 * * *"])("the range in %j is refused", (cron) => {
+  expect(() => times(cron)).toThrow(/CronPattern/);
+});
+
+test.each([
+  ["@daily", "America/Santiago", "2024-09-07T12:00-04:00", "2024-09-08T01:00-03:00"],
+  ["15 2,14 * * *", "Australia/Lord_Howe", "2024-10-06T00:00+10:30", "2024-10-06T02:30+11:00"],
+  ["30 23 * * *", "America/Nuuk", "2024-03-30T12:00-02:00", "2024-03-31T23:30-01:00"],
+])("%j in %s, whose next time after %s is skipped, runs at %s", (cron, tz, after, next) => {
+  expect(nextTick({ cron, tz, queue: "q", body: "", catchUp: "one" }, Date.parse(after))).toBe(Date.parse(next));
+});
