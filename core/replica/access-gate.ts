@@ -17,10 +17,16 @@ export class AccessGate {
   /** Entries in log order, each batch with the Ready that must be durable before it is applied. */
   readonly #held: { readonly seq: number; readonly entries: readonly Entry[] }[] = [];
   #durableSeq = 0;
+  #lastChange: Index = 0;
 
   constructor(recovered: HardState) {
     this.#hard = recovered;
     this.#recoveredCommit = recovered.commit;
+  }
+
+  /** The last entry committed since the start that may change access, whether or not it is applied. */
+  get lastChange(): Index {
+    return this.#lastChange;
   }
 
   /** Returns the Ready to handle: without the entries that have to wait, and with the write that they wait for. */
@@ -28,7 +34,9 @@ export class AccessGate {
     this.#hard = ready.hard ?? this.#hard;
     const { seq, apply: entries } = ready;
     if (entries.length === 0) return ready;
-    if (entries.some(({ kind, index, data }) => kind === "data" && index > this.#recoveredCommit && mayChangeAccess(data))) {
+    const change = entries.findLast(({ kind, index, data }) => kind === "data" && index > this.#recoveredCommit && mayChangeAccess(data));
+    if (change !== undefined) {
+      this.#lastChange = change.index;
       // The core reports no new commit index while another write is in progress.
       this.#hard = { ...this.#hard, commit: Math.max(this.#hard.commit, entries.at(-1)!.index) };
       this.#held.push({ seq, entries });

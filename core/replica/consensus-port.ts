@@ -60,6 +60,8 @@ export interface ConsensusStatus {
   readonly applied: Index;
   /** Last entry in the log. */
   readonly last: Index;
+  /** On a Raft leader: no committed entry after this one changes access. See access-checks.ts. */
+  readonly accessIndex?: Index;
   /** A problem on this member that an operator should know about; null if there is none. */
   readonly problem: string | null;
 }
@@ -136,8 +138,8 @@ export interface Consensus {
   tick(ticks: number): void;
   /**
    * Sends a request to the leader, which answers it with `ConsensusHost.answer`.
-   * @throws QuorateError `noLeader` or `notSent` if the leader certainly did not get the request, `timeout` if that is unknown, or the
-   *   leader's error
+   * @throws QuorateError `noLeader` or `notSent` if the leader certainly did not get the request, `timeout` or `leaderChanged` if that is
+   *   unknown, or the leader's error
    */
   callLeader(request: unknown, timeoutMs: number): Promise<unknown>;
   /** All members of the current configuration. */

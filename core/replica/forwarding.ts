@@ -1,5 +1,15 @@
 /** Base classes for wrappers that override a few methods. Unlike `overlay`, which is a Proxy, they are fast enough for every request. */
-import type { Cluster, ClusterChange, MemberStatus, Member, OnRevoked, PeerInfo, ProposalAttributes, RequestAudit } from "./member.ts";
+import type {
+  Cluster,
+  ClusterChange,
+  CredentialCheck,
+  MemberStatus,
+  Member,
+  OnRevoked,
+  PeerInfo,
+  ProposalAttributes,
+  RequestAudit,
+} from "./member.ts";
 import type { StoreTime } from "./store-clock.ts";
 import type { Applied, CommandBody, LeaseId, ResultOf } from "../store/command.ts";
 import type { StateWriter } from "../store/snapshot/snapshot.ts";
@@ -79,8 +89,8 @@ export class ForwardingMember extends ForwardingCluster implements Member {
     return this.inner.propose(body, attributes);
   }
 
-  keepAlive(id: LeaseId, signal?: AbortSignal): Promise<number> {
-    return this.inner.keepAlive(id, signal);
+  keepAlive(id: LeaseId, signal?: AbortSignal, checkCredentials?: CredentialCheck): Promise<number> {
+    return this.inner.keepAlive(id, signal, checkCredentials);
   }
 
   leaseRemainingSeconds(id: LeaseId): Promise<number> {

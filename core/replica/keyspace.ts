@@ -16,7 +16,16 @@ import { HistoryHolds } from "./history-holds.ts";
 import { LeaseClock } from "./lease-clock.ts";
 import { Lessor, type LessorOptions } from "./lessor.ts";
 import { COMPACTION_SLICE } from "./limits.ts";
-import type { Member, MemberStatus, PeerInfo, ProposalAttributes, Cluster, ClusterChange, RequestForwarding } from "./member.ts";
+import type {
+  CredentialCheck,
+  Member,
+  MemberStatus,
+  PeerInfo,
+  ProposalAttributes,
+  Cluster,
+  ClusterChange,
+  RequestForwarding,
+} from "./member.ts";
 import { QuotaManager, type QuotaManagerOptions } from "./quota-manager.ts";
 import { ForwardingCluster } from "./forwarding.ts";
 import type { ReplicaOptions } from "./replica-options.ts";
@@ -110,7 +119,7 @@ export class Keyspace extends ForwardingCluster implements Member {
       deadlines,
       stats,
       readBarrier: () => this.readBarrier(),
-      callLeader: (request, here, signal) => host.callLeader({ ...(request as object), ...label }, here, signal),
+      callLeader: (request, here, options) => host.callLeader({ ...(request as object), ...label }, here, options),
     });
     this.forwarding = {
       isFollower: () => host.leaderTerm() === null,
@@ -199,8 +208,8 @@ export class Keyspace extends ForwardingCluster implements Member {
     return this.store.rules < NAMESPACE_STATE_VERSION ? untilUpgraded().then(send) : send();
   }
 
-  keepAlive(id: LeaseId, signal?: AbortSignal): Promise<number> {
-    return this.lessor.keepAlive(id, signal);
+  keepAlive(id: LeaseId, signal?: AbortSignal, checkCredentials?: CredentialCheck): Promise<number> {
+    return this.lessor.keepAlive(id, signal, checkCredentials);
   }
 
   leaseRemainingSeconds(id: LeaseId): Promise<number> {

@@ -5,7 +5,7 @@
 import { errWaitCanceled } from "../errors.ts";
 import type { Index, NodeId } from "../raft/types.ts";
 import type { Leadership } from "./leadership.ts";
-import type { RequestHandler } from "./member.ts";
+import type { CredentialCheck, RequestHandler } from "./member.ts";
 import { FORWARD_REQUEST_MS_MAX } from "./limits.ts";
 
 /** Identifies a keyspace. */
@@ -58,14 +58,21 @@ export class LeaderRequests {
   }
 
   /** See `RequestForwarding.send`. */
-  async send(keyspace: KeyspaceLabel, content: unknown, bytes: number, signal: AbortSignal): Promise<unknown> {
+  async send(
+    keyspace: KeyspaceLabel,
+    content: unknown,
+    contentBytes: number,
+    signal: AbortSignal,
+    checkCredentials?: CredentialCheck,
+  ): Promise<unknown> {
     const { leadership, untilApplied } = this.#options;
     const request: RequestCall = { ...keyspace, id: ++this.#lastId, content };
     // Otherwise an overloaded leader would spend its time on requests that no client waits for.
     const cancel = (): void => leadership.notify({ cancelRequest: request.id });
     signal.addEventListener("abort", cancel);
     try {
-      const answer = await leadership.callIfSupported({ request }, () => Promise.resolve(DECLINED), bytes, signal, FORWARD_REQUEST_MS_MAX);
+      const options = { contentBytes, signal, checkCredentials, timeoutMs: FORWARD_REQUEST_MS_MAX };
+      const answer = await leadership.callIfSupported({ request }, () => Promise.resolve(DECLINED), options);
       const { reply, index } = (answer ?? DECLINED) as RequestAnswer;
       await untilApplied(index);
       return reply ?? undefined;

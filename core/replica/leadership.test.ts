@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { gate } from "../../test/helpers/gate.ts";
+import type { AccessChecks } from "./access-checks.ts";
 import type { Consensus } from "./consensus-port.ts";
 import { Leadership } from "./leadership.ts";
 
@@ -8,6 +9,7 @@ const MIB = 1024 * 1024;
 test("without a leader, large requests leave memory for small ones, and all release it", async () => {
   let nowMs = 0;
   const leadership = new Leadership({
+    access: {} as AccessChecks,
     consensus: {} as Consensus,
     clock: { monotonicMs: () => nowMs, wallMs: () => nowMs },
     throwIfStopped: () => {},
@@ -16,7 +18,8 @@ test("without a leader, large requests leave memory for small ones, and all rele
     onNotice: () => {},
   });
   const failed: string[] = [];
-  const ask = (name: string, bytes: number) => leadership.call({}, () => Promise.resolve(), bytes).catch(() => failed.push(name));
+  const ask = (name: string, contentBytes: number) =>
+    leadership.call({}, () => Promise.resolve(), { contentBytes }).catch(() => failed.push(name));
   const barrier = gate();
   const read = (name: string) => leadership.admitRead(() => barrier.promise)!.catch(() => failed.push(name));
   const waiting = [ask("large", MIB), ...Array.from({ length: 62 }, () => ask("small", 0)), read("read")];

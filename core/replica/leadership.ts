@@ -1,13 +1,16 @@
 /** Tracks who leads the cluster as far as this member knows, reports changes to the operator, and sends requests to the leader. */
 import { hexId } from "../bytes/hex-id.ts";
-import { errNoLeader, isQuorateError } from "../errors.ts";
+import { errNoLeader, isQuorateError, isReason } from "../errors.ts";
 import type { NodeId, Term } from "../raft/types.ts";
+import type { AccessChecks, CheckedAt } from "./access-checks.ts";
 import type { Clock } from "./clock-port.ts";
 import type { Consensus } from "./consensus-port.ts";
 import { FORWARD_MS_MAX } from "./limits.ts";
+import type { CredentialCheck } from "./member.ts";
 
 export interface LeadershipOptions {
   readonly consensus: Consensus;
+  readonly access: AccessChecks;
   readonly clock: Clock;
   /** @throws QuorateError stopped, if the member is stopping */
   readonly throwIfStopped: () => void;
@@ -15,6 +18,20 @@ export interface LeadershipOptions {
   readonly leaderlessBytesMax: number;
   readonly onNewLeader: () => void;
   readonly onNotice: (level: "info" | "warn", message: string, details?: Record<string, unknown>) => void;
+}
+
+/** How a request is sent to the leader. */
+export interface LeaderCallOptions {
+  /** The memory of its keys and values. */
+  readonly contentBytes?: number;
+  /** Stops the retries, so that an abandoned renewal does not extend a lease when a partition heals. */
+  readonly signal?: AbortSignal | undefined;
+  /** For the response, once the request is sent. */
+  readonly timeoutMs?: number;
+  /** Whether it may be sent to a new leader although the last one may have received it. */
+  readonly isIdempotent?: boolean;
+  /** See access-checks.ts. */
+  readonly checkCredentials?: CredentialCheck | undefined;
 }
 
 /** Errors of `callLeader` that prove that the request had no effect, so that it can safely be repeated. */
@@ -123,22 +140,15 @@ export class Leadership {
   /**
    * Sends a request to the leader, or calls `here` if this member leads. Retries until a leader is found.
    * @param here resolves to undefined if this member turns out not to lead
-   * @param contentBytes the memory of its keys and values
-   * @param signal stops the retries, so that an abandoned renewal does not extend a lease when a partition heals
-   * @param timeoutMs for the response, once the request is sent
    * @throws QuorateError noLeader if no leader was found in time, or too many wait for one; stopped
    */
-  async call(
-    request: unknown,
-    here: () => Promise<unknown>,
-    contentBytes = 0,
-    signal?: AbortSignal,
-    timeoutMs = FORWARD_MS_MAX,
-  ): Promise<unknown> {
+  async call(request: unknown, here: () => Promise<unknown>, options: LeaderCallOptions = {}): Promise<unknown> {
+    const { contentBytes = 0, checkCredentials } = options;
     if (!this.#hasCapacity(contentBytes)) throw errNoLeader();
     const done = this.#count(contentBytes);
     try {
-      return await this.#untilAnswered(request, here, signal, timeoutMs);
+      if (checkCredentials === undefined) return await this.#untilAnswered(request, here, options);
+      return await this.#options.access.send(checkCredentials, (checked) => this.#untilAnswered(request, here, options, checked));
     } finally {
       done();
     }
@@ -166,21 +176,24 @@ export class Leadership {
   async #untilAnswered(
     request: unknown,
     here: () => Promise<unknown>,
-    signal: AbortSignal | undefined,
-    timeoutMs: number,
+    { signal, timeoutMs = FORWARD_MS_MAX, isIdempotent = false }: LeaderCallOptions,
+    checked?: CheckedAt,
   ): Promise<unknown> {
-    const { clock, consensus, throwIfStopped } = this.#options;
+    const { access, clock, consensus, throwIfStopped } = this.#options;
     const deadline = clock.monotonicMs() + FORWARD_MS_MAX;
     for (;;) {
       throwIfStopped();
       if (this.#leading) {
+        if (checked !== undefined) access.admit(checked);
         const done = await here();
         if (done !== undefined) return done;
       } else if (this.#leader !== null) {
         try {
-          return await consensus.callLeader(request, timeoutMs);
+          return await consensus.callLeader(checked === undefined ? request : { ...(request as object), checked }, timeoutMs);
         } catch (error) {
-          if (!isQuorateError(error) || !SAFE_TO_RETRY.has(error.reason)) throw error;
+          const hadNoEffect = isQuorateError(error) && SAFE_TO_RETRY.has(error.reason);
+          const isForNextLeader = isIdempotent && isReason(error, "leaderChanged");
+          if (!hadNoEffect && !isForNextLeader) throw error;
         }
       }
       if (clock.monotonicMs() > deadline) throw errNoLeader();

@@ -12,6 +12,8 @@ import { extrasIn } from "../store/txn-extras.ts";
 import type { LeaseTable, Lease } from "../store/state-storage-port.ts";
 import type { V2TreeView } from "../store/v2-tree/v2-tree-view.ts";
 import type { Clock } from "./clock-port.ts";
+import type { LeaderCallOptions } from "./leadership.ts";
+import type { CredentialCheck } from "./member.ts";
 import type { LeaseDeadlines } from "./lease-deadlines-port.ts";
 import {
   LEASE_CHECKPOINT_BATCH,
@@ -41,7 +43,7 @@ export interface LessorOptions {
   readonly propose: (command: CommandBody) => Promise<unknown>;
   readonly readBarrier: () => Promise<void> | undefined;
   /** Sends a request to the leader, or calls `here` if this member leads. `here` resolves to undefined if it turns out not to lead. */
-  readonly callLeader: (request: unknown, here: () => Promise<unknown>, signal?: AbortSignal) => Promise<unknown>;
+  readonly callLeader: (request: unknown, here: () => Promise<unknown>, options?: LeaderCallOptions) => Promise<unknown>;
   /** Yields to the event loop. */
   readonly pause: () => Promise<void>;
   /** Runs a task in the background. Its errors are logged. */
@@ -236,8 +238,10 @@ export class Lessor {
   }
 
   /** Renews a lease. @returns its TTL in seconds @throws QuorateError leaseNotFound */
-  async keepAlive(id: LeaseId, signal?: AbortSignal): Promise<number> {
-    return (await this.#options.callLeader({ keepAlive: id } satisfies LeasePeerRequest, () => this.#keepAliveHere(id), signal)) as number;
+  async keepAlive(id: LeaseId, signal?: AbortSignal, checkCredentials?: CredentialCheck): Promise<number> {
+    const request: LeasePeerRequest = { keepAlive: id };
+    const options = { signal, checkCredentials, isIdempotent: true };
+    return (await this.#options.callLeader(request, () => this.#keepAliveHere(id), options)) as number;
   }
 
   /**
@@ -247,7 +251,8 @@ export class Lessor {
    */
   async remainingSeconds(id: LeaseId): Promise<number> {
     const { callLeader, readBarrier, leaderTerm } = this.#options;
-    const remaining = (await callLeader({ leaseRemaining: id } satisfies LeasePeerRequest, () => this.#remainingHere(id))) as number;
+    const request: LeasePeerRequest = { leaseRemaining: id };
+    const remaining = (await callLeader(request, () => this.#remainingHere(id), { isIdempotent: true })) as number;
     if (leaderTerm() === null) await readBarrier();
     return remaining;
   }

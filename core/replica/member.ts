@@ -41,6 +41,9 @@ export interface MemberStatus {
   readonly upgradeHoldEndsAt?: number | undefined;
 }
 
+/** Throws if the credentials of a request are invalid according to this member's state. */
+export type CredentialCheck = () => void;
+
 /** Attributes of a command besides its body. */
 export interface ProposalAttributes {
   readonly session?: CommandSession;
@@ -51,6 +54,8 @@ export interface ProposalAttributes {
   readonly isFromRecipe?: boolean;
   /** The command serves several requests of one caller, so its author has no address and no request ID. Not stored. */
   readonly isShared?: boolean;
+  /** Set for credentials whose revocation the state machine would not notice: see access-checks.ts. Not stored. */
+  readonly checkCredentials?: CredentialCheck | undefined;
 }
 
 /** A change of the membership. Each can also fail with unsupported, noLeader or timeout. */
@@ -131,9 +136,9 @@ export interface RequestForwarding {
    * Resolves with the leader's reply, once this member has applied what the leader had.
    * @param bytes the memory of the request
    * @returns undefined if nothing was done, and this member has to handle the request
-   * @throws QuorateError noLeader or stopped if it was not sent; timeout if the outcome is unknown
+   * @throws QuorateError noLeader or stopped if it was not sent; leaderChanged or timeout if the outcome is unknown
    */
-  send(request: unknown, bytes: number, signal: AbortSignal): Promise<unknown>;
+  send(request: unknown, bytes: number, signal: AbortSignal, checkCredentials?: CredentialCheck): Promise<unknown>;
   /** Handles the requests of others while this member leads. */
   handler?: RequestHandler;
 }
@@ -156,7 +161,7 @@ export interface Member extends Cluster {
    */
   propose<B extends CommandBody>(body: B, attributes?: ProposalAttributes): Promise<Applied<ResultOf<B["kind"]>>>;
   /** Renews a lease to its full TTL. @returns the TTL in seconds @throws QuorateError leaseNotFound */
-  keepAlive(id: LeaseId, signal?: AbortSignal): Promise<number>;
+  keepAlive(id: LeaseId, signal?: AbortSignal, checkCredentials?: CredentialCheck): Promise<number>;
   /** Remaining time of a lease in whole seconds, by the leader's clock. @throws QuorateError leaseNotFound */
   leaseRemainingSeconds(id: LeaseId): Promise<number>;
   /** A random id for a new lease that no other lease has: a positive int64, in decimal. */

@@ -17,13 +17,14 @@ import {
 import { decodeCommand, encodeCommand } from "../store/command-codec.ts";
 import { isLong, hasLazyList, listsOf, mayBeLong, prepareAll } from "../store/long-result.ts";
 import type { QueueMeter } from "../flow/queue-meter.ts";
+import type { AccessChecks } from "./access-checks.ts";
 import { isStoreFull } from "./capacity.ts";
 import type { Clock } from "./clock-port.ts";
 import type { Consensus } from "./consensus-port.ts";
 import { HeavyWrites, LIGHT_KEYS, HEAVY_BATCH_KEYS } from "./heavy-writes.ts";
 import { LatestValues } from "./latest-values.ts";
 import { FORWARD_MS_MAX } from "./limits.ts";
-import type { ProposalAttributes } from "./member.ts";
+import type { CredentialCheck, ProposalAttributes } from "./member.ts";
 import type { Leadership } from "./leadership.ts";
 import type { ClockSync } from "./clock-sync.ts";
 import type { Keyspace } from "./keyspace.ts";
@@ -33,6 +34,7 @@ import { checkExpectedKeys } from "./expected-keys.ts";
 export interface ProposalsOptions {
   readonly consensus: Consensus;
   readonly leadership: Leadership;
+  readonly access: Pick<AccessChecks, "isCurrent">;
   readonly clock: Clock;
   readonly time: Pick<ClockSync, "isKnown" | "stamp">;
   /** The keyspace that a command is for. */
@@ -104,20 +106,29 @@ export class Proposals {
   }
 
   /** See `Member.propose`. */
-  propose(body: Proposal): Promise<Applied> {
+  propose(body: Proposal, check?: CredentialCheck): Promise<Applied> {
     return new Promise<Applied>((resolve, reject) => {
       try {
         const cost = this.#costOf(body);
-        const expectedKeys = expectedKeysOf(unwrap(body));
-        if (expectedKeys !== undefined) this.#forward(body, expectedKeys).then(resolve, reject);
-        else if (cost > LIGHT_KEYS) this.#proposeHeavy(body, cost).then(resolve, reject);
-        else if (this.#propose(body, resolve, reject) === null) this.#forward(body).then(resolve, reject);
+        const hasExpectedKeys = expectedKeysOf(unwrap(body)) !== undefined;
+        if (hasExpectedKeys || !this.#checkHere(check)) this.#forward(body, check).then(resolve, reject);
+        else if (cost > LIGHT_KEYS) this.#proposeHeavy(body, cost, check).then(resolve, reject);
+        else if (this.#propose(body, resolve, reject) === null) this.#forward(body, check).then(resolve, reject);
       } catch (error) {
         this.#options.stats.proposalsFailed++;
         if (isStoreFull(error)) this.#refuseInOrder(error).catch(reject);
         else reject(error as Error);
       }
     });
+  }
+
+  /** Checks the credentials of a command, if it has any. @returns false if this member leads, but may have missed their revocation */
+  #checkHere(check: CredentialCheck | undefined): boolean {
+    if (check === undefined) return true;
+    check();
+    const { consensus, leadership, access } = this.#options;
+    if (!consensus.status().leading) return true; // the command is forwarded
+    return leadership.leading && access.isCurrent;
   }
 
   /**
@@ -181,11 +192,11 @@ export class Proposals {
    * Forwards a command to the leader. It is only sent again if it certainly was not proposed. If the outcome is unknown, the caller gets an
    * error that says so.
    */
-  async #forward(body: Proposal, expectedKeys?: readonly string[]): Promise<Applied> {
+  async #forward(body: Proposal, check: CredentialCheck | undefined): Promise<Applied> {
     if (isLeaderCommand(unwrap(body))) throw errNotLeader(); // must not take effect under another leader
     this.#forwarding++;
     try {
-      const { applied, index } = await this.#callLeader(body, expectedKeys);
+      const { applied, index } = await this.#callLeader(body, check);
       await this.untilApplied(index);
       const known = applied ?? this.#results.get(index)?.applied;
       if (known === undefined) throw errTimeout(); // this member lags far behind, or got a snapshot instead of the entry
@@ -195,26 +206,36 @@ export class Proposals {
     }
   }
 
-  async #callLeader(body: Proposal, expectedKeys: readonly string[] | undefined): Promise<Forwarded> {
+  async #callLeader(body: Proposal, checkCredentials: CredentialCheck | undefined): Promise<Forwarded> {
     const { leadership, keyspaceOf } = this.#options;
     const data = encodeCommand({ ...body, time: 0 } as Command);
-    const bytes = 2 * data.length; // decoded and encoded
+    const contentBytes = 2 * data.length; // decoded and encoded
+    const options = { contentBytes, checkCredentials };
+    const expectedKeys = expectedKeysOf(unwrap(body));
     if (expectedKeys !== undefined) {
       const here = () => this.#checkAndPropose(body, expectedKeys);
-      const done = await leadership.callIfSupported({ proposeIf: data, leaseKeys: expectedKeys }, here, bytes);
+      const done = await leadership.callIfSupported({ proposeIf: data, leaseKeys: expectedKeys }, here, options);
       if (done !== undefined) return done as Forwarded;
       await keyspaceOf(body).readBarrier();
       checkExpectedKeys(keyspaceOf(body).store, unwrap(body), expectedKeys);
     }
-    return (await leadership.call({ propose: data, withLong: false }, () => this.#proposeHere(body), bytes)) as Forwarded;
+    return (await leadership.call({ propose: data, withLong: false }, () => this.#proposeHere(body), options)) as Forwarded;
   }
 
   /** See expected-keys.ts. A heavy command is queued after its check, so it needs the barrier. */
   async #checkAndPropose(body: Proposal, expectedKeys: readonly string[]): Promise<Forwarded | undefined> {
     const keyspace = this.#options.keyspaceOf(body);
+    const { term } = this.#options.leadership;
     if (!this.#options.isCaughtUp() || this.#costOf(body) > LIGHT_KEYS) await keyspace.readBarrier();
+    if (!this.#leadsIn(term)) return undefined;
     checkExpectedKeys(keyspace.store, unwrap(body), expectedKeys);
     return this.#proposeHere(body);
+  }
+
+  /** The credentials of a command are admitted for one term, because another leader may have revoked them afterwards. */
+  #leadsIn(term: Term): boolean {
+    const { leadership } = this.#options;
+    return leadership.leading && leadership.term === term;
   }
 
   #costOf(body: Proposal): number {
@@ -223,9 +244,9 @@ export class Proposals {
   }
 
   /** Forwarding holds no permit: after a change of leader, two members would deadlock. */
-  async #proposeHeavy(body: Proposal, cost: number): Promise<Applied> {
+  async #proposeHeavy(body: Proposal, cost: number, check: CredentialCheck | undefined): Promise<Applied> {
     const here = this.#options.leadership.leading ? await this.#enqueueHeavy(body, cost) : undefined;
-    return here?.applied ?? this.#forward(body);
+    return here?.applied ?? this.#forward(body, check);
   }
 
   #proposeHere(body: Proposal): Promise<Forwarded | undefined> {
@@ -234,10 +255,11 @@ export class Proposals {
   }
 
   #enqueueHeavy(body: Proposal, cost: number): Promise<Forwarded | undefined> {
+    const { term } = this.#options.leadership;
     return this.#heavy.run(cost, async () => {
       if (cost >= HEAVY_BATCH_KEYS)
         for (const _ of this.#options.keyspaceOf(body).store.cost.prepare(unwrap(body))) await this.#options.pause();
-      return this.#proposeNow(body);
+      return this.#leadsIn(term) ? this.#proposeNow(body) : undefined;
     });
   }
 

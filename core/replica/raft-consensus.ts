@@ -29,6 +29,7 @@ import {
   type Proposed,
   parseMemberMeta,
 } from "./consensus-port.ts";
+import { LeaderCalls } from "./leader-calls.ts";
 import { type Beginning, beginLog } from "./log-beginning.ts";
 import type { Identity, LogStorage, Start } from "./log-storage-port.ts";
 import { LogWriter } from "./log-writer.ts";
@@ -73,6 +74,7 @@ export class RaftConsensus implements Consensus {
   readonly #transport: Transport;
   readonly #limits: Limits;
   readonly #reads: ReadRounds;
+  readonly #calls: LeaderCalls;
   readonly #writer: LogWriter;
   readonly #snapshots: SnapshotTransfer;
   #host: ConsensusHost | null = null;
@@ -128,6 +130,7 @@ export class RaftConsensus implements Consensus {
       unanswered: () => (this.#leader === null ? errNoLeader() : errTimeout()),
       over: () => (this.#stopped || this.#host === null ? errStopped() : null),
     });
+    this.#calls = new LeaderCalls(this.#transport, this.#limits.electionTicks);
     this.#writer = new LogWriter({
       storage: this.#storage,
       onDurable: (seq, after) => this.#durable(seq, after),
@@ -297,6 +300,7 @@ export class RaftConsensus implements Consensus {
     this.#node.tick(ticks);
     this.#pump();
     this.#reads.tick();
+    this.#calls.tick(ticks, this.#leader);
     this.#watchDisk();
     this.#logAmnesia();
   }
@@ -331,6 +335,7 @@ export class RaftConsensus implements Consensus {
     // A newer start of the sender has been published, so votes and acknowledgements of this one no longer count.
     if (message.boot < (this.#published.get(from) ?? 0)) return true;
     this.#lost.delete(from);
+    this.#calls.heard(from);
     this.#node.step(message);
     this.#schedulePump();
     return true;
@@ -354,7 +359,7 @@ export class RaftConsensus implements Consensus {
   /** See `Consensus.callLeader`. */
   callLeader(request: unknown, timeoutMs: number): Promise<unknown> {
     if (this.#leader === null || this.#leader === this.identity.memberId) return Promise.reject(errNoLeader());
-    return this.#transport.call(this.#leader, request, timeoutMs);
+    return this.#calls.call(this.#leader, request, timeoutMs);
   }
 
   // ---- reads
@@ -582,7 +587,9 @@ export class RaftConsensus implements Consensus {
     // Every response contains the term, and copying the full status with the progress of all peers would cost more than many responses.
     const { leader, role, term, commit, log, amnesiac } = this.#node.inspect();
     const problem = amnesiac ? this.#amnesiaProblem() : this.#diskProblem();
-    return { leader, leading: role === "leader", term, commit, applied: this.#applied, last: log.last, problem };
+    // A new leader does not know yet which of the entries in its log are committed.
+    const accessIndex = Math.max(this.#servesFrom, this.#gate!.lastChange);
+    return { leader, leading: role === "leader", term, commit, applied: this.#applied, last: log.last, accessIndex, problem };
   }
 
   /** Describes for the operator why this member does not vote. */

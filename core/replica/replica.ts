@@ -22,10 +22,20 @@ import type { StateWriter } from "../store/snapshot/snapshot.ts";
 import { StateMachine } from "../store/state-machine.ts";
 import type { StoreView } from "../store/store-view.ts";
 import { FLUSH_SLICES } from "../store/watch/watch-hub.ts";
+import { AccessChecks, type CheckedAt } from "./access-checks.ts";
 import { AuthLimit } from "./auth-limit.ts";
 import type { StoredHost } from "./consensus-port.ts";
 import { COMPACTION_SLICE, FORWARD_MS_MAX, LEASES_MAX, SNAPSHOT_LOG_BYTES } from "./limits.ts";
-import type { Member, MemberStatus, PeerInfo, ProposalAttributes, ClusterChange, RequestForwarding, RequestHandler } from "./member.ts";
+import type {
+  CredentialCheck,
+  Member,
+  MemberStatus,
+  PeerInfo,
+  ProposalAttributes,
+  ClusterChange,
+  RequestForwarding,
+  RequestHandler,
+} from "./member.ts";
 import { Membership } from "./membership.ts";
 import { Leadership } from "./leadership.ts";
 import { Proposals } from "./proposals.ts";
@@ -53,6 +63,7 @@ export class Replica implements Member {
   readonly #time: ClockSync;
   readonly #snapshots: SnapshotTaker;
   readonly #membership: Membership;
+  readonly #access: AccessChecks;
   readonly #leadership: Leadership;
   readonly #proposals: Proposals;
   readonly #leaderRequests: LeaderRequests;
@@ -107,7 +118,10 @@ export class Replica implements Member {
       () => store.compactStep(COMPACTION_SLICE),
       () => this.#stopping,
     );
+    const untilApplied = (index: Index): Promise<void> => this.#proposals.untilApplied(index);
+    this.#access = new AccessChecks({ status: () => this.#consensus.status(), untilApplied });
     this.#leadership = new Leadership({
+      access: this.#access,
       consensus: this.#consensus,
       clock,
       throwIfStopped,
@@ -116,8 +130,7 @@ export class Replica implements Member {
       // A stopping leader transfers leadership, which need not be logged.
       onNotice: (...entry) => void (this.#stopping || this.#proposals.isHeld || options.onNotice(...entry)),
     });
-    const callLeader = (request: unknown, here: () => Promise<unknown>, signal?: AbortSignal): Promise<unknown> =>
-      this.#leadership.call(request, here, 0, signal);
+    const callLeader = this.#leadership.call.bind(this.#leadership);
     const leaderTerm = (): Term | null => (this.#leadership.leading ? this.#leadership.term : null);
     this.#time = new ClockSync({
       clock,
@@ -141,6 +154,7 @@ export class Replica implements Member {
       keyspaceOf: (command) => (command.kind === "namespace" ? this.namespace(command.name) : this.defaultKeyspace),
       leadership: this.#leadership,
       clock,
+      access: this.#access,
       time: this.#time,
       stats: this.stats,
       appliedIndex: () => this.#appliedIndex,
@@ -154,7 +168,7 @@ export class Replica implements Member {
       leadership: this.#leadership,
       handlerOf: (keyspace) => this.#handlerOf(keyspace),
       appliedIndex: () => this.#appliedIndex,
-      untilApplied: (index) => this.#proposals.untilApplied(index),
+      untilApplied,
     });
     this.#snapshots = new SnapshotTaker({
       consensus: this.#consensus,
@@ -366,18 +380,20 @@ export class Replica implements Member {
     return this.#proposals.propose(body) as Promise<Applied<ResultOf<B["kind"]>>>;
   }
 
-  async #proposeWith(body: CommandBody, { session, auth, author }: ProposalAttributes): Promise<Applied> {
+  async #proposeWith(body: CommandBody, { session, auth, author, checkCredentials }: ProposalAttributes): Promise<Applied> {
     if (session !== undefined) checkSession(session);
     const hasAuthor = author !== undefined && this.#store.rules >= AUTHOR_STATE_VERSION;
-    return this.#proposals.propose({ ...body, ...(session && { session }), ...(auth && { auth }), ...(hasAuthor && { author }) });
+    const proposal = { ...body, ...(session && { session }), ...(auth && { auth }), ...(hasAuthor && { author }) };
+    return this.#proposals.propose(proposal, checkCredentials);
   }
 
   /** Handles an unvalidated peer request. All but `facts` require this member to be the leader. */
   async #handlePeerRequest(from: NodeId, call: unknown): Promise<unknown> {
     const { facts, propose, withLong, membership, time, holdHistory, namespace, ...rest } = (call ?? {}) as Record<string, unknown>;
-    const { proposeIf, leaseKeys, request, cancelRequest } = rest;
+    const { proposeIf, leaseKeys, request, cancelRequest, checked } = rest;
     if (facts !== undefined && this.#options.facts !== undefined) return this.#options.facts();
     if (!this.#leadership.leading) throw errNotLeader();
+    if (typeof checked === "object" && checked !== null) this.#access.admit(checked as CheckedAt);
     if (time !== undefined) return this.#time.answer();
     if (propose instanceof Uint8Array) return requireLeader(await this.#proposals.answer(propose, withLong !== false));
     if (proposeIf instanceof Uint8Array && Array.isArray(leaseKeys))
@@ -501,8 +517,8 @@ export class Replica implements Member {
 
   // ---- leases
 
-  keepAlive(id: LeaseId, signal?: AbortSignal): Promise<number> {
-    return this.defaultKeyspace.keepAlive(id, signal);
+  keepAlive(id: LeaseId, signal?: AbortSignal, checkCredentials?: CredentialCheck): Promise<number> {
+    return this.defaultKeyspace.keepAlive(id, signal, checkCredentials);
   }
 
   leaseRemainingSeconds(id: LeaseId): Promise<number> {

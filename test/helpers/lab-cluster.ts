@@ -27,7 +27,6 @@ import { SeededRandom } from "./seeded-random.ts";
 export const IDS = ["1", "2", "3"] as const;
 export type Id = (typeof IDS)[number];
 const TICK_MS = 100;
-/** Time after which members close a connection that has lost a message. */
 const CALL_MS = 2_000;
 
 interface Up {
@@ -42,6 +41,7 @@ interface Up {
 
 interface LabOptions {
   readonly quotaBytes?: number;
+  readonly leasesMax?: number | undefined;
   /** The store of `keyspace`, `keys`, `leases`, `revision` and `compact`. Default: the default store. */
   readonly namespace?: string | undefined;
 }
@@ -53,6 +53,8 @@ export class LabCluster {
   readonly store: Store;
   /** How long a message between members takes. */
   delayMs: (from: Id, to: Id) => number = () => this.#rng.int(1, 8);
+  /** Time after which members close a connection that has lost a message. */
+  closeAfterMs = CALL_MS;
   readonly #time: VirtualTime;
   readonly #rng: SeededRandom;
   readonly #prng: Xoshiro128;
@@ -64,10 +66,12 @@ export class LabCluster {
   readonly #breaking = new Set<string>();
   readonly #seen = new Map<number, string>();
   readonly #quotaBytes: number;
+  readonly #leasesMax: number | undefined;
   readonly #namespace: string | undefined;
   #closed = false;
 
-  private constructor(time: VirtualTime, seed: number, quotaBytes: number, namespace: string | undefined) {
+  private constructor(time: VirtualTime, seed: number, { quotaBytes = 2 ** 30, leasesMax, namespace }: LabOptions) {
+    this.#leasesMax = leasesMax;
     this.#namespace = namespace;
     this.#quotaBytes = quotaBytes;
     this.#time = time;
@@ -82,8 +86,8 @@ export class LabCluster {
     this.store = this.#anyStore();
   }
 
-  static async start(time: VirtualTime, seed: number, { quotaBytes = 2 ** 30, namespace }: LabOptions = {}): Promise<LabCluster> {
-    const cluster = new LabCluster(time, seed, quotaBytes, namespace);
+  static async start(time: VirtualTime, seed: number, options: LabOptions = {}): Promise<LabCluster> {
+    const cluster = new LabCluster(time, seed, options);
     for (const id of IDS) await cluster.#start(id);
     cluster.#tick();
     await time.run(cluster.#untilLed());
@@ -116,6 +120,7 @@ export class LabCluster {
       tickMs: TICK_MS,
       snapshotEntries: 1_000_000,
       quotaBytes: this.#quotaBytes,
+      ...(this.#leasesMax !== undefined && { leasesMax: this.#leasesMax }),
       autoCompaction: { mode: "off" },
       strictReconfigCheck: true,
       attributes: () => null,
@@ -203,7 +208,7 @@ export class LabCluster {
   #dropped(from: Id, to: Id): void {
     if (this.#breaking.has(from + to)) return;
     this.#breaking.add(from + to);
-    this.#time.after(CALL_MS, () => {
+    this.#time.after(this.closeAfterMs, () => {
       this.#breaking.delete(from + to);
       this.#up.get(from)?.transport.failCalls(to);
       this.#up.get(to)?.transport.failCalls(from);

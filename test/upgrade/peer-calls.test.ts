@@ -3,7 +3,9 @@ import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { V1Cluster } from "../helpers/v1-cluster.ts";
 
-type Calls = Record<"addition" | "cancellation" | "loan" | "endOfLoan", object> & { readonly revocation: { readonly proposeIf: string } };
+type Calls = Record<"addition" | "cancellation" | "checkedRenewal" | "loan" | "endOfLoan", object> & {
+  readonly revocation: { readonly proposeIf: string };
+};
 
 const calls = JSON.parse(readFileSync(new URL("fixtures/peer-calls.json", import.meta.url), "utf8")) as Calls;
 
@@ -23,6 +25,15 @@ test("a revocation with the expected keys of its lease", () =>
     await expect(cluster.lab.callLeader({ ...call, leaseKeys: [] })).rejects.toMatchObject({ details: { isLeaseShared: true } });
     await cluster.lab.callLeader(call);
     expect(cluster.lab.leases()).toEqual([]);
+  }));
+
+test("a renewal whose credentials were checked before the leader's term", () =>
+  run(async (cluster) => {
+    const { term } = cluster.members[0]!;
+    await cluster.request("POST", "/v1/locks/a?id=77&ttl=30s")(0);
+    const refusal = { reason: "behind", details: { accessIndex: expect.any(Number), term } };
+    await expect(cluster.lab.callLeader(calls.checkedRenewal)).rejects.toMatchObject(refusal);
+    expect(await cluster.lab.callLeader({ ...calls.checkedRenewal, checked: { index: 1, term } })).toBe(30);
   }));
 
 test.each([

@@ -17,7 +17,7 @@ import { idsOf } from "../../store/lease/lease-list.ts";
 import type { StoreView } from "../../store/store-view.ts";
 import { touchTxn } from "../../store/auth/touched-keys.ts";
 import type { Need, Scope } from "../../tokens/scope.ts";
-import { type Caller, nameOf } from "./caller.ts";
+import { type Caller, credentialCheckOf, nameOf } from "./caller.ts";
 import { canRead, checkLease, checkProposal, checkUser, isAdministrator, leasesUsed } from "./before-proposing.ts";
 import { checkOf, scopeAccess, userAccess } from "./lease-access.ts";
 import { dependsOnLeases, proposerOf } from "./role-access.ts";
@@ -74,7 +74,9 @@ export class AuthorisedMember extends ForwardingMember {
     if (isStale !== undefined) await isStale;
     if (user !== "" || !store.auth.enabled) checkRevocationList(store, this.#caller, body);
     const authored = withAuthor(body, this.#caller, store.auth);
-    if (!store.auth.enabled) return this.#filtered(this.#checkSecrets(body), this.inner.propose(authored, attributes));
+    const checkCredentials = credentialCheckOf(this.#caller);
+    if (!store.auth.enabled)
+      return this.#filtered(this.#checkSecrets(body), this.inner.propose(authored, { ...attributes, checkCredentials }));
     const known = KEY_COMMANDS.has(body.kind) ? this.#caller.revision : undefined;
     // A token can be newer than this member's roles, which decide about its grants in recipe terms.
     if ((known ?? 0) > store.auth.revision || dependsOnLeases(store.auth, user, body)) await this.inner.readBarrier();
@@ -90,7 +92,7 @@ export class AuthorisedMember extends ForwardingMember {
       });
       if (behind !== undefined) await behind;
       try {
-        return await this.#filtered(isFiltered, this.inner.propose(authored, { ...attributes, auth: auth! }));
+        return await this.#filtered(isFiltered, this.inner.propose(authored, { ...attributes, auth: auth!, checkCredentials }));
       } catch (error) {
         if (known !== undefined || !isQuorateError(error) || error.reason !== "authOldRevision") throw error;
         await this.inner.readBarrier(); // so that this member knows the change
@@ -136,7 +138,7 @@ export class AuthorisedMember extends ForwardingMember {
     const { scope } = this.#caller;
     await this.#checkOrCatchUp(user, () => checkLease(store, user, id));
     if (scope !== undefined) this.#checkScopeOfLease(scope, id);
-    return this.inner.keepAlive(id, signal);
+    return this.inner.keepAlive(id, signal, credentialCheckOf(this.#caller));
   }
 
   #checkScopeOfLease(scope: Scope, id: LeaseId): void {

@@ -1,6 +1,6 @@
 /** The identity behind a request, according to its credentials. */
 import { errInvalidAuthToken } from "../../errors.ts";
-import type { Member, OnRevoked } from "../../replica/member.ts";
+import type { CredentialCheck, Member, OnRevoked } from "../../replica/member.ts";
 import type { Scope } from "../../tokens/scope.ts";
 import type { PlatformIdentity } from "./platform-identities.ts";
 
@@ -51,6 +51,11 @@ export interface ResolvedCaller {
 export function formatPermissionsKey({ user, revision, tokenId, derivation, scope, identity }: Caller): string {
   if (user === "" && scope === undefined) return "";
   return JSON.stringify([user, revision, tokenId, derivation, identity?.subject]) + (scope?.fingerprint ?? "");
+}
+
+/** undefined for a caller whose access ends only with a change of its user, which the state machine notices by itself. */
+export function credentialCheckOf(caller: Caller): CredentialCheck | undefined {
+  return caller.isCurrent && (() => void nameOf(caller));
 }
 
 /** @throws QuorateError invalidAuthToken */

@@ -7,7 +7,7 @@
 import type { Bytes } from "../../../bytes/bytes.ts";
 import { type QuorateError, errInvalidAuthToken } from "../../../errors.ts";
 import { whenAborted } from "../../../recipes/when-aborted.ts";
-import type { Caller } from "../../auth/caller.ts";
+import { type Caller, credentialCheckOf } from "../../auth/caller.ts";
 import type { ApiReply, ApiRequest, RequestSource } from "../../http/exchange.ts";
 import { IDEMPOTENCY_KEY, SIGNIFICANT_HEADERS } from "../idempotency/idempotency-key.ts";
 import { identifyCaller } from "./callers.ts";
@@ -47,7 +47,9 @@ export async function forwardToLeader(operation: Operation, call: Call, author: 
   // The signal of a call also fires if its client has only half-closed the connection, and still reads.
   const gone = new AbortController();
   whenAborted(signal, () => void (request.isGone?.() === true && gone.abort(signal.reason)));
-  const reply = (await services.member.forwarding!.send(content, 2 * body.length, gone.signal)) as ApiReply | undefined;
+  // The leader checks a scoped token itself, but not an administrator of the default store who acts in a namespace.
+  const check = sender.tokenId === undefined ? credentialCheckOf(sender) : undefined;
+  const reply = (await services.member.forwarding!.send(content, 2 * body.length, gone.signal, check)) as ApiReply | undefined;
   // The leader may have declined because of a new password, which this member has applied by now.
   if (reply === undefined && call.caller.isLoggedIn?.() === false) throw errInvalidAuthToken();
   return reply;

@@ -1,6 +1,14 @@
 /** Operations for scoped tokens: see core/tokens. */
 import * as z from "zod";
-import { QuorateError, errBadField, errInvalidAuthToken, errUnsupported, errUserNotFound, isQuorateError } from "../../../errors.ts";
+import {
+  QuorateError,
+  errBadField,
+  errInvalidAuthToken,
+  errUnsupported,
+  errUserNotFound,
+  isQuorateError,
+  isReason,
+} from "../../../errors.ts";
 import { afterWrite } from "../../../recipes/retry.ts";
 import { ROOT } from "../../../store/auth/auth-store.ts";
 import { REVOCATIONS_WHEN_FULL_MAX, countRevocations } from "../../../store/revocation-list.ts";
@@ -176,7 +184,9 @@ const revoke = operation("POST", "/v1/tokens/revoke", () => ({
     if (id !== undefined) checkAdmin(services.member, caller);
     const revoked = token === undefined ? { id: id!, exp: expiryIn(id!) } : await new TokenIssuer(services).identify(token);
     if (revoked === null) return empty(204);
-    await addEntry(services, caller, revoked);
+    await addEntry(services, caller, revoked).catch(async (error: unknown) => {
+      throw isOwnToken && isReason(error, "invalidAuthToken") ? await explainRefusal(services, token) : error;
+    });
     member.audit?.record({ operation: "tokenRevoke", subject: pathOf(revoked) });
     await afterWrite(() => stopRevokedJobs(services));
     return empty(204);
@@ -202,7 +212,9 @@ async function explainRefusal(services: V1Services, token: string): Promise<Quor
 /** Adds a token to the revocation list. @throws QuorateError noSpace, unsupported */
 async function addEntry(services: V1Services, caller: Caller, token: TokenRef & { readonly exp: number }): Promise<void> {
   const { member, wallMs } = services;
-  const write = (): Promise<void> => revokeToken(contextAs(services, ROOT), token, token.exp, wallMs(), caller.user ?? "");
+  // Root writes the entry, but only while the caller is valid. The revocation itself may end the caller's token.
+  const isCurrent = (): boolean => caller.isCurrent?.() !== false || isRevoked(member.store, token);
+  const write = (): Promise<void> => revokeToken(contextAs(services, ROOT, { isCurrent }), token, token.exp, wallMs(), caller.user ?? "");
   const isListed = isRevoked(member.store, token);
   if (!isListed) checkRoomFor(caller, member.store);
   if (!token.derivation) return write();
