@@ -1,5 +1,6 @@
 /** Requests that a follower leaves to the leader: see core/api/v1/framework/at-leader.ts. */
 import { expect, onTestFinished, test, vi } from "vitest";
+import { attenuate } from "../../core/tokens/scoped-token.ts";
 import { APP, NAMESPACE, signIn } from "../helpers/deployment.ts";
 import { V1Cluster } from "../helpers/v1-cluster.ts";
 import { MemoryTransport } from "../helpers/memory-transport.ts";
@@ -42,15 +43,19 @@ test("a guard applies", () =>
     expect([await (await add(1)).json(), totalOf(cluster)]).toMatchObject([{ code: "stale_holder" }, 1]);
   }));
 
-test("a token is refused whose revocation the follower has not seen", () =>
+test.each([
+  ["an issued", async (issued: string) => issued],
+  ["a derived", (issued: string) => attenuate(issued, { allow: ["counters:c:add"] })],
+])("%s token is refused whose revocation the follower has not seen", (_, derive) =>
   V1Cluster.run(async (cluster) => {
-    const token = await issueToken(cluster, "counters:c:add");
+    const token = await derive(await issueToken(cluster, "counters:c:add"));
     const add = cluster.request("POST", `${COUNTER}?token=${token}`);
     await add(1);
     await cluster.lag(1);
     await cluster.request("POST", "/v1/tokens/revoke", { token })(0);
     expect([(await add(1)).status, totalOf(cluster)]).toEqual([401, 1]);
-  }));
+  }),
+);
 
 test("a password is refused whose change the follower has not seen", () =>
   V1Cluster.run(async (cluster) => {
@@ -155,6 +160,29 @@ test.each([COUNTER, "/v1/limits/l/s?limit=1000&per=1h"])("a former leader finish
         async () => (await pending).map(({ status }) => status),
       ),
     ).toEqual([200, 200]);
+  }),
+);
+
+test.each([
+  ["the former leader", []],
+  ["a follower", [{ op: "get", key: "a" }]],
+])("requests that were queued at %s alternate with those at a new leader", (_, reads) =>
+  V1Cluster.run(async (cluster) => {
+    const producers = 12;
+    await cluster.request("PUT", "/v1/queues/q", { maxLength: 1_000 })(1);
+    await cluster.sync();
+    cluster.lab.delayMs = () => 10;
+    const enqueue = cluster.request("POST", "/v1/txn", { success: [...reads, { op: "enqueue", queue: "q", value: "m" }] });
+    const leader = cluster.lab.replica(cluster.lab.leader!);
+    leader.holdProposals(true);
+    const queued = Array.from({ length: producers }, () => enqueue(2));
+    await cluster.time.sleep(50);
+    await leader.reconfigure({ op: "moveLeader", id: cluster.members[1]!.memberId });
+    const later = Array.from({ length: 5 * producers }, () => enqueue(1));
+    expect((await Promise.all(queued)).filter(({ ok }) => !ok)).toEqual([]);
+    const stored = cluster.lab.keys("/quorate/queues/q/").length;
+    await Promise.all(later);
+    expect(stored).toBeLessThan(4 * producers);
   }),
 );
 

@@ -11,6 +11,11 @@ import type { Member } from "../../../replica/member.ts";
 /** How long a follower that has failed can keep the permits, and how long one waits for them. */
 const LOAN_MS_MAX = 1_000;
 const WAIT_MS_MAX = 5_000;
+/**
+ * Loans alternate with the leader's own work. A follower borrows for one request at a time, so in a single queue, each of its requests
+ * would wait for all of the leader's.
+ */
+const LOANS = "loans";
 
 /** See docs/formats/peer.md. */
 type PermitRequest = { readonly borrow: string; readonly key: string; readonly permits: number } | { readonly release: string };
@@ -32,7 +37,7 @@ export class LeaderPermits implements PermitLender {
   readonly #options: LeaderPermitsOptions;
   /** On the leader: ends a loan, by its ID. */
   readonly #loans = new Map<string, () => void>();
-  /** For each task of `run`, a function that borrows its permit unless it has done so. */
+  /** For each task of `run`, a function that borrows its permit unless it has done so in this term. */
   readonly #running = new Set<() => unknown>();
   #count = 0;
 
@@ -48,14 +53,23 @@ export class LeaderPermits implements PermitLender {
 
   async run<T>(key: string, task: () => Promise<T>): Promise<T> {
     let loan: Promise<() => void> | undefined;
-    const borrow = (): Promise<unknown> => (loan ??= this.borrow(key, 1));
+    let loanTerm: number | undefined;
+    const endLoan = (): void => void loan?.then((end) => end());
+    const borrow = async (): Promise<void> => {
+      const { term } = this.#options.member;
+      if (term === loanTerm) return;
+      endLoan(); // a new leader knows nothing of it
+      loanTerm = term;
+      loan = this.borrow(key, 1);
+      await loan;
+    };
     this.#running.add(borrow);
     try {
       if (this.isFollower) await borrow();
       return await task();
     } finally {
       this.#running.delete(borrow);
-      void loan?.then((end) => end());
+      endLoan();
     }
   }
 
@@ -90,7 +104,7 @@ export class LeaderPermits implements PermitLender {
           onAcquired();
           return ended;
         };
-        semaphore.run(key, hold, { permits }).catch(end);
+        semaphore.run(key, hold, { permits, flow: LOANS }).catch(end);
       });
     const stopWaiting = after(WAIT_MS_MAX, end);
     // All are requested in one step. Otherwise two followers could each get one of them.
