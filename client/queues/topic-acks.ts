@@ -10,13 +10,14 @@ import { oneKey, readOf } from "../../core/recipes/requests.ts";
 import { isCompacted, readKeys } from "../../core/recipes/retry.ts";
 import { unlessAborted } from "../../core/recipes/scope.ts";
 import type { KeyValue } from "../../core/store/command.ts";
+import { formatCursor, parseCursor } from "./topic-cursor.ts";
 
 export class TopicAcks {
   readonly #context: RecipeContext;
   readonly #key: Bytes;
   readonly #start: number;
   /** Ends each value that this reader writes, so that it recognizes a write whose response was lost. */
-  readonly #suffix: string;
+  readonly #writer: string;
   #cursor: Cursor;
   #wanted = 0;
   #saved = 0;
@@ -28,7 +29,7 @@ export class TopicAcks {
     this.#key = key;
     this.#cursor = cursor;
     this.#start = start;
-    this.#suffix = ` ${context.host.randomBytes(8).join()}`;
+    this.#writer = context.host.randomBytes(8).join();
   }
 
   /** Returns when this event or a later one is saved. @throws QuorateError `conflict`; the signal's reason */
@@ -43,7 +44,8 @@ export class TopicAcks {
 
   /** Saves a position, or learns the cursor from which to try again. */
   async #trySave(after: number): Promise<void> {
-    const put = await putOwnAt(this.#context, this.#key, `${after}${this.#suffix}` as Bytes, this.#cursor.modRevision, {});
+    const value = formatCursor({ after, writer: this.#writer }, this.#context.host.clockMs());
+    const put = await putOwnAt(this.#context, this.#key, value, this.#cursor.modRevision, {});
     if (put.done) {
       this.#cursor = { after, modRevision: put.revision };
       this.#saved = after;
@@ -55,10 +57,12 @@ export class TopicAcks {
   }
 
   #mayReplace(now: KeyValue): boolean {
-    const isOwn = now.value.endsWith(this.#suffix);
+    const { after, checkpoint, writer } = parseCursor(now);
+    const isOwn = writer === this.#writer;
+    const isOnlyCheckpoint = checkpoint !== undefined && after === this.#cursor.after;
     const isRestored = now.modRevision < this.#cursor.modRevision;
-    const isFromEarlierPage = positionIn(now) > this.#cursor.after && positionIn(now) <= this.#start;
-    return isOwn || isRestored || isFromEarlierPage;
+    const isFromEarlierPage = after > this.#cursor.after && after <= this.#start;
+    return isOwn || isOnlyCheckpoint || isRestored || isFromEarlierPage;
   }
 
   /** A cursor that somebody has deleted is still in the history. After a compaction, the two cases look the same. */

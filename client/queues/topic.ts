@@ -10,7 +10,7 @@ import {
   type TopicEvent,
   cursorKey,
   parseAfter,
-  readCursor,
+  readCursorKey,
   setRetention,
   subscribe,
 } from "../../core/recipes/queues/topic.ts";
@@ -18,6 +18,8 @@ import { firstResponse } from "../../core/recipes/unlimited-wait.ts";
 import { deleteTopic } from "../operations/deletion.ts";
 import { publish, readEvents } from "./topic-operations.ts";
 import { TopicAcks } from "./topic-acks.ts";
+import { TopicCheckpoints } from "./topic-checkpoints.ts";
+import { parseCursor } from "./topic-cursor.ts";
 import { CallOrder } from "../operations/call-order.ts";
 import { warnUnknown } from "../../core/recipes/unknown-options.ts";
 import { type ValueSource, tryDecode, withValue } from "../keys/decode.ts";
@@ -90,9 +92,10 @@ export class Topic<T, In = T> {
 
   /** Reads up to `limit` events without waiting. Without `after` and `consumer`, it starts at the oldest retained one. */
   async read({ consumer, ...options }: SubscribeOptions & { limit?: number } = {}): Promise<TopicPage<T>> {
-    const { position, messageOf } = await this.#openConsumer(consumer, options.after, options.signal);
+    const { position, checkpoints, messageOf } = await this.#openConsumer(consumer, options.after, options.signal);
     const after = parseAfter(options.after ?? position ?? 0);
-    const { events, more, reset = false } = await readEvents(this.#context, this.#name, { ...options, after });
+    const page = checkpoints?.read(options) ?? readEvents(this.#context, this.#name, { ...options, after });
+    const { events, more, reset = false } = await page;
     return { events: await Promise.all(events.map(messageOf)), after, more, reset };
   }
 
@@ -114,16 +117,20 @@ export class Topic<T, In = T> {
       throw error;
     }
     const from = after ?? opened.position;
-    for await (const step of subscribe(this.#context, this.#name, { signal, ...(from === undefined ? {} : { after: from }) })) {
+    const steps =
+      opened.checkpoints?.subscribe({ signal }) ??
+      subscribe(this.#context, this.#name, { signal, ...(from === undefined ? {} : { after: from }) });
+    for await (const step of steps) {
       yield step.kind === "reset" ? step : await opened.messageOf(step);
     }
   }
 
   async #openConsumer(consumer: string | undefined, after: number | undefined, signal: AbortSignal | undefined): Promise<Consumer<T>> {
     if (consumer === undefined) return { position: undefined, messageOf: (event) => this.#messageOf(event, undefined) };
-    const cursor = await readCursor(this.#context, this.#name, consumer, { signal });
+    const cursor = parseCursor(await readCursorKey(this.#context, this.#name, consumer, { signal }));
     const acks = new TopicAcks(this.#context, cursorKey(this.#name, consumer), cursor, after ?? cursor.after);
-    return { position: cursor.after, messageOf: (event) => this.#messageOf(event, acks) };
+    const checkpoints = after === undefined ? new TopicCheckpoints(this.#context, this.#name, consumer, cursor) : undefined;
+    return { position: cursor.after, checkpoints, messageOf: (event) => this.#messageOf(event, acks) };
   }
 
   async #messageOf({ revision, value }: TopicEvent, acks: TopicAcks | undefined): Promise<TopicPage<T>["events"][number]> {
@@ -142,6 +149,8 @@ export class Topic<T, In = T> {
 interface Consumer<T> {
   /** The saved position; undefined if the consumer has no name. */
   readonly position: number | undefined;
+  /** Only for a reader that starts at the saved position. */
+  readonly checkpoints?: TopicCheckpoints | undefined;
   /** Decodes an event. The messages of one consumer share its cursor. */
   readonly messageOf: (event: TopicEvent) => Promise<TopicPage<T>["events"][number]>;
 }

@@ -4,7 +4,7 @@
  * cursor is saved in the same transaction as the effect.
  *
  *     /quorate/topics/<name>/e/<rev20>        events
- *     /quorate/topics/<name>/c/<consumer>     cursors: in decimal, followed by a space and a random ID of the writer
+ *     /quorate/topics/<name>/c/<consumer>     cursors: in decimal, followed by a space, optional notes and a random ID of the writer
  *     /quorate/topics/<name>/retention        how long and how many events are kept
  */
 import { type Bytes, ascii } from "../../bytes/bytes.ts";
@@ -20,7 +20,7 @@ import { putOwnAt } from "../put-at.ts";
 import { commit, readKeys, withRetries } from "../retry.ts";
 import { firstResponse, untilReachable } from "../unlimited-wait.ts";
 import { appendOp, deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, recordOps, txnOf } from "../requests.ts";
-import { type SharedLease, withSharedLease } from "../session/shared-lease.ts";
+import { SLOWEST, type SharedLease, withSharedLease } from "../session/shared-lease.ts";
 import { converted, inSlices } from "../../flow/steps.ts";
 import { errForeignValue, storedIn } from "../stored.ts";
 import { warnUnknown } from "../unknown-options.ts";
@@ -115,12 +115,12 @@ export async function readRetention(
   warnUnknown(context.host, "readRetention", options, ["signal", "serializable", "minRevision"]);
   const request = readOf(oneKey(retentionKey(name)));
   const { kvs, revision } = await readKeys(context, request, options);
-  const retention = kvs[0] === undefined ? { maxAgeMs: AGE_DEFAULT_MS, maxCount: null } : retentionIn(kvs[0]);
-  return { retention, modRevision: kvs[0]?.modRevision ?? 0, revision };
+  return { retention: retentionIn(kvs[0]), modRevision: kvs[0]?.modRevision ?? 0, revision };
 }
 
 /** @throws QuorateError `conflict` if the key holds something else */
-function retentionIn(kv: KeyValue): Retention {
+function retentionIn(kv: KeyValue | undefined): Retention {
+  if (kv === undefined) return { maxAgeMs: AGE_DEFAULT_MS, maxCount: null };
   const what = "the retention of a topic";
   const stored = storedIn<Retention>(kv, what, ["maxAgeMs"]);
   if (stored.maxCount !== null && !Number.isSafeInteger(stored.maxCount)) throw errForeignValue(kv, what);
@@ -216,6 +216,33 @@ export function mayHaveGap(result: TxnResult & AsOf, after: number): boolean {
   return after < result.revision && (!kept || (foundAt(result, 1)[0]?.modRevision ?? 0) > Math.min(after, kept.modRevision));
 }
 
+/**
+ * Whether the retention rules out that an event after a revision has been deleted.
+ * @param consumer one whose cursor existed at that revision. Deleting the topic removes it too
+ * @param since the revision, and a time of the store at which no later one existed
+ */
+export async function isRetainedSince(
+  context: RecipeContext,
+  name: string,
+  consumer: string,
+  since: { readonly revision: number; readonly atMs: number },
+  options: CallOptions,
+): Promise<boolean> {
+  const ranges = [oneKey(retentionKey(name)), oneKey(cursorKey(name, consumer))];
+  const reads = [...ranges.map((range) => rangeOp(range)), rangeOp(eventsAfter(name, since.revision), { keysOnly: true, limit: 1 })];
+  const result = await commit(context, txnOf([], reads), options);
+  const [[setting], [cursor]] = [foundAt(result, 0), foundAt(result, 1)];
+  const isRetentionChanged = (setting?.modRevision ?? 0) > since.revision;
+  const mayBeDeleted = (cursor?.createRevision ?? Infinity) > since.revision;
+  if (isRetentionChanged || mayBeDeleted) return false;
+  const retention = retentionIn(setting);
+  const mayBeTrimmed = (result.responses[2] as RangeResult).count >= (retention.maxCount ?? Infinity);
+  // The estimate of the store's time can move back a little. If it is far back, a clock was wrong.
+  const ageMs = Math.abs(context.host.clockMs() - since.atMs);
+  const mayBeExpired = SLOWEST * ageMs >= leasesFor(retention).keepMs;
+  return !mayBeTrimmed && !mayBeExpired;
+}
+
 interface FromOptions extends CallOptions {
   /** Cursor after which to begin. Without it, only new events are delivered. */
   after?: number;
@@ -285,9 +312,20 @@ export interface Cursor {
 /** Reads the cursor of a consumer. @throws QuorateError `conflict` if its key holds something else */
 export async function readCursor(context: RecipeContext, name: string, consumer: string, options: ReadOptions = {}): Promise<Cursor> {
   warnUnknown(context.host, "readCursor", options, ["signal", "serializable", "minRevision"]);
+  const kv = await readCursorKey(context, name, consumer, options);
+  return { after: positionIn(kv), modRevision: kv?.modRevision ?? 0 };
+}
+
+/** Like `readCursor`. @returns its key; undefined if there is none */
+export async function readCursorKey(
+  context: RecipeContext,
+  name: string,
+  consumer: string,
+  options: ReadOptions,
+): Promise<KeyValue | undefined> {
   const { kvs } = await readKeys(context, readOf(oneKey(cursorKey(name, consumer))), options);
   if (Number.isNaN(positionIn(kvs[0]))) throw errForeignValue(kvs[0]!, "the position of a consumer");
-  return { after: positionIn(kvs[0]), modRevision: kvs[0]?.modRevision ?? 0 };
+  return kvs[0];
 }
 
 /** The position in a cursor. @param kv of a cursor; undefined: there is none */
