@@ -133,6 +133,7 @@ export function openStore(
     known,
     // Wrapped, because some hosts refuse to call `fetch` as a method of another object.
     fetch: bound?.fetch ?? given.fetch ?? ((input, init) => fetch(input, init)),
+    hasCustomFetch: Boolean(bound ?? given.fetch),
     // A custom `fetch` must get all requests, so WebSockets are not used with it.
     socketBody: bound?.openSocket ?? (given.fetch === undefined && typeof WebSocket === "function" ? openSocket : undefined),
     hibernates: bound && true,

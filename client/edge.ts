@@ -13,6 +13,7 @@
  * `quorate/client` reads with transactions (`POST /v1/txn`). Read-only transactions are treated like other reads, but have no ETag.
  */
 import { type Duration, milliseconds } from "../core/recipes/durations.ts";
+import { sendOnce } from "./transport/send-once.ts";
 import { storeUrl } from "./transport/store-url.ts";
 import { uncached } from "./transport/uncached.ts";
 import { refuseBatch, withoutBatchOffer } from "./transport/without-batches.ts";
@@ -117,15 +118,12 @@ class EdgeReplica {
   >();
   readonly #polls = new Map<string, SharedPoll>();
 
-  constructor({
-    url,
-    fetch: send = (at, init) => fetch(at, init),
-    maxAge = "2s",
-    bytesMax = 8 * 1024 * 1024,
-    now = Date.now,
-  }: EdgeOptions) {
+  constructor({ url, fetch: custom, maxAge = "2s", bytesMax = 8 * 1024 * 1024, now = Date.now }: EdgeOptions) {
     this.#url = storeUrl(url);
-    this.#fetch = async (at, init) => withoutBatchOffer(await send(at, uncached(init)));
+    this.#fetch = async (at, init) => {
+      const response = await sendOnce((once) => (custom ?? fetch)(at, once), uncached(init), { isCustom: custom !== undefined });
+      return withoutBatchOffer(response);
+    };
     this.#maxAgeMs = milliseconds(maxAge, "maxAge");
     this.#bytesMax = bytesMax;
     this.#now = now;

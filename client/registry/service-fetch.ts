@@ -7,7 +7,8 @@ import { type Instance, matchesFilter, statusesToPick } from "../../core/recipes
 import { openScope } from "../../core/recipes/scope.ts";
 import { warnUnknown } from "../../core/recipes/unknown-options.ts";
 import { whenAborted } from "../../core/recipes/when-aborted.ts";
-import { neverSent } from "../transport/http-store.ts";
+import { neverSent } from "../transport/never-sent.ts";
+import { type SendLimits, isSafeMethod, sendOnce } from "../transport/send-once.ts";
 import { instanceUrl } from "./pick.ts";
 import { type ServiceCache, isCanceled } from "./service-cache.ts";
 import { sharedCache } from "./shared-service-caches.ts";
@@ -30,7 +31,6 @@ export interface ServiceFetchOptions {
 }
 
 const ATTEMPTS_MAX = 3;
-const SAFE_METHODS = ["GET", "HEAD", "OPTIONS"];
 
 /**
  * Returns a `fetch` that sends each request to a healthy instance of a service. It uses only the path and query of the URL. A failed GET,
@@ -54,7 +54,9 @@ export function serviceFetch(
   options: ServiceFetchOptions = {},
 ): (input: string | URL | Request, init?: RequestInit) => Promise<Response> {
   warnUnknown(context.host, "services.fetch", options, ["zone", "tag", "maxAge", "staleIfError", "attemptTimeout", "fetch"]);
-  const { zone, tag, maxAge = "2s", staleIfError = "5m", attemptTimeout = "10s", fetch: send = (url, init) => fetch(url, init) } = options;
+  const { zone, tag, maxAge = "2s", staleIfError = "5m", attemptTimeout = "10s", fetch: custom } = options;
+  const limits: SendLimits = { isCustom: custom !== undefined, needsLength: true };
+  const send: Delivery["send"] = (url, init) => sendOnce((once) => (custom ?? fetch)(url, once), init, limits);
   const freshness = { maxAgeMs: parseOption("maxAge", maxAge), staleIfErrorMs: parseOption("staleIfError", staleIfError) };
   const timeoutMs = parseOption("attemptTimeout", attemptTimeout);
   if (timeoutMs < 1) throw errBadField("attemptTimeout", "attemptTimeout must be at least 1ms");
@@ -142,7 +144,7 @@ async function tryInstance({ host, cache, request, timeoutMs, send }: Delivery, 
     return { kind: isSafe ? "repeatable" : "failed", response };
   } catch (error) {
     if (!isCanceled(signal)) cache.avoid(host, instance);
-    return { kind: isSafe || failedToConnect(error) ? "repeatable" : "failed", error };
+    return { kind: isSafe || neverSent(error) ? "repeatable" : "failed", error };
   }
 }
 
@@ -174,7 +176,7 @@ async function prepareRequest(input: string | URL | Request, given: RequestInit 
   const isUrl = typeof input === "string" || input instanceof URL;
   const request = new Request(isUrl ? new URL(input, "http://service.invalid").href : input, given);
   const { method } = request;
-  const isSafe = SAFE_METHODS.includes(method);
+  const isSafe = isSafeMethod(method);
   const headers = new Headers(request.headers);
   // In a forwarded request, these describe the previous connection.
   for (const name of ["host", "connection", "keep-alive", "transfer-encoding", "expect"]) headers.delete(name);
@@ -215,11 +217,6 @@ function resolveUrl(instance: Instance, { pathname, search }: URL): string {
   url.pathname = url.pathname.replace(/\/$/, "") + pathname;
   url.search = url.search === "" ? search : url.search + search.replace("?", "&");
   return url.href;
-}
-
-/** A host can also become unreachable after the request was sent, which Node reports with the same code. */
-function failedToConnect(error: unknown): boolean {
-  return neverSent(error) && !/^(read|write)$/.test((error as { cause?: { syscall?: string } }).cause?.syscall ?? "");
 }
 
 /** Limits the wait for the headers. Only the caller's signal can abort the body. */

@@ -10,8 +10,10 @@ import type { Endpoint } from "./endpoints.ts";
 import { foreignError } from "./foreign-error.ts";
 import { healthChecks } from "./health-checks.ts";
 import { type KnownStore, learn } from "./known-stores.ts";
+import { neverSent } from "./never-sent.ts";
 import type { CallResponse, ProcessBatches } from "./process-batches.ts";
 import { resumedCall } from "./resumed-call.ts";
+import { sendOnce } from "./send-once.ts";
 import type { StoreClock } from "./store-clock.ts";
 import { type Token, tokenSource } from "./token-source.ts";
 import { uncached } from "./uncached.ts";
@@ -35,6 +37,8 @@ export interface HttpStoreOptions {
   readonly wire: HttpWire;
   readonly known: KnownStore;
   readonly fetch: Fetch;
+  /** Whether `fetch` is not the runtime's. Such functions read the body as text or bytes. */
+  readonly hasCustomFetch: boolean;
   readonly host: Host;
   readonly clock: StoreClock;
   /** undefined if the host has no WebSockets. */
@@ -76,6 +80,7 @@ export function httpStore({
   wire,
   known,
   fetch,
+  hasCustomFetch,
   host,
   clock,
   socketBody,
@@ -98,7 +103,8 @@ export function httpStore({
       ...(secret && { authorization: wire.authorization(secret) }),
       ...headers,
     };
-    const response = await fetch(url + path, uncached({ method, headers: all, ...(body !== undefined && { body }), signal }));
+    const init = uncached({ method, headers: all, ...(body !== undefined && { body }), signal });
+    const response = await sendOnce((once) => fetch(url + path, once), init, { isCustom: hasCustomFetch, needsSameBody: hasCustomFetch });
     batches?.learn(url, response.headers);
     return response;
   };
@@ -235,20 +241,4 @@ function decodeResponse<T>(call: Call<T>, url: string, response: CallResponse, b
   } catch (error) {
     throw isQuorateError(error) || response.headers.has("quorate-time") ? error : foreignError(url, response, body);
   }
-}
-
-/** How Node, Deno and Bun report that there was no connection. Other hosts do not report it. */
-const NO_CONNECTION =
-  /ECONNREFUSED|ENOTFOUND|EAI_AGAIN|EHOSTUNREACH|ENETUNREACH|CONNECT_TIMEOUT|Connection ?[Rr]efused|client error \(Connect\)/;
-/** Codes of a failed TLS handshake: the server speaks plain HTTP, or its certificate is not valid for the address. */
-const NO_HANDSHAKE = /WRONG_VERSION_NUMBER|CERT_ALTNAME|CERT_HAS_EXPIRED|SELF_SIGNED_CERT|UNABLE_TO_(GET_ISSUER|VERIFY_LEAF)/;
-
-/** Whether an error of `fetch` means that there was no connection, so that nothing was sent. False if the host does not report it. */
-export function neverSent(error: unknown): boolean {
-  for (let at = error; at instanceof Error; at = at.cause) {
-    const { code = "" } = at as { code?: string };
-    if (NO_CONNECTION.test(`${code} ${at.message}`) || NO_HANDSHAKE.test(code)) return true;
-    if (at instanceof AggregateError && at.errors.length > 0) return at.errors.every(neverSent);
-  }
-  return false;
 }

@@ -10,7 +10,8 @@
  */
 import { platform } from "../../client/host.ts";
 import { type Endpoint, type Endpoints, endpointsOf } from "../../client/transport/endpoints.ts";
-import { neverSent } from "../../client/transport/http-store.ts";
+import { neverSent } from "../../client/transport/never-sent.ts";
+import { isSafeMethod, sendOnce } from "../../client/transport/send-once.ts";
 import { refuseBatch, withoutBatchOffer } from "../../client/transport/without-batches.ts";
 import { Access } from "../../core/api/http/access.ts";
 import type { ApiReply } from "../../core/api/http/exchange.ts";
@@ -59,8 +60,10 @@ interface Relayed {
  * @throws QuorateError badField for an invalid endpoint
  */
 export function relay(options: RelayOptions): (request: Request) => Promise<Response> {
-  const { bodyBytesMax = BODY_BYTES_MAX, attemptMs = ATTEMPT_MS } = options;
-  const app = new Relayer({ ...options, bodyBytesMax, attemptMs, fetch: options.fetch ?? ((url, init) => fetch(url, init)) });
+  const { bodyBytesMax = BODY_BYTES_MAX, attemptMs = ATTEMPT_MS, fetch: custom } = options;
+  const send = async (url: string, init: RequestInit): Promise<Response> =>
+    sendOnce((once) => (custom ?? fetch)(url, once), init, { isCustom: custom !== undefined });
+  const app = new Relayer({ ...options, bodyBytesMax, attemptMs, fetch: send });
   return (request) => app.answer(request);
 }
 
@@ -92,7 +95,7 @@ class Relayer {
     } catch {
       return localResponse(lostReply(path)); // never read: the client has disconnected
     }
-    const isRead = ["GET", "HEAD", "OPTIONS"].includes(method) || /^\/v3(beta)?\/kv\/range$/.test(path);
+    const isRead = isSafeMethod(method) || /^\/v3(beta)?\/kv\/range$/.test(path);
     const waits = new URLSearchParams(query).has("wait") || headers.get("accept")?.includes("text/event-stream") === true;
     const reply = await this.#passOn({
       request,

@@ -1,4 +1,4 @@
-/** Requests through a gateway that calls `services.fetch`, on each runtime. */
+/** Requests through a gateway that calls `services.fetch`, and writes whose connection fails, on each runtime. */
 import { once } from "node:events";
 import { type IncomingMessage, type ServerResponse, createServer, get } from "node:http";
 import type { AddressInfo } from "node:net";
@@ -15,6 +15,7 @@ import { type ServerProcess, startServer } from "../helpers/start-server.ts";
 import { type WorkerProcess, startWorker } from "../helpers/start-worker.ts";
 import { tempDir } from "../helpers/temp-dir.ts";
 import { untilTrue } from "../helpers/until-ready.ts";
+import { testFailedWrites } from "./gateway/failed-writes.ts";
 
 const BODY = "x".repeat(5_000);
 const COMPRESSED = { gzip: gzipSync(BODY), br: brotliCompressSync(BODY), deflate: deflateSync(BODY), zstd: zstdCompressSync(BODY) };
@@ -61,6 +62,8 @@ for (const name of [...RUNTIME_NAMES, "workerd"] as const) {
     beforeAll(async () => void (gateway = await startGateway(name)));
     afterAll(() => gateway.stop());
 
+    testFailedWrites(name, () => ({ gateway: gateway.url, store: store.url }));
+
     test.each(Object.keys(COMPRESSED))("a response in %s can be read", async (encoding) => {
       const direct = { "x-direct": "1" };
       for (const [route, headers] of [
@@ -81,17 +84,17 @@ for (const name of [...RUNTIME_NAMES, "workerd"] as const) {
       expect([status, headers.get("location"), headers.getSetCookie()]).toEqual([303, "/home?c=3", COOKIES]);
     });
 
-    test("uploads arrive whole, with and without a length", async () => {
+    test.each(["POST", "PUT"])("uploads with %s arrive whole, with and without a length", async (method) => {
       const bytes = Buffer.alloc(2_000_000, COMPRESSED.gzip);
       for (const body of [bytes, new Blob([bytes]).stream()]) {
-        const init = { method: "POST", body, duplex: "half", headers: { "content-type": "image/png" } } as const;
+        const init = { method, body, duplex: "half", headers: { "content-type": "image/png" } } as const;
         const response = await fetch(`${gateway.url}/echo`, init);
         expect([response.headers.get("content-type"), bytes.equals(await response.bytes())]).toEqual(["image/png", true]);
       }
     });
 
-    test("events arrive one by one, and the stream ends when the caller leaves", async () => {
-      const reader = (await fetch(`${gateway.url}/events`)).body!.pipeThrough(new TextDecoderStream()).getReader();
+    test.each(["GET", "POST"])("the events of a %s arrive one by one, and the stream ends when the caller leaves", async (method) => {
+      const reader = (await fetch(`${gateway.url}/events`, { method })).body!.pipeThrough(new TextDecoderStream()).getReader();
       expect((await reader.read()).value).toBe("data: 1\n\n");
       events.write("data: 2\n\n");
       expect((await reader.read()).value).toBe("data: 2\n\n");
