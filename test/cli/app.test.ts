@@ -141,6 +141,18 @@ describe.each(["a member", ...(workerd === undefined ? [] : ["a Worker"])])("on 
     expect(await statuses(orders, rotated, newMail, whole)).toEqual([200, 200, 401, 401]);
   });
 
+  test("a service that is deleted and created again has none of its earlier grants, tokens or secrets", async () => {
+    const create = "create again --service mail --allow queues:mail.*:manage";
+    const earlier = await app(`${create} --allow kv:cards/*:write`);
+    expect((await admin("user delete app.mail", "/ns/again")).code).toBe(0);
+    const later = await app(create);
+    expect((await send(later, "kv/cards/1", "PUT", {})).status).toBe(403);
+    expect(await statuses(earlier, later)).toEqual([401, 200]);
+    expect(later["QUORATE_SIGNING_SECRET"]).not.toBe(earlier["QUORATE_SIGNING_SECRET"]);
+    const extended = await admin("app create again --service mail --allow kv:sent/*:write");
+    expect(extended.stderr).toContain("keeps its earlier grants: queues:mail.*:manage.");
+  });
+
   test("a service's file never has the credentials of the whole app", async () => {
     const file = join(tempDir("app"), ".env");
     const saved = (): Env => parseEnv(readFileSync(file, "utf8"));

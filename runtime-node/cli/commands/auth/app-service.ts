@@ -30,9 +30,10 @@ export function checkServiceFlags(service: string | undefined, allow: readonly s
 export const createAdvice = (app: string, service: string): string =>
   `quorate app create ${app} --service ${service} --allow services:${service}:register`;
 
-/** Creates a service unless it exists, and adds grants. It removes none, because running instances would lose them at once. */
+/** Creates a service unless it exists, and adds grants. An existing service keeps all its grants, which running instances may need. */
 export async function grantService(namespace: Cluster, service: string, allow: readonly string[]): Promise<readonly string[]> {
   const user = appUserOf(service);
+  if (await wasDeleted(namespace, service)) await deleteRole(namespace, user);
   await ensureUser(namespace, user, [user]);
   const { allow: grants } = await namespace.v1<{ allow: string[] }>("POST", `/v1/roles/${user}/grant`, { allow });
   const given = allow.map(parseEntry).flatMap(textsOf);
@@ -44,10 +45,31 @@ export async function grantService(namespace: Cluster, service: string, allow: r
   return grants;
 }
 
+/** Deleting a user revokes its tokens. That tells a deleted service from a new one whose role an administrator has prepared. */
+async function wasDeleted(namespace: Cluster, service: string): Promise<boolean> {
+  const { revokedBelow } = await generationsOf(namespace, appUserOf(service));
+  return revokedBelow > 0 && !(await listServices(namespace)).includes(service);
+}
+
+/** As in etcd, a role outlives its user. Call this before adding the user, so that an interrupted run cannot keep the old grants. */
+async function deleteRole(namespace: Cluster, role: string): Promise<void> {
+  try {
+    await namespace.call("auth/role/delete", { role }, { repeatable: true });
+    printError(`Note: the role ${role} was left by a deleted service, and is replaced.`);
+  } catch (error) {
+    const isGone = isQuorateError(error) && error.message.endsWith("role name not found");
+    if (!isGone) throw error;
+  }
+}
+
+async function listServices(namespace: Cluster): Promise<readonly string[]> {
+  const { users = [] } = await namespace.call<{ users?: string[] }>("auth/user/list", {}, { repeatable: true });
+  return users.flatMap((user) => serviceOfUser(user) ?? []);
+}
+
 /** Returns the grants of an existing service. @throws CommandError if there are none */
 export async function grantsOf(namespace: Cluster, app: string, service: string): Promise<readonly string[]> {
-  const { users = [] } = await namespace.call<{ users?: string[] }>("auth/user/list", {}, { repeatable: true });
-  const services = users.flatMap((user) => serviceOfUser(user) ?? []);
+  const services = await listServices(namespace);
   if (!services.includes(service)) {
     const known = services.length === 0 ? "" : ` (it has ${services.join(", ")})`;
     throw new CommandError(`the app ${app} has no service ${service}${known}. To add it, give its grants: ${createAdvice(app, service)}`);
