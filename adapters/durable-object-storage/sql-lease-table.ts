@@ -5,6 +5,7 @@ import { assert } from "../../core/invariant.ts";
 import { type LeaseId, NO_LEASE } from "../../core/store/command.ts";
 import { leaseHash } from "../../core/store/hash.ts";
 import { LEASE_TTL_SECONDS_MAX, INTERNAL_IDS_FROM } from "../../core/store/lease/lease-table.ts";
+import { SHARED_LEASE_SPAN, isInSharedSpan } from "../../core/store/lease/shared-lease-ids.ts";
 import type { LeaseTable, V2Expiry, Lease, LeaseListener } from "../../core/store/state-storage-port.ts";
 import { LEASES, LEASE_KEYS, type Span, pack, wholeSection } from "./entries.ts";
 import type { Tables } from "./tables.ts";
@@ -64,6 +65,12 @@ export class SqlLeaseTable implements LeaseTable {
 
   get size(): number {
     return this.#count;
+  }
+
+  countShared(): number {
+    const span: Span = { from: LEASES + SHARED_LEASE_SPAN.from, to: LEASES + SHARED_LEASE_SPAN.to };
+    // Shorter IDs can sort between the shared ones.
+    return [...this.#tables.scan(span)].filter(([key]) => isInSharedSpan(key.slice(LEASES.length))).length;
   }
 
   get(id: LeaseId): Lease | undefined {

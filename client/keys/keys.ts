@@ -55,7 +55,10 @@ export interface WriteOptions extends TxnOptions {
 export interface PutOptions extends WriteOptions {
   /** Lease or session to attach the key to. The key is deleted when it expires or is revoked. Cannot be combined with `ttl`. */
   lease?: LeaseId | { id: LeaseId } | undefined;
-  /** Delete the key after this time, at least 1 s. The key gets a lease of its own. */
+  /**
+   * Delete the key after this time, at least 1 s. The key gets a lease of its own. Fails with `tooManyLeases` beyond 90% of the store's
+   * lease limit: about 118,000 keys with 512 MB of memory.
+   */
   ttl?: Duration | undefined;
 }
 

@@ -38,7 +38,10 @@ type AnyKey = string | TypedKey<never>;
 export interface TxnPutOptions {
   /** Lease to attach the key to. Cannot be combined with `ttl`. */
   readonly lease?: LeaseId | undefined;
-  /** Delete the key after this time, at least 1 s. The key gets a lease of its own. */
+  /**
+   * Delete the key after this time, at least 1 s. The key gets a lease of its own. Fails with `tooManyLeases` beyond 90% of the store's
+   * lease limit: about 118,000 keys with 512 MB of memory.
+   */
   readonly ttl?: Duration | undefined;
   /** Keep the key's lease, and so its time of expiry. The key must exist. Cannot be combined with `lease` or `ttl`. */
   readonly keepLease?: boolean | undefined;

@@ -106,7 +106,7 @@ function Row({ of }: { readonly of: ListedNamespace }) {
       </td>
       <td class="number">{usedOf(keys, null)}</td>
       <td class="number">{usedOf(bytes, quotaBytes, size)}</td>
-      <td class="number">{usedOf(leases, limits?.maxLeases)}</td>
+      <td class="number">{usedOf(of.countedLeases ?? leases, limits?.maxLeases)}</td>
       <td class="number">{usedOf(watches, limits?.maxWatches)}</td>
       <td class="number">{limits === undefined ? "" : rate === undefined ? "none" : `${count(rate)} per s`}</td>
       <td>{authEnabled === undefined ? "" : authEnabled ? "its own" : "none of its own"}</td>

@@ -14,6 +14,7 @@ import { AutoCompaction, type AutoCompactionPolicy } from "./auto-compaction.ts"
 import { HISTORY_BYTES_MIN, HISTORY_MS_MIN, findBudgetCompaction } from "./history-budget.ts";
 import { HistoryHolds } from "./history-holds.ts";
 import { LeaseClock } from "./lease-clock.ts";
+import { LeaseLimit } from "./lease-limit.ts";
 import { Lessor, type LessorOptions } from "./lessor.ts";
 import { COMPACTION_SLICE } from "./limits.ts";
 import type {
@@ -38,12 +39,14 @@ const BUDGET_CHECK_MS = 10_000;
 /** What the replica provides to all its keyspaces. */
 export interface KeyspaceHost
   extends
-    Pick<LessorOptions, "isFull" | "clock" | "randomBytes" | "pause" | "leaderTerm" | "callLeader" | "onNotice">,
+    Pick<LessorOptions, "clock" | "randomBytes" | "pause" | "leaderTerm" | "callLeader" | "onNotice">,
     Pick<QuotaManagerOptions, "appliedIndex" | "hasReplayed" | "logReserve"> {
   /** Its `propose` appends to the shared log. */
   readonly cluster: Cluster & Pick<Member, "propose">;
   readonly leaderRequests: Pick<LeaderRequests, "send">;
   readonly autoCompaction: AutoCompactionPolicy;
+  /** The limit that covers all keyspaces. */
+  readonly leaseLimit: LeaseLimit;
   /** See `MemberMeta.foundedAt`. */
   readonly foundedAt: () => number | undefined;
   /** Runs a background job, and logs its failure with `details`. */
@@ -110,10 +113,18 @@ export class Keyspace extends ForwardingCluster implements Member {
     this.#log = (level, message, details) => host.onNotice(level, message, { ...label, ...details });
     const propose: Member["propose"] = (command) => this.propose(command);
     const shared = { ...host, store, propose, background: this.#background, onNotice: this.#log };
+    const { appliedIndex, leaderTerm } = host;
+    const ownLimit = new LeaseLimit({
+      owner: "this namespace",
+      max: () => store.limits.maxLeases,
+      stores: () => [store],
+      appliedIndex,
+      leaderTerm,
+    });
     this.lessor = new Lessor({
       ...shared,
       table: store.leaseTable,
-      ownLimit: { max: () => store.limits.maxLeases, appliedIndex: host.appliedIndex },
+      limits: [host.leaseLimit, ownLimit],
       isExempt: (command) => command.kind === "txn" && isRevocationWithinLimit(command, store.state.versions),
       v2: store.v2,
       deadlines,

@@ -3,11 +3,13 @@ import { describe, expect, test } from "vitest";
 import { gate } from "../../test/helpers/gate.ts";
 import { type Bytes, EMPTY, ascii } from "../bytes/bytes.ts";
 import type { Command, CommandBody, StoreCommand } from "../store/command.ts";
+import { SHARED_LEASES_RESERVE } from "../store/lease/lease-capacity.ts";
 import { SHARED_LEASES_FROM, isSharedLease } from "../store/lease/shared-lease-ids.ts";
 import { StateMachine } from "../store/state-machine.ts";
 import { LeaseClock } from "./lease-clock.ts";
+import { LeaseLimit } from "./lease-limit.ts";
 import { Lessor } from "./lessor.ts";
-import { LEASE_CHECKPOINT_BATCH, LEASE_SCAN_BATCH, SHARED_LEASES_RESERVE } from "./limits.ts";
+import { LEASE_CHECKPOINT_BATCH, LEASE_SCAN_BATCH } from "./limits.ts";
 
 const TTL = 900;
 const MINUTE = 60_000;
@@ -67,7 +69,15 @@ class Leader {
     this.lessor = new Lessor({
       table: this.state.leaseTable,
       v2: this.state.v2,
-      isFull: (reserve) => this.state.leaseTable.size >= world.leasesMax + reserve,
+      limits: [
+        new LeaseLimit({
+          owner: "the cluster",
+          max: () => world.leasesMax,
+          stores: () => [this.state],
+          appliedIndex: () => this.state.appliedIndex,
+          leaderTerm: () => world.term,
+        }),
+      ],
       deadlines: new LeaseClock(),
       clock: { wallMs: () => world.now, monotonicMs: () => world.now },
       randomBytes: () => Uint8Array.from(world.random),
@@ -332,7 +342,7 @@ describe("Lessor", () => {
         return false;
       }
     };
-    world.leasesMax = 2;
+    world.leasesMax = 3;
     expect([isAllowed(grantOf("8")), isAllowed(node)]).toEqual([true, true]);
     world.leasesMax = 1;
     expect([isAllowed(grantOf("8")), isAllowed(node)]).toEqual([false, false]);
@@ -357,7 +367,7 @@ describe("Lessor", () => {
     const lessor = new Lessor({
       table: state.leaseTable,
       v2: state.v2,
-      isFull: () => false,
+      limits: [],
       deadlines: new LeaseClock(),
       clock: { wallMs: () => 0, monotonicMs: () => 0 },
       randomBytes: (count) => new Uint8Array(count),

@@ -4,17 +4,18 @@
  *
  * The replicated part of a lease is in the store's `LeaseTable`; its deadline is in `LeaseDeadlines`.
  */
-import { QuorateError, errLeaseNotFound, errTooManyLeases, isQuorateError } from "../errors.ts";
+import { errLeaseNotFound, isQuorateError } from "../errors.ts";
 import type { Index, Term } from "../raft/types.ts";
 import type { CommandBody, LeaseId, StoreCommand } from "../store/command.ts";
-import { isSharedLease, unsharedLeaseId } from "../store/lease/shared-lease-ids.ts";
-import { extrasIn } from "../store/txn-extras.ts";
+import { unsharedLeaseId } from "../store/lease/shared-lease-ids.ts";
 import type { LeaseTable, Lease } from "../store/state-storage-port.ts";
 import type { V2TreeView } from "../store/v2-tree/v2-tree-view.ts";
 import type { Clock } from "./clock-port.ts";
 import type { LeaderCallOptions } from "./leadership.ts";
 import type { CredentialCheck } from "./member.ts";
 import type { LeaseDeadlines } from "./lease-deadlines-port.ts";
+import { type LeaseDemand, leaseDemandOf } from "./lease-demand.ts";
+import type { LeaseLimit } from "./lease-limit.ts";
 import {
   LEASE_CHECKPOINT_BATCH,
   LEASE_CHECKPOINT_SCAN_MS,
@@ -22,16 +23,13 @@ import {
   LEASE_SCAN_BATCH,
   LEASE_REVOKES_AT_ONCE,
   LEASE_REVOKES_PER_SECOND,
-  SHARED_LEASES_RESERVE,
 } from "./limits.ts";
 import type { KeyspaceStats } from "./stats.ts";
 
 export interface LessorOptions {
   readonly table: LeaseTable;
-  /** Whether the lease limit, which covers all namespaces, is reached. @param reserve number of leases allowed beyond it */
-  readonly isFull: (reserve: number) => boolean;
-  /** The limit of this keyspace alone, if it has one, and the last applied entry. */
-  readonly ownLimit?: { readonly max: () => number | null; readonly appliedIndex: () => Index };
+  /** The limits that apply to this keyspace. */
+  readonly limits: readonly LeaseLimit[];
   /** Whether a command may grant a lease beyond the limits. Default: none may. */
   readonly isExempt?: (command: StoreCommand) => boolean;
   readonly v2: Pick<V2TreeView, "node">;
@@ -93,8 +91,6 @@ export class Lessor {
   /** The next batch of renewals, which waits for the previous batch; null if there is none. */
   #renewalBatch: RenewalBatch | null = null;
   #lastRenewal: Promise<unknown> = Promise.resolve();
-  /** Entries that may grant a lease and may not be applied yet. Only while the keyspace has a limit of its own. */
-  #pendingGrants: Index[] = [];
 
   constructor(options: LessorOptions) {
     this.#options = options;
@@ -147,28 +143,22 @@ export class Lessor {
    * @throws QuorateError tooManyLeases, leaseNotFound
    */
   admit(command: StoreCommand): void {
-    const { leaderTerm, isFull, stats } = this.#options;
+    const { leaderTerm, limits, stats } = this.#options;
     if (command.kind === "leaseRevoke" && command.term !== 0 && !this.#isExpired(command.id)) throw errLeaseNotFound();
-    if (leaderTerm() === null || !this.#needsLease(command)) return;
-    const reserve = command.kind === "leaseGrant" && isSharedLease(command.id) ? SHARED_LEASES_RESERVE : 0;
-    const refusal = isFull(reserve) ? errTooManyLeases() : this.#beyondOwnLimit(reserve);
-    if (refusal === undefined || this.#options.isExempt?.(command) === true) return;
-    stats.leasesRefused++;
-    throw refusal;
+    const demand = leaderTerm() === null ? undefined : this.#demandOf(command);
+    if (demand === undefined) return;
+    for (const limit of limits) {
+      const refusal = limit.refusalOf(demand);
+      if (refusal === undefined) continue;
+      stats.leasesRefused++;
+      throw refusal;
+    }
   }
 
-  #beyondOwnLimit(reserve: number): QuorateError | undefined {
-    const { ownLimit } = this.#options;
-    const max = ownLimit?.max() ?? null;
-    if (max === null) return undefined;
-    this.#pendingGrants = this.#pendingGrants.filter((index) => index > ownLimit!.appliedIndex());
-    if (this.#table.size + this.#pendingGrants.length < max + reserve) return undefined;
-    return new QuorateError("resourceExhausted", "tooManyLeases", `etcdserver: too many leases: this namespace allows ${max}`);
-  }
-
-  /** Records a proposed command, so that a burst of grants cannot exceed a small limit. */
+  /** Records a proposed command, so that a burst of grants cannot exceed a limit. */
   proposed(index: Index, command: StoreCommand): void {
-    if ((this.#options.ownLimit?.max() ?? null) !== null && this.#needsLease(command)) this.#pendingGrants.push(index);
+    const demand = this.#demandOf(command);
+    if (demand !== undefined) for (const limit of this.#options.limits) limit.proposed(index, demand);
   }
 
   /** Whether a lease has expired, and is not revoked yet. */
@@ -176,19 +166,15 @@ export class Lessor {
     return this.#table.get(id) !== undefined && this.#deadlines.deadline(id) === undefined;
   }
 
-  #needsLease(command: StoreCommand): boolean {
-    if (command.kind === "leaseGrant") return true;
-    if (command.kind === "txn") return extrasIn(command).some(({ grants }) => grants !== undefined);
-    if (command.kind !== "v2" || command.method === "delete" || command.ttlSeconds === null) return false;
-    const { expiresAt = null } = this.#options.v2.node(command.path) ?? {};
-    return command.method === "post" || expiresAt === null; // otherwise the new TTL replaces the old one
+  #demandOf(command: StoreCommand): LeaseDemand | undefined {
+    const { isExempt, v2 } = this.#options;
+    return isExempt?.(command) === true ? undefined : leaseDemandOf(command, v2);
   }
 
   /** Called when this member gains or loses leadership. A new leader starts every lease afresh; a former one forgets all deadlines. */
   leadershipChanged(): void {
     this.#caughtUpTerm = null;
     this.#scan = null;
-    this.#pendingGrants = [];
     if (this.#deadlines.areStored) return;
     this.#deadlines.clear();
     this.#areStarted = this.#options.leaderTerm() === null;

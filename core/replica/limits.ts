@@ -9,8 +9,6 @@ export const PENDING_PROPOSALS_MAX = 5_000;
 export const PENDING_BYTES_MAX = 64 * 1024 * 1024;
 /** Maximum number of leases in the cluster. Hosts with little memory choose less. */
 export const LEASES_MAX = 1_000_000;
-/** Shared leases allowed beyond `LEASES_MAX`. Recipes need a few, some of them to free space. Bounded, because any user can request one. */
-export const SHARED_LEASES_RESERVE = 10_000;
 /**
  * Maximum size of the users and roles of all namespaces. Hosts with little memory choose less. A snapshot stores them as one JSON string
  * per store, in which a byte can take six characters, and V8 limits strings to 512 MiB.

@@ -25,6 +25,7 @@ import { FLUSH_SLICES } from "../store/watch/watch-hub.ts";
 import { AccessChecks, type CheckedAt } from "./access-checks.ts";
 import { AuthLimit } from "./auth-limit.ts";
 import type { StoredHost } from "./consensus-port.ts";
+import { LeaseLimit } from "./lease-limit.ts";
 import { COMPACTION_SLICE, FORWARD_MS_MAX, LEASES_MAX, SNAPSHOT_LOG_BYTES } from "./limits.ts";
 import type {
   CredentialCheck,
@@ -89,6 +90,7 @@ export class Replica implements Member {
   #startedAt = 0;
   #failure: Error | null = null;
   #stopping = false;
+  readonly #leaseLimit: LeaseLimit;
   /** Keeps the count of refused leases from decreasing when a namespace is dropped. */
   #leasesRefusedInDropped = 0;
   #tickRemainderMs = 0;
@@ -204,12 +206,19 @@ export class Replica implements Member {
       raise: (rules) => background("raising the state-machine version", () => this.propose({ kind: "rules", rules })),
       onNotice: options.onNotice,
     });
+    this.#leaseLimit = new LeaseLimit({
+      owner: "the cluster",
+      max: () => options.leasesMax ?? LEASES_MAX,
+      stores: () => [...this.#keyspaces.values()].map((keyspace) => keyspace.store),
+      appliedIndex: () => this.#appliedIndex,
+      leaderTerm,
+    });
     const host: KeyspaceHost = {
       ...options,
       cluster: this,
       leaderRequests: this.#leaderRequests,
       foundedAt: () => this.#membership.foundedAt,
-      isFull: (reserve) => this.#leaseCount >= (options.leasesMax ?? LEASES_MAX) + reserve,
+      leaseLimit: this.#leaseLimit,
       leaderTerm,
       callLeader,
       background,
@@ -349,14 +358,15 @@ export class Replica implements Member {
   /** Leases, watches, users and roles of all namespaces and APIs, as their limits count them. */
   get usage(): Record<"leases" | "watches" | "auth_bytes", { readonly used: number; readonly refused: number }> {
     const refused = this.keyspaces().reduce((sum, { stats }) => sum + stats.leasesRefused, this.#leasesRefusedInDropped);
-    const leases = { used: this.#leaseCount, refused };
+    const limit = this.#leaseLimit;
+    const leases = {
+      // Counting reads every store, and most callers need only the watches.
+      get used(): number {
+        return limit.used;
+      },
+      refused,
+    };
     return { leases, watches: this.#store.watchCount.usage, auth_bytes: this.#authLimit.usage };
-  }
-
-  get #leaseCount(): number {
-    let leases = 0;
-    for (const { store } of this.#keyspaces.values()) leases += store.leaseTable.size;
-    return leases;
   }
 
   /** Maximum space for keys and values in bytes. Can be changed at any time, which hosts with separate limits for each namespace need. */

@@ -16,6 +16,8 @@ import type { AccessCheck } from "./lease/key-set.ts";
 const PREFIX = ascii("/quorate/tokens/revoked/");
 /** The keys of all entries. */
 export const REVOCATION_LIST: KeyRange = { key: PREFIX, end: prefixEnd(PREFIX) };
+/** The entries that end all tokens of a user. They have no leases. */
+export const GENERATIONS_PREFIX = ascii(`${PREFIX}users/`);
 /** A full store accepts entries until the list has this many, which need a few megabytes. */
 export const REVOCATIONS_WHEN_FULL_MAX = 10_000;
 /** Maximum size of the key and the value of an entry that a full store accepts. */
@@ -47,6 +49,11 @@ export function countRevocations(store: ListReader, range: KeyRange = REVOCATION
     keysOnly: false,
     countOnly: true,
   }).count;
+}
+
+/** The number of entries for single tokens, each of which has a lease. */
+export function countExpiringRevocations(store: ListReader): number {
+  return countRevocations(store) - countRevocations(store, { key: GENERATIONS_PREFIX, end: prefixEnd(GENERATIONS_PREFIX) });
 }
 
 /**

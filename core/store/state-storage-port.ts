@@ -75,6 +75,8 @@ export interface LeaseTable {
   readonly size: number;
   /** How many of them are TTLs of v2. Left out by tables that would have to count them. */
   readonly v2Count?: number;
+  /** How many of them are shared: see lease/shared-lease-ids.ts. */
+  countShared(): number;
   get(id: LeaseId): Lease | undefined;
   /** A new array of all leases, in the order in which they were granted. None of them ever changes. */
   all(): Lease[];

@@ -4,6 +4,7 @@ import type { Clock } from "../../core/replica/clock-port.ts";
 import type { MemberStatus } from "../../core/replica/member.ts";
 import { type CertificateExpiry, type MemberFacts, type SeenFacts, parseMemberFacts } from "../../core/replica/member-facts.ts";
 import type { Replica } from "../../core/replica/replica.ts";
+import { leaseUsage } from "../../core/store/lease/lease-capacity.ts";
 import type { Transport } from "../../core/replica/transport-port.ts";
 
 /** A member that has not responded by then has no status. It may be suspended. */
@@ -40,8 +41,9 @@ export async function ownFacts({ clock, version, directory, slowestWriteMs, stat
 
 /** See `MemberFacts.leases`. */
 export function leaseFacts(replica: Replica, max: number): NonNullable<MemberFacts["leases"]> {
-  const { name, store, isDefault } = replica.keyspaces().reduce((a, b) => (b.store.leaseCount() > a.store.leaseCount() ? b : a));
-  return { used: replica.usage.leases.used, max, ...(!isDefault && { top: { namespace: name, used: store.leaseCount() } }) };
+  const usages = replica.keyspaces().map(({ name, isDefault, store }) => ({ name, isDefault, used: leaseUsage([store]).counted }));
+  const { name, isDefault, used } = usages.reduce((a, b) => (b.used > a.used ? b : a));
+  return { used: replica.usage.leases.used, max, ...(!isDefault && { top: { namespace: name, used } }) };
 }
 
 /** @returns null if `statfs` fails or hangs */

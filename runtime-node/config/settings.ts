@@ -235,7 +235,7 @@ const SETTINGS = {
     "max-leases": whole(1, BYTES_MAX)
       .default(1_000_000)
       .describe(
-        "Leases in all namespaces. With little memory, the limit is lower: one for each 4 KiB, and 160,000 with a heap of 128 MiB. Those that recipes share may exceed it by 10,000.",
+        "Leases in all namespaces. With little memory, the limit is lower: one for each 4 KiB, and 160,000 with a heap of 128 MiB. Keys with a TTL are refused beyond 90% of it. Token revocations and the leases that recipes share do not count.",
       ),
     "max-watches": whole(1, BYTES_MAX)
       .default(1_000_000)

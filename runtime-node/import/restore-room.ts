@@ -1,5 +1,7 @@
 /** Finds out before the first write whether the limits of a namespace have room for a restore. */
 import type { NamespaceStatus } from "../../core/api/admin/namespace-admin.ts";
+import { dataLeasesMax, isDataTtl, limitForData } from "../../core/store/lease/lease-capacity.ts";
+import { isSharedLease } from "../../core/store/lease/shared-lease-ids.ts";
 import { HISTORY_QUOTA_PART } from "../../core/replica/limits.ts";
 import { printError } from "../visible-text.ts";
 import type { Cluster, StatusReply } from "../cli/connection/cluster.ts";
@@ -41,11 +43,19 @@ export async function lackOfSpace(
 }
 
 /** @returns the cause and the remedy; undefined if the leases fit */
-export function lackOfLeases({ name, leases, limits: { maxLeases } }: NamespaceStatus, { newLeases }: RestorePlan): string | undefined {
-  const needed = leases + newLeases.length;
-  if (maxLeases === null || newLeases.length === 0 || needed <= maxLeases) return undefined;
+export function lackOfLeases(status: NamespaceStatus, plan: RestorePlan): string | undefined {
+  const { name, countedLeases: leases = status.leases } = status;
+  const { maxLeases } = status.limits;
+  const newLeases = plan.newLeases.filter(({ id }) => !isSharedLease(id));
+  if (maxLeases === null || newLeases.length === 0) return undefined;
+  const total = leases + newLeases.length;
+  const hasData = newLeases.some(({ ttlSeconds }) => isDataTtl(ttlSeconds));
+  const allowed = hasData ? dataLeasesMax(maxLeases) : maxLeases;
+  if (total <= allowed) return undefined;
+  const needed = hasData ? limitForData(total) : total;
+  const share = hasData ? `, of which keys with a TTL may use ${allowed}` : "";
   return (
-    `${name} has ${leases} leases and needs ${newLeases.length} more, but its limit is ${maxLeases}. ` +
+    `${name} has ${leases} leases and needs ${newLeases.length} more, but its limit is ${maxLeases}${share}. ` +
     `Raise it with quorate namespace limit ${name} --max-leases ${needed}`
   );
 }

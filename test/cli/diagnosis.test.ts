@@ -167,6 +167,16 @@ const FAILURES: readonly (readonly [string, RegExp, string, () => Promise<string
   ],
   ["a leader's clock that is far off", /10 minutes behind .* 401/, "NTP", async () => (await server(preloading(SLOW_CLOCK))).url],
   [
+    "an app that uses up the leases for keys with a TTL",
+    /9 of the cluster's 10 leases are in use.* keys with a TTL are refused/,
+    "Shorten the TTLs",
+    async () => {
+      const url = await withShop("--max-leases", "10");
+      for (let n = 0; n < 9; n++) await send("PUT", `${url}/ns/shop/v1/kv/k${n}?ttl=7d`, {});
+      return url;
+    },
+  ],
+  [
     "an app that uses up the lease limit",
     /3 of the cluster's 3 leases are in use, 3 of them in the namespace shop/,
     "quorate namespace limit shop --max-leases",

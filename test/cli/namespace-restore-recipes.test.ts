@@ -103,6 +103,15 @@ test("applies the limits of the backup last, and respects those of an existing n
   expect(await admin("GET", "existing")).toMatchObject({ keys: 40, limits: { maxLeases: 40, requestsPerSecond: 20 } });
 }, 60_000);
 
+test("names a limit that leaves enough leases for keys with a TTL", async () => {
+  for (let n = 0; n < 10; n++) await main.in("expiring").json("PUT", `/v1/kv/k${n}?ttl=7d`, {});
+  const file = await backup();
+  await admin("PUT", "small", { maxLeases: 10, minRevision: 1_000 });
+  expect(await restore("small", file, "--from", "expiring")).toMatchObject({ code: 1, stderr: expect.stringContaining("--max-leases 12") });
+  await admin("PUT", "small", { maxLeases: 12 });
+  expect(await restore("small", file, "--from", "expiring")).toMatchObject({ code: 0 });
+}, 60_000);
+
 test("grants no lease and deletes no key for a namespace's own administrator if the leases do not fit", async () => {
   const store = await main.in("own").secure("tenant");
   for (const ID of [1, 2, 3]) await store.v3("lease/grant", { ID, TTL: 600 }).then(() => store.put(`k${ID}/v`, "v", { lease: ID }));

@@ -5,6 +5,7 @@ import { describe, expect, test } from "vitest";
 import { writeEtcdSnapshot } from "../../core/api/etcd-file/etcd-snapshot.ts";
 import type { Bytes } from "../../core/bytes/bytes.ts";
 import type { Command, CommandBody, Result, Outcome } from "../../core/store/command.ts";
+import { SHARED_LEASES_FROM } from "../../core/store/lease/shared-lease-ids.ts";
 import { LEASE_TTL_SECONDS_MAX, MemoryLeaseTable } from "../../core/store/lease/lease-table.ts";
 import {
   MemorySessionTable,
@@ -325,6 +326,15 @@ function leaseTable(setup: () => LeaseTable): void {
     expect(() => table.grant("5", 10, null)).toThrow("lease already exists");
     expect(() => table.remove("9")).toThrow("requested lease not found");
     table.check();
+  });
+
+  test("shared leases are counted", () => {
+    const table = setup();
+    const [first, last] = [SHARED_LEASES_FROM, SHARED_LEASES_FROM + 2n ** 48n - 1n];
+    for (const id of [first - 1n, first, last, last + 1n, last / 1_000n]) table.grant(`${id}`, 10, null);
+    expect(table.countShared()).toBe(2);
+    table.remove(`${first}`);
+    expect(table.countShared()).toBe(1);
   });
 
   test("a lease keeps its 64-bit ID, its checkpoint and its v2 node", () => {

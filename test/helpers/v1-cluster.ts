@@ -27,6 +27,8 @@ export interface V1ClusterOptions extends DeploymentOptions {
   readonly rules?: number;
   /** Whether to use the default store without authentication, instead of the configuration of deployment.ts. */
   readonly isOpen?: boolean;
+  /** The lease limit of the cluster. */
+  readonly leasesMax?: number;
 }
 
 export class V1Cluster implements AsyncDisposable {
@@ -82,7 +84,7 @@ export class V1Cluster implements AsyncDisposable {
   static async run<T>(work: (cluster: V1Cluster) => Promise<T>, given: V1ClusterOptions | number = {}): Promise<T> {
     const options = { isOpen: false, rules: LATEST_STATE_VERSION, ...(typeof given === "number" ? { rules: given } : given) };
     const time = new VirtualTime();
-    const lab = await LabCluster.start(time, 1, { namespace: options.isOpen ? undefined : NAMESPACE });
+    const lab = await LabCluster.start(time, 1, { namespace: options.isOpen ? undefined : NAMESPACE, leasesMax: options.leasesMax });
     await using cluster = new V1Cluster(time, lab, options);
     await time.run(
       lab

@@ -13,6 +13,7 @@ export interface ListedNamespace {
   readonly name: string;
   readonly keys?: number;
   readonly leases?: number;
+  readonly countedLeases?: number;
   readonly watches?: number;
   readonly bytes?: number;
   /** null on Node, where namespaces share their files. */

@@ -4,6 +4,7 @@
  */
 import { QuorateError, errBadField, errMethodNotAllowed } from "../../errors.ts";
 import type { Alarm } from "../../store/command.ts";
+import { leaseUsage } from "../../store/lease/lease-capacity.ts";
 import { LIMIT_NAMES, type LimitName, type NamespaceLimits } from "../../store/namespace-limits.ts";
 import type { NamespaceChange } from "../../store/namespace-change.ts";
 import type { StateMachine } from "../../store/state-machine.ts";
@@ -25,6 +26,8 @@ export interface NamespaceStatus {
   readonly compactedRevision: number;
   readonly keys: number;
   readonly leases: number;
+  /** Those that count against `maxLeases`: not those of revocations, or those that recipes share. Earlier releases omit it. */
+  readonly countedLeases?: number;
   /** Open watches on the member that replies. */
   readonly watches: number;
   readonly bytes: number;
@@ -74,6 +77,7 @@ export function namespaceStatus(
     compactedRevision: store.compactedRevision,
     keys: store.keyCount(),
     leases: store.leaseCount(),
+    countedLeases: leaseUsage([store]).counted,
     watches: store.watchCount.usage.used,
     bytes: store.sizeBytes(),
     bytesInUse: store.sizeInUseBytes(),

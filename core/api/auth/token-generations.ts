@@ -11,11 +11,11 @@ import { utf8Encode } from "../../bytes/utf8.ts";
 import type { RecipeContext } from "../../recipes/client-port.ts";
 import { modifiedAt, oneKey, putOp, readOf, txnOf } from "../../recipes/requests.ts";
 import { objectIn } from "../../recipes/stored.ts";
-import { REVOCATION_LIST } from "../../store/revocation-list.ts";
+import { GENERATIONS_PREFIX } from "../../store/revocation-list.ts";
 import type { StoreView } from "../../store/store-view.ts";
 import { readKey } from "../read-keys.ts";
 
-export const GENERATIONS_PREFIX = `${REVOCATION_LIST.key}users/`;
+export { GENERATIONS_PREFIX };
 
 export interface Generations {
   /** The generation of new tokens. */

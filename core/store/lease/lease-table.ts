@@ -16,6 +16,7 @@ import { type Attached, DeletedRanges, detachWithin } from "./deleted-ranges.ts"
 import { KeySet, type AccessCheck } from "./key-set.ts";
 import { LeaseMap } from "./lease-map.ts";
 import { type Page, PagedList } from "./paged-list.ts";
+import { isInSharedSpan } from "./shared-lease-ids.ts";
 
 /** The longest TTL in seconds, as in etcd. */
 export const LEASE_TTL_SECONDS_MAX = 9_000_000_000;
@@ -48,6 +49,7 @@ export class MemoryLeaseTable implements LeaseTable {
   #sweeping: Iterator<void> | null = null;
   #v2Count = 0;
   #implicitCount = 0;
+  #sharedCount = 0;
   /** Sum of the hashes of all leases, modulo 2^32. */
   #hash = 0;
   #listener: LeaseListener | null = null;
@@ -66,6 +68,10 @@ export class MemoryLeaseTable implements LeaseTable {
 
   get v2Count(): number {
     return this.#v2Count;
+  }
+
+  countShared(): number {
+    return this.#sharedCount;
   }
 
   get(id: LeaseId): Lease | undefined {
@@ -121,6 +127,7 @@ export class MemoryLeaseTable implements LeaseTable {
     this.#hash = (this.#hash + row.hash) >>> 0;
     if (row.v2 !== null) this.#v2Count++;
     if (row.isImplicit === true) this.#implicitCount++;
+    if (isInSharedSpan(row.id)) this.#sharedCount++;
     return true;
   }
 
@@ -146,6 +153,7 @@ export class MemoryLeaseTable implements LeaseTable {
     row.page = null;
     if (row.v2 !== null) this.#v2Count--;
     if (row.isImplicit === true) this.#implicitCount--;
+    if (isInSharedSpan(row.id)) this.#sharedCount--;
     this.#hash = (this.#hash - row.hash) >>> 0;
   }
 
@@ -317,9 +325,10 @@ export class MemoryLeaseTable implements LeaseTable {
     this.#hash = other.#hash;
     this.#v2Count = other.#v2Count;
     this.#implicitCount = other.#implicitCount;
+    this.#sharedCount = other.#sharedCount;
     other.#rows = new LeaseMap();
     other.#list = new PagedList();
-    other.#hash = other.#v2Count = other.#implicitCount = 0;
+    other.#hash = other.#v2Count = other.#implicitCount = other.#sharedCount = 0;
     this.#listener?.reset();
     for (const row of this.#list.toArray()) this.#listener?.granted(row.id, row.ttlSeconds);
   }

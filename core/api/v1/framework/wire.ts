@@ -191,7 +191,9 @@ const putIn = z
     ttl: durationField
       .refine((ms) => ms > 0, "must be at least 1s")
       .optional()
-      .describe("Time after which the key expires. It gets a lease of its own, which ends with the key."),
+      .describe(
+        "Time after which the key expires. It gets a lease of its own, which ends with the key. Such keys are refused beyond 90% of the lease limit: about 118,000 with 512 MB of memory.",
+      ),
     keepLease: z.boolean().default(false).describe("Keep the lease of the key."),
     prev: z.boolean().default(false).describe("Include the previous value in the result."),
     contentType: contentTypeField.optional(),

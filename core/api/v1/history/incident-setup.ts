@@ -1,6 +1,7 @@
 /** The part of the verdict that covers the members' settings, scheduled backups and the lease limit. */
 import type { MemberFacts } from "../../../replica/member-facts.ts";
 import { ESSENTIAL_SETTINGS, SHARED_SETTINGS } from "../../../replica/shared-settings.ts";
+import { dataLeasesMax } from "../../../store/lease/lease-capacity.ts";
 
 /** The facts of a member that has responded. */
 export interface NamedFacts extends MemberFacts {
@@ -73,9 +74,15 @@ function leaseLimit(members: readonly NamedFacts[], isAdmin: boolean): SetupProb
   const summary = `${used} of the cluster's ${max} leases are in use${holder}.`;
   const next = [
     ...(top === undefined ? [] : [`Limit that namespace: \`quorate namespace limit ${top.namespace} --max-leases N\`.`]),
+    "Shorten the TTLs of keys, each of which has its own lease.",
     "Revoke unused leases, or raise --max-leases on all members. With little memory, the limit is lower than that setting.",
   ];
-  if (used < LEASES_USED.bad * max) return { state: "warning", summary, next };
+  const dataMax = dataLeasesMax(max);
+  if (used < LEASES_USED.bad * dataMax) return { state: "warning", summary, next };
+  if (used < LEASES_USED.bad * max) {
+    const refused = `Beyond ${dataMax}, keys with a TTL are refused in every namespace.`;
+    return { state: "bad", summary: `${summary} ${refused}`, works: "Locks, sessions, services and keys without a TTL work.", next };
+  }
   return {
     state: "bad",
     summary,

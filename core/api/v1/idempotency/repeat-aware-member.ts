@@ -81,8 +81,10 @@ export async function settleRefusal(refusal: QuorateError, member: Member, sessi
 
 function recordedOr(refusal: QuorateError, { store }: Member, session: CommandSession): Applied {
   const outcome = store.recorded?.(session);
-  if (outcome?.ok !== true) throw outcome?.error ?? refusal;
-  return outcome;
+  if (outcome === undefined) throw refusal;
+  if (outcome.ok) return outcome;
+  // A recorded refusal has only its reason, and not the message that names the limit.
+  throw outcome.error.reason === refusal.reason ? refusal : outcome.error;
 }
 
 function grantedBy(body: CommandBody): readonly LeaseGrant[] {

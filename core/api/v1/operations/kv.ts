@@ -203,7 +203,7 @@ const put = operation("PUT", "/v1/kv/{key*}", () => ({
     ttl: durationField
       .optional()
       .describe(
-        "Time after which the key expires, unless its lease is renewed. Rounded up to seconds. The lease ends when its last key is overwritten or deleted.",
+        "Time after which the key expires, unless its lease is renewed. Rounded up to seconds. The lease ends when its last key is overwritten or deleted. Keys with a TTL are refused beyond 90% of the lease limit: about 118,000 with 512 MB of memory.",
       ),
     lease: leaseParam.optional().describe("Lease with which the key expires."),
   }),

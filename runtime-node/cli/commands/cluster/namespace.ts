@@ -143,7 +143,7 @@ function show(print: Printer, status: NamespaceStatus): void {
     ["revision", status.revision],
     ["keys", status.keys],
     ["bytes", of(status.bytesInUse, status.quotaBytes)],
-    ["leases", of(status.leases, limits.maxLeases)],
+    ["leases", of(status.countedLeases ?? status.leases, limits.maxLeases)],
     ["watches", of(status.watches, limits.maxWatches)],
     ["request rate", limits.requestsPerSecond === null ? "unlimited" : `up to ${limits.requestsPerSecond} per second`],
     ["authentication", status.authEnabled ? "on" : "off"],
