@@ -237,7 +237,7 @@ function guardMemory(
   const guard = new MemoryGuard({
     memory,
     shed: () => shedders.reduce((ended, one) => ended + one.shed(), replica.store.shedWatchers?.() ?? 0),
-    watches: () => replica.usage.watches.used,
+    watches: () => replica.watchesUsed,
     setHeapLeft: (left) => replica.store.watchCount?.setMemoryLeft(left),
     ...(settings.namespaces === undefined ? { quotaBytes: quota, replica } : allStores(replica, quota)),
     onNotice,

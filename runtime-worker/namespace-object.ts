@@ -233,7 +233,7 @@ export class QuorateNamespace {
   /** Deletes the tables of a namespace that has only been read. While sockets are open, the last one to close sets the alarm again. */
   async #removeUnused({ member }: Open): Promise<void> {
     if (this.#state.getWebSockets().length > 0) return;
-    if (this.#requests > 0 || member.replica.usage.watches.used > 0) return member.expireIfUnused();
+    if (this.#requests > 0 || member.replica.watchesUsed > 0) return member.expireIfUnused();
     this.#opened = null;
     member.halt();
     await this.#state.blockConcurrencyWhile(() => member.deleteStorage());

@@ -355,17 +355,15 @@ export class Replica implements Member {
     return this.#proposals.pending;
   }
 
+  /** The watches of all namespaces and APIs. Unlike `usage`, it reads no stored data. */
+  get watchesUsed(): number {
+    return this.#store.watchCount.usage.used;
+  }
+
   /** Leases, watches, users and roles of all namespaces and APIs, as their limits count them. */
   get usage(): Record<"leases" | "watches" | "auth_bytes", { readonly used: number; readonly refused: number }> {
     const refused = this.keyspaces().reduce((sum, { stats }) => sum + stats.leasesRefused, this.#leasesRefusedInDropped);
-    const limit = this.#leaseLimit;
-    const leases = {
-      // Counting reads every store, and most callers need only the watches.
-      get used(): number {
-        return limit.used;
-      },
-      refused,
-    };
+    const leases = { used: this.#leaseLimit.used, refused };
     return { leases, watches: this.#store.watchCount.usage, auth_bytes: this.#authLimit.usage };
   }
 
