@@ -19,6 +19,7 @@ async function setUp(hosts: string, listener: RequestListener) {
   return {
     send: (timeoutMs = 5_000) => outbound.send({ url, headers: {}, body: fromUint8Array(BODY), timeoutMs }),
     connections: () => connections,
+    crash: () => server.close().closeAllConnections(),
   };
 }
 
@@ -35,6 +36,14 @@ test("connections are used again, and redirects are not followed", async () => {
   const { send, connections } = await setUp("*,127.0.0.1", (_, reply) => reply.writeHead(307, { location: "/", "retry-after": "3" }).end());
   await send();
   expect([await send(), connections()]).toEqual([{ status: 307, retryAfter: "3", excerpt: "/" }, 1]);
+});
+
+test("a target that crashes during a request is not reported as having refused it", async () => {
+  let requests = 0;
+  const { send, crash } = await setUp("*,127.0.0.1", (_, reply): unknown => (++requests === 1 ? reply.end() : crash()));
+  await send();
+  expect(await send()).toEqual({ status: null, error: "ECONNRESET, then ECONNREFUSED" });
+  expect(await send()).toEqual({ status: null, error: "ECONNREFUSED" });
 });
 
 test("a body that is not UTF-8 arrives unchanged", async () => {

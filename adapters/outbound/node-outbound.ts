@@ -44,6 +44,8 @@ export class NodeOutbound implements Outbound {
       let stopWatching: (() => void) | undefined;
       let hasResponse = false;
       let isOver = false;
+      /** The error after which the request was repeated. The target may have received it before. */
+      let firstError: string | undefined;
       const finish = (result: OutboundResult): void => {
         isOver = true;
         clearTimeout(timer);
@@ -56,10 +58,12 @@ export class NodeOutbound implements Outbound {
         finish(rejection?.() ?? result);
         outgoing?.destroy();
       };
+      // A bare code such as ECONNREFUSED says that nothing was sent.
+      const fail = (reason: string): void => cut({ status: null, error: firstError ? `${firstError}, then ${reason}` : reason });
       const abort = (): void => cut(ABORTED);
       let timer = setTimeout(() => {
         // Without a connection, the handler is not the cause.
-        if (outgoing?.socket?.connecting === true) cut({ status: null, error: "ETIMEDOUT" });
+        if (outgoing?.socket?.connecting === true) fail("ETIMEDOUT");
         else cut({ status: null, error: `no answer within ${timeoutMs} ms`, isTimeout: true });
       }, timeoutMs);
       signal?.addEventListener("abort", abort);
@@ -81,16 +85,20 @@ export class NodeOutbound implements Outbound {
         try {
           const sent = (outgoing = this.#open(request).on("response", onResponse));
           stopWatching?.();
-          stopWatching = watchConnection(sent, (reason) => cut({ status: null, error: reason }));
+          stopWatching = watchConnection(sent, fail);
           sent.on("upgrade", (_response, socket) => (socket.destroy(), cut({ status: 101, retryAfter: undefined })));
           sent.on("error", (failure: NodeJS.ErrnoException) => {
+            const isClosed = failure.code === "ECONNRESET" || failure.code === "EPIPE";
             // The target may close an idle connection just as it is used again. That must not count as a failed delivery.
-            const isStale = sent.reusedSocket && (failure.code === "ECONNRESET" || failure.code === "EPIPE");
-            if (mayRepeat && isStale && !hasResponse && !isOver) start(false);
+            const isStale = sent.reusedSocket && isClosed;
+            if (mayRepeat && isStale && !hasResponse && !isOver) {
+              firstError = reasonOf(failure);
+              return start(false);
+            }
+            if (sent !== outgoing) return;
             // A bare code such as ETIMEDOUT would say that no connection was made.
-            else if (sent === outgoing && failure.syscall === "read" && failure.code !== "ECONNRESET")
-              cut({ status: null, error: `read ${reasonOf(failure)}` });
-            else if (sent === outgoing) cut({ status: null, error: reasonOf(failure) });
+            const wasConnected = failure.syscall === "read" || failure.syscall === "write";
+            fail(wasConnected && !isClosed ? `${failure.syscall} ${reasonOf(failure)}` : reasonOf(failure));
           });
           sent.end(Buffer.from(request.body, "latin1"));
         } catch (failure) {
