@@ -44,6 +44,14 @@ async function use(q: FullClient, name: string, hold: Hold): Promise<void> {
   }
 }
 
+/** Takes a token. `contended` is no decision: the take has lost a race, and an outage has used up its time. */
+async function isAllowed(q: FullClient, name: string, who: string): Promise<boolean> {
+  for (;;) {
+    const { ok, contended } = await takeFromLimit(q, name, "s", { idempotencyKey: who });
+    if (!contended) return ok;
+  }
+}
+
 const fault = (isWrong: boolean, what: string): string[] => (isWrong ? [what] : []);
 
 export const SCENARIOS: Readonly<Record<string, Scenario>> = {
@@ -202,12 +210,13 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   limit: {
     act: async (q, name, who) => {
       await setLimit(q, name, { limit: 2, per: "1h", burst: 2 });
-      await takeFromLimit(q, name, "s", { idempotencyKey: who });
+      if (!(await isAllowed(q, name, who))) throw new Error(`${who} was refused within the limit`);
     },
     after: async (q, name) => {
-      await takeFromLimit(q, name, "s", { idempotencyKey: "first" });
-      const third = await takeFromLimit(q, name, "s", { idempotencyKey: "third" });
-      return fault(third.ok, "three requests were allowed with a limit of two");
+      // A take that was allowed returns its recorded result. One that was not executed takes its token now.
+      const allowed: string[] = [];
+      for (const who of ["first", "second", "third"]) if (await isAllowed(q, name, who)) allowed.push(who);
+      return fault(allowed.join() !== "first,second", `allowed with a limit of two: ${allowed.join()}`);
     },
   },
 };

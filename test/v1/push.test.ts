@@ -277,6 +277,13 @@ test("retryDelayMs() doubles, with jitter, within its bounds", () => {
   expect([1, 2, 3, 5_000].flatMap(range)).toEqual([1_000, 1_500, 2_000, 3_000, 4_000, 6_000, 6_000, 9_000]);
 });
 
+test("retryDelayMs() obeys Retry-After for at most a day", () => {
+  const hourMs = 3_600_000;
+  const delayHours = (hours: number): number =>
+    retryDelayMs({ minMs: 1_000, maxMs: 9_000 }, { deliveries: 1, random: 0, retryAfterMs: hours * hourMs }) / hourMs;
+  expect([23, 24, 25, Infinity].map(delayHours)).toEqual([23, 24, 24, 24]);
+});
+
 test("retryAfterMs() reads seconds and the three formats of dates", () => {
   const headers = ["7", "Sun, 06 Nov 1994 08:49:37 GMT", "Sunday, 06-Nov-94 08:49:37 GMT", "Sun Nov  6 08:49:37 1994", "-1", "soon"];
   const nowMs = Date.UTC(1994, 10, 6, 8, 49, 30);
