@@ -200,7 +200,7 @@ async function joinSerialized(context: RecipeContext, round: Gathering, session:
 }
 
 /** @returns false on timeout @throws QuorateError `sessionLost` if it no longer exists; the signal's reason */
-function untilReady(
+async function untilReady(
   context: RecipeContext,
   round: Round,
   session: Session,
@@ -227,6 +227,8 @@ function untilReady(
       );
     }
   };
+  // An earlier request has entered the round. The session counts its TTL from now, so it may not renew the lease within this request.
+  if (session.isDeferred !== false) await session.renew();
   return within(context.host, [session.signal, given], wait, untilMarked, () => false);
 }
 
