@@ -1,5 +1,5 @@
 /**
- * The contract of all long-lived handles of the client in outages, with refused and new tokens, and after a restore.
+ * The contract of all long-lived handles of the client in outages, with refused and new tokens, after a restore, and after days.
  * handles/table.ts has the expected outcomes. handles/run.ts also checks the log, and that nothing is left after closing.
  */
 import { describe, expect, test } from "vitest";
@@ -26,8 +26,10 @@ test("every export has a row, or is listed as not long-lived", () => {
 describe.each(Object.entries(TOPOLOGIES))("%s", (name, topology) => {
   // Each combination takes about ten seconds of CPU time, so a topology has both uses only at full depth.
   const uses = USES.filter(([, isShared]) => DEPTH === 1 || isShared === (name === "behind one address"));
+  // Days cost as much as all other situations together, and the addresses do not matter while nothing fails.
+  const columns = (Object.keys(SITUATIONS) as Column[]).filter((column) => column !== "daysPass" || name === "behind one address");
   describe.each(uses)("%s", (_use, isShared) => {
-    test.each(Object.keys(SITUATIONS) as Column[])("%s", async (column) => {
+    test.each(columns)("%s", async (column) => {
       const rows = TABLE.filter(({ cells }) => cells[column] !== null);
       const result = await run(new Map(rows.map(({ title, handle }) => [title, handle])), SITUATIONS[column], topology, isShared);
       const wrongCells = rows

@@ -39,6 +39,15 @@ export function held(acquire: Acquire): Handle {
   };
 }
 
+/** Reading the signal of a hold starts a watch, which most programs do not have. */
+export const unwatchedLock: Handle = {
+  async open(context) {
+    const { q, name, ttl, wait } = context;
+    const hold = await q().lock(name, { ttl, wait });
+    return holding(context, hold.session, hold.session.signal, () => hold.release());
+  },
+};
+
 /** Waits for something that the peer holds until the change. */
 export function awaited(acquire: Acquire, block: Acquire = acquire): Handle {
   return {

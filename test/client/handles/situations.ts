@@ -32,6 +32,16 @@ const REFUSED: Situation = { ...USUAL, afterMs: 0, forMs: 1_000 };
 
 const replaceToken: Step = (world) => (world.token = world.validToken);
 
+const passDays: Step = async ({ time, server: { member } }, programs) => {
+  for (let day = 0; day < 3; day++) {
+    await time.skip(86_400_000);
+    const { revision, compactedRevision } = member.store;
+    if (revision > compactedRevision) await member.propose({ kind: "compact", revision });
+  }
+  // To a local copy, skipped time looks like a frozen process, after which its next use loads the state again.
+  for (const program of programs) void program.state;
+};
+
 export const SITUATIONS = {
   downAtStart: { ...DOWN, afterMs: 0 },
   /** Requests arrive, but no response does. The leases outlast the test, so that only a clean-up can remove them. */
@@ -85,6 +95,8 @@ export const SITUATIONS = {
     },
     outage: "brief",
   },
+  /** Nothing goes wrong, and nothing is called. The TTL is long to save renewals, and differs from that of the peer. */
+  daysPass: { afterMs: 8_000, forMs: 16_000, ttlSeconds: 3_500, wait: "7d", begin: passDays, background: [] },
 } satisfies Record<string, Situation>;
 
 export type Column = keyof typeof SITUATIONS;

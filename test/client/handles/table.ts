@@ -45,6 +45,7 @@ const WATCH: Cells = {
   nextTokenLate: "refused",
   badValue: CONTINUES,
   closedWhileDown: "closed",
+  daysPass: CONTINUES,
 };
 
 /** An outage never looks like an ordinary timeout. */
@@ -62,6 +63,7 @@ const COPY: Cells = {
   nextTokenInTime: "on",
   nextTokenLate: "stale, then on",
   badValue: "on",
+  daysPass: "on",
 };
 
 /** Opening it is a call and no wait, so that fails in an outage. */
@@ -86,9 +88,10 @@ const HOLD: Cells = {
   nextTokenInTime: "on",
   nextTokenLate: "signal",
   badValue: null,
+  daysPass: "on",
 };
 
-const LEADER: Cells = { ...WATCH, responsesLost: CONTINUES, briefRestart: "on", nextTokenInTime: "on", badValue: null };
+const LEADER: Cells = { ...WATCH, responsesLost: CONTINUES, briefRestart: "on", nextTokenInTime: "on", badValue: null, daysPass: "on" };
 
 /** Each call fails by itself. A restart of a few seconds fails none. */
 const CALL: Cells = {
@@ -99,6 +102,7 @@ const CALL: Cells = {
   nextTokenLate: "refused, then on",
   badValue: null,
   closedWhileDown: null,
+  daysPass: "on",
 };
 
 /** A call with a fallback. Its timeout is shorter than even a brief restart. */
@@ -166,6 +170,7 @@ export const TABLE: readonly Row[] = [
 
   row("session", leases.session, "Session", HOLD, { ...OPENED_BY_CALL, noGrant: "on" }),
   row("held lock", held(leases.lock), "Hold LockHold tryLock withLock resumeHold", HOLD),
+  row("held lock whose signal is not read", leases.unwatchedLock, "", HOLD),
   row("several held locks", held(leases.locks), "Holds", HOLD),
   row("held read lock", held(leases.readLock), "ReadHold downgradeRw", HOLD),
   row("held write lock", held(leases.writeLock), "WriteHold resumeWrite", HOLD),

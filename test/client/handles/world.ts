@@ -3,11 +3,11 @@ import { type FullClient, attenuate, connect, fromEnv } from "../../../client/al
 import { type Logger, setLogger } from "../../../client/log.ts";
 import type { Fetch } from "../../../client/transport/http-store.ts";
 import { STARTED_AT } from "../../../testing/memory-member.ts";
-import { VirtualTime } from "../../../testing/virtual-time.ts";
 import { Credentials, signIn } from "../../helpers/deployment.ts";
 import { Network, type Topology } from "./network.ts";
 import { platformOf } from "./platform.ts";
 import { Server } from "./server.ts";
+import { SkippingTime } from "./skipping-time.ts";
 
 const PEER_URL = "http://peer.test";
 
@@ -24,7 +24,7 @@ export interface Process {
 }
 
 export class World implements Disposable {
-  readonly time: VirtualTime;
+  readonly time: SkippingTime;
   readonly server: Server;
   readonly topology: Topology;
   readonly network: Network;
@@ -38,7 +38,7 @@ export class World implements Disposable {
   readonly #stackTraceLimit = Error.stackTraceLimit;
   readonly #onUnhandled = (error: unknown): void => void this.unhandled.push(error);
 
-  private constructor(time: VirtualTime, server: Server, topology: Topology, token: string) {
+  private constructor(time: SkippingTime, server: Server, topology: Topology, token: string) {
     this.time = time;
     this.server = server;
     this.topology = topology;
@@ -57,7 +57,7 @@ export class World implements Disposable {
   }
 
   static async start(topology: Topology): Promise<World> {
-    const time = new VirtualTime();
+    const time = new SkippingTime();
     const server = await time.run(Server.create(time));
     const { token } = await time.run(Credentials.issue(async (url, init) => server.handler!(new Request(url, init)), PEER_URL, {}));
     return new World(time, server, topology, token);
