@@ -7,7 +7,7 @@ import { closest } from "fastest-levenshtein";
 import { LineCounter, isMap, isScalar, isSeq, parseDocument } from "yaml";
 import type { FileSettings } from "./config.ts";
 import { ConfigError } from "./config-error.ts";
-import { isSatisfied, presentName, whyUnsupported } from "./etcd-flags.ts";
+import { ETCD_ONLY_FLAGS, formerName, isSatisfied, presentName, whyUnsupported } from "./etcd-flags.ts";
 import { decodeText } from "./saved-text.ts";
 import { SETTING_NAMES, type SettingName, isDuration, isNested } from "./settings.ts";
 import { adviceAt, problemIn } from "./yaml-advice.ts";
@@ -26,6 +26,12 @@ const flagOf = (prefix: string, written: string): string => {
   const name = `${prefix}${plainName(written)}`;
   return presentName(Object.hasOwn(OTHER_NAMES, name) ? OTHER_NAMES[name]! : name);
 };
+
+/** All names that are known at the top level of a file, in lower case and with dashes. */
+export function namesInFiles(): string[] {
+  const formerNames = SETTING_NAMES.flatMap((name) => formerName(name) ?? []);
+  return [...SETTING_NAMES, ...formerNames, ...ETCD_ONLY_FLAGS, ...Object.keys(OTHER_NAMES), ...Object.keys(SECTIONS)];
+}
 
 /** @throws ConfigError with file and line; for an unknown name, also with the most similar setting */
 export function readConfigFile(path: string): FileSettings {

@@ -74,6 +74,9 @@ const FLAGS: ReadonlyMap<string, { readonly reason: string; readonly met: RegExp
   ROWS.flatMap(([reason, met, names]) => names.split(" ").map((name) => [name, { reason, met }] as const)),
 );
 
+/** The flags that are accepted with some value, if only an empty one. */
+export const ETCD_ONLY_FLAGS: readonly string[] = [...FLAGS.keys()];
+
 /** Boolean flags. As in Go, they take a value only after `=`. */
 const SWITCHES: ReadonlySet<string> = new Set(
   [
