@@ -261,7 +261,7 @@ describe("Prometheus and Grafana", () => {
   });
 
   test("the runbook of each alert is a heading of a page in docs/operations", () => {
-    const page = ["troubleshooting", "cluster", "backup-and-restore", "tls"]
+    const page = ["troubleshooting", "cluster", "backup-and-restore", "tls", "helm"]
       .map((name) => readFileSync(join(PROJECT_ROOT, "docs", "operations", `${name}.md`), "utf8"))
       .join("\n");
     const runbooks = [...file("observability", "alerts.yaml").matchAll(/^\s*runbook: (.+)$/gm)].map(([, name]) => name!);

@@ -341,3 +341,33 @@ tests:
               summary: "Quorum lost: nothing can be written"
               description: "1 members do not answer, and the others are not a majority."
               runbook: Quorum lost
+  - name: all pods of one cluster are pending, briefly and then for hours
+    interval: 1m
+    input_series:
+      - { series: 'up{job="quorate",release="shop",instance="a"}', values: "1x4 stale" }
+      - { series: 'up{job="quorate",release="shop",instance="new-a"}', values: "_x7 1x3 stale _x180 1x10" }
+      - { series: 'up{job="quorate",release="blog",instance="b"}', values: "1x200" }
+    alert_rule_test:
+      - { eval_time: 6m, alertname: QuorateNoMembers, exp_alerts: [] }
+      - { eval_time: 10m, alertname: QuorateNoMembers, exp_alerts: [] }
+      - eval_time: 15m
+        alertname: QuorateNoMembers
+        exp_alerts: &shop-is-missing
+          - exp_labels: { severity: critical, job: quorate, release: shop }
+            exp_annotations: &no-members
+              summary: Prometheus finds no member of the cluster
+              description: All pods are pending or deleted, or the members are not scraped. If you have removed the cluster, silence this alert for a day.
+              runbook: No pod is running
+      - { eval_time: 3h, alertname: QuorateNoMembers, exp_alerts: *shop-is-missing }
+      - { eval_time: 195m, alertname: QuorateNoMembers, exp_alerts: [] }
+  - name: the only cluster has never had a pod, then has one and loses it
+    interval: 1m
+    input_series:
+      - { series: 'up{job="quorate",release="shop",instance="a"}', values: "_x10 1x5 stale" }
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: QuorateNoMembers
+        exp_alerts:
+          - { exp_labels: { severity: critical, job: quorate }, exp_annotations: *no-members }
+      - { eval_time: 12m, alertname: QuorateNoMembers, exp_alerts: [] }
+      - { eval_time: 25m, alertname: QuorateNoMembers, exp_alerts: *shop-is-missing }

@@ -28,6 +28,19 @@ groups:
           summary: "Quorum lost: nothing can be written"
           description: "{{ $value }} members do not answer, and the others are not a majority."
           runbook: Quorum lost
+      # A pending pod has no address, so Prometheus drops its target instead of reporting `up` as 0.
+      # The first part finds a cluster that has disappeared within a day. The second has no time limit, but only applies if none is left.
+      - alert: QuorateNoMembers
+        expr: |
+          (group by (job, release) (max_over_time(up{job="quorate"}[1d])) unless on (job, release) up{job="quorate"})
+          or on (job)
+          absent(up{job="quorate"})
+        for: 3m
+        labels: { severity: critical }
+        annotations:
+          summary: Prometheus finds no member of the cluster
+          description: All pods are pending or deleted, or the members are not scraped. If you have removed the cluster, silence this alert for a day.
+          runbook: No pod is running
       - alert: QuorateMajorityAtRisk
         expr: |
           sum by (job, release) (up{job="quorate"})
