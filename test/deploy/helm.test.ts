@@ -10,6 +10,7 @@ import { describe, expect, test } from "vitest";
 import { parse as parseYaml } from "yaml";
 import { parseConfig } from "../../runtime-node/config/config-file.ts";
 import { readSettings, unknownVariables } from "../../runtime-node/config/config.ts";
+import { CHART_SETTINGS_FILE, chartSettings } from "../../scripts/chart-settings.ts";
 import { PROJECT_ROOT } from "../helpers/start-quorate.ts";
 import { CHART, type Manifest, configValueIn, helm, hookIn, render, skipped, statefulSetIn } from "./chart.ts";
 import { imageEnvironment } from "./local-pods.ts";
@@ -54,7 +55,7 @@ const VARIANTS: Readonly<Record<string, object>> = {
 };
 
 /** The settings of the first member, as the server reads them. */
-function settingsIn(manifests: readonly Manifest[]) {
+function settingsIn(manifests: readonly Manifest[], { mayWarn = false } = {}) {
   const { metadata, spec } = statefulSetIn(manifests);
   const { env, args } = spec!.template.spec!.containers[0]!;
   const name = `${metadata!.name}-0`;
@@ -62,8 +63,9 @@ function settingsIn(manifests: readonly Manifest[]) {
   const environment = { ...imageEnvironment(), ...Object.fromEntries(own) };
   expect(unknownVariables(environment)).toEqual([]);
   const file = parseConfig(manifests.find(({ kind }) => kind === "ConfigMap")!.data!["quorate.yaml"]!, "the ConfigMap");
-  expect(file.warnings).toEqual([]);
-  const flags = Object.fromEntries(args!.slice(1).map((flag) => flag.slice(2).split("=") as [string, string]));
+  if (!mayWarn) expect(file.warnings).toEqual([]);
+  const expand = (flag: string): string => flag.replace(/\$\((\w+)\)/, (_, variable: string) => environment[variable]!);
+  const flags = Object.fromEntries(args!.slice(1).map((flag) => expand(flag).slice(2).split("=") as [string, string]));
   return readSettings(flags, environment, file);
 }
 
@@ -91,6 +93,28 @@ describe.skipIf(skipped("helm"))(`the Helm chart${skipped("helm")}`, () => {
       namespaces: ["shop", "blog"],
       "log-level": "debug",
     });
+  });
+
+  test.each<[object, object]>([
+    [{}, { "hide-namespace-metrics": true, "backups-kept": 24 }],
+    [{ settings: { "hide-namespace-metrics": false } }, { "hide-namespace-metrics": false }],
+    [{ settings: { Hide_Namespace_Metrics: false } }, { "hide-namespace-metrics": false }],
+    [{ settings: { "hide-namespace-metrics": null } }, { "hide-namespace-metrics": true }],
+    [{ extraEnv: [{ name: "QUORATE_BACKUPS_KEPT", value: "100" }] }, { "backups-kept": 100 }],
+  ])("applies a default only where the operator has written nothing: %j", async (values, expected) => {
+    expect(settingsIn(await render(values), { mayWarn: true })).toMatchObject(expected);
+  });
+
+  test("accepts the other spellings and the flags of etcd that the server accepts", async () => {
+    const settings = { LOG_LEVEL: "debug", "experimental-max-learners": 2, "pre-vote": true, "peer-allowed-hostname": "a" };
+    expect(settingsIn(await render({ settings }))).toMatchObject({ "log-level": "debug", "max-learners": 2 });
+  });
+
+  test.each([undefined, 0, 2_000_000_000])("passes restore.bumpRevision=%s to the restore", async (bumpRevision) => {
+    const manifests = await render({ restore: { from: "s3://backups/a.snap", bumpRevision } });
+    const { args } = statefulSetIn(manifests).spec!.template.spec!.initContainers![0]!;
+    const expected = bumpRevision === undefined ? [] : [`--bump-revision=${bumpRevision}`];
+    expect(args!.filter((flag) => flag.startsWith("--bump-revision"))).toEqual(expected);
   });
 
   test("has selectors and ports that match, and scrapes each member once as the job of the alerts", async () => {
@@ -217,7 +241,16 @@ describe.skipIf(skipped("helm"))(`the Helm chart${skipped("helm")}`, () => {
     [{ serviceAccount: { annotations: { a: "1" } } }, "needs serviceAccount.create"],
     [{ settings: { join: "http://other.test:2379" } }, "settings.join cannot be set"],
     [{ settings: { "peer-client-cert-auth": false } }, "settings.peer-client-cert-auth cannot be set"],
+    [{ settings: { "log-levle": "debug" } }, "settings.log-levle is not a setting"],
+    [{ settings: { logLevel: "debug" } }, "settings.logLevel is not a setting"],
+    [{ settings: { data_dir: "/data" } }, "settings.data_dir cannot be set"],
+    [{ settings: { auto_compaction_retention: "1h" } }, "write it as auto-compaction-retention"],
+    [{ restore: { bumpRevision: -1 } }, "bumpRevision"],
   ])("refuses %j", (values, message) => expect(render(values)).rejects.toThrow(message));
+});
+
+test("the chart lists the names that a settings file can have (npm run docs:generate)", () => {
+  expect(readFileSync(CHART_SETTINGS_FILE, "utf8")).toBe(chartSettings());
 });
 
 test("the chart installs the image of this version", () => {

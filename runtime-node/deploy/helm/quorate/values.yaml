@@ -60,6 +60,8 @@ restore:
   # Secret with the private key of age, for an encrypted backup.
   identitySecretName: ""
   identityKey: identity
+  # Added to the revision. It must exceed the number of writes since the backup, or fencing tokens repeat. Default: 1000000.
+  bumpRevision: null
   # Restore a copy that calls no webhooks and writes no backups.
   drill: false
 

@@ -38,10 +38,20 @@
   {{- end -}}
 {{- end -}}
 
-{{- $own := "^(name|data-dir|initial-.*|join.*|listen-(client|peer|metrics)-urls|advertise-client-urls|backups?-.*|(peer-)?(cert-file|key-file|client-cert-auth|trusted-ca-file|auto-tls)|peer-cert-allowed-cn|.*-transport-security)$" -}}
-{{- range $name, $_ := $values.settings -}}
-  {{- if regexMatch $own $name -}}
-    {{- fail (printf "settings.%s cannot be set: the chart derives it from its other values" $name) -}}
+{{- $known := regexSplit "\\r?\\n" (.Files.Get "setting-names.txt" | trim) -1 -}}
+{{- /* The pods get these as variables or flags, which would override the settings file. */ -}}
+{{- $overridden := "^(name|data-dir|join|listen-(client|metrics)-urls|advertise-client-urls|initial-advertise-peer-urls|backups-kept)$" -}}
+{{- $derived := "^(initial-.*|join-.*|listen-peer-urls|backup-.*|(peer-)?(cert-file|key-file|client-cert-auth|trusted-ca-file|auto-tls)|peer-cert-allowed-cn|.*-transport-security)$" -}}
+{{- range $written, $_ := $values.settings -}}
+  {{- $name := include "quorate.settingName" $written -}}
+  {{- if or (regexMatch $overridden $name) (regexMatch $derived $written) -}}
+    {{- fail (printf "settings.%s cannot be set: the chart derives it from its other values" $written) -}}
+  {{- end -}}
+  {{- if not (has $name $known) -}}
+    {{- fail (printf "settings.%s is not a setting: see docs/reference/configuration.md. If only a newer image has it, use extraEnv" $written) -}}
+  {{- end -}}
+  {{- if and (ne $name $written) (hasKey $values.settings $name) -}}
+    {{- fail (printf "settings.%s is also set with another spelling, perhaps by the chart's defaults: write it as %s" $written $name) -}}
   {{- end -}}
 {{- end -}}
 {{- end -}}

@@ -72,7 +72,7 @@ envFrom:
 {{- end }}
 {{- end -}}
 
-{{/* Settings that differ between members, or that the image sets as variables, which take precedence over the settings file. */}}
+{{/* Settings that differ between members, or that earlier images set as variables or refuse in a file. They take precedence over the file. */}}
 {{- define "quorate.env" -}}
 - name: QUORATE_NAME
   valueFrom: { fieldRef: { fieldPath: metadata.name } }
@@ -83,8 +83,10 @@ envFrom:
   value: /var/lib/quorate/data
 - name: QUORATE_LISTEN_CLIENT_URLS
   value: {{ include "quorate.clientScheme" . }}://0.0.0.0:2379
+{{- if not (include "quorate.setsNamespaceMetrics" .) }}
 - name: QUORATE_HIDE_NAMESPACE_METRICS
   value: "true"
+{{- end }}
 - name: QUORATE_LISTEN_METRICS_URLS
   value: http://0.0.0.0:2381
 - name: QUORATE_ADVERTISE_CLIENT_URLS

@@ -45,3 +45,25 @@ backup-s3-region: {{ quote . }}
 {{ toYaml . }}
 {{- end }}
 {{- end -}}
+
+{{/* A key of `settings` as the server reads it: in any letter case, and with underscores for dashes. */}}
+{{- define "quorate.settingName" -}}{{ trim . | lower | replace "_" "-" }}{{- end -}}
+
+{{/* Non-empty if `settings` has a value for hide-namespace-metrics. */}}
+{{- define "quorate.setsNamespaceMetrics" -}}
+{{- range $written, $value := .Values.settings -}}
+  {{- $isNull := kindIs "invalid" $value -}}
+  {{- if and (eq (include "quorate.settingName" $written) "hide-namespace-metrics") (not $isNull) }}true{{ end -}}
+{{- end -}}
+{{- end -}}
+
+{{/* The value of --backups-kept. A flag overrides a variable, so it repeats the one in extraEnv. */}}
+{{- define "quorate.backupsKept" -}}
+{{- $takesBackups := and (or .Values.backup.to .Values.backup.existingClaim) (not .Values.restore.drill) -}}
+{{- $kept := ternary 24 (int .Values.backup.kept) (not $takesBackups) -}}
+{{- range .Values.extraEnv -}}
+  {{- $hasValue := or .value .valueFrom -}}
+  {{- if and (eq .name "QUORATE_BACKUPS_KEPT") $hasValue $takesBackups }}{{ $kept = "$(QUORATE_BACKUPS_KEPT)" }}{{ end -}}
+{{- end -}}
+{{- $kept -}}
+{{- end -}}

@@ -72,6 +72,10 @@ spec:
             - --data-dir=$(QUORATE_DATA_DIR)
             - --name=$(QUORATE_NAME)
             - --initial-advertise-peer-urls=$(QUORATE_INITIAL_ADVERTISE_PEER_URLS)
+            {{- /* Not `with`, which would skip 0. */}}
+            {{- if not (kindIs "invalid" .Values.restore.bumpRevision) }}
+            - --bump-revision={{ int64 .Values.restore.bumpRevision }}
+            {{- end }}
             {{- if .Values.restore.drill }}
             - --drill
             {{- end }}
@@ -98,7 +102,7 @@ spec:
         - name: quorate
           {{- include "quorate.container" . | nindent 10 }}
           # A flag, and given even without backups: releases that would ignore the root password do not know it, and refuse to start.
-          args: [serve, "--backups-kept={{ if and (or .Values.backup.to .Values.backup.existingClaim) (not .Values.restore.drill) }}{{ int .Values.backup.kept }}{{ else }}24{{ end }}"]
+          args: [serve, "--backups-kept={{ include "quorate.backupsKept" . }}"]
           env:
             # An empty pod joins the others. The first pod founds the cluster only when all others report that they are empty too.
             # Optional, so that the container can still restart during a rollback to a chart without this key.
