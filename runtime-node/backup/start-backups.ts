@@ -1,21 +1,20 @@
 /** Connects scheduled backups to a member. Loaded only if `--backup-to` is set, and loads libraries only if the settings need them. */
 import { existsSync } from "node:fs";
-import { access, constants } from "node:fs/promises";
-import { join, resolve, sep } from "node:path";
+import { join } from "node:path";
 import { NodeFileSystem } from "../../adapters/file-storage/node-file-system.ts";
 import { parseDuration } from "../../core/recipes/durations.ts";
 import type { CleanupStack } from "../cleanup-stack.ts";
-import { ConfigError } from "../config/config-error.ts";
 import type { Settings } from "../config/settings.ts";
 import type { LocalMember } from "../open-member.ts";
+import { serviceMounts } from "../process/private-tmp.ts";
 import { onTick } from "../process/ticker.ts";
 import { DRILL_FILE } from "../snapshot/directory-swap.ts";
 import { clock } from "../timing.ts";
+import { openBackupDirectory } from "./backup-directory.ts";
 import { type BackupRecord, readRecord, recordIn, writeRecord } from "./backup-record.ts";
 import { BackupSchedule } from "./backup-schedule.ts";
 import type { BackupStorage } from "./backup-storage.ts";
 import { parseBucketUrl } from "./bucket-url.ts";
-import { DirectoryStorage } from "./directory-storage.ts";
 
 const TICK_MS = 200;
 const PEER_TIMEOUT_MS = 1_000;
@@ -76,16 +75,7 @@ async function openStorage(settings: Settings, environment: Environment): Promis
     const { S3Storage } = await import("./s3-storage.ts");
     return new S3Storage(url, { endpoint: settings["backup-s3-endpoint"], region: settings["backup-s3-region"], environment });
   }
-  const directory = resolve(place);
-  if ((directory + sep).startsWith(resolve(settings["data-dir"]) + sep))
-    throw new ConfigError(`--backup-to is ${directory}, in the data directory, and would be lost with it: choose another volume`);
-  try {
-    await new NodeFileSystem().makeDirectory(directory);
-    await access(directory, constants.R_OK | constants.W_OK);
-  } catch (error) {
-    throw new ConfigError(`--backup-to is ${directory}, which is not a writable directory: ${(error as Error).message}`);
-  }
-  return new DirectoryStorage(directory);
+  return openBackupDirectory(place, settings["data-dir"], serviceMounts(environment));
 }
 
 async function peerRecords({ replica, transport }: LocalMember): Promise<BackupRecord[]> {

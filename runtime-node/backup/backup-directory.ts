@@ -1,0 +1,63 @@
+/** Checks that the directory in `--backup-to` can keep backups, and names the remedy if it cannot. */
+import { access, constants, realpath } from "node:fs/promises";
+import { resolve, sep } from "node:path";
+import { errorCode } from "../../adapters/file-storage/file-system.ts";
+import { NodeFileSystem } from "../../adapters/file-storage/node-file-system.ts";
+import { ConfigError } from "../config/config-error.ts";
+import { isPrivateTmp } from "../process/private-tmp.ts";
+import type { BackupStorage } from "./backup-storage.ts";
+import { DirectoryStorage } from "./directory-storage.ts";
+
+/**
+ * Opens the directory, and creates it if it is missing.
+ * @param serviceMounts the mount table, if the member is a service of systemd
+ * @throws ConfigError
+ */
+export async function openBackupDirectory(place: string, dataDirectory: string, serviceMounts: string | undefined): Promise<BackupStorage> {
+  const directory = resolve(place);
+  const isService = serviceMounts !== undefined;
+  if ((directory + sep).startsWith(resolve(dataDirectory) + sep))
+    throw new ConfigError(`--backup-to is ${directory}, in the data directory, and would be lost with it: choose another volume`);
+  try {
+    await new NodeFileSystem().makeDirectory(directory);
+    await access(directory, constants.R_OK | constants.W_OK);
+  } catch (error) {
+    const remedy = remedyFor(error, directory, isService);
+    throw new ConfigError(`--backup-to is ${directory}, which is not a writable directory: ${(error as Error).message}. ${remedy}`);
+  }
+  const isTemporary = isService && isPrivateTmp(await realpath(directory), serviceMounts);
+  return isTemporary ? new PrivateTmpStorage(directory) : new DirectoryStorage(directory);
+}
+
+function remedyFor(error: unknown, directory: string, isService: boolean): string {
+  const create = "Create it and make the member's user its owner";
+  switch (errorCode(error)) {
+    case "EROFS":
+      if (!isService) return "Mount a writable volume there, or choose another directory";
+      return `${create}. Then run \`systemctl edit\` for the service, and add ReadWritePaths=${directory} under [Service]`;
+    case "EACCES":
+    case "EPERM":
+      return isService ? `${create}. A service with ProtectHome= needs a directory outside /home and /root` : create;
+    default:
+      return "Choose another directory";
+  }
+}
+
+/**
+ * Fails every backup, so that the log and the alert report the mistake. The member is not refused, because earlier releases started with
+ * such a directory, and an upgrade must not stop it.
+ */
+class PrivateTmpStorage extends DirectoryStorage {
+  override list(): Promise<never> {
+    return this.#refuse();
+  }
+
+  override write(): Promise<never> {
+    return this.#refuse();
+  }
+
+  #refuse(): Promise<never> {
+    const remedy = "set --backup-to to a directory outside /tmp and /var/tmp, such as /var/backups/quorate";
+    return Promise.reject(new Error(`systemd deletes ${this.locate()} when the service stops (PrivateTmp=): ${remedy}`));
+  }
+}
