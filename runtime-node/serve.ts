@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { IDENTITY_NAME } from "../adapters/file-storage/identity-file.ts";
 import { disableErrorStacks, isQuorateError } from "../core/errors.ts";
 import { ConfigError } from "./config/config-error.ts";
-import { etcdVariables, unknownVariables, closestVariable } from "./config/config.ts";
+import { type ResolvedSettings, etcdVariables, unknownVariables, closestVariable } from "./config/config.ts";
 import { isConnectionError } from "../adapters/node-http/connections/connection-errors.ts";
 import { hostOf } from "./host.ts";
 import { LogOutputs } from "./observability/log-outputs.ts";
@@ -33,10 +33,10 @@ const REFRESH_MS = 10_000;
 /**
  * Runs a member until a signal or a failure ends the process.
  * @param reread reads the current settings again, for SIGHUP; throws ConfigError
- * @param warnings about the settings file, to log first
+ * @param warnings about the settings, to log first
  * @throws ConfigError for invalid settings, before anything is started
  */
-export async function serve(settings: Settings, reread: () => Settings, warnings: readonly string[] = []): Promise<void> {
+export async function serve(settings: Settings, reread: () => ResolvedSettings, warnings: readonly string[] = []): Promise<void> {
   limitYoungGeneration();
   disableErrorStacks();
   const format = settings["log-format"];
@@ -55,6 +55,10 @@ export async function serve(settings: Settings, reread: () => Settings, warnings
   // Joining can wait indefinitely, and the first process of a container ignores signals that have no handler.
   const abandonStart = (): never => process.exit(0);
   if (settings.join !== undefined) process.on("SIGTERM", abandonStart).on("SIGINT", abandonStart);
+  // Without a handler, a reload would end a member that is still reading its data or waiting to join.
+  let isReloadPending = false;
+  const postponeReload = (): void => void (isReloadPending = true);
+  process.on("SIGHUP", postponeReload);
   let server: RunningServer;
   try {
     server = await startServer(settings, { logger, rootPassword: rootPasswordIn(process.env, (warning) => logger.warn(warning)) });
@@ -69,10 +73,12 @@ export async function serve(settings: Settings, reread: () => Settings, warnings
   };
   setInterval(refresh, REFRESH_MS).unref();
   const reload = reloader(settings, reread, logger);
-  process.on("SIGHUP", () => {
+  const reloadAll = (): void => {
     refresh();
     reload();
-  });
+  };
+  process.on("SIGHUP", reloadAll).off("SIGHUP", postponeReload);
+  if (isReloadPending) reloadAll();
   void server.failed.then((error) => {
     logger.fatal({ failure: plain(error) }, `the member cannot continue: ${error.message}${adviceOnSpace(error)}`);
     process.exit(1);
@@ -101,12 +107,14 @@ export async function serve(settings: Settings, reread: () => Settings, warnings
 }
 
 /** Returns a function that applies changed settings. It applies the log level, and logs which other changes need a restart. */
-function reloader(initial: Settings, reread: () => Settings, logger: Logger): () => void {
+function reloader(initial: Settings, reread: () => ResolvedSettings, logger: Logger): () => void {
   let current = initial;
   return () => {
     let next: Settings;
     try {
-      next = reread();
+      const { settings, warnings } = reread();
+      for (const warning of warnings) logger.warn(warning);
+      next = settings;
     } catch (error) {
       if (!(error instanceof ConfigError)) throw error;
       logger.error(`cannot reload the settings, keeping the previous ones: ${error.message}`);
