@@ -1,5 +1,5 @@
 /** A long-running client process. Tests can wait for its output and send it input. It is killed when the test process ends. */
-import { spawn, type ChildProcessWithoutNullStreams } from "node:child_process";
+import { spawn, type ChildProcessWithoutNullStreams, type SpawnOptions } from "node:child_process";
 import { atEnd } from "../helpers/at-end.ts";
 import { WAIT_TIMEOUT_MS } from "../helpers/wait-timeout.ts";
 import type { CommandResult } from "../helpers/run-command.ts";
@@ -13,9 +13,14 @@ export class Program {
   #over = false;
   #came: (() => void) | null = null;
 
-  constructor(command: string, args: readonly string[], env: Readonly<Record<string, string>> = {}) {
+  constructor(
+    command: string,
+    args: readonly string[],
+    env: Readonly<Record<string, string>> = {},
+    options: Pick<SpawnOptions, "cwd" | "uid" | "gid"> = {},
+  ) {
     this.#name = [command, ...args].join(" ");
-    this.#child = spawn(command, args, { env: { ...process.env, ...env } });
+    this.#child = spawn(command, args, { ...options, env: { ...process.env, ...env } });
     const forget = atEnd(() => void this.#child.kill("SIGKILL"));
     this.#child.stdin.on("error", () => {}); // the process has already exited, which `ended` reports
     this.#child.stdout.setEncoding("utf8").on("data", (text: string) => {
@@ -49,7 +54,7 @@ export class Program {
     return this.#stderr;
   }
 
-  type(text: string): void {
+  type(text: string | Uint8Array): void {
     this.#child.stdin.write(text);
   }
 
