@@ -2,7 +2,6 @@
 import { resolve } from "node:path";
 import { FileLogStorage } from "../adapters/file-storage/file-log-storage.ts";
 import type { FileSystem } from "../adapters/file-storage/file-system.ts";
-import { NodeFileSystem } from "../adapters/file-storage/node-file-system.ts";
 import { hexId } from "../core/bytes/hex-id.ts";
 import { MemoryBudget } from "../core/flow/memory-budget.ts";
 import { MeasuredConsensus, MeasuredFileSystem, Measures } from "../adapters/prometheus/measures.ts";
@@ -21,6 +20,7 @@ import { leaseFacts, ownFacts } from "./cluster/member-facts.ts";
 import { consensusOf } from "./cluster/own-consensus.ts";
 import { refuseOtherDirectory } from "./cluster/own-directory.ts";
 import { compactionPolicy } from "./config/config.ts";
+import { MemberFileSystem } from "./member-files.ts";
 import type { Settings } from "./config/settings.ts";
 import { sharedSettingsOf } from "./config/shared-settings.ts";
 import { signedTokensOf } from "./config/signed-tokens.ts";
@@ -54,7 +54,7 @@ export async function openMember(settings: Settings, limits: MemberLimits, logge
   const directory = resolve(settings["data-dir"]);
   refuseEtcdDirectory(settings);
   const measures = new Measures();
-  const fileSystem = new MeasuredFileSystem(new NodeFileSystem(), measures);
+  const fileSystem = new MeasuredFileSystem(new MemberFileSystem(), measures);
   await recoverQuorumLoss(settings, directory, fileSystem, logger);
   refuseInterrupted(directory);
   const onNotice = logCallback(logger);

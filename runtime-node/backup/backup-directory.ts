@@ -2,8 +2,8 @@
 import { access, constants, realpath } from "node:fs/promises";
 import { resolve, sep } from "node:path";
 import { errorCode } from "../../adapters/file-storage/file-system.ts";
-import { NodeFileSystem } from "../../adapters/file-storage/node-file-system.ts";
 import { ConfigError } from "../config/config-error.ts";
+import { MemberFileSystem } from "../member-files.ts";
 import { isPrivateTmp } from "../process/private-tmp.ts";
 import type { BackupStorage } from "./backup-storage.ts";
 import { DirectoryStorage } from "./directory-storage.ts";
@@ -19,7 +19,7 @@ export async function openBackupDirectory(place: string, dataDirectory: string, 
   if ((directory + sep).startsWith(resolve(dataDirectory) + sep))
     throw new ConfigError(`--backup-to is ${directory}, in the data directory, and would be lost with it: choose another volume`);
   try {
-    await new NodeFileSystem().makeDirectory(directory);
+    await new MemberFileSystem().makeDirectory(directory);
     await access(directory, constants.R_OK | constants.W_OK);
   } catch (error) {
     const remedy = remedyFor(error, directory, isService);

@@ -4,6 +4,7 @@ import { open, readdir, rm, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { errorCode } from "../../adapters/file-storage/file-system.ts";
 import { NodeFileSystem } from "../../adapters/file-storage/node-file-system.ts";
+import { inheritOwner } from "../member-files.ts";
 import { type BackupStorage, PART_SUFFIX, type StoredFile } from "./backup-storage.ts";
 
 export class DirectoryStorage implements BackupStorage {
@@ -35,6 +36,7 @@ export class DirectoryStorage implements BackupStorage {
     const fileSystem = new NodeFileSystem();
     const file = await open(part, "wx", 0o600);
     try {
+      inheritOwner(part);
       await writeFile(file, chunks, { signal })
         .then(() => file.sync())
         .finally(() => file.close());

@@ -1,10 +1,10 @@
 /** Connects scheduled backups to a member. Loaded only if `--backup-to` is set, and loads libraries only if the settings need them. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { NodeFileSystem } from "../../adapters/file-storage/node-file-system.ts";
 import { parseDuration } from "../../core/recipes/durations.ts";
 import type { CleanupStack } from "../cleanup-stack.ts";
 import type { Settings } from "../config/settings.ts";
+import { MemberFileSystem } from "../member-files.ts";
 import type { LocalMember } from "../open-member.ts";
 import { serviceMounts } from "../process/private-tmp.ts";
 import { onTick } from "../process/ticker.ts";
@@ -50,7 +50,7 @@ export async function prepareBackups(
       kept: settings["backups-kept"],
       clock,
       record: readRecord(directory),
-      saveRecord: (record) => writeRecord(new NodeFileSystem(), directory, record),
+      saveRecord: (record) => writeRecord(new MemberFileSystem(), directory, record),
       peerRecords: () => peerRecords(local),
       log: onNotice,
     });

@@ -80,6 +80,25 @@ export async function refuseSecondCluster(
 }
 
 /**
+ * Refuses the first start of a member that was restored without its settings. Each founder would become a healthy cluster of its own.
+ * @param members the configuration in its log
+ * @throws QuorateError otherCluster
+ */
+export function refuseRestoredAlone(members: readonly ConsensusMember[], initialCluster: readonly NamedMember[]): void {
+  if (members.length !== 1 || initialCluster.length === 1) return;
+  const { name, peerUrls, boot } = members[0]!.meta;
+  const hasRun = boot !== undefined;
+  const isListed = initialCluster.some((one) => one.name === name || sameUrls(one.peerUrls, peerUrls));
+  if (hasRun || isListed) return;
+  throw new QuorateError(
+    "failedPrecondition",
+    "otherCluster",
+    `the data was restored for a cluster whose only member is ${name}, but --initial-cluster lists ${initialCluster.map((one) => one.name).join(", ")}. ` +
+      "Empty the data directory, and restore again with this member's variables and settings file. To run it alone, remove --initial-cluster",
+  );
+}
+
+/**
  * Fetches the member lists of the other founders. Those that do not respond are left out, because they may not have started yet.
  * @throws QuorateError otherCluster if one belongs to another cluster. The rest could still form a quorum, and clients would reach both
  */

@@ -2,7 +2,7 @@
 import { DEFAULT_LIMITS, type Limits } from "../../core/raft/limits.ts";
 import type { LogStorage } from "../../core/replica/log-storage-port.ts";
 import { RaftConsensus } from "../../core/replica/raft-consensus.ts";
-import { type BootstrapOptions, bootstrapMember, refuseSecondCluster } from "./bootstrap.ts";
+import { type BootstrapOptions, bootstrapMember, refuseRestoredAlone, refuseSecondCluster } from "./bootstrap.ts";
 import { refuseOtherCluster } from "./join-with-data.ts";
 import { peerLog } from "./peer-log.ts";
 import { peerTransport } from "./peer-transport.ts";
@@ -75,6 +75,7 @@ export function consensusOf(
   });
   const checkFounders = async (): Promise<void> => {
     if (wasEmpty) return; // `bootstrapMember` has just asked them
+    refuseRestoredAlone(consensus.members(), initialCluster(settings));
     await refuseSecondCluster(consensus.identity, consensus.members(), (url) => transport.fetchMembers(url));
     await refuseOtherCluster({ settings, rootPassword, logger }, consensus);
   };

@@ -1,6 +1,7 @@
 /**
  * Reads the settings from flags, environment variables and a file. Flags take precedence over variables, variables over the file, and the
- * file over defaults. An invalid value is refused with a message that names it and what is expected; nothing is ignored.
+ * file over defaults, including those of a deployment. An invalid value is refused with a message that names it and what is expected;
+ * nothing is ignored.
  */
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
@@ -13,10 +14,21 @@ import { CLIENT_VARIABLES } from "../cli/connection/client-variables.ts";
 import { type NamedMember, parseInitialCluster, sameUrls } from "../cluster/initial-cluster.ts";
 import { ConfigError } from "./config-error.ts";
 import { parseDuration } from "../../core/recipes/durations.ts";
+import { defaultVariableOf, isDataInDefault, refuseOpenDefault } from "./deployment-defaults.ts";
 import { formerName, isSatisfied, whyUnsupported } from "./etcd-flags.ts";
 import { hasTypographicQuotes, lookAlikeIn } from "./look-alikes.ts";
 import { withoutQuotes } from "./quotes.ts";
-import { type SettingName, SETTING_NAMES, type Settings, defaultOf, isNested, metaOf, settingsSchema, variableOf } from "./settings.ts";
+import {
+  type SettingName,
+  SETTING_NAMES,
+  type Settings,
+  defaultOf,
+  isDuration,
+  isNested,
+  metaOf,
+  settingsSchema,
+  variableOf,
+} from "./settings.ts";
 import { sizeAdvice } from "./size.ts";
 
 /** Variables with our prefix that are not settings: those of benchmarks and tests, and the path of the settings file. */
@@ -33,33 +45,103 @@ export interface FileSettings {
 
 const NO_FILE: FileSettings = { values: {}, locations: new Map() };
 
+/** Everything that can provide a setting. */
+export interface SettingInputs {
+  /** Values as given, by name without dashes. */
+  readonly flags: Readonly<Record<string, unknown>>;
+  readonly environment: Readonly<Record<string, string | undefined>>;
+  readonly file?: FileSettings | undefined;
+}
+
+/** Settings, and how they came about. */
+export interface ResolvedSettings<Name extends SettingName = SettingName> {
+  readonly settings: Pick<Settings, Name>;
+  /** The flag, variable or line that has provided each setting. Those with a built-in default are missing. */
+  readonly sources: ReadonlyMap<SettingName, string>;
+  /** What the operator wrote, but does not apply. */
+  readonly warnings: readonly string[];
+}
+
 /**
  * Reads and checks all settings.
  * @param flags values as given, by name without dashes
  * @throws ConfigError for the first invalid value
  */
-export function readSettings(
-  flags: Readonly<Record<string, unknown>>,
-  environment: Readonly<Record<string, string | undefined>>,
-  file = NO_FILE,
-): Settings {
+export function readSettings(flags: SettingInputs["flags"], environment: SettingInputs["environment"], file = NO_FILE): Settings {
+  return resolveAll({ flags, environment, file }).settings;
+}
+
+/** Like `readSettings`, with sources and warnings. */
+export function resolveAll(inputs: SettingInputs): ResolvedSettings {
+  const resolved = resolveSettings(inputs, SETTING_NAMES);
+  const { settings, sources } = resolved;
+  // These depend on several settings, so the schema cannot check them.
+  compactionPolicy(settings, sources.get("auto-compaction-retention"));
+  initialCluster(settings, sources.get("initial-cluster"));
+  checkTiming(settings, sources.get("election-timeout"));
+  checkBackups(settings, (name) => sources.get(name) ?? `--${name}`);
+  refuseOpenDefault(settings, sources);
+  return resolved;
+}
+
+/** Reads some settings and checks each by itself, so that the others cannot stop a command that does not use them. @throws ConfigError */
+export function resolveSettings<Name extends SettingName>(inputs: SettingInputs, names: readonly Name[]): ResolvedSettings<Name> {
   const given: Record<string, unknown> = {};
-  const source = new Map<SettingName, string>();
-  for (const name of SETTING_NAMES) {
-    const variable = variableIn(environment, name);
-    const set = withoutQuotes(environment[variable] ?? "");
-    if (flags[name] !== undefined) {
-      given[name] = flags[name];
-      source.set(name, `--${name}`);
-    } else if (set.trim() !== "") {
-      if (name === "data-dir") checkMoved(variable, environment[variable]!, set);
-      given[name] = set;
-      source.set(name, variable);
-    } else if (file.values[name] !== undefined) {
-      given[name] = file.values[name];
-      source.set(name, file.locations.get(name) ?? name);
-    }
+  const sources = new Map<SettingName, string>();
+  const warnings = [...(inputs.file?.warnings ?? [])];
+  for (const name of names) {
+    const chosen = choose(name, inputs, (warning) => warnings.push(warning));
+    if (chosen === undefined) continue;
+    given[name] = chosen.value;
+    sources.set(name, chosen.source);
   }
+  return { settings: parseValues(given, sources), sources, warnings };
+}
+
+/** A value as it was written, and its flag, variable or line. */
+interface Written<Value = string> {
+  readonly value: Value;
+  readonly source: string;
+}
+
+/** Applies the order of precedence to one setting. @returns undefined for the built-in default */
+function choose(name: SettingName, inputs: SettingInputs, warn: (warning: string) => void): Written<unknown> | undefined {
+  const { flags, environment, file = NO_FILE } = inputs;
+  if (flags[name] !== undefined) return { value: flags[name], source: `--${name}` };
+  const variable = readVariable(environment, variableIn(environment, name));
+  const inFile = file.values[name];
+  const line = inFile === undefined ? undefined : { value: inFile, source: file.locations.get(name) ?? name };
+  const byDefault = readVariable(environment, defaultVariableOf(name));
+  const isOverride = variable !== undefined && line !== undefined && !isSameValue(name, variable.value, line.value);
+  if (isOverride) warn(`${variable.source} overrides a different value in ${line.source}`);
+  const chosen = variable ?? line;
+  if (chosen === undefined || standsForDefault(name, chosen.value)) return byDefault;
+
+  const mayHaveMoved = name === "data-dir" && byDefault !== undefined && chosen.source !== variableOf(name);
+  if (mayHaveMoved && isDataInDefault(byDefault.value, chosen.value, chosen.source)) {
+    const remedy = "To change that, stop the member and move its files";
+    warn(`${chosen.source} is ${chosen.value}, but the member's data is in ${byDefault.value}, which stays in use. ${remedy}`);
+    return byDefault;
+  }
+  if (variable === undefined) return line;
+  if (name === "data-dir") checkMoved(variable.source, environment[variable.source]!, variable.value);
+  return variable;
+}
+
+/** An empty variable counts as unset. */
+function readVariable(environment: SettingInputs["environment"], variable: string): Written | undefined {
+  const value = withoutQuotes(environment[variable] ?? "");
+  return value.trim() === "" ? undefined : { value, source: variable };
+}
+
+/** Whether two spellings mean the same, such as `yes` and `true`. */
+function isSameValue(name: SettingName, one: string, other: string): boolean {
+  const parse = (text: string): unknown => (isDuration(name) ? parseDuration(text) : settingsSchema.shape[name].safeParse(text).data);
+  return JSON.stringify(parse(one)) === JSON.stringify(parse(other));
+}
+
+/** Converts written values to their types, and adds the built-in defaults. @throws ConfigError for the first invalid value */
+function parseValues(given: Record<string, unknown>, source: ReadonlyMap<SettingName, string>): Settings {
   for (const [name, location] of source) {
     const value = given[name];
     if (standsForDefault(name, value)) delete given[name];
@@ -78,11 +160,6 @@ export function readSettings(
       isPart ? `${location}${toDotPath(path.slice(1))}: ${message}` : refusal(location, given[name], metaOf(name).wants),
     );
   }
-  // These depend on several settings, so the schema cannot check them.
-  compactionPolicy(parsed.data, source.get("auto-compaction-retention"));
-  initialCluster(parsed.data, source.get("initial-cluster"));
-  checkTiming(parsed.data, source.get("election-timeout"));
-  checkBackups(parsed.data, (name) => source.get(name) ?? `--${name}`);
   return parsed.data;
 }
 
@@ -163,15 +240,17 @@ export function minLeaseTtlSeconds(settings: Settings): number {
   return Math.ceil((1.5 * settings["election-timeout"]) / 1000);
 }
 
+const settingVariables = (): string[] => [...SETTING_NAMES.map(variableOf), ...SETTING_NAMES.map(defaultVariableOf)];
+
 /** Names of variables that have our prefix but are not settings: probably typing errors. */
 export function unknownVariables(environment: Readonly<Record<string, string | undefined>>): string[] {
-  const known = new Set([...SETTING_NAMES.map(variableOf), ...CLIENT_VARIABLES]);
+  const known = new Set([...settingVariables(), ...CLIENT_VARIABLES]);
   return Object.keys(environment).filter((name) => name.startsWith("QUORATE_") && !known.has(name) && !OTHER_VARIABLES.test(name));
 }
 
 /** The variable that was probably meant. Undefined if none is similar, as for variables that Kubernetes sets. */
 export function closestVariable(name: string): string | undefined {
-  const nearest = closest(name, SETTING_NAMES.map(variableOf));
+  const nearest = closest(name, settingVariables());
   return distance(name, nearest) <= 2 ? nearest : undefined;
 }
 

@@ -13,12 +13,13 @@ RUN --mount=type=bind,from=package,source=/package,target=/package \
   && npm cache clean --force \
   && install -d -o node -g node -m 0700 /var/lib/quorate
 USER node
-# Port 2381 serves only health and metrics, always over plain HTTP, even if the client port uses TLS.
+# Port 2381 serves only health and metrics, over plain HTTP even if the client port uses TLS. The health check needs it.
+# Flags, QUORATE_… variables and a settings file all take precedence over QUORATE_DEFAULT_… variables.
 ENV NODE_ENV=production \
   MALLOC_ARENA_MAX=1 \
-  QUORATE_DATA_DIR=/var/lib/quorate \
-  QUORATE_LISTEN_CLIENT_URLS=http://0.0.0.0:2379 \
-  QUORATE_LISTEN_METRICS_URLS=http://0.0.0.0:2381
+  QUORATE_DEFAULT_DATA_DIR=/var/lib/quorate \
+  QUORATE_DEFAULT_LISTEN_CLIENT_URLS=http://0.0.0.0:2379 \
+  QUORATE_DEFAULT_LISTEN_METRICS_URLS=http://0.0.0.0:2381
 VOLUME /var/lib/quorate
 EXPOSE 2379 2380 2381
 HEALTHCHECK --interval=10s --timeout=3s --start-period=30s --retries=3 \

@@ -9,10 +9,11 @@ x-member: &member
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
   stop_grace_period: 30s
+# Flags, QUORATE_… variables and a settings file all take precedence over QUORATE_DEFAULT_… variables.
 x-environment: &environment
-  QUORATE_INITIAL_CLUSTER: a=http://a:2380,b=http://b:2380,c=http://c:2380
-  QUORATE_INITIAL_CLUSTER_TOKEN: quorate-cluster
-  QUORATE_LISTEN_PEER_URLS: http://0.0.0.0:2380
+  QUORATE_DEFAULT_INITIAL_CLUSTER: a=http://a:2380,b=http://b:2380,c=http://c:2380
+  QUORATE_DEFAULT_INITIAL_CLUSTER_TOKEN: quorate-cluster
+  QUORATE_DEFAULT_LISTEN_PEER_URLS: http://0.0.0.0:2380
 services:
   a:
     <<: *member
@@ -21,9 +22,9 @@ services:
       dockerfile: runtime-node/deploy/Dockerfile
     environment:
       <<: *environment
-      QUORATE_NAME: a
-      QUORATE_INITIAL_ADVERTISE_PEER_URLS: http://a:2380
-      QUORATE_ADVERTISE_CLIENT_URLS: http://127.0.0.1:12379
+      QUORATE_DEFAULT_NAME: a
+      QUORATE_DEFAULT_INITIAL_ADVERTISE_PEER_URLS: http://a:2380
+      QUORATE_DEFAULT_ADVERTISE_CLIENT_URLS: http://127.0.0.1:12379
     ports: ["127.0.0.1:12379:2379"]
     volumes: ["a:/var/lib/quorate"]
   b:
@@ -31,9 +32,9 @@ services:
     depends_on: [a]
     environment:
       <<: *environment
-      QUORATE_NAME: b
-      QUORATE_INITIAL_ADVERTISE_PEER_URLS: http://b:2380
-      QUORATE_ADVERTISE_CLIENT_URLS: http://127.0.0.1:22379
+      QUORATE_DEFAULT_NAME: b
+      QUORATE_DEFAULT_INITIAL_ADVERTISE_PEER_URLS: http://b:2380
+      QUORATE_DEFAULT_ADVERTISE_CLIENT_URLS: http://127.0.0.1:22379
     ports: ["127.0.0.1:22379:2379"]
     volumes: ["b:/var/lib/quorate"]
   c:
@@ -41,9 +42,9 @@ services:
     depends_on: [a]
     environment:
       <<: *environment
-      QUORATE_NAME: c
-      QUORATE_INITIAL_ADVERTISE_PEER_URLS: http://c:2380
-      QUORATE_ADVERTISE_CLIENT_URLS: http://127.0.0.1:32379
+      QUORATE_DEFAULT_NAME: c
+      QUORATE_DEFAULT_INITIAL_ADVERTISE_PEER_URLS: http://c:2380
+      QUORATE_DEFAULT_ADVERTISE_CLIENT_URLS: http://127.0.0.1:32379
     ports: ["127.0.0.1:32379:2379"]
     volumes: ["c:/var/lib/quorate"]
 volumes:

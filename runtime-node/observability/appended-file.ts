@@ -1,5 +1,7 @@
 /** An append-only file that can be reopened after log rotation. */
 import { closeSync, fstatSync, openSync, statSync, writeSync } from "node:fs";
+import { errorCode } from "../../adapters/file-storage/file-system.ts";
+import { inheritOwner } from "../member-files.ts";
 
 /** Only the owner can read the file, since keys and names may be confidential. */
 const MODE = 0o600;
@@ -11,7 +13,7 @@ export class AppendedFile {
   /** @throws the system's error if the file cannot be opened */
   constructor(path: string) {
     this.#path = path;
-    this.#file = openSync(path, "a", MODE);
+    this.#file = openOrCreate(path);
   }
 
   /** @throws the system's error, such as ENOSPC */
@@ -22,7 +24,7 @@ export class AppendedFile {
   /** Continues in a new file if the old one was moved or deleted. @throws the system's error; the old file stays in use */
   reopen(): void {
     if (isSame(this.#path, this.#file)) return;
-    const opened = openSync(this.#path, "a", MODE);
+    const opened = openOrCreate(this.#path);
     closeSync(this.#file);
     this.#file = opened;
   }
@@ -30,6 +32,17 @@ export class AppendedFile {
   close(): void {
     closeSync(this.#file);
   }
+}
+
+/** An existing file keeps its owner. */
+function openOrCreate(path: string): number {
+  try {
+    closeSync(openSync(path, "ax", MODE));
+    inheritOwner(path);
+  } catch (error) {
+    if (errorCode(error) !== "EEXIST") throw error;
+  }
+  return openSync(path, "a", MODE);
 }
 
 function isSame(path: string, file: number): boolean {

@@ -21,6 +21,8 @@ export const MEMBER_FILES: readonly string[] = ["log", "snapshots", "origin", "o
 export const LOCK_FILES: readonly string[] = ["lock", "lock-journal"];
 /** The folder in which a restore works. */
 export const RESTORE_FOLDER = "restore.part";
+/** The folder with the complete files that `--force-new-cluster` has yet to move. */
+export const NEW_CLUSTER_FOLDER = "new-cluster";
 
 const isOurs = (name: string): boolean => MEMBER_FILES.includes(name) || LOCK_FILES.includes(name);
 

@@ -30,7 +30,7 @@ import type { Identity, Recovered } from "../../core/replica/log-storage-port.ts
 import { decodeCommand } from "../../core/store/command-codec.ts";
 import { StateMachine } from "../../core/store/state-machine.ts";
 import { clusterIdOf } from "../cluster/ids.ts";
-import { moveMemberFiles, removeTree, renameDurably, whileLocked } from "./directory-swap.ts";
+import { NEW_CLUSTER_FOLDER, moveMemberFiles, removeTree, renameDurably, whileLocked } from "./directory-swap.ts";
 import { BUMP_REVISION_DEFAULT } from "./limits.ts";
 import { type RevisionChange, resetForNewCluster, snapshotOf, writeNewMember } from "./new-cluster.ts";
 import { randomId } from "../../adapters/web-platform/host.ts";
@@ -162,7 +162,7 @@ export async function forceNewCluster(options: ForceNewClusterOptions): Promise<
 
 function namesOf(directory: string): { dataPath: string; part: string; ready: string } {
   const dataPath = resolve(directory);
-  return { dataPath, part: join(dataPath, "new-cluster.part"), ready: join(dataPath, "new-cluster") };
+  return { dataPath, part: join(dataPath, "new-cluster.part"), ready: join(dataPath, NEW_CLUSTER_FOLDER) };
 }
 
 /**

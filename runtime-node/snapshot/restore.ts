@@ -7,7 +7,7 @@
  * different files or with different flags do not communicate either, instead of becoming replicas that differ. Restoring a file twice in
  * the same way gives the same IDs; use another token to separate a second attempt from a first one that has already run.
  */
-import { existsSync } from "node:fs";
+import { existsSync, lstatSync, readlinkSync } from "node:fs";
 import { readdir, rmdir, writeFile } from "node:fs/promises";
 import { join, resolve, sep } from "node:path";
 import type { FileSystem } from "../../adapters/file-storage/file-system.ts";
@@ -17,6 +17,7 @@ import { QuorateError } from "../../core/errors.ts";
 import { type SourceOptions, withPlainBackup } from "../backup/backup-source.ts";
 import { clusterIdOf, memberIdOf } from "../cluster/ids.ts";
 import { type NamedMember, sameUrls } from "../cluster/initial-cluster.ts";
+import { inheritOwner } from "../member-files.ts";
 import { planClusterJobs } from "./cluster-jobs.ts";
 import {
   DRILL_FILE,
@@ -74,7 +75,7 @@ export interface Restored extends RevisionChange {
 
 /**
  * Restores a backup. After a crash, the directory is either complete, or no member starts in it until the restore has been repeated.
- * @throws QuorateError `notMember`, `exists`, `locked`, and errors of the source and the storage. No files of this run are left then.
+ * @throws QuorateError `notMember`, `exists`, `notFound`, `locked`, and errors of the source and the storage. No files of this run are left then.
  */
 export async function restoreSnapshot(options: RestoreOptions): Promise<Restored> {
   const { file, name, initialCluster, fileSystem } = options;
@@ -124,8 +125,21 @@ export async function restoreSnapshot(options: RestoreOptions): Promise<Restored
 export async function markAsDrill(fileSystem: FileSystem, directory: string): Promise<void> {
   if (existsSync(join(directory, IDENTITY_NAME))) return;
   await fileSystem.makeDirectory(directory);
-  await writeFile(join(directory, DRILL_FILE), "", { flush: true });
+  await writeDrillFile(directory);
   await fileSystem.syncDirectory(directory);
+}
+
+async function writeDrillFile(directory: string): Promise<void> {
+  const path = join(directory, DRILL_FILE);
+  await writeFile(path, "", { flush: true });
+  inheritOwner(path);
+}
+
+/** The target may be on a volume that is not mounted, so it is not created. @param directory does not exist */
+function refuseBrokenLink(directory: string): void {
+  if (lstatSync(directory, { throwIfNoEntry: false })?.isSymbolicLink() !== true) return;
+  const message = `${directory} is a link to ${readlinkSync(directory)}, which is missing or not accessible: create that directory for the member's user`;
+  throw new QuorateError("notFound", "notFound", message, { directory });
 }
 
 /** Removes what a restore has written, except for its folder, which keeps a member from starting. */
@@ -160,7 +174,7 @@ async function restoreInto(directory: string, saved: SavedState, self: NamedMemb
     commands,
     fileSystem,
   });
-  if (options.drill === true) await writeFile(join(from, DRILL_FILE), "", { flush: true });
+  if (options.drill === true) await writeDrillFile(from);
   await moveMemberFiles(fileSystem, { from, directory });
   for (const notice of notices) options.onNotice?.(notice);
   return { directory, clusterId, memberId, clusterIdBefore: header.clusterId, namespaces: [...saved.namespaces.keys()], ...change };
@@ -168,7 +182,7 @@ async function restoreInto(directory: string, saved: SavedState, self: NamedMemb
 
 /** @param source may be in the directory, because a container often has no other volume */
 async function refuseUsed(directory: string, source: string): Promise<void> {
-  if (!existsSync(directory)) return;
+  if (!existsSync(directory)) return refuseBrokenLink(directory);
   const names = await readdir(directory);
   const isInterrupted = names.includes(RESTORE_FOLDER) && !names.includes(IDENTITY_NAME);
   const isAllowed = (name: string): boolean =>

@@ -2,9 +2,11 @@
  * The commands `quorate snapshot save`, `status` and `restore`, with the names and flags of etcdctl
  * (https://etcd.io/docs/v3.6/op-guide/recovery/).
  */
-import { resolve } from "node:path";
+import { statSync } from "node:fs";
+import { join, resolve } from "node:path";
 import { InvalidArgumentError, type Command, Option } from "commander";
 import type { FileSystem } from "../../adapters/file-storage/file-system.ts";
+import { IDENTITY_NAME } from "../../adapters/file-storage/identity-file.ts";
 import { usersWithoutBcrypt } from "../../core/api/auth/bcrypt-hashes.ts";
 import type { SnapshotFormat } from "../../core/api/v3/services/snapshot-format.ts";
 import { hexId } from "../../core/bytes/hex-id.ts";
@@ -18,19 +20,17 @@ import { Cluster, tlsOf } from "../cli/connection/cluster.ts";
 import { Printer } from "../cli/output/printer.ts";
 import { Progress } from "../cli/output/progress.ts";
 import { ConfigError } from "../config/config-error.ts";
+import type { ResolvedSettings, SettingInputs } from "../config/config.ts";
 import type { Settings } from "../config/settings.ts";
 import { printError } from "../visible-text.ts";
 import { BUMP_REVISION_DEFAULT } from "./limits.ts";
 import type { Restored } from "./restore.ts";
 import { humanBytes, listShown, namespaceTotals, statusShown } from "./status.ts";
 
-interface RestoreFlags extends SourceOptions {
+/** The flags of a restore that are not settings. */
+interface RestoreFlags {
   readonly configFile?: string;
-  readonly dataDir: string;
-  readonly name: string;
-  readonly initialCluster?: string;
-  readonly initialClusterToken: string;
-  readonly initialAdvertisePeerUrls: string;
+  readonly identity?: string;
   readonly bumpRevision?: number;
   readonly drill?: boolean;
   readonly ifFounder?: boolean;
@@ -38,16 +38,12 @@ interface RestoreFlags extends SourceOptions {
   readonly skipHashCheck?: boolean;
 }
 
-/** The flags of a restore that a settings file has too. */
-const FROM_SETTINGS = [
-  "data-dir",
-  "name",
-  "initial-cluster",
-  "initial-cluster-token",
-  "initial-advertise-peer-urls",
-  "backup-s3-endpoint",
-  "backup-s3-region",
-] as const;
+/** The settings that say which member is restored, and where. */
+const OF_MEMBER = ["data-dir", "name", "initial-cluster", "initial-cluster-token", "initial-advertise-peer-urls"] as const;
+/** The settings that locate the backup. Unlike a member, a restore uses them without `backup-to`. */
+const OF_SOURCE = ["backup-s3-endpoint", "backup-s3-region"] as const;
+
+type RestoreSettings = ResolvedSettings<(typeof OF_MEMBER)[number]>;
 
 /** Description of the argument `<file>`. */
 const SAVED =
@@ -157,9 +153,9 @@ function restoreCommand(): Command {
   const command = newCommand("restore", "create the data directory of a member from a backup, as the start of a new cluster");
   command.argument("<file>", SAVED);
   command.withNotes(
-    "All namespaces of the backup are restored. To restore one namespace into a running cluster, use quorate namespace restore.",
+    "Settings come from flags, variables and the settings file, as for quorate serve. Existing data is never overwritten. All namespaces of the backup are restored. To restore one namespace into a running cluster, use quorate namespace restore.",
   );
-  command.option("--config-file <FILE>", "settings file of the member, which has the flags below");
+  command.option("--config-file <FILE>", "settings file of the member, which has the flags below (QUORATE_CONFIG_FILE)");
   command.option("--data-dir <DIR>", "data directory to create; must be empty or not exist", "quorate.data");
   command.option("--name <NAME>", "name of the member", "default");
   command.option("--initial-cluster <MEMBERS>", "all members of the new cluster, as NAME=URL,NAME=URL (default: only this member)");
@@ -185,70 +181,64 @@ function restoreCommand(): Command {
   );
   command.option("--skip-hash-check", "accept a snapshot of etcd without a correct checksum, such as a copied member/snap/db");
   command.option("--mark-compacted", "no effect: a changed revision always compacts the history");
-  return addSourceFlags(command).action((file: string) =>
-    reportErrors(async () => {
-      const flags = await restoreFlags(command);
-      if (flags.markCompacted === true && flags.bumpRevision === 0)
-        throw new ConfigError("--mark-compacted requires a --bump-revision greater than 0");
-      const own = membersOf("--initial-advertise-peer-urls", flags.initialAdvertisePeerUrls, `${flags.name}=`);
-      const { markAsDrill, restoreSnapshot } = await import("./restore.ts");
-      if (flags.ifFounder === true) {
-        const { findReasonToJoin } = await import("./founder.ts");
-        const reason = await findReasonToJoin(await memberSettings(flags), printError);
-        if (reason !== undefined) {
-          if (flags.drill === true) await markAsDrill(await fileSystem(), resolve(flags.dataDir));
-          return console.log(`Nothing is restored: ${reason}. This member gets its data with --join`);
-        }
-      }
-      const initialCluster = flags.ifFounder === true ? undefined : flags.initialCluster;
-      const restored = await restoreSnapshot({
-        file,
-        identity: flags.identity,
-        backupS3Endpoint: flags.backupS3Endpoint,
-        backupS3Region: flags.backupS3Region,
-        onNotice: printError,
-        directory: flags.dataDir,
-        name: flags.name,
-        peerUrls: own[0]!.peerUrls,
-        initialCluster: initialCluster === undefined ? own : membersOf("--initial-cluster", initialCluster, ""),
-        token: flags.initialClusterToken,
-        bumpRevision: flags.bumpRevision,
-        drill: flags.drill,
-        skipHashCheck: flags.skipHashCheck,
-        fileSystem: await fileSystem(),
-      }).catch((error: unknown) => {
-        // The flags contradict each other, which only restoreSnapshot() notices.
-        throw isQuorateError(error) && error.reason === "notMember" ? new ConfigError(error.message) : error;
-      });
-      console.log(report(restored, flags));
-    }),
-  );
+  return addSourceFlags(command).action((file: string) => reportErrors(() => restore(command, file)));
 }
 
-/** The flags, with missing ones taken from --config-file. @throws ConfigError */
-async function restoreFlags(command: Command): Promise<RestoreFlags> {
-  const flags = { ...command.opts<Partial<RestoreFlags>>() };
-  const { configFile } = flags;
-  if (configFile !== undefined) {
-    const { readConfigFile } = await import("../config/config-file.ts");
-    const { values } = readConfigFile(configFile);
-    for (const name of FROM_SETTINGS) {
-      const attribute = new Option(`--${name}`).attributeName();
-      if (command.getOptionValueSource(attribute) !== "cli" && values[name] !== undefined)
-        Object.assign(flags, { [attribute]: values[name] });
+async function restore(command: Command, file: string): Promise<void> {
+  const flags = command.opts<RestoreFlags>();
+  if (flags.markCompacted === true && flags.bumpRevision === 0)
+    throw new ConfigError("--mark-compacted requires a --bump-revision greater than 0");
+  const { readConfigFile } = await import("../config/config-file.ts");
+  const { resolveSettings } = await import("../config/config.ts");
+  const { inputsOf } = await import("../config/member-settings.ts");
+  const { MemberFileSystem } = await import("../member-files.ts");
+  const { markAsDrill, restoreSnapshot } = await import("./restore.ts");
+
+  const inputs = inputsOf(command, readConfigFile);
+  const resolved = resolveSettings(inputs, [...OF_MEMBER, ...OF_SOURCE]);
+  const { settings, sources, warnings } = resolved;
+  for (const warning of warnings) printError(warning);
+  const own = membersOf("--initial-advertise-peer-urls", settings["initial-advertise-peer-urls"].join(), `${settings.name}=`);
+  if (flags.ifFounder === true) {
+    const { findReasonToJoin } = await import("./founder.ts");
+    const reason = await findReasonToJoin(await founderSettings(inputs), printError);
+    if (reason !== undefined) {
+      if (flags.drill === true) await markAsDrill(new MemberFileSystem(), resolve(settings["data-dir"]));
+      return console.log(`Nothing is restored: ${reason}. This member gets its data with --join`);
     }
   }
-  return flags as RestoreFlags;
+  const listed = flags.ifFounder === true ? undefined : settings["initial-cluster"];
+  const members = listed === undefined ? own : membersOf(sources.get("initial-cluster")!, listed, "");
+  const restored = await restoreSnapshot({
+    file,
+    identity: flags.identity,
+    backupS3Endpoint: settings["backup-s3-endpoint"],
+    backupS3Region: settings["backup-s3-region"],
+    onNotice: printError,
+    directory: settings["data-dir"],
+    name: settings.name,
+    peerUrls: own[0]!.peerUrls,
+    initialCluster: members,
+    token: settings["initial-cluster-token"],
+    bumpRevision: flags.bumpRevision,
+    drill: flags.drill,
+    skipHashCheck: flags.skipHashCheck,
+    fileSystem: new MemberFileSystem(),
+  }).catch((error: unknown) => {
+    // The settings contradict each other, which only restoreSnapshot() notices.
+    throw isQuorateError(error) && error.reason === "notMember" ? new ConfigError(error.message) : error;
+  });
+  const advice = [...ownerAdvice(restored.directory), ...startAdvice(restored.directory, flags, resolved)];
+  console.log([...report(restored, members, flags), ...advice].join("\n"));
 }
 
-/** The settings with which the member will start, including its certificates. @throws ConfigError */
-async function memberSettings({ configFile, name, initialCluster, initialAdvertisePeerUrls }: RestoreFlags): Promise<Settings> {
-  if (configFile === undefined || initialCluster === undefined)
-    throw new ConfigError("--if-founder requires the member's --config-file, with all members in initial-cluster");
-  const { readConfigFile } = await import("../config/config-file.ts");
-  const { readSettings } = await import("../config/config.ts");
-  const given = { name, "initial-cluster": initialCluster, "initial-advertise-peer-urls": initialAdvertisePeerUrls };
-  return readSettings(given, process.env, readConfigFile(configFile));
+/** All settings with which the member will start, including its certificates. @throws ConfigError */
+async function founderSettings(inputs: SettingInputs): Promise<Settings> {
+  const { resolveAll } = await import("../config/config.ts");
+  const flags = Object.fromEntries(OF_MEMBER.map((name) => [name, inputs.flags[name]]));
+  const { settings } = resolveAll({ ...inputs, flags });
+  if (settings["initial-cluster"] !== undefined) return settings;
+  throw new ConfigError("--if-founder requires the member's settings, with all members in initial-cluster");
 }
 
 /** Loaded only when needed, so that help is fast. */
@@ -272,9 +262,22 @@ function membersOf(flag: string, text: string, prefix: string): NamedMember[] {
   throw new ConfigError(`${flag} is ${JSON.stringify(text)}; expected ${wanted}`);
 }
 
+/** Names the owner of the files, unless the directory shows that this is the member's user. */
+function ownerAdvice(directory: string): string[] {
+  if (process.platform === "win32") return [];
+  const { uid } = statSync(join(directory, IDENTITY_NAME));
+  const isRoot = uid === 0;
+  if (!isRoot && uid === statSync(directory).uid) return [];
+  return [`The files belong to ${isRoot ? "root" : `user ${uid}`}. If the member runs as another user: chown -R USER: ${directory}/`];
+}
+
 /** The command that starts a restored member, without the flags that have their default. */
-function startAdvice(directory: string, { name, configFile, initialAdvertisePeerUrls: peerUrls }: RestoreFlags): string[] {
+function startAdvice(directory: string, { configFile }: RestoreFlags, { settings, sources }: RestoreSettings): string[] {
   if (configFile !== undefined) return [`Start it with: quorate serve --config-file ${configFile}`];
+  const hasOnlyFlags = OF_MEMBER.every((one) => sources.get(one)?.startsWith("--") ?? true);
+  if (!hasOnlyFlags) return ["Start it with the same settings as this command"];
+  const { name } = settings;
+  const peerUrls = settings["initial-advertise-peer-urls"].join();
   const isLocal = peerUrls === DEFAULT_PEER_URL;
   const flags = [
     name === "default" ? "" : ` --name ${name}`,
@@ -288,7 +291,8 @@ function startAdvice(directory: string, { name, configFile, initialAdvertisePeer
   ];
 }
 
-function report(restored: Restored, flags: RestoreFlags): string {
+function report(restored: Restored, members: readonly NamedMember[], flags: RestoreFlags): string[] {
+  const names = members.map(({ name }) => name).join(", ");
   const { revisionBefore, revisionAfter } = restored;
   const history = revisionAfter === revisionBefore ? "with its history" : `raised from ${revisionBefore}; older revisions are compacted`;
   const before = restored.clusterIdBefore === "0" ? "" : ` (cluster of the backup: ${hexId(restored.clusterIdBefore)})`;
@@ -296,11 +300,13 @@ function report(restored: Restored, flags: RestoreFlags): string {
     `Restored into ${restored.directory}`,
     `Member ${hexId(restored.memberId)} of the new cluster ${hexId(restored.clusterId)}${before}`,
     `Revision ${revisionAfter}, ${history}`,
+    members.length > 1
+      ? `Members: ${names}`
+      : `Members: only ${names}. Others must join it: restoring them like this creates separate clusters`,
     `Fencing tokens can repeat if more than ${revisionAfter - revisionBefore} writes followed this backup, or if an earlier restore has served clients since it was made. In that case, restore with a larger --bump-revision`,
     ...(restored.namespaces.length === 0
       ? []
       : [`Namespaces: ${restored.namespaces.join(", ")}. Members serve them if --namespaces is set`]),
     ...(flags.drill === true ? ["This is a drill: the member writes no scheduled backups"] : []),
-    ...startAdvice(restored.directory, flags),
-  ].join("\n");
+  ];
 }

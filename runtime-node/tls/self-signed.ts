@@ -8,6 +8,7 @@ import { isIP } from "node:net";
 import { networkInterfaces } from "node:os";
 import { join } from "node:path";
 import { makeFolder } from "../make-folder.ts";
+import { inheritOwner } from "../member-files.ts";
 
 const YEAR_MS = 365 * 24 * 3_600_000;
 const LOCAL = ["localhost", "127.0.0.1", "::1"];
@@ -34,12 +35,13 @@ export async function selfSigned(options: SelfSignedOptions): Promise<SelfSigned
   const [cert, key] = [join(directory, "cert.pem"), join(directory, "key.pem")];
   if (isUsable(cert, key, nowMs)) return { cert, key, isNew: false };
   const made = await make(options);
-  makeFolder(directory, 0o700);
+  makeFolder(directory, 0o700, inheritOwner);
   for (const [path, text] of [
     [key, made.key],
     [cert, made.cert],
   ] as const) {
     writeFileSync(`${path}.new`, text, { mode: 0o600 });
+    inheritOwner(`${path}.new`);
     renameSync(`${path}.new`, path);
   }
   return { cert, key, isNew: true };

@@ -43,7 +43,7 @@ describe("the container image", () => {
 
   test("sets only variables that the server knows", () => {
     const environment = imageEnvironment();
-    expect(Object.keys(environment)).toContain("QUORATE_DATA_DIR");
+    expect(Object.keys(environment)).toContain("QUORATE_DEFAULT_DATA_DIR");
     expect(refusedBy(environment)).toEqual([]);
   });
 
@@ -177,9 +177,11 @@ describe("Kubernetes", () => {
       const given = Object.fromEntries(container.env.map((one) => [one.name, (one.value ?? name).replaceAll("$(QUORATE_NAME)", name)]));
       const environment = { ...imageEnvironment(), ...given };
       expect(refusedBy(environment)).toEqual([]);
-      expect(container.volumeMounts.map(({ mountPath }) => mountPath)).toEqual([environment["QUORATE_DATA_DIR"]]);
-      const listening = ["QUORATE_LISTEN_CLIENT_URLS", "QUORATE_LISTEN_PEER_URLS", "QUORATE_LISTEN_METRICS_URLS"];
-      expect(listening.map((key) => Number(new URL(environment[key]!).port))).toEqual(container.ports.map((port) => port.containerPort));
+      expect(container.volumeMounts.map(({ mountPath }) => mountPath)).toEqual([readSettings({}, environment)["data-dir"]]);
+      const listening = ["listen-client-urls", "listen-peer-urls", "listen-metrics-urls"] as const;
+      expect(listening.map((key) => Number(new URL(readSettings({}, environment)[key]![0]!).port))).toEqual(
+        container.ports.map((port) => port.containerPort),
+      );
       const founders = environment["QUORATE_INITIAL_CLUSTER"]!.split(",");
       expect(founders).toHaveLength(set.spec.replicas);
       expect(founders).toContain(`${name}=${environment["QUORATE_INITIAL_ADVERTISE_PEER_URLS"]}`);
@@ -196,9 +198,9 @@ test("fly.toml uses the right ports and paths", () => {
   };
   const environment = { ...imageEnvironment(), ...fly.env };
   expect(refusedBy(environment)).toEqual([]);
-  const metricsPort = Number(new URL(environment["QUORATE_LISTEN_METRICS_URLS"]!).port);
+  const metricsPort = Number(new URL(environment["QUORATE_DEFAULT_LISTEN_METRICS_URLS"]!).port);
   expect([fly.checks.ready.port, fly.metrics.port]).toEqual([metricsPort, metricsPort]);
-  expect(fly.mounts.map(({ destination }) => destination)).toEqual([environment["QUORATE_DATA_DIR"]]);
+  expect(fly.mounts.map(({ destination }) => destination)).toEqual([readSettings({}, environment)["data-dir"]]);
 });
 
 /** Whether a program is installed. `.ci/run` installs these programs on Debian. */

@@ -3,10 +3,13 @@
  * use, clocks that differ, members that do not respond, lost quorum, a network partition, full namespaces. Each finding says how to fix
  * it.
  */
-import { closeSync, existsSync, fdatasyncSync, mkdtempSync, openSync, rmSync, writeSync } from "node:fs";
+import { accessSync, closeSync, constants, existsSync, fdatasyncSync, mkdtempSync, openSync, rmSync, writeSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import type { Command } from "commander";
-import { readSettings } from "../../../config/config.ts";
+import { errorCode } from "../../../../adapters/file-storage/file-system.ts";
+import { ConfigError } from "../../../config/config-error.ts";
+import { resolveAll, resolveSettings } from "../../../config/config.ts";
+import { configFileOf, inputsOf } from "../../../config/member-settings.ts";
 import { readConfigFile } from "../../../config/config-file.ts";
 import type { Settings } from "../../../config/settings.ts";
 import type { ClientSettings } from "../../connection/client-settings.ts";
@@ -16,7 +19,7 @@ import { clocks } from "../../doctor/clocks.ts";
 import { judgeEmptyMember } from "../../doctor/empty-member.ts";
 import type { Finding } from "../../doctor/finding.ts";
 import { judgeHistory } from "../../doctor/history.ts";
-import { clientUrlsOf, isUnused, withAuthorityOf, withJoinedMembers } from "../../doctor/local-member.ts";
+import { clientUrlsOf, endpointsOfMember, isUnused, withAuthorityOf, withJoinedMembers } from "../../doctor/local-member.ts";
 import { metricsAt } from "../../doctor/metrics.ts";
 import { endpointFindings, missingReports, viewsOf } from "../../doctor/members.ts";
 import { missingNamespaces, namespaceAlarms, namespaceQuotas, surveyNamespaces } from "../../doctor/namespaces.ts";
@@ -39,6 +42,8 @@ const SYNCS = 50;
 const SYNC_MS_MAX = 10;
 const OPEN_FILES_MIN = 4_096;
 const CERTIFICATE_SETTINGS = ["cert-file", "trusted-ca-file", "peer-cert-file", "peer-client-cert-file", "peer-trusted-ca-file"] as const;
+/** Stands in for the default endpoint, to find out whether that applies. Nothing connects to it. */
+const NO_ENDPOINT = "unix://none";
 
 interface DoctorFlags {
   readonly dataDir?: string;
@@ -55,10 +60,11 @@ export function command(): Command {
   command.option("--data-dir <DIR>", "data directory of a member");
   command.withNotes(`
 With --config-file, the default endpoint is that member's, and the authority in the file that issued its certificate is trusted.
+Without it and without endpoints, the variables of quorate serve describe the member, if they lead to data that this user can write.
 The other members are asked too, at the client URLs that they advertise, to tell a network partition from members that are down.
 The exit code is 1 if a check finds a problem that needs action (bad).`);
   const check = async (run: Run, _: readonly string[], flags: DoctorFlags): Promise<void> => {
-    const member = memberOf(flags);
+    const member = memberOf(command);
     const dataDir = flags.dataDir ?? member?.["data-dir"];
     const isNew = member !== undefined && isUnused(dataDir!) && !(await isListening(member));
     const findings = [...(await checkMachine(run, member, dataDir)), ...narrowVerdict(await checkCluster(run, isNew ? member : undefined))];
@@ -72,16 +78,38 @@ The exit code is 1 if a check finds a problem that needs action (bad).`);
   return onCluster<DoctorFlags>(command, check, undefined, connectionOf);
 }
 
-/** @throws ConfigError for an invalid settings file */
-function memberOf({ configFile }: DoctorFlags): Settings | undefined {
-  return configFile === undefined ? undefined : readSettings({}, process.env, readConfigFile(configFile));
+/** The settings of the member on this machine, if the command is about one. @throws ConfigError for invalid settings */
+function memberOf(command: Command): Settings | undefined {
+  const isNamed = command.opts<DoctorFlags>().configFile !== undefined;
+  return isNamed ? resolveAll(inputsOf(command, readConfigFile)).settings : memberInVariables(command);
+}
+
+/** Variables may be set where the command is only a client: in a container of the image, or in the shell of another user. */
+function memberInVariables(command: Command): Settings | undefined {
+  const hasDirectory = (): boolean => resolveSettings({ flags: {}, environment: process.env }, ["data-dir"]).sources.has("data-dir");
+  try {
+    if (configFileOf(command) === undefined && !hasDirectory()) return undefined;
+    const hasEndpoints = settingsOf(command, NO_ENDPOINT).endpoints[0] !== NO_ENDPOINT;
+    if (hasEndpoints) return undefined;
+    const { settings } = resolveAll(inputsOf(command, readConfigFile));
+    accessSync(settings["data-dir"], constants.W_OK);
+    return isUnused(settings["data-dir"]) ? undefined : settings;
+  } catch (error) {
+    const isUnusable = error instanceof ConfigError || errorCode(error) !== undefined;
+    if (isUnusable) return undefined;
+    throw error;
+  }
 }
 
 /** Whoever names the settings of a member means that member, and not whatever listens on the default endpoint. */
 function connectionOf(command: Command): ClientSettings {
-  const member = memberOf(command.opts<DoctorFlags>());
+  const member = memberOf(command);
   if (member === undefined) return settingsOf(command);
-  return withAuthorityOf(withJoinedMembers(settingsOf(command, clientUrlsOf(member)[0]), member), member);
+  // A container may advertise a port of its host, which it cannot reach itself.
+  const isNamed = command.opts<DoctorFlags>().configFile !== undefined;
+  const keepsDefault = !isNamed && endpointsOfMember(settingsOf(command), member).length > 0;
+  const connection = settingsOf(command, keepsDefault ? undefined : clientUrlsOf(member)[0]);
+  return withAuthorityOf(withJoinedMembers(connection, member), member);
 }
 
 /** The members' verdict does not cover the other checks, so it must not say that nothing is wrong if one of them disagrees. */

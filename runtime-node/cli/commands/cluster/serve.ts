@@ -1,9 +1,9 @@
 /** `quorate serve`: parses the settings of a member from flags, and runs it. */
 import { Command, Option } from "commander";
 import { ConfigError } from "../../../config/config-error.ts";
-import { readSettings } from "../../../config/config.ts";
+import { type ResolvedSettings, resolveAll } from "../../../config/config.ts";
 import { withoutSatisfiedFlags } from "../../../config/etcd-flags.ts";
-import { withoutQuotes } from "../../../config/quotes.ts";
+import { configFileOf, inputsOf } from "../../../config/member-settings.ts";
 import { SETTING_NAMES, type SettingName, type Settings, defaultOf, isBoolean, metaOf, variableOf } from "../../../config/settings.ts";
 
 export const SERVE_EXAMPLES = `
@@ -27,16 +27,9 @@ export function command(): Command {
   for (const name of SETTING_NAMES) command.addOption(optionOf(name));
   command.addHelpText("after", SERVE_EXAMPLES);
   command.action(async () => {
-    const flags = SETTING_NAMES.map((name) => [name, command.getOptionValue(attributeOf(name)) as unknown]);
-    const path = (command.getOptionValue("configFile") as string | undefined) ?? withoutQuotes(process.env["QUORATE_CONFIG_FILE"] ?? "");
-    const file = path === "" ? undefined : (await import("../../../config/config-file.ts")).readConfigFile;
-    let warnings: readonly string[] = [];
-    const read = (): Settings => {
-      const found = file?.(path);
-      warnings = found?.warnings ?? [];
-      return readSettings(Object.fromEntries(flags), process.env, found);
-    };
-    const settings = read();
+    const readFile = configFileOf(command) === undefined ? undefined : (await import("../../../config/config-file.ts")).readConfigFile;
+    const read = (): ResolvedSettings => resolveAll(inputsOf(command, readFile));
+    const { settings, warnings } = read();
     if (command.getOptionValue("printConfig") === true) {
       for (const warning of warnings) console.error(`quorate: ${warning}`);
       return printConfig(settings);
@@ -61,9 +54,6 @@ export function serveArguments(given: readonly string[]): string[] {
   });
   return args.map((arg) => (/^-[a-z]/.test(arg) && names.has(arg.slice(1).split("=")[0]!) ? "-" + arg : arg));
 }
-
-/** The name under which commander stores the value of a flag. */
-const attributeOf = (name: SettingName): string => new Option(`--${name}`).attributeName();
 
 function optionOf(name: SettingName): Option {
   const { placeholder, description, group } = metaOf(name);

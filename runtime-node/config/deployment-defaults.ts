@@ -1,0 +1,60 @@
+/** Rules for `QUORATE_DEFAULT_…`, with which an image or a unit replaces a built-in default without overriding the operator's settings. */
+import { existsSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { IDENTITY_NAME } from "../../adapters/file-storage/identity-file.ts";
+import { NEW_CLUSTER_FOLDER, RESTORE_FOLDER } from "../snapshot/directory-swap.ts";
+import { parseClientUrl } from "./client-url.ts";
+import { ConfigError } from "./config-error.ts";
+import { type SettingName, type Settings, variableOf } from "./settings.ts";
+
+/** The default of `--data-dir` is `QUORATE_DEFAULT_DATA_DIR`. */
+export function defaultVariableOf(name: SettingName): string {
+  return variableOf(name).replace("QUORATE_", "QUORATE_DEFAULT_");
+}
+
+/** A damaged member and an interrupted recovery count too: an empty start would hide them. */
+function hasMember(directory: string): boolean {
+  return [IDENTITY_NAME, "log", RESTORE_FOLDER, NEW_CLUSTER_FOLDER].some((name) => existsSync(join(directory, name)));
+}
+
+function isSameDirectory(one: string, other: string): boolean {
+  const [a, b] = [statSync(one, { bigint: true }), statSync(other, { bigint: true })];
+  return a.dev === b.dev && a.ino === b.ino;
+}
+
+/**
+ * Whether a member's data is in the default directory instead of the configured one. The image and the unit of earlier releases overrode
+ * the settings file and `ETCD_DATA_DIR`.
+ * @param source the line or variable that has `configured`
+ * @throws ConfigError if both have data, because either may be outdated
+ */
+export function isDataInDefault(byDefault: string, configured: string, source: string): boolean {
+  if (!hasMember(byDefault)) return false;
+  if (!hasMember(configured)) return true;
+  if (isSameDirectory(byDefault, configured)) return false;
+  throw new ConfigError(
+    `${source} is ${configured}, but the default directory ${byDefault} has a member's data too: ` +
+      `move the outdated data away, or choose one with ${variableOf("data-dir")}`,
+  );
+}
+
+/** The settings that require a certificate from those who connect to each kind of address. */
+const CERTIFICATE_RULES = [
+  ["listen-client-urls", ["client-cert-auth", "trusted-ca-file"]],
+  ["listen-peer-urls", ["peer-client-cert-auth", "peer-trusted-ca-file"]],
+] as const;
+
+/** @throws ConfigError if the operator requires certificates, and a default address would accept everyone without one */
+export function refuseOpenDefault(settings: Settings, sources: ReadonlyMap<SettingName, string>): void {
+  for (const [address, rules] of CERTIFICATE_RULES) {
+    const variable = defaultVariableOf(address);
+    if (sources.get(address) !== variable) continue;
+    const plain = settings[address]?.find((url) => !parseClientUrl(url).secure);
+    const rule = rules.find((name) => Boolean(settings[name]));
+    if (plain === undefined || rule === undefined) continue;
+    throw new ConfigError(
+      `${sources.get(rule)} is set, but the default address ${plain} (${variable}) has no TLS and would require no certificate: ` +
+        `set ${address}, for example to ${plain.replace("://", "s://")}`,
+    );
+  }
+}
