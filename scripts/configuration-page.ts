@@ -9,7 +9,7 @@ const HEAD = `# Server settings
 
 <!-- Made from runtime-node/config/settings.ts by \`npm run docs:generate\`; a test compares them. -->
 
-Give each setting of \`quorate serve\` as a flag (\`--data-dir DIR\`), a variable (\`QUORATE_DATA_DIR\`) or a line of a file (\`data-dir: DIR\`), in that order of precedence. An unknown or invalid setting stops the server with a message and exit code 2.
+Give each setting of \`quorate serve\` as a flag (\`--data-dir DIR\`), a variable (\`QUORATE_DATA_DIR\`) or a line of a file (\`data-dir: DIR\`), in that order of precedence. A variable that overrides a different value in the file is logged. An image or a unit can replace a default with a variable such as \`QUORATE_DEFAULT_DATA_DIR\`, which [yields to all three](../operations/deployment.md#settings-ports-and-probes). An unknown or invalid setting stops the server with a message and exit code 2.
 
 Names and meanings follow [etcd](https://etcd.io/docs/v3.4/op-guide/configuration/). Its variables, such as \`ETCD_NAME\`, apply unless the \`QUORATE_\` variable is set, and its flags that only request what Quorate does anyway are accepted.
 

@@ -5,6 +5,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { appendFile } from "node:fs/promises";
 import { join } from "node:path";
 import { CLUSTER_EVENTS_MAX, type ClusterEvent } from "../../core/api/v1/history/cluster-event-log.ts";
+import { inheritOwner } from "../member-files.ts";
 
 const NAME = "notes.jsonl";
 
@@ -46,6 +47,7 @@ const lineOf = (note: ClusterEvent): string => `${JSON.stringify(note)}\n`;
 function rewrite(path: string, notes: readonly ClusterEvent[]): void {
   try {
     writeFileSync(path, notes.map(lineOf).join(""));
+    inheritOwner(path);
   } catch {
     // The member's log already reports a full or unwritable disk.
   }

@@ -189,6 +189,13 @@ describe("Kubernetes", () => {
   });
 });
 
+test("the image, the Compose files and fly.toml set only defaults, which yield to a settings file", () => {
+  const services = ["compose.yaml", "compose.cluster.yaml"].flatMap((name) => Object.values(compose(name).services));
+  const environments = [imageEnvironment(), parseToml(file("fly.toml"))["env"], ...services.map(({ environment }) => environment)];
+  const names = environments.flatMap((environment) => Object.keys(environment ?? {}));
+  expect(names.filter((name) => /^QUORATE_(?!DEFAULT_)/.test(name))).toEqual([]);
+});
+
 test("fly.toml uses the right ports and paths", () => {
   const fly = parseToml(file("fly.toml")) as unknown as {
     env: Environment;
