@@ -2,6 +2,7 @@
 #   kubectl apply -f runtime-node/deploy/kubernetes.yaml
 # Build the image with runtime-node/deploy/Dockerfile. Clients in the namespace use http://quorate:2379. TLS and users are not set up here:
 # the Helm chart in helm/quorate has both. Use a NetworkPolicy to limit port 2380 to the members.
+# docs/operations/helm.md, "Without Helm", explains how to secure and restore these members.
 apiVersion: v1
 kind: Service
 metadata:
@@ -82,21 +83,34 @@ spec:
       containers:
         - name: quorate
           image: quorate
+          # An earlier image ignores QUORATE_DEFAULT_… and would run three separate stores, so it gets them as ordinary variables.
+          command:
+            - sh
+            - -c
+            - |
+              if [ -z "$QUORATE_DEFAULT_DATA_DIR" ]; then
+                for name in $(env | sed -n 's/^QUORATE_DEFAULT_\([A-Z0-9_]*\)=.*/\1/p'); do
+                  printenv "QUORATE_$name" >/dev/null || export "QUORATE_$name=$(printenv "QUORATE_DEFAULT_$name")"
+                done
+              fi
+              exec quorate "$@"
+            - quorate
           args: [serve]
+          # Flags, other variables and a settings file take precedence over a default.
           env:
             - name: QUORATE_NAME
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
-            - name: QUORATE_INITIAL_CLUSTER
+            - name: QUORATE_DEFAULT_INITIAL_CLUSTER
               value: quorate-0=http://quorate-0.quorate-members:2380,quorate-1=http://quorate-1.quorate-members:2380,quorate-2=http://quorate-2.quorate-members:2380
-            - name: QUORATE_INITIAL_CLUSTER_TOKEN
+            - name: QUORATE_DEFAULT_INITIAL_CLUSTER_TOKEN
               value: quorate
-            - name: QUORATE_LISTEN_PEER_URLS
+            - name: QUORATE_DEFAULT_LISTEN_PEER_URLS
               value: http://0.0.0.0:2380
-            - name: QUORATE_INITIAL_ADVERTISE_PEER_URLS
+            - name: QUORATE_DEFAULT_INITIAL_ADVERTISE_PEER_URLS
               value: http://$(QUORATE_NAME).quorate-members:2380
-            - name: QUORATE_ADVERTISE_CLIENT_URLS
+            - name: QUORATE_DEFAULT_ADVERTISE_CLIENT_URLS
               value: http://$(QUORATE_NAME).quorate-members:2379
-            - name: QUORATE_AUTO_COMPACTION_RETENTION
+            - name: QUORATE_DEFAULT_AUTO_COMPACTION_RETENTION
               value: auto
           ports:
             - { name: client, containerPort: 2379 }
