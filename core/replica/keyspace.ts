@@ -124,6 +124,7 @@ export class Keyspace extends ForwardingCluster implements Member {
     this.lessor = new Lessor({
       ...shared,
       table: store.leaseTable,
+      head: (key) => store.state.versions.head(key),
       limits: [host.leaseLimit, ownLimit],
       isExempt: (command) => command.kind === "txn" && isRevocationWithinLimit(command, store.state.versions),
       v2: store.v2,

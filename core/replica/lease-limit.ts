@@ -15,12 +15,19 @@ export interface LeaseLimitOptions {
   readonly leaderTerm: () => Term | null;
 }
 
+/** Leases of a proposed command. */
+interface PendingGrant {
+  readonly index: Index;
+  readonly purpose: LeaseDemand["purpose"] | "replacement";
+  readonly count: number;
+}
+
 /** One limit, with the grants that it has admitted and that are not applied yet. */
 export class LeaseLimit {
   readonly #options: LeaseLimitOptions;
   /** In the order of the log. All were proposed in `#term`. */
-  readonly #pending: (LeaseDemand & { readonly index: Index })[] = [];
-  readonly #pendingCounts: Record<LeaseDemand["purpose"], number> = { coordination: 0, data: 0, shared: 0 };
+  readonly #pending: PendingGrant[] = [];
+  readonly #pendingCounts: Record<PendingGrant["purpose"], number> = { coordination: 0, data: 0, shared: 0, replacement: 0 };
   #term: Term | null = null;
 
   constructor(options: LeaseLimitOptions) {
@@ -33,29 +40,46 @@ export class LeaseLimit {
   }
 
   /** @returns undefined if the leases fit */
-  refusalOf({ purpose, count }: LeaseDemand): QuorateError | undefined {
+  refusalOf({ purpose, count, countAdded }: LeaseDemand): QuorateError | undefined {
     const max = this.#options.max();
     if (max === null) return undefined;
     this.#forgetSettled();
-    const stores = this.#options.stores();
     const pending = this.#pendingCounts;
-    const added = pending.coordination + pending.data + count;
     const allowed = purpose === "data" ? dataLeasesMax(max) : max;
-    // The exact usage takes reads of every store, and matters only near the limit.
-    const all = stores.reduce((sum, { leaseTable }) => sum + leaseTable.size, 0);
-    if (all + added <= allowed) return undefined;
-    const { counted, reserved } = leaseUsage(stores);
+    if (this.#fitsInAnyCase(count, allowed)) return undefined;
+    const { counted, reserved } = leaseUsage(this.#options.stores());
+    const needed = countAdded?.() ?? count;
+    // A replacement adds a lease after all if another write deletes its key or uses the old lease first. So the whole limit still applies
+    // to it, and new data leaves room for it.
+    if (needed === 0 && counted <= max) return undefined;
+    const uncertain = purpose === "data" ? pending.replacement : 0;
+    const added = pending.coordination + pending.data + uncertain + needed;
     const unusedReserve = purpose === "shared" ? SHARED_LEASES_RESERVE - reserved - pending.shared : 0;
     if (counted + added <= allowed + unusedReserve) return undefined;
     return this.#errorFor(allowed, max);
   }
 
   /** Records a proposed command, so that a burst of grants cannot exceed the limit. */
-  proposed(index: Index, demand: LeaseDemand): void {
-    if (this.#options.max() === null) return;
+  proposed(index: Index, { purpose, count, countAdded }: LeaseDemand): void {
+    const max = this.#options.max();
+    if (max === null) return;
     this.#forgetSettled();
-    this.#pending.push({ ...demand, index });
-    this.#pendingCounts[demand.purpose] += demand.count;
+    const needsExactCount = countAdded !== undefined && !this.#fitsInAnyCase(count, dataLeasesMax(max));
+    const added = needsExactCount ? countAdded() : count;
+    this.#addPending({ index, purpose, count: added });
+    if (added < count) this.#addPending({ index, purpose: "replacement", count: count - added });
+  }
+
+  #addPending(grant: PendingGrant): void {
+    this.#pending.push(grant);
+    this.#pendingCounts[grant.purpose] += grant.count;
+  }
+
+  /** A cheap check. The exact numbers take reads of the stores, and matter only near the limit. */
+  #fitsInAnyCase(count: number, allowed: number): boolean {
+    const { coordination, data, replacement } = this.#pendingCounts;
+    const existing = this.#options.stores().reduce((sum, { leaseTable }) => sum + leaseTable.size, 0);
+    return existing + coordination + data + replacement + count <= allowed;
   }
 
   /** Forgets entries that are applied, and those of an earlier term, which another leader may have replaced. */

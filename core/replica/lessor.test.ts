@@ -69,6 +69,7 @@ class Leader {
     this.lessor = new Lessor({
       table: this.state.leaseTable,
       v2: this.state.v2,
+      head: (key) => this.state.state.versions.head(key),
       limits: [
         new LeaseLimit({
           owner: "the cluster",
@@ -367,6 +368,7 @@ describe("Lessor", () => {
     const lessor = new Lessor({
       table: state.leaseTable,
       v2: state.v2,
+      head: (key) => state.state.versions.head(key),
       limits: [],
       deadlines: new LeaseClock(),
       clock: { wallMs: () => 0, monotonicMs: () => 0 },

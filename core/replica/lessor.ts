@@ -9,12 +9,11 @@ import type { Index, Term } from "../raft/types.ts";
 import type { CommandBody, LeaseId, StoreCommand } from "../store/command.ts";
 import { unsharedLeaseId } from "../store/lease/shared-lease-ids.ts";
 import type { LeaseTable, Lease } from "../store/state-storage-port.ts";
-import type { V2TreeView } from "../store/v2-tree/v2-tree-view.ts";
 import type { Clock } from "./clock-port.ts";
 import type { LeaderCallOptions } from "./leadership.ts";
 import type { CredentialCheck } from "./member.ts";
 import type { LeaseDeadlines } from "./lease-deadlines-port.ts";
-import { type LeaseDemand, leaseDemandOf } from "./lease-demand.ts";
+import { type LeaseDemand, type LeasedState, leaseDemandOf } from "./lease-demand.ts";
 import type { LeaseLimit } from "./lease-limit.ts";
 import {
   LEASE_CHECKPOINT_BATCH,
@@ -26,13 +25,11 @@ import {
 } from "./limits.ts";
 import type { KeyspaceStats } from "./stats.ts";
 
-export interface LessorOptions {
-  readonly table: LeaseTable;
+export interface LessorOptions extends LeasedState {
   /** The limits that apply to this keyspace. */
   readonly limits: readonly LeaseLimit[];
   /** Whether a command may grant a lease beyond the limits. Default: none may. */
   readonly isExempt?: (command: StoreCommand) => boolean;
-  readonly v2: Pick<V2TreeView, "node">;
   readonly deadlines: LeaseDeadlines;
   readonly clock: Clock;
   readonly randomBytes: (count: number) => Uint8Array;
@@ -167,8 +164,8 @@ export class Lessor {
   }
 
   #demandOf(command: StoreCommand): LeaseDemand | undefined {
-    const { isExempt, v2 } = this.#options;
-    return isExempt?.(command) === true ? undefined : leaseDemandOf(command, v2);
+    const { isExempt } = this.#options;
+    return isExempt?.(command) === true ? undefined : leaseDemandOf(command, this.#options);
   }
 
   /** Called when this member gains or loses leadership. A new leader starts every lease afresh; a former one forgets all deadlines. */

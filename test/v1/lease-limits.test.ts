@@ -104,4 +104,30 @@ describe.each(["the cluster", "this namespace"])("the limit of %s", (owner) => {
       await q.keys("sent/").delete(entries[0]!.key);
       await putExpiring(cluster, 100);
     }));
+
+  test("lets keys replace their TTLs at the limit, without using the reserve meanwhile", () =>
+    run(async (cluster) => {
+      for (let n = 0; n < DATA_MAX; n++) await putExpiring(cluster, n);
+      const [errors] = await Promise.all([burst(cluster, (_, n) => putExpiring(cluster, n % 3)), expectTwoLeasesLeft(cluster)]);
+      expect(errors).toEqual([]);
+      expect((await cluster.request("PUT", "/v1/kv/sent/0?ttl=1d")(1)).status).toBe(200);
+      const overwrite = () => atFollower(cluster).txn().ifAbsent("sent/0").put("sent/1", "", { ttl: "1d" });
+      await overwrite()
+        .else((branch) => branch.put("sent/2", "", { ttl: "1d" }))
+        .commit();
+      const adding = overwrite().else((branch) => branch.put("new", "", { ttl: "1d" }));
+      await expect(adding.commit()).rejects.toMatchObject(refusal);
+      expect(cluster.members[1]!.store.leaseCount()).toBe(MAX);
+    }));
+
+  test("refuses a new TTL for a key that has no lease to give up", () =>
+    run(async (cluster) => {
+      await proposeAsRoot(cluster, { kind: "leaseGrant", id: "1", ttlSeconds: WEEK_SECONDS });
+      // No lease, one that outlives its key, and one that another key keeps.
+      const puts = ["0", "1", "2", "2"].map((lease, n) => putOp(ascii(`sent/${n}`), EMPTY, lease));
+      const extras = { grants: [{ id: "2", ttlSeconds: WEEK_SECONDS, isImplicit: true as const }] };
+      await proposeAsRoot(cluster, { kind: "txn", ...txnOf([], puts), extras });
+      await burst(cluster, (_, n) => putExpiring(cluster, 100 + n));
+      for (const n of puts.keys()) await expect(putExpiring(cluster, n)).rejects.toMatchObject(refusal);
+    }));
 });
