@@ -216,6 +216,7 @@ function openStore(local: LocalMember, shared: SharedV1Deps, options: StoreOptio
     namespaceServices,
     jobProblems: () => jobs.problems(),
     namespaceAlarms: namespace === undefined ? shared.namespaceAlarms : undefined,
+    namespaceStores: namespace === undefined ? () => local.replica.keyspaces() : undefined,
     clusterLog: () => (shared.clusterLog?.() ?? []).filter((event) => (event.namespace ?? namespace) === namespace),
     onInternalError: (error, source) => onNotice("error", "a request of the v1 API failed", { ...source, error }),
     onWarning: (message, details) => onNotice("warn", message, details),

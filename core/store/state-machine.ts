@@ -29,6 +29,7 @@ import {
   type Outcome,
 } from "./command.ts";
 import { WholeCheck, checkRevision, checkWritable, writableBy } from "./invariants.ts";
+import { type LeaseLimitUse, leaseUsage } from "./lease/lease-capacity.ts";
 import { fewKeysOf, writeAccessOf } from "./lease/lease-keys.ts";
 import { isSharedLease } from "./lease/shared-lease-ids.ts";
 import { isSpaceFreeing } from "./mvcc/space-freeing.ts";
@@ -127,6 +128,12 @@ export class StateMachine extends StoreReader {
   /** The limits that are set for this store. */
   get limits(): NamespaceLimits {
     return this.state.limits;
+  }
+
+  /** See `StoreView.leaseLimitUse`. */
+  leaseLimitUse(): LeaseLimitUse | undefined {
+    const max = this.limits.maxLeases;
+    return max === null ? undefined : { used: leaseUsage([this]).counted, max };
   }
 
   /** Whether only an administrator can create a namespace. While the default store has authentication, all others are refused anyway. */

@@ -6,6 +6,7 @@ import type { AuthView } from "./auth/auth-store.ts";
 import type { Author } from "./author.ts";
 import type { Alarm, KeyValue, LeaseId, RangeRequest, RangeResult, TxnRequest, TxnResult, CommandSession, Outcome } from "./command.ts";
 import type { FrozenHash } from "./hash.ts";
+import type { LeaseLimitUse } from "./lease/lease-capacity.ts";
 import type { LeaseList } from "./lease/lease-list.ts";
 import type { ReadBudget } from "./mvcc/read-budget.ts";
 import type { LongRange } from "./mvcc/long-range.ts";
@@ -87,6 +88,8 @@ export interface StoreView {
   listLeases(isShown?: (id: LeaseId) => boolean): Steps<LeaseList>;
   /** Number of these leases, regardless of permissions. */
   leaseCount(): number;
+  /** @returns undefined if this store has no lease limit of its own */
+  leaseLimitUse?(): LeaseLimitUse | undefined;
   alarms(): readonly Alarm[];
   /** The alarms that block writes here: `alarms`, and in a namespace also CORRUPT of the default store. */
   effectiveAlarms(): readonly Alarm[];

@@ -177,6 +177,19 @@ const FAILURES: readonly (readonly [string, RegExp, string, () => Promise<string
     },
   ],
   [
+    "an app that reaches its own lease limit",
+    /9 of the 10 leases of the namespace shop are in use.* keys with a TTL are refused/,
+    "quorate namespace limit shop --max-leases",
+    async () => {
+      const url = await withShop();
+      await runCommand(process.execPath, [QUORATE_SCRIPT, "namespace", "limit", "shop", "--max-leases", "10", "--endpoints", url]);
+      for (let n = 0; n < 9; n++) await send("PUT", `${url}/ns/shop/v1/kv/k${n}?ttl=7d`, {});
+      expect(await (await fetch(`${url}/ns/shop/v1/incident`)).json()).toMatchObject({ state: "bad" });
+      expect(await (await fetch(`${url}/ns/other/v1/incident`)).text()).not.toContain("leases");
+      return url;
+    },
+  ],
+  [
     "an app that uses up the lease limit",
     /3 of the cluster's 3 leases are in use, 3 of them in the namespace shop/,
     "quorate namespace limit shop --max-leases",

@@ -23,6 +23,17 @@ export interface LeaseUsage {
   readonly reserved: number;
 }
 
+/** The lease limit of one namespace, and the leases that count against it. */
+export interface LeaseLimitUse {
+  readonly used: number;
+  readonly max: number;
+}
+
+/** The same, with the name of the namespace. */
+export interface NamespaceLeases extends LeaseLimitUse {
+  readonly namespace: string;
+}
+
 /** Data gets a lease only while fewer than this many are in use. A limit of 1 cannot be divided. */
 export const dataLeasesMax = (max: number): number => (max === 1 ? 1 : Math.floor((max * DATA_PERCENT) / 100));
 

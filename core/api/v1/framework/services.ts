@@ -75,6 +75,8 @@ export interface V1Deps extends MemberStoreOptions {
   readonly namespaceExists?: (() => boolean) | undefined;
   /** The active alarms of all namespaces. Only the default store of a cluster has it. */
   readonly namespaceAlarms?: (() => readonly NamespaceAlarm[]) | undefined;
+  /** The state of all stores, without starting their services. Only the default store of a cluster has it. */
+  readonly namespaceStores?: (() => readonly { readonly name: string; readonly store: Member["store"] }[]) | undefined;
   /** The services of all namespaces. Only the default store of a cluster has it. */
   readonly namespaceServices?: (() => readonly V1Services[]) | undefined;
   /** See `Jobs.problems`. */

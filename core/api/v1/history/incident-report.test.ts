@@ -144,3 +144,21 @@ test("in a namespace, only the cluster's alarm CORRUPT advises replacing a membe
   expect(adviceFor({ alarms })).toContain("member remove");
   expect(adviceFor({ namespaceAlarms: alarms })).toMatch(/^If the namespace has moved.*alarm disarm --endpoints URL\/ns\/orders`\.$/);
 });
+
+test.each([
+  [79, 100, "ok", "Everything works"],
+  [80, 100, "warning", "Everything works"],
+  [90, 100, "bad", "keys without a TTL work"],
+  [100, 100, "bad", "locks and sessions are refused"],
+  [1, 2, "bad", "keys without a TTL work"],
+  [0, 0, "ok", "Everything works"],
+])("a namespace that uses %i of its %i leases is %s", (used, max, state, works) => {
+  const report = incidentReport(facts({ namespaceLeases: [{ namespace: "shop", used, max }] }));
+  expect(report).toMatchObject({ state, works: expect.stringContaining(works) });
+});
+
+test("the namespaces with the fewest free leases come first, and only administrators learn their names", () => {
+  const namespaceLeases = [80, 81, 82, 83, 100].map((used) => ({ namespace: `shop${used}`, used, max: 100 }));
+  expect(incidentReport(facts({ namespaceLeases, isAdmin: true })).summary).toMatch(/shop100.*shop83.*shop82.* 5 namespaces/);
+  expect(JSON.stringify(incidentReport(facts({ namespaceLeases })))).not.toContain("shop");
+});

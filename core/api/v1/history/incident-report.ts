@@ -8,7 +8,8 @@ import type { SeenFacts } from "../../../replica/member-facts.ts";
 import type { MemberStatus, PeerInfo } from "../../../replica/member.ts";
 import { NO_ANSWER, type TransportStats } from "../../../replica/transport-port.ts";
 import type { Alarm } from "../../../store/command.ts";
-import { setupProblems } from "./incident-setup.ts";
+import type { NamespaceLeases } from "../../../store/lease/lease-capacity.ts";
+import { NAMES_MAX, namespaceLeaseLimits, setupProblems } from "./incident-setup.ts";
 
 export interface IncidentInput {
   /** The reporting member. */
@@ -25,6 +26,8 @@ export interface IncidentInput {
   readonly namespace?: string | undefined;
   /** The alarms of that namespace, or of all namespaces if the report is for the default store. */
   readonly namespaceAlarms?: readonly SeenNamespaceAlarm[];
+  /** The lease limits of the same namespaces. */
+  readonly namespaceLeases?: readonly NamespaceLeases[];
   /** The status that each member reported, by ID. */
   readonly facts?: ReadonlyMap<string, SeenFacts>;
   /** When `facts` were requested, and when the last request completed or timed out, on the same clock as `links`. */
@@ -91,8 +94,6 @@ const ALL_WORKS = "Everything works.";
 const LOCAL_READS =
   "Each member answers reads of its own data: `quorate get KEY --consistency s`. Writes, other reads, locks and leases wait.";
 const WORKS_WHEN_FULL = "Reads, deletions, the end of leases and locks, and taking messages out of queues work.";
-/** Number of namespaces that a summary names. */
-const NAMES_MAX = 3;
 const RUN_DOCTOR = "Run `quorate doctor --config-file FILE` on its machine, and look at the end of its log.";
 /** As for `quorate doctor`. */
 const CLOCKS_MS_MAX = 1_000;
@@ -116,7 +117,10 @@ export function incidentReport(facts: IncidentInput): IncidentReport {
     const reported = facts.facts?.get(id);
     return reported === undefined ? [] : [{ ...reported, name, isLeader: role === "leader" }];
   });
-  const setup = setupProblems(responding, facts.isAdmin === true).map((problem) => ({ works: ALL_WORKS, ...problem }));
+  const isAdmin = facts.isAdmin === true;
+  const showsNames = isAdmin || facts.namespace !== undefined;
+  const problems = [...setupProblems(responding, isAdmin), ...namespaceLeaseLimits(facts.namespaceLeases ?? [], showsNames)];
+  const setup = problems.map((problem) => ({ works: ALL_WORKS, ...problem }));
   const diagnosis = outage ?? [atRisk(facts, members), alarmedNamespaces(facts), ...setup].reduce(combined) ?? HEALTHY;
   return { ...diagnosis, members };
 }

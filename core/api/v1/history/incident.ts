@@ -1,6 +1,7 @@
 /** The incident report, which any running member can serve. */
 import * as z from "zod";
 import { KINDS, type Kind } from "../../../recipes/locks/holders.ts";
+import type { NamespaceLeases } from "../../../store/lease/lease-capacity.ts";
 import { checkUser, isAdministrator } from "../../auth/before-proposing.ts";
 import { type Caller, nameOf } from "../../auth/caller.ts";
 import { alarmedSince } from "./cluster-event-log.ts";
@@ -67,6 +68,15 @@ function alarmsOf({ member, namespace, clusterLog, namespaceAlarms }: V1Services
   const inherited = store.effectiveAlarms().slice(own.length);
   const since = sinceOf(own, namespace);
   return { alarms: inherited, alarmedSince: sinceOf(inherited, undefined), namespaceAlarms: own.map((alarm) => ({ ...alarm, since })) };
+}
+
+/** The lease limits of all namespaces in the report of a cluster, and otherwise that of the store itself. */
+function leaseLimitsOf({ member, namespace = "default", namespaceStores }: V1Services): NamespaceLeases[] {
+  const stores = namespaceStores?.() ?? [{ name: namespace, store: member.store }];
+  return stores.flatMap(({ name, store }) => {
+    const use = store.leaseLimitUse?.();
+    return use === undefined ? [] : [{ namespace: name, ...use }];
+  });
 }
 
 const incident = operation("GET", "/v1/incident", () => ({
@@ -151,6 +161,7 @@ const incident = operation("GET", "/v1/incident", () => ({
       links: services.links?.() ?? [],
       ...alarms,
       namespace,
+      namespaceLeases: leaseLimitsOf(services),
       facts: reported,
       isAdmin: namespace === undefined && caller.scope === undefined && isAdministrator(services.member.store.auth, nameOf(caller)),
       askedMs,
