@@ -3,7 +3,8 @@
 #   docker compose -f runtime-node/deploy/compose.cluster.yaml kill a     # the other two continue
 name: quorate-cluster
 x-member: &member
-  image: quorate
+  # A tag of its own, so that Compose builds it: an earlier image ignores the variables below, and each member would start alone.
+  image: quorate:cluster
   restart: unless-stopped
   read_only: true
   cap_drop: [ALL]
