@@ -192,7 +192,9 @@ describe.skipIf(workerd === undefined).concurrent("the Worker in miniflare (skip
     expect(result.TTL).toBe("20");
     await new Promise((resolve) => setTimeout(resolve, NAP_MS)); // the first alarm fires in the meantime and finds nothing due
     expect(await v3("naps", "kv/range", { key: base64("k") })).toMatchObject({ count: "1" });
-    expect(Number((await v3<{ TTL: string }>("naps", "lease/timetolive", { ID: "5" })).TTL)).toBeLessThan(10);
+    // If the object has slept again after that alarm, it knows only the stored deadline, which is up to half a TTL later.
+    const { TTL: remaining } = await v3<{ TTL: string }>("naps", "lease/timetolive", { ID: "5" });
+    expect(Number(remaining)).toBeLessThanOrEqual(1.5 * 20 - NAP_MS / 1_000);
     await untilTrue(async () => (await v3<{ count?: string }>("naps", "kv/range", { key: base64("k") })).count === undefined, {
       what: () => "the lease ends",
     });
