@@ -39,8 +39,8 @@ export function helm(command: readonly string[], values: object): Promise<Comman
 }
 
 /** @throws Error with Helm's message */
-export async function render(values: object = {}, release = "quorate"): Promise<readonly Manifest[]> {
-  const { code, stdout, stderr } = await helm(["template", release], values);
+export async function render(values: object = {}, release = "quorate", flags: readonly string[] = []): Promise<readonly Manifest[]> {
+  const { code, stdout, stderr } = await helm(["template", ...flags, release], values);
   if (code !== 0) throw new Error(stderr);
   return parseAllDocuments(stdout).map((document) => document.toJS() as Manifest);
 }

@@ -5,7 +5,7 @@ const lookup = dns.lookup as (host: string, ...rest: unknown[]) => void;
 
 Object.assign(dns, {
   lookup(host: string, ...rest: unknown[]): void {
-    if (!/^127\.0\.0\.1$|\.svc\.cluster\.local$/.test(host)) throw new Error(`${host} is outside the cluster`);
+    if (!/^127\.0\.0\.1$|\.svc\.cluster\.local$|\.quorate-members$/.test(host)) throw new Error(`${host} is outside the cluster`);
     lookup("127.0.0.1", ...rest);
   },
 });

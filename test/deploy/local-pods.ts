@@ -1,6 +1,6 @@
 /**
  * Runs the pods of a rendered StatefulSet as local processes. Like a kubelet, it fills the volumes, expands `$(NAME)`, and runs the init
- * containers first. Only paths and ports are changed.
+ * containers first, as the user of the pod. Only paths and ports are changed.
  */
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -9,9 +9,9 @@ import type { IContainer, IVolume } from "kubernetes-models/v1";
 import { Program } from "../clients/program.ts";
 import { freePorts } from "../helpers/free-port.ts";
 import type { CommandResult } from "../helpers/run-command.ts";
-import { PROJECT_ROOT, QUORATE_SCRIPT } from "../helpers/start-quorate.ts";
-import { tempDir } from "../helpers/temp-dir.ts";
+import { PROJECT_ROOT } from "../helpers/start-quorate.ts";
 import { type Manifest, configValueIn, hookIn, statefulSetIn } from "./chart.ts";
+import { ROOT, giveTo, publicDir, runAs } from "./unprivileged.ts";
 
 type Files = Readonly<Record<string, string>>;
 
@@ -27,13 +27,12 @@ export function imageEnvironment(): Record<string, string> {
 
 export class LocalPods {
   readonly secrets = new Map<string, Files>();
-  readonly #directory = tempDir("pods");
+  readonly #directory = publicDir("pods");
   readonly #ports: readonly number[];
   readonly #running = new Map<number, Program>();
 
   private constructor(ports: readonly number[]) {
     this.#ports = ports;
-    writeFileSync(join(this.#directory, "quorate"), `#!/bin/sh\nexec "${process.execPath}" "${QUORATE_SCRIPT}" "$@"\n`, { mode: 0o755 });
   }
 
   static async create(): Promise<LocalPods> {
@@ -53,7 +52,7 @@ export class LocalPods {
 
   /** The directory of a PersistentVolumeClaim. */
   claim(name: string): string {
-    return join(this.#directory, "claims", name);
+    return join(this.#directory, name);
   }
 
   /**
@@ -74,6 +73,12 @@ export class LocalPods {
     return initOutput;
   }
 
+  /** Runs a command in the container of a pod, like `kubectl exec`. */
+  exec(manifests: readonly Manifest[], pod: number, command: readonly string[]): Program {
+    const container = statefulSetIn(manifests).spec!.template.spec!.containers[0]!;
+    return this.#run(manifests, pod, { ...container, command: [...command], args: [] });
+  }
+
   /** Runs the hook that Helm runs before it applies the manifests. */
   runHook(manifests: readonly Manifest[]): Promise<CommandResult> {
     const { command, args } = hookIn(manifests).spec!.template.spec!.containers[0]!;
@@ -90,7 +95,7 @@ export class LocalPods {
   }
 
   deleteClaim(name: string): void {
-    rmSync(this.claim(name), { recursive: true });
+    rmSync(this.claim(name), { recursive: true, force: true });
   }
 
   /** The logs of all members. */
@@ -105,11 +110,14 @@ export class LocalPods {
       name: metadata!.name!,
       persistentVolumeClaim: { claimName: `${metadata!.name}-${name}` },
     }));
-    const volumes: readonly IVolume[] = [...set.spec!.template.spec!.volumes!, ...claimed];
+    const { volumes: declared = [], securityContext } = set.spec!.template.spec!;
+    const { runAsUser, runAsGroup, fsGroup } = securityContext!;
+    const volumeOwner = { ...ROOT, gid: fsGroup ?? ROOT.gid };
+    const volumes: readonly IVolume[] = [...declared, ...claimed];
     const mounts = container.volumeMounts!.map(({ name: wanted, mountPath }) => {
       const volume = volumes.find((one) => one.name === wanted)!;
       const claim = volume.persistentVolumeClaim?.claimName;
-      return { volume, mountPath, directory: claim === undefined ? tempDir(wanted) : this.claim(claim) };
+      return { volume, mountPath, directory: claim === undefined ? publicDir(wanted) : this.claim(claim) };
     });
     const directories = new Map(mounts.map(({ mountPath, directory }) => [mountPath, directory]));
     const paths = new RegExp(`(?<=^|[\\s="])(${[...directories.keys()].join("|")})\\b`, "g");
@@ -119,8 +127,11 @@ export class LocalPods {
         .replace(paths, (path) => directories.get(path)!);
     for (const { volume, directory } of mounts) {
       mkdirSync(directory, { recursive: true });
-      for (const [file, text] of Object.entries(this.#filesOf(volume, manifests)))
-        writeFileSync(join(directory, file), volume.configMap === undefined ? text : here(text));
+      giveTo(volumeOwner, directory, 0o2775);
+      for (const [file, text] of Object.entries(this.#filesOf(volume, manifests))) {
+        writeFileSync(join(directory, file), file.endsWith(".yaml") ? here(text) : text);
+        giveTo(volumeOwner, join(directory, file), 0o644);
+      }
     }
 
     const env = imageEnvironment();
@@ -129,10 +140,11 @@ export class LocalPods {
       text.replace(/\$\$|\$\((\w+)\)/g, (whole, variable?: string) => (variable === undefined ? "$" : (env[variable] ?? whole)));
     for (const one of container.env!)
       env[one.name] = one.valueFrom?.fieldRef?.fieldPath === "metadata.name" ? name : (configValueIn(manifests, one) ?? expand(one.value!));
-    const [command, ...args] = [...(container.command ?? ["quorate"]), ...container.args!].map((word) => here(expand(word)));
+    const command = [...(container.command ?? ["quorate"]), ...container.args!].map((word) => here(expand(word)));
     const local = Object.fromEntries(Object.entries(env).map(([variable, value]) => [variable, here(value)]));
-    const PATH = `${this.#directory}:${process.env["PATH"]}`;
-    return new Program(command!, args, { ...local, ...CLUSTER_DNS, PATH, TMPDIR: directories.get("/tmp")! });
+    // Without a volume at /tmp, a container cannot write temporary files, because its root file system is read-only.
+    const TMPDIR = directories.get("/tmp") ?? "/dev/null";
+    return runAs({ uid: runAsUser!, gid: runAsGroup! }, command, { ...local, TMPDIR });
   }
 
   #filesOf({ configMap, secret }: IVolume, manifests: readonly Manifest[]): Files {
