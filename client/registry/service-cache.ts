@@ -1,14 +1,13 @@
 /**
- * What clients remember about a service between calls: its instances, and which of them have just failed.
+ * What clients remember about a service between calls: its instances, and how their calls went.
  *
  * Calls refresh the list themselves and share no promise or client, because Workers cancel the work of a request that has ended.
  */
 import { type ErrorCode, isQuorateError } from "../../core/errors.ts";
-import type { Host, RecipeContext } from "../../core/recipes/client-port.ts";
-import { Picker } from "../../core/recipes/registry/picker.ts";
-import { type Instance, candidateOf, listServices } from "../../core/recipes/registry/services.ts";
+import type { RecipeContext } from "../../core/recipes/client-port.ts";
+import { type Instance, listServices } from "../../core/recipes/registry/services.ts";
 import { within } from "../../core/recipes/scope.ts";
-import { instanceUrl } from "./pick.ts";
+import { Balancer } from "./balancer/balancer.ts";
 
 /** How long a call waits for the store if it could use the previous list instead. */
 const REFRESH_TIMEOUT_MS = 1_000;
@@ -17,7 +16,6 @@ const REFRESH_BACKOFF_MS = 5_000;
 const REREAD_PAUSE_MS = 500;
 /** How often a call looks whether the extra read of another call has ended. */
 const REREAD_POLL_MS = 10;
-const AVOID_MS = 10_000;
 /** The store has answered, so the previous list must not hide the error. */
 const REFUSALS: readonly ErrorCode[] = ["unauthenticated", "permissionDenied"];
 
@@ -27,9 +25,8 @@ export interface Freshness {
 }
 
 export class ServiceCache {
+  readonly balancer: Balancer;
   readonly #name: string;
-  /** Until when each failed instance is avoided, by URL: a new deployment may have the ID of the one that failed. */
-  readonly #avoided = new Map<string, number>();
   #instances: readonly Instance[] = [];
   #readAtMs = -Infinity;
   #noRefreshUntilMs = -Infinity;
@@ -37,11 +34,12 @@ export class ServiceCache {
   #noRereadUntilMs = -Infinity;
   /** Deadline of the extra read that is in progress. */
   #rereadingUntilMs = -Infinity;
-  /** Whether a working instance has failed since the last extra read began. */
-  #hasNewFailure = false;
+  /** `Balancer.newFailures` when the last extra read began. */
+  #failuresAtReread = 0;
 
   constructor(name: string) {
     this.#name = name;
+    this.balancer = new Balancer(name);
   }
 
   /** When the read of the current list began, on the monotonic clock. */
@@ -74,9 +72,9 @@ export class ServiceCache {
     const isRereading = (): boolean => host.monotonicMs() < this.#rereadingUntilMs;
     const deadlineMs = host.monotonicMs() + REFRESH_TIMEOUT_MS;
     while (isRereading() && host.monotonicMs() < deadlineMs) await host.sleep(REREAD_POLL_MS, signal);
-    const isDue = this.#hasNewFailure || host.monotonicMs() >= this.#noRereadUntilMs;
+    const isDue = this.balancer.newFailures > this.#failuresAtReread || host.monotonicMs() >= this.#noRereadUntilMs;
     if (!isDue || isRereading()) return this.#instances;
-    this.#hasNewFailure = false;
+    this.#failuresAtReread = this.balancer.newFailures;
     this.#noRereadUntilMs = -Infinity; // if this call is canceled, another one reads
     this.#rereadingUntilMs = host.monotonicMs() + REFRESH_TIMEOUT_MS;
     try {
@@ -97,6 +95,7 @@ export class ServiceCache {
         listServices(context, this.#name, {}, { signal: limited }),
       );
       if (nowMs >= this.#readAtMs) [this.#instances, this.#readAtMs] = [instances, nowMs];
+      this.balancer.keepOnly(this.#instances);
       this.#noRefreshUntilMs = -Infinity;
       this.#isStoreFailing = false;
     } catch (error) {
@@ -108,38 +107,9 @@ export class ServiceCache {
     }
     return this.#instances;
   }
-
-  /**
-   * Chooses by weight. Prefers instances that have not just failed, then passing ones, then those of the zone.
-   * @param instances at least one, all with a positive weight
-   */
-  pick(host: Host, instances: readonly Instance[], zone: string | undefined): Instance {
-    for (const [url, untilMs] of this.#avoided) if (untilMs <= host.monotonicMs()) this.#avoided.delete(url);
-    const working = prefer(instances, (instance) => !this.isAvoided(instance));
-    const passing = prefer(working, ({ status }) => status === "passing");
-    const near = zone === undefined ? passing : prefer(passing, (instance) => instance.zone === zone);
-    return new Picker(host, { strategy: "weighted" }).pick(near.map(candidateOf))!.instance;
-  }
-
-  /** Whether an instance has just failed. */
-  isAvoided(instance: Instance): boolean {
-    return this.#avoided.has(instanceUrl(instance));
-  }
-
-  /** Makes a failed instance the last choice for a while. */
-  avoid(host: Host, instance: Instance): void {
-    this.#hasNewFailure ||= !this.isAvoided(instance);
-    this.#avoided.set(instanceUrl(instance), host.monotonicMs() + AVOID_MS);
-  }
 }
 
 /** Whether the caller has lost interest. Unlike its timeout, that says nothing about the other side. */
-export function isCanceled(signal: AbortSignal | undefined): boolean {
+function isCanceled(signal: AbortSignal | undefined): boolean {
   return signal?.aborted === true && (signal.reason as Error | null)?.name !== "TimeoutError";
-}
-
-/** The instances that match, or all if none does. */
-function prefer(instances: readonly Instance[], matches: (instance: Instance) => boolean): readonly Instance[] {
-  const matching = instances.filter(matches);
-  return matching.length > 0 ? matching : instances;
 }

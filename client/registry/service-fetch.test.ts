@@ -63,7 +63,7 @@ test.each<[string, string, Answer, string[]]>([
   ["POST", "a reset", failWith("ECONNRESET", "read"), ["near"]],
   ["POST", "a lost route", failWith("EHOSTUNREACH", "read"), ["near"]],
   ["POST", "503", () => new Response(null, { status: 503 }), ["near"]],
-])("%s after %s is retried only if that is safe, and the instance is avoided for a while", async (method, _, answer, tried) => {
+])("%s after %s is retried only if that is safe, and ejects only if the instance is the cause", async (method, what, answer, tried) => {
   await announce({ near: { zone: "eu" }, far: {} });
   answers = { near: answer };
   const [result] = await Promise.allSettled([call(method)]);
@@ -72,7 +72,8 @@ test.each<[string, string, Answer, string[]]>([
   await call(method);
   await store.advance(10_000);
   await call(method);
-  expect(sent).toEqual([...tried, "far", "near"]);
+  const isEjected = what === "no response" || what === "a refused connection";
+  expect(sent).toEqual([...tried, isEjected ? "far" : "near", "near"]);
 });
 
 test("uses the last list for a bounded time without the store, and leaves nothing running", async () => {
@@ -108,11 +109,22 @@ test.each(["before", "during"])("a signal that fires %s the buffering of a body 
 
 test("a deployment is not avoided for the failure of its predecessor", async () => {
   await announce({ near: { zone: "eu" }, far: {} });
-  answers = { near: failWith("ECONNRESET", "read") };
+  answers = { near: failWith("ECONNREFUSED", "connect") };
   await call();
   await store.run(client.q.services.announce("api", "near", { url: "http://next", zone: "eu" }));
   await call("GET", { maxAge: "0s" });
   expect(sent).toEqual(["near", "far", "next"]);
+});
+
+test("an instance that registers again is used before its ejection is over", async () => {
+  await announce({ near: { zone: "eu" }, far: {} });
+  answers = { near: failWith("ECONNREFUSED", "connect") };
+  await call();
+  answers = {};
+  await announce({ near: { zone: "eu", version: "2" } });
+  await store.advance(3_000);
+  await call();
+  expect(sent).toEqual(["near", "far", "near"]);
 });
 
 describe("when every cached instance fails", () => {
@@ -169,7 +181,7 @@ describe("with a client per request", () => {
   beforeEach(() => announce({ near: { zone: "eu" }, far: {} }));
 
   test("the list and the failures are remembered, also without the store", async () => {
-    answers = { near: () => new Response(null, { status: 503 }) };
+    answers = { near: failWith("ECONNREFUSED", "connect") };
     const before = client.network.requests.length;
     await post();
     await post({ token: () => "" });
@@ -177,7 +189,7 @@ describe("with a client per request", () => {
     client.network.partition();
     await store.advance(3_000);
     await post();
-    expect(sent).toEqual(["near", "far", "far"]);
+    expect(sent).toEqual(["near", "far", "far", "far"]);
   });
 
   test("other credentials and other stores do not get the list", async () => {

@@ -1,6 +1,7 @@
 /** The sentences under Options, Guarantees and Failures in docs/recipes/pools.md. See also pool-traffic.test.ts. */
 import { beforeEach, expect, test } from "vitest";
 import { type NodeStatus, type PickOptions, type Pool, type PoolMember, readPool } from "../../client/all.ts";
+import { setLogger } from "../../client/log.ts";
 import { type RegistryLab, startRegistryLab } from "../helpers/registry-lab.ts";
 
 let store: RegistryLab["store"];
@@ -139,6 +140,20 @@ test("after three failures a Pool avoids a node for 10 seconds, doubling up to 3
     }
     expect(calls(pool)).toContain("a");
   }
+});
+
+test("an ejection and its end are logged", async () => {
+  for (const id of "ab") await join(id);
+  const pool = await open();
+  const lines: string[] = [];
+  setLogger({ warn: (line) => lines.push(line), info: (line) => lines.push(line) });
+  calls(pool, "a", 100);
+  await store.advance(10_000);
+  calls(pool);
+  expect(lines).toEqual([
+    'quorate: the node "a" of the pool "web" is ejected for 10 s: its calls fail',
+    'quorate: the node "a" of the pool "web" is in use again: a call has succeeded',
+  ]);
 });
 
 test("calls that were already open are no recurrence", async () => {

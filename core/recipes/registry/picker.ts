@@ -3,6 +3,7 @@
  * of this stays in memory and is not shared with other clients.
  */
 import type { Host } from "../client-port.ts";
+import { Ejection } from "./ejection.ts";
 import { highest } from "./rendezvous-hash.ts";
 import { TwoChoices, sizeOf } from "./two-choices.ts";
 import { warnUnknown } from "../unknown-options.ts";
@@ -42,25 +43,16 @@ export interface PickOptions {
 /** What this client knows about a node. */
 interface NodeStats {
   inflight: number;
-  failures: number;
-  /** Ejections since the last success. */
-  ejections: number;
-  /** All ejections so far. A call of an earlier epoch began before the latest one. */
-  epoch: number;
-  /** When it last reached the limit of failures, on the monotonic clock. */
-  failedMs: number;
-  /** The node is avoided until this time, on the monotonic clock; 0: it is not avoided. */
-  backMs: number;
+  readonly ejection: Ejection;
 }
 
-const FAILURES = 3;
-const EJECTED_MS = 10_000;
-const EJECTED_MS_MAX = 320_000;
 /** Time in which the usual capacity moves halfway towards the current one. */
 const USUAL_HALF_LIFE_MS = 600_000;
 
 /** Chooses nodes for the calls of one client. */
 export class Picker {
+  /** @internal Names the pool in the log. */
+  subject = "a pool";
   readonly #host: Host;
   readonly #strategy: Strategy;
   readonly #zone: string | undefined;
@@ -97,7 +89,7 @@ export class Picker {
   began(id: string): number {
     const known = this.#of(id);
     known.inflight++;
-    return known.epoch;
+    return known.ejection.epoch;
   }
 
   /**
@@ -107,21 +99,12 @@ export class Picker {
   ended(id: string, ok: boolean, epoch?: number): void {
     const known = this.#of(id);
     known.inflight = Math.max(0, known.inflight - 1);
-    if (epoch !== undefined && epoch < known.epoch) return;
-    if (ok) {
-      known.failures = 0;
-      known.ejections = 0;
-      if (epoch !== undefined) known.backMs = 0;
-      return;
-    }
-    if (++known.failures < FAILURES) return;
-    const now = this.#host.monotonicMs();
-    known.failures = 0;
-    known.failedMs = now;
-    // An ejected node still gets calls if more than half are ejected. Their failures are no recurrence.
-    if (known.backMs > now) return;
-    known.epoch++;
-    known.backMs = now + Math.min(EJECTED_MS * 2 ** known.ejections++, EJECTED_MS_MAX);
+    const { ejection } = known;
+    if (epoch !== undefined && epoch < ejection.epoch) return;
+    const mayPredateEjection = epoch === undefined && ejection.isActive(this.#host.monotonicMs());
+    if (!ok) ejection.failed(this.#host, { reason: "its calls fail" });
+    else if (mayPredateEjection) ejection.resetFailures();
+    else ejection.succeeded(this.#host);
   }
 
   /** @internal Records a change of the pool, so that the usual capacity is also known to a caller that rarely picks. */
@@ -136,17 +119,17 @@ export class Picker {
   }
 
   #of(id: string): NodeStats {
-    let known = this.#known.get(id);
-    if (known === undefined) this.#known.set(id, (known = { inflight: 0, failures: 0, ejections: 0, epoch: 0, failedMs: 0, backMs: 0 }));
-    return known;
+    if (!this.#known.has(id))
+      this.#known.set(id, { inflight: 0, ejection: new Ejection(`the node ${JSON.stringify(id)} of ${this.subject}`) });
+    return this.#known.get(id)!;
   }
 
   /** Ejected nodes: at most half of all, latest failure first. */
   #ejected(nodes: readonly Candidate[]): ReadonlySet<string> {
     const now = this.#host.monotonicMs();
     const ejected = nodes.flatMap(({ id }) => {
-      const known = this.#known.get(id);
-      return known !== undefined && known.backMs > now ? [{ id, failedMs: known.failedMs }] : [];
+      const ejection = this.#known.get(id)?.ejection;
+      return ejection?.isActive(now) ? [{ id, failedMs: ejection.failedMs }] : [];
     });
     ejected.sort((a, b) => b.failedMs - a.failedMs);
     return new Set(ejected.slice(0, Math.floor(nodes.length / 2)).map(({ id }) => id));

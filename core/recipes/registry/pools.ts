@@ -126,6 +126,7 @@ export class Pool {
     const prefix = poolPrefix(pool);
     let first: KeysAsOf | undefined = read;
     this.#picker = new Picker(context.host, { strategy, zone });
+    this.#picker.subject = `the pool ${JSON.stringify(pool)}`;
     this.#nodesIn = (registry) => unsliced(stateOf(context.host, pool, registry)).nodes;
     this.#nodes = this.#nodesIn(unsliced(registryIn(prefix, read)));
     this.#following = new WatchSupervisor(context.host, `the watch of the pool ${JSON.stringify(pool)}`, (attempt) => {

@@ -1,0 +1,146 @@
+/**
+ * The counterpart of pool-traffic.test.ts for `services.fetch`. Unless a test says otherwise, a phase has 600 requests in 30 seconds, half
+ * of them writes, and callers give up after 5 seconds. `POOL_SEEDS=20` runs more seeds.
+ */
+import { describe, expect, test } from "vitest";
+import type { ServiceFetchOptions, ServiceInfo } from "../../client/all.ts";
+import { type Behaviour, HANGS, type Phase, type Totals, startServiceTraffic } from "./service-traffic.ts";
+
+const SEEDS = Array.from({ length: Number(process.env["POOL_SEEDS"] ?? 1) }, (_, n) => n + 1);
+const FOUR = [{}, {}, {}, {}];
+const CANARY = [{ weight: 1 }, { weight: 9 }];
+const THREE_ZONES = Array.from({ length: 60 }, (_, at) => ({ zone: `z${at % 3}` }));
+
+const failed = ({ failedReads, failedWrites }: Totals): number => failedReads + failedWrites;
+const atFirst = (behaviour: Behaviour, count = 1): Phase => ({ behave: ({ at }) => at < count && behaviour });
+const onRoute = (behaviour: Behaviour, special: number): Phase => ({ special, behave: ({ isSpecial }) => isSpecial && behaviour });
+const shareOfFirstZone = ({ shares }: Totals): number => shares.reduce((sum, share, at) => sum + (at % 3 === 0 ? share : 0), 0);
+
+describe.each(SEEDS)("seed %i", (seed) => {
+  async function warmedUp(
+    infos: readonly Partial<ServiceInfo>[],
+    options?: ServiceFetchOptions,
+  ): Promise<(phase?: Phase) => Promise<Totals>> {
+    const run = await startServiceTraffic(seed, infos, options);
+    await run({ seconds: 3 });
+    return run;
+  }
+
+  test.each<[string, Behaviour, number, string]>([
+    ["is killed", { result: "refused" }, 0, "it accepts no connections"],
+    ["hangs", HANGS, 3, "it does not respond in time"],
+    ["resets connections", { result: "reset" }, 2, "its connections fail"],
+    ["answers 500", { result: 500, ms: 0 }, 7, "it responds with status 500"],
+    ["answers 503", { result: 503, ms: 0 }, 4, "it responds with status 503"],
+    ["needs 3 seconds", { ms: 3_000 }, 0, "it does not respond in time"],
+  ])("an instance that %s is ejected like the node of a pool, and returns", async (_, behaviour, failuresMax, reason) => {
+    const run = await warmedUp(FOUR);
+    const during = await run(atFirst(behaviour));
+    expect(failed(during)).toBeLessThanOrEqual(failuresMax);
+    expect(during.shares[0]).toBeLessThan(0.02);
+    expect(during.log).toEqual(
+      [10, 20].map((seconds) => `quorate: the instance "i0" of the service "api" is ejected for ${seconds} s: ${reason}`),
+    );
+    expect((await run({ seconds: 8 })).log).toEqual([expect.stringContaining("is in use again")]);
+    expect((await run({ seconds: 5 })).shares[0]).toBeCloseTo(0.25, 1);
+  });
+
+  test.each<[string, Phase]>([
+    ["only write", { writes: 1 }],
+    ["give up after 300 ms", { patienceMs: 300 }],
+    ["send 200 requests a second", { perSecond: 200, seconds: 5 }],
+  ])("a hung instance loses its share if the callers %s", async (_, phase) => {
+    const run = await warmedUp(FOUR);
+    expect(failed(await run({ ...atFirst(HANGS), ...phase }))).toBeLessThanOrEqual(7);
+  });
+
+  test.each<[string, Behaviour]>([
+    ["hang", HANGS],
+    ["reset connections", { result: "reset" }],
+    ["answer 503", { result: 503 }],
+  ])("if three of four instances %s, the fourth gets the requests, until it fails and they work", async (_, behaviour) => {
+    const run = await warmedUp(FOUR);
+    expect(failed(await run({ ...atFirst(behaviour, 3), seconds: 20 }))).toBeLessThanOrEqual(15);
+    expect(failed(await run({ behave: ({ at }) => at === 3 && behaviour, seconds: 10 }))).toBeLessThanOrEqual(10);
+  });
+
+  test.each<[string, Phase]>([
+    ["a route that answers 503", onRoute({ result: 503 }, 0.1)],
+    ["a busy route that answers 500", onRoute({ result: 500 }, 0.4)],
+    ["a request that resets its connection", onRoute({ result: "reset" }, 0.05)],
+    ["a few long polls", { ...onRoute({ ms: 25_000 }, 0.05), patienceMs: 60_000 }],
+    ["many long polls", { ...onRoute({ ms: 25_000 }, 0.5), patienceMs: 60_000 }],
+    ["callers that leave early", { patienceMs: 10 }],
+    ["calls that never end", onRoute({ result: "dropped" }, 0.1)],
+  ])("%s ejects nothing", async (_, phase) => {
+    const run = await warmedUp(FOUR);
+    const { log, shares } = await run(phase);
+    expect(log).toEqual([]);
+    for (const share of shares) expect(share).toBeCloseTo(0.25, 1);
+  });
+
+  test("a failing route does not hide a broken instance", async () => {
+    const run = await warmedUp(FOUR);
+    const { shares } = await run({ special: 0.1, behave: ({ at, isSpecial }) => (at === 0 || isSpecial) && { result: 500 } });
+    expect(shares[0]).toBeLessThan(0.04);
+  });
+
+  test.each<[string, Phase]>([
+    ["when idle", { perSecond: 4, seconds: 250 }],
+    ["under load", { perSecond: 200, seconds: 6, behave: () => ({ ms: 300 }) }],
+    ["if it is slower", { ...atFirst({ ms: 400 }), perSecond: 50 }],
+    ["beside a failing route", { ...onRoute({ result: 503 }, 0.1), seconds: 50 }],
+    ["beside long polls", { ...onRoute({ ms: 4_000 }, 0.2), seconds: 50 }],
+  ])("a canary with a tenth of the weight gets a tenth of the requests %s", async (_, phase) => {
+    const run = await warmedUp(CANARY);
+    const { shares } = await run(phase);
+    expect(Math.abs(shares[0]! - 0.1)).toBeLessThan(0.03);
+  });
+
+  test("retries add little to an overload, and all instances stay in use", async () => {
+    const run = await warmedUp(FOUR);
+    const totals = await run({ behave: ({ open }) => (open < 2 ? { ms: 600 } : { result: 503, ms: 0 }) });
+    expect(totals.attempts).toBeLessThan(1.25 * totals.requests);
+    // The instances can serve 400.
+    expect(totals.requests - failed(totals)).toBeGreaterThan(340);
+  });
+
+  test.each<[string, Behaviour]>([
+    ["answer 503", { result: 503 }],
+    ["reset connections", { result: "reset" }],
+    ["hang", HANGS],
+  ])("if all instances %s, few reads are retried, and the service works as soon as they do", async (_, behaviour) => {
+    const run = await warmedUp(FOUR);
+    const { attempts, requests } = await run({ behave: () => behaviour, writes: 0, patienceMs: 25_000 });
+    expect(attempts).toBeLessThan(1.2 * requests);
+    for (const share of (await run({ seconds: 15 })).shares) expect(share).toBeCloseTo(0.25, 1);
+  });
+
+  test("a read that needs 12 seconds takes 12 seconds", async () => {
+    const run = await warmedUp(FOUR);
+    const totals = await run({ seconds: 1, perSecond: 1, writes: 0, patienceMs: 60_000, behave: () => ({ ms: 12_000 }) });
+    expect(totals).toMatchObject({ longestMs: 12_000, attempts: 2, failedReads: 0, log: [] });
+  });
+
+  test.each<[string, Behaviour]>([
+    ["is silent", HANGS],
+    ["refuses connections", { result: "refused" }],
+    ["resets connections", { result: "reset" }],
+  ])("if the caller's zone %s, no read and few writes fail", async (_, behaviour) => {
+    const run = await warmedUp(THREE_ZONES, { zone: "z0" });
+    const during = await run({ behave: ({ at }) => at % 3 === 0 && behaviour });
+    expect(during.failedReads).toBe(0);
+    expect(during.failedWrites).toBeLessThanOrEqual(4);
+    await run({ seconds: 10 });
+    expect(shareOfFirstZone(await run({ seconds: 5 }))).toBeGreaterThan(0.95);
+  });
+
+  test.each<[string, Phase]>([
+    ["one instance hangs", atFirst(HANGS)],
+    ["a route fails", onRoute({ result: 503 }, 0.1)],
+    ["there are long polls", onRoute({ ms: 4_000 }, 0.2)],
+  ])("requests stay in the caller's zone if %s", async (_, phase) => {
+    const run = await warmedUp(THREE_ZONES.slice(0, 9), { zone: "z0" });
+    expect(shareOfFirstZone(await run(phase))).toBeGreaterThan(0.95);
+  });
+});
