@@ -208,6 +208,7 @@ export {
   listServices,
   watchServices,
 } from "../core/recipes/registry/services.ts";
+export type { GatewayOptions } from "./registry/gateway/headers.ts";
 export { type ServiceFetchOptions, serviceFetch } from "./registry/service-fetch.ts";
 export { ServiceRegistration, registerService } from "./registry/services.ts";
 export {

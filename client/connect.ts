@@ -9,7 +9,7 @@ import type { Host, RecipeContext } from "../core/recipes/client-port.ts";
 import { type ObjectBinding, throughBinding } from "./transport/binding.ts";
 import { knownStore } from "./transport/known-stores.ts";
 import { log } from "./log.ts";
-import { type Platform, platform } from "./host.ts";
+import { type ClientHost, type Platform, platform } from "./host.ts";
 import { type Fetch, type HttpStore, type HttpStoreOptions, type RetryOptions, type Token, httpStore } from "./transport/http-store.ts";
 import { Keys } from "./keys/keys.ts";
 import { processBatches } from "./transport/process-batches.ts";
@@ -111,7 +111,7 @@ export function openStore(
     () => place.wallMs(),
   );
   const known = knownStore(place, endpoints, given.binding ?? given.fetch ?? place);
-  const host: Host = {
+  const host: ClientHost = {
     monotonicMs: () => place.monotonicMs(),
     wallMs: () => place.wallMs(),
     clockMs: () => clock.nowMs(),
@@ -122,6 +122,7 @@ export function openStore(
     warn: warnOnce,
     log,
     connection: known.status,
+    fetchFor: place.fetchFor,
     carriesOn: waitUntil !== undefined,
     endsWork: true,
   };

@@ -1,4 +1,5 @@
 /** Clock, timers and random numbers, built on the APIs that Workers, browsers, Deno, Bun and Node share. */
+import type { Host } from "../core/recipes/client-port.ts";
 import { whenAborted } from "../core/recipes/when-aborted.ts";
 
 /** What a client needs from its host. Tests can provide their own. */
@@ -12,8 +13,16 @@ export interface Platform {
   /** @internal Like `sleep`, but lets the process exit. */
   sleepUnref?(ms: number): Promise<void>;
   randomBytes(count: number): Uint8Array;
+  /** @internal Returns what replaces `fetch` for an instance of a service, if a test serves its address. */
+  fetchFor?: ((url: string) => ((url: string, init: RequestInit) => Promise<Response>) | undefined) | undefined;
   /** Like `setImmediate`. With it, clients that have the same `fetch` batch their calls as those of a busy process do. */
   defer?: ((task: () => void) => void) | undefined;
+}
+
+/** The host of a client. `Host` itself cannot name the types of `fetch`. */
+export interface ClientHost extends Host {
+  /** @internal */
+  fetchFor?: Platform["fetchFor"];
 }
 
 /** The longest delay that timers support on every host. */

@@ -6,6 +6,7 @@ import { unlessAborted } from "../core/recipes/scope.ts";
 import type { Member } from "../core/replica/member.ts";
 import { signedNow } from "./real-time-signature.ts";
 import { RunningDeliveries } from "./running-deliveries.ts";
+import { refuseConnection, servedFetch } from "./served-fetch.ts";
 import type { Handler } from "./test-network.ts";
 import type { VirtualTime } from "./virtual-time.ts";
 
@@ -16,6 +17,8 @@ export class TestOutbound implements Outbound {
   readonly #member: Member;
   /** By origin, or by the name of a binding. */
   readonly #handlers = new Map<string, Handler>();
+  /** Includes addresses whose handler was removed, so that a simulated outage reaches no real server. */
+  readonly #everServed = new Set<string>();
 
   constructor(time: VirtualTime, member: Member) {
     this.#member = member;
@@ -27,7 +30,15 @@ export class TestOutbound implements Outbound {
   serve(address: string, handler: Handler): () => void {
     const name = address.includes("://") ? new URL(address).origin : address;
     this.#handlers.set(name, handler);
+    this.#everServed.add(name);
     return () => void (this.#handlers.get(name) === handler && this.#handlers.delete(name));
+  }
+
+  /** Returns the `fetch` with which clients call an instance; undefined if the test has never served its origin. */
+  fetchFor(url: string): ((url: string, init: RequestInit) => Promise<Response>) | undefined {
+    const handlerAt = ({ origin }: URL): Handler | undefined =>
+      this.#everServed.has(origin) ? (this.#handlers.get(origin) ?? refuseConnection) : undefined;
+    return handlerAt(new URL(url)) && ((address, init) => servedFetch(handlerAt, address, init));
   }
 
   refusal(): undefined {

@@ -176,14 +176,16 @@ export class TestStore implements AsyncDisposable {
       monotonicMs: () => this.time.now,
       wallMs: () => this.#startedAt + this.time.now + clockOffMs,
       sleep: (ms, signal) => this.#outbound.running.sleep(ms, signal),
+      fetchFor: (url) => this.#outbound.fetchFor(url),
       randomBytes: (count) => randomBytes(prng, count),
     };
   }
 
   /**
-   * Passes the requests that the store pushes to an address to a function, such as `app.fetch` of Hono. Other addresses refuse connections.
+   * Passes the requests for an address to a function, such as `app.fetch` of Hono: those that the store pushes, and those of
+   * `services.fetch`. At other addresses, a push is refused, and `services.fetch` uses the real network.
    * @param address a URL, of which only the origin matters, or the name of a service binding
-   * @returns a function that stops serving
+   * @returns a function that stops serving, after which the address refuses connections
    */
   serve(address: string, fetch: (request: Request) => Response | Promise<Response>): () => void {
     return this.#outbound.serve(address, fetch);

@@ -4,11 +4,12 @@ import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import { parseDuration } from "../../core/recipes/durations.ts";
 import type { Instance } from "../../core/recipes/registry/services.ts";
 import { warnUnknown } from "../../core/recipes/unknown-options.ts";
-import { type SendLimits, sendOnce } from "../transport/send-once.ts";
-import { Delivery, type DeliveryOptions, type Outcome, discard } from "./balancer/delivery.ts";
+import { Delivery, type Outcome, discard } from "./balancer/delivery.ts";
 import { type Targets, targetsOf } from "./balancer/targets.ts";
-import { withDecodedHeaders } from "./content-encoding.ts";
-import { prepareRequest, resolveUrl } from "./service-request.ts";
+import type { GatewayOptions } from "./gateway/headers.ts";
+import { failureResponse, isImpossibleUpgrade, webSocketRefusal } from "./gateway/responses.ts";
+import { type PreparedRequest, type SendOptions, prepareRequest } from "./service-request.ts";
+import { senderOf } from "./service-send.ts";
 import { sharedCache } from "./shared-service-caches.ts";
 
 /** Options of `serviceFetch`. Durations require a unit. */
@@ -23,6 +24,11 @@ export interface ServiceFetchOptions {
   staleIfError?: string | undefined;
   /** After how long without headers a GET, HEAD or OPTIONS request is also sent to another instance. Default `10s`. */
   attemptTimeout?: string | undefined;
+  /**
+   * Forwards incoming requests as a reverse proxy: sets `X-Forwarded-Host` and `X-Forwarded-Proto`, returns redirects without the
+   * instance's address, streams bodies above 1 MiB, and answers 502 or 503 if no instance responds. Default false.
+   */
+  gateway?: boolean | GatewayOptions | undefined;
   /** Sends the requests to the instances. Default: the global `fetch`. */
   fetch?: ((url: string, init: RequestInit) => Response | Promise<Response>) | undefined;
 }
@@ -31,8 +37,8 @@ export interface ServiceFetchOptions {
  * Returns a `fetch` that sends each request to a healthy instance of a service. It uses only the path and query of the URL. A failed GET,
  * HEAD or OPTIONS request is retried on another instance; other requests only if no connection was made. Before it gives up, it reads the
  * list again. Nothing runs between calls. Clients with the same store and token share the list of instances and their recent failures.
- * To forward requests, pass it as `customFetch` to Hono's `proxy`, with `redirect: "manual"`.
- * @returns a function that rejects with `nothingThere` if the service has no usable instance
+ * To forward an incoming request, set `gateway`.
+ * @returns a function that rejects with `nothingThere` if the service has no usable instance, unless `gateway` is set
  * @throws QuorateError `badField`
  * @example
  * ```ts
@@ -48,17 +54,18 @@ export function serviceFetch(
   name: string,
   options: ServiceFetchOptions = {},
 ): (input: string | URL | Request, init?: RequestInit) => Promise<Response> {
-  warnUnknown(context.host, "services.fetch", options, ["zone", "tag", "maxAge", "staleIfError", "attemptTimeout", "fetch"]);
+  warnUnknown(context.host, "services.fetch", options, ["zone", "tag", "maxAge", "staleIfError", "attemptTimeout", "gateway", "fetch"]);
   const { zone, tag, maxAge = "2s", staleIfError = "5m", attemptTimeout = "10s", fetch: custom } = options;
-  const limits: SendLimits = { isCustom: custom !== undefined, needsLength: true };
+  const gateway = options.gateway === true ? {} : options.gateway || undefined;
+  warnUnknown(context.host, "services.fetch", gateway, ["trustProxy", "clientAddress"]);
+  const sending: SendOptions = { custom, gateway };
   const freshness = { maxAgeMs: parseOption("maxAge", maxAge), staleIfErrorMs: parseOption("staleIfError", staleIfError) };
   const timeoutMs = parseOption("attemptTimeout", attemptTimeout);
   if (timeoutMs < 1) throw errBadField("attemptTimeout", "attemptTimeout must be at least 1ms");
 
-  return async (input, given) => {
+  const deliver = async (request: PreparedRequest): Promise<Response> => {
     const { host } = context;
-    const request = await prepareRequest(input, given);
-    const { signal } = request;
+    const { signal, upload } = request;
     const cache = await sharedCache(context, name, signal);
     const usable = (instances: readonly Instance[]): Targets => targetsOf(instances, { tag, zone });
     const startMs = host.monotonicMs();
@@ -70,13 +77,9 @@ export function serviceFetch(
         `the service ${JSON.stringify(name)} has no healthy HTTP instance${tag ? ` with the tag ${JSON.stringify(tag)}` : ""}`,
       );
 
-    const send: DeliveryOptions["send"] = async (target, ended) => {
-      const url = resolveUrl(target.url, request.url);
-      const response = await sendOnce((once) => (custom ?? fetch)(url, once), { ...request.init, signal: ended ?? null }, limits);
-      return withDecodedHeaders(response, request.init.headers);
-    };
+    const send = senderOf(host, request, sending, known);
     const { balancer } = cache;
-    const delivery = new Delivery({ host, balancer, isRead: request.isSafe, signal, timeoutMs, send });
+    const delivery = new Delivery({ host, balancer, isRead: request.isSafe, signal, timeoutMs, send, upload });
     const outcome = (await delivery.sendTo(known))!;
     if (outcome.kind === "answered" || signal?.aborted === true) return responseOf(outcome);
     if (outcome.kind === "failed") {
@@ -92,6 +95,21 @@ export function serviceFetch(
     const next = hasChanged ? await delivery.sendTo(current) : undefined;
     if (next !== undefined) await discard(outcome);
     return responseOf(next ?? outcome);
+  };
+
+  return async (input, given) => {
+    const request = await prepareRequest(input, given, sending);
+    const { signal, upload } = request;
+    if (gateway && isImpossibleUpgrade(request.init.headers)) return webSocketRefusal();
+    try {
+      return await deliver(request);
+    } catch (error) {
+      // Canceling the body of an incoming request can close its connection before the response is sent.
+      if (given?.body && !gateway) upload?.cancel(error);
+      const isCausedByCaller = signal?.aborted === true || upload?.failure !== undefined;
+      if (!gateway || isCausedByCaller) throw error;
+      return failureResponse(context.host, name, error);
+    }
   };
 }
 

@@ -1,7 +1,15 @@
 /** Turns the arguments of `services.fetch` into the request that an instance gets. */
-import { whenAborted } from "../../core/recipes/when-aborted.ts";
 import { isSafeMethod } from "../transport/send-once.ts";
 import { resetAcceptEncoding } from "./content-encoding.ts";
+import { type GatewayOptions, forwardHeaders } from "./gateway/headers.ts";
+import { streamsWithLength } from "./upload-runtimes.ts";
+import { BUFFERED_BYTES_MAX, Upload } from "./upload.ts";
+
+/** The options of `services.fetch` that change a request. */
+export interface SendOptions {
+  readonly custom: ((url: string, init: RequestInit) => Response | Promise<Response>) | undefined;
+  readonly gateway: GatewayOptions | undefined;
+}
 
 /** A request that can be sent more than once. */
 export interface PreparedRequest {
@@ -9,10 +17,16 @@ export interface PreparedRequest {
   readonly init: RequestInit & { readonly headers: Headers };
   readonly signal: AbortSignal | undefined;
   readonly isSafe: boolean;
+  /** Replaces the body in `init` if that is streamed. */
+  readonly upload: Upload | undefined;
 }
 
 /** @throws the signal's reason */
-export async function prepareRequest(input: string | URL | Request, given: RequestInit = {}): Promise<PreparedRequest> {
+export async function prepareRequest(
+  input: string | URL | Request,
+  given: RequestInit = {},
+  options: SendOptions,
+): Promise<PreparedRequest> {
   const isUrl = typeof input === "string" || input instanceof URL;
   const request = new Request(isUrl ? new URL(input, "http://service.invalid").href : input, given);
   const { method } = request;
@@ -21,28 +35,31 @@ export async function prepareRequest(input: string | URL | Request, given: Reque
   // In a forwarded request, these describe the previous connection.
   for (const name of ["host", "connection", "keep-alive", "transfer-encoding", "expect"]) headers.delete(name);
   resetAcceptEncoding(headers);
+  const url = new URL(request.url);
+  if (options.gateway) forwardHeaders(headers, url, options.gateway);
   const signal = given.signal ?? (isUrl ? undefined : input.signal);
-  const body = await bufferBody(request, signal);
+  // Firefox has no `body` on a request.
+  const upload = request.body ? new Upload(request.body, signal) : undefined;
+  // A read may go to two instances at once.
+  const bytesMax = !isSafe && mayStream(headers, options) ? BUFFERED_BYTES_MAX : Infinity;
+  const body = await (upload?.buffer(bytesMax) ?? request.arrayBuffer());
   // A connection refused after a redirect would look as if the write had not been sent.
-  const redirect = !isSafe && request.redirect === "follow" ? "manual" : request.redirect;
-  const init = { ...given, method, headers, redirect, body: body.byteLength === 0 ? null : body };
-  return { url: new URL(request.url), init, signal, isSafe };
+  const returnsRedirects = !isSafe || options.gateway !== undefined;
+  const redirect = returnsRedirects && request.redirect === "follow" ? "manual" : request.redirect;
+  const init = { ...given, method, headers, redirect, body: body?.byteLength ? body : null };
+  return { url, init, signal, isSafe, upload: body === undefined ? upload : undefined };
 }
 
-/** Unlike `arrayBuffer()`, cancels the body when the signal fires. @throws the signal's reason */
-async function bufferBody(request: Request, signal: AbortSignal | undefined): Promise<ArrayBuffer> {
-  // Firefox has no `body` on a request.
-  if (signal === undefined || !request.body) return request.arrayBuffer();
-  const reader = request.body.getReader();
-  const unlink = whenAborted(signal, () => void reader.cancel(signal.reason).catch(() => {})); // the read reports a failed body
-  try {
-    const chunks: Uint8Array<ArrayBuffer>[] = [];
-    for (let next = await reader.read(); !next.done; next = await reader.read()) chunks.push(next.value as Uint8Array<ArrayBuffer>);
-    return await new Blob(chunks).arrayBuffer();
-  } finally {
-    unlink();
-    signal.throwIfAborted(); // a canceled body is incomplete, whether its read has ended or failed
-  }
+/** Outside a gateway, an instance may rely on getting a length, and a custom function on getting a buffer. */
+function mayStream(headers: Headers, { gateway, custom }: SendOptions): boolean {
+  const keepsLength = statedLength(headers) !== undefined && streamsWithLength();
+  return gateway !== undefined || (keepsLength && custom === undefined);
+}
+
+/** The `Content-Length`, if there is a valid one. */
+export function statedLength(headers: Headers): number | undefined {
+  const text = headers.get("content-length") ?? "";
+  return /^\d+$/.test(text) ? Number(text) : undefined;
 }
 
 /** Appends the path and query to those of the instance. No path can change the host. */

@@ -6,9 +6,11 @@ import type { Host } from "../../../core/recipes/client-port.ts";
 import { gatewayFailure } from "../../../core/recipes/push/response.ts";
 import { within } from "../../../core/recipes/scope.ts";
 import { neverSent } from "../../transport/never-sent.ts";
+import type { Upload } from "../upload.ts";
 import type { AttemptResult, Balancer } from "./balancer.ts";
 import type { RetryBudget } from "./retry-budget.ts";
 import type { Target, Targets } from "./targets.ts";
+import { beginUpload } from "./upload-attempt.ts";
 
 const ATTEMPTS_MAX = 3;
 /** How often a read that waits looks whether its instance seems hung. */
@@ -22,6 +24,8 @@ export interface DeliveryOptions {
   readonly signal: AbortSignal | undefined;
   /** After how long a read is hedged even if its instance answers other requests. */
   readonly timeoutMs: number;
+  /** The body, if it is streamed. */
+  readonly upload?: Upload | undefined;
   /** Sends the request once. */
   readonly send: (target: Target, signal: AbortSignal | undefined) => Promise<Response>;
 }
@@ -136,25 +140,26 @@ export class Delivery {
 
   #start(target: Target | undefined, budget?: RetryBudget): void {
     if (target === undefined) return;
-    const { host, balancer, isRead, signal } = this.#options;
+    const { host, balancer, isRead, signal, upload } = this.#options;
     this.#tried.push(target);
     this.#attemptsLeft--;
     const mayCompete = isRead && (this.#attemptsLeft > 0 || this.#open.length > 0);
     const cancellation = mayCompete ? new AbortController() : undefined;
     const ended = cancellation && signal ? AbortSignal.any([signal, cancellation.signal]) : (cancellation?.signal ?? signal);
-    const record = balancer.begin(host, target, budget !== undefined);
+    const record = upload ? beginUpload(host, balancer, target, upload) : balancer.begin(host, target, budget !== undefined);
     this.#open.push({ target, sentMs: host.monotonicMs(), record, cancellation, budget, outcome: this.#send(target, ended) });
   }
 
   async #send(target: Target, signal: AbortSignal | undefined): Promise<Outcome> {
-    const { send, isRead } = this.#options;
+    const { send, isRead, upload } = this.#options;
     try {
       const response = await send(target, signal);
       if (gatewayFailure(response.status, response.headers.get("server")) === undefined) return { kind: "answered", response };
       // No status makes a write safe to repeat: a handler that has run can pass on the response of its own upstream.
       return { kind: isRead ? "repeatable" : "failed", response };
     } catch (error) {
-      return { kind: isRead || neverSent(error) ? "repeatable" : "failed", error };
+      const hasWholeBody = upload?.isReplayable ?? true;
+      return { kind: isRead || (neverSent(error) && hasWholeBody) ? "repeatable" : "failed", error };
     }
   }
 

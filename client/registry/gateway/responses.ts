@@ -1,0 +1,41 @@
+/** What the callers of a gateway get. */
+import { isQuorateError } from "../../../core/errors.ts";
+import type { Host } from "../../../core/recipes/client-port.ts";
+import { asksForWebSocket, endToEndHeaders } from "./headers.ts";
+import { type Route, publicLocation } from "./location.ts";
+
+/** Copies the response of an instance for the caller. Middleware can change the copy's headers. */
+export function publicResponse(response: Response, route: Route): Response {
+  const { status, statusText } = response;
+  if (status === 101) return response; // a copy would lose the WebSocket
+  const headers = endToEndHeaders(response.headers);
+  for (const name of ["location", "content-location"]) {
+    const location = headers.get(name);
+    if (location !== null) headers.set(name, publicLocation(location, route));
+  }
+  const hasBody = ![204, 205, 304].includes(status);
+  return new Response(hasBody ? response.body : null, { status, statusText, headers });
+}
+
+/**
+ * Answers a call that has failed. Only the log has the error, because it may name private addresses.
+ * @throws the error if it shows a mistake in the gateway, such as a missing grant
+ */
+export function failureResponse(host: Host, service: string, error: unknown): Response {
+  const hasNoInstance = isQuorateError(error);
+  if (hasNoInstance && error.reason !== "nothingThere" && error.code !== "unavailable") throw error;
+  const status = hasNoInstance ? 503 : 502;
+  const cause = error instanceof Error && error.cause instanceof Error ? ` (${error.cause.message})` : "";
+  host.log?.("warn", `a request for the service ${JSON.stringify(service)} gets status ${status}: ${String(error)}${cause}`);
+  return new Response(hasNoInstance ? "The service is unavailable.\n" : "The service has not responded.\n", { status });
+}
+
+/** Whether a request asks for a WebSocket that `fetch` cannot return. Only that of Workers can. */
+export function isImpossibleUpgrade(headers: Headers): boolean {
+  return asksForWebSocket(headers) && !("WebSocketPair" in globalThis);
+}
+
+/** Answers a WebSocket handshake on a runtime whose `fetch` cannot forward it. */
+export function webSocketRefusal(): Response {
+  return new Response("This gateway cannot forward WebSocket connections.\n", { status: 501 });
+}
