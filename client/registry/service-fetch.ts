@@ -1,5 +1,5 @@
 /** A `fetch` that balances requests across the instances of a service, and fails over when that cannot repeat a write. */
-import { errBadField, errNoSuch } from "../../core/errors.ts";
+import { type QuorateError, errBadField, errNoSuch } from "../../core/errors.ts";
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import { parseDuration } from "../../core/recipes/durations.ts";
 import type { Instance } from "../../core/recipes/registry/services.ts";
@@ -10,6 +10,7 @@ import type { GatewayOptions } from "./gateway/headers.ts";
 import { failureResponse, isImpossibleUpgrade, webSocketRefusal } from "./gateway/responses.ts";
 import { type PreparedRequest, type SendOptions, prepareRequest } from "./service-request.ts";
 import { senderOf } from "./service-send.ts";
+import type { Freshness } from "./service-cache.ts";
 import { sharedCache } from "./shared-service-caches.ts";
 
 /** Options of `serviceFetch`. Durations require a unit. */
@@ -20,7 +21,10 @@ export interface ServiceFetchOptions {
   tag?: string | undefined;
   /** How long the list of instances is cached. Default `2s`. */
   maxAge?: string | undefined;
-  /** How much longer it is used while the store is unreachable. Default `5m`. */
+  /**
+   * How much longer it is used while the store is unreachable, or has lost the instances. Default: `5m`, and no limit for instances that
+   * keep responding.
+   */
   staleIfError?: string | undefined;
   /** After how long without headers a GET, HEAD or OPTIONS request is also sent to another instance. Default `10s`. */
   attemptTimeout?: string | undefined;
@@ -59,7 +63,15 @@ export function serviceFetch(
   const gateway = options.gateway === true ? {} : options.gateway || undefined;
   warnUnknown(context.host, "services.fetch", gateway, ["trustProxy", "clientAddress"]);
   const sending: SendOptions = { custom, gateway };
-  const freshness = { maxAgeMs: parseOption("maxAge", maxAge), staleIfErrorMs: parseOption("staleIfError", staleIfError) };
+  const usable = (instances: readonly Instance[]): Targets => targetsOf(instances, { tag, zone });
+  const errNoInstance = (): QuorateError =>
+    errNoSuch(`the service ${JSON.stringify(name)} has no healthy HTTP instance${tag ? ` with the tag ${JSON.stringify(tag)}` : ""}`);
+  const freshness: Freshness = {
+    maxAgeMs: parseOption("maxAge", maxAge),
+    staleIfErrorMs: parseOption("staleIfError", staleIfError),
+    isStrict: options.staleIfError !== undefined,
+    hasUsable: (instances) => usable(instances).all.length > 0,
+  };
   const timeoutMs = parseOption("attemptTimeout", attemptTimeout);
   if (timeoutMs < 1) throw errBadField("attemptTimeout", "attemptTimeout must be at least 1ms");
 
@@ -67,15 +79,14 @@ export function serviceFetch(
     const { host } = context;
     const { signal, upload } = request;
     const cache = await sharedCache(context, name, signal);
-    const usable = (instances: readonly Instance[]): Targets => targetsOf(instances, { tag, zone });
     const startMs = host.monotonicMs();
-    let known = usable(await cache.list(context, freshness, signal));
+    const lost = async (): Promise<Targets> => usable(await cache.lost(context, freshness, signal));
+    const orLost = async (listed: Targets): Promise<Targets> => (listed.all.length > 0 ? listed : lost());
+    const reread = async (): Promise<Targets> => usable(await cache.reread(context, freshness, signal));
+    let known = await orLost(usable(await cache.list(context, freshness, signal)));
     const wasCached = cache.readAtMs < startMs;
-    if (known.all.length === 0 && wasCached) known = usable(await cache.reread(context, signal));
-    if (known.all.length === 0)
-      throw errNoSuch(
-        `the service ${JSON.stringify(name)} has no healthy HTTP instance${tag ? ` with the tag ${JSON.stringify(tag)}` : ""}`,
-      );
+    if (known.all.length === 0 && wasCached) known = await orLost(await reread());
+    if (known.all.length === 0) throw errNoInstance();
 
     const send = senderOf(host, request, sending, known);
     const { balancer } = cache;
@@ -84,17 +95,22 @@ export function serviceFetch(
     if (outcome.kind === "answered" || signal?.aborted === true) return responseOf(outcome);
     if (outcome.kind === "failed") {
       // The write is not repeated, but the next one needs a working instance. An error of the store must not hide its outcome.
-      if (known.all.every((target) => balancer.isFailing(target))) await cache.reread(context, signal).catch(() => {});
+      if (known.all.every((target) => balancer.isFailing(target))) await reread().catch(() => {});
       return responseOf(outcome);
     }
-    const current = await cache.reread(context, signal).then(usable, async (error: unknown) => {
+    const current = await reread().catch(async (error: unknown) => {
       await discard(outcome);
       throw error;
     });
     const hasChanged = current !== known && urlsOf(current) !== urlsOf(known);
     const next = hasChanged ? await delivery.sendTo(current) : undefined;
     if (next !== undefined) await discard(outcome);
-    return responseOf(next ?? outcome);
+    let last = next ?? outcome;
+    if (isUnreached(last)) last = (await delivery.sendTo(await lost())) ?? last;
+    // Lost instances that do not respond have expired for a good reason.
+    const hasNoInstance = current.all.length === 0 && isUnreached(last) && !signal?.aborted;
+    if (hasNoInstance) throw errNoInstance();
+    return responseOf(last);
   };
 
   return async (input, given) => {
@@ -112,6 +128,9 @@ export function serviceFetch(
     }
   };
 }
+
+/** Whether an attempt got no response, and the request may be sent elsewhere. */
+const isUnreached = ({ kind, response }: Outcome): boolean => kind === "repeatable" && response === undefined;
 
 const urlsOf = ({ all }: Targets): string => all.map(({ url }) => url).join();
 

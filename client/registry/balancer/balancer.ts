@@ -11,6 +11,9 @@ import { type Target, TargetGroup, type Targets } from "./targets.ts";
 
 /** A failure is new if its instance has had none for this long. */
 const NEW_FAILURE_MS = 10_000;
+/** An instance has stopped responding after this many attempts without any response, over at least this time. */
+const SILENT_ATTEMPTS = 3;
+const SILENT_MS = 10_000;
 
 /** What an attempt needs from its instance. */
 export interface Choice {
@@ -33,6 +36,8 @@ interface KnownInstance {
   revision: number;
   respondedMs: number;
   failedMs: number;
+  /** The attempts since its last response with any status, and when the first of them began. */
+  silence?: { attempts: number; readonly sinceMs: number } | undefined;
 }
 
 /** The balancer of one service in one process. Times are on the monotonic clock. */
@@ -92,12 +97,15 @@ export class Balancer {
     const known = this.#add(target);
     const healths = this.#healthsOf(target).map((health) => ({ health, epoch: health.ejection.epoch }));
     for (const { health } of healths) health.sent(target.url, sentMs);
+    known.silence ??= { attempts: 0, sinceMs: sentMs };
+    known.silence.attempts++;
     const end = known.concurrency.begin(sentMs);
     return (result) => {
       const nowMs = host.monotonicMs();
       const status = typeof result === "number" ? result : undefined;
       const isSuccess = status !== undefined && status < 500;
       end(status, nowMs);
+      if (status !== undefined) known.silence = undefined;
       for (const { health, epoch } of healths) {
         if (epoch < health.ejection.epoch) continue;
         if (isSuccess) health.succeeded(host, sentMs, nowMs);
@@ -127,8 +135,15 @@ export class Balancer {
   }
 
   /** When an instance last responded with a status below 500; -Infinity if it never has. */
-  respondedMs({ url }: Target): number {
+  respondedMs({ url }: Pick<Target, "url">): number {
     return this.#instances.get(url)?.respondedMs ?? -Infinity;
+  }
+
+  /** Whether an instance no longer responds at all. Unlike an ejection, this needs no other instance to compare with. */
+  hasStoppedResponding({ url }: Pick<Target, "url">, nowMs: number): boolean {
+    const silence = this.#instances.get(url)?.silence;
+    if (silence === undefined || silence.attempts < SILENT_ATTEMPTS) return false;
+    return nowMs - silence.sinceMs >= Math.max(SILENT_MS, this.lateMs);
   }
 
   /** Forgets all other instances and zones. */

@@ -408,13 +408,18 @@ export async function* watchRegistry(
   }
 }
 
+/** The key, without the prefix, of the entry that has left gracefully. @param events of one revision */
+export function leaverIn(prefix: Bytes, events: readonly WatchEvent[]): Bytes | undefined {
+  return events.find(({ type, kv }) => type === "put" && kv.key === prefix + LEFT)?.kv.value;
+}
+
 function* afterEvents(
   prefix: Bytes,
   earlier: RegistryState["entries"],
   events: readonly WatchEvent[],
 ): Steps<Pick<RegistryState, "entries"> & { readonly changes: readonly RegistryChange[] }> {
   const entries = new Map(earlier);
-  const left = events.find(({ type, kv }) => type === "put" && kv.key === prefix + LEFT)?.kv.value;
+  const left = leaverIn(prefix, events);
   const changes: RegistryChange[] = [];
   for (const { type, kv } of events) {
     yield;

@@ -1,0 +1,206 @@
+/** Calls while the store is unreachable, or has lost instances that work. The gateway's token may only read the service. */
+import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
+import type { QuorateError } from "../../core/errors.ts";
+import { setMaintenance } from "../../core/recipes/registry/maintenance.ts";
+import { startTestStore } from "../../test/helpers/deployed-test-store.ts";
+import { signIn } from "../../test/helpers/deployment.ts";
+import type { TestClient, TestStore } from "../../testing/test-store.ts";
+import { type FullClient, type ServiceInfo, setLogger } from "../all.ts";
+import type { ServiceFetchOptions } from "./service-fetch.ts";
+
+const KEY = "/quorate/services/api/a";
+const EXPIRED_MS = 12_000;
+
+let store: TestStore;
+let q: FullClient;
+let gateway: TestClient;
+let sent: string[];
+let stopped: string[];
+let warnings: string[];
+let checkResult: string | null;
+beforeEach(async () => {
+  [sent, stopped, warnings, checkResult] = [[], [], [], null];
+  setLogger({ warn: (line) => warnings.push(line), info: () => {} });
+  store = await startTestStore({ probe: () => checkResult });
+  ({ q } = store.client());
+  const request = { method: "POST", headers: signIn("root"), body: JSON.stringify({ allow: ["services:api:read"], ttl: "1h" }) };
+  const issued = await store.run(store.network.fetch("http://store.test/v1/tokens", request));
+  const { token } = (await issued.json()) as { token: string };
+  expect(token).toBeDefined();
+  gateway = store.client({ token });
+});
+afterEach(async () => {
+  await store[Symbol.asyncDispose]();
+  setLogger(undefined);
+});
+
+function fetch(url: string): Response {
+  const { host, pathname } = new URL(url);
+  sent.push(host);
+  if (!stopped.includes(host)) return new Response(host, { status: pathname === "/broken" ? 500 : 200 });
+  throw new TypeError("fetch failed", { cause: Object.assign(new Error(), { code: "ECONNREFUSED", syscall: "connect" }) });
+}
+
+const announce = (id: string, info: Partial<ServiceInfo> = {}, ttl = "10s"): Promise<unknown> =>
+  store.run(q.services.announce("api", id, { address: id, ...info }, { ttl, secret: "s" }));
+const withdraw = (id: string): Promise<void> => store.run(q.services.withdraw("api", id, "s"));
+
+/** @returns the instance that has answered, `nothingThere`, or the code of another error */
+const send = (options: ServiceFetchOptions = {}, path = "/"): Promise<string> =>
+  gateway.q.services
+    .fetch("api", { fetch, ...options })(path, { method: "POST" })
+    .then(
+      (response) => response.text(),
+      ({ reason, code }: QuorateError) => (reason === "nothingThere" ? reason : code),
+    );
+
+/** The distinct results of four calls, each after a pause. */
+async function results(pauseMs = 0, options?: ServiceFetchOptions, path?: string): Promise<string> {
+  const seen = new Set<string>();
+  for (let count = 0; count < 4; count++) {
+    await store.advance(pauseMs);
+    seen.add(await store.run(send(options, path)));
+  }
+  return [...seen].toSorted().join();
+}
+
+describe("without the store", () => {
+  beforeEach(async () => {
+    await announce("a", { zone: "eu" }, "1d");
+    await announce("idle", { status: "warning", tags: ["idle"] }, "1d");
+    await results();
+    gateway.network.partition();
+    expect(await results(100_000)).toBe("a");
+  });
+
+  test("only instances that keep responding outlast five minutes", async () => {
+    expect(await store.run(send({ tag: "idle" }))).toBe("unavailable");
+    stopped = ["a"];
+    await results(4_000);
+    expect(await store.run(send())).toBe("unavailable");
+    expect(sent).not.toContain("idle");
+  });
+
+  test("an explicit staleIfError is a limit", async () => {
+    expect(await store.run(send({ staleIfError: "5m" }))).toBe("unavailable");
+  });
+
+  test("a token that has expired meanwhile is an error", async () => {
+    for (let count = 0; count < 4; count++) expect(await results(240_000)).toBe("a");
+    gateway.network.heal();
+    expect(await results(6_000)).toBe("unauthenticated");
+    gateway.network.partition();
+    expect(await store.run(send())).toBe("unavailable");
+  });
+
+  test("a store that returns slowly still replaces the list", async () => {
+    await store.advance(10_000); // ends the read that is in progress
+    await withdraw("a");
+    gateway.network.heal();
+    const range = gateway.q.store.range.bind(gateway.q.store);
+    gateway.q.store.range = (request, options) => store.time.sleep(2_000, options?.signal).then(() => range(request, options));
+    expect(await results(6_000)).toBe("a,idle");
+  });
+});
+
+test.each(["with", "without"])("no call fails when servers are cut off from the store %s the gateway", async (how) => {
+  const servers = store.client();
+  for (const id of "ab") await store.run(servers.q.services.register("api", id, { address: id }, { ttl: "10s" }));
+  await results();
+  servers.network.partition();
+  if (how === "with") gateway.network.partition();
+  await results(5_000);
+  gateway.network.heal();
+  await store.advance(6_000);
+  expect(await store.run(q.services.list("api"))).toEqual([]);
+  expect(await results()).toBe("a,b");
+  expect(warnings.filter((line) => line.includes("has lost instances"))).toHaveLength(1);
+});
+
+const REMOVALS: Record<string, () => Promise<unknown>> = {
+  withdrawn: () => withdraw("a"),
+  "left by its process": async () =>
+    store.run((await store.run(q.services.register("api", "a", { address: "a" }, { secret: "s" }))).leave()),
+  "deleted as a key": () => announce("a", {}, "1d").then(() => store.run(q.kv.delete(KEY))),
+  replaced: () => announce("a", { address: "next" }),
+  "withdrawn under another ID": () => announce("b", { address: "a" }).then(() => withdraw("b")),
+  drained: () => announce("a", { status: "draining" }),
+  "set to weight 0": () => announce("a", { weight: 0 }),
+  "reported as critical": () => announce("a", { status: "critical" }),
+  "put in maintenance": () => store.run(setMaintenance(q, { name: "api", id: "a" }, true)),
+};
+
+describe("the last instance", () => {
+  beforeEach(() => announce("a").then(() => results()));
+
+  describe.each(["before it expired", "after it had returned"])("is not used if, between two reads %s, it was", (when) => {
+    test.each(Object.keys(REMOVALS))("%s", async (how) => {
+      if (when === "after it had returned") await results(EXPIRED_MS).then(() => announce("a"));
+      await REMOVALS[how]!();
+      expect(await results(EXPIRED_MS)).toBe("nothingThere");
+    });
+  });
+
+  test("is not used if the reason for its absence has been compacted", async () => {
+    await withdraw("a");
+    await store.run(q.kv.put("other", "1"));
+    await store.compact();
+    expect(await results(EXPIRED_MS)).toBe("nothingThere");
+  });
+
+  test("costs a burst of calls one watch when it has expired, and later calls none", async () => {
+    const watch = vi.spyOn(gateway.q.store, "watch");
+    await store.advance(EXPIRED_MS);
+    expect(new Set(await store.run(Promise.all(Array.from({ length: 20 }, () => send()))))).toEqual(new Set("a"));
+    await results(3_000);
+    expect(watch).toHaveBeenCalledOnce();
+  });
+
+  describe("that has expired", () => {
+    beforeEach(async () => expect(await results(EXPIRED_MS)).toBe("a"));
+
+    test("outlasts other writes, a compaction, a failing route and another outage", async () => {
+      await store.run(q.kv.put("other", "1"));
+      expect(await results(100_000)).toBe("a");
+      for (const value of "23") await store.run(q.kv.put("other", value));
+      await store.compact();
+      expect(await results(20_000, {}, "/broken")).toBe("a");
+      gateway.network.partition();
+      expect(await results(100_000)).toBe("a");
+    });
+
+    test("gives way to a listed instance, if that can be reached", async () => {
+      await announce("b", {}, "1d");
+      expect(await results(3_000)).toBe("b");
+      stopped = ["b"];
+      expect(await results()).toBe("a");
+    });
+
+    test("is given up when it stops responding", async () => {
+      stopped = ["a"];
+      expect(await results(3_000)).toBe("nothingThere");
+      stopped = [];
+      expect(await results(3_000)).toBe("nothingThere");
+    });
+
+    test("is given up after five minutes without calls, or after an explicit staleIfError", async () => {
+      expect([await results(0, { staleIfError: "1m" }), await results(0, { staleIfError: "30s" })]).toEqual(["a", "nothingThere"]);
+      await store.advance(300_000);
+      expect(await results()).toBe("nothingThere");
+    });
+  });
+});
+
+test.each([
+  ["no answer within 1000 ms", "a"],
+  ["HTTP 503", "nothingThere"],
+])("after a health check with the result %j, calls get %s", async (result, expected) => {
+  await announce("a", { check: { url: "http://a/health", interval: "1s", failAfter: 1 } }, "1d");
+  await results();
+  checkResult = result;
+  await store.runJobs(3_000);
+  expect(await store.run(q.services.list("api"))).toMatchObject([{ status: "critical" }]);
+  expect(await results()).toBe(expected);
+  await withdraw("a");
+  expect(await results(3_000)).toBe("nothingThere");
+});
