@@ -45,7 +45,8 @@ export async function prepareRequest(
   const body = await (upload?.buffer(bytesMax) ?? request.arrayBuffer());
   // A connection refused after a redirect would look as if the write had not been sent.
   const returnsRedirects = !isSafe || options.gateway !== undefined;
-  const redirect = returnsRedirects && request.redirect === "follow" ? "manual" : request.redirect;
+  // An incoming request on Deno has no redirect mode, which `fetch` takes for "follow".
+  const redirect = returnsRedirects && request.redirect !== "error" ? "manual" : request.redirect;
   const init = { ...given, method, headers, redirect, body: body?.byteLength ? body : null };
   return { url, init, signal, isSafe, upload: body === undefined ? upload : undefined };
 }
