@@ -56,9 +56,9 @@ const ATTEMPTS_ALONE = 6;
 export const v3Read = (path: string, body: object = {}): ApiCall => ({ method: "POST", path: `/v3/${path}`, body, repeatable: true });
 /** A mutating request to the v3 gateway. */
 export const v3Write = (path: string, body: object): ApiCall => ({ method: "POST", path: `/v3/${path}`, body });
-/** Wraps an operation in a compare-and-swap on the key's revision. @param key in base64 @param revision 0: the key must not exist */
-export const writeIfUnchanged = (key: string, revision: string, operation: object): ApiCall => ({
-  ...v3Write("kv/txn", { compare: [{ key, target: "MOD", result: "EQUAL", mod_revision: revision }], success: [operation] }),
+/** Wraps operations in a compare-and-swap on the key's revision. @param key in base64 @param revision 0: the key must not exist */
+export const writeIfUnchanged = (key: string, revision: string, ...operations: object[]): ApiCall => ({
+  ...v3Write("kv/txn", { compare: [{ key, target: "MOD", result: "EQUAL", mod_revision: revision }], success: operations }),
   conditional: true,
 });
 

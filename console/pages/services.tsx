@@ -1,7 +1,10 @@
 /** Instances of services with their status and the time until the next heartbeat is due. */
 import { useMemo, useState } from "preact/hooks";
+import { ascii } from "../../core/bytes/bytes.ts";
 import { segmentOf } from "../../core/recipes/names.ts";
+import { LEFT } from "../../core/recipes/registry/registry.ts";
 import { STATUSES, type ServiceStatus } from "../../core/recipes/registry/services.ts";
+import { objectIn } from "../../core/recipes/stored.ts";
 import { writeIfUnchanged } from "../api.ts";
 import { base64Of, nameAt, nameSegment, keySegment } from "../key-value.ts";
 import { Confirm } from "../parts/action.tsx";
@@ -133,6 +136,15 @@ function Row({ instance }: { readonly instance: Instance }) {
   );
 }
 
+/** The write that tells a removal from an expiry, after which callers may still use an instance. Plain keys have none. */
+function leaveMarker({ key, value, lease }: StoredKey): object[] {
+  const isPlainKey = lease === undefined || objectIn(value)?.["owner"] === undefined;
+  if (isPlainKey) return [];
+  const idAt = key.lastIndexOf("/") + 1;
+  const markerKey = ascii(key.slice(0, idAt) + LEFT);
+  return [{ request_put: { key: base64Of(markerKey), value: base64Of(ascii(key.slice(idAt))), lease } }];
+}
+
 /** Deletes only this instance, as it was shown. Its lease may have other keys. */
 function Remove({ instance: { stored, service, id } }: { readonly instance: Instance }) {
   const [key, name] = [base64Of(stored.key), `${inText(service)}/${inText(id)}`];
@@ -141,7 +153,7 @@ function Remove({ instance: { stored, service, id } }: { readonly instance: Inst
       trigger="Remove …"
       title={`Remove ${name}?`}
       label="Remove"
-      call={writeIfUnchanged(key, stored.revision, { request_delete_range: { key } })}
+      call={writeIfUnchanged(key, stored.revision, ...leaveMarker(stored), { request_delete_range: { key } })}
       done={`Removed ${name}.`}
     >
       Clients no longer find this instance. If its process is still running, it registers again. To take a running instance out of traffic,

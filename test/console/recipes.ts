@@ -25,8 +25,12 @@ export function recipesSuite(lab: () => ConsoleLab): void {
       await mail.leave();
       await page.getByText("No instances are registered for mail").waitFor();
       await using _removed = await q.services.register("mail", "b", info, { ttl: "60s" });
+      const steps = q.services.watch("mail")[Symbol.asyncIterator]();
+      onTestFinished(async () => void (await steps.return?.()));
+      await steps.next();
       await lab().confirm(lab().button("Remove …", page.locator('tr[data-instance="mail/b"]')), "Remove");
       await page.getByText("Removed mail/b.").waitFor();
+      expect((await steps.next()).value).toMatchObject({ changes: [{ type: "down", cause: "delete" }] });
     });
 
     test("maintenance takes an instance out of traffic, and can be ended after it has left", async () => {
