@@ -2,7 +2,7 @@
 import { isSafeMethod } from "../transport/send-once.ts";
 import { resetAcceptEncoding } from "./content-encoding.ts";
 import { type GatewayOptions, forwardHeaders } from "./gateway/headers.ts";
-import { streamsWithLength } from "./upload-runtimes.ts";
+import { abortsChunkedBody, streamsWithLength } from "./upload-runtimes.ts";
 import { BUFFERED_BYTES_MAX, Upload } from "./upload.ts";
 
 /** The options of `services.fetch` that change a request. */
@@ -53,8 +53,9 @@ export async function prepareRequest(
 
 /** Outside a gateway, an instance may rely on getting a length, and a custom function on getting a buffer. */
 function mayStream(headers: Headers, { gateway, custom }: SendOptions): boolean {
-  const keepsLength = statedLength(headers) !== undefined && streamsWithLength();
-  return gateway !== undefined || (keepsLength && custom === undefined);
+  const hasLength = statedLength(headers) !== undefined;
+  if (gateway !== undefined) return hasLength || abortsChunkedBody();
+  return hasLength && streamsWithLength() && custom === undefined;
 }
 
 /** The `Content-Length`, if there is a valid one. */

@@ -10,6 +10,9 @@ interface WorkerGlobals {
 /** Whether a streamed body certainly keeps its `Content-Length`. Deno and some versions of Bun send it in chunks instead. */
 export const streamsWithLength = (): boolean => !("Deno" in globalThis || "Bun" in globalThis);
 
+/** Whether a server can tell that a body without a length has failed. workerd ends it as if it were complete. */
+export const abortsChunkedBody = (): boolean => !("FixedLengthStream" in globalThis);
+
 /** Workers take the length from the type of the stream, and ignore the header. */
 export function withLength(body: Body, length: number | undefined): Body {
   const { FixedLengthStream } = globalThis as WorkerGlobals;
