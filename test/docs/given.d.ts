@@ -18,6 +18,7 @@ declare global {
   const Deno: { serve(handler: (request: Request) => Promise<Response> | Response): void };
   /** Of the README's app. */
   const app: Hono;
+  const gateway: Hono;
   const jobs: JobSet;
   function nextInvoice(): Promise<number>;
   /** Of the reader's own program. */

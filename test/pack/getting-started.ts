@@ -28,8 +28,8 @@ function testsOfGuide(): Block[] {
   const run = "node --test --test-reporter=tap app.test.ts";
   return [
     save("app.test.ts", blocks.map(({ code }) => code).join("\n")),
-    step(run, "…# pass 3\n# fail 0…"),
-    step(`export $(cat .quorate/.env)\n${run}`, "…# pass 3\n# fail 0…"),
+    step(run, "…# pass 4\n# fail 0…"),
+    step(`export $(cat .quorate/.env)\n${run}`, "…# pass 4\n# fail 0…"),
     step("npx quorate get last-invoice --print-value-only", "1"),
   ];
 }

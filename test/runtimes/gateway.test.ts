@@ -16,9 +16,11 @@ import { type WorkerProcess, startWorker } from "../helpers/start-worker.ts";
 import { tempDir } from "../helpers/temp-dir.ts";
 import { untilTrue } from "../helpers/until-ready.ts";
 import { testFailedWrites } from "./gateway/failed-writes.ts";
+import { testForwarding } from "./gateway/forwarding.ts";
 
 const BODY = "x".repeat(5_000);
 const COMPRESSED = { gzip: gzipSync(BODY), br: brotliCompressSync(BODY), deflate: deflateSync(BODY), zstd: zstdCompressSync(BODY) };
+const AS_GATEWAY = { "x-service": "orders" };
 const COOKIES = ["a=1; Expires=Fri, 01 Jan 2100 00:00:00 GMT", "b=2; HttpOnly"];
 
 let events: ServerResponse;
@@ -63,6 +65,7 @@ for (const name of [...RUNTIME_NAMES, "workerd"] as const) {
     afterAll(() => gateway.stop());
 
     testFailedWrites(name, () => ({ gateway: gateway.url, store: store.url }));
+    testForwarding(name, () => ({ gateway: gateway.url, store: store.url }));
 
     test.each(Object.keys(COMPRESSED))("a response in %s can be read", async (encoding) => {
       const direct = { "x-direct": "1" };
@@ -70,6 +73,7 @@ for (const name of [...RUNTIME_NAMES, "workerd"] as const) {
         ["negotiated", { "accept-encoding": encoding }],
         ["negotiated", { ...direct, "accept-encoding": encoding }],
         ["always", direct],
+        ["always", AS_GATEWAY],
         ["always", { ...direct, "accept-encoding": "identity" }],
         ["always", { ...direct, range: "bytes=0-" }],
       ] as const) {
@@ -93,8 +97,12 @@ for (const name of [...RUNTIME_NAMES, "workerd"] as const) {
       }
     });
 
-    test.each(["GET", "POST"])("the events of a %s arrive one by one, and the stream ends when the caller leaves", async (method) => {
-      const reader = (await fetch(`${gateway.url}/events`, { method })).body!.pipeThrough(new TextDecoderStream()).getReader();
+    test.each([
+      ["GET", {}],
+      ["POST", {}],
+      ["GET", AS_GATEWAY],
+    ])("the events of a %s with %j arrive one by one, and the stream ends when the caller leaves", async (method, headers) => {
+      const reader = (await fetch(`${gateway.url}/events`, { method, headers })).body!.pipeThrough(new TextDecoderStream()).getReader();
       expect((await reader.read()).value).toBe("data: 1\n\n");
       events.write("data: 2\n\n");
       expect((await reader.read()).value).toBe("data: 2\n\n");

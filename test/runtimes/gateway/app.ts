@@ -1,4 +1,7 @@
-/** A gateway that forwards requests with Hono's `proxy`, or without it if they have the header `x-direct`. For `/send`, see senders.ts. */
+/**
+ * A gateway that forwards requests with Hono's `proxy`. With the header `x-direct`, it calls `services.fetch` itself, and with `x-service`
+ * it also sets the option `gateway`. For `/send`, see senders.ts.
+ */
 import { Hono } from "hono";
 import { proxy } from "hono/proxy";
 import { connect, serviceFetch } from "../../../client/client.ts";
@@ -6,6 +9,8 @@ import { send } from "./senders.ts";
 
 export default new Hono<{ Bindings: { STORE: string } }>().all("*", async (c) => {
   if (c.req.path === "/send") return c.text(await send(c.env.STORE, await c.req.json()));
+  const service = c.req.header("x-service");
+  if (service !== undefined) return serviceFetch(connect(c.env.STORE), service, { gateway: true, zone: "near" })(c.req.raw);
   const customFetch = serviceFetch(connect(c.env.STORE), "orders");
   if (c.req.header("x-direct") !== undefined) return customFetch(c.req.raw);
   return proxy(c.req.url, { raw: c.req.raw, redirect: "manual", customFetch });
