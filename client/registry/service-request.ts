@@ -38,8 +38,9 @@ export async function prepareRequest(
   const url = new URL(request.url);
   if (options.gateway) forwardHeaders(headers, url, options.gateway);
   const signal = given.signal ?? (isUrl ? undefined : input.signal);
+  const isLarge = (statedLength(headers) ?? 0) > BUFFERED_BYTES_MAX;
   // Firefox has no `body` on a request.
-  const upload = request.body ? new Upload(request.body, signal) : undefined;
+  const upload = request.body ? new Upload(request.body, signal, isLarge) : undefined;
   // A read may go to two instances at once.
   const bytesMax = !isSafe && mayStream(headers, options) ? BUFFERED_BYTES_MAX : Infinity;
   const body = await (upload?.buffer(bytesMax) ?? request.arrayBuffer());

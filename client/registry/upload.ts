@@ -8,6 +8,11 @@ const CHUNK_BYTES_MAX = 64 * 1024;
 
 type Chunk = Uint8Array<ArrayBuffer>;
 
+interface BodyReader {
+  read(): Promise<{ readonly done: boolean; readonly value?: Uint8Array | undefined }>;
+  cancel(reason: unknown): Promise<void>;
+}
+
 /** A body whose start stays in memory, so that another instance can get it if no connection was made. */
 export class Upload {
   /** Called when the current attempt starts and stops waiting for the caller's data. */
@@ -16,14 +21,15 @@ export class Upload {
   failure: { readonly error: unknown } | undefined;
   /** Whether `open` can still provide the whole body. */
   isReplayable = true;
-  readonly #reader: ReadableStreamDefaultReader<Uint8Array>;
+  readonly #reader: BodyReader;
   readonly #signal: AbortSignal | undefined;
   readonly #start: Chunk[] = [];
   #readBytes = 0;
   #attempt: ReadableStreamDefaultController<Chunk> | undefined;
 
-  constructor(body: ReadableStream<Uint8Array>, signal: AbortSignal | undefined) {
-    this.#reader = body.getReader();
+  /** @param isLarge whether the body states a length above the buffered size */
+  constructor(body: ReadableStream<Uint8Array>, signal: AbortSignal | undefined, isLarge: boolean) {
+    this.#reader = isLarge ? readerOf(body) : body.getReader();
     this.#signal = signal;
   }
 
@@ -93,7 +99,7 @@ export class Upload {
       for (;;) {
         const { done, value } = await this.#reader.read();
         if (done) return undefined;
-        const chunk = await bytesOf(value);
+        const chunk = await bytesOf(value!);
         this.#readBytes += chunk.length;
         if (chunk.length > 0) return chunk;
       }
@@ -101,6 +107,22 @@ export class Upload {
       unlink();
       this.#signal?.throwIfAborted(); // a canceled body is incomplete, whether its read has ended or failed
     }
+  }
+}
+
+/** The default reader of Workers returns only 4 KiB at a time, and each chunk costs CPU time. */
+function readerOf(body: ReadableStream<Uint8Array>): BodyReader {
+  if (!("FixedLengthStream" in globalThis)) return body.getReader();
+  try {
+    const reader = body.getReader({ mode: "byob" });
+    const read: BodyReader["read"] = async () => {
+      const { done, value } = await reader.read(new Uint8Array(CHUNK_BYTES_MAX));
+      const isPartial = value !== undefined && value.length < CHUNK_BYTES_MAX;
+      return { done, value: isPartial ? value.slice() : value }; // a view would retain the whole buffer
+    };
+    return { read, cancel: (reason) => reader.cancel(reason) };
+  } catch {
+    return body.getReader(); // it is not a byte stream
   }
 }
 
