@@ -1,13 +1,14 @@
 /**
  * `npm run bench`: measures Quorate and its installed peers in turn, and prints one table at the end. `npm run bench -- put watch` runs
  * only these workloads. `--rounds N` and `--seconds N` set the run length, and `--json FILE` also writes the rows to a file. `--case TEXT`
- * selects cases of `bystander` and `extremes` by name. docs/reference/performance.md explains the results.
+ * selects cases of `gateway`, `bystander` and `extremes` by name. docs/reference/performance.md explains the results.
  */
 import { writeFileSync } from "node:fs";
 import { cpus, totalmem } from "node:os";
 import { scriptArguments } from "../scripts/script-arguments.ts";
 import { etcdVersion } from "../test/helpers/start-etcd.ts";
 import { builtCommand, contenders } from "./contender.ts";
+import { haproxyVersion } from "./gateway/haproxy.ts";
 import { UNARY_WORKLOADS } from "./load/requests.ts";
 import { hasH2load } from "./load/h2load.ts";
 import { hasWrk } from "./load/run-load.ts";
@@ -21,6 +22,7 @@ import { memoryAndRestart } from "./workloads/memory-and-restart.ts";
 import { clusterThroughput, failover } from "./workloads/cluster.ts";
 import { distantMembers } from "./workloads/distant-members.ts";
 import { production } from "./workloads/production.ts";
+import { gateway } from "./workloads/gateway.ts";
 import { jobs } from "./workloads/jobs.ts";
 import { lockedUpdate } from "./workloads/locked-update.ts";
 import { hostedRows } from "./workloads/hosted-rows.ts";
@@ -77,6 +79,11 @@ const WORKLOADS: Readonly<Record<string, () => Promise<readonly Row[]>>> = {
     "processor time is read from /proc, so jobs are skipped",
     () => jobs(runOptions),
   ),
+  gateway: ifPresent(
+    () => process.platform === "linux",
+    "a silent zone is simulated with the accept queues of Linux, so the gateway is skipped",
+    () => gateway(runOptions),
+  ),
   ...Object.fromEntries(UNARY_WORKLOADS.map((name) => [name, () => throughput([name], runOptions)])),
   one: () => oneConnection(runOptions),
   watch: () => watchFanOut(JSON_FAN_OUTS, runOptions),
@@ -132,6 +139,7 @@ const versions = {
   etcd: etcdVersion(),
   Redis: redisVersion(),
   PostgreSQL: postgresVersion(),
+  HAProxy: haproxyVersion(),
   BullMQ: packageVersion("bullmq"),
   "Graphile Worker": packageVersion("graphile-worker"),
 };

@@ -66,6 +66,17 @@ test("a run is removed when all its workloads have been measured again", () => {
 
 const of = (workload: string, measure: string, ours: number, others = {}): NamedRow => ({ ...row("any", ours, measure), workload, others });
 
+test("the gateway's table has a line for each proxy, with whole numbers and the shares in one cell", () => {
+  const count = (measure: string, ours: number, HAProxy: number): NamedRow => ({
+    ...of("One hangs", measure, ours, { HAProxy }),
+    name: "gateway",
+    etcd: undefined,
+  });
+  const page = withFigures(pageOf("gateway"), [runOf(count("failed", 2, 0), count("% at 1", 5, 1), count("% at 2", 95, 99))]);
+  expect(page).toContain("| Case | Proxy | Failed | Shares, % |\n");
+  expect(page).toContain("| One hangs | Quorate | 2 | 5, 95 |\n|  | HAProxy | 0 | 1, 99 |\n");
+});
+
 const appRun = runOf(
   ...HEADLINES.flatMap(({ workload, measure }) => [of(workload, measure, 200, { Redis: 800 }), of(workload, "median ms", 8, { Redis: 2 })]),
 );

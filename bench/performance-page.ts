@@ -8,6 +8,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { scriptArguments } from "../scripts/script-arguments.ts";
 import { comparisonTable } from "./comparison.ts";
+import { gatewayTable } from "./gateway/table.ts";
 import { HEADLINES, MORE_HEADLINES, headlineBars, headlineTable } from "./headlines.ts";
 import { ratioChart } from "./ratio-chart.ts";
 import type { Run } from "./row.ts";
@@ -38,7 +39,8 @@ function tableOf(contents: string, runs: readonly Run[]): string {
   const names = contents.split(" ");
   const run = runWith(runs, "name", names);
   const rows = names.flatMap((name) => run.rows.filter((row) => row.name === name && !OMITTED.test(row.measure)));
-  return `${comparisonTable(rows)}\n\n_From run ${runs.indexOf(run) + 1}${run === runs[0] ? "" : ", an earlier one"}._`;
+  const table = contents === "gateway" ? gatewayTable(rows) : comparisonTable(rows);
+  return `${table}\n\n_From run ${runs.indexOf(run) + 1}${run === runs[0] ? "" : ", an earlier one"}._`;
 }
 
 function setupTable(runs: readonly Run[]): string {
