@@ -99,10 +99,11 @@ describe.each(SEEDS)("seed %i", (seed) => {
 
   test("retries add little to an overload, and all instances stay in use", async () => {
     const run = await warmedUp(FOUR);
-    const totals = await run({ behave: ({ open }) => (open < 2 ? { ms: 600 } : { result: 503, ms: 0 }) });
+    const totals = await run({ behave: ({ open }) => (open < 2 ? { ms: 570, travelMs: 20 } : { result: 503, ms: 0 }) });
     expect(totals.attempts).toBeLessThan(1.25 * totals.requests);
+    expect(totals.log).toEqual([]);
     // The instances can serve 400.
-    expect(totals.requests - failed(totals)).toBeGreaterThan(340);
+    expect(totals.requests - failed(totals)).toBeGreaterThan(383);
   });
 
   test.each<[string, Behaviour]>([

@@ -19,6 +19,8 @@ export interface Arrival {
 /** What an instance does. `dropped`: the call never ends, not even by its signal, as when a Worker's request has ended. */
 export interface Behaviour {
   readonly ms?: number;
+  /** Mean time that the response travels after the instance has finished. */
+  readonly travelMs?: number;
   readonly result?: number | "refused" | "reset" | "dropped";
 }
 
@@ -68,12 +70,13 @@ export async function startServiceTraffic(
 
   async function respond(
     at: number,
-    { ms = random.exponential(USUAL_MS), result = 200 }: Behaviour,
+    { ms = random.exponential(USUAL_MS), travelMs = 0, result = 200 }: Behaviour,
     signal: AbortSignal,
   ): Promise<Response> {
     if (result === "dropped") return new Promise(() => {});
     open[at]!++;
     await time.sleep(ms, signal).finally(() => open[at]!--);
+    if (travelMs > 0) await time.sleep(random.exponential(travelMs), signal);
     if (result === "refused") throw networkError("ECONNREFUSED", "connect");
     if (result === "reset") throw networkError("ECONNRESET", "read");
     return new Response(null, { status: result });

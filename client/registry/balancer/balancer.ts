@@ -104,14 +104,14 @@ export class Balancer {
       const nowMs = host.monotonicMs();
       const status = typeof result === "number" ? result : undefined;
       const isSuccess = status !== undefined && status < 500;
-      end(status, nowMs);
+      const isShed = end(status, nowMs);
       if (status !== undefined) known.silence = undefined;
       for (const { health, epoch } of healths) {
         if (epoch < health.ejection.epoch) continue;
         if (isSuccess) health.succeeded(host, sentMs, nowMs);
         else if (result === "overtaken") health.overtaken(host, sentMs);
         else if (result === "unreachable") health.unreachable(host, sentMs);
-        else if (result === "abandoned" || hasFailedElsewhere) health.abandoned(sentMs, nowMs);
+        else if (result === "abandoned" || hasFailedElsewhere || isShed) health.abandoned(sentMs, nowMs);
         else health.failed(host, sentMs, status);
       }
       if (isSuccess) {

@@ -19,7 +19,7 @@ const isRecent = ({ atMs }: Observation, nowMs: number): boolean => nowMs - atMs
 export class Concurrency {
   /** Oldest first. */
   readonly #open = new Set<Observation>();
-  /** The highest at which it has accepted a request, and the lowest above that at which it has answered 503. */
+  /** The highest at which it has accepted a request, and the lowest from there on at which it has answered 503. */
   #accepted = NONE;
   #refused = NONE;
 
@@ -28,23 +28,30 @@ export class Concurrency {
     return isRecent(this.#refused, nowMs) && this.#count(nowMs) >= this.#refused.others;
   }
 
-  /** Records a request. @returns the function that records its end, with the status if there was a response */
-  begin(sentMs: number): (status: number | undefined, nowMs: number) => void {
+  /**
+   * Records a request.
+   * @returns the function that records its end, with the status if there was a response, and tells whether the instance has shed it
+   */
+  begin(sentMs: number): (status: number | undefined, nowMs: number) => boolean {
     const request = { others: this.#count(sentMs), atMs: sentMs };
     this.#open.add(request);
     return (status, nowMs) => {
       this.#open.delete(request);
-      if (status !== undefined) this.#learn(status, { others: request.others, atMs: nowMs });
+      return status !== undefined && this.#learn(status, { others: request.others, atMs: nowMs });
     };
   }
 
-  #learn(status: number, seen: Observation): void {
+  /** @returns whether the request was refused for lack of room */
+  #learn(status: number, seen: Observation): boolean {
     const accepted = isRecent(this.#accepted, seen.atMs) ? this.#accepted.others : 0;
     const refused = isRecent(this.#refused, seen.atMs) ? this.#refused.others : Infinity;
-    if (status === 503 && seen.others > accepted && seen.others <= refused) this.#refused = seen;
-    if (status >= 500) return;
+    // A response that is still on its way counts as open, so a request can seem to have been accepted at the limit.
+    const isShed = status === 503 && seen.others >= Math.max(1, accepted);
+    if (isShed && seen.others <= refused) this.#refused = seen;
+    if (status >= 500) return isShed;
     if (seen.others >= accepted) this.#accepted = seen;
     if (seen.others >= refused) this.#refused = NONE;
+    return false;
   }
 
   #count(nowMs: number): number {
