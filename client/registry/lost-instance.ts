@@ -11,9 +11,10 @@ import { type Entry, entryIn, leaverIn } from "../../core/recipes/registry/regis
 import { type Instance, instanceOf } from "../../core/recipes/registry/services.ts";
 import { keysUnder } from "../../core/recipes/requests.ts";
 import { openScope } from "../../core/recipes/scope.ts";
-import { NO_LEASE } from "../../core/store/command.ts";
+import type { LeaseId } from "../../core/store/command.ts";
 import { instanceUrl } from "./pick.ts";
 
+const NO_LEASE: LeaseId = "0";
 /** Results of a health check that the store's own network can cause, unlike a status or a refused connection. */
 const NOT_REACHED = /^no answer within|ENETUNREACH|EHOSTUNREACH|EAI_AGAIN/;
 
