@@ -5,6 +5,9 @@ import { type GatewayOptions, forwardHeaders } from "./gateway/headers.ts";
 import { abortsChunkedBody, streamsWithLength } from "./upload-runtimes.ts";
 import { BUFFERED_BYTES_MAX, Upload } from "./upload.ts";
 
+/** Completes a path to the URL that `Request` needs. */
+const NO_ORIGIN = "http://service.invalid";
+
 /** The options of `services.fetch` that change a request. */
 export interface SendOptions {
   readonly custom: ((url: string, init: RequestInit) => Response | Promise<Response>) | undefined;
@@ -28,7 +31,7 @@ export async function prepareRequest(
   options: SendOptions,
 ): Promise<PreparedRequest> {
   const isUrl = typeof input === "string" || input instanceof URL;
-  const request = new Request(isUrl ? new URL(input, "http://service.invalid").href : input, given);
+  const request = new Request(isUrl ? new URL(input, NO_ORIGIN).href : input, given);
   const { method } = request;
   const isSafe = isSafeMethod(method);
   const headers = new Headers(request.headers);
@@ -36,7 +39,7 @@ export async function prepareRequest(
   for (const name of ["host", "connection", "keep-alive", "transfer-encoding", "expect"]) headers.delete(name);
   resetAcceptEncoding(headers);
   const url = new URL(request.url);
-  if (options.gateway) forwardHeaders(headers, url, options.gateway);
+  if (options.gateway) forwardHeaders(headers, url.origin === NO_ORIGIN ? undefined : url, options.gateway);
   const signal = given.signal ?? (isUrl ? undefined : input.signal);
   const isLarge = (statedLength(headers) ?? 0) > BUFFERED_BYTES_MAX;
   // Firefox has no `body` on a request.

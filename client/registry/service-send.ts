@@ -27,7 +27,7 @@ export function senderOf(host: ClientHost, request: PreparedRequest, options: Se
     }
     const decoded = withDecodedHeaders(response, headers);
     if (options.gateway === undefined) return decoded;
-    return publicResponse(decoded, { publicHost: headers.get("x-forwarded-host")!, sentUrl, target, instances: targets.all });
+    return publicResponse(decoded, { publicHost: headers.get("x-forwarded-host"), sentUrl, target, instances: targets.all });
   };
 }
 

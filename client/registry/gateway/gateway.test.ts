@@ -68,6 +68,19 @@ test.each([
   expect([...(await store.run(forward())).headers]).toEqual([["location", expected]]);
 });
 
+test("a redirect to another name of the instance's own machine stays at the gateway", async () => {
+  store.serve(NEAR, () => Response.redirect("http://localhost:8080/base/c"));
+  expect((await store.run(forward())).headers.get("location")).toBe("/c");
+  // For example, the callback of a command that has opened the browser for a login.
+  store.serve(NEAR, () => Response.redirect("http://localhost:4000/c"));
+  expect((await store.run(forward())).headers.get("location")).toBe("http://localhost:4000/c");
+});
+
+test("a call with only a path names no public host", async () => {
+  store.serve(NEAR, ({ headers }) => Response.json([...headers]));
+  expect(await textOf(client.q.services.fetch("api", { gateway: true, zone: "eu" })("/a"))).toBe("[]");
+});
+
 test("a gateway answers 503 without a list or an instance, and 502 without a response", async () => {
   client.network.partition();
   expect((await store.run(forward())).status).toBe(503);

@@ -19,15 +19,15 @@ const FORWARDED = /^(forwarded|x[-_]forwarded([-_].*)?|x[-_]real[-_]ip)$/;
 /** Whether these are the headers of a WebSocket handshake. */
 export const asksForWebSocket = (headers: Headers): boolean => headers.get("upgrade")?.toLowerCase() === "websocket";
 
-/** Prepares the headers of an incoming request for an instance. @param called the URL of that request */
-export function forwardHeaders(headers: Headers, called: URL, { trustProxy, clientAddress }: GatewayOptions): void {
+/** Prepares the headers of an incoming request for an instance. @param called the URL of that request, unless only a path was given */
+export function forwardHeaders(headers: Headers, called: URL | undefined, { trustProxy, clientAddress }: GatewayOptions): void {
   // Those that `Connection` names are kept, or a caller could remove a header that the gateway's middleware has set.
   deleteMatching(headers, HOP_BY_HOP);
   // Other upgrades, such as h2c, are offers that a server may ignore.
   if (!asksForWebSocket(headers)) headers.delete("upgrade");
   if (trustProxy !== true) deleteMatching(headers, FORWARDED);
-  if (!headers.has("x-forwarded-host")) headers.set("x-forwarded-host", called.host);
-  if (!headers.has("x-forwarded-proto")) headers.set("x-forwarded-proto", called.protocol.slice(0, -1));
+  if (called && !headers.has("x-forwarded-host")) headers.set("x-forwarded-host", called.host);
+  if (called && !headers.has("x-forwarded-proto")) headers.set("x-forwarded-proto", called.protocol.slice(0, -1));
   if (clientAddress) headers.append("x-forwarded-for", clientAddress);
 }
 

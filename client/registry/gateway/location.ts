@@ -1,9 +1,12 @@
 /** Translates a URL at an instance into a path at the gateway. */
 
+/** What a server calls its own machine. */
+const OWN_MACHINE = new Set(["localhost", "127.0.0.1", "[::1]", "0.0.0.0", "[::]"]);
+
 /** The addresses of one forwarded request. */
 export interface Route {
-  /** The host that the caller has used. */
-  readonly publicHost: string;
+  /** The host that the caller has used, if it is known. */
+  readonly publicHost: string | null;
   /** Where the request was sent. */
   readonly sentUrl: string;
   /** The instance that has responded. */
@@ -18,7 +21,9 @@ export function publicLocation(location: string, { publicHost, sentUrl, target, 
   const url = new URL(location, sentUrl);
   const isHttp = url.protocol === "http:" || url.protocol === "https:";
   if (!isHttp || url.host === publicHost) return location;
-  const instance = [target, ...instances].find((one) => isAt(url, one.url));
+  // With another port, it may be a program on the user's machine.
+  const isOwnAddress = OWN_MACHINE.has(url.hostname) && url.port !== "" && url.port === new URL(target.url).port;
+  const instance = isOwnAddress ? target : [target, ...instances].find((one) => isAt(url, one.url));
   if (instance === undefined) return location;
 
   const base = new URL(instance.url);
