@@ -90,7 +90,7 @@ export function serviceFetch(
 
     const send = senderOf(host, request, sending, known);
     const { balancer } = cache;
-    const delivery = new Delivery({ host, balancer, isRead: request.isSafe, signal, timeoutMs, send, upload });
+    const delivery = new Delivery({ host, balancer, isRead: request.isSafe, path: request.url.pathname, signal, timeoutMs, send, upload });
     const outcome = (await delivery.sendTo(known))!;
     if (outcome.kind === "answered" || signal?.aborted === true) return responseOf(outcome);
     if (outcome.kind === "failed") {

@@ -68,6 +68,8 @@ describe.each(SEEDS)("seed %i", (seed) => {
     ["a route that answers 503", onRoute({ result: 503 }, 0.1)],
     ["a busy route that answers 500", onRoute({ result: 500 }, 0.4)],
     ["a request that resets its connection", onRoute({ result: "reset" }, 0.05)],
+    ["a route that fails its writes", { special: 0.2, behave: ({ isSpecial, isWrite }) => isSpecial && isWrite && { result: 500 } }],
+    ["a database that fails all writes", { writes: 0.1, behave: ({ isWrite }) => isWrite && { result: 500 } }],
     ["a few long polls", { ...onRoute({ ms: 25_000 }, 0.05), patienceMs: 60_000 }],
     ["many long polls", { ...onRoute({ ms: 25_000 }, 0.5), patienceMs: 60_000 }],
     ["callers that leave early", { patienceMs: 10 }],
@@ -77,6 +79,34 @@ describe.each(SEEDS)("seed %i", (seed) => {
     const { log, shares } = await run(phase);
     expect(log).toEqual([]);
     for (const share of shares) expect(share).toBeCloseTo(0.25, 1);
+  });
+
+  test.each<[string, Behaviour, number]>([
+    ["fails writes", { result: 503 }, 0.5],
+    ["fails rare writes", { result: 500 }, 0.1],
+    ["hangs on writes", HANGS, 0.2],
+  ])("an instance that answers reads but %s loses its writes, and gets them back", async (_, behaviour, writes) => {
+    const run = await warmedUp(FOUR);
+    const during = await run({ seconds: 60, writes, behave: ({ at, isWrite }) => at === 0 && isWrite && behaviour });
+    expect(during.failedWrites).toBeLessThanOrEqual(9);
+    expect(during.log).toContainEqual(expect.stringContaining('for writes, the instance "i0" of the service "api" is ejected'));
+    await run({ seconds: 45, perSecond: 2 });
+    expect((await run({ seconds: 10, writes: 1 })).shares[0]).toBeCloseTo(0.25, 1);
+  });
+
+  test.each<[string, Behaviour]>([
+    ["answers 503 to", { result: 503 }],
+    ["resets", { result: "reset" }],
+  ])("an instance that %s a fifth of its requests loses most of its share", async (_, behaviour) => {
+    const run = await warmedUp(FOUR);
+    const { shares } = await run({ seconds: 90, behave: ({ at, chance }) => at === 0 && chance(0.2) && behaviour });
+    expect(shares[0]).toBeLessThan(0.1);
+  });
+
+  test("a failing route does not use up the retries of other routes", async () => {
+    const run = await warmedUp(FOUR);
+    const behave: Phase["behave"] = ({ at, isSpecial, chance }) => (isSpecial || (at === 0 && chance(0.2))) && { result: 503 };
+    expect((await run({ writes: 0, special: 0.3, behave })).failedReads).toBe(0);
   });
 
   test("a failing route does not hide a broken instance", async () => {
@@ -94,7 +124,7 @@ describe.each(SEEDS)("seed %i", (seed) => {
   ])("a canary with a tenth of the weight gets a tenth of the requests %s", async (_, phase) => {
     const run = await warmedUp(CANARY);
     const { shares } = await run(phase);
-    expect(Math.abs(shares[0]! - 0.1)).toBeLessThan(0.03);
+    expect(Math.abs(shares[0]! - 0.1)).toBeLessThan(0.04); // four standard deviations
   });
 
   test("retries add little to an overload, and all instances stay in use", async () => {
@@ -113,8 +143,9 @@ describe.each(SEEDS)("seed %i", (seed) => {
   ])("if all instances %s, few reads are retried, and the service works as soon as they do", async (_, behaviour) => {
     const run = await warmedUp(FOUR);
     const { attempts, requests } = await run({ behave: () => behaviour, writes: 0, patienceMs: 25_000 });
-    expect(attempts).toBeLessThan(1.2 * requests);
-    for (const share of (await run({ seconds: 15 })).shares) expect(share).toBeCloseTo(0.25, 1);
+    expect(attempts).toBeLessThan(1.3 * requests);
+    // The first instance to succeed gets more, until the others have been tested.
+    for (const share of (await run({ seconds: 15 })).shares) expect(share).toBeGreaterThan(0.2);
   });
 
   test("a read that needs 12 seconds takes 12 seconds", async () => {

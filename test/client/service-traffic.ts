@@ -12,6 +12,9 @@ export interface Arrival {
   readonly at: number;
   /** Whether it is for the route that the phase singles out. */
   readonly isSpecial: boolean;
+  readonly isWrite: boolean;
+  /** True with this probability. */
+  readonly chance: (probability: number) => boolean;
   /** Requests that the instance is working on, without this one. */
   readonly open: number;
 }
@@ -88,7 +91,7 @@ export async function startServiceTraffic(
     let [attempts, arrivals] = [0, 0];
     const fetch = (url: string, { signal }: RequestInit): Promise<Response> => {
       const at = Number(/\d+/.exec(url)![0]);
-      const behaviour = behave?.({ at, isSpecial, open: open[at]! }) || {};
+      const behaviour = behave?.({ at, isSpecial, isWrite, open: open[at]!, chance: (probability) => random.hit(probability) }) || {};
       totals.attempts++;
       if (attempts++ === 0) totals.shares[at]! += 1 / totals.requests;
       if (behaviour.result !== "refused") arrivals++;
@@ -97,7 +100,8 @@ export async function startServiceTraffic(
       return respond(at, behaviour, signal!);
     };
     const api = q.services.fetch("api", { ...options, fetch });
-    const response = api("/", { method: isWrite ? "POST" : "GET", signal: caller.signal }).catch(() => undefined);
+    const path = `/${isSpecial ? "special" : "usual"}/${totals.attempts}`;
+    const response = api(path, { method: isWrite ? "POST" : "GET", signal: caller.signal }).catch(() => undefined);
     const isOk = (await Promise.race([response, time.sleep(patienceMs)]))?.ok === true;
     if (!isOk) caller.abort();
     totals.longestMs = Math.max(totals.longestMs, time.now - startMs);

@@ -5,7 +5,7 @@ import type { Instance } from "../../../core/recipes/registry/services.ts";
 import { instanceUrl } from "../pick.ts";
 import { Concurrency } from "./concurrency.ts";
 import { Health, RANK } from "./health.ts";
-import { RetryBudget } from "./retry-budget.ts";
+import { RetryBudgets } from "./retry-budget.ts";
 import { ServiceStats } from "./service-stats.ts";
 import { type Target, TargetGroup, type Targets } from "./targets.ts";
 
@@ -26,11 +26,19 @@ export interface Choice {
   readonly needsHealthy?: boolean;
 }
 
+/** What is sent in an attempt. */
+export interface AttemptOptions {
+  readonly isRead: boolean;
+  /** If so, another failure points to the request, and does not count against this instance. */
+  readonly hasFailedElsewhere: boolean;
+}
+
 /** The status of a response, or why there was none. `overtaken`: another instance has promptly answered the same request. */
 export type AttemptResult = number | "unreachable" | "broken" | "abandoned" | "overtaken";
 
 interface KnownInstance {
   readonly health: Health;
+  readonly writes: Health;
   readonly concurrency: Concurrency;
   /** Of its latest registration. */
   revision: number;
@@ -42,12 +50,12 @@ interface KnownInstance {
 
 /** The balancer of one service in one process. Times are on the monotonic clock. */
 export class Balancer {
-  /** By the cause of the retry, so that a failing or slow route does not use up the retries for a crashed instance. */
-  readonly budgets = { status: new RetryBudget(), connection: new RetryBudget(), timeout: new RetryBudget() } as const;
+  readonly budgets = new RetryBudgets();
   /** How often an instance has failed after a while without failures. That may mean that it has been replaced. */
   newFailures = 0;
   readonly #name: string;
   readonly #stats = new ServiceStats();
+  readonly #writeStats = new ServiceStats();
   /** Those that have been called, by URL. */
   readonly #instances = new Map<string, KnownInstance>();
   readonly #zones = new Map<string | undefined, Health>();
@@ -62,9 +70,9 @@ export class Balancer {
   }
 
   /** Records a new request, before its first attempt. */
-  requested(nowMs: number, isRead: boolean): void {
+  requested(nowMs: number, isRead: boolean, path: string): void {
     if (isRead) this.#stats.lastReadMs = nowMs;
-    for (const budget of Object.values(this.budgets)) budget.earn(nowMs);
+    this.budgets.earn(path, nowMs);
   }
 
   /** Chooses by weight, in the first group that has an instance of the best rank. @returns undefined if none is left */
@@ -87,15 +95,14 @@ export class Balancer {
     return best.length === 0 ? undefined : new TargetGroup(best).draw(random);
   }
 
-  /**
-   * Records an attempt.
-   * @param hasFailedElsewhere if so, another failure points to the request, and does not count against this instance
-   * @returns the function that records its result
-   */
-  begin(host: Host, target: Target, hasFailedElsewhere: boolean): (result: AttemptResult) => void {
+  /** Records an attempt. @returns the function that records its result */
+  begin(host: Host, target: Target, { isRead, hasFailedElsewhere }: AttemptOptions): (result: AttemptResult) => void {
     const sentMs = host.monotonicMs();
     const known = this.#add(target);
-    const healths = this.#healthsOf(target).map((health) => ({ health, epoch: health.ejection.epoch }));
+    const healths = [...this.#healthsOf(target), ...(isRead ? [] : [known.writes])].map((health) => ({
+      health,
+      epoch: health.ejection.epoch,
+    }));
     for (const { health } of healths) health.sent(target.url, sentMs);
     known.silence ??= { attempts: 0, sinceMs: sentMs };
     known.silence.attempts++;
@@ -117,6 +124,8 @@ export class Balancer {
       if (isSuccess) {
         known.respondedMs = nowMs;
         this.#stats.succeeded(nowMs - sentMs);
+        if (isRead) known.writes.readSucceeded(sentMs);
+        else this.#writeStats.succeeded(nowMs - sentMs);
       } else if (result !== "abandoned") {
         if (nowMs - known.failedMs >= NEW_FAILURE_MS) this.newFailures++;
         known.failedMs = nowMs;
@@ -166,7 +175,12 @@ export class Balancer {
       const isInTriedZone = changesZone && tried.some(({ instance }) => instance.zone === target.instance.zone);
       const ranks = healths.map((health) => health.rank(nowMs, options));
       if (isInTriedZone) ranks.push(RANK.doubtful);
-      if (this.#instances.get(target.url)?.concurrency.isFull(nowMs)) ranks.push(RANK.full);
+      const known = this.#instances.get(target.url);
+      if (known?.concurrency.isFull(nowMs)) ranks.push(RANK.full);
+      if (known !== undefined && !isRead) {
+        known.writes.review(host, nowMs);
+        ranks.push(known.writes.rank(nowMs, { ...options, mayProbe: true })); // no read can test writes
+      }
       return Math.max(RANK.healthy, ...ranks);
     };
   }
@@ -176,7 +190,7 @@ export class Balancer {
     const known = this.#instances.get(target.url);
     if (known === undefined || target.instance.revision <= known.revision) return;
     known.revision = target.instance.revision;
-    for (const health of this.#healthsOf(target)) health.ejection.expire();
+    for (const health of [...this.#healthsOf(target), known.writes]) health.ejection.expire();
   }
 
   #healthsOf({ url, instance }: Target): Health[] {
@@ -184,12 +198,13 @@ export class Balancer {
   }
 
   #add({ url, instance: { id, zone, revision } }: Target): KnownInstance {
-    const create = (kind: "instance" | "zone", name: string): Health =>
-      new Health(this.#stats, kind, `the ${kind} ${JSON.stringify(name)} of the service ${JSON.stringify(this.#name)}`);
-    if (zone !== undefined && !this.#zones.has(zone)) this.#zones.set(zone, create("zone", zone));
+    const subject = (noun: string, name: string): string =>
+      `the ${noun} ${JSON.stringify(name)} of the service ${JSON.stringify(this.#name)}`;
+    if (zone !== undefined && !this.#zones.has(zone)) this.#zones.set(zone, new Health(this.#stats, "zone", subject("zone", zone)));
     if (!this.#instances.has(url))
       this.#instances.set(url, {
-        health: create("instance", id),
+        health: new Health(this.#stats, "instance", subject("instance", id)),
+        writes: new Health(this.#writeStats, "writes", `for writes, ${subject("instance", id)}`),
         concurrency: new Concurrency(),
         revision,
         respondedMs: -Infinity,

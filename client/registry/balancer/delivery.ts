@@ -20,6 +20,7 @@ export interface DeliveryOptions {
   readonly host: Host;
   readonly balancer: Balancer;
   readonly isRead: boolean;
+  readonly path: string;
   /** The caller's. */
   readonly signal: AbortSignal | undefined;
   /** After how long a read is hedged even if its instance answers other requests. */
@@ -46,8 +47,8 @@ interface Attempt {
   readonly record: (result: AttemptResult) => void;
   /** Only for a read that can be hedged. */
   readonly cancellation: AbortController | undefined;
-  /** Set if the request has failed at another instance. Charged if this attempt fails too. */
-  readonly budget: RetryBudget | undefined;
+  /** Empty unless the request has failed at another instance. Charged if this attempt fails too. */
+  readonly budgets: readonly RetryBudget[];
 }
 
 /** One call of a service. */
@@ -60,7 +61,7 @@ export class Delivery {
 
   constructor(options: DeliveryOptions) {
     this.#options = options;
-    options.balancer.requested(options.host.monotonicMs(), options.isRead);
+    options.balancer.requested(options.host.monotonicMs(), options.isRead, options.path);
   }
 
   /**
@@ -83,7 +84,7 @@ export class Delivery {
         for (const other of this.#open.splice(0)) cancel(other, isPrompt && other.sentMs < attempt.sentMs);
         return outcome;
       }
-      attempt.budget?.spend(host.monotonicMs());
+      for (const budget of attempt.budgets) budget.spend(host.monotonicMs());
       if (outcome.kind === "repeatable" && this.#open.length === 0) this.#retry(targets, attempt, outcome);
       if (this.#open.length === 0) return outcome;
       await discard(outcome);
@@ -126,19 +127,25 @@ export class Delivery {
     });
   }
 
-  #retry(targets: Targets, { sentMs }: Attempt, { response, error }: Outcome): void {
+  #retry(targets: Targets, { sentMs }: Attempt, outcome: Outcome): void {
     const { host, balancer, isRead } = this.#options;
     const nowMs = host.monotonicMs();
-    // A request that was never sent has caused no load.
-    const budget = neverSent(error) ? undefined : balancer.budgets[response ? "status" : "connection"];
-    if (this.#attemptsLeft === 0 || budget?.allows(nowMs) === false) return;
+    const budgets = this.#budgetsAfter(outcome);
+    if (this.#attemptsLeft === 0 || !budgets.every((budget) => budget.allows(nowMs))) return;
     const changesZone = this.#tried.length > 1 || nowMs - sentMs >= balancer.lateMs;
     // An error response is better than a wait at a hung instance.
-    const needsHealthy = response !== undefined;
-    this.#start(balancer.choose(host, targets, { isRead, tried: this.#tried, changesZone, needsHealthy }), budget);
+    const needsHealthy = outcome.response !== undefined;
+    this.#start(balancer.choose(host, targets, { isRead, tried: this.#tried, changesZone, needsHealthy }), budgets);
   }
 
-  #start(target: Target | undefined, budget?: RetryBudget): void {
+  #budgetsAfter({ response, error }: Outcome): readonly RetryBudget[] {
+    const { balancer, path } = this.#options;
+    if (response !== undefined) return balancer.budgets.forStatus(path);
+    // A request that was never sent has caused no load.
+    return neverSent(error) ? [] : [balancer.budgets.connection];
+  }
+
+  #start(target: Target | undefined, budgets: readonly RetryBudget[] = []): void {
     if (target === undefined) return;
     const { host, balancer, isRead, signal, upload } = this.#options;
     this.#tried.push(target);
@@ -146,8 +153,10 @@ export class Delivery {
     const mayCompete = isRead && (this.#attemptsLeft > 0 || this.#open.length > 0);
     const cancellation = mayCompete ? new AbortController() : undefined;
     const ended = cancellation && signal ? AbortSignal.any([signal, cancellation.signal]) : (cancellation?.signal ?? signal);
-    const record = upload ? beginUpload(host, balancer, target, upload) : balancer.begin(host, target, budget !== undefined);
-    this.#open.push({ target, sentMs: host.monotonicMs(), record, cancellation, budget, outcome: this.#send(target, ended) });
+    const record = upload
+      ? beginUpload(host, balancer, target, upload)
+      : balancer.begin(host, target, { isRead, hasFailedElsewhere: budgets.length > 0 });
+    this.#open.push({ target, sentMs: host.monotonicMs(), record, cancellation, budgets, outcome: this.#send(target, ended) });
   }
 
   async #send(target: Target, signal: AbortSignal | undefined): Promise<Outcome> {

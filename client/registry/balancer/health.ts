@@ -1,5 +1,5 @@
 /**
- * Decides which results count against an instance, or against a whole zone. core/recipes/registry/ejection.ts does the rest.
+ * Decides which results count against an instance, its writes, or a whole zone. core/recipes/registry/ejection.ts does the rest.
  *
  * Ejection alone would act after the first timeouts, when many requests already wait at a hung instance. So an instance is also passed over
  * as soon as it is *stalled*: it has left several requests in a row unanswered for longer than usual. Single requests then test it.
@@ -26,6 +26,11 @@ export const RANK = {
 const UNANSWERED_TO_STALL = 2;
 /** An ejection ends early once the failures that caused it have lost this part of their weight. */
 const WEIGHT_LOSS_MAX = 1 / 3;
+/** An instance that has failed some of its requests needs this many successes before single failures are tolerated again. */
+const PROBATION_SUCCESSES = 20;
+
+/** Whose results are judged. `writes`: those at one instance, which may still answer reads, for example when its disk is full. */
+export type HealthKind = "instance" | "writes" | "zone";
 
 /** The request for which an instance is ranked. */
 export interface RankOptions {
@@ -35,14 +40,18 @@ export interface RankOptions {
   readonly compares: boolean;
 }
 
-/** The recent results of an instance or a zone. Times are on the monotonic clock. */
+/** The recent results of an instance, its writes, or a zone. Times are on the monotonic clock. */
 export class Health {
   readonly ejection: Ejection;
   readonly #service: ServiceStats;
   readonly #latency = new UsualLatency(0.3);
-  readonly #isZone: boolean;
+  readonly #kind: HealthKind;
   /** The instances that were called since the last success. */
   readonly #involved = new Set<string>();
+  /** For writes: whether the instance has answered a read since they began to fail. */
+  #answersReads = false;
+  /** Successes that are still needed to end the probation. */
+  #probation = 0;
   /** Failures since the last success. */
   #failures = 0;
   #hasBrokenConnection = false;
@@ -58,9 +67,9 @@ export class Health {
   #weightAtEjection = 0;
 
   /** @param subject names it in the log */
-  constructor(service: ServiceStats, kind: "instance" | "zone", subject: string) {
+  constructor(service: ServiceStats, kind: HealthKind, subject: string) {
     this.#service = service;
-    this.#isZone = kind === "zone";
+    this.#kind = kind;
     this.ejection = new Ejection(subject);
   }
 
@@ -102,7 +111,7 @@ export class Health {
 
   /** Records a request to one of its instances. */
   sent(url: string, nowMs: number): void {
-    if (this.#isZone && !this.#isAtFault) this.#involved.add(url);
+    if (this.#kind === "zone" && !this.#isAtFault) this.#involved.add(url);
     if (this.#unanswered++ === 0) this.#silentSinceMs = nowMs;
     this.#lastSentMs = nowMs;
     this.#isSilenceCounted = false;
@@ -118,7 +127,7 @@ export class Health {
   succeeded(host: EjectionHost, sentMs: number, nowMs: number): void {
     const service = this.#service;
     const isLate = nowMs - sentMs >= service.lateMs;
-    const isSample = !this.#isZone && !this.ejection.isUnproven;
+    const isSample = this.#kind !== "zone" && !this.ejection.isUnproven;
     if (isSample) service.failures.add(this, this.#failures);
     this.#failures = 0;
     this.#hasBrokenConnection = false;
@@ -130,7 +139,15 @@ export class Health {
     this.#unanswered = 0;
     this.#successesAtFailure = undefined;
     this.#involved.clear();
+    this.#answersReads = false;
+    this.#probation = Math.max(0, this.#probation - 1);
     this.ejection.succeeded(host);
+  }
+
+  /** For writes: records that their instance has answered a read. */
+  readSucceeded(sentMs: number): void {
+    const hasMisses = this.#failures > 0 || this.#unanswered > 0;
+    if (hasMisses && sentMs > this.#silentSinceMs) this.#answersReads = true;
   }
 
   /** Records a failure that the request may have caused. @param status undefined if the connection has failed */
@@ -141,12 +158,16 @@ export class Health {
     this.#hasBrokenConnection = status === undefined;
     if (nowMs - sentMs < this.#service.lateMs) this.#unanswered = 0;
     if (!this.ejection.isActive(nowMs)) this.#weightAtEjection = weight;
-    this.#count(host, status === undefined ? "its connections fail" : `it responds with status ${status}`, weight);
+    // An instance that fails only some requests rarely fails three in a row.
+    const isOutlier = this.#service.failures.isOutlier(this);
+    const isRelapse = this.#probation > 0 && weight === 1;
+    if (isOutlier || isRelapse) this.#probation = PROBATION_SUCCESSES;
+    this.#count(host, status === undefined ? "its connections fail" : `it responds with status ${status}`, isOutlier ? 1 : weight);
   }
 
   /** Records that no connection was made, which no request can cause. */
   unreachable(host: EjectionHost, sentMs: number): void {
-    if (this.#isZone) return this.failed(host, sentMs, undefined);
+    if (this.#kind !== "instance") return this.failed(host, sentMs, undefined);
     this.#unanswered = 0;
     this.#weightAtEjection = 0;
     this.ejection.failed(host, { reason: "it accepts no connections", weight: FAILURES_TO_EJECT });
@@ -161,9 +182,10 @@ export class Health {
     this.ejection.failed(host, { reason: "it does not respond in time", weight: FAILURES_TO_EJECT * this.#delayWeight });
   }
 
-  /** The trouble of a single instance says nothing about its zone. */
+  /** The trouble of a single instance says nothing about its zone, and that of a whole instance says nothing about its writes. */
   get #isAtFault(): boolean {
-    return !this.#isZone || this.#involved.size > 1;
+    if (this.#kind === "writes") return this.#answersReads;
+    return this.#kind === "instance" || this.#involved.size > 1;
   }
 
   /** An instance with little traffic is silent for longer after each long poll, so its own past excuses it too. */
@@ -181,6 +203,7 @@ export class Health {
     const { successes } = this.#service;
     if (successes === this.#successesAtFailure || !this.#isAtFault) return;
     this.#successesAtFailure = successes;
-    this.ejection.failed(host, { reason, weight: this.ejection.isUnproven ? FAILURES_TO_EJECT * weight : weight });
+    const isSuspect = this.ejection.isUnproven || this.#probation > 0;
+    this.ejection.failed(host, { reason, weight: isSuspect ? FAILURES_TO_EJECT * weight : weight });
   }
 }

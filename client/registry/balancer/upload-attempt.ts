@@ -9,7 +9,7 @@ import type { Target } from "./targets.ts";
  * stops reading still seems hung, and the latency is the time since the last chunk.
  */
 export function beginUpload(host: Host, balancer: Balancer, target: Target, upload: Upload): (result: AttemptResult) => void {
-  const begin = (): ((result: AttemptResult) => void) => balancer.begin(host, target, false);
+  const begin = (): ((result: AttemptResult) => void) => balancer.begin(host, target, { isRead: false, hasFailedElsewhere: false });
   let record: ReturnType<typeof begin> | undefined = begin();
   let changedMs = 0;
   upload.onWaiting = (isWaiting) => {
