@@ -6,8 +6,9 @@ import module from "node:module";
 import { join } from "node:path";
 import { IDENTITY_NAME } from "../adapters/file-storage/identity-file.ts";
 import { disableErrorStacks, isQuorateError } from "../core/errors.ts";
+import { logEmptyStart } from "./cluster/empty-start.ts";
 import { ConfigError } from "./config/config-error.ts";
-import { type ResolvedSettings, etcdVariables, unknownVariables, closestVariable } from "./config/config.ts";
+import { type ResolvedSettings, etcdVariables, unknownVariableWarnings } from "./config/config.ts";
 import { isConnectionError } from "../adapters/node-http/connections/connection-errors.ts";
 import { hostOf } from "./host.ts";
 import { LogOutputs } from "./observability/log-outputs.ts";
@@ -45,10 +46,8 @@ export async function serve(settings: Settings, reread: () => ResolvedSettings, 
   const logger = createLogger(settings["log-level"], isPlain, settings["log-outputs"].join() === "default" ? undefined : outputs);
   exitOnBugs(logger);
   for (const warning of warnings) logger.warn(warning);
-  for (const name of unknownVariables(process.env)) {
-    const meant = closestVariable(name);
-    logger.warn(`${name} is not a setting and is ignored${meant === undefined ? "" : `; did you mean ${meant}?`}`);
-  }
+  for (const warning of unknownVariableWarnings(process.env)) logger.warn(warning);
+  logEmptyStart(settings, process.env, (level, message) => logger[level](message));
   const { taken, ignored } = etcdVariables(process.env);
   if (taken.length > 0) logger.info(`settings are taken from ${taken.join(", ")}; flags and variables with QUORATE_ take precedence`);
   for (const one of ignored) logger.warn(`${one}; the variable is ignored`);

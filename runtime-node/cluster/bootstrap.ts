@@ -32,6 +32,15 @@ export const NO_CLUSTER = "0";
 const JOIN_ATTEMPTS = 30;
 const JOIN_RETRY_MS = 1_000;
 
+/** What a founder can do if a peer belongs to another cluster. */
+const ADVICE_IF_EMPTY =
+  "If that peer was just restored, restore the same backup here. " +
+  "To join that cluster, start this member with an empty data directory and --join, or run quorate member add and use " +
+  "--initial-cluster-state existing. To replace that cluster, stop its members first";
+const ADVICE_WITH_DATA =
+  "If this member was restored, keep its data, because the others may have started empty: stop them, move their data away, " +
+  "and restore the same backup there. Only if that cluster has the data that you need, move this member's data away and use --join";
+
 /**
  * Determines identity and first configuration of a member without a log.
  * @param known the identity in the data directory, if it has one
@@ -57,7 +66,7 @@ async function found(options: BootstrapOptions, known: Identity | null): Promise
     );
   }
   const others = initialCluster.filter((one) => one.name !== name).flatMap(({ peerUrls }) => peerUrls);
-  const responses = await askFounders(others, clusterId, options.fetchMembers);
+  const responses = await askFounders(others, clusterId, options.fetchMembers, ADVICE_IF_EMPTY);
   if (known === null) refuseSecondBootstrap(responses, memberId);
   return { identity: known ?? { clusterId, memberId, diskId: options.newDiskId() }, founding, joinIndex: 0, bootstrapPeers: [] };
 }
@@ -76,7 +85,7 @@ export async function refuseSecondCluster(
   const isFounding = members.some(({ id }) => id === memberId) && members.every(({ meta }) => meta.boot === undefined);
   if (!isFounding) return;
   const others = members.filter(({ id }) => id !== memberId).flatMap(({ meta }) => meta.peerUrls);
-  await askFounders(others, clusterId, fetchMembers);
+  await askFounders(others, clusterId, fetchMembers, ADVICE_WITH_DATA);
 }
 
 /**
@@ -94,7 +103,7 @@ export function refuseRestoredAlone(members: readonly ConsensusMember[], initial
     "failedPrecondition",
     "otherCluster",
     `the data was restored for a cluster whose only member is ${name}, but --initial-cluster lists ${initialCluster.map((one) => one.name).join(", ")}. ` +
-      "Empty the data directory, and restore again with this member's variables and settings file. To run it alone, remove --initial-cluster",
+      "Move the contents of the data directory away, and restore again with this member's variables and settings file. To run it alone, remove --initial-cluster",
   );
 }
 
@@ -106,22 +115,22 @@ async function askFounders(
   urls: readonly string[],
   clusterId: string,
   fetchMembers: BootstrapOptions["fetchMembers"],
+  advice: string,
 ): Promise<JoinResponse[]> {
   const results = await Promise.allSettled(urls.map((url) => fetchMembers(url)));
   return results.flatMap((result, at) => {
     if (result.status === "rejected" || result.value.clusterId === NO_CLUSTER) return [];
-    if (result.value.clusterId !== clusterId) throw errSecondCluster(urls[at]!, result.value.clusterId);
+    if (result.value.clusterId !== clusterId) throw errSecondCluster(urls[at]!, result.value.clusterId, advice);
     return [result.value];
   });
 }
 
-function errSecondCluster(url: string, clusterId: string): QuorateError {
+function errSecondCluster(url: string, clusterId: string, advice: string): QuorateError {
   return new QuorateError(
     "failedPrecondition",
     "otherCluster",
     `the peer at ${url} belongs to cluster ${hexId(clusterId)}, and this member would found a second cluster beside it. ` +
-      "To join that cluster, start this member with an empty data directory and --join, or run quorate member add and use " +
-      "--initial-cluster-state existing. To replace that cluster, stop its members first. " +
+      `${advice}. ` +
       "All founders of a cluster need the same --initial-cluster and --initial-cluster-token, and the same backup if they restore one",
     { url, clusterId },
   );

@@ -63,7 +63,8 @@ function errOtherCluster(settings: Settings, url: string, owner: string): Quorat
     "failedPrecondition",
     "otherCluster",
     `--join names the cluster at ${url}, but this member has the data of ${owner}. ` +
-      `To join, move its data directory (${directory}) away or empty it, and start it again; that data is not merged into the cluster. ` +
+      "If this member was restored, keep its data, and check whether that cluster has started empty. " +
+      `To join, move its data directory (${directory}) away, and start it again; that data is not merged into the cluster. ` +
       "To keep serving that data, remove or correct --join",
     { url, directory },
   );

@@ -28,6 +28,6 @@ test("a member is refused if it is empty, or has only the first configuration of
   const start = await prepareMembers();
   await (await start(1, 3)).close();
   await start(0, 1);
-  await expect(start(1, 3)).rejects.toMatchObject({ reason: "otherCluster" });
+  await expect(start(1, 3)).rejects.toMatchObject({ reason: "otherCluster", message: expect.stringContaining("keep its data") });
   await expect(start(2, 3)).rejects.toMatchObject({ reason: "otherCluster" });
 });

@@ -129,7 +129,7 @@ function choose(name: SettingName, inputs: SettingInputs, warn: (warning: string
 }
 
 /** An empty variable counts as unset. */
-function readVariable(environment: SettingInputs["environment"], variable: string): Written | undefined {
+export function readVariable(environment: SettingInputs["environment"], variable: string): Written | undefined {
   const value = withoutQuotes(environment[variable] ?? "");
   return value.trim() === "" ? undefined : { value, source: variable };
 }
@@ -252,6 +252,14 @@ export function unknownVariables(environment: Readonly<Record<string, string | u
 export function closestVariable(name: string): string | undefined {
   const nearest = closest(name, settingVariables());
   return distance(name, nearest) <= 2 ? nearest : undefined;
+}
+
+/** A warning for each of `unknownVariables`. */
+export function unknownVariableWarnings(environment: SettingInputs["environment"]): string[] {
+  return unknownVariables(environment).map((name) => {
+    const meant = closestVariable(name);
+    return `${name} is not a setting and is ignored${meant === undefined ? "" : `; did you mean ${meant}?`}`;
+  });
 }
 
 /** Maximum size of keys, values and history, in bytes. @param fitting the default, derived from the available memory */

@@ -60,6 +60,16 @@ describe("data in the default directory", () => {
     expect(() => read(shipped, `data-dir: ${other}`)).toThrow("has a member's data too");
   });
 
+  test.skipIf(process.platform === "win32")("is not assumed to be absent if the directory cannot be read", () => {
+    const { used, other } = installation();
+    // Unlike missing permissions, a link to itself also stops root.
+    const unreadable = join(used, "loop");
+    symlinkSync(unreadable, unreadable);
+    const shipped = { QUORATE_DEFAULT_DATA_DIR: unreadable };
+    expect(() => read(shipped, `data-dir: ${other}`)).toThrow("cannot be read");
+    expect(read({ ...shipped, QUORATE_DATA_DIR: other }).settings["data-dir"]).toBe(other);
+  });
+
   test("may be named through a link", () => {
     const { used, other, shipped } = installation();
     symlinkSync(used, other, "junction");

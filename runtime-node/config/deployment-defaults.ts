@@ -1,10 +1,8 @@
 /** Rules for `QUORATE_DEFAULT_…`, with which an image or a unit replaces a built-in default without overriding the operator's settings. */
-import { existsSync, statSync } from "node:fs";
-import { join } from "node:path";
-import { IDENTITY_NAME } from "../../adapters/file-storage/identity-file.ts";
-import { NEW_CLUSTER_FOLDER, RESTORE_FOLDER } from "../snapshot/directory-swap.ts";
+import { resolve } from "node:path";
 import { parseClientUrl } from "./client-url.ts";
 import { ConfigError } from "./config-error.ts";
+import { isSameDirectory, memberDataIn } from "./member-directory.ts";
 import { type SettingName, type Settings, variableOf } from "./settings.ts";
 
 /** The default of `--data-dir` is `QUORATE_DEFAULT_DATA_DIR`. */
@@ -12,26 +10,23 @@ export function defaultVariableOf(name: SettingName): string {
   return variableOf(name).replace("QUORATE_", "QUORATE_DEFAULT_");
 }
 
-/** A damaged member and an interrupted recovery count too: an empty start would hide them. */
-function hasMember(directory: string): boolean {
-  return [IDENTITY_NAME, "log", RESTORE_FOLDER, NEW_CLUSTER_FOLDER].some((name) => existsSync(join(directory, name)));
-}
-
-function isSameDirectory(one: string, other: string): boolean {
-  const [a, b] = [statSync(one, { bigint: true }), statSync(other, { bigint: true })];
-  return a.dev === b.dev && a.ino === b.ino;
-}
-
 /**
  * Whether a member's data is in the default directory instead of the configured one. The image and the unit of earlier releases overrode
  * the settings file and `ETCD_DATA_DIR`.
  * @param source the line or variable that has `configured`
- * @throws ConfigError if both have data, because either may be outdated
+ * @throws ConfigError if both have data, because either may be outdated, or if the default directory cannot be read
  */
 export function isDataInDefault(byDefault: string, configured: string, source: string): boolean {
-  if (!hasMember(byDefault)) return false;
-  if (!hasMember(configured)) return true;
-  if (isSameDirectory(byDefault, configured)) return false;
+  const inDefault = memberDataIn(byDefault);
+  const isSame = resolve(byDefault) === resolve(configured) || isSameDirectory(byDefault, configured);
+  if (inDefault === "absent" || isSame) return false;
+  if (inDefault === "unreadable") {
+    throw new ConfigError(
+      `${source} is ${configured}, but the default directory ${byDefault} cannot be read and may have the member's data: ` +
+        `give this user access to it, or choose one with ${variableOf("data-dir")}`,
+    );
+  }
+  if (memberDataIn(configured) !== "present") return true;
   throw new ConfigError(
     `${source} is ${configured}, but the default directory ${byDefault} has a member's data too: ` +
       `move the outdated data away, or choose one with ${variableOf("data-dir")}`,

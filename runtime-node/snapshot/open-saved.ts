@@ -50,5 +50,6 @@ function openFile(path: string, scratch: string | undefined): InputFile {
   const found = statSync(path, { throwIfNoEntry: false });
   if (found === undefined) throw new QuorateError("notFound", "notFound", `the file ${path} does not exist`, { file: path });
   if (!found.isDirectory()) return InputFile.open(path, scratch);
-  throw new QuorateError("invalidArgument", "notSnapshot", `${path} is a directory, not a snapshot`, { file: path });
+  const message = `there are no scheduled backups in ${path}; to use another backup, name its file`;
+  throw new QuorateError("invalidArgument", "notSnapshot", message, { file: path });
 }

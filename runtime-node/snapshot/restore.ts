@@ -17,6 +17,7 @@ import { QuorateError } from "../../core/errors.ts";
 import { type SourceOptions, withPlainBackup } from "../backup/backup-source.ts";
 import { clusterIdOf, memberIdOf } from "../cluster/ids.ts";
 import { type NamedMember, sameUrls } from "../cluster/initial-cluster.ts";
+import type { SettingName } from "../config/settings.ts";
 import { inheritOwner } from "../member-files.ts";
 import { planClusterJobs } from "./cluster-jobs.ts";
 import {
@@ -50,6 +51,8 @@ export interface RestoreOptions extends Omit<SourceOptions, "scratch"> {
   /** All members of the new cluster, including this one. */
   readonly initialCluster: readonly NamedMember[];
   readonly token: string;
+  /** The variable or line that has provided a setting, for messages. Default: its flag. */
+  readonly sources?: ReadonlyMap<SettingName, string>;
   /**
    * Amount to add to the revision; 0 keeps revision and history. Default: `BUMP_REVISION_DEFAULT`, but 0 for etcd data, which is usually
    * migrated after writes have stopped. etcd's own restore has the same default.
@@ -81,8 +84,9 @@ export async function restoreSnapshot(options: RestoreOptions): Promise<Restored
   const { file, name, initialCluster, fileSystem } = options;
   const self = initialCluster.find((member) => member.name === name);
   if (self === undefined || !sameUrls(self.peerUrls, options.peerUrls)) {
-    const wanted = `${name} at ${options.peerUrls.join(",")} (--name, --initial-advertise-peer-urls)`;
-    const message = `--initial-cluster has no member ${wanted}; its members are ${textOf(initialCluster)}`;
+    const sourceOf = (setting: SettingName): string => options.sources?.get(setting) ?? `--${setting}`;
+    const wanted = `${name} at ${options.peerUrls.join(",")} (${sourceOf("name")}, ${sourceOf("initial-advertise-peer-urls")})`;
+    const message = `${sourceOf("initial-cluster")} has no member ${wanted}; its members are ${textOf(initialCluster)}`;
     throw new QuorateError("invalidArgument", "notMember", message);
   }
   const directory = resolve(options.directory);
@@ -190,7 +194,8 @@ async function refuseUsed(directory: string, source: string): Promise<void> {
       ? isInterrupted || name === DRILL_FILE
       : [...VOLUME_FILES, ...LOCK_FILES].includes(name) || (resolve(source) + sep).startsWith(join(directory, name) + sep);
   if (names.every(isAllowed)) return;
-  throw new QuorateError("alreadyExists", "exists", `${directory} is not empty: choose a new directory`, { directory });
+  const message = `${directory} is not empty: stop its member, and move its contents to a place outside it`;
+  throw new QuorateError("alreadyExists", "exists", message, { directory });
 }
 
 /** The members as text, independent of their order. */

@@ -56,9 +56,9 @@ export function command(): Command {
     "snapshot status backup.snap -w table",
     "snapshot list s3://backups/quorate -w table",
     "snapshot restore s3://backups/quorate --identity backup.key --config-file /etc/quorate.yaml",
-    "snapshot restore backup.snap --data-dir /var/lib/quorate/new",
+    "snapshot restore backup.snap   # into the directory that quorate serve uses",
     "snapshot restore backup.snap --config-file /etc/quorate.yaml",
-    "snapshot restore /var/lib/etcd --data-dir /var/lib/quorate/new   # from etcd",
+    "snapshot restore /var/lib/etcd --data-dir /var/lib/quorate   # from etcd",
   ]);
   for (const part of [saveCommand(), listCommand(), statusCommand(), restoreCommand()]) group.addCommand(part);
   return group;
@@ -156,7 +156,7 @@ function restoreCommand(): Command {
     "Settings come from flags, variables and the settings file, as for quorate serve. Existing data is never overwritten. All namespaces of the backup are restored. To restore one namespace into a running cluster, use quorate namespace restore.",
   );
   command.option("--config-file <FILE>", "settings file of the member, which has the flags below (QUORATE_CONFIG_FILE)");
-  command.option("--data-dir <DIR>", "data directory to create; must be empty or not exist", "quorate.data");
+  command.option("--data-dir <DIR>", "data directory of the member; must be empty or not exist", "quorate.data");
   command.option("--name <NAME>", "name of the member", "default");
   command.option("--initial-cluster <MEMBERS>", "all members of the new cluster, as NAME=URL,NAME=URL (default: only this member)");
   command.option("--initial-cluster-token <TEXT>", "token from which IDs are derived, the same for all members", "etcd-cluster");
@@ -189,15 +189,16 @@ async function restore(command: Command, file: string): Promise<void> {
   if (flags.markCompacted === true && flags.bumpRevision === 0)
     throw new ConfigError("--mark-compacted requires a --bump-revision greater than 0");
   const { readConfigFile } = await import("../config/config-file.ts");
-  const { resolveSettings } = await import("../config/config.ts");
+  const { resolveSettings, unknownVariableWarnings } = await import("../config/config.ts");
   const { inputsOf } = await import("../config/member-settings.ts");
   const { MemberFileSystem } = await import("../member-files.ts");
   const { markAsDrill, restoreSnapshot } = await import("./restore.ts");
+  const { drillWarnings, failureWarnings, targetWarnings } = await import("./restore-warnings.ts");
 
   const inputs = inputsOf(command, readConfigFile);
   const resolved = resolveSettings(inputs, [...OF_MEMBER, ...OF_SOURCE]);
   const { settings, sources, warnings } = resolved;
-  for (const warning of warnings) printError(warning);
+  printWarnings([...warnings, ...unknownVariableWarnings(inputs.environment)]);
   const own = membersOf("--initial-advertise-peer-urls", settings["initial-advertise-peer-urls"].join(), `${settings.name}=`);
   if (flags.ifFounder === true) {
     const { findReasonToJoin } = await import("./founder.ts");
@@ -220,16 +221,24 @@ async function restore(command: Command, file: string): Promise<void> {
     peerUrls: own[0]!.peerUrls,
     initialCluster: members,
     token: settings["initial-cluster-token"],
+    sources,
     bumpRevision: flags.bumpRevision,
     drill: flags.drill,
     skipHashCheck: flags.skipHashCheck,
     fileSystem: new MemberFileSystem(),
   }).catch((error: unknown) => {
+    printWarnings(failureWarnings(settings["data-dir"], inputs));
     // The settings contradict each other, which only restoreSnapshot() notices.
     throw isQuorateError(error) && error.reason === "notMember" ? new ConfigError(error.message) : error;
   });
   const advice = [...ownerAdvice(restored.directory), ...startAdvice(restored.directory, flags, resolved)];
   console.log([...report(restored, members, flags), ...advice].join("\n"));
+  printWarnings(targetWarnings(restored.directory, inputs));
+  if (flags.drill === true && listed !== undefined) printWarnings(drillWarnings(members, sources.get("initial-cluster")!));
+}
+
+function printWarnings(warnings: readonly string[]): void {
+  for (const warning of warnings) printError(warning);
 }
 
 /** All settings with which the member will start, including its certificates. @throws ConfigError */
@@ -273,7 +282,8 @@ function ownerAdvice(directory: string): string[] {
 
 /** The command that starts a restored member, without the flags that have their default. */
 function startAdvice(directory: string, { configFile }: RestoreFlags, { settings, sources }: RestoreSettings): string[] {
-  if (configFile !== undefined) return [`Start it with: quorate serve --config-file ${configFile}`];
+  const directoryFlag = sources.get("data-dir") === "--data-dir" ? ` --data-dir ${directory}` : "";
+  if (configFile !== undefined) return [`Start it with: quorate serve --config-file ${configFile}${directoryFlag}`];
   const hasOnlyFlags = OF_MEMBER.every((one) => sources.get(one)?.startsWith("--") ?? true);
   if (!hasOnlyFlags) return ["Start it with the same settings as this command"];
   const { name } = settings;

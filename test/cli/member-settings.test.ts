@@ -67,6 +67,42 @@ test("a restore names a link whose target is missing", async () => {
   expect(existsSync(target)).toBe(false);
 });
 
+test("a restore beside the service's directory warns, and no advice leads there", async () => {
+  const service = { QUORATE_DEFAULT_DATA_DIR: data };
+  const restoreInto = (path: string): Promise<CommandResult> => quorate(service, "snapshot", "restore", backup, "--data-dir", path);
+  expect(await restoreInto(`${data}/`)).toMatchObject({ code: 0, stderr: "" });
+  expect((await restoreInto(data)).stderr).toContain("is not empty: stop its member, and move its contents");
+  expect((await restoreInto(join(data, "new"))).stderr).toContain(`quorate serve uses ${data} (QUORATE_DEFAULT_DATA_DIR)`);
+  expect((await restore("--data-dir", join(data, "other"))).stderr).toContain(`inside the data directory ${data}`);
+});
+
+test("a failed restore leaves the volume empty for the next attempt, and both it and the next start warn", async () => {
+  mkdirSync(data);
+  writeFileSync(backup, "damaged");
+  const service = { QUORATE_DEFAULT_DATA_DIR: data };
+  const { code, stderr } = await quorate(service, "snapshot", "restore", backup);
+  expect([code, readdirSync(data)]).toEqual([1, []]);
+  expect(stderr).toContain("Nothing was restored");
+  const server = await startQuorate({ dataDir: data, env: service });
+  await server.kill("SIGTERM");
+  expect(server.output()).toMatch(/warn.*has no data, so the member starts empty/i);
+});
+
+test("a restore names the variable that has the members, in a refusal and in a drill", async () => {
+  const production = { QUORATE_NAME: "a", QUORATE_INITIAL_ADVERTISE_PEER_URLS: PEER_URL, QUORATE_INITIAL_CLUSTER: MEMBERS };
+  const drill = (...flags: string[]): Promise<CommandResult> => quorate(production, "snapshot", "restore", backup, "--drill", ...flags);
+  expect((await drill("--data-dir", data, "--name", "solo")).stderr).toContain(
+    `QUORATE_INITIAL_CLUSTER has no member solo at ${PEER_URL} (--name, QUORATE_INITIAL_ADVERTISE_PEER_URLS)`,
+  );
+  expect((await drill("--data-dir", data)).stderr).toContain("The drill takes its members from QUORATE_INITIAL_CLUSTER");
+});
+
+test("a restore reports a misspelled variable, and a directory without backups", async () => {
+  const { stderr } = await quorate({ QUORATE_DATADIR: data }, "snapshot", "restore", folder, "--data-dir", data);
+  expect.soft(stderr).toContain("QUORATE_DATADIR is not a setting and is ignored; did you mean QUORATE_DATA_DIR?");
+  expect(stderr).toContain(`there are no scheduled backups in ${folder}`);
+});
+
 test("doctor checks the member of its variables, unless it is given endpoints", async () => {
   const server = await startQuorate({ dataDir: data });
   const variables = { QUORATE_DEFAULT_DATA_DIR: data, QUORATE_LISTEN_CLIENT_URLS: server.url };
