@@ -1,6 +1,6 @@
 /** What the manual's instructions for systemd need from the unit and the server. deploy.test.ts validates the file. */
 import { execFileSync } from "node:child_process";
-import { chmodSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { chmodSync, chownSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { userInfo } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
@@ -31,6 +31,20 @@ onLinux("the unit creates a private directory for backups, may write to it, and 
   chmodSync(directory, 0o770);
   execFileSync("sh", ["-c", command]);
   expect(statSync(directory).mode & 0o777).toBe(0o770);
+});
+
+const asRoot = test.runIf(process.platform === "linux" && process.getuid?.() === 0);
+
+asRoot("the unit takes the data directory from nobody, outside its own mounts, and leaves that of another user alone", () => {
+  const [program, ...args] = /^ExecStartPre=-\+(\/bin\/chown .*)$/m.exec(UNIT)![1]!.split(" ");
+  expect(args.pop()).toBe(`/proc/1/root/var/lib/${directive("StateDirectory")}`);
+  const ownerAfterStart = (owner: number): number => {
+    const directory = tempDir("unit");
+    chownSync(directory, owner, owner);
+    execFileSync(program!, [...args, directory]);
+    return statSync(directory).uid;
+  };
+  expect([65_534, 990].map(ownerAfterStart)).toEqual([0, 990]);
 });
 
 onLinux("a reload does not end a member that waits to join, and applies once it has joined", async () => {
