@@ -53,7 +53,7 @@ export async function installUnit(operator: Operator): Promise<Installation> {
   return installOn(machines, operator, settingsOf, async () => {
     for (const machine of machines) machine.write(BACKUP, readFileSync(join(operator.directory, "backup.snap")));
     for (const block of blocksUnder("deployment", "Restore the service")) {
-      const script = block.replace(`-o ${userName} -g ${userName}`, `-o ${uid} -g ${gid}`).replace(/\/var\/backups\/quorate\S*/, BACKUP);
+      const script = block.replace(`-o ${userName} -g ${userName}`, `-o ${uid} -g ${gid}`).replace(/\/var\/backups\/quorate\S*/g, BACKUP);
       for (const machine of machines) await follow(machine.here(script), operator.directory, systemdOn(machine));
     }
   });

@@ -10,7 +10,7 @@ import { expect, test } from "vitest";
 import { untilTrue } from "../helpers/until-ready.ts";
 import { skipped } from "./chart.ts";
 import { DEPLOY, type Installation, type Member, type Operator, newOperator } from "./installation.ts";
-import { outputOf } from "./manual-commands.ts";
+import { blocksUnder, outputOf } from "./manual-commands.ts";
 import { installCompose, installFly, installImage } from "./on-containers.ts";
 import { installChart, installManifest } from "./on-pods.ts";
 import { installUnit } from "./on-systemd.ts";
@@ -122,6 +122,16 @@ for (const { file, size, install, programs = [] } of DEPLOYMENTS) {
     }
   });
 }
+
+test.each([
+  ["deployment", "Restore the service"],
+  ["backup-and-restore", "In containers"],
+  ["backup-and-restore", "Without Compose"],
+  ["backup-and-restore", "On Fly"],
+])("the commands in %s, %s clear the data only if the backup is undamaged", (page, heading) => {
+  const chains = blocksUnder(page, heading)[0]!.replaceAll("&&\n", "&&").split("\n");
+  expect(chains.find((chain) => chain.includes("find /var/lib/quorate"))).toMatch(/snapshot status .*&&.*find /);
+});
 
 test("the table has every shipped deployment", () => {
   const files = readdirSync(DEPLOY).filter((name) => !/^\.|^observability$|\.dockerignore$/.test(name));
