@@ -238,7 +238,7 @@ describe("errors with exit code 1", () => {
     const dataDir = join(dir, "data");
     mkdirSync(dataDir);
     writeFileSync(join(dataDir, "mine"), "mine");
-    expect(await snapshot("restore", file, "--data-dir", dataDir)).toMatchObject({ code: 1, stderr: `Error: ${dataDir} is not empty: choose a new directory\n` }); // prettier-ignore
+    expect(await snapshot("restore", file, "--data-dir", dataDir)).toMatchObject({ code: 1, stderr: `Error: ${dataDir} is not empty: stop its member, and move its contents to a place outside it\n` }); // prettier-ignore
     expect(readFileSync(join(dataDir, "mine"), "utf8")).toBe("mine");
     const dead = `http://127.0.0.1:${await freePort()}`;
     expect((await snapshot("save", file, "--endpoints", dead)).stderr).toBe(`Error: ${file} already exists and is not overwritten\n`);
@@ -252,6 +252,7 @@ describe("errors with exit code 1", () => {
     writeBackup(file);
     mkdirSync(join(dir, "directory"));
     const data = ["--data-dir", join(dir, "data")];
+    const noBackups = `there are no scheduled backups in ${join(dir, "directory")}; to use another backup, name its file`;
     const cases: readonly (readonly [args: readonly string[], output: string])[] = [
       [["save", join(dir, "none", "x.snap")], `the directory ${join(dir, "none")} does not exist`],
       [["save", join(dir, "directory")], `${join(dir, "directory")} already exists and is not overwritten`],
@@ -260,8 +261,8 @@ describe("errors with exit code 1", () => {
         `${join(file, "x.snap")}.part cannot exist: a part of the path is a file, not a directory (ENOTDIR)`,
       ],
       [["status", join(dir, "none")], `the file ${join(dir, "none")} does not exist`],
-      [["status", join(dir, "directory")], `${join(dir, "directory")} is a directory, not a snapshot`],
-      [["restore", join(dir, "directory"), ...data], `${join(dir, "directory")} is a directory, not a snapshot`],
+      [["status", join(dir, "directory")], noBackups],
+      [["restore", join(dir, "directory"), ...data], noBackups],
       [["restore", file, "--data-dir", file], `${file} cannot exist: a part of the path is a file, not a directory (ENOTDIR)`],
     ];
     for (const [args, output] of cases) expect([args, await snapshot(...args)]).toMatchObject([args, { code: 1, stdout: "", stderr: `Error: ${output}\n` }]); // prettier-ignore
