@@ -220,8 +220,9 @@ test("a health check is refused if the server does not allow it, and nothing is 
 
 test("lists with thousands of entries, generated in time slices, are complete and keep their headers", async () => {
   // An instance of an earlier test could expire between two reads of all services.
-  const removal = { op: "delete", prefix: "/quorate/services/" };
-  expect((await ask("POST", "/v1/txn", { body: { success: [removal] } })).status).toBe(200);
+  const { services } = (await ask("GET", "/v1/services")).json as { services: Record<string, { id: string }[]> };
+  for (const [name, instances] of Object.entries(services))
+    for (const { id } of instances) expect((await ask("DELETE", `/v1/services/${name}/${id}`, { headers })).status).toBe(204);
   const ids = Array.from({ length: 6_000 }, (_, n) => `e${String(n).padStart(4, "0")}`);
   for (const prefix of ["services/long", "groups/long", "lb/long", "config/long"]) {
     for (let from = 0; from < ids.length; from += 100) {
