@@ -2,8 +2,8 @@
 #   docker compose -f runtime-node/deploy/compose.cluster.yaml up --build
 #   docker compose -f runtime-node/deploy/compose.cluster.yaml kill a     # the other two continue
 name: quorate-cluster
-x-member:
-  &member # A tag of its own, so that Compose builds it: an earlier image ignores the variables below, and each member would start alone.
+# The image has its own tag, so that Compose builds it: an earlier one ignores the variables below, and each member would start alone.
+x-member: &member
   image: quorate:cluster
   restart: unless-stopped
   read_only: true
