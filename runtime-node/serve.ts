@@ -6,7 +6,7 @@ import module from "node:module";
 import { join } from "node:path";
 import { IDENTITY_NAME } from "../adapters/file-storage/identity-file.ts";
 import { disableErrorStacks, isQuorateError } from "../core/errors.ts";
-import { logEmptyStart } from "./cluster/empty-start.ts";
+import { emptyStartLines } from "./cluster/empty-start.ts";
 import { ConfigError } from "./config/config-error.ts";
 import { type ResolvedSettings, etcdVariables, unknownVariableWarnings } from "./config/config.ts";
 import { isConnectionError } from "../adapters/node-http/connections/connection-errors.ts";
@@ -47,7 +47,6 @@ export async function serve(settings: Settings, reread: () => ResolvedSettings, 
   exitOnBugs(logger);
   for (const warning of warnings) logger.warn(warning);
   for (const warning of unknownVariableWarnings(process.env)) logger.warn(warning);
-  logEmptyStart(settings, process.env, (level, message) => logger[level](message));
   const { taken, ignored } = etcdVariables(process.env);
   if (taken.length > 0) logger.info(`settings are taken from ${taken.join(", ")}; flags and variables with QUORATE_ take precedence`);
   for (const one of ignored) logger.warn(`${one}; the variable is ignored`);
@@ -58,6 +57,7 @@ export async function serve(settings: Settings, reread: () => ResolvedSettings, 
   let isReloadPending = false;
   const postponeReload = (): void => void (isReloadPending = true);
   process.on("SIGHUP", postponeReload);
+  const emptyStart = emptyStartLines(settings, process.env);
   let server: RunningServer;
   try {
     server = await startServer(settings, { logger, rootPassword: rootPasswordIn(process.env, (warning) => logger.warn(warning)) });
@@ -66,6 +66,7 @@ export async function serve(settings: Settings, reread: () => ResolvedSettings, 
     logger.fatal({ failure: plain(error) }, explain(error, settings));
     process.exit(1);
   }
+  for (const { level, message } of emptyStart) logger[level](message);
   const refresh = (): void => {
     outputs.reopen();
     server.refresh();

@@ -3,12 +3,10 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { tempDir } from "../../test/helpers/temp-dir.ts";
 import { readSettings } from "../config/config.ts";
-import { logEmptyStart } from "./empty-start.ts";
+import { emptyStartLines } from "./empty-start.ts";
 
 function logOf(environment: Record<string, string>): string[] {
-  const lines: string[] = [];
-  logEmptyStart(readSettings({}, environment), environment, (level, message) => lines.push(`${level}: ${message}`));
-  return lines;
+  return emptyStartLines(readSettings({}, environment), environment).map(({ level, message }) => `${level}: ${message}`);
 }
 
 test("an empty start names a member's data in a subdirectory or in the default directory", () => {

@@ -9,12 +9,15 @@ import { defaultVariableOf } from "../config/deployment-defaults.ts";
 import { hasIdentity, memberDataIn } from "../config/member-directory.ts";
 import type { Settings } from "../config/settings.ts";
 
-type Log = (level: "info" | "warn", message: string) => void;
+interface LogLine {
+  readonly level: "info" | "warn";
+  readonly message: string;
+}
 
-/** Must run before the member opens its directory. */
-export function logEmptyStart(settings: Settings, environment: SettingInputs["environment"], log: Log): void {
+/** What to log once the member has started. Must run before the member opens its directory. */
+export function emptyStartLines(settings: Settings, environment: SettingInputs["environment"]): LogLine[] {
   const directory = resolve(settings["data-dir"]);
-  if (memberDataIn(directory) !== "absent") return;
+  if (memberDataIn(directory) !== "absent") return [];
   const byDefault = readVariable(environment, defaultVariableOf("data-dir"))?.value;
   const inDefault = byDefault === undefined ? "absent" : memberDataIn(byDefault);
   const others = new Set(membersInside(directory));
@@ -24,12 +27,11 @@ export function logEmptyStart(settings: Settings, environment: SettingInputs["en
   const remedy = "To use that data, stop the member and set --data-dir or QUORATE_DATA_DIR to that directory";
   const warnings = [...others].map((other) => `${start}, but ${other} has a member's data. ${remedy}`);
   if (inDefault === "unreadable") warnings.push(`${start}, but the default directory ${byDefault} cannot be read and may have data`);
-  for (const warning of warnings) log("warn", warning);
-  if (warnings.length > 0) return;
+  if (warnings.length > 0) return warnings.map((message) => ({ level: "warn", message }));
 
   const isDeployed = byDefault !== undefined || settings["backup-to"] !== undefined;
   const advice = "This is normal for a new member. If you meant to restore a backup, stop it, move its files away and restore again";
-  log(isDeployed ? "warn" : "info", `${start}. ${advice}`);
+  return [{ level: isDeployed ? "warn" : "info", message: `${start}. ${advice}` }];
 }
 
 function membersInside(directory: string): string[] {
