@@ -42,7 +42,9 @@ const NOWHERE: Readonly<Record<string, string>> = {
 
 /** The beginning that leaves a block out. */
 function elsewhere({ code }: Block): string | undefined {
-  return Object.keys({ ...ELSEWHERE, ...NOWHERE }).find((beginning) => new RegExp(`^(sudo )?(${beginning})(?![\\w:-])`, "m").test(code));
+  return Object.keys({ ...ELSEWHERE, ...NOWHERE }).find((beginning) =>
+    new RegExp(`(^ *|\\$\\()(sudo )?(${beginning})(?![\\w:-])`, "m").test(code),
+  );
 }
 
 /** Pages with an edge function are played by `npm run example`, and those that install the packages by test/pack. */

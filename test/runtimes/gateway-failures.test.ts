@@ -102,7 +102,7 @@ for (const name of [...RUNTIME_NAMES, "workerd"] as const) {
     test("retries do not multiply an overload", async () => {
       await announce("near", "a", "b", "c", "d");
       expect(await results(20, "GET", "/busy")).toBe("busy");
-      expect(arrivals).toBeLessThanOrEqual(20 + 7);
+      expect(arrivals).toBeLessThanOrEqual(20 + 9); // a fifth, and five more
     });
 
     test("instances outlast their leases and the store, but not their removal", async () => {
