@@ -144,7 +144,8 @@ export function openStore(
     retry: given.retry,
     // A token function or a custom `fetch` may call another client, which must not be queued behind the calls that wait for it.
     queueOwner: given.platform ?? (typeof given.token === "function" ? given.token : (given.fetch ?? given.binding ?? platform)),
-    origin: [place, given.fetch, given.binding, given.jurisdiction, url, ...endpoints],
+    origin: [place, given.binding, given.jurisdiction, url, ...endpoints],
+    givenFetch: given.fetch,
   });
   return { store, host };
 }

@@ -1,26 +1,23 @@
-/**
- * What clients remember about a service between calls: its instances, and how their calls went.
- *
- * Calls refresh the list themselves and share no promise or client, because Workers cancel the work of a request that has ended.
- */
+/** What clients remember about a service between calls: its instances, and how their calls went. */
 import { type ErrorCode, isQuorateError } from "../../core/errors.ts";
-import type { RecipeContext } from "../../core/recipes/client-port.ts";
-import { type Instance, listServices } from "../../core/recipes/registry/services.ts";
-import { unlessAborted, within } from "../../core/recipes/scope.ts";
+import type { Host, RecipeContext } from "../../core/recipes/client-port.ts";
+import { segmentOf } from "../../core/recipes/names.ts";
+import { type Instance, type ServiceList, listServices } from "../../core/recipes/registry/services.ts";
+import { CachedRead } from "../cached/cached-read.ts";
+import { type Tagged, type TaggedRoute, readIfChanged } from "../cached/conditional-read.ts";
+import { parseResponse } from "../operations/operation.ts";
 import { Balancer } from "./balancer/balancer.ts";
 import { ServiceFallback } from "./service-fallback.ts";
 
-/** How long a call waits for the store if it could use the previous list instead. */
-const REFRESH_TIMEOUT_MS = 1_000;
-const REFRESH_BACKOFF_MS = 5_000;
-/** How long a read may take once the list is outdated. */
-const SLOW_READ_MS = 10_000;
+/** How a call waits for the store if it could use the previous list instead, and if it could not. */
+const WITH_FALLBACK = { waitMs: 1_000, backoffMs: 5_000 };
+const WITHOUT_FALLBACK = { waitMs: undefined, backoffMs: 0 };
 /** Pause between the extra reads for a service that keeps failing. */
 const REREAD_PAUSE_MS = 500;
-/** How often a call looks whether the extra read of another call has ended. */
-const REREAD_POLL_MS = 10;
 /** The store has answered, so the previous list must not hide the error. */
 const REFUSALS: readonly ErrorCode[] = ["unauthenticated", "permissionDenied"];
+
+type Instances = readonly Instance[];
 
 export interface Freshness {
   readonly maxAgeMs: number;
@@ -35,133 +32,81 @@ export interface Freshness {
 export class ServiceCache {
   readonly balancer: Balancer;
   readonly #fallback: ServiceFallback;
-  readonly #name: string;
-  #instances: readonly Instance[] = [];
-  #readAtMs = -Infinity;
-  #noRefreshUntilMs = -Infinity;
-  #isStoreFailing = false;
+  readonly #list: CachedRead<Tagged<Instances>>;
+  /** The number of the last extra read, and `Balancer.newFailures` when it was requested. */
+  #reread = { number: 0, failures: 0 };
   #noRereadUntilMs = -Infinity;
-  /** Deadline of the extra read that is in progress. */
-  #rereadingUntilMs = -Infinity;
-  /** `Balancer.newFailures` when the last extra read began. */
-  #failuresAtReread = 0;
 
   constructor(name: string) {
-    this.#name = name;
     this.balancer = new Balancer(name);
     this.#fallback = new ServiceFallback(name, this.balancer);
+    this.#list = new CachedRead({
+      read: (context, known, signal) => readIfChanged(context, serviceRoute(context, name), known, signal),
+      isRefusal: (error) => isQuorateError(error) && REFUSALS.includes(error.code),
+      onRead: ({ content, revision }, readAtMs) => this.#fallback.update({ instances: content, revision, readAtMs }),
+    });
   }
 
-  /** When the read of the current list began, on the monotonic clock. */
-  get readAtMs(): number {
-    return this.#readAtMs;
+  /** Changes with each read of the list. */
+  get version(): number {
+    return this.#list.valueRead;
   }
 
   /** Returns the listed instances, and reads them again if they are too old. */
-  async list(context: RecipeContext, freshness: Freshness, signal: AbortSignal | undefined): Promise<readonly Instance[]> {
-    await this.#refresh(context, freshness, signal);
-    return this.#listed(context.host.monotonicMs(), freshness);
+  async list(context: RecipeContext, freshness: Freshness, signal: AbortSignal | undefined): Promise<Instances> {
+    const { host } = context;
+    const hasFallback = !this.#isOutdated(host, freshness) || this.#hasResponding(host.monotonicMs(), freshness);
+    const policy = { maxAgeMs: freshness.maxAgeMs, ...(hasFallback ? WITH_FALLBACK : WITHOUT_FALLBACK) };
+    const { isCurrent, error } = await this.#list.refresh(context, policy, signal);
+    if (isCurrent) return this.#list.value?.content ?? [];
+    if (!hasFallback) throw error;
+    return this.#listed(host, freshness);
+  }
+
+  /**
+   * Reads the list before it is too old, for a call that has no instance left. While the same instances keep failing, most calls get the
+   * known list at once.
+   */
+  async reread(context: RecipeContext, freshness: Freshness, signal: AbortSignal | undefined): Promise<Instances> {
+    const { host } = context;
+    const { newFailures } = this.balancer;
+    const isPending = (): boolean => this.version < this.#reread.number;
+    const isDue = newFailures > this.#reread.failures || host.monotonicMs() >= this.#noRereadUntilMs;
+    if (isDue && !isPending()) this.#reread = { number: this.#list.nextRead, failures: newFailures };
+    if (isPending()) {
+      await this.#list.refresh(context, { ...WITH_FALLBACK, maxAgeMs: freshness.maxAgeMs, minRead: this.#reread.number }, signal);
+      this.#noRereadUntilMs = host.monotonicMs() + REREAD_PAUSE_MS;
+    }
+    return this.#listed(host, freshness);
   }
 
   /** See `ServiceFallback.lost`. */
-  lost(context: RecipeContext, { isStrict, staleIfErrorMs }: Freshness, signal: AbortSignal | undefined): Promise<readonly Instance[]> {
+  lost(context: RecipeContext, { isStrict, staleIfErrorMs }: Freshness, signal: AbortSignal | undefined): Promise<Instances> {
     return this.#fallback.lost(context, isStrict ? staleIfErrorMs : Infinity, signal);
   }
 
   /** Of an outdated list, only the instances that have kept responding remain. */
-  #listed(nowMs: number, freshness: Freshness): readonly Instance[] {
-    const isReduced = !freshness.isStrict && this.#isOutdated(nowMs, freshness);
-    return isReduced ? this.#fallback.responding(nowMs) : this.#instances;
+  #listed(host: Host, freshness: Freshness): Instances {
+    const isReduced = !freshness.isStrict && this.#isOutdated(host, freshness);
+    return isReduced ? this.#fallback.responding(host.monotonicMs()) : (this.#list.value?.content ?? []);
   }
 
-  #isOutdated(nowMs: number, { maxAgeMs, staleIfErrorMs }: Freshness): boolean {
-    return nowMs - this.#readAtMs >= maxAgeMs + staleIfErrorMs;
+  #isOutdated(host: Host, { maxAgeMs, staleIfErrorMs }: Freshness): boolean {
+    return this.#list.ageMs(host) >= maxAgeMs + staleIfErrorMs;
   }
 
   #hasResponding(nowMs: number, { isStrict, hasUsable }: Freshness): boolean {
-    const hasList = this.#readAtMs > -Infinity; // a refused token ends it
+    const hasList = this.version > 0; // a refused token ends it
     if (isStrict || !hasList) return false;
     return hasUsable(this.#fallback.responding(nowMs)) || hasUsable(this.#fallback.knownLost(nowMs, Infinity));
   }
-
-  async #refresh(context: RecipeContext, freshness: Freshness, signal: AbortSignal | undefined): Promise<void> {
-    const { maxAgeMs } = freshness;
-    const { host } = context;
-    const nowMs = host.monotonicMs();
-    const ageMs = nowMs - this.#readAtMs;
-    const isOutdated = this.#isOutdated(nowMs, freshness);
-    const hasFallback = !isOutdated || this.#hasResponding(nowMs, freshness);
-    if (ageMs < maxAgeMs || (hasFallback && nowMs < this.#noRefreshUntilMs)) return;
-    if (isOutdated && hasFallback) return this.#readInBackground(context, signal);
-    // Under load, one call refreshes for all. After an idle period, the list is too old for the others to use meanwhile.
-    if (this.#isStoreFailing || ageMs < 2 * maxAgeMs) this.#noRefreshUntilMs = nowMs + REFRESH_TIMEOUT_MS;
-    return this.#read(context, hasFallback ? REFRESH_TIMEOUT_MS : undefined, signal);
-  }
-
-  /** The call waits as long as usual, but the read continues. Otherwise a slow store could never replace an outdated list. */
-  async #readInBackground(context: RecipeContext, signal: AbortSignal | undefined): Promise<void> {
-    const { host } = context;
-    this.#noRefreshUntilMs = host.monotonicMs() + SLOW_READ_MS;
-    const read = this.#read(context, SLOW_READ_MS, undefined);
-    host.background(read.catch(() => {})); // the next call is refused too
-    await within(
-      host,
-      [signal],
-      REFRESH_TIMEOUT_MS,
-      (limited) => unlessAborted(read, limited),
-      () => {},
-    );
-  }
-
-  /**
-   * Reads the list before it is too old, for a call that has no instance left. Concurrent calls share one read. While the same instances
-   * keep failing, most calls get the known list at once.
-   */
-  async reread(context: RecipeContext, freshness: Freshness, signal: AbortSignal | undefined): Promise<readonly Instance[]> {
-    const { host } = context;
-    const isRereading = (): boolean => host.monotonicMs() < this.#rereadingUntilMs;
-    const deadlineMs = host.monotonicMs() + REFRESH_TIMEOUT_MS;
-    while (isRereading() && host.monotonicMs() < deadlineMs) await host.sleep(REREAD_POLL_MS, signal);
-    const isDue = this.balancer.newFailures > this.#failuresAtReread || host.monotonicMs() >= this.#noRereadUntilMs;
-    if (!isDue || isRereading()) return this.#listed(host.monotonicMs(), freshness);
-    this.#failuresAtReread = this.balancer.newFailures;
-    this.#noRereadUntilMs = -Infinity; // if this call is canceled, another one reads
-    this.#rereadingUntilMs = host.monotonicMs() + REFRESH_TIMEOUT_MS;
-    try {
-      await this.#read(context, REFRESH_TIMEOUT_MS, signal);
-      this.#noRereadUntilMs = host.monotonicMs() + (this.#isStoreFailing ? REFRESH_BACKOFF_MS : REREAD_PAUSE_MS);
-      return this.#listed(host.monotonicMs(), freshness);
-    } finally {
-      this.#rereadingUntilMs = -Infinity;
-    }
-  }
-
-  /** @param timeoutMs after which the previous list is kept; undefined if it cannot be used, so that every error is thrown */
-  async #read(context: RecipeContext, timeoutMs: number | undefined, signal: AbortSignal | undefined): Promise<void> {
-    const hasFallback = timeoutMs !== undefined;
-    const { host } = context;
-    const nowMs = host.monotonicMs();
-    try {
-      const { instances, revision } = await within(host, [signal], timeoutMs, (limited) =>
-        listServices(context, this.#name, {}, { signal: limited }),
-      );
-      if (nowMs >= this.#readAtMs) {
-        [this.#instances, this.#readAtMs] = [instances, nowMs];
-        this.#fallback.update({ instances, revision, readAtMs: nowMs });
-      }
-      this.#noRefreshUntilMs = -Infinity;
-      this.#isStoreFailing = false;
-    } catch (error) {
-      const isRefused = isQuorateError(error) && REFUSALS.includes(error.code);
-      if (isRefused) this.#readAtMs = -Infinity;
-      if (isRefused || !hasFallback || isCanceled(signal)) throw error;
-      this.#noRefreshUntilMs = host.monotonicMs() + REFRESH_BACKOFF_MS;
-      this.#isStoreFailing = true;
-    }
-  }
 }
 
-/** Whether the caller has lost interest. Unlike its timeout, that says nothing about the other side. */
-function isCanceled(signal: AbortSignal | undefined): boolean {
-  return signal?.aborted === true && (signal.reason as Error | null)?.name !== "TimeoutError";
+function serviceRoute(context: RecipeContext, name: string): TaggedRoute<Instances> {
+  const asState = ({ instances, revision }: ServiceList): Tagged<Instances> => ({ content: instances, revision });
+  return {
+    path: `/v1/services/${segmentOf(name)}`,
+    parse: (body) => asState(parseResponse<ServiceList>(body, "instances")),
+    readKeys: async (signal) => asState(await listServices(context, name, { signal })),
+  };
 }

@@ -97,8 +97,7 @@ describe("without the store", () => {
     await store.advance(10_000); // ends the read that is in progress
     await withdraw("a");
     gateway.network.heal();
-    const range = gateway.q.store.range.bind(gateway.q.store);
-    gateway.q.store.range = (request, options) => store.time.sleep(2_000, options?.signal).then(() => range(request, options));
+    gateway.network.latencyMs = () => 1_000;
     expect(await results(6_000)).toBe("a,idle");
   });
 });

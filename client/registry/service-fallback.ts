@@ -34,7 +34,7 @@ interface Selection {
 
 const hasUsableStatus = ({ status }: Instance): boolean => statusesToPick(undefined).includes(status);
 
-/** The fallback of one service in one process. Like the cache, it keeps no client, promise or timer. */
+/** The fallback of one service in one process. It keeps no client, promise or timer. */
 export class ServiceFallback {
   readonly #name: string;
   readonly #balancer: Balancer;
@@ -58,6 +58,9 @@ export class ServiceFallback {
   /** Records each list that is read, and lets the balancer forget the instances that can get no more calls. */
   update(list: DatedList): void {
     const previous = this.#list;
+    this.#list = list;
+    this.#lists++;
+    if (list.instances === previous.instances && this.#lost.length === 0) return;
     const byId = new Map(list.instances.map((instance) => [instance.id, instance]));
     const urls = new Set(list.instances.map(instanceUrl));
     const mayBeLost = (instance: Instance): boolean => {
@@ -73,8 +76,6 @@ export class ServiceFallback {
       .map((instance) => new LostInstance(instance, previous.revision, previous.readAtMs));
     this.#lost = [...kept, ...added];
     for (const lost of this.#lost) lost.listedRevision = byId.get(lost.instance.id)?.revision;
-    this.#list = list;
-    this.#lists++;
     this.#responding = undefined;
     this.#confirmed.clear();
     if (kept.length === 0) this.#hasWarned = false;

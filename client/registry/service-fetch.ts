@@ -40,7 +40,7 @@ export interface ServiceFetchOptions {
 /**
  * Returns a `fetch` that sends each request to a healthy instance of a service. It uses only the path and query of the URL. A failed GET,
  * HEAD or OPTIONS request is retried on another instance; other requests only if no connection was made. Before it gives up, it reads the
- * list again. Nothing runs between calls. Clients with the same store and token share the list of instances and their recent failures.
+ * list again. Only calls refresh the list. Clients with the same store and token share the list of instances and their recent failures.
  * To forward an incoming request, set `gateway`.
  * @returns a function that rejects with `nothingThere` if the service has no usable instance, unless `gateway` is set
  * @throws QuorateError `badField`
@@ -79,12 +79,12 @@ export function serviceFetch(
     const { host } = context;
     const { signal, upload } = request;
     const cache = await sharedCache(context, name, signal);
-    const startMs = host.monotonicMs();
+    const { version } = cache;
     const lost = async (): Promise<Targets> => usable(await cache.lost(context, freshness, signal));
     const orLost = async (listed: Targets): Promise<Targets> => (listed.all.length > 0 ? listed : lost());
     const reread = async (): Promise<Targets> => usable(await cache.reread(context, freshness, signal));
     let known = await orLost(usable(await cache.list(context, freshness, signal)));
-    const wasCached = cache.readAtMs < startMs;
+    const wasCached = cache.version === version;
     if (known.all.length === 0 && wasCached) known = await orLost(await reread());
     if (known.all.length === 0) throw errNoInstance();
 

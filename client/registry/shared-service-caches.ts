@@ -1,29 +1,21 @@
-/** Shares the cache of a service between all clients with the same store and credentials, because Workers create a client per request. */
+/** Shares the cache of a service between all clients with the same store and credentials. */
 import type { RecipeContext, Store } from "../../core/recipes/client-port.ts";
 import { unlessAborted, within } from "../../core/recipes/scope.ts";
+import { CacheTable, cacheKey } from "../cached/cache-table.ts";
 import type { HttpStore } from "../transport/http-store.ts";
 import { ServiceCache } from "./service-cache.ts";
 
-const CACHES_MAX = 1_000;
 const TOKEN_TIMEOUT_MS = 1_000;
 
-/** The least recently used comes first. */
-const caches = /* @__PURE__ */ new Map<string, ServiceCache>();
+const caches = /* @__PURE__ */ new CacheTable<ServiceCache>();
 /** A client keeps its key, and so its lists, when it renews its token. */
 const clientKeys = /* @__PURE__ */ new WeakMap<Store, string>();
-const objectIds = /* @__PURE__ */ new WeakMap<object, number>();
-let lastObjectId = 0;
 
 /** Returns the cache of a service. @throws the signal's reason */
 export async function sharedCache(context: RecipeContext, name: string, signal: AbortSignal | undefined): Promise<ServiceCache> {
-  const clientKey = clientKeys.get(context.store) ?? JSON.stringify((await identify(context, signal)).map(toKeyPart));
+  const clientKey = clientKeys.get(context.store) ?? cacheKey(await identify(context, signal));
   clientKeys.set(context.store, clientKey);
-  const key = clientKey + name;
-  const cache = caches.get(key) ?? new ServiceCache(name);
-  caches.delete(key);
-  caches.set(key, cache);
-  if (caches.size > CACHES_MAX) caches.delete(caches.keys().next().value!);
-  return cache;
+  return caches.get(clientKey + name, () => new ServiceCache(name));
 }
 
 /** A custom store shares nothing, and neither does a client whose token is unknown. */
@@ -36,12 +28,4 @@ async function identify({ store, host }: RecipeContext, signal: AbortSignal | un
     signal?.throwIfAborted();
     return [store]; // the read of the list retries the token function, and reports its error
   }
-}
-
-/** Objects and functions are compared by identity, without keeping them alive. */
-function toKeyPart(value: unknown): unknown {
-  const object = Object(value) as object;
-  if (object !== value) return value;
-  if (!objectIds.has(object)) objectIds.set(object, ++lastObjectId);
-  return objectIds.get(object);
 }

@@ -49,6 +49,8 @@ export interface HttpStoreOptions {
   readonly retry?: RetryOptions | undefined;
   /** The settings that decide which store responds, and which clock the client has. */
   readonly origin: readonly unknown[];
+  /** The caller's own `fetch`, which may add credentials. */
+  readonly givenFetch?: Fetch | undefined;
   /** Clients of a store that have the same object here share the limit on concurrent calls. */
   readonly queueOwner: object;
   /** undefined if the calls of this client never share a request with those of others. */
@@ -69,6 +71,8 @@ export interface HttpStore extends ClientStore, OperationStore {
   readonly recipes: object | true | undefined;
   /** Whether the store sleeps while this client watches, but not during a long poll. undefined: not known before the first response. */
   readonly hibernates: boolean | undefined;
+  /** Values that are the same for two clients if they have the same address and clock. */
+  readonly origin: readonly unknown[];
   /** Values that are the same for two clients only if they have the same store, clock and credentials. */
   readonly identity: () => Promise<readonly unknown[]>;
   /** Makes a call that `Store` does not have, with the same endpoints, retries and token. @throws QuorateError */
@@ -88,6 +92,7 @@ export function httpStore({
   token,
   retry,
   origin,
+  givenFetch,
   queueOwner,
   batches,
 }: HttpStoreOptions): HttpStore {
@@ -137,7 +142,7 @@ export function httpStore({
     host.warn?.(response.headers.get("quorate-warning") ?? undefined);
     clock.learn(response.headers, sentMs, endpoint.url);
     learn(known, response.headers);
-    if (response.ok) return response;
+    if (response.ok || (response.status === 304 && headers?.["if-none-match"])) return response;
     const text = await response.text();
     throw wire.errorOf(response.status, text, path) ?? foreignError(endpoint.url, response, text);
   };
@@ -182,7 +187,8 @@ export function httpStore({
     // A Worker drops the calls of a request that has ended, so they would be counted forever.
     load: isWorker() ? { acquisitions: 0 } : known,
     expectCall: (): boolean => batches?.expect(endpoints.all) === true,
-    identity: async () => [...origin, await acrossRequests(tokens.current())],
+    origin,
+    identity: async () => [...origin, givenFetch, await acrossRequests(tokens.current())],
     get hibernates(): boolean | undefined {
       return socketBody ? (hibernates ?? known.prefersSockets) : false;
     },

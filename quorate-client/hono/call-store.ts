@@ -91,10 +91,15 @@ export async function callStore<T>(
     if (isOutage && options.onError === "allow") return undefined;
     // A grant that expired before it arrived fails even with "allow", because another request may hold the lock.
     if (!isOutage && !isReason(error, "sessionLost")) throw error;
-    throw httpError(503, "the store does not respond; try again later", { cause: scope.timedOut() ? errUnanswered(host) : error });
+    throw errStoreUnavailable(scope.timedOut() ? errUnanswered(host) : error);
   } finally {
     scope.close();
   }
+}
+
+/** The error of middleware that cannot work without the store. */
+export function errStoreUnavailable(cause: unknown): HTTPException {
+  return httpError(503, "the store does not respond; try again later", { cause });
 }
 
 /** How long to try to reach the store. */

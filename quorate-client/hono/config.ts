@@ -1,19 +1,34 @@
 /** Gives each request the current configuration. */
 import type { MiddlewareHandler } from "hono";
-import { type Client, type ConfigSnapshot, type Duration, type StandardSchema, readConfig } from "../../client/client.ts";
+import { CacheTable, cacheKey } from "../../client/cached/cache-table.ts";
+import { type CacheSource, CachedRead } from "../../client/cached/cached-read.ts";
+import { type Tagged, readIfChanged } from "../../client/cached/conditional-read.ts";
+import { configRoute } from "../../client/cached/config-route.ts";
+import type { ConfigSnapshot, Duration, StandardSchema } from "../../client/client.ts";
 import { isConfigSchema } from "../../client/config/config-schema.ts";
+import type { HttpStore } from "../../client/transport/http-store.ts";
 import { warnOnce } from "../../client/warnings.ts";
 import { EMPTY } from "../../core/bytes/bytes.ts";
 import { utf8Decode } from "../../core/bytes/utf8.ts";
 import { logRejection } from "../../core/recipes/callbacks.ts";
+import type { Host, Store } from "../../core/recipes/client-port.ts";
+import { errUnanswered, isUnavailable } from "../../core/recipes/retry.ts";
 import { warnUnknown } from "../../core/recipes/unknown-options.ts";
 import { milliseconds } from "../../core/recipes/durations.ts";
-import { type Reading, defaultsReader, schemaReader } from "./config-readers.ts";
-import { type ClientSource, type ReachOptions, REACH_OPTIONS, clientFor, callStore, httpError } from "./call-store.ts";
+import { type ConfigReader, type Reading, defaultsReader, schemaReader } from "./config-readers.ts";
+import {
+  type ClientSource,
+  type ReachOptions,
+  REACH_OPTIONS,
+  clientFor,
+  errStoreUnavailable,
+  httpError,
+  storeTimeoutMs,
+} from "./call-store.ts";
 
 /** Options of the `config` middleware. */
 export interface ConfigOptions extends ReachOptions {
-  /** How old the configuration may be. An older one is used only if the store does not respond, with `c.var.configStale`. Default 5 s. */
+  /** How old the configuration may be. An older one is used only if the store does not respond in time, with `c.var.configStale`. Default 5 s. */
   maxAge?: Duration | undefined;
   /**
    * Fallback if the store is unavailable before this instance's first successful read, or has no state that matches the schema: `"allow"`
@@ -27,19 +42,17 @@ export interface ConfigOptions extends ReachOptions {
   onInvalid?: ((name: string, written: string) => unknown) | undefined;
 }
 
-/** After this fraction of `maxAge`, one request refreshes early, so that other requests of a busy instance never wait. */
-const REFRESH_FRACTION = 0.8;
-
-/** Returns the milliseconds since an event. @param q the client of the current request */
-type Age = (q: Client) => number;
-
-const NEVER: Age = () => Infinity;
+/** The published state, and what requests get for it. */
+interface KnownConfig {
+  readonly published: Tagged<ConfigSnapshot>;
+  readonly reading: Reading;
+}
 
 /**
  * Creates middleware that sets `c.var.config` to the output of a schema, such as a Zod object, for a configuration namespace. While the
  * published state is invalid, requests get the last valid one, and the reason is logged. `c.var.configStale` is true then, and if the values
  * may be older than `maxAge`. If no valid state is available, it responds with 503.
- * @param client must use the same store for all requests, because they share one cache
+ * @param client clients with the same address share their values
  */
 export function config<T extends object>(
   client: ClientSource,
@@ -53,7 +66,7 @@ export function config<T extends object>(
  *
  * Each value is converted to the type of its default. The middleware polls instead of watching, because many serverless hosts freeze
  * between requests.
- * @param client must use the same store for all requests, because they share one cache
+ * @param client clients with the same address share their values
  */
 export function config<T extends object>(
   client: ClientSource,
@@ -73,54 +86,50 @@ export function config(
   const reader = isConfigSchema(shape)
     ? schemaReader(namespace, shape, { allowsDefaults: onError === "allow" })
     : defaultsReader(namespace, shape, { logsInvalid: onInvalid === undefined });
-  let known: Reading | undefined;
-  let [sinceRead, sinceAttempt, sinceFailure] = [NEVER, NEVER, NEVER];
-  /** Reads are numbered, so that a late response does not replace a newer one. */
-  let [started, applied] = [0, 0];
+  const source = configSource(namespace, reader, onInvalid);
+  const caches = new CacheTable<CachedRead<KnownConfig>>();
+  const isWaitFixed = (options.timeout ?? options.patience) !== undefined;
 
-  const reportInvalid = ({ host }: Client, name: string, { entries }: ConfigSnapshot): void => {
+  return async (c, next) => {
+    const { store, host } = await clientFor(client, c);
+    const cache = caches.get(storeKey(store), () => new CachedRead(source));
+    const hasFallback = (): boolean => cache.value !== undefined || onError === "allow";
+    const policy = { maxAgeMs, waitMs: storeTimeoutMs(options), isWaitFixed, backoffMs: hasFallback() ? maxAgeMs : 0 };
+    const refreshed = await cache.refresh({ store, host }, policy);
+    if (!hasFallback()) throw errStoreUnavailable(refreshed.error ?? errUnanswered(host));
+    const reading = cache.value?.reading;
+    const values = reading === undefined ? await reader.defaults() : reading.values;
+    const error = reading?.choice?.error;
+    if (values === undefined) throw httpError(503, "no valid configuration is available; try again later", { cause: error });
+    c.set("config", values);
+    c.set("configStale", !refreshed.isCurrent || reading === undefined || error !== undefined);
+    return next();
+  };
+}
+
+function configSource(namespace: string, reader: ConfigReader, onInvalid: ConfigOptions["onInvalid"]): CacheSource<KnownConfig> {
+  const reportInvalid = (host: Host, name: string, { entries }: ConfigSnapshot): void => {
     if (onInvalid === undefined) return;
     const reporting = Promise.resolve(onInvalid(name, utf8Decode(entries.get(name)?.value ?? EMPTY)));
     logRejection(host, "onInvalid", reporting);
     host.background(reporting.catch(() => {})); // a Worker would cancel it after the response
   };
-
-  /** Requests do not share a read: a Worker cancels it together with the request that began it. @returns whether the store responded */
-  const refresh = async (q: Client): Promise<boolean> => {
-    const number = ++started;
-    const sinceSent = (sinceAttempt = ageFromNow(q));
-    const read = async (signal: AbortSignal): Promise<{ published: ConfigSnapshot; reading: Reading }> => {
-      const published = await readConfig(q, namespace, { signal });
-      return { published, reading: await reader.read(q, published, { previous: known, signal }) };
-    };
-    const found = await callStore(q, { ...options, onError: known === undefined ? onError : "allow" }, read);
-    sinceFailure = found === undefined ? ageFromNow(q) : NEVER;
-    if (found === undefined || number < applied) return found !== undefined;
-    for (const name of found.reading.invalidKeys) reportInvalid(q, name, found.published);
-    known = found.reading;
-    applied = number;
-    sinceRead = sinceSent;
-    return true;
-  };
-
-  return async (c, next) => {
-    const q = await clientFor(client, c);
-    // Soon after a failure, most requests do not wait for the store, and are marked stale instead.
-    const mustRead = sinceRead(q) >= maxAgeMs && sinceFailure(q) >= maxAgeMs;
-    const hasRead = (mustRead || sinceAttempt(q) >= maxAgeMs * REFRESH_FRACTION) && (await refresh(q));
-    const reading = known;
-    const values = reading === undefined ? await reader.defaults() : reading.values;
-    const error = reading?.choice?.error;
-    if (values === undefined) throw httpError(503, "no valid configuration is available; try again later", { cause: error });
-    const isOutdated = !hasRead && sinceRead(q) >= maxAgeMs;
-    c.set("config", values);
-    c.set("configStale", isOutdated || reading === undefined || error !== undefined);
-    return next();
+  return {
+    async read(context, known, signal) {
+      const published = await readIfChanged(context, configRoute(context, namespace), known?.published, signal);
+      const isUnchanged = published.content === known?.published.content && known.reading.values !== undefined;
+      const reading = isUnchanged ? known.reading : await reader.read(context, published.content, { previous: known?.reading, signal });
+      for (const name of reading.invalidKeys) reportInvalid(context.host, name, published.content);
+      return { published, reading };
+    },
+    isRefusal: (error) => !isUnavailable(error),
   };
 }
 
-/** Uses both clocks: the monotonic one may stop while a machine is suspended, and the wall clock may be set back. */
-function ageFromNow({ host: then }: Client): Age {
-  const [monotonicMs, wallMs] = [then.monotonicMs(), then.wallMs?.() ?? 0];
-  return ({ host }) => Math.max(host.monotonicMs() - monotonicMs, (host.wallMs?.() ?? 0) - wallMs);
+const storeKeys = /* @__PURE__ */ new WeakMap<Store, string>();
+
+/** Leaves out the token and `fetch`. An app may create both for each request, and must still have its values during an outage. */
+function storeKey(store: Store): string {
+  if (!storeKeys.has(store)) storeKeys.set(store, cacheKey((store as Partial<HttpStore>).origin ?? [store]));
+  return storeKeys.get(store)!;
 }

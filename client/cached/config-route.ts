@@ -1,0 +1,61 @@
+/** Gets the stored bytes of a configuration from `GET /v1/config/{namespace}`. */
+import type { Bytes } from "../../core/bytes/bytes.ts";
+import { utf8Encode } from "../../core/bytes/utf8.ts";
+import { endOfString } from "../../core/json-text.ts";
+import type { RecipeContext } from "../../core/recipes/client-port.ts";
+import { type ConfigEntry, type ConfigSnapshot, readConfig } from "../../core/recipes/config/config.ts";
+import { tagOf } from "../../core/recipes/follow.ts";
+import { segmentOf } from "../../core/recipes/names.ts";
+import { parseResponse } from "../operations/operation.ts";
+import type { Tagged, TaggedRoute } from "./conditional-read.ts";
+
+interface ConfigResponse {
+  readonly revision: number;
+  readonly revisions: Readonly<Record<string, number>>;
+  /** The values that are not JSON, in base64. */
+  readonly bytes?: Readonly<Record<string, string>>;
+}
+
+/** @throws QuorateError `badField` */
+export function configRoute(context: RecipeContext, namespace: string): TaggedRoute<ConfigSnapshot> {
+  return {
+    path: `/v1/config/${segmentOf(namespace)}`,
+    parse: (body) => asState(parseSnapshot(body)),
+    readKeys: async (signal) => asState(await readConfig(context, namespace, { signal })),
+  };
+}
+
+const asState = (content: ConfigSnapshot): Tagged<ConfigSnapshot> => ({ content, revision: content.revision });
+
+function parseSnapshot(body: string): ConfigSnapshot {
+  const { revision, revisions, bytes = {} } = parseResponse<ConfigResponse>(body, "revisions");
+  // Parsed values would have lost what a reader of text needs, such as the last digit of the version 1.10.
+  const texts = memberTexts(memberTexts(body).get("values")!);
+  const entries = new Map<string, ConfigEntry>();
+  for (const [key, changed] of Object.entries(revisions)) {
+    const value = Object.hasOwn(bytes, key) ? (atob(bytes[key]!) as Bytes) : utf8Encode(texts.get(key)!);
+    entries.set(key, { value, revision: changed });
+  }
+  return { entries, revision, etag: tagOf(entries.values()) };
+}
+
+/** The exact text of each member, with its white space. @param json a valid object */
+function memberTexts(json: string): Map<string, string> {
+  const members = new Map<string, string>();
+  let depth = 0;
+  let start = json.indexOf("{") + 1;
+  let colon = 0;
+  for (let at = start; at < json.length; at++) {
+    const char = json[at];
+    const isClosing = char === "}" || char === "]";
+    if (char === '"') at = endOfString(json, at);
+    else if (char === "{" || char === "[") depth++;
+    else if (depth > 0) depth -= isClosing ? 1 : 0;
+    else if (char === ":") colon = at;
+    else if ((char === "," || isClosing) && colon > start) {
+      members.set(JSON.parse(json.slice(start, colon)) as string, json.slice(colon + 1, at));
+      start = at + 1;
+    }
+  }
+  return members;
+}
