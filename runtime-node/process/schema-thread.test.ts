@@ -1,5 +1,7 @@
 import { expect, test } from "vitest";
 import { type SchemaHost, TooSlow, withSchemaCheck } from "../../core/api/v1/operations/config/schema-checks.ts";
+import { ascii } from "../../core/bytes/bytes.ts";
+import { checkValues } from "../../core/recipes/config/config.ts";
 import { validateOffThread } from "./schema-thread.ts";
 
 /** Every inline check times out. The thread's timeout must allow for a busy machine. */
@@ -36,4 +38,12 @@ test.each([
 ])("a schema that cannot be applied in the thread either is refused: %j", async (schema, msMax, why) => {
   const checking = withSchemaCheck(impatient(msMax), (check) => check(schema, "a", `${"a".repeat(50)}!`));
   await expect(checking).rejects.toThrow(`the schema cannot be applied: ${why}`);
+});
+
+test("the values of a publication share one thread, and the first invalid one is named", async () => {
+  const changes = ["1", "2", "true", "4", "null"].map((value, n) => ({ key: `port${n}`, value: ascii(value) }));
+  let runs = 0;
+  const checking = withSchemaCheck(impatient(60_000), (check) => (runs++, checkValues(PORTS, changes, check)));
+  await expect(checking).rejects.toThrow(/port2: .*boolean/);
+  expect(runs).toBe(2);
 });

@@ -1,4 +1,4 @@
-/** Checks a value against a JSON Schema in a thread of its own. There is one at a time, since each needs a core and 10 MB. */
+/** Checks values against a JSON Schema in a separate thread. There is one at a time, since each needs a core and 10 MB. */
 import { createRequire } from "node:module";
 import { Worker } from "node:worker_threads";
 import { Semaphore } from "../../core/flow/semaphore.ts";
@@ -6,11 +6,17 @@ import { type SchemaHost, TooSlow, type Validation, type Verdict } from "../../c
 
 /** Mirrors `validate` in schema-checks.ts. The first message starts the timeout. */
 const VALIDATE = `
-const { parentPort, workerData: { library, schema, draft, instance } } = require("node:worker_threads");
+const { parentPort, workerData: { library, schema, draft, instances } } = require("node:worker_threads");
 const { Validator } = require(library);
 parentPort.postMessage({});
-const { valid, errors } = new Validator(schema, draft).validate(instance);
-parentPort.postMessage({ verdict: valid ? null : (errors.at(-1)?.error ?? "the value does not match the schema") });
+const validator = new Validator(schema, draft);
+const verdicts = [];
+for (const instance of instances) {
+  const { valid, errors } = validator.validate(instance);
+  verdicts.push(valid ? null : (errors.at(-1)?.error ?? "the value does not match the schema"));
+  if (!valid) break;
+}
+parentPort.postMessage({ verdicts });
 `;
 
 const threads = new Semaphore(1);
@@ -23,9 +29,9 @@ function inThread(validation: Validation, msMax: number): ReturnType<SchemaHost[
   const thread = new Worker(VALIDATE, { eval: true, workerData: { library, ...validation } });
   let beganMs = 0;
   let overdue: NodeJS.Timeout | undefined;
-  return new Promise<{ readonly verdict: Verdict; readonly tookMs: number }>((resolve, reject) => {
-    thread.on("error", reject).on("message", ({ verdict }: { readonly verdict?: Verdict }) => {
-      if (verdict !== undefined) return resolve({ verdict, tookMs: performance.now() - beganMs });
+  return new Promise<{ readonly verdicts: Verdict[]; readonly tookMs: number }>((resolve, reject) => {
+    thread.on("error", reject).on("message", ({ verdicts }: { readonly verdicts?: Verdict[] }) => {
+      if (verdicts !== undefined) return resolve({ verdicts, tookMs: performance.now() - beganMs });
       beganMs = performance.now();
       // If the main thread was blocked, the result may have arrived in time.
       overdue = setTimeout(() => setImmediate(reject, new TooSlow()), Math.max(1, msMax));

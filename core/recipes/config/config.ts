@@ -27,6 +27,7 @@ import { spellingRanges } from "./key-spellings.ts";
 import { isPromiseLike, logRejection } from "../callbacks.ts";
 import { warnUnknown } from "../unknown-options.ts";
 import { jsonSchemaOf } from "./json-schema.ts";
+import { checkPublicationSize } from "./limits.ts";
 import { BINARY_VALUE, describeConfigKey, parseConfigValue } from "./values.ts";
 import { overlay } from "../../overlay.ts";
 import { planWrite } from "../plan-write.ts";
@@ -74,6 +75,11 @@ export interface ConfigChange {
 
 /** Validates a value against a JSON Schema. @returns the error message, or null if it is valid */
 export type SchemaCheck = (schema: unknown, key: string, value: unknown) => string | null | Promise<string | null>;
+
+/** @internal The store's own check, which is much faster if it gets all values first. */
+export interface BatchedSchemaCheck extends SchemaCheck {
+  readonly prepare?: (schema: unknown, values: readonly (readonly [key: string, value: unknown])[]) => void;
+}
 
 export interface PublishOptions extends OnceOptions {
   /**
@@ -128,10 +134,12 @@ async function publish(
   { changes, more, request, note }: Publication,
   { check, idempotencyKey, signal }: PublishOptions,
 ): Promise<AsOf> {
+  checkPublicationSize(context.store, changes);
   const schema = schemaKey(namespace);
   const keyed = changes.map((change) => ({ ...change, at: configKey(namespace, change.key) }));
-  const conditions = keyed.flatMap(conditionOf);
-  const reads = [rangeOp(oneKey(schema)), ...keyed.map(({ at }) => rangeOp(oneKey(at), { keysOnly: true }))];
+  const conditional = keyed.filter(({ ifRevision }) => ifRevision !== undefined);
+  const conditions = conditional.flatMap(conditionOf);
+  const reads = [rangeOp(oneKey(schema)), ...conditional.map(({ at }) => rangeOp(oneKey(at), { keysOnly: true }))];
   const writes = keyed.map(({ at, value }) => (value === null ? deleteOp(oneKey(at)) : putOp(at, value)));
   // Even without an idempotency key, a late retry must not undo newer changes.
   const key = idempotencyKey ?? retryKeyOf(context);
@@ -151,13 +159,14 @@ async function publish(
       const publishing = txnOf(compare, [...writes, ...parts.record(key === undefined ? note : undefined)], [...reads, ...parts.reads]);
       const result = await commitOnce(context, publishing, { idempotencyKey: key, signal });
       if (result.succeeded) return { revision: result.revision };
-      const failed = foundAt(result, reads.length).length > 0 ? undefined : keyed.find((one, n) => !holds(one, foundAt(result, n + 1)[0]));
+      const isRecorded = foundAt(result, reads.length).length > 0;
+      const failed = isRecorded ? undefined : conditional.find((one, n) => !holds(one, foundAt(result, n + 1)[0]));
       if (failed !== undefined) {
-        const now = foundAt(result, keyed.indexOf(failed) + 1)[0]?.modRevision ?? 0;
+        const now = foundAt(result, conditional.indexOf(failed) + 1)[0]?.modRevision ?? 0;
         throw errPreconditionFailed(`${failed.key} does not match ifRevision`, now);
       }
       const isSchemaSame = foundAt(result, 0)[0]?.modRevision === kv?.modRevision;
-      if (more.length > 0 && isSchemaSame && foundAt(result, reads.length).length === 0) {
+      if (more.length > 0 && isSchemaSame && !isRecorded) {
         throw errPreconditionFailed("the configuration has been changed in the meantime", 0);
       }
       valid = await validate(result);
@@ -201,9 +210,10 @@ export async function checkChanges(
 /** Checks values against a schema. @throws QuorateError `schemaFailed` */
 export async function checkValues(schema: unknown, changes: readonly ConfigChange[], check: SchemaCheck | undefined): Promise<void> {
   if (check === undefined) throw errSchemaFailed("this configuration has a schema: publishing requires the option check");
-  for (const { key, value } of changes) {
-    if (value === null) continue;
-    const parsed = jsonOf(value);
+  const values = changes.flatMap(({ key, value }) => (value === null ? [] : [{ key, parsed: jsonOf(value) }]));
+  const inJson = values.flatMap(({ key, parsed }) => (parsed === undefined ? [] : [[key, parsed.json] as const]));
+  (check as BatchedSchemaCheck).prepare?.(schema, inJson);
+  for (const { key, parsed } of values) {
     const verdict = parsed === undefined ? NOT_JSON : check(schema, key, parsed.json);
     // The store's own check is synchronous, and must stay within its time slice.
     const wrong = isPromiseLike(verdict) ? await verdict : verdict;
@@ -511,8 +521,13 @@ export async function rollBackConfig(
     const changed = changes.map(({ key }) => key);
     const listed = utf8Encode(JSON.stringify(changed));
     const note = listed.length <= NOTE_BYTES_MAX ? listed : undefined;
+    const publishIf = (more: readonly Compare[]): Promise<AsOf> => publish(context, namespace, { changes, more, request, note }, options);
     try {
-      const { revision } = await publish(context, namespace, { changes, more: [nothingNewer, ...asRead], request, note }, options);
+      const { revision } = await publishIf([nothingNewer, ...asRead]).catch((error: unknown) => {
+        if (!isReason(error, "tooManyOps")) throw error;
+        // Only a deletion needs a comparison for each key. Without them, a concurrent one counts as if it had followed the rollback.
+        return publishIf([nothingNewer]);
+      });
       return { revision, changed };
     } catch (error) {
       if (!isReason(error, "preconditionFailed") || tries >= ROLLBACK_TRIES) throw error;
@@ -555,7 +570,7 @@ function isAsExpected({ entries }: ConfigSnapshot, revisions: Readonly<Record<st
 }
 
 /** @internal The changes that turn the state `now` into `old`. */
-export function differences(now: Pick<ConfigSnapshot, "entries">, old: ConfigSnapshot): ConfigChange[] {
+export function differences(now: Pick<ConfigSnapshot, "entries">, old: Pick<ConfigSnapshot, "entries">): ConfigChange[] {
   const back = [...old.entries].filter(([key, { value }]) => now.entries.get(key)?.value !== value);
   const gone = [...now.entries.keys()].filter((key) => !old.entries.has(key));
   return [...back.map(([key, { value }]) => ({ key, value })), ...gone.map((key) => ({ key, value: null }))];

@@ -32,6 +32,7 @@ import { GuardedStore } from "./guarded-store.ts";
 import { MemberStore, type MemberStoreOptions } from "../../member-store.ts";
 import { hasSerializable } from "./openapi.ts";
 import { BYTES, type LazyOperation, type Operation } from "./operation.ts";
+import { CONFIG_OPS_MAX } from "../../../recipes/config/limits.ts";
 import { parsedStore, sharedStore } from "../../../recipes/registry/parsed-store.ts";
 import { problemReply, withCredentialsDetail } from "../../http/problem.ts";
 import { Deduplicator } from "../idempotency/deduplicator.ts";
@@ -71,6 +72,7 @@ export class Dispatcher {
   readonly #deduplicator: Deduplicator;
   readonly #recipeOptions: MemberStoreOptions;
   readonly #checkedRecipeOptions: MemberStoreOptions;
+  readonly #configOptions: MemberStoreOptions;
   readonly #unitWarnings: UnitWarnings;
   readonly #router: Router<() => Entry>;
 
@@ -81,6 +83,7 @@ export class Dispatcher {
     this.#deduplicator = new Deduplicator(services);
     this.#recipeOptions = { ...services, maxTxnOps: Math.max(services.maxTxnOps, RECIPE_OPS_MAX) };
     this.#checkedRecipeOptions = { ...this.#recipeOptions, txnAttributes: { isFromRecipe: true } };
+    this.#configOptions = { ...services, maxTxnOps: Math.max(services.maxTxnOps, CONFIG_OPS_MAX) };
     const { forwarding } = services.member;
     if (forwarding === undefined) return;
     forwarding.handler = (content, signal) =>
@@ -239,10 +242,16 @@ export class Dispatcher {
   #storeFor({ method, path, tag, headers: declared }: Operation, request: ApiRequest, member: Member): MemberStore {
     const guard = method === "GET" ? undefined : request.header(GUARD);
     const isReader = method === "GET" || path === "/v3/discovery:endpoints"; // Envoy reads with POST
-    const options = tag === "txn" ? this.#services : CHECKED_RECIPES.has(tag) ? this.#checkedRecipeOptions : this.#recipeOptions;
+    const options = this.#storeOptionsFor(tag);
     if (guard === undefined || (declared !== undefined && GUARD in declared.shape)) return new MemberStore(member, options, isReader);
     if (UNGUARDED.has(tag)) throw errBadField(GUARD, `${GUARD}: is not supported for leases and tokens`);
     return new GuardedStore(member, options, guard);
+  }
+
+  #storeOptionsFor(tag: string): MemberStoreOptions {
+    if (tag === "txn") return this.#services;
+    if (tag === "config") return this.#configOptions;
+    return CHECKED_RECIPES.has(tag) ? this.#checkedRecipeOptions : this.#recipeOptions;
   }
 
   /**

@@ -4,18 +4,21 @@
  */
 import { type Schema, Validator } from "@cfworker/json-schema";
 import { errSchemaFailed } from "../../../../errors.ts";
-import type { SchemaCheck } from "../../../../recipes/config/config.ts";
+import type { BatchedSchemaCheck, SchemaCheck } from "../../../../recipes/config/config.ts";
 
 /** Time budgets for a request's checks: on the event loop before yielding, and in total in the other thread. */
 const INLINE_MS = 20;
 const OFF_THREAD_MS = 500;
+/** Added for each value, because the validator visits every property of the schema for each. */
+const OFF_THREAD_MS_PER_VALUE = 2;
 const DRAFT = "2020-12";
 
 /** The arguments of the validator. */
 export interface Validation {
   readonly schema: Schema;
   readonly draft: typeof DRAFT;
-  readonly instance: object;
+  /** Validated in order, up to the first invalid one. */
+  readonly instances: readonly object[];
 }
 
 /** The validator's last error; null if the value is valid. */
@@ -26,7 +29,7 @@ export interface SchemaHost {
   /** Starts a time budget. The returned function runs tasks without side effects, and throws `TooSlow` once the budget is spent. */
   readonly timeBudget: (ms: number) => <T>(task: () => T) => T;
   /** Validates in another thread. @throws TooSlow, and what the validator throws */
-  readonly validateOffThread: (validation: Validation, msMax: number) => Promise<{ readonly verdict: Verdict; readonly tookMs: number }>;
+  readonly validateOffThread: (validation: Validation, msMax: number) => Promise<{ readonly verdicts: Verdict[]; readonly tookMs: number }>;
 }
 
 /** A computation exceeded its time budget. */
@@ -54,30 +57,33 @@ export async function withSchemaCheck<T>(host: SchemaHost | undefined, work: (ch
   for (let leftMs = OFF_THREAD_MS; ;) {
     const run = host?.timeBudget(INLINE_MS) ?? ((task) => task());
     let retry: (() => Promise<void>) | undefined;
-    const check: SchemaCheck = (schema, key, value) => {
+    const prepare: NonNullable<BatchedSchemaCheck["prepare"]> = (schema, values) => {
       const known = knownFor(schema);
+      const unchecked = values.filter(([key]) => !known.has(key));
+      const isRefused = values.some(([key]) => typeof known.get(key) === "string");
+      if (unchecked.length === 0 || isRefused) return;
       // Keys are checked one at a time, so `required`, which is about the whole object, does not apply.
       const { required: _, ...rest } = schema as Schema;
-      const validation = { schema: rest, draft: DRAFT, instance: { [key]: value } } as const;
+      const validation = { schema: rest, draft: DRAFT, instances: unchecked.map(([key, value]) => ({ [key]: value })) } as const;
+      const record = (found: readonly Verdict[]): void => found.forEach((verdict, at) => known.set(unchecked[at]![0], verdict));
       try {
-        if (!known.has(key))
-          known.set(
-            key,
-            run(() => validate(validation)),
-          );
-        return known.get(key)!;
+        record(run(() => validate(validation)));
       } catch (error) {
         if (!(error instanceof TooSlow)) throw errUnusable(error);
         retry = async () => {
-          const { verdict, tookMs } = await host!.validateOffThread(validation, leftMs);
-          known.set(key, verdict);
-          leftMs -= tookMs;
+          const result = await host!.validateOffThread(validation, leftMs + unchecked.length * OFF_THREAD_MS_PER_VALUE);
+          record(result.verdicts);
+          leftMs -= result.tookMs;
         };
         throw error;
       }
     };
+    const check: SchemaCheck = (schema, key, value) => {
+      prepare(schema, [[key, value]]);
+      return knownFor(schema).get(key)!;
+    };
     try {
-      return await work(check);
+      return await work(Object.assign(check, { prepare }));
     } catch (error) {
       if (retry === undefined) throw error;
     }
@@ -86,9 +92,15 @@ export async function withSchemaCheck<T>(host: SchemaHost | undefined, work: (ch
 }
 
 /** The validator interprets the schema instead of compiling it to code, so it also runs where `eval` is forbidden. */
-function validate({ schema, draft, instance }: Validation): Verdict {
-  const { valid, errors } = new Validator(schema, draft).validate(instance);
-  return valid ? null : (errors.at(-1)?.error ?? "the value does not match the schema");
+function validate({ schema, draft, instances }: Validation): Verdict[] {
+  const validator = new Validator(schema, draft);
+  const verdicts: Verdict[] = [];
+  for (const instance of instances) {
+    const { valid, errors } = validator.validate(instance);
+    verdicts.push(valid ? null : (errors.at(-1)?.error ?? "the value does not match the schema"));
+    if (!valid) break;
+  }
+  return verdicts;
 }
 
 /** The validator only computes, so whatever it throws is due to the schema. */
