@@ -229,3 +229,29 @@ test("tokens that may only take from different limits share the longer lease, at
   };
   expect([await rowsOfTake("1s"), await rowsOfTake("1m")]).toEqual([2, 1]);
 });
+
+test.each(["services/a", "services/a/pick", "config/a"])(
+  "a repeated read of %s takes as few rows with 100 entries as with 10",
+  async (path) => {
+    const rowsWith = async (size: number): Promise<number> => {
+      // This format has no cache of pages, which would hide reads.
+      const { db, wake } = objectOf(rowStorage());
+      const member = await wake();
+      const send = (rest: string, init?: RequestInit) => member.app.app.fetch(new Request(`http://store/v1/${rest}`, init));
+      for (let n = 0; n < size; n++) await send(`${path.replace("/pick", "")}/i${n}`, { method: "PUT", body: '{"address":"a"}' });
+      const etag = (await send(path)).headers.get("etag");
+      for (let n = 0; n < 20; n++) await send("kv/unrelated", { method: "PUT" });
+      let rows = 0;
+      const exec = db.sql.exec.bind(db.sql);
+      vi.spyOn(db.sql, "exec").mockImplementation((...statement) => {
+        const found = exec(...statement).toArray();
+        rows += found.length;
+        return { toArray: () => found };
+      });
+      expect((await send(path, { headers: { "if-none-match": etag ?? "" } })).status).toBe(etag === null ? 200 : 304);
+      member.halt();
+      return rows;
+    };
+    expect(await rowsWith(100)).toBe(await rowsWith(10));
+  },
+);

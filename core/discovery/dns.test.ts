@@ -221,3 +221,18 @@ describe("the records of many instances", () => {
     expect([budget.isTooLong, store.isLight?.(request), store.isLight?.(readOf(oneKey(ascii("a"))))]).toEqual([true, false, true]);
   });
 });
+
+test("records are computed again only after their service or a stored record has changed", () => {
+  const { machine, read, names } = storeWith({ [at("Web", "i1")]: { address: "10.0.0.7" } });
+  const write = (key: string) =>
+    machine.apply({ kind: "txn", ...txnOf([], [putOp(ascii(key), ascii('{"address":"10.0.0.8"}'))]), time: 1_000 }, { index: 2, term: 1 });
+  const [record] = read(under("web/")).kvs;
+  write(at("other", "i1"));
+  expect(read(under("web/")).kvs[0]).toBe(record);
+  write(at("Web", "i2"));
+  expect(names(under("web/"))).toEqual(["web/i1", "web/i2"]);
+  write(at("web", "i3"));
+  expect(names(under("web/"))).toEqual(["web/i3"]);
+  write("/skydns/example/svc/web/stored");
+  expect(names(under("web/"))).toEqual(["web/i3", "web/stored"]);
+});

@@ -1,6 +1,6 @@
 /**
  * The registry of services as DNS records, for name servers that read theirs from etcd, such as CoreDNS with its `etcd` plugin. The records
- * are computed when they are read, so they never differ from the registry, and nothing is stored.
+ * are computed when they are read, and cached until the service changes, so they never differ from the registry. Nothing is stored.
  *
  *     /skydns/example/svc/web/i1        {"host":"10.0.0.7","port":80,"priority":10,"weight":1,"ttl":1}
  *     /skydns/example/svc/web/i1:text   {"text":"id=i1 zone=eu-1","ttl":1}
@@ -26,6 +26,7 @@ import type { ReadBudget } from "../store/mvcc/read-budget.ts";
 import { sortInSlices } from "../store/mvcc/sliced-sort.ts";
 import type { StoreView } from "../store/store-view.ts";
 import { isQueryLabel, labelOwners, ownerOf } from "./dns-names.ts";
+import { type CachedRecords, RecordCache } from "./dns-cache.ts";
 import { type RecordOptions, recordsOf } from "./dns-records.ts";
 
 export interface DnsOptions {
@@ -53,11 +54,14 @@ interface Query extends RecordOptions {
   readonly instances: RangeRequest;
   /** Key prefix of the records, up to the service name. */
   readonly base: Bytes;
+  /** Only for the current records of one service. */
+  readonly cached: CachedRecords | undefined;
 }
 
 /** Wraps a store so that services can also be read as DNS records. Stored records stay visible, unless a service has the same name. */
 export function withDnsRecords(store: StoreView, { domain, preferredZone }: DnsOptions): StoreView {
   const prefix = ascii(`${ROOT}${domain.toLowerCase().split(".").toReversed().join("/")}/`);
+  const cache = new RecordCache(store);
   const isOurs = ({ key }: RangeRequest): boolean => key.startsWith(prefix);
   const queryOf = (request: RangeRequest): Query => {
     const { key, end, revision } = request;
@@ -68,7 +72,9 @@ export function withDnsRecords(store: StoreView, { domain, preferredZone }: DnsO
     const range = isOne && revision <= 0 ? instancesOf(store, name) : keysUnder(kindPrefix("services"));
     const wanted = end === EMPTY ? "instance" : isOne && protocol !== "" ? "targets" : "addresses";
     const base = isOne ? ascii(prefix + protocol) : prefix;
-    return { request, stored, instances: readOf(range, { revision }), base, preferredZone, wanted };
+    const isCacheable = isOne && revision <= 0 && range.key !== range.end;
+    const cached = isCacheable ? cache.open(request, [prefix, range.key]) : undefined;
+    return { request, stored, instances: readOf(range, { revision }), base, preferredZone, wanted, cached };
   };
   return overlay(store, {
     range: (request, budget) => (isOurs(request) ? read(store, queryOf(request), budget) : store.range(request, budget)),
@@ -87,12 +93,17 @@ function instancesOf(store: StoreView, label: string): Pick<RangeRequest, "key" 
 }
 
 function read(store: StoreView, query: Query, budget: ReadBudget | undefined): RangeResult {
+  const known = query.cached?.get();
+  if (known !== undefined && isShort(known)) return select(query, known, budget);
   const countOf = (request: RangeRequest): number => store.range({ ...request, countOnly: true }).count;
   if (budget?.scan(countOf(query.stored) + INSTANCE_COST * countOf(query.instances)) === false) return { kvs: [], more: true, count: 0 };
+  if (known !== undefined) return select(query, known, budget);
   return respond(query, store.range(query.stored).kvs, store.range(query.instances).kvs, budget);
 }
 
 function open(store: StoreView, query: Query): RangeResult | LongRange {
+  const known = query.cached?.get();
+  if (known !== undefined && isShort(known)) return select(query, known);
   const budget = syncReadBudget();
   const { count } = store.range({ ...query.instances, countOnly: true }, budget);
   const stored = store.openRange(query.stored);
@@ -106,6 +117,8 @@ function open(store: StoreView, query: Query): RangeResult | LongRange {
       // Large lists are read only after memory is reserved, since a thousand requests may be waiting for it.
       const claimed = instances === undefined ? count : 0;
       yield INSTANCE_BYTES * claimed;
+      const records = query.cached?.get();
+      if (records !== undefined) return records;
       const latest = Math.max(revision, store.compactedRevision); // the client requested no revision, so compaction must not fail the read
       instances ??= store.openRange({ ...query.instances, revision: query.request.revision > 0 ? query.request.revision : latest });
       const [own, all] = [yield* keysOf(stored), yield* keysOf(instances)];
@@ -115,6 +128,9 @@ function open(store: StoreView, query: Query): RangeResult | LongRange {
     release: () => [stored, instances].forEach((found) => found instanceof LongRange && found.release()),
   });
 }
+
+/** An instance has two records. */
+const isShort = (records: readonly KeyValue[]): boolean => records.length <= 2 * INSTANCES_AT_ONCE;
 
 const isFew = ({ count, kvs }: RangeResult): boolean => count <= INSTANCES_AT_ONCE && !kvs.some(isLongEntry);
 
@@ -128,7 +144,11 @@ function* keysOf(found: RangeResult | LongRange): Steps<readonly KeyValue[]> {
 
 /** Computes the response without yielding. */
 function respond(query: Query, stored: readonly KeyValue[], instances: readonly KeyValue[], budget?: ReadBudget): RangeResult {
-  const kvs = unsliced(recordsIn(query, stored, instances));
+  return select(query, unsliced(recordsIn(query, stored, instances)), budget);
+}
+
+/** Applies the request's limit, order and filters to its records. */
+function select(query: Query, kvs: readonly KeyValue[], budget?: ReadBudget): RangeResult {
   if (query.request.end === EMPTY) return executeSingle(query.request, kvs[0], budget);
   const source = {
     count: () => kvs.length,
@@ -150,5 +170,8 @@ function* recordsIn(query: Query, stored: readonly KeyValue[], instances: readon
   };
   let entries = 0;
   for (const _ of collect()) if (++entries % INSTANCES_AT_ONCE === 0) yield;
-  return yield* sortInSlices([...byName.values()], (a, b) => (a.key < b.key ? -1 : 1));
+  const records = yield* sortInSlices([...byName.values()], (a, b) => (a.key < b.key ? -1 : 1));
+  // Stored records can have any size, and a short cached list is sent without yielding.
+  if (stored.length === 0) query.cached?.set(records);
+  return records;
 }

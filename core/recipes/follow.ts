@@ -108,5 +108,10 @@ export function tagOf(entries: Iterable<{ readonly revision: number }>): string 
     newest = Math.max(newest, revision);
     count++;
   }
+  return formatTag(newest, count);
+}
+
+/** The ETag of a list with `count` entries, of which the newest has this revision. */
+export function formatTag(newest: number, count: number): string {
   return `"${newest}-${count}"`;
 }

@@ -16,6 +16,7 @@ import type { LeaseTable, SessionRow } from "./state-storage-port.ts";
 import type { LeaseView, Resumable, RevisionOrigin, StoreView } from "./store-view.ts";
 import type { V2Tree } from "./v2-tree/v2-tree-reader.ts";
 import type { Reclaimable } from "./version-store-port.ts";
+import type { PrefixVersions } from "./watch/prefix-versions.ts";
 import type { WatchCount } from "./watch/watch-count.ts";
 import type { WatchStats } from "./watch/watch-hub.ts";
 import type { WatchOptions, Watcher } from "./watch/watcher.ts";
@@ -183,6 +184,10 @@ export class StoreReader implements StoreView {
 
   get queuedRevision(): number {
     return this.state.hub.queuedRevision;
+  }
+
+  get prefixVersions(): PrefixVersions {
+    return this.state.hub.prefixVersions;
   }
 
   watchStats(): WatchStats {

@@ -13,6 +13,7 @@ import type { LongRange } from "./mvcc/long-range.ts";
 import type { FrozenVersions } from "./mvcc/frozen-versions.ts";
 import type { LongTxn } from "./mvcc/transaction.ts";
 import type { V2TreeView } from "./v2-tree/v2-tree-view.ts";
+import type { PrefixVersions } from "./watch/prefix-versions.ts";
 import type { WatchCount } from "./watch/watch-count.ts";
 import type { WatchOptions, Watcher } from "./watch/watcher.ts";
 import type { CommandCost } from "./command-cost.ts";
@@ -117,6 +118,8 @@ export interface StoreView {
   readonly watchCount?: Pick<WatchCount, "setMemoryLeft">;
   /** The revision up to which all events have reached their watchers. Default: `revision`. */
   readonly queuedRevision?: number;
+  /** For caches. It checks no permission. A restore replaces the object, so a cache that is keyed by it holds only this state's data. */
+  readonly prefixVersions: Pick<PrefixVersions, "of">;
   readonly v2: V2TreeView;
   readonly auth: AuthView;
 }

@@ -12,7 +12,7 @@ import { utf8Decode } from "../../bytes/utf8.ts";
 import { errAuthFailed, errAuthNotEnabled, errNoLeader } from "../../errors.ts";
 import type { Member } from "../../replica/member.ts";
 import type { Credentials } from "../http/exchange.ts";
-import { CacheBudget, TextCache } from "../text-cache.ts";
+import { CacheBudget, TextCache } from "../../flow/text-cache.ts";
 import type { KeyRange } from "../../store/command.ts";
 import { ROOT } from "../../store/auth/auth-store.ts";
 import type { QueueMeters } from "../../flow/queue-meter.ts";

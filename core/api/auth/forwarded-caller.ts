@@ -5,7 +5,7 @@
 import type { Member } from "../../replica/member.ts";
 import type { AuthView } from "../../store/auth/auth-store.ts";
 import { Scope } from "../../tokens/scope.ts";
-import { CacheBudget, TextCache } from "../text-cache.ts";
+import { CacheBudget, TextCache } from "../../flow/text-cache.ts";
 import type { Caller, ResolvedCaller } from "./caller.ts";
 import { prepareRevocationCheck } from "./revoked-tokens.ts";
 import type { Bytes } from "../../bytes/bytes.ts";

@@ -6,7 +6,7 @@ import type { TokenKey } from "../../store/auth/auth-change.ts";
 import { Scope } from "../../tokens/scope.ts";
 import { derivationOf, isScopedToken, readToken, verifyToken } from "../../tokens/scoped-token.ts";
 import type { Credentials } from "../http/exchange.ts";
-import { CacheBudget, TextCache } from "../text-cache.ts";
+import { CacheBudget, TextCache } from "../../flow/text-cache.ts";
 import { type Caller, formatPermissionsKey } from "./caller.ts";
 import type { RevocationMonitor } from "./revocation-monitor.ts";
 import type { TokenRef } from "./revoked-tokens.ts";

@@ -3,7 +3,7 @@
  * request is handled, and the result is associated with the request.
  */
 import type { Credentials } from "../http/exchange.ts";
-import { CacheBudget, TextCache } from "../text-cache.ts";
+import { CacheBudget, TextCache } from "../../flow/text-cache.ts";
 
 /** The claims that every valid token has. */
 export interface SelfContained {

@@ -2,6 +2,7 @@
  * Chooses a node of a pool, based on what the nodes report, on this client's own calls in progress, and on how its earlier calls went. All
  * of this stays in memory and is not shared with other clients.
  */
+import { firstIndex } from "../../first-index.ts";
 import type { Host } from "../client-port.ts";
 import { Ejection } from "./ejection.ts";
 import { highest } from "./rendezvous-hash.ts";
@@ -46,6 +47,28 @@ interface NodeStats {
   readonly ejection: Ejection;
 }
 
+/** A list of nodes prepared for picks. The optional parts are computed by the first pick that needs them. */
+interface Prepared<T extends Candidate> {
+  readonly able: readonly T[];
+  readonly healthy: readonly T[];
+  /** `healthy` is outdated when one of these ends. */
+  readonly ejections: readonly Ejection[];
+  choices?: TwoChoices<T>;
+  /** For each healthy node, the sum of the weights up to and including its own. */
+  weightSums?: readonly number[];
+  zones?: Zones<T>;
+}
+
+/** The healthy nodes in and outside of the caller's zone. */
+interface Zones<T extends Candidate> {
+  readonly near: TwoChoices<T>;
+  /** undefined if there are none. */
+  readonly far: TwoChoices<T> | undefined;
+  /** Of the caller's zone, with and without its ejected nodes. */
+  readonly capacity: number;
+  readonly healthyCapacity: number;
+}
+
 /** Time in which the usual capacity moves halfway towards the current one. */
 const USUAL_HALF_LIFE_MS = 600_000;
 
@@ -62,6 +85,9 @@ export class Picker {
   #usualAtMs = 0;
   /** Its capacity since `#usualAtMs`. */
   #present = 0;
+  /** Only this list stays prepared, because a caller may modify its own lists between picks. */
+  #observed: readonly Candidate[] | undefined;
+  #prepared: Prepared<Candidate> | undefined;
 
   /** Creates a picker. `host` is that of a client. */
   constructor(host: Host, options: PickOptions = {}) {
@@ -76,13 +102,11 @@ export class Picker {
   /** Chooses a node. @param key for `hash`; without one, it works like `p2c` @returns undefined if there is no node to choose */
   pick<T extends Candidate>(nodes: readonly T[], key?: string): T | undefined {
     if (key !== undefined) warnAboutStrategy(this.#host, { strategy: this.#strategy, zone: this.#zone }, key);
-    const able = nodes.filter(({ capacity, weight }) => capacity > 0 && weight > 0);
-    const aside = this.#ejected(able);
-    const healthy = able.filter(({ id }) => !aside.has(id));
-    if (this.#strategy === "hash" && key !== undefined) return highest(key, healthy, ({ weight }) => weight);
-    if (this.#strategy === "weighted") return this.#weighted(healthy, ({ weight }) => weight);
-    if (this.#strategy === "zone") return this.#near(able, healthy);
-    return this.#lessBusy(healthy);
+    const prepared = this.#prepare(nodes);
+    if (this.#strategy === "hash" && key !== undefined) return highest(key, prepared.healthy, ({ weight }) => weight);
+    if (this.#strategy === "weighted") return this.#weighted(prepared);
+    if (this.#strategy === "zone") return this.#near((prepared.zones ??= zonesOf(prepared, this.#zone)));
+    return this.#lessBusy((prepared.choices ??= new TwoChoices(prepared.healthy)));
   }
 
   /** Records the beginning of a call to a node. @returns the `epoch` for `ended` */
@@ -105,16 +129,18 @@ export class Picker {
     if (!ok) ejection.failed(this.#host, { reason: "its calls fail" });
     else if (mayPredateEjection) ejection.resetFailures();
     else ejection.succeeded(this.#host);
+    if (!ok && ejection.isActive(this.#host.monotonicMs())) this.#prepared = undefined;
   }
 
   /** @internal Records a change of the pool, so that the usual capacity is also known to a caller that rarely picks. */
   observe(nodes: readonly Candidate[]): void {
-    this.keep(new Set(nodes.map(({ id }) => id)));
-    this.#usualNow(capacityOf(nodes.filter(({ zone }) => zone === this.#zone)));
+    this.#observed = nodes;
+    this.#prepared = undefined;
+    if (this.#strategy === "zone") this.#usualNow(capacityOf(nodes.filter(({ zone }) => zone === this.#zone)));
   }
 
   /** Forgets nodes that no longer exist. */
-  keep(ids: ReadonlySet<string>): void {
+  keep(ids: Pick<ReadonlySet<string>, "has">): void {
     for (const [id, { inflight }] of this.#known) if (!ids.has(id) && inflight === 0) this.#known.delete(id);
   }
 
@@ -124,38 +150,44 @@ export class Picker {
     return this.#known.get(id)!;
   }
 
-  /** Ejected nodes: at most half of all, latest failure first. */
-  #ejected(nodes: readonly Candidate[]): ReadonlySet<string> {
+  #prepare<T extends Candidate>(nodes: readonly T[]): Prepared<T> {
     const now = this.#host.monotonicMs();
-    const ejected = nodes.flatMap(({ id }) => {
+    const isObserved = nodes === this.#observed;
+    if (isObserved && this.#prepared?.ejections.every((ejection) => ejection.isActive(now))) return this.#prepared as Prepared<T>;
+    const able = nodes.filter(({ capacity, weight }) => capacity > 0 && weight > 0);
+    const ejected = able.flatMap(({ id }) => {
       const ejection = this.#known.get(id)?.ejection;
-      return ejection?.isActive(now) ? [{ id, failedMs: ejection.failedMs }] : [];
+      return ejection?.isActive(now) ? [{ id, ejection }] : [];
     });
-    ejected.sort((a, b) => b.failedMs - a.failedMs);
-    return new Set(ejected.slice(0, Math.floor(nodes.length / 2)).map(({ id }) => id));
+    // At most half of all nodes are avoided, those with the latest failures.
+    ejected.sort((a, b) => b.ejection.failedMs - a.ejection.failedMs);
+    const avoided = new Set(ejected.slice(0, Math.floor(able.length / 2)).map(({ id }) => id));
+    const prepared = { able, healthy: able.filter(({ id }) => !avoided.has(id)), ejections: ejected.map(({ ejection }) => ejection) };
+    if (isObserved) this.#prepared = prepared;
+    return prepared;
   }
 
-  #lessBusy<T extends Candidate>(nodes: readonly T[]): T | undefined {
+  #lessBusy<T extends Candidate>(choices: TwoChoices<T>): T | undefined {
     const ownCalls = ({ id }: T): number => this.#known.get(id)?.inflight ?? 0;
-    return new TwoChoices(nodes).pick(() => randomFraction(this.#host), ownCalls);
+    return choices.pick(() => randomFraction(this.#host), ownCalls);
   }
 
-  #weighted<T extends Candidate>(nodes: readonly T[], weight: (node: T) => number): T | undefined {
-    let rest = randomFraction(this.#host) * nodes.reduce((sum, node) => sum + weight(node), 0);
-    return nodes.find((node) => (rest -= weight(node)) < 0) ?? nodes.at(-1);
+  #weighted<T extends Candidate>(prepared: Prepared<T>): T | undefined {
+    const { healthy } = prepared;
+    let sum = 0;
+    const sums = (prepared.weightSums ??= healthy.map(({ weight }) => (sum += weight)));
+    const point = randomFraction(this.#host) * (sums.at(-1) ?? 0);
+    return healthy[firstIndex(healthy.length - 1, (at) => sums[at]! <= point)];
   }
 
   /**
    * Chooses a node of the caller's zone, as long as at least half of its usual capacity is healthy. Below that, a growing part of the calls
    * goes to other zones.
    */
-  #near<T extends Candidate>(all: readonly T[], healthy: readonly T[]): T | undefined {
-    const isNear = ({ zone }: Candidate): boolean => zone === this.#zone;
-    const near = healthy.filter(isNear);
-    const far = healthy.filter((node) => !isNear(node));
-    const usual = this.#usualNow(capacityOf(all.filter(isNear)));
-    const share = usual === 0 ? 0 : Math.min(1, capacityOf(near) / (usual / 2));
-    const stays = far.length === 0 || (near.length > 0 && randomFraction(this.#host) < share);
+  #near<T extends Candidate>({ near, far, capacity, healthyCapacity }: Zones<T>): T | undefined {
+    const usual = this.#usualNow(capacity);
+    const share = usual === 0 ? 0 : Math.min(1, healthyCapacity / (usual / 2));
+    const stays = far === undefined || (healthyCapacity > 0 && randomFraction(this.#host) < share);
     return this.#lessBusy(stays ? near : far);
   }
 
@@ -183,6 +215,18 @@ export function randomFraction(host: Host): number {
   let value = 0;
   for (const byte of host.randomBytes(4)) value = value * 256 + byte;
   return value / 2 ** 32;
+}
+
+function zonesOf<T extends Candidate>({ able, healthy }: Prepared<T>, zone: string | undefined): Zones<T> {
+  const isNear = (node: Candidate): boolean => node.zone === zone;
+  const near = healthy.filter(isNear);
+  const far = healthy.filter((node) => !isNear(node));
+  return {
+    near: new TwoChoices(near),
+    far: far.length === 0 ? undefined : new TwoChoices(far),
+    capacity: capacityOf(able.filter(isNear)),
+    healthyCapacity: capacityOf(near),
+  };
 }
 
 function capacityOf(nodes: readonly Candidate[]): number {

@@ -8,7 +8,7 @@ import type { Bytes } from "../../bytes/bytes.ts";
 import { errBadField } from "../../errors.ts";
 import type { Host, ReadOptions, RecipeContext } from "../client-port.ts";
 import { WatchSupervisor } from "../watch-supervisor.ts";
-import { type FollowOptions, type KeysAsOf, readUnder, tagOf } from "../follow.ts";
+import { type FollowOptions, type KeysAsOf, readUnder } from "../follow.ts";
 import { prefixOf } from "../names.ts";
 import { type PickOptions, Picker } from "./picker.ts";
 import {
@@ -21,9 +21,10 @@ import {
   warnBadEntry,
   watchRegistry,
 } from "./registry.ts";
-import { type Steps, converted, inSlices, unsliced } from "../../flow/steps.ts";
+import { type Steps, inSlices, unsliced } from "../../flow/steps.ts";
 import { warnUnknown } from "../unknown-options.ts";
 import { FOLLOW_OPTIONS, READ_OPTIONS } from "./option-names.ts";
+import { WatchedList } from "./watched-list.ts";
 
 const KIND = "lb";
 
@@ -82,14 +83,15 @@ export function checkNode(status: NodeStatus): Value {
 export async function readPool(context: RecipeContext, pool: string, options: ReadOptions = {}): Promise<PoolState> {
   warnUnknown(context.host, "readPool", options, READ_OPTIONS);
   const registry = await readRegistry(context, poolPrefix(pool), options);
-  return inSlices(context.host, registry.entries.size, stateOf(context.host, pool, registry));
+  return inSlices(context.host, registry.entries.size, stateOf(nodeList(context.host, pool), registry));
 }
 
 /** Yields the nodes, now and after each change, and nothing during an outage. Ends without an error when the signal fires. */
 export async function* watchPool(context: RecipeContext, pool: string, options: FollowOptions = {}): AsyncGenerator<PoolState, void, void> {
   warnUnknown(context.host, "watchPool", options, FOLLOW_OPTIONS);
+  const list = nodeList(context.host, pool);
   for await (const registry of watchRegistry(context, poolPrefix(pool), options))
-    yield await inSlices(context.host, registry.entries.size, stateOf(context.host, pool, registry));
+    yield await inSlices(context.host, registry.entries.size, stateOf(list, registry));
 }
 
 export interface PickNodeOptions extends PickOptions, ReadOptions {
@@ -119,7 +121,7 @@ export interface Picked {
 export class Pool {
   readonly #picker: Picker;
   readonly #following: WatchSupervisor;
-  readonly #nodesIn: (registry: RegistryState) => readonly PoolNode[];
+  readonly #list: WatchedList<PoolNode>;
   #nodes: readonly PoolNode[] = [];
 
   private constructor(context: RecipeContext, pool: string, { strategy, zone }: PickOptions, read: KeysAsOf) {
@@ -127,8 +129,8 @@ export class Pool {
     let first: KeysAsOf | undefined = read;
     this.#picker = new Picker(context.host, { strategy, zone });
     this.#picker.subject = `the pool ${JSON.stringify(pool)}`;
-    this.#nodesIn = (registry) => unsliced(stateOf(context.host, pool, registry)).nodes;
-    this.#nodes = this.#nodesIn(unsliced(registryIn(prefix, read)));
+    this.#list = nodeList(context.host, pool);
+    this.#update(unsliced(registryIn(prefix, read)));
     this.#following = new WatchSupervisor(context.host, `the watch of the pool ${JSON.stringify(pool)}`, (attempt) => {
       const registries = watchRegistry(context, prefix, attempt, first);
       first = undefined; // a restart reads again
@@ -186,20 +188,30 @@ export class Pool {
   async #follow(registries: AsyncIterable<RegistryState>, signal: AbortSignal): Promise<void> {
     for await (const registry of registries) {
       if (signal.aborted) return;
-      this.#nodes = this.#nodesIn(registry);
-      this.#picker.observe(this.#nodes);
+      this.#update(registry);
       this.#following.arrived();
     }
   }
+
+  #update(registry: RegistryState): void {
+    this.#nodes = unsliced(this.#list.update(registry)).items;
+    const hasSameIds = registry.changes?.every(({ type }) => type === "update") === true;
+    if (!hasSameIds) this.#picker.keep(registry.entries);
+    this.#picker.observe(this.#nodes);
+  }
 }
 
-function* stateOf(host: Host, pool: string, { entries, revision }: RegistryState): Steps<PoolState> {
-  const nodes = yield* converted(entries.values(), (entry) => {
+function nodeList(host: Host, pool: string): WatchedList<PoolNode> {
+  return new WatchedList((entry) => {
     const node = nodeOf(entry);
     if (node === undefined) warnBadEntry(host, poolPrefix(pool), entry.id, "a valid node");
     return node;
   });
-  return { nodes, revision, etag: tagOf(nodes) };
+}
+
+function* stateOf(list: WatchedList<PoolNode>, registry: RegistryState): Steps<PoolState> {
+  const { items: nodes, etag } = yield* list.update(registry);
+  return { nodes, revision: registry.revision, etag };
 }
 
 /** @internal undefined if another program has written something else. Cached on the entry, as in services.ts. */

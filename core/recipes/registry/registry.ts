@@ -50,6 +50,13 @@ export interface RegistryChange {
   readonly type: RegistryChangeType;
   /** For an entry that is gone: its last state. */
   readonly entry: Entry;
+  /** The entry with this ID before the change, if there was one. */
+  readonly before: Entry | undefined;
+}
+
+/** The entry after a change; undefined if it is gone. */
+export function entryAfter({ type, entry }: RegistryChange): Entry | undefined {
+  return type === "leave" || type === "fail" ? undefined : entry;
 }
 
 /** A whole registry as of one revision. */
@@ -371,7 +378,7 @@ export async function readRegistry(context: RecipeContext, prefix: Bytes, option
 }
 
 /** Builds a registry from its keys. */
-export function* registryIn(prefix: Bytes, { kvs, revision }: KeysAsOf): Steps<RegistryState> {
+export function* registryIn(prefix: Bytes, { kvs, revision }: KeysAsOf): Steps<RegistryState & { readonly entries: Map<string, Entry> }> {
   const entries = new Map<string, Entry>();
   for (const kv of kvs) {
     const entry = entryIn(prefix, kv);
@@ -384,6 +391,8 @@ export function* registryIn(prefix: Bytes, { kvs, revision }: KeysAsOf): Steps<R
 /**
  * Yields a registry, now and after each revision that changes it, in order. Transient errors are retried: an unreachable store never looks
  * like an empty registry. Ends without an error when the signal fires.
+ *
+ * The map of entries is updated in place, so use each state before asking for the next.
  * @param first the current keys, if the caller has just read them
  */
 export async function* watchRegistry(
@@ -392,7 +401,7 @@ export async function* watchRegistry(
   options: FollowOptions = {},
   first?: KeysAsOf,
 ): AsyncGenerator<RegistryState, void, void> {
-  let entries: ReadonlyMap<string, Entry> = new Map();
+  let entries = new Map<string, Entry>();
   for await (const { revision, kvs, isKnown, events } of follow(context, prefix, options, first)) {
     if (kvs !== null) {
       ({ entries } = await inSlices(context.host, kvs.length, registryIn(prefix, { kvs, revision })));
@@ -400,11 +409,10 @@ export async function* watchRegistry(
       yield { entries, revision, changes: isKnown ? [] : null };
       continue;
     }
-    const next = await inSlices(context.host, entries.size + events.length, afterEvents(prefix, entries, events));
-    ({ entries } = next);
+    const changes = await inSlices(context.host, events.length, applyEvents(prefix, entries, events));
     const written = events.filter(({ type }) => type === "put").map(({ kv }) => kv);
     warnUnparsed(context.host, prefix, written, entries);
-    if (next.changes.length > 0) yield { ...next, revision };
+    if (changes.length > 0) yield { entries, revision, changes };
   }
 }
 
@@ -413,12 +421,7 @@ export function leaverIn(prefix: Bytes, events: readonly WatchEvent[]): Bytes | 
   return events.find(({ type, kv }) => type === "put" && kv.key === prefix + LEFT)?.kv.value;
 }
 
-function* afterEvents(
-  prefix: Bytes,
-  earlier: RegistryState["entries"],
-  events: readonly WatchEvent[],
-): Steps<Pick<RegistryState, "entries"> & { readonly changes: readonly RegistryChange[] }> {
-  const entries = new Map(earlier);
+function* applyEvents(prefix: Bytes, entries: Map<string, Entry>, events: readonly WatchEvent[]): Steps<readonly RegistryChange[]> {
   const left = leaverIn(prefix, events);
   const changes: RegistryChange[] = [];
   for (const { type, kv } of events) {
@@ -428,11 +431,11 @@ function* afterEvents(
     const entry = type === "put" ? entryIn(prefix, kv) : undefined;
     if (entry !== undefined) {
       entries.set(entry.id, entry);
-      changes.push({ type: before?.incarnation === entry.incarnation ? "update" : "join", entry });
+      changes.push({ type: before?.incarnation === entry.incarnation ? "update" : "join", entry, before });
     } else if (before !== undefined) {
       entries.delete(before.id);
-      changes.push({ type: left === id ? "leave" : "fail", entry: before });
+      changes.push({ type: left === id ? "leave" : "fail", entry: before, before });
     }
   }
-  return { entries, changes };
+  return changes;
 }

@@ -18,6 +18,7 @@ import {
   type RegistryState,
   type RegistryChange,
   type Value,
+  entryAfter,
   entryIn,
   readRegistry,
   userFields,
@@ -29,6 +30,7 @@ import { type Steps, converted, inSlices } from "../../flow/steps.ts";
 import { warnUnknown } from "../unknown-options.ts";
 import { FILTER_OPTIONS, FOLLOW_OPTIONS, READ_OPTIONS } from "./option-names.ts";
 import { urlInAddress } from "./address-url.ts";
+import { WatchedList } from "./watched-list.ts";
 
 const KIND = "services";
 
@@ -164,7 +166,7 @@ export async function listServices(
   warnUnknown(context.host, "services.list", filter, [...FILTER_OPTIONS, "signal"]);
   warnUnknown(context.host, "services.list", options, READ_OPTIONS);
   const registry = await readRegistry(context, servicePrefix(name), { ...options, signal: options.signal ?? filter.signal });
-  return inSlices(context.host, registry.entries.size, listOf(context.host, name, registry, filter));
+  return inSlices(context.host, registry.entries.size, serviceListOf(context.host, name, registry, filter));
 }
 
 /** The last catalogue of each store. Clients poll all instances every few seconds, and parsing their JSON is most of the work. */
@@ -257,18 +259,21 @@ export async function* watchServices(
 ): AsyncGenerator<ServiceStep, void, void> {
   warnUnknown(context.host, "services.watch", filter, [...FILTER_OPTIONS, ...FOLLOW_OPTIONS]);
   warnUnknown(context.host, "services.watch", options, FOLLOW_OPTIONS);
-  const shown = (entry: Entry | undefined): Instance | undefined => chosen(filter, entry && instanceIn(entry));
-  let before: RegistryState["entries"] = new Map();
+  const { host } = context;
+  const list = new WatchedList((entry) => chosen(filter, instanceOrWarning(host, name, entry)));
   const { signal, after, onFollowing } = filter;
   const following = { signal: options.signal ?? signal, after: options.after ?? after, onFollowing: options.onFollowing ?? onFollowing };
   for await (const registry of watchRegistry(context, servicePrefix(name), following)) {
-    const list = await inSlices(context.host, registry.entries.size, listOf(context.host, name, registry, filter));
-    const changeOf = ({ type, entry: { id } }: RegistryChange) =>
-      changeBetween(shown(before.get(id)), shown(registry.entries.get(id)), type);
-    const changes = registry.changes && (await inSlices(context.host, registry.changes.length, converted(registry.changes, changeOf)));
-    before = registry.entries;
-    if (changes === null || changes.length > 0) yield { ...list, changes };
+    const { items: instances, etag } = await inSlices(host, registry.entries.size, list.update(registry));
+    const changes = registry.changes && (await inSlices(host, registry.changes.length, serviceChanges(registry.changes, filter)));
+    if (changes === null || changes.length > 0) yield { instances, revision: registry.revision, etag, changes };
   }
+}
+
+/** @internal The changes that a watcher with this filter sees. */
+export function serviceChanges(changes: readonly RegistryChange[], filter: ServiceFilter): Steps<ServiceChange[]> {
+  const shown = (entry: Entry | undefined): Instance | undefined => chosen(filter, entry && instanceIn(entry));
+  return converted(changes, (change) => changeBetween(shown(change.before), shown(entryAfter(change)), change.type));
 }
 
 function changeBetween(was: Instance | undefined, now: Instance | undefined, type: RegistryChangeType): ServiceChange | undefined {
@@ -284,12 +289,15 @@ function instanceIn(entry: Entry & { instance?: Instance | undefined }): Instanc
   return (entry.instance ??= instanceOf(entry));
 }
 
-function* listOf(host: Host, name: string, { entries, revision }: RegistryState, filter: ServiceFilter): Steps<ServiceList> {
-  const instances = yield* converted(entries.values(), (entry) => {
-    const instance = instanceIn(entry);
-    if (instance === undefined) warnBadEntry(host, servicePrefix(name), entry.id, "a valid instance");
-    return chosen(filter, instance);
-  });
+function instanceOrWarning(host: Host, name: string, entry: Entry): Instance | undefined {
+  const instance = instanceIn(entry);
+  if (instance === undefined) warnBadEntry(host, servicePrefix(name), entry.id, "a valid instance");
+  return instance;
+}
+
+/** @internal The instances of a registry that match a filter. */
+export function* serviceListOf(host: Host, name: string, { entries, revision }: RegistryState, filter: ServiceFilter): Steps<ServiceList> {
+  const instances = yield* converted(entries.values(), (entry) => chosen(filter, instanceOrWarning(host, name, entry)));
   return { instances, revision, etag: tagOf(instances) };
 }
 

@@ -14,6 +14,7 @@ import { FEW_KEYS, ReadBudget, costOfBytes } from "../mvcc/read-budget.ts";
 import type { RevisionRecord, VersionStore } from "../version-store-port.ts";
 import { Distributor } from "./distributor.ts";
 import { LongEvents } from "./long-revision.ts";
+import { PrefixVersions } from "./prefix-versions.ts";
 import { RangeIndex } from "./range-index.ts";
 import { type Before, NO_DELETE, NO_PUT, PREV_KV, RecordEvents, eventBytes } from "./record-events.ts";
 import { WatchCount, weightOf } from "./watch-count.ts";
@@ -118,6 +119,8 @@ interface HistorySlice {
 
 /** All watchers of a store. */
 export class WatchHub {
+  /** See `StoreView.prefixVersions`. */
+  prefixVersions = new PrefixVersions();
   #store: VersionStore;
   /** The groups of each range, linked by `sibling`. */
   readonly #ranges = new RangeIndex<WatchGroup<HubWatcher>>();
@@ -167,6 +170,7 @@ export class WatchHub {
   committed(record: RevisionRecord): void {
     assert(record.revision === this.#known + 1, () => `revision ${record.revision} was committed after ${this.#known}`);
     this.#known = record.revision;
+    this.prefixVersions.committed(record);
     if (this.#groups > 0) this.#distributor.add(record);
   }
 
@@ -215,6 +219,7 @@ export class WatchHub {
       () => `cannot replace the state at revision ${this.#known} with an older one at ${store.revision}`,
     );
     this.#distributor.backlog.work(Infinity);
+    this.prefixVersions = new PrefixVersions();
     this.#store = store;
     this.#slice = null;
     for (const first of this.#ranges.items()) {

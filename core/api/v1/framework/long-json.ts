@@ -96,6 +96,15 @@ export class JsonText {
   }
 }
 
+/** A part of a `Listing` that was encoded for many readers. */
+class EncodedPart {
+  readonly chunks: readonly string[];
+
+  constructor(chunks: readonly string[]) {
+    this.chunks = chunks;
+  }
+}
+
 const entryText = (entry: unknown): string => (entry instanceof JsonText ? entry.text : stringify(entry ?? null));
 
 /**
@@ -117,10 +126,38 @@ export class Listing {
     this.#value = null;
   }
 
+  /**
+   * Encodes it in advance, for any number of readers.
+   * @returns undefined if the text is longer than `charsMax`
+   */
+  *encode(charsMax: number): Steps<EncodedListing | undefined> {
+    let chars = 0;
+    const encodePart = function* (part: Listing): Steps<EncodedPart> {
+      const chunks: string[] = [];
+      for (const chunk of jsonChunks(part)) {
+        chars += chunk.length;
+        if (chars > charsMax) break;
+        yield void chunks.push(chunk);
+      }
+      return new EncodedPart(chunks);
+    };
+    const value = this.#value as object;
+    if (!Object.hasOwn(value, "revision")) {
+      const whole = yield* encodePart(this);
+      return chars > charsMax ? undefined : encodedListing(whole, chars);
+    }
+    const fields: Record<string, EncodedPart> = {};
+    for (const [name, field] of Object.entries(value)) {
+      if (field !== undefined) fields[name] = yield* encodePart(new Listing(field, this.#depth - 1));
+    }
+    return chars > charsMax ? undefined : encodedListing(fields, chars);
+  }
+
   /** Whether it has so few entries that it costs no more than an ordinary reply. */
   get isShort(): boolean {
     let left = FEW_ENTRIES;
     const fits = (value: unknown, depth: number): boolean => {
+      if (value instanceof EncodedPart) return value.chunks.length === 1;
       if (depth === 0 || typeof value !== "object" || value === null) return --left >= 0;
       for (const [, part] of entriesOf(value)) if (!fits(part, depth - 1)) return false;
       return true;
@@ -143,6 +180,7 @@ export class Listing {
 
   /** The value as text. */
   *slices(value = this.#value, depth = this.#depth): Generator<string, void, void> {
+    if (value instanceof EncodedPart) return yield* value.chunks;
     if (depth === 0 || typeof value !== "object" || value === null) return yield entryText(value);
     const isArray = Array.isArray(value);
     let [text, lead] = [isArray ? "[" : "{", ""];
@@ -158,6 +196,18 @@ export class Listing {
     }
     yield text + (isArray ? "]" : "}");
   }
+}
+
+/** The text of a `Listing`. */
+export interface EncodedListing {
+  readonly chars: number;
+  /** Returns a copy for one reader. @param revision replaces the top-level field of that name, if there is one */
+  asOf(revision: number): Listing;
+}
+
+/** Outside of `Listing.encode`, so that the closure does not retain the entries. */
+function encodedListing(value: EncodedPart | Readonly<Record<string, EncodedPart>>, chars: number): EncodedListing {
+  return { chars, asOf: (revision) => new Listing(value instanceof EncodedPart ? value : { ...value, revision }, 2) };
 }
 
 const entriesOf = (value: object): Iterable<readonly [unknown, unknown]> =>

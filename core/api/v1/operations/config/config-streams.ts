@@ -3,21 +3,20 @@
  * which retains all values.
  */
 import type { Bytes } from "../../../../bytes/bytes.ts";
-import type { RecipeContext, Store } from "../../../../recipes/client-port.ts";
-import { type ConfigSnapshot, configPrefix, keyIn, readConfig } from "../../../../recipes/config/config.ts";
+import type { Store } from "../../../../recipes/client-port.ts";
+import { configPrefix, keyIn, readConfig } from "../../../../recipes/config/config.ts";
 import { byRevision, isHistoryGone } from "../../../../recipes/follow.ts";
 import { isCompacted, readKeys } from "../../../../recipes/retry.ts";
 import { keysUnder, oneKey, readOf } from "../../../../recipes/requests.ts";
 import { type Steps, inSlices } from "../../../../flow/steps.ts";
 import type { WatchEvent } from "../../../../store/watch/watcher.ts";
 import { changeToJson, snapshotToJson } from "./config-json.ts";
+import { type CurrentList, type ListReader, currentList, sharedEventData } from "../../framework/list-cache.ts";
 import type { ServerEvent } from "../../framework/waiting.ts";
 
 /** What a stream follows, and until when. */
-export interface ConfigStream {
-  readonly context: RecipeContext;
+export interface ConfigStream extends ListReader {
   readonly namespace: string;
-  readonly signal: AbortSignal;
 }
 
 /**
@@ -35,15 +34,17 @@ export async function* configEvents(
   let known = after !== undefined && (await isInHistory(stream, after)) ? after : undefined;
   for (let name = after === undefined ? "snapshot" : "reset"; !signal.aborted; [name, known] = ["reset", undefined]) {
     if (known === undefined) {
-      const all = await read(stream).then((snapshot) => eventOf(stream, name, snapshot));
-      known = all.id;
-      yield all;
+      const { revision, listing } = await read(stream);
+      known = revision;
+      yield { event: name, id: revision, data: listing };
     }
     try {
       for await (const batch of watched.watch({ ...keysUnder(prefix), startRevision: known + 1, signal })) {
         for (const { revision, events } of byRevision(batch.events)) {
-          const changes = await inSlices(context.host, events.length, changesIn(prefix, events));
-          if (changes.size > 0) yield { event: "change", id: revision, data: await changeToJson(context, revision, changes) };
+          if (events.every(({ kv }) => keyIn(prefix, kv.key) === undefined)) continue;
+          const toJson = async () =>
+            changeToJson(context, revision, await inSlices(context.host, events.length, changesIn(prefix, events)));
+          yield { event: "change", id: revision, data: await sharedEventData(stream, { prefix, revision }, toJson) };
         }
       }
     } catch (error) {
@@ -57,14 +58,11 @@ export async function* newestConfigEvents(stream: ConfigStream): AsyncGenerator<
   const { context, namespace, signal } = stream;
   const prefix = configPrefix(namespace);
   let sent: { readonly etag: string; readonly revision: number } | undefined;
-  const next = async (snapshot: ConfigSnapshot): Promise<ServerEvent | undefined> => {
-    const before = sent;
-    sent = { etag: snapshot.etag, revision: snapshot.revision };
-    return before?.etag === snapshot.etag ? undefined : eventOf(stream, before === undefined ? "snapshot" : "reset", snapshot);
-  };
   const newest = async function* (): AsyncGenerator<ServerEvent, void, void> {
-    const event = await read(stream).then(next);
-    if (event !== undefined) yield event;
+    const event = sent === undefined ? "snapshot" : "reset";
+    const { etag, revision, listing } = await read(stream, sent?.etag);
+    sent = { etag, revision };
+    if (listing !== undefined) yield { event, id: revision, data: listing };
   };
   while (!signal.aborted) {
     yield* newest();
@@ -82,12 +80,18 @@ export async function* newestConfigEvents(stream: ConfigStream): AsyncGenerator<
 /** Retries without a deadline, so that a stream survives elections. */
 const withoutDeadline = (signal: AbortSignal): { signal: AbortSignal; until: number } => ({ signal, until: Infinity });
 
-/** Consume the result with `then`, because a generator would retain it in a local variable. */
-const read = ({ context, namespace, signal }: ConfigStream): Promise<ConfigSnapshot> =>
-  readConfig(context, namespace, withoutDeadline(signal));
-
-async function eventOf({ context }: ConfigStream, event: string, snapshot: ConfigSnapshot): Promise<ServerEvent & { id: number }> {
-  return { event, id: snapshot.revision, data: await snapshotToJson(context, snapshot) };
+/** @param known the ETag of the values that were sent last */
+function read(stream: ConfigStream, known?: string): Promise<CurrentList> {
+  const { context, namespace } = stream;
+  return currentList(
+    stream,
+    {
+      prefixes: [configPrefix(namespace)],
+      read: (options) => readConfig(context, namespace, options),
+      toJson: (snapshot) => snapshotToJson(context, snapshot),
+    },
+    { known, until: Infinity },
+  );
 }
 
 async function isInHistory({ context, namespace, signal }: ConfigStream, revision: number): Promise<boolean> {

@@ -4,10 +4,10 @@ import { utf8Decode, utf8Encode } from "../../../../bytes/utf8.ts";
 import { errBadField, errKeyAbsent } from "../../../../errors.ts";
 import {
   type ConfigChange,
-  type ConfigSnapshot,
   configPrefix,
   configSchema,
   publishConfig,
+  readConfig,
   readPastConfig,
   readConfigEntry,
   rollBackConfig,
@@ -24,7 +24,6 @@ import { ENTRY_BYTES, snapshotToJson, valuesToSet } from "./config-json.ts";
 import { configEvents, newestConfigEvents } from "./config-streams.ts";
 import { WatchProgress, progressReports } from "../watch-progress.ts";
 import { lastChange } from "./last-change.ts";
-import { readUnlessKnown } from "./config-tags.ts";
 import { conditionHeaders, idempotencyKey, revisionIn } from "../../framework/conditions.ts";
 import { isJson, textOf, withoutMark } from "../../framework/json-body.ts";
 import { flagParam, nameParam, objectField, objectOf, revisionParam, ttlParam, waitParam } from "../../framework/fields.ts";
@@ -215,7 +214,7 @@ const list = operation("GET", "/v1/config/{namespace}", () => ({
       return eventStream(
         services,
         (until) => {
-          const stream = { context, namespace, signal: until };
+          const stream = { context, services, namespace, signal: until };
           return query.conflate
             ? newestConfigEvents(stream)
             : configEvents(stream, after, sharedStore(progress.watching.store, context.host));
@@ -227,15 +226,11 @@ const list = operation("GET", "/v1/config/{namespace}", () => ({
       const then = await readPastConfig(context, namespace, { revision: query.revision, signal });
       return listJson(call, await snapshotToJson(context, then), then.revision, { etag: then.etag });
     }
-    return listReply(
-      call,
-      query.wait ?? 0,
-      "no-cache",
-      () => readUnlessKnown(call, namespace, call.headers["if-none-match"]),
-      { prefix: configPrefix(namespace) },
-      // Only called if the client's ETag is outdated, and then the values were read.
-      (snapshot) => snapshotToJson(context, snapshot as ConfigSnapshot),
-    );
+    return listReply(call, {
+      prefix: configPrefix(namespace),
+      read: (options) => readConfig(context, namespace, options),
+      toJson: (snapshot) => snapshotToJson(context, snapshot),
+    });
   },
 }));
 

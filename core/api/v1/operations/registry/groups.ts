@@ -81,11 +81,11 @@ const view = operation("GET", "/v1/groups/{name}", () => ({
     304: { description: "The members have not changed." },
   },
   handle: (call) => {
-    const { context, params, query, request, services, signal } = call;
-    const { wait = 0, stableFor } = query;
+    const { context, params, query, request, services } = call;
+    const { stableFor } = query;
     const { name } = params;
     if (wantsEvents(request)) return eventStream(services, (until) => events(context, name, stableFor, lastEventId(request), until));
-    return listReply(call, wait, "no-cache", () => readGroup(context, name, { signal }), { prefix: groupPrefix(name) }, viewToJson);
+    return listReply(call, { prefix: groupPrefix(name), read: (options) => readGroup(context, name, options), toJson: viewToJson });
   },
 }));
 

@@ -3,7 +3,7 @@ import { ownerOf } from "../../../../recipes/registry/registry.ts";
 import type { LeaseId } from "../../../../store/command.ts";
 import { someKeysOf } from "../../../../store/lease/lease-keys.ts";
 import { isSharedLease } from "../../../../store/lease/shared-lease-ids.ts";
-import { CacheBudget, TextCache } from "../../../text-cache.ts";
+import { CacheBudget, TextCache } from "../../../../flow/text-cache.ts";
 import type { V1Services } from "../../framework/services.ts";
 
 /** Every request of an owner has the same secret, and hashing it would double the cost of the request. */

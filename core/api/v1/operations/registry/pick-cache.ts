@@ -1,12 +1,12 @@
 /**
  * Keeps the parsed entries of a service or pool between picks, so that a pick does not read them all.
  *
- * Each pick first reads one key with the caller's store, which checks the permission and yields the revision as of which to answer. The copy
- * is then brought to that revision from the store's history, or read again. No watch stays open, and any copy can be dropped at any time.
+ * Each pick first reads one key with the caller's store, which checks the permission and yields the revision as of which to answer. If the
+ * registry has changed, the copy is then brought to that revision from the store's history, or read again. No watch stays open, and any
+ * copy can be dropped at any time.
  */
 import type { Bytes } from "../../../../bytes/bytes.ts";
 import { converted, inSlices } from "../../../../flow/steps.ts";
-import type { Host } from "../../../../recipes/client-port.ts";
 import { readUnder } from "../../../../recipes/follow.ts";
 import { Candidates } from "../../../../recipes/registry/candidates.ts";
 import { isLongEntry } from "../../../../recipes/registry/parsed-store.ts";
@@ -17,7 +17,7 @@ import { readKeys } from "../../../../recipes/retry.ts";
 import type { KeyValue } from "../../../../store/command.ts";
 import type { StoreView } from "../../../../store/store-view.ts";
 import type { WatchEvent } from "../../../../store/watch/watcher.ts";
-import { CacheBudget, TextCache } from "../../../text-cache.ts";
+import { CacheBudget, TextCache } from "../../../../flow/text-cache.ts";
 import type { Call } from "../../framework/operation.ts";
 
 /** For all registries of all namespaces. One that needs more than this is read for each pick. */
@@ -41,6 +41,8 @@ const bytesOf = ({ key, value }: KeyValue): number => 600 + key.length + 8 * val
 /** The nodes of a registry as of a revision. */
 export class RegistryCopy<T extends Candidate> {
   revision: number;
+  /** The version of its prefix when it was last known to be current. */
+  version = 0;
   readonly #nodes: Map<Bytes, T>;
   readonly #selections = new Map<string, Candidates<T>>();
 
@@ -74,8 +76,7 @@ export class RegistryCopy<T extends Candidate> {
 
 /** The copies of one kind of registry. */
 export class PickCache<T extends Candidate> {
-  /** Each store has a host of its own. */
-  readonly #copies = new WeakMap<Host, TextCache<RegistryCopy<T>>>();
+  readonly #copies = new WeakMap<StoreView["prefixVersions"], TextCache<RegistryCopy<T>>>();
   readonly #nodeOf: (entry: Entry) => T | undefined;
 
   /** @param nodeOf returns undefined for an entry that is not a node */
@@ -86,23 +87,24 @@ export class PickCache<T extends Candidate> {
   /** Returns the current nodes. Use them at once: a later call changes them. */
   async read({ context, services }: Pick<Call, "context" | "services">, prefix: Bytes): Promise<RegistryCopy<T>> {
     const { host } = context;
-    const copies = this.#copies.get(host) ?? new TextCache<RegistryCopy<T>>(BUDGET);
-    this.#copies.set(host, copies);
-    if (copies.get(prefix) !== undefined) {
-      const { revision } = await readKeys(context, readOf(keysUnder(prefix), { limit: 1, keysOnly: true, skipCount: true }));
-      const copy = copies.get(prefix);
-      if (copy !== undefined && copy.revision >= revision) return copy;
-      const { store } = services.member;
-      const events = copy && eventsSince(store, prefix, copy);
-      if (copy !== undefined && events !== undefined) {
-        for (const { type, kv } of events) copy.set(kv.key, type === "put" ? this.#nodeIn(prefix, kv) : undefined);
-        copy.revision = store.revision;
-        // Replaced entries are not refunded. If this clears the cache, the copy is dropped with the others.
-        for (const { kv } of events) BUDGET.spend(CHANGES, bytesOf(kv));
-        return copy;
-      }
+    const { store } = services.member;
+    await readKeys(context, readOf(keysUnder(prefix), { limit: 1, keysOnly: true, skipCount: true }));
+    const { prefixVersions } = store;
+    const version = prefixVersions.of([prefix]);
+    const copies = this.#copies.get(prefixVersions) ?? new TextCache<RegistryCopy<T>>(BUDGET);
+    this.#copies.set(prefixVersions, copies);
+    const cached = copies.get(prefix);
+    const isCurrent = cached?.version === version || cached?.revision === store.revision;
+    const events = isCurrent ? [] : cached && eventsSince(store, prefix, cached);
+    if (cached !== undefined && events !== undefined) {
+      for (const { type, kv } of events) cached.set(kv.key, type === "put" ? this.#nodeIn(prefix, kv) : undefined);
+      cached.revision = store.revision;
+      cached.version = version;
+      // Replaced entries are not refunded. If this clears the cache, the copy is dropped with the others.
+      for (const { kv } of events) BUDGET.spend(CHANGES, bytesOf(kv));
+      return cached;
     }
-    const { kvs, revision } = await readUnder(context, prefix);
+    const { kvs, revision } = await readUnder(context, prefix, { serializable: true });
     let bytes = 0;
     const pairOf = (kv: KeyValue): readonly [Bytes, T] | undefined => {
       const node = this.#nodeIn(prefix, kv);
@@ -110,6 +112,7 @@ export class PickCache<T extends Candidate> {
       return node && [kv.key, node];
     };
     const copy = new RegistryCopy(new Map(await inSlices(host, kvs.length, converted(kvs, pairOf))), revision);
+    copy.version = version;
     if (bytes <= BUDGET_BYTES) copies.set(prefix, copy, COPY_BYTES + bytes);
     return copy;
   }

@@ -4,6 +4,7 @@ import { errNoSuch } from "../../../../errors.ts";
 import { STRATEGIES } from "../../../../recipes/registry/picker.ts";
 import { type PoolState, checkNode, nodeOf, poolPrefix, readPool, watchPool } from "../../../../recipes/registry/pools.ts";
 import { nameParam, ttlParam, waitParam } from "../../framework/fields.ts";
+import { type ListReader, sharedEventData } from "../../framework/list-cache.ts";
 import { Listing } from "../../framework/long-json.ts";
 import { operation } from "../../framework/operation.ts";
 import { json } from "../../framework/reply.ts";
@@ -78,21 +79,19 @@ const list = operation("GET", "/v1/pools/{name}", () => ({
     304: { description: "The nodes have not changed." },
   },
   handle: (call) => {
-    const { context, params: of, query, request, services, signal } = call;
-    if (wantsEvents(request)) return eventStream(services, (until) => events(watchPool(context, of.name, { signal: until })));
-    return listReply(
-      call,
-      query.wait ?? 0,
-      "no-cache",
-      () => readPool(context, of.name, { signal }),
-      { prefix: poolPrefix(of.name) },
-      poolToJson,
-    );
+    const { context, request, services } = call;
+    const { name } = call.params;
+    if (wantsEvents(request)) return eventStream(services, (signal) => events({ context, services, signal }, name));
+    return listReply(call, { prefix: poolPrefix(name), read: (options) => readPool(context, name, options), toJson: poolToJson });
   },
 }));
 
-async function* events(states: AsyncIterable<PoolState>): AsyncGenerator<ServerEvent> {
-  for await (const state of states) yield { event: "nodes", id: state.revision, data: poolToJson(state) };
+async function* events(reader: ListReader, name: string): AsyncGenerator<ServerEvent> {
+  const prefix = poolPrefix(name);
+  for await (const state of watchPool(reader.context, name, { signal: reader.signal })) {
+    const { revision } = state;
+    yield { event: "nodes", id: revision, data: await sharedEventData(reader, { prefix, revision }, () => poolToJson(state)) };
+  }
 }
 
 const pools = new PickCache(nodeOf);

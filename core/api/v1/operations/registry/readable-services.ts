@@ -12,30 +12,51 @@ import {
   servicesIn,
 } from "../../../../recipes/registry/services.ts";
 import { keysUnder } from "../../../../recipes/requests.ts";
+import type { KeyRange } from "../../../../store/command.ts";
+import { type CurrentList, type ListSource, currentList } from "../../framework/list-cache.ts";
 import type { Call } from "../../framework/operation.ts";
 import { keysIn, readableParts } from "../../framework/readable-keys.ts";
 
 const SERVICES = keysUnder(kindPrefix("services"));
 
+interface CatalogueRequest extends Pick<ListSource<ServiceCatalogue>, "toJson"> {
+  readonly filter?: ServiceFilter;
+  /** Names what `toJson` produces. */
+  readonly format: string | undefined;
+  /** The header `If-None-Match`. */
+  readonly known?: string | undefined;
+}
+
 /**
  * A caller that may read no service at all is refused. An empty list would make a load balancer that has lost its role drop all backends.
  * @throws QuorateError permissionDenied
  */
-export async function readableServices(call: Call, filter: ServiceFilter = {}): Promise<ServiceCatalogue> {
-  const { context, services, signal } = call;
+export async function readableServices(call: Call, request: CatalogueRequest): Promise<CurrentList> {
+  const { filter = {}, format, known, toJson } = request;
+  const all = { prefixes: [SERVICES.key], variant: [filter, format], toJson };
   try {
-    return await listAllServices(context, filter, { signal });
+    return await currentList(call, { ...all, read: (options) => listAllServices(call.context, filter, options) }, { known });
   } catch (error) {
     const parts = isReason(error, "permissionDenied") ? await readableParts(call, SERVICES) : [];
     if (parts.length === 0) throw error;
-    const { revision } = services.member.store;
-    const stored = await keysIn(call, parts);
-    const kvs = stored.some(isLongEntry) ? await inSlices(context.host, Infinity, parsedKeys(stored)) : stored;
-    const all = await inSlices(context.host, kvs.length, servicesIn(kvs));
-    const matching = [...all].map(([name, instances]) => [name, instances.filter((one) => matchesFilter(filter, one))] as const);
-    const found = new Map(matching.filter(([, instances]) => instances.length > 0));
-    // Other roles can show other services with the same count and newest revision.
-    const etag = tagOf([...found.values()].flat()).replace(/"$/, `-${services.member.store.auth.revision}"`);
-    return { services: found, revision, etag };
+    const { auth } = call.services.member.store;
+    const authRevision = auth.revision;
+    const variant = [...all.variant, parts, authRevision];
+    const list = await currentList(call, { ...all, variant, isAuthorized: true, read: () => readParts(call, parts, filter) }, { known });
+    // The caller may have lost a role while it waited for another reader.
+    return auth.revision === authRevision ? list : readableServices(call, request);
   }
+}
+
+async function readParts(call: Call, parts: readonly KeyRange[], filter: ServiceFilter): Promise<ServiceCatalogue> {
+  const { context, services } = call;
+  const { revision } = services.member.store;
+  const stored = await keysIn(call, parts);
+  const kvs = stored.some(isLongEntry) ? await inSlices(context.host, Infinity, parsedKeys(stored)) : stored;
+  const all = await inSlices(context.host, kvs.length, servicesIn(kvs));
+  const matching = [...all].map(([name, instances]) => [name, instances.filter((one) => matchesFilter(filter, one))] as const);
+  const found = new Map(matching.filter(([, instances]) => instances.length > 0));
+  // Other roles can show other services with the same count and newest revision.
+  const etag = tagOf([...found.values()].flat()).replace(/"$/, `-${services.member.store.auth.revision}"`);
+  return { services: found, revision, etag };
 }

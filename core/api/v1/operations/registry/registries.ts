@@ -25,7 +25,8 @@ import type { KeyValue } from "../../../../store/command.ts";
 import type { WatchEvent } from "../../../../store/watch/watcher.ts";
 import type { ApiReply } from "../../../http/exchange.ts";
 import { nameParam } from "../../framework/fields.ts";
-import { type Listing, listJson } from "../../framework/long-json.ts";
+import { type CurrentList, type ListSource, type Tagged, currentList } from "../../framework/list-cache.ts";
+import { listJson } from "../../framework/long-json.ts";
 import { type Call, type RecordedWrite, operation } from "../../framework/operation.ts";
 import { empty, etagOf, json } from "../../framework/reply.ts";
 import { within } from "../../framework/waiting.ts";
@@ -162,44 +163,40 @@ export interface ListKeys {
   readonly mayShow?: ((kv: KeyValue) => boolean) | undefined;
 }
 
-/** A list with an ETag that changes whenever the list does. */
-interface Tagged {
-  readonly etag: string;
-  readonly revision: number;
+/** A list that clients can poll. */
+export interface PolledList<T extends Tagged> extends ListKeys, Pick<ListSource<T>, "variant" | "read" | "toJson"> {
+  /** Default: `no-cache`. */
+  readonly cacheControl?: string;
 }
 
-/**
- * Replies with the list if it differs from the client's copy. Otherwise waits for a change, and replies with 304 on timeout.
- * @param keys the keys that the list is built from
- */
+/** Replies with the list if it differs from the client's copy. Otherwise waits for a change, and replies with 304 on timeout. */
 export async function listReply<T extends Tagged>(
-  call: Call<unknown, unknown, z.output<typeof listHeaders>>,
-  waitMs: number,
-  cacheControl: string,
-  read: () => Promise<T>,
-  keys: ListKeys,
-  body: (list: T) => Listing | Promise<Listing>,
+  call: Call<unknown, { readonly wait?: number | undefined }, z.output<typeof listHeaders>>,
+  list: PolledList<T>,
 ): Promise<ApiReply> {
-  const { context, headers, services, signal } = call;
-  const reply = async (list: T): Promise<ApiReply> =>
-    listJson(call, await body(list), list.revision, { etag: list.etag, "cache-control": cacheControl });
-  const known = headers["if-none-match"];
-  // Thousands of polls may wait here, so retain only the ETag, and reread the list when one of its keys changes.
-  const poll = (): Promise<ApiReply | Tagged> =>
-    read().then<ApiReply | Tagged>((list) =>
-      known === list.etag || known === `W/${list.etag}` ? { etag: list.etag, revision: list.revision } : reply(list),
-    );
+  const { context, headers, query, services, signal } = call;
+  const poll = (): Promise<CurrentList> => currentList(call, { ...list, prefixes: [list.prefix] }, { known: headers["if-none-match"] });
   const first = await poll();
-  if ("status" in first) return first;
-  const changed = await within(services, waitMs, signal, async (until) => {
-    let seen: ApiReply | Tagged = first;
-    while (!("status" in seen)) {
-      await untilChange(context, keys, seen.revision, until);
+  if (first.listing !== undefined || !query.wait) return conditionalReply(call, first, list.cacheControl);
+  const changed = await within(services, query.wait, signal, async (until) => {
+    let seen = first;
+    while (seen.listing === undefined) {
+      await untilChange(context, list, seen.revision, until);
       seen = await poll();
     }
     return seen;
   });
-  return changed ?? empty(304, first.revision, { etag: first.etag, "cache-control": cacheControl });
+  return conditionalReply(call, changed ?? first, list.cacheControl);
+}
+
+/** Replies with a list, or with 304 if the client has it. */
+export function conditionalReply(
+  call: Call,
+  { etag, revision, listing }: CurrentList,
+  cacheControl = "no-cache",
+): ApiReply | Promise<ApiReply> {
+  const headers = { etag, "cache-control": cacheControl };
+  return listing === undefined ? empty(304, revision, headers) : listJson(call, listing, revision, headers);
 }
 
 /** Waits until one of the keys may have changed after a revision. @throws the signal's reason */

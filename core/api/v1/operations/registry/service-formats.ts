@@ -6,12 +6,13 @@ import type { Catalogue } from "../../../../discovery/instances.ts";
 import { memberTargets, serviceTargets } from "../../../../discovery/prometheus.ts";
 import { traefikConfig } from "../../../../discovery/traefik.ts";
 import { errBadField } from "../../../../errors.ts";
-import type { RecipeContext } from "../../../../recipes/client-port.ts";
+import type { ReadOptions, RecipeContext } from "../../../../recipes/client-port.ts";
 import { tagOf } from "../../../../recipes/follow.ts";
-import { type ServiceCatalogue, type ServiceList, listServices } from "../../../../recipes/registry/services.ts";
+import { type ServiceCatalogue, type ServiceList, listServices, servicePrefix } from "../../../../recipes/registry/services.ts";
 import { inSlices } from "../../../../flow/steps.ts";
 import { checkUser } from "../../../auth/before-proposing.ts";
 import { nameOf } from "../../../auth/caller.ts";
+import { currentList } from "../../framework/list-cache.ts";
 import { Listing, listJson } from "../../framework/long-json.ts";
 import { type Call, operation } from "../../framework/operation.ts";
 import { json } from "../../framework/reply.ts";
@@ -71,14 +72,16 @@ const FEW_NAMES = 4;
 async function listNamed(
   { context, store, signal }: Pick<Call, "context" | "store" | "signal">,
   names: readonly string[],
-): Promise<Pick<ServiceCatalogue, "services" | "etag">> {
-  const read = (): Promise<ServiceList[]> => Promise.all(names.map((name) => listServices(context, name, {}, { signal })));
+  options: ReadOptions,
+): Promise<ServiceCatalogue> {
+  const read = (): Promise<ServiceList[]> => Promise.all(names.map((name) => listServices(context, name, {}, options)));
   const entriesOf = (all: ServiceList[]): number => all.reduce((sum, { instances }) => sum + instances.length, 0);
   const lists = await (names.length <= FEW_NAMES
     ? read()
     : store.readList({ key: utf8Encode(`services ${names[0]}`), signal, read, entriesOf }));
   const services = new Map(lists.map(({ instances }, at) => [names[at]!, instances]));
-  return { services, etag: tagOf(lists.flatMap(({ instances }) => instances)) };
+  const revision = Math.max(...lists.map((list) => list.revision));
+  return { services, revision, etag: tagOf(lists.flatMap(({ instances }) => instances)) };
 }
 
 const endpoints = operation("POST", "/v3/discovery:endpoints", () => ({
@@ -105,9 +108,15 @@ const endpoints = operation("POST", "/v3/discovery:endpoints", () => ({
     const { body, context } = call;
     const { resource_names: names = [], type_url: type = "" } = body;
     if (type !== "" && type !== ENDPOINTS_TYPE) throw errBadField("type_url", `type_url: only ${ENDPOINTS_TYPE} is served here`);
-    const { services, etag } = await (names.length === 0 ? readableServices(call) : listNamed(call, names));
-    const resources = await inSlices(context.host, instanceCount(services), loadAssignments(services, names));
-    return listJson(call, new Listing({ version_info: etag.slice(1, -1), type_url: ENDPOINTS_TYPE, resources }, SERVERS_DEPTH));
+    const toJson = async ({ services, etag }: ServiceCatalogue): Promise<Listing> => {
+      const resources = await inSlices(context.host, instanceCount(services), loadAssignments(services, names));
+      return new Listing({ version_info: etag.slice(1, -1), type_url: ENDPOINTS_TYPE, resources }, SERVERS_DEPTH);
+    };
+    const read = (options: ReadOptions): Promise<ServiceCatalogue> => listNamed(call, names, options);
+    const { listing } = await (names.length === 0
+      ? readableServices(call, { format: "envoy", toJson })
+      : currentList(call, { prefixes: names.map(servicePrefix), variant: ["envoy", names], read, toJson }));
+    return listJson(call, listing!);
   },
 }));
 

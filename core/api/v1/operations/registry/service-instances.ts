@@ -1,7 +1,15 @@
 /** Operations for services and their instances: see core/recipes/registry/services.ts. */
 import * as z from "zod";
 import type { RecipeContext } from "../../../../recipes/client-port.ts";
-import { type Entry, type Value, derivedSecret, entryIn, readEntryKey, revise } from "../../../../recipes/registry/registry.ts";
+import {
+  type Entry,
+  type Value,
+  derivedSecret,
+  entryIn,
+  readEntryKey,
+  revise,
+  watchRegistry,
+} from "../../../../recipes/registry/registry.ts";
 import {
   STATUSES,
   type ServiceChange,
@@ -15,7 +23,8 @@ import {
   statusesToPick,
   servicePrefix,
   matchesFilter,
-  watchServices,
+  serviceChanges,
+  serviceListOf,
 } from "../../../../recipes/registry/services.ts";
 import {
   CHECK_HOSTS_FLAG,
@@ -25,11 +34,12 @@ import {
   checkSettingsOf,
 } from "../../../../recipes/registry/service-check.ts";
 import { errBadField, errNoSuch } from "../../../../errors.ts";
+import { inSlices } from "../../../../flow/steps.ts";
 import { milliseconds } from "../../../../recipes/durations.ts";
 import { isLongEntry } from "../../../../recipes/registry/parsed-store.ts";
 import type { KeyValue } from "../../../../store/command.ts";
 import { durationField, flagParam, nameParam, objectField, ttlParam, waitParam } from "../../framework/fields.ts";
-import { Listing, listJson } from "../../framework/long-json.ts";
+import { Listing } from "../../framework/long-json.ts";
 import { operation } from "../../framework/operation.ts";
 import { readableServices } from "./readable-services.ts";
 import { FORMATS_OUT, formatParam, writeAs } from "./service-formats.ts";
@@ -39,6 +49,7 @@ import { knownOwner } from "./owners.ts";
 import { PickCache } from "./pick-cache.ts";
 import {
   type ListKeys,
+  conditionalReply,
   enterReply,
   enteredOut,
   entryParams,
@@ -243,17 +254,16 @@ const list = operation("GET", "/v1/services/{name}", () => ({
     304: { description: "The list has not changed." },
   },
   handle: (call) => {
-    const { context, params, query, request, services, signal } = call;
-    const { wait = 0, format, ...filter } = query;
+    const { context, params, query, request, services } = call;
+    const { wait: _, format, ...filter } = query;
     if (wantsEvents(request)) return eventStream(services, (until) => events(context, params.name, filter, lastEventId(request), until));
-    return listReply(
-      call,
-      wait,
-      CACHE,
-      () => listServices(context, params.name, filter, { signal }),
-      keysOf(params.name, filter),
-      format === undefined ? listToJson : ({ instances }) => writeAs(context, format, new Map([[params.name, instances]])),
-    );
+    return listReply(call, {
+      ...keysOf(params.name, filter),
+      variant: [filter, format],
+      cacheControl: CACHE,
+      read: (options) => listServices(context, params.name, filter, options),
+      toJson: (found) => (format === undefined ? listToJson(found) : writeAs(context, format, new Map([[params.name, found.instances]]))),
+    });
   },
 }));
 
@@ -316,19 +326,18 @@ const listAll = operation("GET", "/v1/services", () => ({
   handle: async (call) => {
     const { context, query, headers } = call;
     const { format, ...filter } = query;
-    const { services, revision, etag } = await readableServices(call, filter);
-    const cached = { etag, "cache-control": CACHE };
-    const known = headers["if-none-match"];
-    if (known === etag || known === `W/${etag}`) return empty(304, revision, cached);
-    return listJson(
-      call,
-      format === undefined ? new Listing({ services, revision }, 3) : await writeAs(context, format, services),
-      revision,
-      cached,
-    );
+    const found = await readableServices(call, {
+      filter,
+      format,
+      known: headers["if-none-match"],
+      toJson: ({ services, revision }) =>
+        format === undefined ? new Listing({ services, revision }, 3) : writeAs(context, format, services),
+    });
+    return conditionalReply(call, found, CACHE);
   },
 }));
 
+/** Unlike `watchServices`, it builds no list for a change. */
 async function* events(
   context: RecipeContext,
   name: string,
@@ -336,15 +345,18 @@ async function* events(
   after: number | undefined,
   signal: AbortSignal,
 ): AsyncGenerator<ServerEvent> {
-  for await (const step of watchServices(context, name, filter, { after, signal })) {
-    if (step.changes === null) yield { event: "snapshot", id: step.revision, data: listToJson(step) };
-    else {
-      // Only the last event of a revision has its ID. A client that resumes after an earlier one gets the whole revision again and loses
-      // nothing.
-      for (const [at, one] of step.changes.entries()) {
-        yield eventOf(one, at === step.changes.length - 1 ? step.revision : step.revision - 1);
-      }
+  const { host } = context;
+  for await (const registry of watchRegistry(context, servicePrefix(name), { after, signal })) {
+    const { revision } = registry;
+    if (registry.changes === null) {
+      const data = listToJson(await inSlices(host, registry.entries.size, serviceListOf(host, name, registry, filter)));
+      yield { event: "snapshot", id: revision, data };
+      continue;
     }
+    const changes = await inSlices(host, registry.changes.length, serviceChanges(registry.changes, filter));
+    // Only the last event of a revision has its ID. A client that resumes after an earlier one gets the whole revision again and loses
+    // nothing.
+    for (const [at, one] of changes.entries()) yield eventOf(one, at === changes.length - 1 ? revision : revision - 1);
   }
 }
 
