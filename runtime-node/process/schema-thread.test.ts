@@ -47,3 +47,8 @@ test("the values of a publication share one thread, and the first invalid one is
   await expect(checking).rejects.toThrow(/port2: .*boolean/);
   expect(runs).toBe(2);
 });
+
+test.each([undefined, impatient(60_000)])("a reference reaches the properties of other keys (%#)", async (host) => {
+  const schema = { properties: { port: { type: "integer" }, fallback: { $ref: "#" } } };
+  expect(await withSchemaCheck(host, (check) => check(schema, "fallback", { port: "80" }))).toContain("integer");
+});

@@ -7,12 +7,18 @@ import { type SchemaHost, TooSlow, type Validation, type Verdict } from "../../c
 /** Mirrors `validate` in schema-checks.ts. The first message starts the timeout. */
 const VALIDATE = `
 const { parentPort, workerData: { library, schema, draft, instances } } = require("node:worker_threads");
-const { Validator } = require(library);
+const { dereference, validate } = require(library);
+function narrowed(instance) {
+  const { properties, $recursiveAnchor } = schema;
+  if (!properties || $recursiveAnchor === true) return schema;
+  const keys = Object.keys(instance).filter((key) => Object.hasOwn(properties, key));
+  return Object.create(schema, { properties: { value: Object.fromEntries(keys.map((key) => [key, properties[key]])) } });
+}
 parentPort.postMessage({});
-const validator = new Validator(schema, draft);
+const lookup = dereference(schema);
 const verdicts = [];
 for (const instance of instances) {
-  const { valid, errors } = validator.validate(instance);
+  const { valid, errors } = validate(instance, narrowed(instance), draft, lookup);
   verdicts.push(valid ? null : (errors.at(-1)?.error ?? "the value does not match the schema"));
   if (!valid) break;
 }

@@ -2,14 +2,14 @@
  * Validates configuration values against their JSON Schema. A schema can be invalid, infinitely recursive, or very slow. Most checks finish
  * quickly; a slow one is aborted and rerun in another thread.
  */
-import { type Schema, Validator } from "@cfworker/json-schema";
+import { type Schema, dereference, validate as validateInstance } from "@cfworker/json-schema";
 import { errSchemaFailed } from "../../../../errors.ts";
 import type { BatchedSchemaCheck, SchemaCheck } from "../../../../recipes/config/config.ts";
 
 /** Time budgets for a request's checks: on the event loop before yielding, and in total in the other thread. */
 const INLINE_MS = 20;
 const OFF_THREAD_MS = 500;
-/** Added for each value, because the validator visits every property of the schema for each. */
+/** Added for each value of a publication. */
 const OFF_THREAD_MS_PER_VALUE = 2;
 const DRAFT = "2020-12";
 
@@ -93,14 +93,23 @@ export async function withSchemaCheck<T>(host: SchemaHost | undefined, work: (ch
 
 /** The validator interprets the schema instead of compiling it to code, so it also runs where `eval` is forbidden. */
 function validate({ schema, draft, instances }: Validation): Verdict[] {
-  const validator = new Validator(schema, draft);
+  const lookup = dereference(schema);
   const verdicts: Verdict[] = [];
   for (const instance of instances) {
-    const { valid, errors } = validator.validate(instance);
+    const { valid, errors } = validateInstance(instance, narrowed(schema, instance), draft, lookup);
     verdicts.push(valid ? null : (errors.at(-1)?.error ?? "the value does not match the schema"));
     if (!valid) break;
   }
   return verdicts;
+}
+
+/** The schema without the properties of other keys, all of which the validator would visit. References still lead to the whole schema. */
+function narrowed(schema: Schema, instance: object): Schema {
+  const { properties, $recursiveAnchor } = schema;
+  if (!properties || $recursiveAnchor === true) return schema;
+  const keys = Object.keys(instance).filter((key) => Object.hasOwn(properties, key));
+  // A copy would lack the hidden fields that `dereference` has added.
+  return Object.create(schema, { properties: { value: Object.fromEntries(keys.map((key) => [key, properties[key]])) } }) as Schema;
 }
 
 /** The validator only computes, so whatever it throws is due to the schema. */
