@@ -91,7 +91,7 @@ describe("a file of names and values", () => {
     expect(await read("a: 1", { name: "x/.env.local", format: "yaml" })).toEqual({ a: "1" });
     expect(await read("NAME: a=b", { name: "x.YAML" })).toEqual({ NAME: "a=b" });
     await expect(read("NAME: a=b", { name: "x/.env.local" })).rejects.toThrow("x/.env.local, line 1: expected NAME=VALUE");
-    await expect(read("a=1", { name: "x.toml" })).rejects.toThrow("x.toml has an unsupported format: convert it to JSON or YAML");
+    await expect(read("a=1", { name: "x.toml" })).rejects.toThrow("x.toml has an unsupported format (TOML): convert it to YAML or JSON");
   });
 
   test("may have names that exports have too", async () => {

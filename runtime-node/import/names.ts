@@ -154,6 +154,8 @@ function hasNonJsonNumber(node: unknown): boolean {
 
 /** A number as JSON writes it. Others, such as 0x1F, have to be converted. Source: RFC 8259 section 6 */
 const JSON_NUMBER = /^-?(0|[1-9]\d*)(\.\d+)?([eE][-+]?\d+)?$/;
+/** The other spellings of an integer in YAML. */
+const OTHER_INTEGER = /^(\+[1-9]\d*|0x[\da-fA-F]+|0o[0-7]+)$/;
 
 /** Writes a part of a document as JSON, with all digits of its numbers. */
 function jsonOf(node: unknown): string {
@@ -162,7 +164,9 @@ function jsonOf(node: unknown): string {
   if (!isScalar(node)) return "null";
   const { value, source = "" } = node;
   if (value instanceof Uint8Array) return JSON.stringify(Buffer.from(value).toString("base64"));
-  return typeof value === "number" && JSON_NUMBER.test(source) ? source : JSON.stringify(value);
+  if (typeof value !== "number") return JSON.stringify(value);
+  if (JSON_NUMBER.test(source)) return source;
+  return OTHER_INTEGER.test(source) ? String(BigInt(source)) : JSON.stringify(value);
 }
 
 /** The name before a colon; empty if there is none. */

@@ -72,7 +72,7 @@ describe("readSource()", () => {
     ["keys and values", "it, line 1 is not valid JSON: "],
     ['// today\n{"key":"YQ=="}', 'it, line 1 is not valid JSON: remove the line "// today": '],
     ['All keys\n\n{"key":"YQ=="}', 'it, line 1 is not valid JSON: remove the line "All keys" if it is a title: '],
-    ["[app]\ncolor=blue", 'it, line 1 is not valid JSON: remove the line "[app]" if it is a title: '],
+    ["[app]\ncolor=blue", "it has an unsupported format (TOML or INI)"],
     ['[{"key":"abcd","value":""}]', 'it, line 1: the key "abcd" can be text or base64'],
     ["PK\x03\x04", "it is a ZIP archive or a workbook"],
     ['{"key":"YQ==","value":"MQ=="', "it, line 1 is not valid JSON: "],

@@ -41,6 +41,8 @@ const OTHERS: readonly (readonly [RegExp, string])[] = [
 const NAMES_BYTES_MAX = 16 * 1024 * 1024;
 /** Unsupported formats that could be mistaken for supported ones. */
 const OTHER_NAMES = /\.(csv|tsv|toml|ini|properties|xml)(\.gz)?$/i;
+/** A heading such as `[database]` or `[[servers]]`. */
+const SECTION = /^\s*\[\[?[a-z_][\w.\-" ]*\]\]?\s*(#.*)?$/i;
 
 /** Opens a source. @param format undefined: detect it @throws CommandError or QuorateError for a damaged or unknown file */
 export async function readSource(file: InputFile, format: Format | undefined, separator = SEPARATOR): Promise<Source> {
@@ -71,19 +73,28 @@ async function documentFormatOf(file: InputFile): Promise<Format | undefined> {
   throw new CommandError(`${file.name}, line ${parsed.line} is not valid JSON: ${parsed.problem}`, EXIT.input);
 }
 
+function errUnsupportedFormat(file: InputFile, format: string): CommandError {
+  return new CommandError(`${file.name} has an unsupported format (${format}): convert it to YAML or JSON`, EXIT.input);
+}
+
 async function textFormatOf(file: InputFile): Promise<Format> {
   const name = basename(file.name).replace(/\.gz$/i, "");
+  const otherFormat = OTHER_NAMES.exec(name)?.[1]?.toUpperCase();
+  const isYamlName = /\.ya?ml$/i.test(name);
+  const isEnvName = /^\.env(\.|$)|\.env$/i.test(name);
   let first: string | undefined;
   for (const line of file.lines()) {
     first ??= line.trim() === "" ? undefined : line;
     if (isIgnorable(line)) continue;
+    const isSection = otherFormat === "TOML" ? /^\s*\[/.test(line) : SECTION.test(line);
+    if (isSection && !isYamlName && !isEnvName) throw errUnsupportedFormat(file, otherFormat ?? "TOML or INI");
     const mayBeJson = /^\s*[[{/]/.test(line);
     const format = mayBeJson ? await documentFormatOf(file) : undefined;
     if (format !== undefined) return format;
     if (/^\s*[[{]/.test(line) && line === first) return isExport(file, line) ? "json" : "yaml";
-    if (/\.ya?ml$/i.test(name)) return "yaml";
-    if (/^\.env(\.|$)|\.env$/i.test(name)) return "env";
-    if (OTHER_NAMES.test(name)) throw new CommandError(`${file.name} has an unsupported format: convert it to JSON or YAML`, EXIT.input);
+    if (isYamlName) return "yaml";
+    if (isEnvName) return "env";
+    if (otherFormat !== undefined) throw errUnsupportedFormat(file, otherFormat);
     if (/^\s*(export\s+)?[\w.-]+\s*=/.test(line)) return "env";
     return /^("[^"]*"|'[^']*'|[^\s"'`{[][^:]*):(\s|$)/.test(line) ? "yaml" : "json";
   }

@@ -37,6 +37,7 @@ test.each([
     'n: 1\ns: "1"\nnone:\ndb: { on: true, id: 12345678901234567890 }',
     { n: "1", s: '"1"', none: "null", db: '{"on":true,"id":12345678901234567890}' },
   ],
+  ["hex.yaml", "id: 0xFFFFFFFFFFFFFFFF", { id: "18446744073709551615" }],
   ["a.json", '{ // comment\n"s": "true", "list": [1] }', { s: '"true"', list: "[1]" }],
   [".env", 'N=1\nS="1"\nON=true\nV=1.10\nE=\nT=a b', { N: "1", S: '"1"', ON: "true", V: '"1.10"', E: '""', T: '"a b"' }],
   ["plain.jsonl", exported("a", "b/c"), { a: "1", "b/c": "1" }],
@@ -52,6 +53,24 @@ test.each([
   ["a: 1\n---\nb: 2", "line 3: a configuration is one document"],
 ])("the file %j is refused", async (text, message) => {
   await expect(read("a.yaml", text)).rejects.toThrow(message);
+});
+
+test.each([
+  ["a.toml", '[database]\nhost = "db"'],
+  ["a.toml", '# servers\n[["my servers"]]\nport = 1'],
+  ["standard input", '[database]\nhost = "db"'],
+])("%s with %j is refused as TOML", async (name, text) => {
+  await expect(read(name, text)).rejects.toThrow("unsupported format (TOML");
+});
+
+test("--keys-only prints no values", async () => {
+  await q.config("secret").transact((changes) => ["password", "old"].forEach((key) => changes.set(key, "before")));
+  const run = (...more: string[]): ReturnType<typeof publish> =>
+    publish("secret", "password: after\ntoken: after", "old=", "--keys-only", ...more);
+  expect((await run("--dry-run")).stdout).toBe("changed password\nadded token\ndeleted old\ndry run: nothing was published\n");
+  const { stdout } = await run("-w", "json");
+  expect(stdout).toContain('{"key":"password","change":"changed"}');
+  expect(stdout).not.toMatch(/before|after/);
 });
 
 test("only the difference is published, at one revision, and not in a dry run", async () => {

@@ -15,6 +15,15 @@ interface Difference {
   readonly kept: readonly string[];
   /** undefined: nothing was published. */
   readonly publishedAt: number | undefined;
+  /** false: only the keys are printed, because values may be secrets. */
+  readonly showsValues: boolean;
+}
+
+/** The change of one key. null: it has no value. */
+interface Row {
+  readonly key: string;
+  readonly before: string | null;
+  readonly after: string | null;
 }
 
 /** The changes that give keys the wanted values. Each requires that its key is still as it was read. */
@@ -25,20 +34,26 @@ export function changesTo({ entries }: ConfigSnapshot, wanted: ReadonlyMap<strin
 }
 
 /** The output of `config publish`. */
-export function shownDifference({ before, changes, kept, publishedAt }: Difference): Shown {
+export function shownDifference({ before, changes, kept, publishedAt, showsValues }: Difference): Shown {
   const rows = changes.map(({ key, value }) => ({ key, before: textOf(before.entries.get(key)?.value), after: textOf(value) }));
-  const lines: string[] = [];
-  for (const row of rows) {
-    if (row.before !== null) lines.push(`- ${row.key}=${row.before}`);
-    if (row.after !== null) lines.push(`+ ${row.key}=${row.after}`);
-  }
+  const keysOnly = rows.map((row) => ({ key: row.key, change: kindOf(row) }));
+  const lines = showsValues ? rows.flatMap(linesOf) : keysOnly.map(({ key, change }) => `${change} ${key}`);
   if (kept.length > 0) lines.push(`kept, although not in the file: ${kept.join(", ")} (the argument KEY= deletes a key)`);
   if (publishedAt !== undefined) lines.push(`published at revision ${publishedAt}`);
   else lines.push(changes.length === 0 ? "no changes to publish" : "dry run: nothing was published");
   return {
     simple: () => utf8Encode(lines.map((line) => `${inOneLine(line)}\n`).join("")),
-    json: () => ({ ...(publishedAt !== undefined && { revision: publishedAt }), changes: rows, kept }),
+    json: () => ({ ...(publishedAt !== undefined && { revision: publishedAt }), changes: showsValues ? rows : keysOnly, kept }),
   };
+}
+
+function linesOf({ key, before, after }: Row): string[] {
+  return [...(before === null ? [] : [`- ${key}=${before}`]), ...(after === null ? [] : [`+ ${key}=${after}`])];
+}
+
+function kindOf({ before, after }: Row): "added" | "changed" | "deleted" {
+  if (before === null) return "added";
+  return after === null ? "deleted" : "changed";
 }
 
 /** Compact JSON, so that the type is visible and spacing is no difference. null: there is no value. */

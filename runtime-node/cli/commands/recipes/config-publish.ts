@@ -6,6 +6,7 @@ import type { Bytes } from "../../../../core/bytes/bytes.ts";
 import { utf8Encode } from "../../../../core/bytes/utf8.ts";
 import { isReason } from "../../../../core/errors.ts";
 import { type ConfigChange, checkValues, configKey, configSchema, readConfig } from "../../../../core/recipes/config/config.ts";
+import { CHANGES_MAX } from "../../../../core/recipes/config/limits.ts";
 import type { ConfigFileOptions } from "../../../import/config-values.ts";
 import { InputFile } from "../../../import/input-file.ts";
 import { FORMAT_NAMES, type Format } from "../../../import/read-source.ts";
@@ -20,6 +21,7 @@ import { printError } from "../../../visible-text.ts";
 
 interface PublishFlags {
   readonly dryRun?: boolean;
+  readonly keysOnly?: boolean;
   readonly format?: Format;
 }
 
@@ -28,14 +30,15 @@ type. In a .env file, a value in quotes is text, and others get their type as ar
 the file lacks are kept and listed.`;
 
 export function publishCommand(): Command {
-  const command = newCommand("publish", "set and delete values in one revision");
+  const command = newCommand("publish", "publish the values of a file or of arguments in one revision");
   command.usage("[options] <namespace> [file] [key=value...]");
   command.argument("<namespace>", "name of the configuration");
   command.argument(
-    "<key=value...>",
-    "values as JSON or plain text (1.10 stays text, because JSON would drop the zero); KEY= deletes the key",
+    "<file|key=value...>",
+    "a YAML, JSON or .env file (- is standard input), and values as JSON or plain text (1.10 stays text, because JSON would drop the zero); KEY= deletes the key",
   );
   command.option("--dry-run", "print the difference, and publish nothing");
+  command.option("--keys-only", "print the difference without values, to keep secrets out of logs");
   command.addOption(
     new Option("--format <NAME>", `${FORMAT_NAMES.join(", ")} (default: detected; yaml is also for plain JSON)`).choices(FORMAT_NAMES),
   );
@@ -47,7 +50,7 @@ async function publish(
   { cluster, print }: Run,
   namespace: string,
   given: readonly string[],
-  { dryRun = false, format }: PublishFlags,
+  { dryRun = false, keysOnly = false, format }: PublishFlags,
 ): Promise<void> {
   const { path, pairs } = parseArguments(given);
   if (path === undefined && !dryRun) {
@@ -67,7 +70,7 @@ async function publish(
   const publishedAt = dryRun || changes.length === 0 ? undefined : await send(cluster, namespace, changes);
   if (before.entries.size === 0)
     printError(`Note: the configuration ${namespace} had no values. If it should, check its name and --endpoints.`);
-  print.show(shownDifference({ before, changes, kept, publishedAt }));
+  print.show(shownDifference({ before, changes, kept, publishedAt, showsValues: !keysOnly }));
 }
 
 /** @returns the path of the file, and the values of the other arguments; null deletes a key */
@@ -100,6 +103,9 @@ async function readFile(path: string, options: ConfigFileOptions): Promise<Map<s
 
 /** Lets a dry run fail for the names and values that the store would refuse. */
 async function checkAsStore(cluster: Cluster, namespace: string, changes: readonly ConfigChange[]): Promise<void> {
+  // The store's limit is higher if its --max-txn-ops is.
+  if (changes.length > CHANGES_MAX)
+    printError(`warning: ${changes.length} keys change, and by default a store accepts at most ${CHANGES_MAX} at once`);
   for (const { key } of changes) configKey(namespace, key);
   const schema = await configSchema(cluster.client(), namespace);
   if (schema === null) return;
