@@ -1,85 +1,127 @@
-/** Searches the history of a configuration backwards for a valid state. It needs only the permission to read the configuration. */
+/** Reads and checks earlier states of a configuration. It needs only the permission to read the configuration. */
 import type { QuorateError } from "../../core/errors.ts";
 import type { CallOptions, RecipeContext } from "../../core/recipes/client-port.ts";
-import { type ConfigSnapshot, configPrefix, readConfig } from "../../core/recipes/config/config.ts";
+import { type ConfigEntry, type ConfigSnapshot, configPrefix, keyIn, readConfig } from "../../core/recipes/config/config.ts";
 import { isHistoryGone } from "../../core/recipes/follow.ts";
 import { keysUnder } from "../../core/recipes/requests.ts";
 import { type RecipeRetryOptions, isCompacted } from "../../core/recipes/retry.ts";
 import { openScope } from "../../core/recipes/scope.ts";
-import type { StandardSchema } from "../keys/values.ts";
-import { type ConfigIssue, checkState } from "./config-schema.ts";
+import type { Checked, ConfigIssue } from "./config-schema.ts";
 
-/** Each state takes a request, for which a request of the application may be waiting. */
-const STATES_MAX = 16;
-/** After this many states, changes of keys without an issue are skipped. They matter only to rules that span several keys. */
-const SINGLE_STEPS_MAX = 4;
+/** The most states that are read one after another, because a request of the application may be waiting. */
+export const SEARCH_DEPTH_MAX = 16;
+/** The most states that are read for all invalid keys together. */
+const STATES_MAX = 64;
 /** A watch does not report that it has found nothing, so it ends after this time. */
 const DELETIONS_WAIT_MS = 500;
 
-/** A state that matches the schema. */
-export interface ValidState<T> extends Omit<ConfigSnapshot, "etag"> {
-  /** The output of the schema. */
-  readonly values: T;
+export type ConfigEntries = ConfigSnapshot["entries"];
+
+/** Stored values, which may come from several revisions. */
+export interface ConfigState {
+  readonly entries: ConfigEntries;
+  /** They include every change up to this revision. */
+  readonly revision: number;
+}
+
+/** A state that was published. It is valid if it has no issues. */
+export interface PublishedState extends ConfigState {
+  readonly issues: readonly ConfigIssue[];
+}
+
+/** A configuration, and what a reader requires of it. */
+export interface TypedSource<T> {
+  readonly context: RecipeContext;
+  readonly namespace: string;
+  readonly check: (entries: ConfigEntries) => Promise<Checked<T>>;
 }
 
 /** Options of the requests of a search. */
 export type SearchOptions = CallOptions & Pick<RecipeRetryOptions, "until">;
 
-interface Search<T> {
-  readonly namespace: string;
-  readonly schema: StandardSchema<unknown, T>;
-  /** The state to start from, which has these issues. */
-  readonly invalid: ConfigSnapshot;
-  readonly issues: readonly ConfigIssue[];
-  /** Only later revisions are read. */
-  readonly after: number;
+/** States by revision. undefined: it has been compacted. */
+export type KnownStates = ReadonlyMap<number, PublishedState | undefined>;
+
+interface Deletion {
+  readonly key: string;
+  readonly revision: number;
 }
 
-/** Returns the last valid state before an invalid one; undefined if the history or the limit of the search ends first. */
-export async function findValidState<T>(
-  context: RecipeContext,
-  search: Search<T>,
-  options: SearchOptions,
-): Promise<ValidState<T> | undefined> {
-  let { invalid: state, issues } = search;
-  let deletions: readonly number[] | undefined;
-  for (let step = 0; step < STATES_MAX; step++) {
-    // A deleted key leaves no revision in the state.
-    const mayLackKey = issues.some(({ key }) => key === undefined || !state.entries.has(key));
-    if (mayLackKey) deletions ??= await readDeletions(context, search, options);
-    const isSuspect = (name: string): boolean => step < SINGLE_STEPS_MAX || issues.some(({ key }) => key === name || key === undefined);
-    const puts = [...state.entries].filter(([name]) => isSuspect(name)).map(([, entry]) => entry.revision);
-    const lastDeletion = deletions?.findLast((deletedAt) => deletedAt <= state.revision) ?? 0;
-    const revision = puts.reduce((last, put) => Math.max(last, put), lastDeletion) - 1;
-    if (revision <= search.after) return undefined;
+/** The history before one published state. Its methods throw the errors of their requests. */
+export class ConfigHistory {
+  /** What the next search is likely to need again. */
+  readonly used: Map<number, PublishedState | undefined> = new Map();
+  readonly published: PublishedState;
+  readonly #source: TypedSource<unknown>;
+  readonly #known: KnownStates;
+  readonly #options: SearchOptions;
+  readonly #reads = new Map<number, Promise<PublishedState | undefined>>();
+  #deletions: Promise<readonly Deletion[]> | undefined;
+
+  constructor(source: TypedSource<unknown>, published: PublishedState, { known, ...options }: SearchOptions & { known: KnownStates }) {
+    this.#source = source;
+    this.published = published;
+    this.#known = new Map(known).set(published.revision, published);
+    this.#options = options;
+  }
+
+  /** @returns undefined if the state has been compacted, or too many have been read */
+  async stateAt(revision: number): Promise<PublishedState | undefined> {
+    if (!this.#reads.has(revision)) {
+      if (revision < 1 || this.#reads.size >= STATES_MAX) return undefined;
+      this.#reads.set(revision, this.#read(revision));
+    }
+    const state = await this.#reads.get(revision);
+    this.used.set(revision, state);
+    return state;
+  }
+
+  /** The revision at which a key got its value in a state, or was deleted; 0 if that is unknown. */
+  async lastChangeOf(key: string, state: ConfigState): Promise<number> {
+    const put = state.entries.get(key)?.revision;
+    return put ?? (await this.#deletionsUpTo(state)).findLast((deletion) => deletion.key === key)?.revision ?? 0;
+  }
+
+  /** The revision of the publication that led to a state; 0 if that is unknown. */
+  async lastChange(state: ConfigState): Promise<number> {
+    const changes = [...state.entries.values(), ...(await this.#deletionsUpTo(state))];
+    return changes.reduce((last, { revision }) => Math.max(last, revision), 0);
+  }
+
+  async #read(revision: number): Promise<PublishedState | undefined> {
+    if (this.#known.has(revision)) return this.#known.get(revision);
+    const { context, namespace, check } = this.#source;
     try {
-      state = await readConfig(context, search.namespace, { ...options, revision });
+      const { entries } = await readConfig(context, namespace, { ...this.#options, revision });
+      return { entries, revision, issues: (await check(entries)).issues ?? [] };
     } catch (error) {
       if (isHistoryGone(error)) return undefined;
       throw error;
     }
-    const checked = await checkState(search.schema, state.entries);
-    if (checked.issues === undefined) return { ...state, values: checked.values };
-    issues = checked.issues;
   }
-  return undefined;
+
+  /** A deleted key leaves no revision in a state. */
+  async #deletionsUpTo(state: ConfigState): Promise<Deletion[]> {
+    this.#deletions ??= readDeletions(this.#source, this.published.revision, this.#options);
+    return (await this.#deletions).filter(({ revision }) => revision <= state.revision);
+  }
 }
 
-/** The revisions at which keys were deleted, oldest first. */
-async function readDeletions(
-  { host, store }: RecipeContext,
-  { namespace, invalid, after }: Search<unknown>,
-  { signal }: CallOptions,
-): Promise<number[]> {
-  const revisions: number[] = [];
-  const scope = openScope(host, [signal], DELETIONS_WAIT_MS);
+/** Oldest first. */
+async function readDeletions({ context, namespace }: TypedSource<unknown>, upTo: number, { signal }: CallOptions): Promise<Deletion[]> {
+  const deletions: Deletion[] = [];
+  const prefix = configPrefix(namespace);
+  const scope = openScope(context.host, [signal], DELETIONS_WAIT_MS);
   const readAfter = async (known: number): Promise<void> => {
-    if (known >= invalid.revision) return;
-    const request = { ...keysUnder(configPrefix(namespace)), startRevision: known + 1, noPut: true, signal: scope.signal };
+    if (known >= upTo) return;
+    const request = { ...keysUnder(prefix), startRevision: known + 1, noPut: true, signal: scope.signal };
     try {
-      for await (const { events, revision } of store.watch(request)) {
-        for (const { kv } of events) revisions.push(kv.modRevision);
-        if (revision >= invalid.revision) return;
+      for await (const { events, revision } of context.store.watch(request)) {
+        for (const { kv } of events) {
+          const key = keyIn(prefix, kv.key);
+          if (key !== undefined) deletions.push({ key, revision: kv.modRevision });
+        }
+        if (revision >= upTo) return;
       }
     } catch (error) {
       if (!isCompacted(error)) throw error;
@@ -87,7 +129,20 @@ async function readDeletions(
       if (oldest > known) await readAfter(oldest);
     }
   };
-  await readAfter(after).finally(() => scope.close());
+  await readAfter(0).finally(() => scope.close());
   signal?.throwIfAborted();
-  return revisions;
+  return deletions;
+}
+
+/** The value to use for a key. undefined: it has none, so that its default applies. */
+export type Replacement = readonly [key: string, entry: ConfigEntry | undefined];
+
+/** Returns a copy with other values for some keys. */
+export function withReplacements(entries: ConfigEntries, replacements: Iterable<Replacement>): ConfigEntries {
+  const result = new Map(entries);
+  for (const [key, entry] of replacements) {
+    if (entry === undefined) result.delete(key);
+    else result.set(key, entry);
+  }
+  return result;
 }

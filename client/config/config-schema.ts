@@ -2,8 +2,10 @@
 import { type Bytes, toUint8Array } from "../../core/bytes/bytes.ts";
 import { type QuorateError, errBadValue } from "../../core/errors.ts";
 import type { ConfigChange } from "../../core/recipes/config/config.ts";
+import { losesDigitsOrValue, quoteLongIntegers, roundingWarning } from "../../core/recipes/config/long-integers.ts";
 import { parseConfigValue } from "../../core/recipes/config/values.ts";
 import type { StandardSchema } from "../keys/values.ts";
+import { warnOnce } from "../warnings.ts";
 
 /** A reason why a state is invalid. */
 export interface ConfigIssue {
@@ -14,7 +16,9 @@ export interface ConfigIssue {
 }
 
 type Entries = Iterable<readonly [string, { readonly value: Bytes }]>;
-type Checked<T> = { readonly values: T; readonly issues?: undefined } | { readonly issues: readonly ConfigIssue[] };
+
+/** The output of a schema, or why it refuses a state. */
+export type Checked<T> = { readonly values: T; readonly issues?: undefined } | { readonly issues: readonly ConfigIssue[] };
 
 /** The properties that tell a schema from a codec. `in` is the first schema of a Zod pipe. */
 interface SchemaOrCodec extends Partial<StandardSchema> {
@@ -36,27 +40,49 @@ function takesText(schema: SchemaOrCodec): boolean {
   return schema.in === undefined ? /^(string|enum|custom)$/.test(schema.type ?? "") : takesText(schema.in);
 }
 
-/** Applies a schema to stored values, and never throws. */
+/** Applies a schema to stored values, and never throws. It gets long integers as strings, and as numbers where it refuses those. */
 export async function checkState<T>(schema: StandardSchema<unknown, T>, entries: Entries): Promise<Checked<T>> {
-  const input = Object.fromEntries(Array.from(entries, ([key, { value }]) => [key, inputOf(value)]));
+  const all = Array.from(entries, ([key, { value }]) => ({ key, value, quoted: quoteLongIntegers(value, losesDigitsOrValue) }));
+  const exactInput = (): object => Object.fromEntries(all.map(({ key, quoted }) => [key, inputOf(quoted)]));
+  const exact = await validate(schema, exactInput());
+  const isRefused = (key: string): boolean => exact.issues?.some((issue) => issue.key === key || issue.key === undefined) === true;
+  const refused = all.filter(({ key, value, quoted }) => quoted !== value && isRefused(key));
+  if (refused.length === 0) return exact;
+  const rounded = await validate(schema, {
+    ...exactInput(),
+    ...Object.fromEntries(refused.map(({ key, value }) => [key, inputOf(value)])),
+  });
+  if (rounded.issues === undefined) {
+    for (const { key } of refused) warnOnce(roundingWarning(`the configuration key ${JSON.stringify(key)}`), `rounding ${key}`);
+    return rounded;
+  }
+  // Rounding must not add issues to a state that is invalid for another reason.
+  const keysWithIssues = new Set(exact.issues?.map(({ key }) => key));
+  const isWorse = refused.some(({ key }) => !keysWithIssues.has(key) && rounded.issues.some((issue) => issue.key === key));
+  return isWorse ? exact : rounded;
+}
+
+async function validate<T>(schema: StandardSchema<unknown, T>, input: object): Promise<Checked<T>> {
   try {
     const result = await schema["~standard"].validate(input);
     if (result.issues === undefined) return { values: result.value };
-    return { issues: result.issues.map(issueOf) };
+    return { issues: result.issues.flatMap(issuesOf) };
   } catch (error) {
     // A transform such as `new URL(text)` refuses a value by throwing.
     return { issues: [{ key: undefined, message: error instanceof Error ? error.message : String(error) }] };
   }
 }
 
-function issueOf({ message, path = [] }: { message: string; path?: readonly unknown[] | undefined }): ConfigIssue {
+function issuesOf({ message, path = [], keys }: { message: string; path?: readonly unknown[] | undefined; keys?: unknown }): ConfigIssue[] {
+  // A strict Zod object lists its unknown keys in one issue without a path.
+  if (path.length === 0 && Array.isArray(keys)) return keys.map((key) => ({ key: String(key), message }));
   const names = Array.from(path, (step) => String((step as { key?: unknown } | null)?.key ?? step));
-  return { key: names[0], message: names.length === 0 ? message : `${names.join(".")}: ${message}` };
+  return [{ key: names[0], message: names.length === 0 ? message : `${names.join(".")}: ${message}` }];
 }
 
 /** A binary value is passed on, because a default would otherwise replace it unnoticed. */
 function inputOf(stored: Bytes): unknown {
-  const value = parseConfigValue(stored);
+  const value = parseConfigValue(stored, JSON.parse);
   return value === undefined ? toUint8Array(stored) : value;
 }
 
@@ -79,7 +105,7 @@ export async function issuesOfChanges(
 
 /** The `badValue` error for a state that is invalid, or would be after a change. */
 export function errInvalidConfig(namespace: string, issues: readonly ConfigIssue[], verb: "does" | "would" = "does"): QuorateError {
-  const reasons = issues.map(({ message }) => message).join("; ");
+  const reasons = [...new Set(issues.map(({ message }) => message))].join("; ");
   const key = issues[0]?.key;
   const message = `the configuration ${JSON.stringify(namespace)} ${verb} not match its schema: ${reasons}`;
   return errBadValue(message, undefined, key === undefined ? {} : { key });

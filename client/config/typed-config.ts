@@ -4,10 +4,11 @@ import { differences, readConfig, subscribeConfig } from "../../core/recipes/con
 import type { Rollout } from "../../core/recipes/config/rollout.ts";
 import type { Duration } from "../../core/recipes/durations.ts";
 import { type StandardSchema, json } from "../keys/values.ts";
+import type { TypedSource } from "./config-history.ts";
 import { checkState, errInvalidConfig, issuesOfChanges } from "./config-schema.ts";
 import { type ChangeOptions, Config, type ConfigOptions, type ConfigPublishOptions, type ConfigValue, nearOptions } from "./config.ts";
 import { type TypedConfigView, TypedNearConfig, viewOfChoice } from "./typed-near-config.ts";
-import { type StateChoice, type TypedSource, chooseState } from "./valid-state.ts";
+import { type StateChoice, chooseState } from "./valid-state.ts";
 
 /** A valid state after a change. */
 export interface TypedConfigUpdate<T> extends TypedConfigView<T> {
@@ -34,7 +35,7 @@ export class TypedConfig<T, In = T> {
 
   /** Creates an object for a configuration, without sending a request. */
   constructor(context: RecipeContext, namespace: string, schema: StandardSchema<In, T>, options: ConfigOptions = {}) {
-    this.#source = { context, namespace, schema };
+    this.#source = { context, namespace, check: (entries) => checkState(schema, entries) };
     this.#untyped = new Config(context, namespace, json(), options, async (changes, signal) => {
       const { entries } = await readConfig(context, namespace, { signal });
       const issues = await issuesOfChanges(schema, entries, changes);
@@ -71,14 +72,14 @@ export class TypedConfig<T, In = T> {
   }
 
   /**
-   * Reads the last valid state, or exactly the state at `revision`.
-   * @throws QuorateError `badValue` if there is no such state that is valid; `compacted`
+   * Reads the current values, with earlier ones in place of invalid ones, or exactly the state at `revision`.
+   * @throws QuorateError `badValue` if the result does not match the schema; `compacted`
    */
   async read(options: CallOptions & { readonly revision?: number } = {}): Promise<TypedConfigView<T>> {
     return viewOfChoice(await this.#read(options));
   }
 
-  /** Yields the last valid state, and then each later valid one. @throws QuorateError `badValue` if there is none to begin with */
+  /** Yields the values that `read` returns, now and after each change. @throws QuorateError `badValue` if there are none to begin with */
   async *subscribe(options: CallOptions & Pick<WatchRequest, "onFollowing"> = {}): AsyncGenerator<TypedConfigUpdate<T>, void, void> {
     const { context, namespace } = this.#source;
     const { signal } = options;
@@ -89,8 +90,9 @@ export class TypedConfig<T, In = T> {
         const isNext = step.changes !== "reset";
         choice = await chooseState(this.#source, step, { previous: choice, isNext, signal, until: Infinity });
         const view = viewOfChoice(choice);
-        if (choice.state === before) continue;
-        yield { ...view, changed: isNext && before ? differences(before, step).map(({ key }) => key) : "reset" };
+        const changed = before && differences(before, choice.state!).map(({ key }) => key);
+        if (choice.error !== undefined && changed?.length === 0) continue;
+        yield { ...view, changed: isNext && changed ? changed : "reset" };
       }
     } catch (error) {
       if (!signal?.aborted) throw error;
@@ -123,14 +125,14 @@ export class TypedConfig<T, In = T> {
   }
 
   async #read(options: CallOptions & { readonly revision?: number }): Promise<StateChoice<T>> {
-    const { context, namespace, schema } = this.#source;
+    const { context, namespace, check } = this.#source;
     const snapshot = await readConfig(context, namespace, options);
     if (!options.revision) {
       this.#lastRead = await chooseState(this.#source, snapshot, { previous: this.#lastRead, signal: options.signal });
       return this.#lastRead;
     }
-    const checked = await checkState(schema, snapshot.entries);
+    const checked = await check(snapshot.entries);
     if (checked.issues !== undefined) throw errInvalidConfig(namespace, checked.issues);
-    return { state: { ...snapshot, values: checked.values }, error: undefined, issues: [], etag: snapshot.etag };
+    return { state: { ...snapshot, values: checked.values }, error: undefined, published: { ...snapshot, issues: [] } };
   }
 }

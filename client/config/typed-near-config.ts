@@ -2,15 +2,16 @@
 import { type QuorateError, errBadValue } from "../../core/errors.ts";
 import type { CallOptions } from "../../core/recipes/client-port.ts";
 import { NearConfig } from "../../core/recipes/config/config.ts";
-import { type StateChoice, type TypedSource, chooseState } from "./valid-state.ts";
+import type { TypedSource } from "./config-history.ts";
+import { type StateChoice, chooseState } from "./valid-state.ts";
 
 /** A valid state of a configuration. */
 export interface TypedConfigView<T> {
   /** The output of the schema, which includes its defaults. */
   values: Readonly<T>;
-  /** Revision of the store as of which these are the published values; 1 if defaults replace invalid ones. */
+  /** Revision of the store up to which these values include every change; 1 if the history of an invalid value is unknown. */
   revision: number;
-  /** Set if the published state is invalid, so that these are not its values. Says why. */
+  /** Set if the published state is invalid, so that some of these are not its values. Says why. */
   error: QuorateError | undefined;
 }
 
@@ -20,7 +21,7 @@ export function viewOfChoice<T>({ state, error }: StateChoice<T>): TypedConfigVi
   return { values: state.values, revision: state.revision, error };
 }
 
-/** A local copy of a configuration, kept up to date. It keeps the last valid state during an outage, and if an invalid one is published. */
+/** A local copy of a configuration, kept up to date. It keeps its values during an outage, and an invalid key keeps its last valid one. */
 export class TypedNearConfig<T> {
   readonly #namespace: string;
   readonly #copy: NearConfig;

@@ -1,22 +1,32 @@
 /**
- * Chooses the state of a configuration that a reader with a schema uses. It is the first of these that is valid:
+ * Chooses the values of a configuration that a typed reader uses. They are the first of these that pass its check:
  * 1. the published state;
- * 2. the last valid state in the store's history, so that an instance that has just started agrees with those that were running;
- * 3. the state that the reader has used so far;
- * 4. the published state, with defaults in place of the invalid values.
+ * 2. that state with earlier values for the invalid keys, and for the keys that were changed together with them (invalid-keys.ts);
+ * 3. the same for the invalid keys alone;
+ * 4. a valid state with all later publications that keep it valid (valid-publications.ts).
  *
- * An invalid state is logged once in each process.
+ * So a valid value never gives way to a default, nor to an older value because of a separate publication.
  */
 import type { QuorateError } from "../../core/errors.ts";
-import type { RecipeContext } from "../../core/recipes/client-port.ts";
-import type { ConfigSnapshot } from "../../core/recipes/config/config.ts";
-import type { StandardSchema } from "../keys/values.ts";
+import { type ConfigSnapshot, differences } from "../../core/recipes/config/config.ts";
 import { warnOnce } from "../warnings.ts";
-import { type ConfigIssue, checkState, errInvalidConfig } from "./config-schema.ts";
-import { type SearchOptions, type ValidState, findValidState } from "./config-history.ts";
+import {
+  ConfigHistory,
+  type ConfigState,
+  type KnownStates,
+  type PublishedState,
+  type SearchOptions,
+  type TypedSource,
+} from "./config-history.ts";
+import { errInvalidConfig } from "./config-schema.ts";
+import { type Search, replaceInvalidValues } from "./invalid-keys.ts";
+import { applyValidPublications, statesSinceValid } from "./valid-publications.ts";
 
-/** The revision of an empty store. A state that was never published has it, so that acknowledging it completes no rollout. */
-const FIRST_REVISION = 1;
+/** A state that matches the schema. */
+export interface ValidState<T> extends ConfigState {
+  /** The output of the schema. */
+  readonly values: T;
+}
 
 /** What a reader uses while one state is published. */
 export interface StateChoice<T> {
@@ -24,16 +34,9 @@ export interface StateChoice<T> {
   readonly state: ValidState<T> | undefined;
   /** Why the published state is not used. */
   readonly error: QuorateError | undefined;
-  readonly issues: readonly ConfigIssue[];
-  /** Of the published state. */
-  readonly etag: string;
-}
-
-/** A configuration and its schema. */
-export interface TypedSource<T> {
-  readonly context: RecipeContext;
-  readonly namespace: string;
-  readonly schema: StandardSchema<unknown, T>;
+  readonly published: PublishedState & Pick<ConfigSnapshot, "etag">;
+  /** The earlier states on which this choice depends. */
+  readonly history?: KnownStates;
 }
 
 interface ChoiceOptions<T> extends SearchOptions {
@@ -45,40 +48,66 @@ interface ChoiceOptions<T> extends SearchOptions {
   readonly allowsDefaults?: boolean;
 }
 
-/** Chooses the state to use. Sends requests only for an invalid state that is new to the reader. @throws the errors of those requests */
+/**
+ * Chooses the state to use. Sends requests only for an invalid state that is new to the reader, and logs it once in each process.
+ * @throws the errors of those requests
+ */
 export async function chooseState<T>(
-  { context, namespace, schema }: TypedSource<T>,
-  published: ConfigSnapshot,
+  source: TypedSource<T>,
+  { entries, revision, etag }: ConfigSnapshot,
   { previous, isNext = false, allowsDefaults = true, ...options }: ChoiceOptions<T>,
 ): Promise<StateChoice<T>> {
-  const { etag } = published;
-  const checked = await checkState(schema, published.entries);
-  if (checked.issues === undefined) return { state: { ...published, values: checked.values }, error: undefined, issues: [], etag };
+  const { namespace, check } = source;
+  const checked = await check(entries);
+  const published = { entries, revision, etag, issues: checked.issues ?? [] };
+  if (checked.issues === undefined) return { state: { entries, revision, values: checked.values }, error: undefined, published };
+  if (previous?.error !== undefined && previous.published.etag === etag) return previous;
 
-  const { issues } = checked;
-  const error = errInvalidConfig(namespace, issues);
+  const error = errInvalidConfig(namespace, checked.issues);
   const warn = (line: string): void => warnOnce(line, line + etag);
   // Before the search, which may time out.
-  warn(`${error.message}. Its last valid state applies, if there is one`);
+  warn(error.message);
 
-  const hasSeenAll = isNext || previous?.etag === etag;
-  const search = { namespace, schema, invalid: published, issues, after: previous?.state?.revision ?? 0 };
-  const found = hasSeenAll ? undefined : await findValidState(context, search, options);
-  let state = found ?? previous?.state;
-  if (state === undefined && allowsDefaults) {
-    state = await withDefaults(schema, published, issues);
-    if (state) warn(`no valid state of the configuration ${JSON.stringify(namespace)} was found: defaults replace its invalid values`);
-  }
-  return { state, error, issues, etag };
+  // A store that was restored from a backup may reuse revisions.
+  const isLater = previous !== undefined && previous.published.revision < revision;
+  const known = new Map(isLater ? previous.history : []);
+  if (isLater && isNext) known.set(revision - 1, { ...previous.published, revision: revision - 1 });
+  const history = new ConfigHistory(source, published, { ...options, known });
+  const found = await findValidState(source, { check, history, inUse: previous?.state, allowsDefaults }, isNext);
+  // A schema that depends on the time or on another service may refuse even the state in use.
+  const state = found ?? previous?.state;
+  if (found !== undefined) warn(`in the configuration ${JSON.stringify(namespace)}, ${describeReplacements(published, found)}`);
+  return { state, error, published, history: history.used };
 }
 
-async function withDefaults<T>(
-  schema: StandardSchema<unknown, T>,
-  published: ConfigSnapshot,
-  issues: readonly ConfigIssue[],
-): Promise<ValidState<T> | undefined> {
-  const isInvalid = (name: string): boolean => issues.some(({ key }) => key === name || key === undefined);
-  const entries = new Map([...published.entries].filter(([name]) => !isInvalid(name)));
-  const checked = await checkState(schema, entries);
-  return checked.issues === undefined ? { entries, values: checked.values, revision: FIRST_REVISION } : undefined;
+async function findValidState<T>({ check }: TypedSource<T>, search: Search, isNext: boolean): Promise<ValidState<T> | undefined> {
+  const ifValid = async ({ entries, revision }: ConfigState): Promise<ValidState<T> | undefined> => {
+    const checked = await check(entries);
+    return checked.issues === undefined ? { entries, revision, values: checked.values } : undefined;
+  };
+  const { history, inUse } = search;
+  const repaired = await replaceInvalidValues(search);
+  const found = (await ifValid({ ...repaired, entries: repaired.withCompanions })) ?? (await ifValid(repaired));
+  if (found !== undefined) return found;
+
+  // If an earlier value of an invalid key contradicts a valid one, a state from the history would take the valid one back.
+  const publishedIssues = new Set(history.published.issues.map(({ message }) => message));
+  const { issues = [] } = await check(repaired.entries);
+  const hasNewIssue = issues.some(({ message }) => !publishedIssues.has(message));
+  const [valid = inUse, ...later] = isNext || hasNewIssue ? [] : await statesSinceValid(search);
+  if (valid === undefined) return undefined;
+  let { entries } = valid;
+  for (const next of [...later, repaired]) entries = await applyValidPublications(check, entries, next.entries);
+  return ifValid({ entries, revision: Math.min(valid.revision, repaired.revision) });
+}
+
+/** Names keys only, because values may be secrets. */
+function describeReplacements(published: ConfigState, used: ConfigState): string {
+  const changes = differences(published, used);
+  const earlier = changes.filter(({ value }) => value !== null).map(({ key }) => key);
+  const defaults = changes.filter(({ value }) => value === null).map(({ key }) => key);
+  const parts: string[] = [];
+  if (earlier.length > 0) parts.push(`earlier values replace ${earlier.join(", ")}`);
+  if (defaults.length > 0) parts.push(`defaults replace ${defaults.join(", ")}`);
+  return parts.join("; ");
 }

@@ -1,10 +1,15 @@
 /** The two ways in which the `config` middleware types a configuration: by a schema, or by the types of defaults. */
-import type { Client, ConfigSnapshot, StandardSchema } from "../../client/client.ts";
-import { checkState } from "../../client/config/config-schema.ts";
+import type { ConfigSnapshot, RecipeContext, StandardSchema } from "../../client/client.ts";
+import { type ConfigEntries, ConfigHistory, type ConfigState } from "../../client/config/config-history.ts";
+import { type Checked, type ConfigIssue, checkState } from "../../client/config/config-schema.ts";
+import { replaceInvalidValues } from "../../client/config/invalid-keys.ts";
 import { type StateChoice, chooseState } from "../../client/config/valid-state.ts";
 import { warnOnce } from "../../client/warnings.ts";
-import { describeConfigKey } from "../../core/recipes/config/values.ts";
+import { losesDigits, roundingWarning } from "../../core/recipes/config/long-integers.ts";
+import { describeConfigKey, parseConfigValue } from "../../core/recipes/config/values.ts";
 import { configValue } from "./config-value.ts";
+
+const WRONG_TYPE = "the value does not have the type of its default";
 
 /** What requests get while one state is published. */
 export interface Reading {
@@ -13,25 +18,28 @@ export interface Reading {
   readonly invalidKeys: readonly string[];
   /** Only with a schema. */
   readonly choice?: StateChoice<object>;
+  /** Only with defaults: the stored form of the values. */
+  readonly inUse?: ConfigState;
 }
 
 /** Turns stored values into those of `c.var.config`. */
 export interface ConfigReader {
-  read(q: Client, published: ConfigSnapshot, options: { previous: Reading | undefined; signal: AbortSignal }): Promise<Reading>;
+  read(q: RecipeContext, published: ConfigSnapshot, options: { previous: Reading | undefined; signal: AbortSignal }): Promise<Reading>;
   /** The values without a store; undefined if a required one has no default. */
   defaults(): Promise<object | undefined>;
 }
 
-/** Uses the last valid state. */
+/** Uses the output of a schema. See valid-state.ts for invalid values. */
 export function schemaReader(
   namespace: string,
   schema: StandardSchema<unknown, object>,
   { allowsDefaults }: { allowsDefaults: boolean },
 ): ConfigReader {
+  const check = (entries: ConfigEntries): Promise<Checked<object>> => checkState(schema, entries);
   return {
     async read(context, published, { previous, signal }) {
-      const choice = await chooseState({ context, namespace, schema }, published, { previous: previous?.choice, allowsDefaults, signal });
-      const invalidKeys = new Set(choice.issues.flatMap(({ key }) => key ?? []));
+      const choice = await chooseState({ context, namespace, check }, published, { previous: previous?.choice, allowsDefaults, signal });
+      const invalidKeys = new Set(choice.published.issues.flatMap(({ key }) => key ?? []));
       return { values: choice.state?.values, invalidKeys: [...invalidKeys], choice };
     },
     async defaults() {
@@ -41,21 +49,36 @@ export function schemaReader(
   };
 }
 
-/** Converts each value to the type of its default, and uses the default if that fails. */
+/** Converts each value to the type of its default, or else uses the last value of its key that can be converted, or the default. */
 export function defaultsReader(namespace: string, defaults: object, { logsInvalid }: { logsInvalid: boolean }): ConfigReader {
+  const convert = (entries: ConfigEntries): { values: object; issues: (ConfigIssue & { key: string })[] } => {
+    const values = [...entries].map(([key, { value: stored }]) => {
+      const value = configValue(stored, Object.hasOwn(defaults, key) ? defaults[key as keyof object] : undefined);
+      if (typeof value === "number" && losesDigits(String(parseConfigValue(stored)))) {
+        const warning = roundingWarning(describeConfigKey(namespace, key));
+        warnOnce(warning, warning);
+      }
+      return [key, value] as const;
+    });
+    const issues = values.filter(([, value]) => value === undefined).map(([key]) => ({ key, message: WRONG_TYPE }));
+    return { values: { ...defaults, ...Object.fromEntries(values) }, issues };
+  };
+  const check = async (entries: ConfigEntries): Promise<Checked<object>> => {
+    const { values, issues } = convert(entries);
+    return issues.length === 0 ? { values } : { issues };
+  };
   return {
-    async read(_, { entries }) {
-      const invalidKeys: string[] = [];
-      const values = [...entries].map(([name, { value: written }]): [string, unknown] => {
-        const byDefault: unknown = Object.hasOwn(defaults, name) ? defaults[name as keyof object] : undefined;
-        const value = configValue(written, byDefault);
-        if (value !== undefined) return [name, value];
-        invalidKeys.push(name);
-        const source = describeConfigKey(namespace, name);
-        if (logsInvalid) warnOnce(`ignoring ${source}: the value does not have the type of its default`, source);
-        return [name, byDefault];
-      });
-      return { values: { ...defaults, ...Object.fromEntries(values) }, invalidKeys };
+    async read(context, published, { previous, signal }) {
+      const { values, issues } = convert(published.entries);
+      const invalidKeys = issues.map(({ key }) => key);
+      if (issues.length === 0) return { values, invalidKeys, inUse: published };
+      for (const key of logsInvalid ? invalidKeys : []) {
+        const source = describeConfigKey(namespace, key);
+        warnOnce(`ignoring ${source}: ${WRONG_TYPE}`, source);
+      }
+      const history = new ConfigHistory({ context, namespace, check }, { ...published, issues }, { known: new Map(), signal });
+      const inUse = await replaceInvalidValues({ check, history, inUse: previous?.inUse, allowsDefaults: true });
+      return { values: convert(inUse.entries).values, invalidKeys, inUse };
     },
     defaults: async () => defaults,
   };

@@ -2,13 +2,16 @@
 import { Hono } from "hono";
 import { afterEach, beforeEach, describe, expect, expectTypeOf, onTestFinished, test } from "vitest";
 import * as z from "zod";
-import { Config, type FullClient, type StandardSchema, bytes, setLogger, text } from "../../client/all.ts";
+import { Config, type FullClient, type StandardSchema, bytes, json, setLogger, text } from "../../client/all.ts";
 import { type ConfigOptions, config } from "../../quorate-client/hono/config.ts";
 import type { TestNetwork, TestStore } from "../../testing/test-store.ts";
 import { startTestStore } from "../helpers/deployed-test-store.ts";
 
 const Settings = z.object({ greeting: z.string().default("hello"), limit: z.int().default(10) });
 const WithHost = Settings.extend({ host: z.string() });
+const Bounds = Settings.extend({ min: z.int().default(0), max: z.int().max(100).default(100) });
+const isOrdered = ({ min, max }: z.output<typeof Bounds>): boolean => min <= max;
+const ID = "912345678901234567";
 const BAD_VALUE = { reason: "badValue" };
 
 let store: TestStore;
@@ -71,7 +74,7 @@ const READERS = {
 } satisfies Record<string, Reader>;
 
 describe.each<[string, Reader]>(Object.entries(READERS))("%s", (_, open) => {
-  test("keeps the whole last valid state, says why once, and recovers", async () => {
+  test("holds back a publication with an invalid value, says why once, and recovers", async () => {
     const read = open(Settings);
     expect(await read()).toEqual([{ greeting: "hello", limit: 10 }, false]);
     await publish({ greeting: "hi" });
@@ -79,16 +82,80 @@ describe.each<[string, Reader]>(Object.entries(READERS))("%s", (_, open) => {
     expect(await read()).toEqual([{ greeting: "hi", limit: 10 }, true]);
     await store.run(store.compact());
     expect(await read()).toEqual([{ greeting: "hi", limit: 10 }, true]);
-    expect(warnings).toEqual([expect.stringMatching(/limit: .*expected number/)]);
+    expect(warnings).toEqual([
+      expect.stringMatching(/limit: .*expected number/),
+      expect.stringContaining("earlier values replace greeting; defaults replace limit"),
+    ]);
     await publish({ limit: 3 });
     expect(await read()).toEqual([{ greeting: "hey", limit: 3 }, false]);
   });
 
-  test("starts with the last valid state, also after many other changes", async () => {
+  test("starts with the last valid value, also after many other changes", async () => {
     await publish({ greeting: "hi", limit: 1 });
     await publish({ greeting: 1 });
     for (let limit = 2; limit < 22; limit++) await publish({ limit });
-    expect(await open(Settings)()).toEqual([{ greeting: "hi", limit: 1 }, true]);
+    expect(await open(Settings)()).toEqual([{ greeting: "hi", limit: 21 }, true]);
+  });
+
+  test.for<[string, StandardSchema<unknown, object>, object[], object]>([
+    ["a later change", Bounds, [{ greeting: "old" }, { max: 500 }, { greeting: "new" }], { greeting: "new", max: 100 }],
+    ["a later deletion", Bounds, [{ limit: 1, max: 5 }, { max: 500 }, { limit: undefined }], { limit: 10, max: 5 }],
+    ["a new key of the same publication", Bounds, [{ greeting: "new", max: 500 }], { greeting: "new", max: 100 }],
+    ["each key's own last valid value", Bounds, [{ limit: 1, max: 5 }, { max: 500 }, { limit: 2 }, { limit: "x" }], { limit: 2, max: 5 }],
+    [
+      "no part of a failed correction",
+      Bounds,
+      [
+        { min: 1, max: 5 },
+        { min: 2, max: 500 },
+        { min: 3, max: 600 },
+      ],
+      { min: 1, max: 5 },
+    ],
+    ["the keys beside an unknown one", Settings.strict(), [{ limit: 1, other: 1 }, { limit: 2 }], { limit: 2 }],
+    [
+      "a change after a broken rule",
+      Bounds.refine(isOrdered),
+      [{ min: 1, max: 5 }, { min: 9 }, { limit: 2 }],
+      { min: 1, max: 5, limit: 2 },
+    ],
+    ["a new key beside a broken rule", Bounds.refine(isOrdered), [{ min: 200, limit: 2 }], { min: 0, limit: 2 }],
+    [
+      "the valid key that a broken rule names",
+      Bounds.refine(isOrdered, { path: ["max"] }),
+      [{ min: 1, max: 50, limit: 1 }, { max: 5, limit: 2 }, { min: 9 }, { min: 10 }],
+      { min: 1, max: 5, limit: 2 },
+    ],
+  ])("while running and after a start, uses %s", async ([, schema, publications, values]) => {
+    const running = open(schema);
+    for (const publication of publications) {
+      await running();
+      await publish(publication);
+    }
+    expect(await running()).toMatchObject([values, true]);
+    expect(await open(schema)()).toMatchObject([values, true]);
+    await store.run(store.compact());
+    await publish({ greeting: "last" });
+    expect(await running()).toMatchObject([{ ...values, greeting: "last" }, true]);
+  });
+
+  test("does not start if the last valid value of a key contradicts a later setting", async () => {
+    for (const values of [{ min: 1, max: 5 }, { max: 500 }, { min: 50 }]) await publish(values);
+    await expect(open(Bounds.refine(isOrdered))()).rejects.toThrow(/max: |status 503/);
+  });
+
+  test.for([[], ["max"]].map((path) => ({ path })))("uses no defaults for a broken rule at $path without history", async (where) => {
+    for (const values of [{ max: 5 }, { min: 9 }, { limit: 2 }]) await publish(values);
+    await store.run(store.compact());
+    await expect(open(Bounds.refine(isOrdered, where))()).rejects.toThrow(/does not match|status 503/);
+  });
+
+  test("keeps the digits of long IDs, and warns if the schema needs a number", async () => {
+    const stored = { id: ID, ids: `[${ID},912345678901234600]`, [name]: "9223372036854775807" };
+    for (const [key, value] of Object.entries(stored)) await store.run(q.config(name, text).set(key, value));
+    const schema = z.object({ id: z.string(), ids: z.array(z.coerce.bigint().transform(String)), [name]: z.number() });
+    expect(await open(schema)()).toEqual([{ id: ID, ids: [ID, "912345678901234600"], [name]: 2 ** 63 }, false]);
+    expect(warnings).toEqual([expect.stringContaining("is rounded")]);
   });
 
   test("starts with the state before a required key was deleted", async () => {
@@ -134,23 +201,48 @@ test("the middleware uses no defaults for invalid values with deny, and reports 
   expect(reported).toEqual(["greeting", "1"]);
 });
 
+test("with defaults in place of a schema, an invalid key keeps its last valid value too", async () => {
+  const open = (): ReturnType<Reader> => READERS.middleware({ payments: true, limit: 1 } as never, {});
+  await publish({ payments: false });
+  await publish({ payments: "flase", limit: 2 });
+  const running = open();
+  expect((await running())[0]).toEqual({ payments: false, limit: 2 });
+  await publish({ limit: 3 });
+  await store.run(store.compact());
+  expect((await running())[0]).toEqual({ payments: false, limit: 3 });
+});
+
+test("readers without a schema get a long ID as a string, and other values as they were written", async () => {
+  const stored = `[${ID},-${ID},"a\\" ${ID}",0.${ID},${2 ** 60}]`;
+  const value = [ID, `-${ID}`, `a" ${ID}`, Number(`0.${ID}`), 2 ** 60];
+  await store.run(q.config(name, text).set("ids", stored));
+  await store.run(q.config(name, text).set("words", `room ${ID}`));
+  expect(await store.run(q.config(name).get("ids"))).toMatchObject({ value });
+  expect(await store.run(q.config(name, text).get("ids"))).toMatchObject({ value: stored });
+  expect((await store.run(q.config(name, json(z.array(z.coerce.string()))).get("ids")))?.value[0]).toBe(ID);
+  expect((await READERS.middleware({} as never, {})())[0]).toEqual({ ids: value, words: `room ${ID}` });
+});
+
 test("the middleware starts in an outage only if every key has a default", async () => {
   network.partition();
   expect(await READERS.middleware(Settings, {})()).toEqual([{ greeting: "hello", limit: 10 }, true]);
   await expect(READERS.middleware(WithHost, {})()).rejects.toThrow("503");
 });
 
-test("a subscription skips invalid states, and lists their changes with the next valid one", async () => {
+test("a subscription skips invalid values, and yields other changes meanwhile", async () => {
   const valid = await publish({ limit: 1 });
   await publish({ limit: "x" });
   const updates = q.config(name, Settings).subscribe();
   expect((await store.run(updates.next())).value).toMatchObject({ values: { limit: 1 }, revision: valid, error: BAD_VALUE });
+  await publish({ limit: "y" });
   await publish({ greeting: "hi" });
+  // Acknowledging this revision must not complete the rollout of the invalid value.
+  expect((await store.run(updates.next())).value).toMatchObject({ changed: ["greeting"], revision: valid, error: BAD_VALUE });
   const revision = await publish({ limit: 2 });
   expect((await store.run(updates.next())).value).toEqual({
     values: { greeting: "hi", limit: 2 },
     revision,
-    changed: ["limit", "greeting"],
+    changed: ["limit"],
   });
   await store.run(updates.return());
 });
