@@ -1,4 +1,4 @@
-/** Gets the stored bytes of a configuration from `GET /v1/config/{namespace}`. */
+/** Gets a configuration from `GET /v1/config/{namespace}`: the stored bytes, except for the line breaks in JSON. */
 import type { Bytes } from "../../core/bytes/bytes.ts";
 import { utf8Encode } from "../../core/bytes/utf8.ts";
 import { endOfString } from "../../core/json-text.ts";
@@ -29,7 +29,7 @@ const asState = (content: ConfigSnapshot): Tagged<ConfigSnapshot> => ({ content,
 
 function parseSnapshot(body: string): ConfigSnapshot {
   const { revision, revisions, bytes = {} } = parseResponse<ConfigResponse>(body, "revisions");
-  // Parsed values would have lost what a reader of text needs, such as the last digit of the version 1.10.
+  // Parsed values would have lost the last digits of a long ID.
   const texts = memberTexts(memberTexts(body).get("values")!);
   const entries = new Map<string, ConfigEntry>();
   for (const [key, changed] of Object.entries(revisions)) {

@@ -5,6 +5,7 @@ import { type Checked, type ConfigIssue, checkState } from "../../client/config/
 import { replaceInvalidValues } from "../../client/config/invalid-keys.ts";
 import { type StateChoice, chooseState } from "../../client/config/valid-state.ts";
 import { warnOnce } from "../../client/warnings.ts";
+import { type ConfigEntry, readConfig } from "../../core/recipes/config/config.ts";
 import { losesDigits, roundingWarning } from "../../core/recipes/config/long-integers.ts";
 import { describeConfigKey, parseConfigValue } from "../../core/recipes/config/values.ts";
 import { configValue } from "./config-value.ts";
@@ -67,8 +68,12 @@ export function defaultsReader(namespace: string, defaults: object, { logsInvali
     const { values, issues } = convert(entries);
     return issues.length === 0 ? { values } : { issues };
   };
+  const isJsonAsText = ([key, { value }]: readonly [string, ConfigEntry]): boolean =>
+    typeof defaults[key as keyof object] === "string" && typeof parseConfigValue(value) !== "string";
   return {
-    async read(context, published, { previous, signal }) {
+    async read(context, listed, { previous, signal }) {
+      // The store lists JSON without its line breaks, which a reader of its text must get.
+      const published = [...listed.entries].some(isJsonAsText) ? await readConfig(context, namespace, { signal }) : listed;
       const { values, issues } = convert(published.entries);
       const invalidKeys = issues.map(({ key }) => key);
       if (issues.length === 0) return { values, invalidKeys, inUse: published };

@@ -50,7 +50,7 @@ interface KnownConfig {
 
 /**
  * Creates middleware that sets `c.var.config` to the output of a schema, such as a Zod object, for a configuration namespace. While the
- * published state is invalid, requests get the last valid one, and the reason is logged. `c.var.configStale` is true then, and if the values
+ * published value of a key is invalid, requests get its last valid one, and the reason is logged. `c.var.configStale` is true then, and if the values
  * may be older than `maxAge`. If no valid state is available, it responds with 503.
  * @param client clients with the same address share their values
  */
