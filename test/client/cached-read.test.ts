@@ -173,7 +173,7 @@ describe.each([
   });
 });
 
-test.each(['{ "a": [1, {"b": "},:\\""}],\n "c": 1.10 }\n', " 12345678901234567890", "größer, {", ""])(
+test.each(['{ "a": [1, {"b": "},:\\""}],\n "c": 1.10 }\n', "12345678901234567890", " 1.10", "größer, {", ""])(
   "config keeps the text %j",
   async (written) => {
     const { q } = store.client();

@@ -4,15 +4,17 @@
  * Each reader first reads one key with its own store, which checks its permission and waits for the read barrier. It may then use any
  * result that was read at the current version of the list's prefixes, or at a later one. Any result can be dropped at any time.
  */
-import type { Bytes } from "../../../bytes/bytes.ts";
+import { type Bytes, toUint8Array } from "../../../bytes/bytes.ts";
+import { crc32 } from "../../../bytes/crc32.ts";
+import { utf8Encode } from "../../../bytes/utf8.ts";
 import { KeyedSemaphore } from "../../../flow/semaphore.ts";
-import { inSlices } from "../../../flow/steps.ts";
+import { type Steps, inSlices } from "../../../flow/steps.ts";
 import { CacheBudget, TextCache } from "../../../flow/text-cache.ts";
 import type { ReadOptions } from "../../../recipes/client-port.ts";
 import { keysUnder, readOf } from "../../../recipes/requests.ts";
 import { type RecipeRetryOptions, readKeys } from "../../../recipes/retry.ts";
 import type { StoreView } from "../../../store/store-view.ts";
-import type { EncodedListing, Listing } from "./long-json.ts";
+import { type EncodedListing, type Listing, jsonChunks } from "./long-json.ts";
 import type { Call } from "./operation.ts";
 
 const MIB = 1024 * 1024;
@@ -38,6 +40,11 @@ export interface ListSource<T extends Tagged> {
   readonly variant?: unknown;
   /** Set if the caller has passed the read barrier and checks permissions itself. They must then be part of `variant`. */
   readonly isAuthorized?: true;
+  /**
+   * Adds a checksum to the ETag, unless the list is too long to be shared. A new or restored store at the same address reuses revisions,
+   * so a client could otherwise keep the list of the previous one.
+   */
+  readonly hasChecksum?: true;
   readonly read: (options: ReadOptions) => Promise<T>;
   readonly toJson: (list: T) => Listing | Promise<Listing>;
 }
@@ -59,6 +66,8 @@ interface ListOptions extends Pick<RecipeRetryOptions, "until"> {
 interface CachedTag extends Tagged {
   /** Of the prefixes, before the list was read. */
   readonly version: number;
+  /** What readers get. They may also send `etag`, which the SDK and earlier releases give them. */
+  readonly fullEtag: string;
 }
 
 interface StoreCache {
@@ -80,7 +89,7 @@ function cacheOf({ prefixVersions }: StoreView): StoreCache {
   return cache;
 }
 
-const textName = (name: string, { version, etag }: CachedTag): string => `${name} ${version} ${etag}`;
+const textName = (name: string, { version, etag }: Pick<CachedTag, "version" | "etag">): string => `${name} ${version} ${etag}`;
 
 /** Returns a list with the consistency and the permission checks of a read of all its keys. @throws QuorateError as such a read */
 export async function currentList<T extends Tagged>(
@@ -101,8 +110,8 @@ export async function currentList<T extends Tagged>(
   const fromCache = (): CurrentList | undefined => {
     const tag = cache.tags.get(name);
     if (tag === undefined || tag.version < versionMin) return undefined;
-    const current = { etag: tag.etag, revision: Math.max(tag.revision, revisionMin) };
-    if (isKnown(tag.etag)) return current;
+    const current = { etag: isKnown(tag.etag) ? tag.etag : tag.fullEtag, revision: Math.max(tag.revision, revisionMin) };
+    if (isKnown(current.etag)) return current;
     const text = cache.texts.get(textName(name, tag));
     return typeof text === "object" ? { ...current, listing: text.asOf(current.revision) } : undefined;
   };
@@ -110,12 +119,13 @@ export async function currentList<T extends Tagged>(
     const version = prefixVersions.of(source.prefixes);
     const list = await source.read(local);
     const { etag, revision } = list;
-    const tag = { etag, revision, version };
-    cache.tags.set(name, tag);
-    if (isKnown(etag)) return { etag, revision };
     const listing = await source.toJson(list);
-    const text = await encodeOnce(reader, cache, textName(name, tag), listing);
-    return { etag, revision, listing: text?.asOf(revision) ?? listing };
+    const text = await encodeOnce(reader, cache, textName(name, { version, etag }), listing);
+    const hasChecksum = source.hasChecksum && text !== undefined;
+    const fullEtag = hasChecksum ? await inSlices(reader.context.host, listing.isShort ? 1 : Infinity, withChecksum(etag, text)) : etag;
+    cache.tags.set(name, { etag, fullEtag, revision, version });
+    const knownEtag = [etag, fullEtag].find(isKnown);
+    return knownEtag === undefined ? { etag: fullEtag, revision, listing: text?.asOf(revision) ?? listing } : { etag: knownEtag, revision };
   };
 
   const cached = fromCache();
@@ -140,6 +150,15 @@ export async function sharedEventData(
   const build = async () => cache.texts.get(name) ?? encodeOnce(reader, cache, name, await toJson());
   const text = cache.texts.get(name) ?? (await cache.builds.run(name, build));
   return typeof text === "object" ? text.asOf(revision) : toJson();
+}
+
+function* withChecksum(etag: string, text: EncodedListing): Steps<string> {
+  let checksum = 0;
+  for (const chunk of jsonChunks(text.asOf(0))) {
+    checksum = crc32(toUint8Array(utf8Encode(chunk)), checksum);
+    yield;
+  }
+  return `${etag.slice(0, -1)}-${checksum}"`;
 }
 
 /** @returns undefined if the text is too long to be shared */

@@ -87,6 +87,7 @@ function read(stream: ConfigStream, known?: string): Promise<CurrentList> {
     stream,
     {
       prefixes: [configPrefix(namespace)],
+      hasChecksum: true,
       read: (options) => readConfig(context, namespace, options),
       toJson: (snapshot) => snapshotToJson(context, snapshot),
     },

@@ -228,6 +228,7 @@ const list = operation("GET", "/v1/config/{namespace}", () => ({
     }
     return listReply(call, {
       prefix: configPrefix(namespace),
+      hasChecksum: true,
       read: (options) => readConfig(context, namespace, options),
       toJson: (snapshot) => snapshotToJson(context, snapshot),
     });

@@ -164,7 +164,7 @@ export interface ListKeys {
 }
 
 /** A list that clients can poll. */
-export interface PolledList<T extends Tagged> extends ListKeys, Pick<ListSource<T>, "variant" | "read" | "toJson"> {
+export interface PolledList<T extends Tagged> extends ListKeys, Pick<ListSource<T>, "variant" | "hasChecksum" | "read" | "toJson"> {
   /** Default: `no-cache`. */
   readonly cacheControl?: string;
 }

@@ -260,6 +260,7 @@ const list = operation("GET", "/v1/services/{name}", () => ({
     return listReply(call, {
       ...keysOf(params.name, filter),
       variant: [filter, format],
+      hasChecksum: true,
       cacheControl: CACHE,
       read: (options) => listServices(context, params.name, filter, options),
       toJson: (found) => (format === undefined ? listToJson(found) : writeAs(context, format, new Map([[params.name, found.instances]]))),
