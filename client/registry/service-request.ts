@@ -31,7 +31,9 @@ export async function prepareRequest(
   options: SendOptions,
 ): Promise<PreparedRequest> {
   const isUrl = typeof input === "string" || input instanceof URL;
-  const request = new Request(isUrl ? new URL(input, NO_ORIGIN).href : input, given);
+  // Copying a request is expensive, and only needed to apply options or to take its body.
+  const isUsableAsIs = !isUrl && forbidsBody(input.method) && Object.keys(given).length === 0;
+  const request = isUsableAsIs ? input : new Request(isUrl ? new URL(input, NO_ORIGIN).href : input, given);
   const { method } = request;
   const isSafe = isSafeMethod(method);
   const headers = new Headers(request.headers);
@@ -46,7 +48,7 @@ export async function prepareRequest(
   const upload = request.body ? new Upload(request.body, signal, isLarge) : undefined;
   // A read may go to two instances at once.
   const bytesMax = !isSafe && mayStream(headers, options) ? BUFFERED_BYTES_MAX : Infinity;
-  const body = await (upload?.buffer(bytesMax) ?? request.arrayBuffer());
+  const body = forbidsBody(method) && upload === undefined ? null : await (upload?.buffer(bytesMax) ?? request.arrayBuffer());
   // A connection refused after a redirect would look as if the write had not been sent.
   const returnsRedirects = !isSafe || options.gateway !== undefined;
   // An incoming request on Deno has no redirect mode, which `fetch` takes for "follow".
@@ -54,6 +56,8 @@ export async function prepareRequest(
   const init = { ...given, method, headers, redirect, body: body?.byteLength ? body : null };
   return { url, init, signal, isSafe, upload: body === undefined ? upload : undefined };
 }
+
+const forbidsBody = (method: string): boolean => method === "GET" || method === "HEAD";
 
 /** Outside a gateway, an instance may rely on getting a length, and a custom function on getting a buffer. */
 function mayStream(headers: Headers, { gateway, custom }: SendOptions): boolean {
