@@ -1,13 +1,14 @@
 /**
  * `npm run bench`: measures Quorate and its installed peers in turn, and prints one table at the end. `npm run bench -- put watch` runs
  * only these workloads. `--rounds N` and `--seconds N` set the run length, and `--json FILE` also writes the rows to a file. `--case TEXT`
- * selects cases of `gateway`, `bystander` and `extremes` by name. docs/reference/performance.md explains the results.
+ * selects cases of `fleet`, `gateway`, `bystander` and `extremes` by name. docs/reference/performance.md explains the results.
  */
 import { writeFileSync } from "node:fs";
 import { cpus, totalmem } from "node:os";
 import { scriptArguments } from "../scripts/script-arguments.ts";
 import { etcdVersion } from "../test/helpers/start-etcd.ts";
 import { builtCommand, contenders } from "./contender.ts";
+import { consulVersion } from "./fleet/consul.ts";
 import { haproxyVersion } from "./gateway/haproxy.ts";
 import { UNARY_WORKLOADS } from "./load/requests.ts";
 import { hasH2load } from "./load/h2load.ts";
@@ -22,6 +23,7 @@ import { memoryAndRestart } from "./workloads/memory-and-restart.ts";
 import { clusterThroughput, failover } from "./workloads/cluster.ts";
 import { distantMembers } from "./workloads/distant-members.ts";
 import { production } from "./workloads/production.ts";
+import { fleet } from "./workloads/fleet.ts";
 import { gateway } from "./workloads/gateway.ts";
 import { jobs } from "./workloads/jobs.ts";
 import { lockedUpdate } from "./workloads/locked-update.ts";
@@ -78,6 +80,11 @@ const WORKLOADS: Readonly<Record<string, () => Promise<readonly Row[]>>> = {
     () => process.platform === "linux",
     "processor time is read from /proc, so jobs are skipped",
     () => jobs(runOptions),
+  ),
+  fleet: ifPresent(
+    () => process.platform === "linux",
+    "processor time is read from /proc, so the fleet is skipped",
+    () => fleet(runOptions),
   ),
   gateway: ifPresent(
     () => process.platform === "linux",
@@ -139,6 +146,7 @@ const versions = {
   etcd: etcdVersion(),
   Redis: redisVersion(),
   PostgreSQL: postgresVersion(),
+  Consul: consulVersion(),
   HAProxy: haproxyVersion(),
   BullMQ: packageVersion("bullmq"),
   "Graphile Worker": packageVersion("graphile-worker"),

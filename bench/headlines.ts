@@ -11,7 +11,7 @@ interface Headline {
   readonly measure: string;
   /** A second measure of the workload, which follows in parentheses. */
   readonly detail?: string;
-  readonly peers: readonly ("etcd" | "Redis" | "BullMQ")[];
+  readonly peers: readonly ("etcd" | "Redis" | "BullMQ" | "Consul")[];
 }
 
 const BOTH = ["etcd", "Redis"] as const;
@@ -44,8 +44,19 @@ export const MORE_HEADLINES: readonly Headline[] = [
   { title: "100,000 keys", workload: "100,000 keys of 256 B", measure: "memory MB", peers: ["etcd"] },
 ];
 
-/** The table and its caption. @throws Error unless one run has all figures */
-export function headlineTable(headlines: readonly Headline[], runs: readonly Run[]): string {
+/** The README's figure for service discovery, which has other peers. */
+export const FLEET_HEADLINES: readonly Headline[] = [
+  {
+    title: "Gateway checks 2,000 unchanged instances",
+    workload: "check 2,000 instances, unchanged",
+    measure: "store CPU ms",
+    detail: "kB",
+    peers: ["etcd", "Consul"],
+  },
+];
+
+/** The table and its caption. @param last the peer in the last column @throws Error unless one run has all figures */
+export function headlineTable(headlines: readonly Headline[], runs: readonly Run[], last: "Redis" | "Consul" = "Redis"): string {
   const run = runOf(headlines, runs);
   const lines = headlines.map((headline) => {
     const { title, measure, detail, peers } = headline;
@@ -53,12 +64,12 @@ export function headlineTable(headlines: readonly Headline[], runs: readonly Run
       const second = detail === undefined ? undefined : figuresOf(rowOf(run, { ...headline, measure: detail }))[system];
       return cellOf(rowOf(run, headline), system) + (second === undefined ? "" : ` (${figure(second)})`);
     };
-    const redis = peers.includes("BullMQ") ? `${cell("BullMQ")} with BullMQ` : cell("Redis");
-    return [title, detail === undefined ? measure : `${measure} (${detail})`, cell("Quorate"), cell("etcd"), redis];
+    const lastCell = peers.includes("BullMQ") ? `${cell("BullMQ")} with BullMQ` : cell(last);
+    return [title, detail === undefined ? measure : `${measure} (${detail})`, cell("Quorate"), cell("etcd"), lastCell];
   });
-  const { etcd, Redis, Node } = run.versions;
+  const { etcd, Node } = run.versions;
   const caption = `${run === runs[0] ? "One" : "An earlier"} run with rounds of ${run.seconds} s on ${run.machine}, with Node ${Node}.`;
-  return `${figureTable(["Quorate", `etcd ${etcd}`, `Redis ${Redis}`], lines)}\n\n_${caption}_`;
+  return `${figureTable(["Quorate", `etcd ${etcd}`, `${last} ${run.versions[last]}`], lines)}\n\n_${caption}_`;
 }
 
 /** A bar for each headline and peer. @throws Error unless one run has all figures */

@@ -108,6 +108,14 @@ test("the headlines name their peers, and say if their run is an earlier one", (
   expect(page).toContain("_An earlier run with");
 });
 
+test("the headline of the fleet has Consul in place of Redis", () => {
+  const check = "check 2,000 instances, unchanged";
+  const run = runOf(of(check, "store CPU ms", 1, { Consul: 50 }), of(check, "kB", 2, { Consul: 30 }));
+  const page = withFigures(pageOf("fleet-headlines"), [{ ...run, versions: { ...run.versions, Consul: "1.7.3" } }]);
+  expect(page).toContain("| etcd 3.7.4 | Consul 1.7.3 |");
+  expect(page).toContain("| **1.00** (2.00) | 100 (100) | 50.0 (30.0) |");
+});
+
 test("a run that skipped a peer of the headlines is refused", () => {
   expect(() => withFigures(pageOf("more-headlines"), [otherRun({})])).toThrow("no figure of BullMQ");
 });

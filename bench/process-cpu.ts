@@ -1,8 +1,23 @@
 /** Reads the CPU time of a process from /proc. Only on Linux. */
-import { readFileSync } from "node:fs";
+import { readFileSync, readdirSync } from "node:fs";
 
 /** Linux reports times in hundredths of a second, whatever the kernel's own tick is. */
 const TICK_MICROSECONDS = 10_000;
+
+/** Time of the threads that still exist. It is exact enough for a single request, unlike `cpuMicroseconds`. */
+export function threadsCpuMs(pid: number): number {
+  let nanoseconds = 0;
+  for (const thread of readdirSync(`/proc/${pid}/task`)) {
+    try {
+      nanoseconds += Number.parseInt(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, "utf8"));
+    } catch (error) {
+      const { code } = error as NodeJS.ErrnoException;
+      const hasExited = code === "ENOENT" || code === "ESRCH";
+      if (!hasExited) throw error;
+    }
+  }
+  return nanoseconds / 1e6;
+}
 
 /** User and system time of all threads and descendants. PostgreSQL has a child process for each connection. */
 export function cpuMicroseconds(pid: number): number {

@@ -1,0 +1,94 @@
+/** Quorate in a namespace, with a scoped token. */
+import { equal } from "node:assert/strict";
+import { type FullClient, connectAll } from "../../client/all.ts";
+import { PASSWORD, USER, enableAuthentication } from "../authentication.ts";
+import type { Defer } from "../cleanup.ts";
+import { contenders } from "../contender.ts";
+import { jsonSender } from "../load/json-sender.ts";
+import { base64 } from "../load/requests.ts";
+import { type FleetSystem, type Follow, type List, TTL_SECONDS, flagOf, instanceOf } from "./system.ts";
+
+const GRANTS = ["services:*:read,register", "config:*:read,publish"];
+
+/** What a client needs to connect. */
+export interface QuorateAccess {
+  readonly url: string;
+  readonly token: string;
+}
+
+/** @param instancePort where all instances listen */
+export async function startFleetQuorate(instancePort: number, defer: Defer): Promise<FleetSystem & QuorateAccess> {
+  const server = await contenders()[0].start(undefined, { flags: ["--namespaces=shop"] });
+  defer(() => server.stop());
+  const url = `${server.url}/ns/shop`;
+  await enableAuthentication(url, (send) => send("POST", `/v1/roles/${USER}/grant`, { allow: GRANTS }));
+  const asUser = jsonSender(url, { authorization: `Basic ${base64(`${USER}:${PASSWORD}`)}` });
+  const { token } = await asUser<{ token: string }>("POST", "/v1/tokens", { allow: GRANTS, ttl: "1d" });
+  const access = { url, token };
+  const q = newClient(access);
+  return {
+    ...access,
+    name: "quorate",
+    pid: server.pid,
+    followers: { quorate: withClient(access), "Quorate, event streams": withEvents(access), "Quorate, long polls": withPolls(access) },
+    put: ({ kind, name }, n, version) =>
+      kind === "config"
+        ? q.config(name).set(`flag${n}`, flagOf(version))
+        : q.services.announce(name, `i${n}`, instanceOf(n, version, instancePort), { ttl: "1h" }),
+    async register(service, n, deferLeave) {
+      const registration = await newClient(access).services.register(service, `i${n}`, instanceOf(n, 0), { ttl: `${TTL_SECONDS}s` });
+      deferLeave(() => registration.leave());
+    },
+    count: async (service) => (await q.services.list(service)).length,
+    async checker(list) {
+      const first = await get(access, pathOf(list), {});
+      await first.arrayBuffer();
+      const known = { "if-none-match": first.headers.get("etag")! };
+      return async () => equal((await get(access, pathOf(list), known)).status, 304);
+    },
+  };
+}
+
+/** Clients with different `fetch` functions share no cache and no batch, as if they were in separate processes. */
+const newClient = (access: QuorateAccess): FullClient =>
+  connectAll({ ...access, retry: { attemptMs: 30_000 }, fetch: (url, init) => fetch(url, init) });
+
+const pathOf = ({ kind, name }: List): string => `/v1/${kind}/${name}`;
+
+async function get({ url, token }: QuorateAccess, path: string, headers: object, signal: AbortSignal | null = null): Promise<Response> {
+  const response = await fetch(url + path, { headers: { authorization: `Bearer ${token}`, ...headers }, signal });
+  if (response.status >= 400) throw new Error(`GET ${path}: ${response.status} ${await response.text()}`);
+  return response;
+}
+
+function withClient(access: QuorateAccess): Follow {
+  return async ({ kind, name }, onState, signal) => {
+    const q = newClient(access);
+    const states = kind === "config" ? q.config(name).subscribe({ signal }) : q.services.watch(name, { signal });
+    for await (const _ of states) onState();
+  };
+}
+
+function withEvents(access: QuorateAccess): Follow {
+  return async (list, onState, signal) => {
+    const { body } = await get(access, pathOf(list), { accept: "text/event-stream" }, signal);
+    let unfinished = "";
+    for await (const text of body!.pipeThrough(new TextDecoderStream())) {
+      const events = (unfinished + text).split("\n\n");
+      unfinished = events.pop()!;
+      for (const event of events) if (event.startsWith("event:")) onState();
+    }
+  };
+}
+
+function withPolls(access: QuorateAccess): Follow {
+  return async (list, onState, signal) => {
+    for (let etag = '"none"'; ;) {
+      const response = await get(access, `${pathOf(list)}?wait=50s`, { "if-none-match": etag }, signal);
+      if (response.status === 304) continue;
+      await response.json();
+      etag = response.headers.get("etag")!;
+      onState();
+    }
+  };
+}
