@@ -21,6 +21,7 @@ import type { Codec } from "../keys/values.ts";
 import { log } from "../log.ts";
 import { type ConfigDecoder, configDecoder } from "./config-decoder.ts";
 import { CallOrder } from "../operations/call-order.ts";
+import { SubscribedValues } from "./subscribed-values.ts";
 import { ValidEntries } from "./valid-entries.ts";
 
 /** Options of a `Config`. */
@@ -167,11 +168,10 @@ export class Config<T, In = T> {
 
   /** Yields the current state, and then each later one. A value that cannot be decoded is logged, and its key keeps the last valid one. */
   async *subscribe(options: CallOptions & Pick<WatchRequest, "onFollowing"> = {}): AsyncGenerator<ConfigUpdate<T>, void, void> {
-    const valid = new ValidEntries(this.#decode);
+    const values = new SubscribedValues(this.#decode);
     for await (const step of subscribeConfig(this.#context, this.#namespace, options)) {
       const { changes } = step;
-      await valid.update(step);
-      yield { ...viewOf(await this.#decodeAll(valid), step.revision), changed: changes === "reset" ? changes : [...changes.keys()] };
+      yield { entries: await values.update(step), revision: step.revision, changed: changes === "reset" ? changes : [...changes.keys()] };
     }
   }
 

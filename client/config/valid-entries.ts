@@ -1,4 +1,4 @@
-/** What a subscription or a local copy with a codec shows: a key whose value is bad keeps its last valid one, if it had one. */
+/** What a local copy with a codec shows: a key whose value is bad keeps its last valid one, if it had one. */
 import type { ConfigEntry, ConfigSnapshot } from "../../core/recipes/config/config.ts";
 import { logBadValue } from "../keys/decode.ts";
 import type { ConfigDecoder } from "./config-decoder.ts";
