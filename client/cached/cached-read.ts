@@ -9,6 +9,7 @@ import type { Host, RecipeContext } from "../../core/recipes/client-port.ts";
 import { isUnavailable } from "../../core/recipes/retry.ts";
 import { isTimeout, openScope } from "../../core/recipes/scope.ts";
 import { isWorker } from "../transport/request-context.ts";
+import { ATTEMPT_MS } from "../transport/retry-policy.ts";
 import { type Moment, momentOf, msBetween } from "./moment.ts";
 import { SharedRead } from "./shared-read.ts";
 
@@ -20,7 +21,7 @@ const DURATION_MARGIN = 1.5;
 /** With a shorter maximum age, the user has asked for requests that wait, so no store counts as slow. */
 const BACKGROUND_AGE_MS_MIN = 2_000;
 /** Where reads end with their requests, successive ones are awaited for these multiples of the usual time, until one succeeds. */
-const WAIT_FACTORS = [1, 2, 4, 8];
+const WAIT_FACTORS = [1, 2, 5];
 
 /** Where a value comes from. */
 export interface CacheSource<T> {
@@ -169,8 +170,8 @@ export class CachedRead<T> {
 
   #waitMs({ waitMs, isWaitFixed }: CachePolicy): number | undefined {
     if (waitMs === undefined || isWaitFixed) return waitMs;
-    const expectedMs = Math.min(DURATION_MARGIN * this.#durationMs, waitMs * WAIT_FACTORS.at(-1)!);
-    return Math.max(expectedMs, waitMs * WAIT_FACTORS[this.#drops % WAIT_FACTORS.length]!);
+    const extendedMs = Math.max(DURATION_MARGIN * this.#durationMs, waitMs * WAIT_FACTORS[this.#drops % WAIT_FACTORS.length]!);
+    return Math.min(extendedMs, ATTEMPT_MS);
   }
 
   #begin({ context, policy }: Caller): SharedRead {

@@ -26,8 +26,8 @@ export interface Reading {
 /** Turns stored values into those of `c.var.config`. */
 export interface ConfigReader {
   read(q: RecipeContext, published: ConfigSnapshot, options: { previous: Reading | undefined; signal: AbortSignal }): Promise<Reading>;
-  /** The values without a store; undefined if a required one has no default. */
-  defaults(): Promise<object | undefined>;
+  /** The valid ones of these values, and the defaults of all others; undefined if the result is invalid. Needs no store. */
+  withDefaults(entries: ConfigEntries): Promise<object | undefined>;
 }
 
 /** Uses the output of a schema. See valid-state.ts for invalid values. */
@@ -43,10 +43,7 @@ export function schemaReader(
       const invalidKeys = new Set(choice.published.issues.flatMap(({ key }) => key ?? []));
       return { values: choice.state?.values, invalidKeys: [...invalidKeys], choice };
     },
-    async defaults() {
-      const checked = await checkState(schema, []);
-      return checked.issues === undefined ? checked.values : undefined;
-    },
+    withDefaults: (entries) => withoutInvalid(check, entries),
   };
 }
 
@@ -85,6 +82,16 @@ export function defaultsReader(namespace: string, defaults: object, { logsInvali
       const inUse = await replaceInvalidValues({ check, history, inUse: previous?.inUse, allowsDefaults: true });
       return { values: convert(inUse.entries).values, invalidKeys, inUse };
     },
-    defaults: async () => defaults,
+    withDefaults: (entries) => withoutInvalid(check, entries),
   };
+}
+
+async function withoutInvalid(
+  check: (entries: ConfigEntries) => Promise<Checked<object>>,
+  entries: ConfigEntries,
+): Promise<object | undefined> {
+  const all = await check(entries);
+  const invalidKeys = new Set(all.issues?.map(({ key }) => key));
+  const checked = invalidKeys.size === 0 ? all : await check(new Map([...entries].filter(([key]) => !invalidKeys.has(key))));
+  return checked.issues === undefined ? checked.values : undefined;
 }

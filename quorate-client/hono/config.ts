@@ -1,7 +1,7 @@
 /** Gives each request the current configuration. */
 import type { MiddlewareHandler } from "hono";
 import { CacheTable, cacheKey } from "../../client/cached/cache-table.ts";
-import { type CacheSource, CachedRead } from "../../client/cached/cached-read.ts";
+import { CachedRead } from "../../client/cached/cached-read.ts";
 import { type Tagged, readIfChanged } from "../../client/cached/conditional-read.ts";
 import { configRoute } from "../../client/cached/config-route.ts";
 import type { ConfigSnapshot, Duration, StandardSchema } from "../../client/client.ts";
@@ -48,6 +48,13 @@ interface KnownConfig {
   readonly reading: Reading;
 }
 
+/** The configuration in one store. */
+interface StoreConfig {
+  readonly cache: CachedRead<KnownConfig>;
+  /** The values that have arrived last. The cache lacks them until the history of the invalid ones has been read too. */
+  readonly received: () => ConfigSnapshot["entries"];
+}
+
 /**
  * Creates middleware that sets `c.var.config` to the output of a schema, such as a Zod object, for a configuration namespace. While the
  * published value of a key is invalid, requests get its last valid one, and the reason is logged. `c.var.configStale` is true then, and if the values
@@ -86,19 +93,18 @@ export function config(
   const reader = isConfigSchema(shape)
     ? schemaReader(namespace, shape, { allowsDefaults: onError === "allow" })
     : defaultsReader(namespace, shape, { logsInvalid: onInvalid === undefined });
-  const source = configSource(namespace, reader, onInvalid);
-  const caches = new CacheTable<CachedRead<KnownConfig>>();
+  const caches = new CacheTable<StoreConfig>();
   const isWaitFixed = (options.timeout ?? options.patience) !== undefined;
 
   return async (c, next) => {
     const { store, host } = await clientFor(client, c);
-    const cache = caches.get(storeKey(store), () => new CachedRead(source));
+    const { cache, received } = caches.get(storeKey(store), () => openConfig(namespace, reader, onInvalid));
     const hasFallback = (): boolean => cache.value !== undefined || onError === "allow";
     const policy = { maxAgeMs, waitMs: storeTimeoutMs(options), isWaitFixed, backoffMs: hasFallback() ? maxAgeMs : 0 };
     const refreshed = await cache.refresh({ store, host }, policy);
     if (!hasFallback()) throw errStoreUnavailable(refreshed.error ?? errUnanswered(host));
     const reading = cache.value?.reading;
-    const values = reading === undefined ? await reader.defaults() : reading.values;
+    const values = reading === undefined ? await reader.withDefaults(received()) : reading.values;
     const error = reading?.choice?.error;
     if (values === undefined) throw httpError(503, "no valid configuration is available; try again later", { cause: error });
     c.set("config", values);
@@ -107,23 +113,26 @@ export function config(
   };
 }
 
-function configSource(namespace: string, reader: ConfigReader, onInvalid: ConfigOptions["onInvalid"]): CacheSource<KnownConfig> {
+function openConfig(namespace: string, reader: ConfigReader, onInvalid: ConfigOptions["onInvalid"]): StoreConfig {
+  let received: ConfigSnapshot["entries"] = new Map();
   const reportInvalid = (host: Host, name: string, { entries }: ConfigSnapshot): void => {
     if (onInvalid === undefined) return;
     const reporting = Promise.resolve(onInvalid(name, utf8Decode(entries.get(name)?.value ?? EMPTY)));
     logRejection(host, "onInvalid", reporting);
     host.background(reporting.catch(() => {})); // a Worker would cancel it after the response
   };
-  return {
+  const cache = new CachedRead<KnownConfig>({
     async read(context, known, signal) {
       const published = await readIfChanged(context, configRoute(context, namespace), known?.published, signal);
+      received = published.content.entries;
       const isUnchanged = published.content === known?.published.content && known.reading.values !== undefined;
       const reading = isUnchanged ? known.reading : await reader.read(context, published.content, { previous: known?.reading, signal });
       for (const name of reading.invalidKeys) reportInvalid(context.host, name, published.content);
       return { published, reading };
     },
     isRefusal: (error) => !isUnavailable(error),
-  };
+  });
+  return { cache, received: () => received };
 }
 
 const storeKeys = /* @__PURE__ */ new WeakMap<Store, string>();

@@ -1,6 +1,7 @@
 /** `services.fetch` and the `config` middleware share one cached read, so both get the same tests, on each kind of host. */
 import { Hono } from "hono";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
+import * as z from "zod";
 import { Config, type FullClient, connect, text } from "../../client/all.ts";
 import { Client } from "../../client/client.ts";
 import type { Platform } from "../../client/host.ts";
@@ -182,3 +183,15 @@ test.each(['{ "a": [1, {"b": "},:\\""}],\n "c": 1.10 }\n', "12345678901234567890
     expect(await store.run(CONFIG.open()(q))).toBe(written);
   },
 );
+
+test.each([
+  ["defaults", { size: 1, key: "none" }],
+  ["a schema", z.object({ size: z.number().default(1), key: z.string().default("none") })],
+])("config with %s uses the valid values while it waits for the history of an invalid one", async (_, shape) => {
+  const web = store.client().q.config("web");
+  await store.run(web.set("key", "real"));
+  await store.run(web.set("size", "large"));
+  tripMs = 1_200;
+  const app = new Hono().get("/", config(openClient(false).q, "web", shape), (c) => Response.json([c.var.config, c.var.configStale]));
+  expect(await (await store.run(app.request("/"))).json()).toEqual([{ size: 1, key: "real" }, true]);
+});
