@@ -8,7 +8,7 @@ import { type RecipeRetryOptions, isCompacted } from "../../core/recipes/retry.t
 import { openScope } from "../../core/recipes/scope.ts";
 import type { Checked, ConfigIssue } from "./config-schema.ts";
 
-/** The most states that are read one after another, because a request of the application may be waiting. */
+/** The most changes that a search examines one by one, because a request of the application may be waiting. */
 export const SEARCH_DEPTH_MAX = 16;
 /** The most states that are read for all invalid keys together. */
 const STATES_MAX = 64;

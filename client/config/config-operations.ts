@@ -12,6 +12,7 @@ import {
   readConfig,
   readPastConfig,
 } from "../../core/recipes/config/config.ts";
+import { withPublicationLimit } from "../../core/recipes/config/limits.ts";
 import type { Duration } from "../../core/recipes/durations.ts";
 import { segmentOf } from "../../core/recipes/names.ts";
 import { warnUnknown } from "../../core/recipes/unknown-options.ts";
@@ -38,10 +39,14 @@ export async function publishConfig(
     if (check !== undefined)
       await checkChanges(context.host, namespace, await configSchema(context, namespace, { signal }), changes, check);
     if (new Set(changes.map(({ key }) => key)).size < changes.length) throw errDuplicateKey();
-    const { revision } = await store.call(
-      callOf<AsOf>("PATCH", pathOf(namespace), "revision", patchOf(changes), repeatableKey(context.host, options.idempotencyKey)),
-      signal,
-    );
+    const { revision } = await store
+      .call(
+        callOf<AsOf>("PATCH", pathOf(namespace), "revision", patchOf(changes), repeatableKey(context.host, options.idempotencyKey)),
+        signal,
+      )
+      .catch((error: unknown) => {
+        throw withPublicationLimit(error, changes.length);
+      });
     return { revision };
   });
 }

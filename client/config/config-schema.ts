@@ -2,15 +2,18 @@
 import { type Bytes, toUint8Array } from "../../core/bytes/bytes.ts";
 import { type QuorateError, errBadValue } from "../../core/errors.ts";
 import type { ConfigChange } from "../../core/recipes/config/config.ts";
-import { losesDigitsOrValue, quoteLongIntegers, roundingWarning } from "../../core/recipes/config/long-integers.ts";
+import { roundingWarning } from "../../core/recipes/config/long-integers.ts";
 import { parseConfigValue } from "../../core/recipes/config/values.ts";
 import type { StandardSchema } from "../keys/values.ts";
 import { warnOnce } from "../warnings.ts";
+import { chooseIntegerForms, longIntegersIn, withQuotes } from "./integer-forms.ts";
 
 /** A reason why a state is invalid. */
 export interface ConfigIssue {
   /** undefined: it concerns the state as a whole. */
   readonly key: string | undefined;
+  /** The key, followed by the names within its value. */
+  readonly path?: readonly string[];
   /** Begins with the path of the value. */
   readonly message: string;
 }
@@ -40,26 +43,19 @@ function takesText(schema: SchemaOrCodec): boolean {
   return schema.in === undefined ? /^(string|enum|custom)$/.test(schema.type ?? "") : takesText(schema.in);
 }
 
-/** Applies a schema to stored values, and never throws. It gets long integers as strings, and as numbers where it refuses those. */
+/** Applies a schema to stored values, and never throws. See integer-forms.ts for long integers. */
 export async function checkState<T>(schema: StandardSchema<unknown, T>, entries: Entries): Promise<Checked<T>> {
-  const all = Array.from(entries, ([key, { value }]) => ({ key, value, quoted: quoteLongIntegers(value, losesDigitsOrValue) }));
-  const exactInput = (): object => Object.fromEntries(all.map(({ key, quoted }) => [key, inputOf(quoted)]));
-  const exact = await validate(schema, exactInput());
-  const isRefused = (key: string): boolean => exact.issues?.some((issue) => issue.key === key || issue.key === undefined) === true;
-  const refused = all.filter(({ key, value, quoted }) => quoted !== value && isRefused(key));
-  if (refused.length === 0) return exact;
-  const rounded = await validate(schema, {
-    ...exactInput(),
-    ...Object.fromEntries(refused.map(({ key, value }) => [key, inputOf(value)])),
-  });
-  if (rounded.issues === undefined) {
-    for (const { key } of refused) warnOnce(roundingWarning(`the configuration key ${JSON.stringify(key)}`), `rounding ${key}`);
-    return rounded;
-  }
-  // Rounding must not add issues to a state that is invalid for another reason.
-  const keysWithIssues = new Set(exact.issues?.map(({ key }) => key));
-  const isWorse = refused.some(({ key }) => !keysWithIssues.has(key) && rounded.issues.some((issue) => issue.key === key));
-  return isWorse ? exact : rounded;
+  const all = Array.from(entries, ([key, { value }]) => ({ key, value, integers: longIntegersIn(value, [key]) }));
+  const { outcome, rounded } = await chooseIntegerForms<Checked<T>>(
+    all.flatMap(({ integers }) => integers),
+    (isString) => {
+      const input = all.map(({ key, value, integers }) => [key, inputOf(withQuotes(value, integers.filter(isString)))] as const);
+      return validate(schema, Object.fromEntries(input));
+    },
+  );
+  for (const key of new Set(rounded.map(({ path }) => path[0]!)))
+    warnOnce(roundingWarning(`the configuration key ${JSON.stringify(key)}`), `rounding ${key}`);
+  return outcome;
 }
 
 async function validate<T>(schema: StandardSchema<unknown, T>, input: object): Promise<Checked<T>> {
@@ -75,9 +71,9 @@ async function validate<T>(schema: StandardSchema<unknown, T>, input: object): P
 
 function issuesOf({ message, path = [], keys }: { message: string; path?: readonly unknown[] | undefined; keys?: unknown }): ConfigIssue[] {
   // A strict Zod object lists its unknown keys in one issue without a path.
-  if (path.length === 0 && Array.isArray(keys)) return keys.map((key) => ({ key: String(key), message }));
+  if (path.length === 0 && Array.isArray(keys)) return keys.map((key) => ({ key: String(key), path: [String(key)], message }));
   const names = Array.from(path, (step) => String((step as { key?: unknown } | null)?.key ?? step));
-  return [{ key: names[0], message: names.length === 0 ? message : `${names.join(".")}: ${message}` }];
+  return [{ key: names[0], path: names, message: names.length === 0 ? message : `${names.join(".")}: ${message}` }];
 }
 
 /** A binary value is passed on, because a default would otherwise replace it unnoticed. */

@@ -17,6 +17,9 @@ import type { ConfigIssue } from "./config-schema.ts";
 /** An empty store. Acknowledging its revision completes no rollout. */
 const DEFAULTS: ConfigState = { entries: /* @__PURE__ */ new Map(), revision: 1 };
 
+/** How many publications that repeat an invalid value a search passes, in addition to its depth. */
+const REWRITES_MAX = 32;
+
 /** What a search for valid values starts from. */
 export interface Search {
   readonly check: TypedSource<unknown>["check"];
@@ -68,10 +71,13 @@ async function findInvalidKeys({ check, history }: Search): Promise<string[]> {
 
 /** The last state in which a key had no issue. */
 async function findLastValid(history: ConfigHistory, key: string): Promise<PublishedState | undefined> {
-  let state: PublishedState | undefined = history.published;
-  for (let depth = 0; depth < SEARCH_DEPTH_MAX; depth++) {
-    state = await history.stateAt((await history.lastChangeOf(key, state)) - 1);
-    if (state === undefined || !hasIssue(state, key)) return state;
+  let state: PublishedState = history.published;
+  for (let depth = 0, rewrites = 0; depth < SEARCH_DEPTH_MAX;) {
+    const before: PublishedState | undefined = await history.stateAt((await history.lastChangeOf(key, state)) - 1);
+    if (before === undefined || !hasIssue(before, key)) return before;
+    if (isStillInvalid(key, before, state) && rewrites < REWRITES_MAX) rewrites++;
+    else depth++;
+    state = before;
   }
   return undefined;
 }
@@ -81,11 +87,16 @@ async function findCompanions({ history, inUse }: Search, invalidKeys: readonly 
   const { published } = history;
   const isInvalidPublication = async (revision: number, state: PublishedState): Promise<boolean> => {
     for (const key of invalidKeys) {
-      if ((await history.lastChangeOf(key, state)) === revision && hasIssue(state, key)) return true;
+      if ((await history.lastChangeOf(key, state)) !== revision || !hasIssue(state, key)) continue;
+      const before = await history.stateAt(revision - 1);
+      if (before === undefined || !isStillInvalid(key, before, state)) return true;
     }
     return false;
   };
   const revisions = new Set(await Promise.all(invalidKeys.map((key) => history.lastChangeOf(key, published))));
+  for (const revision of revisions) {
+    if (!(await isInvalidPublication(revision, published))) revisions.delete(revision);
+  }
   const companions: Replacement[] = [];
   for (const [key, { revision, value }] of published.entries) {
     const isApplied = inUse?.entries.get(key)?.value === value;
@@ -103,6 +114,11 @@ async function findCompanions({ history, inUse }: Search, invalidKeys: readonly 
     }
   }
   return companions;
+}
+
+/** Whether a key has the same invalid value as before. Writing it again is not a change. */
+function isStillInvalid(key: string, before: PublishedState, after: ConfigState): boolean {
+  return hasIssue(before, key) && before.entries.get(key)?.value === after.entries.get(key)?.value;
 }
 
 function hasIssue({ issues = [] }: { readonly issues?: readonly ConfigIssue[] | undefined }, key: string): boolean {

@@ -97,7 +97,12 @@ async function findValidState<T>({ check }: TypedSource<T>, search: Search, isNe
   const [valid = inUse, ...later] = isNext || hasNewIssue ? [] : await statesSinceValid(search);
   if (valid === undefined) return undefined;
   let { entries } = valid;
-  for (const next of [...later, repaired]) entries = await applyValidPublications(check, entries, next.entries);
+  const lastPublished = isNext ? await history.stateAt(history.published.revision - 1) : undefined;
+  let previous = (lastPublished ?? valid).entries;
+  for (const { entries: wanted } of [...later, repaired]) {
+    entries = await applyValidPublications(check, entries, { previous, wanted });
+    previous = wanted;
+  }
   return ifValid({ entries, revision: Math.min(valid.revision, repaired.revision) });
 }
 

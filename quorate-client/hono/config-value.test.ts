@@ -17,6 +17,8 @@ test.each<[string, unknown, unknown]>([
   ["1.10", "", "1.10"],
   ["a, b", [], []],
   ["[1]", [], [1]],
+  ["[1,9223372036854775807]", [0], [1, 2 ** 63]],
+  ['[{"n":9223372036854775807,"id":9223372036854775807}]', [{ n: 0, id: "" }], [{ n: 2 ** 63, id: "9223372036854775807" }]],
   ["word", null, "word"],
 ])("config reads %j with the default %j as %j", async (written, byDefault, value) => {
   await using store = await startTestStore();

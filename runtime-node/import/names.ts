@@ -175,6 +175,8 @@ function nameOf(key: unknown): string {
   return typeof key.value === "string" ? key.value : key.source!;
 }
 
+const BASE64_LINE = /^\s*[A-Za-z\d+/]+={0,2}\s*(-----END.*)?$/;
+
 /**
  * Reads a `.env` file as `node --env-file` does, but refuses what other programs read differently.
  * Source: https://nodejs.org/api/environment_variables.html#dotenv
@@ -194,6 +196,10 @@ export function readEnv(file: InputFile, { keepsTypes = false }: NamesOptions = 
     }
     const quote = /^["'`]/.exec(begin!)?.[0];
     if (quote === undefined) {
+      // A line of base64 with padding would be read as a name.
+      const opensPem = begin!.includes("-----BEGIN") && !begin!.includes("-----END");
+      const isContinued = opensPem && BASE64_LINE.test(lines.slice(at + 1).find((next) => next.trim() !== "") ?? "");
+      if (isContinued) throw found.refuse(number, `the value of ${name} has several lines: put it in quotes`);
       if (/^#|\S#/.test(begin!))
         throw found.refuse(number, `is # a part of ${name} or a comment? Put the value in quotes, or a space before the #`);
     } else {

@@ -73,6 +73,31 @@ test("--keys-only prints no values", async () => {
   expect(stdout).not.toMatch(/before|after/);
 });
 
+test.for<[string, string[], string]>([
+  ["a: 1\npw: @SECRET", [], "prod.yaml, line 2"],
+  ['{"pw": SECRET,, }', [], "prod.yaml, line 1"],
+  ["a: 1", ["pw=", "SECRET"], "argument 3"],
+  ["a: 1", ["pw=", "--SECRET"], "command line"],
+  ["pin: 987654", [], "pin does not match"],
+  ["pin: 987654", ["--dry-run"], "pin does not match"],
+])("--keys-only quotes no value in the error for %j %j", async ([yaml, more, place]) => {
+  await q.config("hidden").setSchema({ properties: { pin: { maximum: 9 } } });
+  const { stdout, stderr } = await publish("hidden", yaml, ...more, "--keys-only");
+  expect(stdout + stderr).not.toMatch(/SECRET|987654/);
+  expect(stderr).toContain(place);
+  expect(stderr).toContain("without --keys-only");
+});
+
+test("a line of a PEM value without quotes does not become a key", async () => {
+  await expect(read(".env", "KEY=-----BEGIN\nSECRETbase64==\n")).rejects.toThrow("line 1: the value of KEY has several lines");
+});
+
+test("a publication that exceeds the entries of a request is refused with the limit of publications", async () => {
+  const keys = Array.from({ length: 10_001 }, (_, n) => `k${n}`);
+  await expect(q.config("huge").transact((changes) => keys.forEach((key) => changes.set(key, 1)))).rejects.toThrow("at most 5000 keys");
+  expect((await publish("huge", keys.map((key) => `${key}=1`).join("\n"), "--format", "env")).stderr).toContain("at most 5000 keys");
+});
+
 test("only the difference is published, at one revision, and not in a dry run", async () => {
   const first = await q.config("shop").transact((changes) => ["same", "limit", "other", "old"].forEach((key) => changes.set(key, 1)));
   const yaml = "same: 1\nlimit: 2\ncolor: grün";

@@ -12,6 +12,7 @@ const WithHost = Settings.extend({ host: z.string() });
 const Bounds = Settings.extend({ min: z.int().default(0), max: z.int().max(100).default(100) });
 const isOrdered = ({ min, max }: z.output<typeof Bounds>): boolean => min <= max;
 const ID = "912345678901234567";
+const twenty = (publication: (n: number) => object): object[] => Array.from({ length: 20 }, (_, n) => publication(n + 1));
 const BAD_VALUE = { reason: "badValue" };
 
 let store: TestStore;
@@ -119,6 +120,36 @@ describe.each<[string, Reader]>(Object.entries(READERS))("%s", (_, open) => {
       [{ min: 1, max: 5 }, { min: 9 }, { limit: 2 }],
       { min: 1, max: 5, limit: 2 },
     ],
+    [
+      "the keys beside a rewritten invalid value",
+      Bounds,
+      [{ max: 5, limit: 0 }, ...twenty((limit) => ({ max: 500, limit }))],
+      { max: 5, limit: 20 },
+    ],
+    [
+      "the keys beside a rewritten broken rule",
+      Bounds.refine(isOrdered),
+      [{ min: 1, max: 5, limit: 0 }, ...twenty((limit) => ({ min: 9, max: 5, limit }))],
+      { min: 1, limit: 20 },
+    ],
+    [
+      "many changes after a broken rule",
+      Bounds.refine(isOrdered),
+      [{ min: 1, max: 5 }, { min: 9 }, ...twenty((limit) => ({ limit }))],
+      { min: 1, limit: 20 },
+    ],
+    [
+      "many new keys after a rule that was broken twice",
+      Bounds.refine(isOrdered),
+      [
+        { min: 1, max: 5 },
+        { min: 2 },
+        { min: 9 },
+        { min: 10 },
+        ...["a", "b", "c", "d"].flatMap((key) => twenty((n) => ({ [key + n]: n }))),
+      ],
+      { min: 2, max: 5 },
+    ],
     ["a new key beside a broken rule", Bounds.refine(isOrdered), [{ min: 200, limit: 2 }], { min: 0, limit: 2 }],
     [
       "the valid key that a broken rule names",
@@ -221,6 +252,19 @@ test("readers without a schema get a long ID as a string, and other values as th
   expect(await store.run(q.config(name, text).get("ids"))).toMatchObject({ value: stored });
   expect((await store.run(q.config(name, json(z.array(z.coerce.string()))).get("ids")))?.value[0]).toBe(ID);
   expect((await READERS.middleware({} as never, {})())[0]).toEqual({ ids: value, words: `room ${ID}` });
+});
+
+const IdAndCount = z.object({ id: z.coerce.string(), n: z.number() });
+test.for<[string, string, z.ZodType, unknown]>([
+  ["an object", `{"id":${ID},"n":${ID}}`, IdAndCount, { id: ID, n: Number(ID) }],
+  ["a union", `{"id":${ID},"n":${ID}}`, z.union([IdAndCount, z.null()]), { id: ID, n: Number(ID) }],
+  ["a number with a fallback", `[${2 ** 63},${ID}]`, z.array(z.number().catch(1)), [2 ** 63, Number(ID)]],
+  ["a bigint", `[${2 ** 63},${2 ** 63}]`, z.tuple([z.unknown(), z.coerce.bigint()]), [2 ** 63, 9223372036854776000n]],
+  ["strings", `[${2 ** 63},${ID}]`, z.array(z.string()), [String(2 ** 63), ID]],
+])("each long integer has the form that the schema of %s needs", async ([, stored, schema, value]) => {
+  await store.run(q.config(name, text).set("d", stored));
+  expect((await store.run(q.config(name, z.object({ d: schema })).read())).values).toEqual({ d: value });
+  expect((await store.run(q.config(name, json(schema)).get("d")))?.value).toEqual(value);
 });
 
 test("the middleware starts in an outage only if every key has a default", async () => {

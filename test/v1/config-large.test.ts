@@ -14,7 +14,10 @@ test("5,000 keys change at once, more are refused, and a larger configuration ca
     expect(await send("PATCH", PATH, { set: flags(5_001, 1) })).toMatchObject(refusal);
     const full = await send("PATCH", PATH, { set: flags(5_000, 1), if: flags(5_000, 0) });
     await send("PATCH", PATH, { set: Object.fromEntries(Array.from({ length: 50 }, (_, n) => [`more${n}`, 1])) });
-    expect(await rollBack(full.revision - 1)).toMatchObject(refusal);
+    expect(await rollBack(full.revision - 1)).toMatchObject({
+      ...refusal,
+      detail: expect.stringMatching(/at most 5000.*roll back in steps/),
+    });
     expect((await rollBack(full.revision)).changed).toHaveLength(50);
     expect((await rollBack(full.revision - 1)).changed).toHaveLength(5_000);
   }));

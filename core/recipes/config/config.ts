@@ -27,7 +27,7 @@ import { spellingRanges } from "./key-spellings.ts";
 import { isPromiseLike, logRejection } from "../callbacks.ts";
 import { warnUnknown } from "../unknown-options.ts";
 import { jsonSchemaOf } from "./json-schema.ts";
-import { checkPublicationSize } from "./limits.ts";
+import { type PublicationKind, checkPublicationSize } from "./limits.ts";
 import { BINARY_VALUE, describeConfigKey, parseConfigValue } from "./values.ts";
 import { overlay } from "../../overlay.ts";
 import { planWrite } from "../plan-write.ts";
@@ -115,10 +115,11 @@ export async function publishConfig(
   options: PublishOptions = {},
 ): Promise<AsOf> {
   if (changes.length === 0) throw errBadField("changes", "changes: must not be empty");
-  return publish(context, namespace, { changes, more: [], request: changes }, options);
+  return publish(context, namespace, { kind: "publication", changes, more: [], request: changes }, options);
 }
 
 interface Publication {
+  readonly kind: PublicationKind;
   readonly changes: readonly ConfigChange[];
   /** Further conditions. */
   readonly more: readonly Compare[];
@@ -131,10 +132,10 @@ interface Publication {
 async function publish(
   context: RecipeContext,
   namespace: string,
-  { changes, more, request, note }: Publication,
+  { kind, changes, more, request, note }: Publication,
   { check, idempotencyKey, signal }: PublishOptions,
 ): Promise<AsOf> {
-  checkPublicationSize(context.store, changes);
+  checkPublicationSize(context.store, changes, kind);
   const schema = schemaKey(namespace);
   const keyed = changes.map((change) => ({ ...change, at: configKey(namespace, change.key) }));
   const conditional = keyed.filter(({ ifRevision }) => ifRevision !== undefined);
@@ -521,7 +522,8 @@ export async function rollBackConfig(
     const changed = changes.map(({ key }) => key);
     const listed = utf8Encode(JSON.stringify(changed));
     const note = listed.length <= NOTE_BYTES_MAX ? listed : undefined;
-    const publishIf = (more: readonly Compare[]): Promise<AsOf> => publish(context, namespace, { changes, more, request, note }, options);
+    const publishIf = (more: readonly Compare[]): Promise<AsOf> =>
+      publish(context, namespace, { kind: "rollback", changes, more, request, note }, options);
     try {
       const { revision } = await publishIf([nothingNewer, ...asRead]).catch((error: unknown) => {
         if (!isReason(error, "tooManyOps")) throw error;

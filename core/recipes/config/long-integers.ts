@@ -10,19 +10,26 @@ export function losesDigits(text: string): boolean {
 }
 
 /** Like `losesDigits`, for a schema, which may also convert the number to a bigint. */
-export function losesDigitsOrValue(text: string): boolean {
+function losesDigitsOrValue(text: string): boolean {
   return losesDigits(text) || (LONG_INTEGER.test(text) && BigInt(Number(text)) !== BigInt(text));
 }
 
 /** Puts quotes around the integers that would be rounded. Text that is not JSON is unchanged. */
-export function quoteLongIntegers<Text extends string>(json: Text, isRounded: (token: string) => boolean = losesDigits): Text {
+export function quoteLongIntegers<Text extends string>(json: Text): Text {
+  return replaceLongIntegers(json, (digits) => (losesDigits(digits) ? `"${digits}"` : digits));
+}
+
+/** Replaces the integers whose digits or value a number would change. Text that is not JSON is unchanged. */
+export function replaceLongIntegers<Text extends string>(json: Text, replace: (digits: string, offset: number) => string): Text {
   if (!MANY_DIGITS.test(json)) return json;
   try {
     JSON.parse(json);
   } catch {
     return json;
   }
-  return json.replace(STRING_OR_NUMBER, (token) => (isRounded(token) ? `"${token}"` : token)) as Text;
+  return json.replace(STRING_OR_NUMBER, (token: string, offset: number) =>
+    losesDigitsOrValue(token) ? replace(token, offset) : token,
+  ) as Text;
 }
 
 /** For a reader that accepts only a number, which may be a limit such as 2^63 - 1 rather than an ID. @param source names the value */

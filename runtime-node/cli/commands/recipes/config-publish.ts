@@ -6,7 +6,7 @@ import type { Bytes } from "../../../../core/bytes/bytes.ts";
 import { utf8Encode } from "../../../../core/bytes/utf8.ts";
 import { isReason } from "../../../../core/errors.ts";
 import { type ConfigChange, checkValues, configKey, configSchema, readConfig } from "../../../../core/recipes/config/config.ts";
-import { CHANGES_MAX } from "../../../../core/recipes/config/limits.ts";
+import { CHANGES_MAX, withPublicationLimit } from "../../../../core/recipes/config/limits.ts";
 import type { ConfigFileOptions } from "../../../import/config-values.ts";
 import { InputFile } from "../../../import/input-file.ts";
 import { FORMAT_NAMES, type Format } from "../../../import/read-source.ts";
@@ -17,6 +17,7 @@ import { CommandError, EXIT } from "../../exit-codes.ts";
 import { readStandardInput } from "../../standard-input.ts";
 import { addressedStore } from "../../whole-cluster.ts";
 import { changesTo, shownDifference } from "./config-difference.ts";
+import { redactFileError, redactRefusal, redacted } from "./config-redaction.ts";
 import { printError } from "../../../visible-text.ts";
 
 interface PublishFlags {
@@ -43,7 +44,16 @@ export function publishCommand(): Command {
     new Option("--format <NAME>", `${FORMAT_NAMES.join(", ")} (default: detected; yaml is also for plain JSON)`).choices(FORMAT_NAMES),
   );
   command.withNotes(NOTES);
-  return onCluster<PublishFlags>(command, (run, [namespace, ...given], flags) => publish(run, namespace!, given, flags));
+  // A value that begins with a dash would be quoted as an unknown option.
+  command.configureOutput({
+    outputError: (text, write) =>
+      write(command.getOptionValue("keysOnly") === true ? `error: ${redacted("the command line is not valid")}\n` : text),
+  });
+  return onCluster<PublishFlags>(command, (run, [namespace, ...given], flags) =>
+    publish(run, namespace!, given, flags).catch((error: unknown) => {
+      throw flags.keysOnly ? redactRefusal(error) : error;
+    }),
+  );
 }
 
 async function publish(
@@ -52,7 +62,7 @@ async function publish(
   given: readonly string[],
   { dryRun = false, keysOnly = false, format }: PublishFlags,
 ): Promise<void> {
-  const { path, pairs } = parseArguments(given);
+  const { path, pairs } = parseArguments(given, { keysOnly });
   if (path === undefined && !dryRun) {
     const revision = await send(
       cluster,
@@ -61,7 +71,7 @@ async function publish(
     );
     return print.show({ simple: () => `published at revision ${revision}\n`, json: () => ({ revision }) });
   }
-  const inFile = path === undefined ? [] : await readFile(path, { namespace, format, store: addressedStore(cluster) });
+  const inFile = path === undefined ? [] : await readFile(path, { namespace, format, keysOnly, store: addressedStore(cluster) });
   const wanted = new Map([...inFile, ...pairs]);
   const before = await readConfig(cluster.client(), namespace);
   const changes = changesTo(before, wanted);
@@ -74,31 +84,43 @@ async function publish(
 }
 
 /** @returns the path of the file, and the values of the other arguments; null deletes a key */
-function parseArguments(given: readonly string[]): { path: string | undefined; pairs: Map<string, Bytes | null> } {
+function parseArguments(
+  given: readonly string[],
+  { keysOnly }: { keysOnly: boolean },
+): { path: string | undefined; pairs: Map<string, Bytes | null> } {
   let path: string | undefined;
   const pairs = new Map<string, Bytes | null>();
-  for (const argument of given) {
+  for (const [index, argument] of given.entries()) {
+    const refuse = (message: string, withoutText: string): CommandError =>
+      new CommandError(keysOnly ? redacted(`argument ${index + 1} after the namespace ${withoutText}`) : message, EXIT.usage);
     const at = argument.indexOf("=");
     // A path such as env=prod/settings.yaml has the form of a pair.
     const mayBePath = at < 0 || /[/\\]/.test(argument);
     if (argument === "-" || (mayBePath && existsSync(argument))) {
-      if (path !== undefined) throw new CommandError(`${path} and ${argument} are both files: give only one`, EXIT.usage);
+      if (path !== undefined) throw refuse(`${path} and ${argument} are both files: give only one`, "is a second file");
       path = argument;
       continue;
     }
     if (at < 1)
-      throw new CommandError(`invalid argument ${JSON.stringify(argument)}; expected KEY=VALUE, or a file that exists`, EXIT.usage);
+      throw refuse(
+        `invalid argument ${JSON.stringify(argument)}; expected KEY=VALUE, or a file that exists`,
+        "is neither KEY=VALUE nor a file that exists",
+      );
     const [key, value] = [argument.slice(0, at), argument.slice(at + 1)];
-    if (pairs.has(key)) throw new CommandError(`${key} is given twice: leave one of them out`, EXIT.usage);
+    if (pairs.has(key)) throw refuse(`${key} is given twice: leave one of them out`, "repeats a key");
     pairs.set(key, value === "" ? null : utf8Encode(jsonOfText(value)));
   }
   return { path, pairs };
 }
 
-async function readFile(path: string, options: ConfigFileOptions): Promise<Map<string, Bytes>> {
+async function readFile(path: string, { keysOnly, ...options }: ConfigFileOptions & { keysOnly: boolean }): Promise<Map<string, Bytes>> {
   const { readConfigValues } = await import("../../../import/config-values.ts");
   const file = path === "-" ? InputFile.of("standard input", await readStandardInput("a file")) : InputFile.open(path);
-  return readConfigValues(file, options).finally(() => file.close());
+  return readConfigValues(file, options)
+    .catch((error: unknown) => {
+      throw keysOnly ? redactFileError(error, file.name) : error;
+    })
+    .finally(() => file.close());
 }
 
 /** Lets a dry run fail for the names and values that the store would refuse. */
@@ -119,7 +141,7 @@ async function send(cluster: Cluster, namespace: string, changes: readonly Confi
     const path = `/v1/config/${encodeURIComponent(namespace)}`;
     return (await cluster.v1<{ revision: number }>("PATCH", path, patchOf(changes))).revision;
   } catch (error) {
-    if (!isReason(error, "preconditionFailed")) throw error;
+    if (!isReason(error, "preconditionFailed")) throw withPublicationLimit(error, changes.length);
     throw new CommandError(
       `nothing was published, because another client has just changed the configuration (${error.message}). See the new difference with --dry-run`,
       EXIT.failed,
