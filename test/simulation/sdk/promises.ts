@@ -119,7 +119,9 @@ export const PROMISES: Readonly<Record<string, Readonly<Record<string, Checkers>
     ],
   },
   "config.md": {
-    "Values that are published together become visible together.": [tested(CONFIG, "which subscribers see as a whole")],
+    "Values that are published together become visible together, unless a reader's schema or codec refuses one.": [
+      tested(CONFIG, "which subscribers see as a whole"),
+    ],
     "A subscriber sees every state in order, or a `reset` to the newest state if the history it needs has been compacted.": [
       tested(CONFIG, "or resets if the history is compacted"),
       tested(CONFIG, "misses nothing when it is disconnected"),

@@ -35,7 +35,7 @@ export function publishCommand(): Command {
   command.usage("[options] <namespace> [file] [key=value...]");
   command.argument("<namespace>", "name of the configuration");
   command.argument(
-    "<file|key=value...>",
+    "<key=value...>",
     "a YAML, JSON or .env file (- is standard input), and values as JSON or plain text (1.10 stays text, because JSON would drop the zero); KEY= deletes the key",
   );
   command.option("--dry-run", "print the difference, and publish nothing");
