@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { connect as connectHttp2 } from "node:http2";
 import { connect } from "node:net";
 import type { Readable } from "node:stream";
-import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test } from "vitest";
 import { grpcMessage } from "../../core/api/v3/codec/grpc-message.ts";
 import { WATCH_CREATE_REQUEST, WATCH_REQUEST } from "../../core/api/v3/codec/messages.ts";
 import { protobufEncoder } from "../../core/api/v3/codec/protobuf-codec.ts";
@@ -21,6 +21,10 @@ const SOCKET = "Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Versi
 let server: ServerProcess;
 beforeAll(async () => void (server = await startQuorate({ env: { NODE_OPTIONS: `--max-old-space-size=${HEAP_MIB}` } })));
 afterAll(() => server.stop());
+
+/** Where the log of the current test begins, so that one failure does not fail all later tests. */
+let logStart = 0;
+beforeEach(() => void (logStart = server.output().length));
 
 /** @returns the revision before the write */
 async function write(method: string, path: string): Promise<number> {
@@ -47,7 +51,7 @@ function gets(reply: Readable, values = 1): Promise<boolean> {
 
 async function expectAll(got: readonly Promise<boolean>[]): Promise<void> {
   expect((await Promise.all(got)).filter(Boolean)).toHaveLength(READERS);
-  expect(server.output()).not.toMatch(/FATAL|nearly used up/);
+  expect(server.output().slice(logStart)).not.toMatch(/FATAL|nearly used up/);
 }
 
 test.each([

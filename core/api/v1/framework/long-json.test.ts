@@ -44,3 +44,9 @@ test("a listing is encoded in chunks, to the same text as its value, without ins
   const one = new Listing([items], 1);
   expect([one.isShort, [...one.slices()].length]).toEqual([true, 2]);
 });
+
+test("a large entry is not copied to join it to the text before it", () => {
+  const value = "x".repeat(900_000);
+  const events = new LazyList([value], String, ({ length }) => length);
+  expect([...jsonChunks({ events })].map(({ length }) => length)).toEqual(['{"events":'.length, `["${value}"`.length, "]}".length]);
+});

@@ -251,7 +251,9 @@ export function* jsonChunks(value: unknown): Generator<string, void, void> {
 export function* jsonSteps(value: unknown): Generator<string, string, void> {
   let text = "";
   for (const part of partsOf(value)) {
-    if (text.length >= SLICE_CHARS) {
+    // Joining would copy a long part while its source keeps the original, so a slow client would hold twice what its connection counts.
+    const precedesLongPart = text !== "" && part.length >= 2 * SLICE_CHARS;
+    if (text.length >= SLICE_CHARS || precedesLongPart) {
       yield text;
       text = "";
     }
