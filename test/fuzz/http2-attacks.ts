@@ -274,6 +274,15 @@ const openStreams: Attack = {
   },
 };
 
+/** Closes the connection. The last stream alone proves nothing: on a slow machine, the first ones have timed out and made room for it. */
+async function checkSomeRefused(connection: RawConnection, streams: number, what: string): Promise<void> {
+  const kept = (): number => Array.from({ length: streams }, (_, n) => oddStream(n)).filter((id) => !connection.isDone(id)).length;
+  const hasRefused = await connection.until(() => kept() <= (streams * 2) / 3);
+  const message = `the server keeps ${kept()} of ${streams} incomplete ${what} in memory`;
+  connection.destroy();
+  check(hasRefused, () => message);
+}
+
 /** Each stream declares a message of the maximum size, and sends nearly all of it. */
 const halfMessages: Attack = {
   name: "messages that are never completed",
@@ -287,9 +296,7 @@ const halfMessages: Attack = {
       connection.send(headersOf(oddStream(n), FLAG.endHeaders));
       await connection.sendData(oddStream(n), message, false);
     }
-    const refused = await connection.until(() => connection.isDone(oddStream(streams - 1)));
-    connection.destroy();
-    check(refused, () => `the server keeps ${streams} incomplete messages in memory`);
+    await checkSomeRefused(connection, streams, "messages");
     return streams;
   },
 };
@@ -307,9 +314,7 @@ const halfBodies: Attack = {
       connection.send(frame(FRAME.headers, FLAG.endHeaders, oddStream(n), headers));
       await connection.sendData(oddStream(n), body, false);
     }
-    const refused = await connection.until(() => connection.isDone(oddStream(streams - 1)));
-    connection.destroy();
-    check(refused, () => `the server keeps ${streams} incomplete bodies in memory`);
+    await checkSomeRefused(connection, streams, "bodies");
     return streams;
   },
 };
