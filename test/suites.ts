@@ -141,7 +141,7 @@ const HEAVY = [
   "test/console/{console,jobs,keyboard,namespaces,one-connection,partition,push,without-quorum}.test.ts",
   "test/{cli/dev,cli/diagnosis,worker/console}.test.ts",
   "test/{pack/pack,pack/prepare,pack/git-install,clients/frameworks,docs/site,docs/sdk-pages,upgrade/surface}.test.ts",
-  "test/{operations/routine-operations,upgrade/rolling,cluster/crash,cluster/faults}.test.ts",
+  "test/{operations/routine-operations,upgrade/rolling,cluster/crash,cluster/faults,deploy/helm-cluster}.test.ts",
 ];
 
 /** These never wait, so each needs a core too. */

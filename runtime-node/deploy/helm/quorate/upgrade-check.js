@@ -21,7 +21,7 @@ async function inspect(url, ordinal) {
     await get("/readyz");
     return { ...pod, isReady: true };
   } catch (error) {
-    return { ...pod, problem: error.cause?.code ?? error.message };
+    return { ...pod, problem: error.cause?.code ?? error.message, isSilent: error.name === "TimeoutError" };
   }
 }
 
@@ -40,6 +40,14 @@ function refusalOf(pods, replicas) {
       ...surplus.map(({ name, namespace }) => `  kubectl -n ${namespace} delete pvc data-${name}`),
     ].join("\n");
   }
+  // A pod that does not exist has no address, so one that does not respond may be overloaded, and its cluster is unknown.
+  const silent = lastReady < 0 ? pods.find(({ isSilent }) => isSilent) : undefined;
+  if (silent !== undefined) {
+    return (
+      `${silent.name} has not responded within ${TIMEOUT_MS / 1_000} s and no pod is known to be ready, so the upgrade cannot be checked. ` +
+      "Repeat it when the pods respond. If this upgrade is the repair, set upgradeCheck.enabled=false."
+    );
+  }
   // Kubernetes replaces pods from the last to the first, and waits only for those it has replaced: kubernetes/kubernetes#96218.
   const unready = pods.find(({ ordinal, isReady }) => !isReady && ordinal < lastReady);
   if (unready === undefined) return undefined;
@@ -52,6 +60,6 @@ function refusalOf(pods, replicas) {
 const [replicas, ...urls] = process.argv.slice(1);
 const pods = await Promise.all(urls.map(inspect));
 const refusal = refusalOf(pods, Number(replicas));
-// It also passes if no pod responds, because Argo CD runs this hook before the first installation too.
+// It also passes if there is no pod, because Argo CD runs this hook before the first installation too.
 console.log(refusal ?? `The upgrade can proceed. Ready pods: ${pods.filter(({ isReady }) => isReady).length}`);
 process.exit(refusal === undefined ? 0 : 1);
