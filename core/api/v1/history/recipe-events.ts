@@ -6,52 +6,15 @@
 import type { Bytes } from "../../../bytes/bytes.ts";
 import { hexId } from "../../../bytes/hex-id.ts";
 import { utf8Decode } from "../../../bytes/utf8.ts";
-import type { Host } from "../../../recipes/client-port.ts";
 import { kindPrefix, nameOfSegment } from "../../../recipes/names.ts";
 import { STATE, isItem, parseState } from "../../../recipes/queues/queue-keys.ts";
 import { keysUnder, oneKey, readOf } from "../../../recipes/requests.ts";
-import { LEFT, entryIn } from "../../../recipes/registry/registry.ts";
-import { instanceOf } from "../../../recipes/registry/services.ts";
-import { inSlices } from "../../../flow/steps.ts";
 import { objectIn, ownerDetailsIn } from "../../../recipes/stored.ts";
 import { type KeyRange, type KeyValue, NO_LEASE } from "../../../store/command.ts";
-import type { StoreView } from "../../../store/store-view.ts";
 import type { WatchEvent } from "../../../store/watch/watcher.ts";
-import type { Tone } from "./cluster-event-log.ts";
-import { isLongEntry, parsedKey } from "../../../recipes/registry/parsed-store.ts";
-
-export const RECIPE_EVENT_KINDS = ["lock", "election", "config", "rollout", "queue", "schedule", "service"] as const;
-export type RecipeEventKind = (typeof RECIPE_EVENT_KINDS)[number];
-
-export interface RecipeEvent {
-  readonly kind: RecipeEventKind;
-  /** Name of the lock, queue or other resource. */
-  readonly name: string;
-  /** Completes a sentence that starts with `name`. */
-  readonly text: string;
-  readonly tone?: Tone;
-  readonly revision: number;
-  /** Callers that may read these keys may see the event. */
-  readonly range: KeyRange;
-}
-
-/** A reader's access to the store. */
-export interface HistoryView {
-  readonly store: Pick<StoreView, "range">;
-  readonly host: Host;
-  /** Counts the keys of a range at a revision, however long that takes. */
-  count(range: KeyRange, revision: number): Promise<number>;
-}
-
-export type Emit = (event: RecipeEvent) => void;
-
-/** Reads the changes of one kind. */
-export interface RecipeEventReader {
-  /** Consumes a change under the reader's prefix. @param segment the resource name, as encoded in the key */
-  take(event: WatchEvent, segment: Bytes): void | Promise<void>;
-  /** Called after the last change. */
-  finish?(): Promise<void>;
-}
+import { listOf, truncate } from "./event-texts.ts";
+import type { Emit, HistoryView, RecipeEventReader } from "./recipe-event.ts";
+import { ServiceReader } from "./service-events.ts";
 
 /** The readers by the segment of a key after `/quorate/`. */
 export function readersFor(view: HistoryView, emit: Emit): Readonly<Record<string, RecipeEventReader>> {
@@ -76,11 +39,6 @@ export function readersFor(view: HistoryView, emit: Emit): Readonly<Record<strin
 
 /** Consumers use the values of a namespace, and not its schema. */
 const isSchema = ({ key }: KeyValue): boolean => key.endsWith("/.schema");
-
-const NAME_MAX = 100;
-
-/** Truncates client-supplied text. */
-const truncate = (text: string): string => (text.length > NAME_MAX ? `${text.slice(0, NAME_MAX)}…` : text);
 
 /** Locks and elections: the head of the wait queue is the holder. */
 class HolderReader implements RecipeEventReader {
@@ -162,13 +120,6 @@ class ConfigReader {
     const range = keysUnder((kindPrefix("config") + segment + "/") as Bytes);
     this.#emit({ kind: "config", name: nameOfSegment(segment), text, revision, range });
   }
-}
-
-const LISTED_MAX = 3;
-
-function listOf(names: readonly string[]): string {
-  if (names.length > LISTED_MAX + 1) return `${names.slice(0, LISTED_MAX).join(", ")} and ${names.length - LISTED_MAX} others`;
-  return names.length === 1 ? names[0]! : `${names.slice(0, -1).join(", ")} and ${names.at(-1)}`;
 }
 
 interface Consumers {
@@ -315,52 +266,4 @@ class ScheduleReader implements RecipeEventReader {
     const tone = typeof problem === "string" ? ({ tone: "bad" } as const) : {};
     this.#emit({ kind: "schedule", name: nameOfSegment(segment), text, ...tone, revision: kv.modRevision, range: oneKey(kv.key) });
   }
-}
-
-/** Services: instances that register, deregister, or change status. */
-class ServiceReader implements RecipeEventReader {
-  readonly #view: HistoryView;
-  readonly #emit: Emit;
-  /** The last instance that deregistered itself, and the revision at which it did. */
-  #left: Pick<KeyValue, "value" | "modRevision"> | undefined;
-
-  constructor(view: HistoryView, emit: Emit) {
-    this.#view = view;
-    this.#emit = emit;
-  }
-
-  async take({ type, kv }: WatchEvent, segment: Bytes): Promise<void> {
-    const prefix = (kindPrefix("services") + segment + "/") as Bytes;
-    const description = type === "delete" ? this.#gone(kv, prefix) : await this.#changed(kv, prefix);
-    if (description !== undefined) {
-      this.#emit({ kind: "service", name: nameOfSegment(segment), ...description, revision: kv.modRevision, range: keysUnder(prefix) });
-    }
-  }
-
-  #gone({ key, modRevision }: KeyValue, prefix: Bytes): Pick<RecipeEvent, "text" | "tone"> | undefined {
-    const id = key.slice(prefix.length) as Bytes;
-    if (id === LEFT || id.includes("/")) return undefined;
-    const name = truncate(nameOfSegment(id));
-    const hasLeft = this.#left?.modRevision === modRevision && this.#left.value === id;
-    return hasLeft ? { text: `no longer has ${name}, which has left` } : { text: `lost ${name}, which did not deregister`, tone: "bad" };
-  }
-
-  async #changed(kv: KeyValue, prefix: Bytes): Promise<Pick<RecipeEvent, "text" | "tone"> | undefined> {
-    if (kv.key === prefix + LEFT) this.#left = kv;
-    const now = await stateIn(this.#view.host, prefix, kv);
-    if (now === undefined) return undefined;
-    const [previous] = kv.version === 1 ? [] : this.#view.store.range(readOf(oneKey(kv.key), { revision: kv.modRevision - 1 })).kvs;
-    const before = previous && (await stateIn(this.#view.host, prefix, previous));
-    if (before?.status === now.status) return undefined;
-    const name = truncate(now.id);
-    if (before === undefined && now.status === "passing") return { text: `has the new instance ${name}` };
-    const why = now.checked?.output ? `: ${truncate(now.checked.output)}` : "";
-    const tone = now.status === "critical" ? "bad" : now.status === "passing" ? "good" : "warn";
-    return { text: `reports ${name} as ${now.status}${now.status === "passing" ? "" : why}`, tone };
-  }
-}
-
-async function stateIn(host: Host, prefix: Bytes, kv: KeyValue): Promise<ReturnType<typeof instanceOf>> {
-  const entry = entryIn(prefix, isLongEntry(kv) ? await inSlices(host, Infinity, parsedKey(kv)) : kv);
-  return entry && instanceOf(entry);
 }

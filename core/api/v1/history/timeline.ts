@@ -13,7 +13,8 @@ import { checkUser } from "../../auth/before-proposing.ts";
 import { nameOf } from "../../auth/caller.ts";
 import { MemberStore } from "../../member-store.ts";
 import type { ClusterEvent } from "./cluster-event-log.ts";
-import { RECIPE_EVENT_KINDS, type RecipeEvent, readersFor } from "./recipe-events.ts";
+import { RECIPE_EVENT_KINDS, type RecipeEvent } from "./recipe-event.ts";
+import { readersFor } from "./recipe-events.ts";
 import { authorOut, authorToJson } from "./history.ts";
 import { type Call, operation } from "../framework/operation.ts";
 import { scanHistory } from "./past-changes.ts";
@@ -33,6 +34,8 @@ const entryOut = z.object({
   name: z.string().describe("Name of the member, lock, queue or other resource."),
   text: z.string().describe("Completes a sentence that starts with `name`."),
   tone: z.enum(["good", "warn", "bad"]).optional().describe("Severity; missing for a neutral event."),
+  instance: z.string().optional().describe("For a service: the ID of the instance."),
+  failure: z.string().optional().describe("Why that instance has failed, if it has."),
   revision: z.int().optional().describe("Revision right after the event. Missing if it has been compacted."),
   by: authorOut.optional().describe("The author, as in `GET /v1/history`."),
 });
@@ -188,10 +191,10 @@ async function recipeEvents(call: TimelineCall, span: Span, isWanted: (one: Reci
   return { found, readTo: end > first ? store.origin(end + 1).time : 0 };
 }
 
-function entryOf({ member }: TimelineCall, { kind, name, text, tone, revision }: RecipeEvent): Entry {
-  const { time, author } = member.store.origin(revision);
+function entryOf({ member }: TimelineCall, { range: _, ...event }: RecipeEvent): Entry {
+  const { time, author } = member.store.origin(event.revision);
   const by = author === null ? {} : { by: authorToJson(author) };
-  return { time, kind, name, text, ...(tone === undefined ? {} : { tone }), revision, ...by };
+  return { time, ...event, ...by };
 }
 
 /** The keys of all recipes. */
