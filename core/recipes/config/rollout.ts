@@ -25,6 +25,9 @@ const FAMILIES = 512;
 const TTL_SECONDS_MIN = 16;
 const TTL_SECONDS_MAX = 86_400;
 
+/** @internal The warning for a rollout that is complete only because nothing reports it. */
+export const UNCONFIRMED = "no consumer has reported a revision, so the rollout is not confirmed";
+
 export interface Rollout {
   /** Revision that each consumer uses. */
   consumers: ReadonlyMap<string, number>;
@@ -79,6 +82,7 @@ export async function configRollout(context: RecipeContext, namespace: string, o
 
 /**
  * Waits until all current consumers use a revision or a newer one. With `atLeast`, it waits only until that many consumers do.
+ * Without it, a configuration that no consumer reports counts as rolled out, and a warning is logged.
  * @returns the rollout; null on timeout
  * @throws QuorateError if the store is unavailable at the timeout; the signal's reason
  */
@@ -91,7 +95,7 @@ export async function whenRolledOut(
   warnUnknown(context.host, "whenRolledOut", options, ["wait", "signal", "atLeast"]);
   const { wait, signal, atLeast } = options;
   const prefix = prefixOf(KIND, namespace);
-  return untilState(
+  const found = await untilState(
     context,
     { wait, signal },
     {
@@ -100,6 +104,8 @@ export async function whenRolledOut(
       isReached: (rollout) => isRolledOut(rollout, revision, atLeast),
     },
   );
+  if (found?.consumers.size === 0) context.host.log?.("warn", `${namespace}: ${UNCONFIRMED}. Pass atLeast to wait for one`);
+  return found;
 }
 
 async function* followRollout(context: RecipeContext, prefix: Bytes, options: FollowOptions): AsyncGenerator<Rollout, void, void> {

@@ -19,7 +19,15 @@ import { plainTextOf } from "../../../../recipes/config/values.ts";
 import { declaredAt } from "../../../../recipes/declare.ts";
 import { sharedStore } from "../../../../recipes/registry/parsed-store.ts";
 import { inSlices } from "../../../../flow/steps.ts";
-import { type Rollout, acknowledgeConfig, configRollout, isRolledOut, whenRolledOut } from "../../../../recipes/config/rollout.ts";
+import {
+  type Rollout,
+  UNCONFIRMED,
+  acknowledgeConfig,
+  configRollout,
+  isRolledOut,
+  whenRolledOut,
+} from "../../../../recipes/config/rollout.ts";
+import { WARNING_HEADER } from "../../../../recipes/unit-warning.ts";
 import { ENTRY_BYTES, snapshotToJson, valuesToSet } from "./config-json.ts";
 import { configEvents, newestConfigEvents } from "./config-streams.ts";
 import { WatchProgress, progressReports } from "../watch-progress.ts";
@@ -318,7 +326,8 @@ const rolloutOut = z.object({
 const rollout = operation("GET", "/v1/config/{namespace}/rollout", () => ({
   tag: "config",
   summary: "Shows which consumer uses which revision.",
-  description: "With `wait`, waits until all consumers use this revision or a newer one. `done` is false if the wait times out.",
+  description:
+    "With `wait`, waits until all consumers use this revision or a newer one. `done` is false if the wait times out. If no consumer reports and `quorum` is `all`, `done` is true, with a `Quorate-Warning` header.",
   params,
   query: z.object({
     revision: revisionParam
@@ -342,7 +351,9 @@ const rollout = operation("GET", "/v1/config/{namespace}/rollout", () => ({
     const found = wait === 0 ? null : await whenRolledOut(context, namespace, target, { wait, atLeast, signal });
     const now: Rollout = found ?? (await configRollout(context, namespace, { signal }));
     const body = { target, consumers: now.consumers, done: isRolledOut(now, target, atLeast) };
-    return listJson({ request, services }, new Listing(body, 2), now.revision, { "cache-control": "no-store" });
+    const isUnconfirmed = body.done && now.consumers.size === 0;
+    const warning = isUnconfirmed && { [WARNING_HEADER]: `${UNCONFIRMED}. Pass quorum=1 to wait for one.` };
+    return listJson({ request, services }, new Listing(body, 2), now.revision, { "cache-control": "no-store", ...warning });
   },
 }));
 
