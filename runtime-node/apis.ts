@@ -23,6 +23,8 @@ import type { Metrics } from "../core/api/metrics-port.ts";
 import { type V1Deps, type V1Services, v1Services } from "../core/api/v1/framework/services.ts";
 import { CLUSTER_POLL_MS, ClusterEventLog } from "../core/api/v1/history/cluster-event-log.ts";
 import { countDeadLetters } from "../core/api/v1/jobs/failure-scans.ts";
+import { countDownServices } from "../core/api/v1/jobs/service-scans.ts";
+import { TokenExpiryLog, readFirstTokenEnd } from "../core/api/auth/app-token-expiry.ts";
 import { refusedNames } from "../core/api/auth/revoked-token-use.ts";
 import { findJobProblems, onePerJob } from "../core/api/v1/jobs/find-problems.ts";
 import { createJobs } from "../core/api/v1/jobs/create-jobs.ts";
@@ -180,6 +182,11 @@ export function buildApis(local: LocalMember, metrics: Metrics, cleanup: Cleanup
     async *deadLetters() {
       for (const services of allServices()) yield { namespace: services.namespace, count: await countDeadLetters(services) };
     },
+    async *downServices() {
+      for (const services of allServices()) yield { namespace: services.namespace, counts: await countDownServices(services) };
+    },
+    appTokens: () =>
+      [...ofNamespaces].map(({ namespace, member: { store } }) => ({ namespace: namespace!, endsAt: readFirstTokenEnd(store) })),
     http: { ...httpDeps(local), member, metrics },
   };
 }
@@ -253,7 +260,12 @@ function openStore(local: LocalMember, shared: SharedV1Deps, options: StoreOptio
       stop: () => watch.stop(),
     };
   };
-  return { tick: jobs.tick, serve, pushing: jobs, jobServices };
+  const tokenLog = new TokenExpiryLog(jobServices);
+  const tick = (): void => {
+    jobs.tick();
+    tokenLog.check();
+  };
+  return { tick, serve, pushing: jobs, jobServices };
 }
 
 type SharedV1Deps = Omit<V1Deps, "member" | "authenticator" | "onInternalError" | "onJobRefused">;

@@ -13,6 +13,7 @@ import { SqlStateStorage } from "../adapters/durable-object-storage/sql-state-st
 import { JwtTokens } from "../adapters/jwt/jwt-tokens.ts";
 import { passwords, randomToken } from "../adapters/node-crypto/passwords.ts";
 import type { Audit } from "../core/api/auth/audited-member.ts";
+import { TokenExpiryLog } from "../core/api/auth/app-token-expiry.ts";
 import { Authenticator } from "../core/api/auth/authenticator.ts";
 import { withBcrypt } from "../core/api/auth/bcrypt-hashes.ts";
 import { type App, createApp, bodyBytesMaxFor } from "../core/api/app/create-app.ts";
@@ -102,6 +103,7 @@ export class NamespaceMember {
   readonly backups: Backups | undefined;
   readonly #consensus: StoredSolo;
   readonly #jobs: AlarmJobs;
+  readonly #tokenLog: TokenExpiryLog;
   readonly #subrequests = new Subrequests();
   readonly #scheduler = new Scheduler({ monotonicMs: () => clock.monotonicMs(), defer: (call) => after(0, call), after });
   readonly #alarm: AlarmClock;
@@ -210,6 +212,7 @@ export class NamespaceMember {
       checkProgress: checkProgressIn(tables.sql),
     });
     this.#jobs = new AlarmJobs(jobs.all, this.#subrequests);
+    this.#tokenLog = new TokenExpiryLog(v1);
     const { routes, sockets } = storeApis({
       v1,
       every,
@@ -324,6 +327,7 @@ export class NamespaceMember {
     this.#subrequests.chain.received();
     if (this.#requests++ === 0) this.#cancelTimer = every(MAINTENANCE_MS, () => this.#expireLeases());
     try {
+      this.#tokenLog.check();
       if (this.#expireLeases()) await this.#untilApplied();
       return await respond();
     } finally {

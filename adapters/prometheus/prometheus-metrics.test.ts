@@ -101,6 +101,8 @@ test("the page shows the current values of a member", async () => {
     pushStats: () => [],
     async *jobProblems() {},
     async *deadLetters() {},
+    async *downServices() {},
+    appTokens: () => [],
     certificates: () => [],
     peers: () => [],
     peersRefused: () => ({ "the cluster ID does not match": 2 }),

@@ -22,6 +22,7 @@ import { sharedPage } from "./shared-scrapes.ts";
 import { Page } from "./page.ts";
 import { addProcess } from "./process-usage.ts";
 import type { MetricsSources } from "./metrics-sources.ts";
+import { addAppTokens, addDownServices } from "./app-metrics.ts";
 import { addDeadLetters, addJobProblems } from "./job-metrics.ts";
 import { addPush } from "./push-metrics.ts";
 import { addKeyspaces } from "./keyspace-metrics.ts";
@@ -39,6 +40,8 @@ export function prometheusMetrics(sources: MetricsSources, closed?: AbortSignal)
   addPush(page, sources.pushStats);
   addJobProblems(page, sources.jobProblems);
   addDeadLetters(page, sources.deadLetters);
+  addDownServices(page, sources.downServices);
+  addAppTokens(page, sources.appTokens);
   addBackups(page, sources.backups);
   addDisk(page, sources.measures);
   addPeers(page, sources);

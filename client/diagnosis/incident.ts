@@ -20,6 +20,10 @@ export interface Incident {
     readonly alarm: string;
     readonly since?: number;
   }[];
+  /** Services without a usable instance. */
+  readonly down?: Listed<DownService>;
+  /** The kinds that `still` does not cover completely. */
+  readonly incomplete?: readonly ("queues" | "topics" | "config")[];
   readonly failing?: Listed<{
     readonly service: string;
     readonly id: string;
@@ -99,6 +103,16 @@ export interface IncidentMember {
   }[];
 }
 
+/** A service without a usable instance. */
+export interface DownService {
+  readonly service: string;
+  readonly cause: "expired" | "critical" | "draining";
+  /** The newest first. */
+  readonly expired: readonly { readonly id: string; readonly expiredAt: number }[];
+  /** Number of earlier ones. */
+  readonly omitted: number;
+}
+
 export interface IncidentJob {
   readonly kind: keyof typeof JOBS;
   /** null if all jobs of this kind are affected. */
@@ -113,6 +127,10 @@ export interface FailureCounts {
   readonly jobs?: number;
   readonly deadLetters?: number;
   readonly criticalServices?: number;
+  /** Services whose instances have all expired or are critical. */
+  readonly downServices?: number | undefined;
+  /** Services whose instances are all out of traffic. */
+  readonly drainedServices?: number | undefined;
   /** Whether all these jobs and dead letters belong to `defineJobs`. */
   readonly onlyDefinedJobs?: boolean;
   readonly revokedToken?: boolean;
@@ -142,11 +160,11 @@ function holderText(name: string | undefined, service: string | undefined): stri
 const rotateCommand = (name: string | undefined, service: string | undefined): string =>
   `quorate app rotate ${name ?? "NAME"}${service === undefined ? "" : ` --service ${service}`}`;
 
-/** A warning for each app or service whose token needs to be rotated. */
+/** A line for each app or service whose token needs to be rotated. */
 export function expiringAppLines({ expiringApps = [], time = 0 }: Partial<Incident>): readonly IncidentLine[] {
   return expiringApps.map(({ name, service, expiresAt }) => ({
     what: holderText(name, service),
-    state: "warning",
+    state: expiresAt <= time ? "bad" : "warning",
     found: `its token ${expiresAt <= time ? "expired" : "expires"} on ${new Date(expiresAt).toISOString().slice(0, 10)}. Run ${rotateCommand(name, service)}`,
   }));
 }
@@ -167,15 +185,59 @@ export function revokedAppLines({ revokedApps = [] }: Partial<Incident>): readon
 }
 
 /** Such as "5 dead letters, 1 critical service". Empty if nothing has failed. */
-export function failuresText({ jobs = 0, deadLetters = 0, criticalServices = 0, revokedToken = false }: FailureCounts): string {
-  const counted = (count: number, noun: string): string[] =>
-    count === 0 ? [] : [`${count.toLocaleString("en")} ${noun}${count === 1 ? "" : "s"}`];
+export function failuresText(failures: FailureCounts): string {
+  const { jobs = 0, deadLetters = 0, criticalServices = 0, downServices = 0, drainedServices = 0, revokedToken = false } = failures;
+  const counted = (count: number, noun: string, state = ""): string[] =>
+    count === 0 ? [] : [`${count.toLocaleString("en")} ${noun}${count === 1 ? "" : "s"}${state}`];
   return [
     ...(revokedToken ? ["a revoked token"] : []),
+    ...counted(downServices, "service", " down"),
     ...(jobs === 0 ? [] : [failingJobsText(jobs)]),
     ...counted(deadLetters, "dead letter"),
     ...counted(criticalServices, "critical service"),
+    ...counted(drainedServices, "service", " out of traffic"),
   ].join(", ");
+}
+
+/** Number of expired instances that a line names. */
+const NAMED_MAX = 5;
+
+/** Names expired instances with their times, such as "a at 2027-01-02T08:00:00.000Z". */
+export function expiredText({ expired, omitted }: Pick<DownService, "expired" | "omitted">): string {
+  const named = expired.slice(0, NAMED_MAX).map(({ id, expiredAt }) => `${id} at ${exact(expiredAt)}`);
+  const others = expired.length - named.length + omitted;
+  return `${named.join(", ")}${others === 0 ? "" : `, and ${others.toLocaleString("en")} more`}`;
+}
+
+/** Why a service cannot take requests. */
+export const DOWN_CAUSES: Readonly<Record<DownService["cause"], string>> = {
+  expired: "down, because its instances have expired",
+  critical: "down, because its instances are critical",
+  draining: "out of traffic, because its instances are draining, in maintenance or have weight 0",
+};
+
+/** A line for each service without a usable instance. */
+export function downLines({ down }: Partial<Incident>): readonly IncidentLine[] {
+  return (down?.first ?? []).map((one) => {
+    const details = {
+      expired: `: ${expiredText(one)}. Start it again, or if it is retired, run quorate service remove with its name`,
+      critical: one.expired.length === 0 ? "" : ` or have expired: ${expiredText(one)}`,
+      draining: "",
+    };
+    return {
+      what: `service ${one.service}`,
+      state: one.cause === "draining" ? "warning" : "bad",
+      found: DOWN_CAUSES[one.cause] + details[one.cause],
+    };
+  });
+}
+
+/** A line for what the report has not examined, if there is anything. */
+export function incompleteLines({ incomplete = [] }: Partial<Incident>): readonly IncidentLine[] {
+  if (incomplete.length === 0) return [];
+  const kinds = new Intl.ListFormat("en").format(incomplete.map((kind) => `${CONSUMED[kind]}s`));
+  const found = `not all ${kinds} were examined, because there are too many or some are unreadable. Delete those that are no longer used`;
+  return [{ what: "consumers", state: "warning", found }];
 }
 
 /** One line for each job or queue of the store that has a problem, dead letters, or both. */
@@ -239,6 +301,8 @@ export function incidentLines(incident: Incident): readonly IncidentLine[] {
       if (!one.reachable || reachesMajority(incident)) return { what, state: stateOf(one), found: memberText(one) };
       return { what, state: "warning" as const, found: `running, but without a majority; ${memberText(one)}` };
     }),
+    ...downLines(incident),
+    ...more(incident.down, "services are down or out of traffic"),
     ...(failing?.first ?? []).map(({ service, id, status, output, since }) => ({
       what: `service ${service}/${id}`,
       state: "warning" as const,
@@ -257,6 +321,7 @@ export function incidentLines(incident: Incident): readonly IncidentLine[] {
       found: `${stalledText(kind, consumer, behind)}${began(since)}`,
     })),
     ...more(still, "consumers stand still"),
+    ...incompleteLines(incident),
     ...jobLines(incident),
     ...more(jobs, "jobs have stopped or keep failing"),
     ...more(deadLetters, "queues have dead letters"),
@@ -265,7 +330,7 @@ export function incidentLines(incident: Incident): readonly IncidentLine[] {
     ...upgradeHoldLines(incident),
     ...failingNamespaces(incident).map(({ namespace, ...failures }) => ({
       what: `namespace ${namespace}`,
-      state: failures.jobs === 0 ? ("warning" as const) : ("bad" as const),
+      state: (failures.jobs ?? 0) + (failures.downServices ?? 0) === 0 ? ("warning" as const) : ("bad" as const),
       found: `${failuresText(failures)}. For details, run quorate doctor --endpoints URL/ns/${namespace}`,
     })),
   ];

@@ -19,6 +19,7 @@ import { Lessor, type LessorOptions } from "./lessor.ts";
 import { COMPACTION_SLICE } from "./limits.ts";
 import type {
   CredentialCheck,
+  ExpiryListener,
   Member,
   MemberStatus,
   PeerInfo,
@@ -226,6 +227,10 @@ export class Keyspace extends ForwardingCluster implements Member {
 
   leaseRemainingSeconds(id: LeaseId): Promise<number> {
     return this.lessor.remainingSeconds(id);
+  }
+
+  onExpiring(listener: ExpiryListener): () => void {
+    return this.lessor.onExpiring(listener);
   }
 
   newLeaseId(): LeaseId {

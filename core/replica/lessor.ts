@@ -11,7 +11,7 @@ import { unsharedLeaseId } from "../store/lease/shared-lease-ids.ts";
 import type { LeaseTable, Lease } from "../store/state-storage-port.ts";
 import type { Clock } from "./clock-port.ts";
 import type { LeaderCallOptions } from "./leadership.ts";
-import type { CredentialCheck } from "./member.ts";
+import type { CredentialCheck, ExpiryListener } from "./member.ts";
 import type { LeaseDeadlines } from "./lease-deadlines-port.ts";
 import { type LeaseDemand, type LeasedState, leaseDemandOf } from "./lease-demand.ts";
 import type { LeaseLimit } from "./lease-limit.ts";
@@ -74,6 +74,7 @@ export class Lessor {
   readonly #options: LessorOptions;
   readonly #table: LeaseTable;
   readonly #deadlines: LeaseDeadlines;
+  readonly #expiryListeners = new Set<ExpiryListener>();
   #revokeCredit = LEASE_REVOKES_AT_ONCE;
   /** The term in which this member leads and has applied everything that earlier leaders have committed. */
   #caughtUpTerm: Term | null = null;
@@ -330,14 +331,30 @@ export class Lessor {
     this.#checkpoint(term, now);
   }
 
+  /** See `Member.onExpiring`. */
+  onExpiring(listener: ExpiryListener): () => void {
+    this.#expiryListeners.add(listener);
+    return () => void this.#expiryListeners.delete(listener);
+  }
+
+  /** Takes as many expired leases as the rate limit allows. */
+  #takeExpired(now: number, elapsed: number): LeaseId[] {
+    const ids: LeaseId[] = [];
+    this.#revokeCredit = Math.min(LEASE_REVOKES_AT_ONCE, this.#revokeCredit + (elapsed * LEASE_REVOKES_PER_SECOND) / 1000);
+    for (; this.#revokeCredit >= 1; this.#revokeCredit--) {
+      const id = this.#deadlines.takeExpired(now);
+      if (id === undefined) break;
+      ids.push(id);
+    }
+    return ids;
+  }
+
   #expire(term: Term, now: number, elapsed: number): void {
     const { propose, leaderTerm, clock, stats, onNotice } = this.#options;
     const onExpired = (): void => void stats.leasesExpired++;
-    this.#revokeCredit = Math.min(LEASE_REVOKES_AT_ONCE, this.#revokeCredit + (elapsed * LEASE_REVOKES_PER_SECOND) / 1000);
-    while (this.#revokeCredit >= 1) {
-      const id = this.#deadlines.takeExpired(now);
-      if (id === undefined) return;
-      this.#revokeCredit--;
+    const ids = this.#takeExpired(now, elapsed);
+    if (ids.length > 0) for (const listener of this.#expiryListeners) listener(ids);
+    for (const id of ids) {
       propose({ kind: "leaseRevoke", id, term }).then(onExpired, (error: unknown) => {
         if (!this.#isExpired(id)) return;
         if (leaderTerm() !== null) this.#deadlines.set(id, clock.monotonicMs() + REVOKE_RETRY_MS);

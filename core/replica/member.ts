@@ -143,6 +143,9 @@ export interface RequestForwarding {
   handler?: RequestHandler;
 }
 
+/** @internal See `Member.onExpiring`. It must not throw. */
+export type ExpiryListener = (ids: readonly LeaseId[]) => void;
+
 /** One keyspace, as a member of the cluster serves it. */
 export interface Member extends Cluster {
   readonly store: StoreView;
@@ -164,6 +167,12 @@ export interface Member extends Cluster {
   keepAlive(id: LeaseId, signal?: AbortSignal, checkCredentials?: CredentialCheck): Promise<number>;
   /** Remaining time of a lease in whole seconds, by the leader's clock. @throws QuorateError leaseNotFound */
   leaseRemainingSeconds(id: LeaseId): Promise<number>;
+  /**
+   * @internal Calls `listener` on the leader with the leases that have expired, just before it proposes their revocation. Their keys still
+   * exist, and what the listener proposes synchronously precedes the revocation in the log. Omitted by members that act for a client.
+   * @returns a function that removes the listener
+   */
+  onExpiring?(listener: ExpiryListener): () => void;
   /** A random id for a new lease that no other lease has: a positive int64, in decimal. */
   newLeaseId(): LeaseId;
   /** The current state. @param write default: in the format of docs/formats/snapshot.md, with checksums */

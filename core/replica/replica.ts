@@ -29,6 +29,7 @@ import { LeaseLimit } from "./lease-limit.ts";
 import { COMPACTION_SLICE, FORWARD_MS_MAX, LEASES_MAX, SNAPSHOT_LOG_BYTES } from "./limits.ts";
 import type {
   CredentialCheck,
+  ExpiryListener,
   Member,
   MemberStatus,
   PeerInfo,
@@ -531,6 +532,10 @@ export class Replica implements Member {
 
   leaseRemainingSeconds(id: LeaseId): Promise<number> {
     return this.defaultKeyspace.leaseRemainingSeconds(id);
+  }
+
+  onExpiring(listener: ExpiryListener): () => void {
+    return this.defaultKeyspace.onExpiring(listener);
   }
 
   newLeaseId(): LeaseId {

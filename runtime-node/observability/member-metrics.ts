@@ -41,7 +41,7 @@ export function lazyMetrics(scheduler: Scheduler, cleanup: CleanupStack, sources
 /** Collects everything that the metrics read. */
 export function metricsSources(
   local: LocalMember,
-  { main, namespaces, pushStats, jobProblems, deadLetters }: Apis,
+  { main, namespaces, pushStats, jobProblems, deadLetters, downServices, appTokens }: Apis,
   listeners: Listeners,
 ): MetricsSources {
   const { replica, measures, limits, version, transport, consensus, pauses } = local;
@@ -68,6 +68,8 @@ export function metricsSources(
     pushStats,
     jobProblems,
     deadLetters,
+    downServices,
+    appTokens,
     certificates: () => certificatesInUse(local),
     watchStreams: () => stores().reduce((sum, store) => sum + store.grpc.watch.streamCount, 0),
     grpc: () => grpc.counts(),

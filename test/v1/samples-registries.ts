@@ -139,6 +139,8 @@ export const REGISTRY_SAMPLES: readonly Sample[] = [
     request: async (s) => ({ path: `${await entered(s, "services", INFO)}/i1/maintenance` }),
   },
   { method: "PUT", path: `${INSTANCE}/maintenance`, status: 404, request: () => ({ path: `${fresh("services")}/i1/maintenance` }) },
+  { method: "GET", path: "/v1/expired-services", status: 200, request: () => ({ path: "/v1/expired-services" }) },
+  { method: "DELETE", path: "/v1/expired-services/{name}", status: 204, request: () => ({ path: `${fresh("expired-services")}?id=i1` }) },
   { method: "PATCH", path: INSTANCE, status: 410, request: () => ({ path: `${fresh("services")}/i1`, body: {}, headers }) },
   {
     method: "GET",

@@ -178,10 +178,15 @@ export function checkAdmin(member: Member, caller: Caller): void {
 
 /** @throws QuorateError invalidAuthToken, authOldRevision, userEmpty, permissionDenied */
 export function checkRead(auth: AuthView, caller: Caller, range: KeyRange): void {
+  checkAccess(auth, caller, "read", range);
+}
+
+/** Requires an access by this member's state. @throws QuorateError invalidAuthToken, authOldRevision, userEmpty, permissionDenied */
+export function checkAccess(auth: AuthView, caller: Caller, need: Need, range: KeyRange): void {
   const { revision } = caller;
   if (auth.enabled && revision !== undefined && revision < auth.revision) throw errAuthOldRevision();
-  auth.checkRange(nameOf(caller), "read", range);
-  if (caller.scope !== undefined) checkScope(caller.scope, "read", range);
+  auth.checkRange(nameOf(caller), need, range);
+  if (caller.scope !== undefined) checkScope(caller.scope, need, range);
 }
 
 /**

@@ -241,6 +241,11 @@ export function statusesToPick(status: ServiceStatus | undefined): readonly Serv
   return status === undefined ? ["passing", "warning"] : [status];
 }
 
+/** @internal Whether a pick without a filter can choose an instance, at least if there is no better one. */
+export function isUsable({ status, weight }: Pick<Instance, "status" | "weight">): boolean {
+  return weight > 0 && statusesToPick(undefined).includes(status);
+}
+
 /** @internal Instances do not report their load. */
 export function candidateOf(instance: Instance): Candidate & { readonly instance: Instance } {
   return { id: instance.id, weight: instance.weight, capacity: 1, inflight: 0, instance };

@@ -241,6 +241,41 @@ tests:
               description: They are not delivered again until you retry them. The console's overview leads to their errors.
               runbook: A job has stopped or keeps failing
       - { eval_time: 4m, alertname: QuorateDeadLetters, exp_alerts: [] }
+  - name: a service that is down raises one alert after a minute, whichever the cause is
+    interval: 1m
+    input_series:
+      - { series: 'quorate_services_down{job="quorate",instance="a",cause="expired"}', values: "0x6" }
+      - { series: 'quorate_services_down{job="quorate",instance="a",cause="critical",namespace="shop"}', values: "_ 1 stale" }
+      - { series: 'quorate_services_down{job="quorate",instance="a",cause="expired",namespace="shop"}', values: "_ _ 1 1 stale" }
+      - { series: 'quorate_services_down{job="quorate",instance="b",cause="expired",namespace="shop"}', values: "_ _ 1 1 stale" }
+      - { series: 'quorate_services_down{job="quorate",instance="a",cause="draining",namespace="blog"}', values: "_ 1 1 1 stale" }
+    alert_rule_test:
+      - { eval_time: 1m, alertname: QuorateServiceDown, exp_alerts: [] }
+      - eval_time: 2m
+        alertname: QuorateServiceDown
+        exp_alerts:
+          - exp_labels: { severity: critical, job: quorate, namespace: shop }
+            exp_annotations:
+              summary: "Services that are down: 1"
+              description: All their instances have expired or are critical, so requests for them fail. quorate doctor names them.
+              runbook: A service is down
+      - { eval_time: 3m, alertname: QuorateServiceOutOfTraffic, exp_alerts: [] }
+      - { eval_time: 5m, alertname: QuorateServiceDown, exp_alerts: [] }
+  - name: the token of an app is announced 30 days before it expires
+    interval: 1m
+    input_series:
+      - { series: 'quorate_app_token_expiry_timestamp_seconds{job="quorate",instance="a",namespace="shop"}', values: "2592120x5" }
+    alert_rule_test:
+      - { eval_time: 1m, alertname: QuorateAppTokenExpiresSoon, exp_alerts: [] }
+      - eval_time: 3m
+        alertname: QuorateAppTokenExpiresSoon
+        exp_alerts:
+          - exp_labels: { severity: warning, job: quorate, namespace: shop }
+            exp_annotations:
+              summary: A token of an app expires in 29d 23h 59m 0s
+              description: quorate doctor names it. Rotate it, and deploy the new one.
+              runbook: The token of an app expires
+      - { eval_time: 3m, alertname: QuorateAppTokenExpiring, exp_alerts: [] }
   - name: a partition differs from a member that is down
     interval: 1m
     input_series:

@@ -204,6 +204,39 @@ groups:
           summary: "Dead letters: {{ $value }}"
           description: They are not delivered again until you retry them. The console's overview leads to their errors.
           runbook: A job has stopped or keeps failing
+      - alert: QuorateServiceDown
+        expr: |
+          max by (job, release, namespace, exported_namespace) (sum without (cause) (quorate_services_down{job="quorate", cause!="draining"})) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "Services that are down: {{ $value }}"
+          description: All their instances have expired or are critical, so requests for them fail. quorate doctor names them.
+          runbook: A service is down
+      - alert: QuorateServiceOutOfTraffic
+        expr: max by (job, release, namespace, exported_namespace) (quorate_services_down{job="quorate", cause="draining"}) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Services that are out of traffic: {{ $value }}"
+          description: All their instances are draining, in maintenance or have weight 0. quorate doctor names them.
+          runbook: A service is down
+      - alert: QuorateAppTokenExpiresSoon
+        expr: |
+          min by (job, release, namespace, exported_namespace) (quorate_app_token_expiry_timestamp_seconds{job="quorate"}) - time()
+            < 30 * 86400 >= 86400
+        labels: { severity: warning }
+        annotations:
+          summary: "A token of an app expires in {{ $value | humanizeDuration }}"
+          description: quorate doctor names it. Rotate it, and deploy the new one.
+          runbook: The token of an app expires
+      - alert: QuorateAppTokenExpiring
+        expr: min by (job, release, namespace, exported_namespace) (quorate_app_token_expiry_timestamp_seconds{job="quorate"}) - time() < 86400
+        labels: { severity: critical }
+        annotations:
+          summary: A token of an app has expired, was revoked, or expires within a day
+          description: The store refuses the app's requests from then on. quorate doctor names the token. Rotate it, and deploy the new one.
+          runbook: The token of an app expires
       - alert: QuorateCertificateExpiresSoon
         expr: quorate_certificate_expiry_timestamp_seconds{job="quorate"} - time() < 14 * 86400 >= 86400
         labels: { severity: warning }

@@ -2,15 +2,13 @@
 import * as z from "zod";
 import type { MemberFacts } from "../../../replica/member-facts.ts";
 import { appUsersOf, isAppNamespace, serviceOfUser } from "../../auth/app-namespace.ts";
+import { findExpiringTokens } from "../../auth/app-token-expiry.ts";
 import { isAdministrator } from "../../auth/before-proposing.ts";
 import { type Caller, nameOf } from "../../auth/caller.ts";
 import { hasOtherAppToken, hasRefusedAppToken, hasRevokedReplacedToken, refusedName } from "../../auth/revoked-token-use.ts";
-import { readGenerations } from "../../auth/token-generations.ts";
 import { hasRevokedAppToken } from "../../auth/token-owners.ts";
 import type { V1Services } from "../framework/services.ts";
 import { hasJobOfRevokedOwner } from "../jobs/revoked-owner-jobs.ts";
-
-const WARNING_MS = 30 * 86_400_000;
 
 export const expiringAppOut = z.object({
   name: z.string().optional().describe("Missing on Workers, where a report covers only its own namespace."),
@@ -38,10 +36,7 @@ export async function reportApps(services: V1Services, caller: Caller, facts: Fa
   const isAdmin = caller.scope === undefined && isAdministrator(services.member.store.auth, nameOf(caller));
   const others = isAdmin ? (services.namespaceServices?.() ?? []) : [];
   const expiringApps = [services, ...others].flatMap(({ namespace: name, member: { store } }) =>
-    appUsersOf(store.auth).flatMap((user) => {
-      const expiresAt = readGenerations(store, user).expiresAtMs ?? Infinity;
-      return expiresAt - services.wallMs() < WARNING_MS ? [{ name, service: serviceOfUser(user), expiresAt }] : [];
-    }),
+    findExpiringTokens(store, services.wallMs()).map((token) => ({ name, ...token })),
   );
   const revokedApps: RevokedApp[] = [];
   // The jobs of the reporting store are listed one by one, but those of other namespaces are only counted.

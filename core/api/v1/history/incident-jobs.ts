@@ -69,7 +69,9 @@ export async function reportJobs(services: V1Services, caller: Caller, leader: M
   for (const store of services.namespaceServices()) {
     const found = { namespace: store.namespace!, ...(await countFailures(store, ofLeader(store))) };
     if (found.jobs > 0) namespaceJobs.push({ namespace: found.namespace, count: found.jobs });
-    if (found.jobs + found.deadLetters + found.criticalServices > 0 || found.revokedToken) namespaceFailures.push(found);
+    const { deadLetters, criticalServices, downServices = 0, drainedServices = 0 } = found;
+    const count = found.jobs + deadLetters + criticalServices + downServices + drainedServices;
+    if (count > 0 || found.revokedToken) namespaceFailures.push(found);
   }
   return { ...own, namespaceFailures, ...(namespaceJobs.length > 0 && { namespaceJobs }) };
 }

@@ -13,7 +13,7 @@ import { acknowledgeConfig } from "../../../recipes/config/rollout.ts";
 import { moveCursor, publish } from "../../../recipes/queues/topic.ts";
 import type { AuthChange } from "../../../store/auth/auth-change.ts";
 import { MemberStore } from "../../member-store.ts";
-import { type Work, workOf } from "./incident-work.ts";
+import { NAMES_MAX, type Work, workOf } from "./incident-work.ts";
 import type { V1Services } from "../framework/services.ts";
 
 const HOUR_MS = 3_600_000;
@@ -163,4 +163,15 @@ test("only names that the caller may read are reported", async () => {
   expect(failing.first.map(({ service }) => service)).toEqual(["api"]);
   expect(still.first.map(({ name }) => name)).toEqual(["open"]);
   expect((await scan("root")).failing.count).toBe(2);
+});
+
+test("a stalled queue is found behind many idle ones, and the report says when there are too many to examine", async () => {
+  await enqueue(context, "orders", [ascii("1")]);
+  member.advance(HOUR_MS);
+  const puts = Array.from({ length: NAMES_MAX - 1 }, (_, n) => putOp(ascii(`/quorate/queues/import-${n + 1}/len`), ascii("0")));
+  await member.propose({ kind: "txn", ...txnOf([], puts) });
+  const complete = await scan();
+  expect([complete.still.first, complete.incomplete]).toMatchObject([[{ name: "orders" }], undefined]);
+  await put("/quorate/queues/import-0/len", 0);
+  expect(await scan()).toMatchObject({ still: { count: 0 }, incomplete: ["queues"] });
 });

@@ -1,6 +1,6 @@
 /**
- * Finds problems among the store's clients: instances with failing health checks, long-held locks, and stalled consumers. All reads are
- * local, so no leader is needed. Names that the caller may not read are omitted.
+ * Finds problems among the store's clients: services that are down, failing health checks, long-held locks, and stalled consumers. All
+ * reads are local, so no leader is needed. Names that the caller may not read are omitted.
  */
 import { type Bytes, prefixEnd } from "../../../bytes/bytes.ts";
 import { isQuorateError } from "../../../errors.ts";
@@ -25,14 +25,17 @@ import { WaitQueueHistory, participantKey } from "./lock-history.ts";
 import { writtenAt } from "./revisions.ts";
 import { parsedKeys } from "../../../recipes/registry/parsed-store.ts";
 import type { V1Services } from "../framework/services.ts";
+import { type DownService, findDownServices, instancesUnder } from "../jobs/service-scans.ts";
 
 /** A client is reported after this long without progress. */
 const STALLED_MS = 60_000;
 /** Maximum entries per list. More than this suggests a common cause. */
 export const LISTED_MAX = 50;
 /** Maximum queues, topics and namespaces inspected, each, and maximum names scanned to find readable ones. */
-const NAMES_MAX = 200;
-const SCAN_MAX = 1_000;
+export const NAMES_MAX = 2_000;
+const SCAN_MAX = 10_000;
+/** Names found per time slice. */
+const NAMES_AT_ONCE = 50;
 /** Prefilter for failing instances. Parsing the JSON of every instance would dominate the run time. */
 const MAY_FAIL = /critical|warning/;
 /** Instances parsed per time slice. */
@@ -79,6 +82,10 @@ export interface StalledConsumer {
 }
 
 export interface Work {
+  /** Absent if there is none. */
+  readonly down?: Listed<Omit<DownService, "segment">>;
+  /** The kinds whose consumers were not all examined. Absent if all were. */
+  readonly incomplete?: readonly StalledConsumer["kind"][];
   readonly failing: Listed<FailingInstance>;
   readonly held: Listed<LongHold>;
   readonly still: Listed<StalledConsumer>;
@@ -92,7 +99,14 @@ export function workOf(services: V1Services, caller: Caller, signal?: AbortSigna
     signal?.throwIfAborted();
     const scan = new Scan(services, caller);
     const [failing, held, still] = [await scan.failing(), await scan.held(), await scan.still()];
-    return { failing: listed(failing), held: listed(held), still: listed(still) };
+    const [down, incomplete] = [await scan.down(), [...scan.incomplete]];
+    return {
+      ...(down.length > 0 && { down: listed(down) }),
+      failing: listed(failing),
+      held: listed(held),
+      still: listed(still),
+      ...(incomplete.length > 0 && { incomplete }),
+    };
   };
   return withPermit(services.host, "incident", find, { permits: CONCURRENT_SCANS });
 }
@@ -104,6 +118,8 @@ export const listed = <T>(all: readonly T[]): Listed<T> => ({ count: all.length,
 const bySince = (a: { readonly since?: number }, b: { readonly since?: number }): number => (a.since ?? 0) - (b.since ?? 0);
 
 class Scan {
+  /** The kinds of which `still` has left out a name. */
+  readonly incomplete = new Set<StalledConsumer["kind"]>();
   readonly #services: V1Services;
   readonly #caller: Caller;
   readonly #context: RecipeContext;
@@ -114,6 +130,11 @@ class Scan {
     this.#caller = caller;
     this.#context = { store: new MemberStore(services.member, services), host: services.host };
     this.#nowMs = services.host.clockMs();
+  }
+
+  async down(): Promise<readonly Omit<DownService, "segment">[]> {
+    const all = await findDownServices(this.#services);
+    return all.flatMap(({ segment, ...service }) => (this.#mayRead(instancesUnder(segment)) ? [service] : []));
   }
 
   async failing(): Promise<readonly FailingInstance[]> {
@@ -174,11 +195,29 @@ class Scan {
   }
 
   async still(): Promise<readonly StalledConsumer[]> {
+    const found = [
+      ...(await this.#examine("queues", (name) => this.#stalledQueue(name))),
+      ...(await this.#examine("topics", (name) => this.#stalledReaders(name))),
+      ...(await this.#examine("config", (name) => this.#outdated(name))),
+    ];
+    return found.toSorted(bySince);
+  }
+
+  async #examine(kind: StalledConsumer["kind"], find: (name: string) => Promise<readonly StalledConsumer[]>): Promise<StalledConsumer[]> {
     const found: (readonly StalledConsumer[])[] = [];
-    for (const name of await this.#names("queues")) found.push(await this.#stalledQueue(name).catch(unlessForeign));
-    for (const name of await this.#names("topics")) found.push(await this.#stalledReaders(name).catch(unlessForeign));
-    for (const name of await this.#names("config-acks")) found.push(await this.#outdated(name).catch(unlessForeign));
-    return found.flat().sort(bySince);
+    const { names, isAll } = await this.#names(kind === "config" ? "config-acks" : kind);
+    if (!isAll) this.incomplete.add(kind);
+    for (const name of names) {
+      try {
+        found.push(await find(name));
+      } catch (error) {
+        // Malformed data that another program wrote under one name must not hide the other names.
+        if (!isQuorateError(error)) throw error;
+        this.incomplete.add(kind);
+      }
+      await this.#services.scheduler.pause();
+    }
+    return found.flat();
   }
 
   /** A queue with deliverable messages that no consumer takes. */
@@ -240,21 +279,21 @@ class Scan {
   }
 
   /** The names of a kind whose keys the caller may read. One key is read for each, however many it has. */
-  async #names(kind: string): Promise<readonly string[]> {
+  async #names(kind: string): Promise<{ readonly names: readonly string[]; readonly isAll: boolean }> {
     const names: string[] = [];
     const prefix = kindPrefix(kind);
     let rest = keysUnder(prefix);
-    for (let scanned = 0; scanned < SCAN_MAX && names.length < NAMES_MAX; scanned++) {
-      const [first] = (await this.#range(rest, { limit: 1, keysOnly: true })).kvs;
-      if (first === undefined) break;
+    for (let scanned = 0; ; scanned++) {
+      const [first] = (await this.#range(rest, { limit: 1, keysOnly: true, skipCount: true })).kvs;
+      if (first === undefined) return { names, isAll: true };
+      if (scanned === SCAN_MAX || names.length === NAMES_MAX) return { names, isAll: false };
       const segment = first.key.slice(prefix.length).split("/", 1)[0]! as Bytes;
       const namePrefix = (prefix + segment + "/") as Bytes;
       const name = nameOfSegment(segment);
       if (isSegmentOf(segment, name) && this.#mayRead(keysUnder(namePrefix))) names.push(name);
       rest = { ...rest, key: prefixEnd(namePrefix) };
-      await this.#services.scheduler.pause();
+      if (scanned % NAMES_AT_ONCE === 0) await this.#services.scheduler.pause();
     }
-    return names;
   }
 }
 
@@ -265,12 +304,6 @@ function isSegmentOf(segment: Bytes, name: string): boolean {
   } catch {
     return false;
   }
-}
-
-/** Malformed data that another program wrote under one name must not hide the other names. */
-function unlessForeign(error: unknown): readonly [] {
-  if (isQuorateError(error)) return [];
-  throw error;
 }
 
 interface Acquisition {

@@ -9,10 +9,11 @@ import { flagParam } from "../framework/fields.ts";
 import { type IncidentInput, incidentReport, memberOut } from "./incident-report.ts";
 import { expiringAppOut, reportApps, revokedAppOut } from "./incident-apps.ts";
 import { jobOut, namespaceFailuresOut, namespaceJobsOut, reportJobs } from "./incident-jobs.ts";
-import { LISTED_MAX, workOf } from "./incident-work.ts";
+import { LISTED_MAX, NAMES_MAX, workOf } from "./incident-work.ts";
 import { operation } from "../framework/operation.ts";
 import { json } from "../framework/reply.ts";
 import type { V1Services } from "../framework/services.ts";
+import { downServiceOut } from "../jobs/service-scans.ts";
 
 const sinceOut = z.int().optional();
 const listOf = <Item extends z.ZodType>(item: Item) =>
@@ -87,7 +88,7 @@ const incident = operation("GET", "/v1/incident", () => ({
     "In a namespace, it covers that namespace and the members of the cluster.",
   query: z.object({
     brief: flagParam.describe(
-      "Leave out `failing`, `held`, `still`, `jobs`, `deadLetters`, `namespaceJobs`, `namespaceFailures`, `expiringApps` and `revokedApps`.",
+      "Leave out `down`, `failing`, `held`, `still`, `incomplete`, `jobs`, `deadLetters`, `namespaceJobs`, `namespaceFailures`, `expiringApps` and `revokedApps`.",
     ),
   }),
   replies: {
@@ -107,9 +108,14 @@ const incident = operation("GET", "/v1/incident", () => ({
           .array(alarmOut.extend({ namespace: z.string().optional().describe("Only administrators see it."), since: sinceOut }))
           .optional()
           .describe("In the report of the default store: the alarms of namespaces, if there are any."),
+        down: listOf(downServiceOut).optional().describe("Services without a usable instance, if there are any."),
         failing: listOf(failingOut).optional().describe("Instances of services whose health check fails."),
         held: listOf(heldOut).optional().describe("Locks that have been held for a minute or longer, contended ones first."),
         still: listOf(stillOut).optional().describe("Stalled consumers: pending work, but no progress for a minute."),
+        incomplete: z
+          .array(stillOut.shape.kind)
+          .optional()
+          .describe(`The kinds that \`still\` does not cover completely: they have more than ${NAMES_MAX} names, or one is unreadable.`),
         jobs: listOf(jobOut).optional().describe("Background jobs that have stopped or keep failing."),
         namespaceJobs: z
           .array(namespaceJobsOut)

@@ -1,6 +1,7 @@
 /** Assembles the background jobs of one store, for every runtime. */
 import type { V1Services } from "../framework/services.ts";
 import { AuthorJob } from "./author-job.ts";
+import { ExpiryJob } from "./expiry-job.ts";
 import { HealthCheckJob, type ProgressStorage } from "./health-check-job.ts";
 import type { JobProblem } from "./job-problems.ts";
 import type { LeaderJob } from "./leader-job.ts";
@@ -43,7 +44,7 @@ export function createJobs(services: V1Services, { toleranceMs, hasChecks = true
   const [push, subscriptions] = [new PushJob(services), new SubscriptionJob(services)];
   const checks = hasChecks ? [new HealthCheckJob(services, checkProgress)] : [];
   const authors = [new AuthorJob(services, "subscription"), new AuthorJob(services, "target")];
-  const all = [...authors, new ScheduleJob(services, { toleranceMs }), ...checks, subscriptions, push];
+  const all = [...authors, new ScheduleJob(services, { toleranceMs }), ...checks, new ExpiryJob(services), subscriptions, push];
   return {
     all,
     tick: () => all.forEach((job) => job.tick()),

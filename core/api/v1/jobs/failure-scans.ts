@@ -27,7 +27,7 @@ export interface DeadLetters {
 const results = new WeakMap<V1Services, { readonly revision: number; readonly byId: Map<string, unknown> }>();
 
 /** Keeps a result until the store changes, so that idle namespaces are not read again. */
-async function cached<T>(services: V1Services, id: string, scan: () => Promise<T>): Promise<T> {
+export async function cached<T>(services: V1Services, id: string, scan: () => Promise<T>): Promise<T> {
   const { revision } = services.member.store;
   if (results.get(services)?.revision !== revision) results.set(services, { revision, byId: new Map() });
   const { byId } = results.get(services)!;

@@ -5,7 +5,7 @@
 import type { Bytes } from "../../../bytes/bytes.ts";
 import { utf8Decode } from "../../../bytes/utf8.ts";
 import { isQuorateError } from "../../../errors.ts";
-import { keysUnder, readOf } from "../../../recipes/requests.ts";
+import { readOf } from "../../../recipes/requests.ts";
 import { type CheckProgress, ServiceChecks } from "../../../recipes/registry/service-check.ts";
 import { inSlices } from "../../../flow/steps.ts";
 import { ROOT } from "../../../store/auth/auth-store.ts";
@@ -17,10 +17,9 @@ import type { RevisionRecord } from "../../../store/version-store-port.ts";
 import { readKey } from "../../read-keys.ts";
 import { LeaderJob } from "./leader-job.ts";
 import { contextAs } from "./job-context.ts";
+import { SERVICES } from "./service-scans.ts";
 import { isLongEntry, parsedKey, parsedStore } from "../../../recipes/registry/parsed-store.ts";
 import type { V1Services } from "../framework/services.ts";
-
-const SERVICES = keysUnder("/quorate/services/" as Bytes);
 
 /** The service and the ID, as they are in the key. */
 const nameInstance = (key: Bytes): string => utf8Decode(key.slice(SERVICES.key.length) as Bytes);

@@ -2,7 +2,6 @@
 import { isReason } from "../../../../errors.ts";
 import { inSlices } from "../../../../flow/steps.ts";
 import { tagOf } from "../../../../recipes/follow.ts";
-import { kindPrefix } from "../../../../recipes/names.ts";
 import { isLongEntry, parsedKeys } from "../../../../recipes/registry/parsed-store.ts";
 import {
   type ServiceCatalogue,
@@ -11,13 +10,11 @@ import {
   matchesFilter,
   servicesIn,
 } from "../../../../recipes/registry/services.ts";
-import { keysUnder } from "../../../../recipes/requests.ts";
 import type { KeyRange } from "../../../../store/command.ts";
 import { type CurrentList, type ListSource, currentList } from "../../framework/list-cache.ts";
 import type { Call } from "../../framework/operation.ts";
 import { keysIn, readableParts } from "../../framework/readable-keys.ts";
-
-const SERVICES = keysUnder(kindPrefix("services"));
+import { SERVICES } from "../../jobs/service-scans.ts";
 
 interface CatalogueRequest extends Pick<ListSource<ServiceCatalogue>, "toJson"> {
   readonly filter?: ServiceFilter;

@@ -65,9 +65,12 @@ import {
 import { type ServerEvent, eventStream, lastEventId, wantsEvents } from "../../framework/waiting.ts";
 import { asReported, isInMaintenance, withMaintenance } from "../../../../recipes/registry/maintenance.ts";
 import { serviceTarget } from "../../../../recipes/registry/registration.ts";
+import { expiredServiceOperations } from "./expired-services.ts";
 import { maintenanceOperations } from "./service-maintenance.ts";
 
 const TTL = "30s";
+/** Nothing registers an instance again that only checks renew. It has to outlast an outage, during which it is `critical`. */
+const CHECKED_TTL = "1d";
 /** Number of checks in each TTL, if they are to renew it: one of them may come late, or fail. */
 const CHECKS_IN_TTL = 3;
 /** A list that is some seconds old is fine. If the store fails, one that is some minutes old is better than none. */
@@ -142,7 +145,7 @@ const register = operation("PUT", "/v1/services/{name}/{id}", () => ({
     "It is listed until it is removed, or until its TTL expires without a heartbeat. An instance that was registered without a secret is renewed by the same request, and replaced by one with another body and no secret; its heartbeats then return 409. In all other cases, a request that does not have the secret of a live instance returns 409, unless it has `force`.",
   params: entryParams,
   query: z.object({
-    ttl: ttlParam.describe('Time without a renewal after which it is removed, "2s" to "7d". Default: 30s.'),
+    ttl: ttlParam.describe('Time without a renewal after which it is removed, "2s" to "7d". Default: 30s, or 1d with `check.renews`.'),
     force: flagParam.describe("Replace the instance with this ID even if it has another secret."),
   }),
   headers: newSecretHeader,
@@ -154,7 +157,7 @@ const register = operation("PUT", "/v1/services/{name}/{id}", () => ({
   replay: replayEntered,
   handle: async (call) => {
     const { name, id } = call.params;
-    const { ttl = TTL, force } = call.query;
+    const { ttl = call.body.check?.renews === true ? CHECKED_TTL : TTL, force } = call.query;
     const value = checkService(withAddress(call.body));
     refuseCheck(value, call.services.prober);
     refuseRareChecks(value["check"] as ServiceCheck | undefined, ttl);
@@ -389,4 +392,14 @@ function listToJson({ instances, revision }: ServiceList): Listing {
   return new Listing({ instances, revision }, 2);
 }
 
-export const serviceOperations = [register, list, pick, listAll, heartbeat, change, leave, ...maintenanceOperations] as const;
+export const serviceOperations = [
+  register,
+  list,
+  pick,
+  listAll,
+  heartbeat,
+  change,
+  leave,
+  ...maintenanceOperations,
+  ...expiredServiceOperations,
+] as const;

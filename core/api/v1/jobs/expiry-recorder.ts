@@ -1,0 +1,71 @@
+/**
+ * Records service instances as their leases expire. Afterwards, the store could not tell an expiry from a deliberate revocation or deletion,
+ * and a compaction would remove the instances.
+ */
+import type { Bytes } from "../../../bytes/bytes.ts";
+import { authorityOf } from "../../../discovery/instances.ts";
+import type { ExpiredInstance } from "../../../recipes/registry/expired-service.ts";
+import { putOp, txnOf } from "../../../recipes/requests.ts";
+import { ROOT } from "../../../store/auth/auth-store.ts";
+import type { LeaseId } from "../../../store/command.ts";
+import { someKeysOf } from "../../../store/lease/lease-keys.ts";
+import { isInRange } from "../../../store/mvcc/key-range.ts";
+import { readKey } from "../../read-keys.ts";
+import type { V1Services } from "../framework/services.ts";
+import { type ExpiryRecord, encodeRecord, parseRecord, recordKey, toExpired, withExpired } from "./expiry-records.ts";
+import { contextAs } from "./job-context.ts";
+import { SERVICES, instanceAt, segmentOfInstance } from "./service-scans.ts";
+
+/** Keys of one lease that are searched for instances. The search delays the revocation, so it must be short. */
+const LEASED_KEYS_MAX = 10_000;
+/** Records in one transaction, which keeps it below the default size limit of a request. */
+const RECORDS_AT_ONCE = 16;
+
+/** Writes the records, as root. */
+export class ExpiryRecorder {
+  readonly #services: V1Services;
+  /** Records that are proposed and not applied yet. The next expiry in the same service has to extend them. */
+  readonly #pending = new Map<Bytes, ExpiryRecord>();
+
+  constructor(services: V1Services) {
+    this.#services = services;
+  }
+
+  /** Proposes the records for the instances on these leases before it returns. @returns a promise that settles with the writes */
+  async record(leases: readonly LeaseId[]): Promise<void> {
+    const { member, maxTxnOps } = this.#services;
+    const records = [...this.#instancesOn(leases)].map(([key, added]) => {
+      const before = this.#pending.get(key) ?? parseRecord(readKey(member.store, key));
+      return [key, withExpired(before, added)] as const;
+    });
+    const size = Math.min(RECORDS_AT_ONCE, maxTxnOps);
+    const writes: Promise<void>[] = [];
+    for (let from = 0; from < records.length; from += size) writes.push(this.#write(records.slice(from, from + size)));
+    await Promise.all(writes);
+  }
+
+  /** @returns the instances by the key of their record */
+  #instancesOn(leases: readonly LeaseId[]): Map<Bytes, ExpiredInstance[]> {
+    const { store } = this.#services.member;
+    const nowMs = Math.floor(this.#services.host.clockMs());
+    const found = new Map<Bytes, ExpiredInstance[]>();
+    for (const key of leases.flatMap((lease) => someKeysOf(store.lease(lease), LEASED_KEYS_MAX))) {
+      const instance = isInRange(key, SERVICES) ? instanceAt(readKey(store, key)) : undefined;
+      if (instance === undefined) continue;
+      const at = recordKey(segmentOfInstance(key));
+      if (!found.has(at)) found.set(at, []);
+      found.get(at)!.push(toExpired(instance, instance.url ?? authorityOf(instance), nowMs));
+    }
+    return found;
+  }
+
+  async #write(records: readonly (readonly [Bytes, ExpiryRecord])[]): Promise<void> {
+    for (const [key, record] of records) this.#pending.set(key, record);
+    const puts = records.map(([key, record]) => putOp(key, encodeRecord(record)));
+    try {
+      await contextAs(this.#services, ROOT).store.txn(txnOf([], puts));
+    } finally {
+      for (const [key, record] of records) if (this.#pending.get(key) === record) this.#pending.delete(key);
+    }
+  }
+}

@@ -1,0 +1,128 @@
+/** Scans a member's own store for services that cannot take requests. Checks no permission of the caller. */
+import * as z from "zod";
+import { type Bytes, prefixEnd, successor } from "../../../bytes/bytes.ts";
+import { isQuorateError } from "../../../errors.ts";
+import { kindPrefix, nameOfSegment } from "../../../recipes/names.ts";
+import { entryIn, registryKey } from "../../../recipes/registry/registry.ts";
+import { type Instance, instanceOf, isUsable } from "../../../recipes/registry/services.ts";
+import { keysUnder, readOf } from "../../../recipes/requests.ts";
+import type { KeyRange, KeyValue } from "../../../store/command.ts";
+import type { StoreView } from "../../../store/store-view.ts";
+import { hasKeys, readKey, scanKeys } from "../../read-keys.ts";
+import type { V1Services } from "../framework/services.ts";
+import { EXPIRY_RECORDS, type ExpiryRecord, expiredInstanceOut, parseRecord, segmentOfRecord } from "./expiry-records.ts";
+import { cached } from "./failure-scans.ts";
+
+/** The keys of all services. */
+export const SERVICES: KeyRange = keysUnder(kindPrefix("services"));
+/** Small, because the first instance of a service is usually enough, and an instance may be large. */
+const PAGE_KEYS = 50;
+
+/** Why a service cannot take requests. */
+export const DOWN_CAUSES = ["expired", "critical", "draining"] as const;
+
+/** A service without a usable instance, as the incident report lists it. */
+export const downServiceOut = z.object({
+  service: z.string(),
+  cause: z
+    .enum(DOWN_CAUSES)
+    .describe("`expired`: instances were lost. `critical`: they fail. `draining`: all are draining, in maintenance or have weight 0."),
+  expired: z.array(expiredInstanceOut).describe("The instances that have expired, the newest first."),
+  omitted: z.int().describe("Number of earlier ones, which are not remembered."),
+});
+/** A service without a usable instance. */
+export type DownService = Readonly<z.infer<typeof downServiceOut>> & { readonly segment: Bytes };
+
+/** The name of the service of a key under `SERVICES`, as it is in the key. */
+export const segmentOfInstance = (key: Bytes): Bytes => key.slice(SERVICES.key.length).split("/", 1)[0] as Bytes;
+
+/** The keys of one service. @param segment its name, as it is in keys */
+export const instancesUnder = (segment: Bytes): KeyRange => keysUnder(`${SERVICES.key}${segment}/` as Bytes);
+
+/** undefined unless a key under `SERVICES` is a valid instance. */
+export function instanceAt(kv: KeyValue | undefined): Instance | undefined {
+  const entry = kv && entryIn(instancesUnder(segmentOfInstance(kv.key)).key, kv);
+  return entry && instanceOf(entry);
+}
+
+/** undefined if no instance with this ID is registered. */
+export function incarnationOf(store: Pick<StoreView, "range">, segment: Bytes, id: string): number | undefined {
+  try {
+    return readKey(store, registryKey(instancesUnder(segment).key, id), { keysOnly: true })?.createRevision;
+  } catch (error) {
+    if (isQuorateError(error)) return undefined; // a hand-written key may have an ID that is too long
+    throw error;
+  }
+}
+
+/** Whether a pick would find an instance. @param isIgnored selects instances that do not count */
+export async function hasUsableInstance(
+  services: V1Services,
+  segment: Bytes,
+  isIgnored: (id: string, incarnation: number) => boolean,
+): Promise<boolean> {
+  const counts = (instance: Instance | undefined): boolean =>
+    instance !== undefined && isUsable(instance) && !isIgnored(instance.id, instance.incarnation);
+  for await (const { kvs } of scanKeys(services, instancesUnder(segment), { limit: PAGE_KEYS }))
+    if (kvs.some((kv) => counts(instanceAt(kv)))) return true;
+  return false;
+}
+
+/** The records by the segment of their service, without the instances that are registered again. */
+export async function readExpiries(services: V1Services): Promise<ReadonlyMap<Bytes, ExpiryRecord>> {
+  const { store } = services.member;
+  const records = new Map<Bytes, ExpiryRecord>();
+  for await (const { kvs } of scanKeys(services, EXPIRY_RECORDS, { limit: PAGE_KEYS })) {
+    for (const kv of kvs) {
+      const [segment, record] = [segmentOfRecord(kv.key), parseRecord(kv)];
+      const instances = record?.instances.filter(({ id }) => incarnationOf(store, segment, id) === undefined) ?? [];
+      if (instances.length > 0) records.set(segment, { ...record!, instances });
+    }
+  }
+  return records;
+}
+
+/** The services that have no usable instance, except those whose instances were all removed on purpose. The worst come first. */
+export function findDownServices(services: V1Services): Promise<readonly DownService[]> {
+  const { store } = services.member;
+  // A scan yields first, which would put a scrape of the metrics behind all queued reads.
+  if (!hasKeys(store, SERVICES) && !hasKeys(store, EXPIRY_RECORDS)) return Promise.resolve([]);
+  return cached(services, "down", async () => {
+    const states = await scanStates(services);
+    const lost = new Map([...(await readExpiries(services))].filter(([, { isDown }]) => isDown));
+    const found = [...new Set([...lost.keys(), ...states.keys()])].flatMap((segment): DownService[] => {
+      const [state, record] = [states.get(segment), lost.get(segment)];
+      if (state === "usable") return [];
+      const cause = state === "critical" ? state : record === undefined ? "draining" : "expired";
+      return [{ segment, service: nameOfSegment(segment), cause, expired: [...(record?.instances ?? [])], omitted: record?.omitted ?? 0 }];
+    });
+    const lastExpiry = ({ expired }: DownService): number => expired[0]?.expiredAt ?? Number.MAX_SAFE_INTEGER;
+    return found.toSorted((a, b) => Number(a.cause === "draining") - Number(b.cause === "draining") || lastExpiry(b) - lastExpiry(a));
+  });
+}
+
+/** Counts the services that are down, and those that are only out of traffic. */
+export async function countDownServices(services: V1Services): Promise<Record<DownService["cause"], number>> {
+  const counts = { expired: 0, critical: 0, draining: 0 };
+  for (const { cause } of await findDownServices(services)) counts[cause]++;
+  return counts;
+}
+
+/** The state of each service that has instances. The rest of a service is skipped as soon as one instance is usable. */
+async function scanStates({ member, scheduler }: V1Services): Promise<Map<Bytes, "usable" | "critical" | "draining">> {
+  const states = new Map<Bytes, "usable" | "critical" | "draining">();
+  for (let rest = SERVICES; ; await scheduler.pause()) {
+    const { kvs, more } = member.store.range(readOf(rest, { limit: PAGE_KEYS, skipCount: true }));
+    for (const kv of kvs) {
+      const segment = segmentOfInstance(kv.key);
+      const instance = states.get(segment) === "usable" ? undefined : instanceAt(kv);
+      if (instance === undefined) continue;
+      const isCritical = instance.status === "critical" || states.get(segment) === "critical";
+      states.set(segment, isUsable(instance) ? "usable" : isCritical ? "critical" : "draining");
+    }
+    if (!more) return states;
+    const lastKey = kvs.at(-1)!.key;
+    const segment = segmentOfInstance(lastKey);
+    rest = { ...rest, key: states.get(segment) === "usable" ? prefixEnd(instancesUnder(segment).key) : successor(lastKey) };
+  }
+}

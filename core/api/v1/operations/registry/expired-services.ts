@@ -1,0 +1,71 @@
+/** Operations on the records of expired instances. The grants of a service apply to its record, which only root can access as a key. */
+import * as z from "zod";
+import { nameOfSegment, segmentOf } from "../../../../recipes/names.ts";
+import type { ExpiredService } from "../../../../recipes/registry/expired-service.ts";
+import { deleteOp, modifiedAt, oneKey, putOp, txnOf } from "../../../../recipes/requests.ts";
+import { ROOT } from "../../../../store/auth/auth-store.ts";
+import { checkAccess, checkCurrent, mayRead } from "../../../auth/authorised-member.ts";
+import { checkUser } from "../../../auth/before-proposing.ts";
+import { nameOf } from "../../../auth/caller.ts";
+import { readKey } from "../../../read-keys.ts";
+import { nameParam } from "../../framework/fields.ts";
+import { operation } from "../../framework/operation.ts";
+import { empty, json } from "../../framework/reply.ts";
+import { EXPIRED_MAX, RECORDS_MAX, encodeRecord, expiredInstanceOut, parseRecord, recordKey } from "../../jobs/expiry-records.ts";
+import { contextAs } from "../../jobs/job-context.ts";
+import { instancesUnder, readExpiries } from "../../jobs/service-scans.ts";
+
+const expiredServiceOut = z.object({
+  service: z.string(),
+  down: z.boolean().describe("Whether the service has had no usable instance since."),
+  instances: z.array(expiredInstanceOut).describe(`The newest first, at most ${EXPIRED_MAX}.`),
+  omitted: z.int().describe("Number of earlier ones, which are not remembered."),
+});
+
+const list = operation("GET", "/v1/expired-services", () => ({
+  tag: "services",
+  summary: "Returns the instances whose TTL has ended, of all services that the caller may read.",
+  description: `They are remembered while their service is down, and otherwise for an hour, for at most ${RECORDS_MAX} services.`,
+  replies: { 200: { description: "The services.", schema: z.object({ services: z.array(expiredServiceOut), revision: z.int() }) } },
+  handle: async ({ member, services, caller }) => {
+    await member.readBarrier();
+    const { auth, revision } = services.member.store;
+    checkCurrent(auth, caller);
+    checkUser(auth, nameOf(caller));
+    const readable = [...(await readExpiries(services))].filter(([segment]) => mayRead(auth, caller, instancesUnder(segment)));
+    const found = readable.map(([segment, { isDown, ...rest }]): ExpiredService => ({
+      service: nameOfSegment(segment),
+      down: isDown,
+      ...rest,
+    }));
+    return json(200, { services: found, revision }, revision, { "cache-control": "no-store" });
+  },
+}));
+
+const forget = operation("DELETE", "/v1/expired-services/{name}", () => ({
+  tag: "services",
+  summary: "Forgets the expired instances of a service, so that it is no longer reported as down. Registered instances stay.",
+  params: z.object({ name: nameParam }),
+  query: z.object({ id: nameParam.optional().describe("Forget only this instance.") }),
+  replies: { 204: { description: "They are forgotten, or there were none." } },
+  handle: async ({ member, services, caller, params: { name }, query: { id }, signal }) => {
+    const { store } = services.member;
+    const key = recordKey(segmentOf(name));
+    await member.readBarrier();
+    for (;;) {
+      checkAccess(store.auth, caller, "delete", instancesUnder(segmentOf(name)));
+      const kv = readKey(store, key);
+      if (kv === undefined) return empty(204);
+      const record = parseRecord(kv);
+      const instances = id === undefined ? [] : (record?.instances.filter((one) => one.id !== id) ?? []);
+      const write = instances.length === 0 ? deleteOp(oneKey(key)) : putOp(key, encodeRecord({ ...record!, instances }));
+      const { succeeded } = await contextAs(services, ROOT).store.txn(txnOf([modifiedAt(key, kv.modRevision)], [write]), { signal });
+      if (!succeeded) continue;
+      // The write is root's, so the audit log would not show who asked for it.
+      member.audit?.record({ operation: "expiredServiceForget", subject: name });
+      return empty(204);
+    }
+  },
+}));
+
+export const expiredServiceOperations = [list, forget] as const;
