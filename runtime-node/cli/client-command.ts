@@ -3,7 +3,7 @@
  * sets the documented exit code. Each command's file defines its syntax, requests and output.
  */
 import { Command, type CommandOptions } from "commander";
-import { type QuorateError, isQuorateError } from "../../core/errors.ts";
+import { type QuorateError, isQuorateError, isReason } from "../../core/errors.ts";
 import { ConfigError } from "../config/config-error.ts";
 import { parseDuration } from "../../core/recipes/durations.ts";
 import { printError } from "../visible-text.ts";
@@ -12,7 +12,8 @@ import { Cluster, type StatusReply } from "./connection/cluster.ts";
 import { contextValues } from "./connection/contexts.ts";
 import { callEach } from "./connection/each-endpoint.ts";
 import { hideOutages } from "./connection/outage-log.ts";
-import { CommandError, EXIT, runnerExit } from "./exit-codes.ts";
+import { CommandError, EXIT, NotFoundError, runnerExit } from "./exit-codes.ts";
+import { NamespaceHint } from "./namespace-hint.ts";
 import { Printer } from "./output/printer.ts";
 
 /**
@@ -28,6 +29,8 @@ export interface Run {
   readonly print: Printer;
   /** Aborts when the command ends, to stop its background work. */
   readonly signal: AbortSignal;
+  /** Names the namespaces, if the command may have been meant for one. `print` does so for empty results. */
+  readonly hintAtNamespaces: () => void;
 }
 
 /** A command with examples and notes for --help and docs/reference/cli.md. */
@@ -84,18 +87,30 @@ export function onCluster<Flags extends object>(
       const cluster = await Cluster.open(readSettings(command));
       const { settings } = cluster;
       const end = new AbortController();
+      const hint = new NamespaceHint(cluster);
+      const hintAtNamespaces = (): void => hint.give();
       try {
-        await action({ settings, cluster, print: new Printer(settings), signal: end.signal }, command.args, command.opts<Flags>());
+        const run = { settings, cluster, print: new Printer(settings, hintAtNamespaces), signal: end.signal, hintAtNamespaces };
+        await action(run, command.args, command.opts<Flags>());
       } catch (error) {
+        if (isMissingInStore(command, error)) hint.give();
         hideOutages(); // the diagnosis below would report the same outage
         if (!isQuorateError(error) || error.reason !== "timeout") throw error;
         throw new CommandError(await explainTimeout(cluster, error));
       } finally {
         end.abort();
+        await hint.settled();
         cluster.close();
       }
     }, exitCode);
   });
+}
+
+/** Groups whose commands name a namespace themselves. */
+const NAMESPACE_GROUPS = new Set(["namespace", "app"]);
+
+function isMissingInStore(command: Command, error: unknown): boolean {
+  return error instanceof NotFoundError || (isReason(error, "nothingThere") && !NAMESPACE_GROUPS.has(command.parent?.name() ?? ""));
 }
 
 /** Reads the settings from flags, variables and the context. @throws CommandError for invalid ones */

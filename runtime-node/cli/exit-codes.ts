@@ -51,3 +51,6 @@ export class CommandError extends Error {
     this.exitCode = exitCode;
   }
 }
+
+/** Ends a command because the store does not have what it names. */
+export class NotFoundError extends CommandError {}

@@ -26,18 +26,24 @@ export interface Shown {
   readonly json: () => unknown;
   readonly fields?: () => readonly FieldLine[];
   readonly table?: () => Table;
+  /** Whether the store had nothing for the request, which may mean that the user meant another store. */
+  readonly isEmpty?: boolean;
 }
 
 export class Printer {
   readonly format: Format;
   readonly hex: boolean;
+  readonly #onEmpty: (() => void) | undefined;
 
-  constructor({ writeOut, hex }: Pick<ClientSettings, "writeOut" | "hex">) {
+  /** @param onEmpty called with each result that is empty */
+  constructor({ writeOut, hex }: Pick<ClientSettings, "writeOut" | "hex">, onEmpty?: () => void) {
+    this.#onEmpty = onEmpty;
     this.format = writeOut;
     this.hex = hex;
   }
 
-  show({ simple, json, fields = () => fieldsOf(json()), table = () => tableFrom(fields()) }: Shown): void {
+  show({ simple, json, fields = () => fieldsOf(json()), table = () => tableFrom(fields()), isEmpty }: Shown): void {
+    if (isEmpty === true) this.#onEmpty?.();
     switch (this.format) {
       case "simple":
         return this.write(simple());

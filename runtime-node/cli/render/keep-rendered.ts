@@ -6,6 +6,7 @@ import { LatestPages } from "./latest-pages.ts";
 import { type Page, type Rendered, renderPages } from "./pages.ts";
 import { after } from "./run-command.ts";
 import { NotRendered } from "./template.ts";
+import { isEmpty } from "./sources.ts";
 
 export interface KeepRenderedOptions extends UpdateOptions {
   /** Reads the templates. @throws if one is unreadable or invalid */
@@ -14,6 +15,8 @@ export interface KeepRenderedOptions extends UpdateOptions {
   readonly quietMs: number;
   /** Time until a failed check or command runs again. Infinity: not before the next change. */
   readonly retryMs: number;
+  /** Called when no source of the templates has a value. */
+  readonly onEmpty?: () => void;
 }
 
 const notReloaded = (error: unknown): void => printError(`the templates are not reloaded: ${(error as Error).message}`);
@@ -34,6 +37,7 @@ export async function keepRendered(context: RecipeContext, options: KeepRendered
     quietMs,
     signal: end.signal,
     changed: (pages, data) => {
+      if (isEmpty(data)) options.onEmpty?.();
       render = () => renderPages(pages, data);
       setDue();
     },

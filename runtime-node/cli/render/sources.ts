@@ -50,6 +50,11 @@ interface ReadSourcesOptions {
   readonly until?: number;
 }
 
+/** Whether no source has a value. */
+export function isEmpty({ services, config, keys, under }: Data): boolean {
+  return [services, keys, under, ...(Object.values(config) as object[])].every((byName) => Object.keys(byName).length === 0);
+}
+
 /** Reads all sources as of one revision. */
 export async function readSources(context: RecipeContext, sources: readonly Source[], options: ReadSourcesOptions = {}): Promise<Snapshot> {
   for (;;) {

@@ -2,7 +2,7 @@
 import type { RecipeContext } from "../../../core/recipes/client-port.ts";
 import { keepTrying } from "../../../core/recipes/background-work.ts";
 import { CommandError } from "../exit-codes.ts";
-import { type Snapshot, type Source, followSources, readSources } from "../render/sources.ts";
+import { type Snapshot, type Source, followSources, isEmpty, readSources } from "../render/sources.ts";
 import { MissingSettings, type ProgramSettings, UnusableSettings, type Wanted, isSame, settingsFor } from "./program-settings.ts";
 
 /** Debounce time, so that values published in quick succession are applied together. */
@@ -14,6 +14,7 @@ export class LatestSettings {
   readonly #closed = new AbortController();
   readonly #signal: AbortSignal;
   readonly #log: (text: string) => void;
+  readonly #onEmpty: (() => void) | undefined;
   readonly #sources: readonly Source[];
   #current: ProgramSettings | undefined;
   /** Revision of the last configuration read. */
@@ -25,8 +26,10 @@ export class LatestSettings {
   /**
    * @param signal stops watching
    * @param log reports why the newest configuration is not used
+   * @param onEmpty called when the store has no value of the configuration
    */
-  constructor(context: RecipeContext, wanted: Wanted, signal: AbortSignal, log: (text: string) => void) {
+  constructor(context: RecipeContext, wanted: Wanted, signal: AbortSignal, log: (text: string) => void, onEmpty?: () => void) {
+    this.#onEmpty = onEmpty;
     this.#context = context;
     this.#wanted = wanted;
     this.#sources = wanted.namespaces.map((name) => ({ kind: "config", name }));
@@ -79,6 +82,7 @@ export class LatestSettings {
   #take({ data, revision }: Snapshot): void {
     if (revision < this.#revision) return;
     this.#revision = revision;
+    if (isEmpty(data)) this.#onEmpty?.();
     try {
       this.#current = settingsFor(data, this.#wanted);
       this.#lastLogged = "";

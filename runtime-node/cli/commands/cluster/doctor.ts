@@ -51,11 +51,15 @@ interface DoctorFlags {
 }
 
 export function command(): Command {
-  const command = newCommand("doctor", "check quorum, members, namespaces, jobs, backups, disk, certificates, addresses and clocks", [
-    "doctor --config-file /etc/quorate.yaml    # on the machine of a member, even before its first start",
-    "doctor --data-dir /var/lib/quorate",
-    "doctor --endpoints a:2379,b:2379,c:2379",
-  ]);
+  const command = newCommand(
+    "doctor",
+    "check quorum, members, namespaces, services, jobs, backups, disk, certificates, addresses and clocks",
+    [
+      "doctor --config-file /etc/quorate.yaml    # on the machine of a member, even before its first start",
+      "doctor --data-dir /var/lib/quorate",
+      "doctor --endpoints a:2379,b:2379,c:2379",
+    ],
+  );
   command.option("--config-file <FILE>", "settings file of a member");
   command.option("--data-dir <DIR>", "data directory of a member");
   command.withNotes(`

@@ -38,6 +38,7 @@ export function delShown(print: Printer, reply: DeleteReply): Shown {
   return {
     simple: () => `${deleted}\n${before.map((kv) => kvLines(print, kv)).join("")}`,
     json: () => reply,
+    isEmpty: deleted === "0",
     fields: () => [...headerFields(reply.header), ["Deleted", deleted], ...before.flatMap((kv) => kvFields("Prev", kv))],
   };
 }

@@ -52,6 +52,7 @@ export function command(): Command {
     print.show({
       simple: () => utf8Encode(found.changes.map((one) => [head(one).join(" "), ...valuesOf(one), ""].join("\n")).join("")),
       json: () => found,
+      isEmpty: key !== undefined && found.changes.length === 0,
       table: () => ({ heads: ["CHANGE", "KEY", "REVISION", "TIME", "BY"], rows: found.changes.map(head) }),
     });
     if (key === undefined) await noteOmitted(cluster, "these are the changes of");

@@ -88,6 +88,7 @@ export function getShown(print: Printer, reply: RangeReply, { printValueOnly }: 
   return {
     simple: () => kvs.map((kv) => (printValueOnly === true ? `${print.bytes(kv.value)}\n` : kvLines(print, kv))).join(""),
     json: () => reply,
+    isEmpty: kvs.length === 0 && count === "0",
     fields: () => [...headerFields(reply.header), ...kvs.flatMap((kv) => kvFields("", kv)), ["More", String(more)], ["Count", count]],
     table: () => ({
       heads: ["KEY", "VALUE", "CREATED", "MODIFIED", "VERSION", "LEASE"],

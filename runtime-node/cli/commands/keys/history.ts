@@ -54,6 +54,7 @@ function shown(history: History): Shown {
   return {
     simple: () => utf8Encode(rows.map((row) => `${row.join(" ")}\n`).join("")),
     json: () => history,
+    isEmpty: rows.length === 0,
     table: () => ({ heads: ["REVISION", "TIME", "CHANGE", "KEY", "BY"], rows }),
   };
 }

@@ -84,6 +84,7 @@ function timeToLive(): Command {
           ? `lease ${lease(ID)} already expired\n`
           : `lease ${lease(ID)} granted with TTL(${grantedTTL}s), remaining(${TTL}s)${keys ? names : ""}\n`,
       json: () => ({ ...reply.header, id: ID, ttl: TTL, "granted-ttl": grantedTTL, keys: attached.length === 0 ? null : attached }),
+      isEmpty: TTL === "-1",
       fields: () => [
         ...idFields({ ...reply, ID }),
         ["GrantedTTL", grantedTTL],
@@ -100,6 +101,7 @@ function list(): Command {
     print.show({
       simple: () => `found ${ids.length} leases\n${ids.map((id) => `${lease(id)}\n`).join("")}`,
       json: () => ({ ...reply.header, leases: ids.map((id) => ({ id })) }),
+      isEmpty: ids.length === 0,
       fields: () => [...headerFields(reply.header), ...ids.map((id): FieldLine => ["ID", id])],
     });
   });

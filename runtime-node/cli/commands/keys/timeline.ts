@@ -78,6 +78,7 @@ export function command(): Command {
       simple: () =>
         utf8Encode(rows.map(([time, of, subject, text, revision]) => `${time} ${of} ${subject} ${text} (${revision})\n`).join("")),
       json: () => ({ entries: shown }),
+      isEmpty: name !== undefined && shown.length === 0,
       table: () => ({ heads: ["TIME", "KIND", "NAME", "WHAT HAPPENED", "REVISION", "BY"], rows }),
     });
     if (name === undefined) await noteOmitted(cluster, "these are the events of the members and of");

@@ -48,6 +48,7 @@ export function command(): Command {
     print.show({
       simple: () => utf8Encode(rows.map((row) => `${row.join(" ")}\n`).join("")),
       json: () => done,
+      isEmpty: rows.length === 0,
       table: () => ({ heads: ["ACTION", "KEY"], rows }),
     });
     if (done.keys.some(isConfig))

@@ -57,12 +57,14 @@ export function publishCommand(): Command {
 }
 
 async function publish(
-  { cluster, print }: Run,
+  { cluster, print, hintAtNamespaces }: Run,
   namespace: string,
   given: readonly string[],
   { dryRun = false, keysOnly = false, format }: PublishFlags,
 ): Promise<void> {
   const { path, pairs } = parseArguments(given, { keysOnly });
+  // Always, because a publication in the wrong store succeeds, and is no longer the first one when it is repeated.
+  hintAtNamespaces();
   if (path === undefined && !dryRun) {
     const revision = await send(
       cluster,

@@ -30,6 +30,7 @@ function shown({ entries, revision }: ConfigSnapshot): Shown {
   return {
     simple: () => all.map(([key, { value }]) => `${key}=${value}\n`).join("") as Bytes,
     json: () => ({ revision, values: Object.fromEntries(all.map(([key, { value }]) => [key, utf8Decode(value)])) }),
+    isEmpty: all.length === 0,
     table: () => ({
       heads: ["KEY", "VALUE", "REVISION"],
       rows: all.map(([key, one]) => [key, utf8Decode(one.value), String(one.revision)]),
@@ -49,7 +50,8 @@ function rollBack(): Command {
   const command = newCommand("rollback", "publish the values of an earlier revision again")
     .argument("<namespace>", NAMESPACE)
     .argument("<revision>", "revision whose values to restore");
-  return onCluster(command, async ({ cluster, print }, [namespace, to]) => {
+  return onCluster(command, async ({ cluster, print, hintAtNamespaces }, [namespace, to]) => {
+    hintAtNamespaces();
     const path = `/v1/config/${encodeURIComponent(namespace!)}/rollback`;
     const { revision } = await cluster.v1<{ revision: number }>("POST", path, { to: wholeOf(to!, "the revision") });
     print.show({ simple: () => `published at revision ${revision}\n`, json: () => ({ revision }) });

@@ -19,7 +19,7 @@ import { isQuorateError } from "../../../../core/errors.ts";
 import type { RecipeContext } from "../../../../core/recipes/client-port.ts";
 import type { Peeked } from "../../../../core/recipes/queues/queue-state.ts";
 import { type ClientCommand, newCommand, onCluster, wholeOf } from "../../client-command.ts";
-import { CommandError, EXIT } from "../../exit-codes.ts";
+import { CommandError, EXIT, NotFoundError } from "../../exit-codes.ts";
 import type { Shown } from "../../output/printer.ts";
 import { printError } from "../../../visible-text.ts";
 import { shownLine, shownRows } from "./target-output.ts";
@@ -135,7 +135,7 @@ function retryNow(): Command {
       return print.show(shownCount(count));
     }
     if (!(await runRetry(cluster.client(), queue!, id!)))
-      throw new CommandError(`${queue} has no message ${id} that waits for a retry. For a dead letter, use: queue dead retry`);
+      throw new NotFoundError(`${queue} has no message ${id} that waits for a retry. For a dead letter, use: queue dead retry`);
     print.show(shownLine(`Message ${id} requeued`, { requeued: id }));
   });
 }
@@ -147,7 +147,7 @@ function retry(): Command {
       if (count === 0) await explainNone(cluster.client(), queue!, "dead");
       return print.show(shownCount(count));
     }
-    if ((await redriveDead(cluster.client(), queue!, { id })) === 0) throw new CommandError(`${queue} has no dead letter ${id}`);
+    if ((await redriveDead(cluster.client(), queue!, { id })) === 0) throw new NotFoundError(`${queue} has no dead letter ${id}`);
     print.show(shownLine(`Message ${id} requeued`, { requeued: id }));
   });
 }
@@ -155,7 +155,7 @@ function retry(): Command {
 function remove(): Command {
   const command = onQueue("delete", "delete a dead letter").argument("<id>", "ID of the message");
   return onCluster(command, async ({ cluster, print }, [queue, id]) => {
-    if (!(await deleteDead(cluster.client(), queue!, id!))) throw new CommandError(`${queue} has no dead letter ${id}`);
+    if (!(await deleteDead(cluster.client(), queue!, id!))) throw new NotFoundError(`${queue} has no dead letter ${id}`);
     print.show(shownLine(`Message ${id} deleted`, { deleted: id }));
   });
 }

@@ -14,7 +14,7 @@ import { printError } from "../../../visible-text.ts";
 import { durationOf, newCommand, onCluster, type Run, wholeOf } from "../../client-command.ts";
 import { printOutages } from "../../connection/outage-log.ts";
 import { throughOutages } from "../../connection/through-outages.ts";
-import { CommandError } from "../../exit-codes.ts";
+import { NotFoundError } from "../../exit-codes.ts";
 import { forwardSignals, shutdownSignal } from "./hold-command.ts";
 import { inBackground } from "./job.ts";
 import { messageCommands } from "./queue-messages.ts";
@@ -92,7 +92,7 @@ function take(): Command {
         break;
       }
       if (message !== undefined) await handle(run, context, queue!, message, words, givesUp);
-      if (!follow && message === undefined) throw new CommandError(`no message is available in ${queue}`);
+      if (!follow && message === undefined) throw new NotFoundError(`no message is available in ${queue}`);
       if (!follow) return;
       if (message === undefined) await retried(() => waitForMessages(context, queue!, taken, shutdown));
     }
@@ -149,7 +149,7 @@ function cancel(): Command {
     .argument("<id>", "ID of the message, as put printed it");
   return onCluster(command, async ({ cluster, print }, [queue, id]) => {
     if (!(await cancelMessage(cluster.client(), queue!, id!)))
-      throw new CommandError(`${queue} has no delayed message ${id}: it may be due, delivered or cancelled already`);
+      throw new NotFoundError(`${queue} has no delayed message ${id}: it may be due, delivered or cancelled already`);
     print.show({ simple: () => `Message ${id} cancelled\n`, json: () => ({ cancelled: id }) });
   });
 }
@@ -166,6 +166,7 @@ function state(): Command {
             .map(([name, count]) => `${name}: ${count}\n`)
             .join("")}`,
         json: () => ({ ...counts, oldestAt: oldestAtMs, revision }),
+        isEmpty: Object.values(counts).every((count) => count === 0),
         table: () => ({ heads: ["VISIBLE", "DELAYED", "IN FLIGHT", "DEAD"], rows: [Object.values(counts).map(String)] }),
       });
     },

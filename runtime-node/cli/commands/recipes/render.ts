@@ -6,7 +6,7 @@ import { KIND_NAMES, insertFor } from "../../render/file-kinds.ts";
 import { FileUpdater } from "../../render/file-updater.ts";
 import { keepRendered } from "../../render/keep-rendered.ts";
 import { type Page, type Rendered, isChanged, renderPages, sourcesOf } from "../../render/pages.ts";
-import { readSources } from "../../render/sources.ts";
+import { isEmpty, readSources } from "../../render/sources.ts";
 import { NotRendered, Template } from "../../render/template.ts";
 import { SHUTDOWN_SIGNALS } from "../../run/program.ts";
 import { durationOf, newCommand, onCluster } from "../../client-command.ts";
@@ -60,7 +60,11 @@ export function command(): Command {
   const parted = () => splitArguments(process.argv, syntax.args);
   return onCluster<RenderFlags>(
     syntax,
-    async ({ cluster, print }, _, { as, once = false, dryRun = false, check, inPlace = false, quiet, timeout, retry }) => {
+    async (
+      { cluster, print, hintAtNamespaces },
+      _,
+      { as, once = false, dryRun = false, check, inPlace = false, quiet, timeout, retry },
+    ) => {
       const { before: paths, behind: program = [] } = parted();
       const load = (): readonly Page[] => pagesOf(paths, as);
       const quietMs = durationOf(quiet, "--quiet");
@@ -73,9 +77,10 @@ export function command(): Command {
       const signal = follows ? shutdownSignal(SHUTDOWN_SIGNALS) : shutdownSignal();
       const options = { check, command: program, inPlace, timeoutMs, signal, log: (line: string) => write(`${line}\n`) };
       if (follows) printOutages(() => cluster.hasResponded);
-      if (follows) return keepRendered(cluster.client(), { ...options, load, quietMs, retryMs });
+      if (follows) return keepRendered(cluster.client(), { ...options, load, quietMs, retryMs, onEmpty: hintAtNamespaces });
       const pages = load();
       const { data } = await readSources(cluster.client(), sourcesOf(pages), { signal });
+      if (isEmpty(data)) hintAtNamespaces();
       try {
         const files = renderPages(pages, data);
         if (dryRun) write(files.filter(isChanged).map(differenceIn).join(""));

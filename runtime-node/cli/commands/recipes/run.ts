@@ -63,7 +63,7 @@ export function command(): Command {
   syntax.withNotes(NOTES);
   return onCluster<RunFlags>(
     syntax,
-    async ({ cluster }, _, flags) => {
+    async ({ cluster, hintAtNamespaces }, _, flags) => {
       const { behind: program = [] } = splitArguments(process.argv, syntax.args);
       const { config: namespaces = [], file: fileKeys = [], override: overridden = [], keep: kept = [] } = flags;
       if (namespaces.length === 0 || program.length === 0)
@@ -80,7 +80,7 @@ export function command(): Command {
       const context = cluster.client();
       const acquirePermit = await restartSemaphore(context, namespaces, flags.atOnce);
       const wanted = { namespaces, fileKeys, environment: process.env, overridden, kept };
-      const latest = new LatestSettings(context, wanted, signal, printError);
+      const latest = new LatestSettings(context, wanted, signal, printError, hintAtNamespaces);
       const directory = mkdtempSync(join(process.env["XDG_RUNTIME_DIR"] ?? tmpdir(), "quorate-run-"));
       try {
         process.exitCode = await keepRunning(latest, {

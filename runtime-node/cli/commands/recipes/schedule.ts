@@ -12,7 +12,7 @@ import {
 import type { RecipeContext } from "../../../../core/recipes/client-port.ts";
 import { type Schedule, deleteSchedule } from "../../../../core/recipes/queues/schedule.ts";
 import { type ClientCommand, durationOf, newCommand, onCluster } from "../../client-command.ts";
-import { CommandError, EXIT } from "../../exit-codes.ts";
+import { CommandError, EXIT, NotFoundError } from "../../exit-codes.ts";
 import { type TargetFlags, countGiven, targetOf, withTargetFlags } from "./target-flags.ts";
 import { type Fact, durationText, shownFacts, shownLine, shownRows } from "./target-output.ts";
 
@@ -83,7 +83,7 @@ Declaring the same schedule again changes nothing, and a paused one stays paused
 function get(): Command {
   return onCluster(named("get", "print a schedule with its recent runs"), async ({ cluster, print }, [name]) => {
     const found = await scheduleStatus(cluster.client(), name!);
-    if (found === null) throw new CommandError(`there is no schedule ${name}`);
+    if (found === null) throw new NotFoundError(`there is no schedule ${name}`);
     const { cron, tz, queue, catchUp, overlap, problem } = found;
     const every = found.every === undefined ? undefined : durationText(found.every);
     const facts = { cron, every, tz, queue, catchUp, overlap, state: formatState(found), problem, next: formatTime(found.next) };

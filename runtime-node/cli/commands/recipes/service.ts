@@ -18,28 +18,32 @@ import {
   servicePrefix,
   watchServices,
 } from "../../../../core/recipes/registry/services.ts";
-import { newCommand, onCluster, wholeOf } from "../../client-command.ts";
+import { type Run, newCommand, onCluster, wholeOf } from "../../client-command.ts";
 import { printOutages } from "../../connection/outage-log.ts";
-import { CommandError, EXIT } from "../../exit-codes.ts";
+import { CommandError, EXIT, NotFoundError } from "../../exit-codes.ts";
 import { shutdownSignal } from "./hold-command.ts";
 import { holdSeconds } from "./hold-flags.ts";
 import { lineOf } from "../keys/past.ts";
 import type { Shown } from "../../output/printer.ts";
+import { type CheckFlags, checkOf, warnIfUnchecked, withCheckFlags } from "./service-check.ts";
+import { forgetExpired, printExpired, readExpired } from "./service-expired.ts";
 import { maintenance, printMarks } from "./service-maintenance.ts";
 
 export function command(): Command {
   const group = newCommand("service", "register, list, watch and remove instances of services", [
     "service register web web-1 10.0.0.1 --port 8080 --tag blue   # until ctrl-C",
+    "service register db main 10.0.0.2 --port 5432 --check tcp://10.0.0.2:5432",
     "service list web --status passing",
     "service watch web",
     "service maintenance web web-1   # out of traffic, until --off",
     "service remove web web-1",
+    "service remove web   # a retired service whose instances have expired",
   ]);
   for (const part of [register(), list(), watch(), maintenance(), remove()]) group.addCommand(part);
   return group;
 }
 
-interface RegisterFlags {
+interface RegisterFlags extends CheckFlags {
   readonly port?: string;
   readonly zone?: string;
   readonly weight?: string;
@@ -51,7 +55,10 @@ const collect = (one: string, before: readonly string[] | undefined): readonly s
 
 const NOTES = `
 If this process is killed and started again, it replaces its former registration at once. A process that finds that another one has registered
-the same ID ends with exit code 1.`;
+the same ID ends with exit code 1.
+
+Without --check, the instance is passing as long as this command runs, even if the program at its address has stopped. The store only checks
+the hosts that its --service-check-hosts allows.`;
 
 function register(): Command {
   const command = newCommand("register", "register an instance as long as this command runs")
@@ -63,8 +70,10 @@ function register(): Command {
   command
     .option("--tag <TEXT>", "tag of the instance; can be repeated", collect)
     .option("--ttl <SECONDS>", "seconds after which the instance is removed if this process dies", "15");
+  withCheckFlags(command);
   command.withNotes(NOTES);
-  return onCluster<RegisterFlags>(command, async ({ cluster, print }, [name, id, address], { port, zone, weight, tag, ttl }) => {
+  return onCluster<RegisterFlags>(command, async ({ cluster, print, hintAtNamespaces, signal: ended }, [name, id, address], flags) => {
+    const { port, zone, weight, tag, ttl } = flags;
     const shutdown = shutdownSignal();
     const info = {
       address: address!,
@@ -72,10 +81,13 @@ function register(): Command {
       ...(weight === undefined ? {} : { weight: weightOf(weight) }),
       zone,
       tags: tag,
+      check: checkOf(flags),
     };
     const registration = await registerService(cluster.client(), name!, id!, info, { ttl: holdSeconds(ttl) });
     print.write(`${name}/${id} is registered\n`);
+    hintAtNamespaces();
     printOutages();
+    if (info.check !== undefined) void warnIfUnchecked(cluster.client(), { name: name!, id: id! }, info.check, ended);
     const alive = setInterval(() => {}, 60_000);
     const { signal } = registration;
     await new Promise<void>((resolve) => {
@@ -104,18 +116,22 @@ function weightOf(text: string): number {
 
 const REMOVE_NOTES = `
 This needs the grant services:NAME:register, but not the secret of the instance. A process that keeps its instance registered adds it again.
-To take a running instance out of traffic, use "quorate service maintenance".`;
+To take a running instance out of traffic, use "quorate service maintenance".
+
+A service whose instances have all expired is reported as down until it returns, or until you remove them.`;
 
 function remove(): Command {
-  const command = newCommand("remove", "remove an instance, such as an old deployment")
+  const command = newCommand("remove", "remove an instance, such as an old deployment, or the expired instances of a service")
     .argument("<name>", "name of the service")
-    .argument("<id>", "ID of the instance");
+    .argument("[id]", "ID of the instance (default: all that have expired)");
   command.withNotes(REMOVE_NOTES);
-  return onCluster(command, async ({ cluster, print }, [name, id]) => {
+  return onCluster(command, async (run, [name, id]) => {
+    if (id === undefined) return removeExpired(run, name!, undefined);
+    const { cluster, print } = run;
     const client = cluster.client();
-    const target = { prefix: servicePrefix(name!), id: id! };
+    const target = { prefix: servicePrefix(name!), id };
     const { kv } = await readEntryKey(client, target);
-    if (kv === undefined) throw new CommandError(`${name}/${id} is not registered`);
+    if (kv === undefined) return removeExpired(run, name!, id);
     // An instance that was written as a plain key may share its lease with other keys, so that lease must not be revoked.
     const isPlainKey = entryIn(target.prefix, kv)?.value["owner"] === undefined;
     if (isPlainKey) await commit(client, txnOf([modifiedAt(kv.key, kv.modRevision)], [deleteOp(oneKey(kv.key))]));
@@ -125,6 +141,16 @@ function remove(): Command {
     print.write(`${name}/${id} is removed\n`);
     process.stderr.write('If its process is running, it registers again. To keep it out of traffic, use "quorate service maintenance"\n');
   });
+}
+
+/** @param id undefined: all expired instances of the service */
+async function removeExpired({ cluster, print }: Run, name: string, id: string | undefined): Promise<void> {
+  const [found] = await readExpired(cluster, name);
+  if (id !== undefined && found?.instances.some((one) => one.id === id) !== true)
+    throw new NotFoundError(`${name}/${id} is not registered`);
+  if (found === undefined) throw new NotFoundError(`${name} has no expired instances. To remove one that is registered, add its ID`);
+  await forgetExpired(cluster, name, id);
+  print.write(utf8Encode(id === undefined ? `the expired instances of ${name} are removed\n` : `${name}/${id} is removed\n`));
 }
 
 interface FilterFlags {
@@ -162,7 +188,7 @@ const linesOf = (rows: readonly (readonly string[])[], columns: number): Bytes =
 
 function shown(instances: readonly Instance[]): Shown {
   const rows = instances.map(rowOf);
-  return { simple: () => linesOf(rows, 3), json: () => instances, table: () => ({ heads: HEADS, rows }) };
+  return { simple: () => linesOf(rows, 3), json: () => instances, table: () => ({ heads: HEADS, rows }), isEmpty: rows.length === 0 };
 }
 
 function shownByService(services: Catalogue): Shown {
@@ -171,6 +197,7 @@ function shownByService(services: Catalogue): Shown {
     simple: () => linesOf(rows, 4),
     json: () => Object.fromEntries(services),
     table: () => ({ heads: ["SERVICE", ...HEADS], rows }),
+    isEmpty: rows.length === 0,
   };
 }
 
@@ -182,11 +209,13 @@ function list(): Command {
     const client = cluster.client();
     if (name !== undefined) {
       print.show(shown((await listServices(client, name, filterOf(flags))).instances));
-      return printMarks(client, name);
+      await printMarks(client, name);
+    } else {
+      const { services } = await listAllServices(client, filterOf(flags));
+      print.show(shownByService(services));
+      await printMarks(client, undefined, services.keys());
     }
-    const { services } = await listAllServices(client, filterOf(flags));
-    print.show(shownByService(services));
-    return printMarks(client, undefined, services.keys());
+    printExpired(await readExpired(cluster, name));
   });
 }
 

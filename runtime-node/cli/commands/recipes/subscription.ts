@@ -9,7 +9,7 @@ import {
   setSubscription,
 } from "../../../../client/push/subscription.ts";
 import { type ClientCommand, newCommand, onCluster } from "../../client-command.ts";
-import { CommandError, EXIT } from "../../exit-codes.ts";
+import { CommandError, EXIT, NotFoundError } from "../../exit-codes.ts";
 import { type TargetFlags, countGiven, targetOf, withTargetFlags } from "./target-flags.ts";
 import { destinationOf, shownFacts, shownLine, shownRows } from "./target-output.ts";
 
@@ -74,7 +74,7 @@ Declaring the same subscription again changes nothing.`,
 function get(): Command {
   return onCluster(named("get", "print the source, queue and position of a subscription"), async ({ cluster, print }, [name]) => {
     const found = await getSubscription(cluster.client(), name!);
-    if (found === null) throw new CommandError(`there is no subscription ${name}`);
+    if (found === null) throw new NotFoundError(`there is no subscription ${name}`);
     const facts = { source: sourceText(found), queue: found.queue, cursor: String(found.cursor), problem: found.problem };
     print.show(shownFacts(Object.entries(facts), found));
   });

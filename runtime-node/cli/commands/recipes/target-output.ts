@@ -16,7 +16,7 @@ export function shownFacts(facts: readonly Fact[], json: unknown): Shown {
 
 /** Prints one row per line. */
 export function shownRows(heads: readonly string[], rows: readonly (readonly string[])[], json: unknown): Shown {
-  return { simple: () => linesOf(rows, " "), json: () => json, table: () => ({ heads, rows }) };
+  return { simple: () => linesOf(rows, " "), json: () => json, table: () => ({ heads, rows }), isEmpty: rows.length === 0 };
 }
 
 /** Prints a sentence that may contain names. */

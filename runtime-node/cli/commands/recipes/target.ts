@@ -12,7 +12,7 @@ import {
   targetSecret,
 } from "../../../../client/push/target.ts";
 import { type ClientCommand, durationOf, newCommand, onCluster } from "../../client-command.ts";
-import { CommandError } from "../../exit-codes.ts";
+import { NotFoundError } from "../../exit-codes.ts";
 import { type SecretFlags, type TargetFlags, errDestination, secretOf, targetOf, withSecretFlag, withTargetFlags } from "./target-flags.ts";
 import { destinationOf, shownAttempts, shownLine, shownRows, shownTarget, stateOf, targetJson } from "./target-output.ts";
 
@@ -53,7 +53,7 @@ The server must allow the host: see its --push-hosts.`,
 function get(): Command {
   return onCluster(ofQueue("get", "print the settings, state and last error of a target"), async ({ cluster, print }, [queue]) => {
     const target = await getTarget(cluster.client(), queue!);
-    if (target === null) throw new CommandError(`the queue ${queue} has no target`);
+    if (target === null) throw new NotFoundError(`the queue ${queue} has no target`);
     print.show(shownTarget(target));
   });
 }

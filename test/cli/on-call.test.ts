@@ -1,0 +1,174 @@
+/** What the commands tell the person on call about an app, on a member and on a Worker, with authentication on. */
+import { once } from "node:events";
+import { createServer } from "node:net";
+import { parseEnv } from "node:util";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { freePort } from "../helpers/free-port.ts";
+import { quorate } from "../helpers/namespace-lab.ts";
+import type { CommandResult } from "../helpers/run-command.ts";
+import { startClosedWorker } from "../helpers/start-deployed.ts";
+import { workerd } from "../helpers/start-quorate-worker.ts";
+import { QUORATE_SCRIPT, startQuorate } from "../helpers/start-quorate.ts";
+import { type ServerProcess, startServer } from "../helpers/start-server.ts";
+import { tempDir } from "../helpers/temp-dir.ts";
+import { untilTrue } from "../helpers/until-ready.ts";
+
+const POLL = { interval: 250 };
+
+describe.each(["a member", ...(workerd === undefined ? [] : ["a Worker"])])("on %s", (place) => {
+  const isNode = place === "a member";
+  const directory = tempDir("on-call");
+  let server: ServerProcess;
+  let token: string;
+
+  async function start(port: number): Promise<ServerProcess> {
+    if (!isNode) return startClosedWorker({ port, directory, vars: { SERVICE_CHECK_HOSTS: "127.0.0.1" }, callsLoopback: true });
+    const flags = ["--namespaces", "*", "--service-check-hosts", "127.0.0.1"];
+    const member = await startQuorate({ port, dataDir: directory, flags, env: { ETCD_ROOT_PASSWORD: "pw" }, waitReady: false });
+    await untilTrue(() => member.output().includes("ready to serve"), { what: () => member.output() });
+    return member;
+  }
+
+  const admin = (line: string, path = "/ns/shop"): Promise<CommandResult> =>
+    quorate(...line.split(" "), "--endpoints", server.url + path, ...(isNode ? ["--user", "root:pw"] : ["--token", "owner"]));
+
+  async function createToken(line: string): Promise<string> {
+    const { stdout, stderr } = await admin(`app create ${line}`, "");
+    expect(stdout, stderr).toContain("QUORATE_TOKEN");
+    return parseEnv(stdout)["QUORATE_TOKEN"]!;
+  }
+
+  function send(method: string, path: string, body?: object, as = token): Promise<Response> {
+    const headers = { authorization: `Bearer ${as}` };
+    return fetch(`${server.url}/ns/shop/v1/${path}`, { method, headers, ...(body && { body: JSON.stringify(body) }) });
+  }
+
+  const linesOf = async (command: Promise<CommandResult>, pattern: RegExp): Promise<string[]> =>
+    (await command).stdout.split("\n").filter((line) => pattern.test(line));
+
+  /** Runs `service register` with the app's token until the test ends. */
+  async function register(line: string): Promise<ServerProcess> {
+    const args = [QUORATE_SCRIPT, "service", "register", ...line.split(" "), "--endpoints", `${server.url}/ns/shop`, "--token", token];
+    const running = await startServer({ name: "register", command: process.execPath, args, port: 0, dataDir: directory, waitReady: false });
+    onTestFinished(async () => void (await running.kill("SIGTERM")));
+    return running;
+  }
+
+  beforeAll(async () => {
+    server = await start(await freePort());
+    token = await createToken("shop");
+  });
+  afterAll(() => server.stop());
+
+  test("a service whose instances have expired is reported across a restart, to those who may read it, until it is removed", async () => {
+    for (const id of ["a", "b"]) await send("PUT", `services/orders/${id}?ttl=2s`, { address: "127.0.0.1" });
+    await expect.poll(async () => (await send("GET", "services/orders/pick")).status).toBe(404);
+    await server.kill("SIGKILL");
+    server = await start(server.port);
+
+    const { code, stdout } = await admin("doctor");
+    expect(stdout).toMatch(/^bad +service orders: down, because its instances have expired: [ab] at 2\S+, [ab] at 2/m);
+    expect(code).toBe(1);
+    expect(await admin("service list")).toMatchObject({ code: 0, stdout: "", stderr: expect.stringMatching(/^orders is down.* a at 2/) });
+    const whole = await admin("doctor", "");
+    expect(whole.stdout).toMatch(isNode ? /^bad +namespace shop: 1 service down/m : /^warning +namespaces: not checked.*shop/m);
+
+    const other = await createToken("shop --service prices --allow services:prices:register --allow services:ord*:read");
+    const stranger = await createToken("shop --service mail --allow services:mail:register");
+    for (const path of ["expired-services", "incident"]) {
+      expect(await (await send("GET", path, undefined, other)).text()).toContain("orders");
+      expect(await (await send("GET", path, undefined, stranger)).text()).not.toContain("orders");
+    }
+    expect(await (await send("DELETE", "expired-services/orders", undefined, other)).text()).toContain("services:orders:register");
+
+    expect(await admin("service remove orders a")).toMatchObject({ code: 0, stdout: "orders/a is removed\n" });
+    expect(await admin("service remove orders")).toMatchObject({ code: 0 });
+    expect(await admin("service remove orders")).toMatchObject({ code: 1, stderr: expect.stringContaining("has no expired instances") });
+    expect(await linesOf(admin("doctor"), /orders/)).toEqual([]);
+  });
+
+  test("a service that has returned can be removed without a report", async () => {
+    await send("PUT", "services/carts/a?ttl=2s", { address: "127.0.0.1" });
+    const expired = async (): Promise<string> => (await send("GET", "expired-services")).text();
+    await expect.poll(expired).toContain('"down":true');
+    await send("PUT", "services/carts/b?ttl=1h", { address: "127.0.0.1" });
+    await expect.poll(expired).toContain('"down":false');
+    await admin("service remove carts b");
+    expect(await linesOf(admin("doctor"), /carts/)).toEqual([]);
+  });
+
+  test("service register attaches a check, so that a program that stops is critical", async () => {
+    const port = await freePort();
+    const program = createServer((socket) => socket.end("HTTP/1.1 204 No Content\r\nconnection: close\r\n\r\n"));
+    await once(program.listen(port, "127.0.0.1"), "listening");
+    await register(`db main 127.0.0.1 --check http://127.0.0.1:${port}/ --check-interval 1s --check-fail-after 2`);
+    const listed = async (): Promise<string> => (await send("GET", "services/db")).text();
+    await expect.poll(listed).toContain('"checked":{"status":"passing"');
+    program.close();
+    await expect.poll(() => linesOf(admin("doctor"), /^bad +service db: down, because its instances are critical/), POLL).toHaveLength(1);
+  });
+
+  test("service register says when the store does not run its check, and names a wrong flag", async () => {
+    const running = await register("cache main 127.0.0.1 --check tcp://cache.invalid:1");
+    await expect
+      .poll(() => running.output())
+      .toMatch(/cache\/main is not known to be checked, because checks of cache.invalid:1 are not allowed/);
+    for (const [flags, message] of [
+      ["--check /health", "--check must be http://"],
+      ["--check-interval 5s", "need --check URL"],
+      ["--check tcp://127.0.0.1:1 --check-timeout 1m", "--check-timeout must be from 1ms to --check-interval"],
+    ] as const)
+      expect(await admin(`service register a b c ${flags}`)).toMatchObject({ code: 128, stderr: expect.stringContaining(message) });
+  });
+
+  test("an instance that only checks renew lasts a day by default, and the timeline shows its next release", async () => {
+    const announce = (port: number) =>
+      send("PUT", "services/prices/main", { url: `http://127.0.0.1:${port}`, check: { url: "/", renews: true } });
+    expect(await (await announce(server.port)).json()).toMatchObject({ ttl: 86_400 });
+    await announce(await freePort());
+    expect(await linesOf(admin("timeline prices"), /changed main: address from/)).toHaveLength(1);
+    await admin("service remove prices main");
+  });
+
+  test("a rollout that no consumer has reported comes with a warning", async () => {
+    await send("PUT", "config/gateway/greeting", {});
+    const warning = async (): Promise<string | null> => (await send("GET", "config/gateway/rollout")).headers.get("quorate-warning");
+    expect(await warning()).toContain("no consumer has reported");
+    await send("PUT", "config/gateway/rollout/one", { revision: 1_000_000 });
+    expect(await warning()).toBeNull();
+  });
+
+  test.each([
+    "service list",
+    "service remove orders a",
+    "service maintenance orders a",
+    "timeline orders",
+    "config get settings",
+    "config publish gateway greeting=welcome",
+    "queue state mails",
+    "schedule list",
+    "target get mails",
+    "get missing",
+    "history missing",
+  ])("%s in the default store points to the namespace", async (line) => {
+    expect((await admin(line, "")).stderr).toContain(`--endpoints ${server.url}/ns/shop`);
+  });
+
+  test("there is no such note with an answer, or if the endpoint selects a store", async () => {
+    await admin("put present 1", "");
+    const results = [await admin("get present", ""), await admin("get missing", "/ns/default"), await admin("get missing")];
+    expect(results).toMatchObject([0, 0, 0].map((code) => ({ code, stderr: "" })));
+  });
+
+  test("a token that has expired is logged, and fails doctor", async () => {
+    const brief = await createToken("shop --service brief --allow kv:a:read --ttl 2s");
+    await expect.poll(async () => (await send("GET", "kv/a", undefined, brief)).status).toBe(401);
+    // The log is checked once a minute, and at the start.
+    await server.kill("SIGKILL");
+    server = await start(server.port);
+    const { code, stdout } = await admin("doctor");
+    expect(stdout).toMatch(/^bad +service brief.*its token expired/m);
+    expect(code).toBe(1);
+    await expect.poll(() => server.output()).toMatch(/the token of an app has expired/);
+  });
+});
