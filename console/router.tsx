@@ -55,10 +55,16 @@ function scrollBack(to: number): void {
   setTimeout(() => tried.disconnect(), SCROLL_MS);
 }
 
+/** The encoded path of the current page within the console. */
+export function currentPath(): string {
+  const { pathname } = new URL(currentLocation.value, location.origin);
+  return pathname.startsWith(ROOT) ? pathname.slice(ROOT.length) : "";
+}
+
 /** Name of the current page, decoded rest of the path, and query. */
 export function currentRoute(): { readonly page: string; readonly rest: string; readonly query: URLSearchParams } {
-  const { pathname, searchParams: query } = new URL(currentLocation.value, location.origin);
-  const path = pathname.startsWith(ROOT) ? pathname.slice(ROOT.length) : "";
+  const { searchParams: query } = new URL(currentLocation.value, location.origin);
+  const path = currentPath();
   const slash = path.indexOf("/");
   const [page, rest] = slash < 0 ? [path, ""] : [path.slice(0, slash), path.slice(slash + 1)];
   try {

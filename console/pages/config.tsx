@@ -12,6 +12,7 @@ import { Code } from "../parts/code.tsx";
 import { Difference } from "../parts/editor/difference.tsx";
 import { drafts } from "../parts/editor/drafts.ts";
 import { Empty, Failure, Nothing, insteadOf } from "../parts/failure.tsx";
+import { OtherStores } from "../parts/namespaces/other-stores.tsx";
 import { Choice, Form } from "../parts/form.tsx";
 import { Name } from "../parts/name.tsx";
 import { type NamespaceValue as Value, allOf, valuesIn } from "../parts/recipes/namespace-values.ts";
@@ -121,6 +122,7 @@ function Configuration({ name }: { readonly name: string }) {
         <AsCurl call={get(path)} />
       </div>
       {keys.length === 0 && <Nothing>This configuration has no values.</Nothing>}
+      {keys.length === 0 && <OtherStores />}
       <Paged items={cards} what="value" startAt={Math.max(0, cards.findIndex(hasDraft))}>
         {(page) =>
           page.map((key) => {

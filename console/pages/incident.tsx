@@ -4,6 +4,7 @@
  */
 import { useRef } from "preact/hooks";
 import {
+  DOWN_CAUSES,
   type Incident as Report,
   type IncidentMember,
   clockSkewText,
@@ -12,6 +13,7 @@ import {
   failingNamespaces,
   failuresText,
   incidentText,
+  incompleteLines,
   jobLines,
   revokedAppLines,
   stalledText,
@@ -64,7 +66,10 @@ function reader(): (signal: AbortSignal) => Promise<Report> {
 function workIn(report: Report | undefined): Partial<Report> {
   if (report?.failing === undefined || report.held === undefined || report.still === undefined) return {};
   const { failing, held, still, jobs, namespaceJobs = [], expiringApps = [], revokedApps = [], deadLetters, namespaceFailures } = report;
+  const { down, incomplete } = report;
   return {
+    ...(down && { down }),
+    ...(incomplete && { incomplete }),
     failing,
     held,
     still,
@@ -141,24 +146,27 @@ function Unreachable({ sinceMs }: { readonly sinceMs: number }) {
 /** In a healthy cluster, application problems are shown as warnings. */
 const STATES = { ok: "warn", warning: "warn", bad: "bad" } as const;
 
+const downText = (count: number): string => counted(count, "service cannot take requests", "services cannot take requests");
 const failingText = (count: number): string => counted(count, "instance fails its check", "instances fail their checks");
 const standingText = (count: number): string => counted(count, "consumer stands still", "consumers stand still");
 const countJobs = ({ jobs, namespaceJobs = [] }: Report): number => namespaceJobs.reduce((sum, { count }) => sum + count, jobs?.count ?? 0);
 
 /** Problems of the applications that use the store. */
 function applicationProblems(report: Report): readonly string[] {
-  const { failing, held, still } = report;
-  const others = failingNamespaces(report).filter(({ deadLetters = 0, criticalServices = 0 }) => deadLetters + criticalServices > 0).length;
+  const { down, failing, held, still, incomplete } = report;
+  const others = failingNamespaces(report).filter((one) => failuresText({ ...one, jobs: 0 }) !== "").length;
   const deadlocked = held?.first.filter(({ deadlock }) => deadlock).length ?? 0;
   const revokedApps = (onlyJobs: boolean) =>
     revokedAppLines({ revokedApps: (report.revokedApps ?? []).filter((one) => (one.onlyJobs ?? false) === onlyJobs) });
   return [
+    ...(down === undefined ? [] : [downText(down.count)]),
+    ...(incomplete === undefined ? [] : ["not all consumers were examined"]),
     ...(failing === undefined || failing.count === 0 ? [] : [failingText(failing.count)]),
     ...(deadlocked === 0 ? [] : [`${counted(deadlocked, "lock")} ${deadlocked === 1 ? "is" : "are"} in a deadlock`]),
     ...(still === undefined || still.count === 0 ? [] : [standingText(still.count)]),
     ...(countJobs(report) === 0 ? [] : [failingJobsText(countJobs(report))]),
     ...(report.deadLetters === undefined ? [] : [`${counted(report.deadLetters.count, "queue has", "queues have")} dead letters`]),
-    ...(others === 0 ? [] : [`${counted(others, "namespace has", "namespaces have")} dead letters or critical services`]),
+    ...(others === 0 ? [] : [`${counted(others, "namespace has", "namespaces have")} dead letters or unhealthy services`]),
     ...new Set([...revokedApps(false), ...expiringAppLines(report)].map(({ what }) => `${what} needs a new token`)),
     ...revokedApps(true).map(({ what }) => `${what} needs to sync its jobs`),
   ];
@@ -221,8 +229,8 @@ function save(report: Report): void {
 }
 
 function Details({ report }: { readonly report: Report }) {
-  const { members, alarms = [], failing, held, still } = report;
-  const isQuiet = [failing, held, still].every((list) => list?.count === 0);
+  const { members, alarms = [], down, failing, held, still, incomplete } = report;
+  const isQuiet = down === undefined && incomplete === undefined && [failing, held, still].every((list) => list?.count === 0);
   return (
     <>
       {alarms.length > 0 && (
@@ -235,7 +243,11 @@ function Details({ report }: { readonly report: Report }) {
       )}
       <h2>Members</h2>
       <Members members={members} />
+      {down !== undefined && <DownServices down={down} />}
       <Failures report={report} />
+      {incompleteLines(report).map(({ found }) => (
+        <Nothing key={found}>The report is incomplete: {found}.</Nothing>
+      ))}
       {isQuiet && <Nothing>No health check fails, no lock has been held for long, and no consumer stands still.</Nothing>}
       {failing !== undefined && failing.count > 0 && (
         <>
@@ -314,6 +326,28 @@ function Details({ report }: { readonly report: Report }) {
           <More list={still} />
         </>
       )}
+    </>
+  );
+}
+
+function DownServices({ down }: { readonly down: NonNullable<Report["down"]> }) {
+  return (
+    <>
+      <h2>{downText(down.count)}</h2>
+      <Table label="Services that cannot take requests" columns={["Service", "State", "Last expiry"]}>
+        {down.first.map(({ service, cause, expired: [last] }) => (
+          <tr key={service} data-down={service}>
+            <th scope="row">
+              <Link to={`services/${nameSegment(service)}`}>
+                <Name text={service} />
+              </Link>
+            </th>
+            <td class="long">{DOWN_CAUSES[cause]}</td>
+            <td>{last === undefined ? DASH : <When ms={last.expiredAt} />}</td>
+          </tr>
+        ))}
+      </Table>
+      <More list={down} />
     </>
   );
 }

@@ -5,6 +5,7 @@ import { type ApiCall, send } from "../api.ts";
 import { nameAt, nameSegment } from "../key-value.ts";
 import { AsCurl } from "../parts/action.tsx";
 import { Failure, Nothing, insteadOf } from "../parts/failure.tsx";
+import { OtherStores } from "../parts/namespaces/other-stores.tsx";
 import { Filter } from "../parts/filter.tsx";
 import { Icon, type IconName } from "../parts/icon.tsx";
 import { Name } from "../parts/name.tsx";
@@ -17,6 +18,9 @@ const EVERY_MS = 5_000;
 const LATE_SECONDS = 10;
 const PAGE = 100;
 const NEW_MAX = 1_000;
+
+/** Every store has these events, even one that no app uses. */
+const CLUSTER_KINDS = new Set(["leader", "member", "alarm"]);
 
 interface Entry {
   readonly time: number;
@@ -123,6 +127,7 @@ function Entries({ kind, name }: { readonly kind: string; readonly name: string 
           <AsCurl call={call(`limit=${PAGE}`)} />
         </span>
       </Filter>
+      {value.entries.every(({ kind }) => CLUSTER_KINDS.has(kind)) && <OtherStores />}
       {found.length === 0 ? (
         <Nothing>
           {value.entries.length > 0

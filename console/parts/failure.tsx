@@ -3,6 +3,7 @@ import type { ComponentChildren } from "preact";
 import { isQuorateError } from "../../core/errors.ts";
 import { NAMESPACE, STORE } from "../base.ts";
 import { hasPassword, signingIn, token, user } from "../state.ts";
+import { OtherStores } from "./namespaces/other-stores.tsx";
 
 /** Messages for errors of requests, by reason. */
 const TEXTS: Readonly<Record<string, string>> = {
@@ -60,6 +61,7 @@ export function Empty({ children, example }: EmptyProps) {
       <p>
         Try <code>{NAMESPACE === undefined ? example : example.replace(/^quorate /, `quorate --endpoints ${STORE} `)}</code>
       </p>
+      <OtherStores />
     </div>
   );
 }

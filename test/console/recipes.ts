@@ -12,16 +12,20 @@ export function recipesSuite(lab: () => ConsoleLab): void {
       // An instance that has not left would register again during a later test.
       await using mail = await q.services.register("mail", "a/1", info, { ttl: "30s" });
       await lab().open("services");
+      await page.getByRole("searchbox").fill("eu-1");
+      await page.locator('tr[data-service="mail"][data-state=healthy]').getByRole("link", { name: "mail", exact: true }).click();
+      expect(page.url()).toMatch(/\/console\/services\/mail$/);
       const row = page.locator('tr[data-instance="mail/a/1"]');
+      await row.getByText("100%").waitFor();
       await row.getByText("10.0.0.7:8080").waitFor();
       await row.getByText("of 30 s").waitFor();
       await mail.update({ status: "critical" });
       await page.locator('tr[data-instance="mail/a/1"][data-status=critical]').waitFor();
       await page.getByRole("searchbox").fill("elsewhere");
       await page.getByText("No matches among 1 instance.").waitFor();
-      await page.getByRole("searchbox").fill("eu-1");
-      await row.getByRole("link", { name: "mail", exact: true }).click();
-      expect(page.url()).toMatch(/\/console\/services\/mail$/);
+      await mail.update({ status: "passing" });
+      await lab().open("services/mail");
+      await page.locator('tr[data-instance="mail/a/1"][data-status=passing]').getByText("reported by the instance").waitFor();
       await mail.leave();
       await page.getByText("No instances are registered for mail").waitFor();
       await using _removed = await q.services.register("mail", "b", info, { ttl: "60s" });
@@ -31,6 +35,20 @@ export function recipesSuite(lab: () => ConsoleLab): void {
       await lab().confirm(lab().button("Remove …", page.locator('tr[data-instance="mail/b"]')), "Remove");
       await page.getByText("Removed mail/b.").waitFor();
       expect((await steps.next()).value).toMatchObject({ changes: [{ type: "down", cause: "delete" }] });
+    });
+
+    test("a service whose instances have expired is shown as down until it is removed", async () => {
+      const { page } = lab();
+      await connectAll(lab().url).services.announce("lost", "a", { address: "10.0.0.7", version: "1.2" }, { ttl: "2s" });
+      await lab().open("services");
+      await page.locator("tbody tr").first().and(page.locator('[data-service="lost"][data-state=down]')).waitFor();
+      await lab().open("incident");
+      await page.locator('tr[data-down="lost"]').waitFor();
+      await lab().open("overview");
+      await page.getByRole("link", { name: "lost down, because its instances have expired" }).click();
+      await page.locator('tr[data-expired="lost/a"]').getByText("1.2").waitFor();
+      await lab().confirm(lab().button("Remove expired instances …"), "Remove");
+      await page.getByText("No instances are registered for lost").waitFor();
     });
 
     test("maintenance takes an instance out of traffic, and can be ended after it has left", async () => {

@@ -92,6 +92,6 @@ describe.skipIf(chromiumProgram === undefined)("the console without a quorum", (
     await page.getByRole("link", { name: "Services" }).click();
     await page.getByText("This can be read as soon as there is a leader.").waitFor();
     await lab.restart("m2");
-    await page.locator('tr[data-instance="api/api-2"]').waitFor();
+    await page.locator('tr[data-service="api"]').waitFor();
   });
 });

@@ -2,6 +2,7 @@
 import { isQuorateError } from "../../../core/errors.ts";
 import { type Diagnosis, farClockLines, uncheckedLines } from "../../../client/diagnosis/diagnosis.ts";
 import {
+  DOWN_CAUSES,
   type Incident,
   type IncidentJob,
   type IncidentLine,
@@ -9,6 +10,7 @@ import {
   failingJobsText,
   failingNamespaces,
   failuresText,
+  incompleteLines,
   jobLines,
   revokedAppLines,
   upgradeHoldLines,
@@ -23,9 +25,9 @@ import { useLive } from "../keys/changes.ts";
 import type { ClusterState } from "./cluster.ts";
 import { diagnosis } from "./diagnosis.ts";
 import { Failure, Nothing } from "../failure.tsx";
-import { healthOf } from "./health.ts";
 import { Icon } from "../icon.tsx";
 import { type Instance, instanceIn } from "../recipes/instances.ts";
+import { healthOf } from "../recipes/service-health.ts";
 import { Name } from "../name.tsx";
 import { hasNamespaces } from "../namespaces/namespaces.ts";
 import { StoreLink } from "../namespaces/store-link.tsx";
@@ -102,6 +104,19 @@ function jobsProblems(report: Partial<Incident>): readonly Problem[] {
   return problems;
 }
 
+/** A service that is down replaces the line on its failing instances. */
+function withDownServices(ofKeys: readonly Problem[], { down = { count: 0, first: [] } }: Partial<Incident>): readonly Problem[] {
+  const names = new Set(down.first.map(({ service }) => service));
+  const all: Problem = { tone: "bad", name: "Services", text: `${down.count} are down or out of traffic`, page: "services" };
+  return [
+    ...(down.count > down.first.length ? [all] : []),
+    ...down.first.map(({ service: name, cause }): Problem => {
+      return { tone: cause === "draining" ? "warn" : "bad", name, text: DOWN_CAUSES[cause], page: "services", of: name };
+    }),
+    ...ofKeys.filter(({ page, name }) => page !== "services" || !names.has(name)),
+  ];
+}
+
 /** Subscriptions have no page of their own. */
 function pageOfJob({ kind, queue }: Partial<IncidentJob>): Pick<Problem, "page" | "of"> {
   if (queue !== undefined) return { page: "queues", of: queue };
@@ -111,7 +126,7 @@ function pageOfJob({ kind, queue }: Partial<IncidentJob>): Pick<Problem, "page" 
 /** Each leads to a page of the namespace that lists all that it counts. */
 function namespacesProblems(report: Partial<Incident>): readonly Problem[] {
   return failingNamespaces(report)
-    .flatMap(({ namespace, criticalServices = 0, ...ofJobs }): Problem[] => {
+    .flatMap(({ namespace, criticalServices = 0, downServices = 0, drainedServices = 0, ...ofJobs }): Problem[] => {
       const place = { name: `namespace ${namespace}`, namespace };
       return [
         {
@@ -120,7 +135,12 @@ function namespacesProblems(report: Partial<Incident>): readonly Problem[] {
           text: failuresText(ofJobs),
           page: ofJobs.onlyDefinedJobs ? "jobs" : "overview",
         },
-        { ...place, tone: "bad", text: failuresText({ criticalServices }), page: "services" },
+        {
+          ...place,
+          tone: criticalServices + downServices === 0 ? "warn" : "bad",
+          text: failuresText({ criticalServices, downServices, drainedServices }),
+          page: "services",
+        },
       ];
     })
     .filter(({ text }) => text !== "");
@@ -139,7 +159,8 @@ function useWork(): {
   const ofKeys = useMemo(() => problemsOfKeys(keys.value?.keys ?? []), [keys.value]);
   return {
     problems: [
-      ...ofKeys,
+      ...withDownServices(ofKeys, report.value ?? {}),
+      ...incompleteLines(report.value ?? {}).map(problemOf),
       ...revokedAppLines(report.value ?? {}).map(problemOf),
       ...jobsProblems(report.value ?? {}),
       ...namespacesProblems(report.value ?? {}),
@@ -153,7 +174,7 @@ function useWork(): {
 }
 
 function servicesProblems(instances: readonly Instance[]): Problem[] {
-  return [...healthOf(instances)].flatMap(([name, { all, critical, warning }]) => {
+  return healthOf(instances).flatMap(({ name, instances: { length: all }, counts: { critical, warning } }) => {
     if (critical + warning === 0) return [];
     const unhealthy = [critical === 0 ? "" : `${critical} critical`, warning === 0 ? "" : `${warning} warning`].filter(
       (text) => text !== "",

@@ -54,6 +54,10 @@ export function listNamespaces(after: string, limit: number, signal?: AbortSigna
   return send(adminCall(`?after=${encodeURIComponent(after)}&limit=${limit}&serializable&failures`), signal);
 }
 
+/** The first namespaces, without their failures, which take a scan. @throws QuorateError */
+export const firstNamespaces = (limit: number, signal: AbortSignal): Promise<NamespacePage> =>
+  send(adminCall(`?limit=${limit}&serializable`), signal);
+
 /** @throws QuorateError */
 export const statusOf = (name: string, signal: AbortSignal): Promise<ListedNamespace> => send(adminCall(`/${name}`), signal);
 

@@ -6,7 +6,7 @@ import { type Instance as Registered, instanceOf } from "../../../core/recipes/r
 import type { StoredKey } from "../keys/use-keys.ts";
 import { isInMaintenance } from "../../../core/recipes/registry/maintenance.ts";
 
-export interface Instance extends Pick<Registered, "id" | "status" | "checked"> {
+export interface Instance extends Pick<Registered, "id" | "status" | "checked" | "weight"> {
   readonly stored: StoredKey;
   readonly service: string;
   readonly address: string;
@@ -33,8 +33,13 @@ function readInstance(stored: StoredKey): readonly Instance[] {
   const entry = entryIn(prefix[0] as Bytes, kv);
   const instance = entry && instanceOf(entry);
   if (instance === undefined) return [];
-  const { id, status, checked, scheme, port, zone = "", version = "" } = instance;
+  const { id, status, checked, weight, scheme, port, zone = "", version = "" } = instance;
   const address = `${scheme === undefined ? "" : `${scheme}://`}${instance.address}${port === undefined ? "" : `:${port}`}`;
   const inMaintenance = isInMaintenance(entry!.value);
-  return [{ stored, service: nameOfSegment(prefix[1]!), id, status, checked, address, zone, version, inMaintenance }];
+  return [{ stored, service: nameOfSegment(prefix[1]!), id, status, checked, weight, address, zone, version, inMaintenance }];
+}
+
+/** Whether a search finds an instance. */
+export function mentions({ id, status, address, zone, version }: Instance, wanted: string): boolean {
+  return [id, status, address, zone, version].some((text) => text.includes(wanted));
 }

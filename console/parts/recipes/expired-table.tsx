@@ -1,0 +1,53 @@
+/** The expired instances of one service. */
+import type { ExpiredService } from "../../../core/recipes/registry/expired-service.ts";
+import { segmentOf } from "../../../core/recipes/names.ts";
+import { Confirm } from "../action.tsx";
+import { Nothing } from "../failure.tsx";
+import { Name, inText } from "../name.tsx";
+import { Table } from "../table.tsx";
+import { counted } from "../units.ts";
+import { When } from "../when.tsx";
+
+export function ExpiredTable({ of: { service, instances, omitted } }: { readonly of: ExpiredService }) {
+  return (
+    <>
+      <h2>{counted(instances.length + omitted, "instance has expired", "instances have expired")}</h2>
+      <Table label="Expired instances" columns={["Expired", "Instance", "Address", "Zone", "Version", "Last failure"]}>
+        {instances.map(({ id, expiredAt, address, zone = "", version = "", output = "not renewed in time" }) => (
+          <tr key={id} data-expired={`${service}/${id}`}>
+            <td>
+              <When ms={expiredAt} />
+            </td>
+            <th scope="row" class="mono">
+              <Name text={id} />
+            </th>
+            <td class="mono">
+              <Name text={address} />
+            </td>
+            <td>
+              <Name text={zone} />
+            </td>
+            <td>
+              <Name text={version} />
+            </td>
+            <td>
+              <Name text={output} />
+            </td>
+          </tr>
+        ))}
+      </Table>
+      {omitted > 0 && <Nothing>and {counted(omitted, "earlier one")}</Nothing>}
+      <div class="bar">
+        <Confirm
+          trigger="Remove expired instances …"
+          title={`Remove the expired instances of ${inText(service)}?`}
+          label="Remove"
+          call={() => ({ method: "DELETE", path: `/v1/expired-services/${segmentOf(service)}`, repeatable: true })}
+          done={`Removed the expired instances of ${inText(service)}.`}
+        >
+          They are no longer reported, and their alert ends. Do this if the service is retired. Registered instances stay.
+        </Confirm>
+      </div>
+    </>
+  );
+}

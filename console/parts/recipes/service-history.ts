@@ -1,0 +1,48 @@
+/** What the store remembers of instances besides their keys: which have expired, and why each has last failed. */
+import type { ExpiredService } from "../../../core/recipes/registry/expired-service.ts";
+import { isQuorateError } from "../../../core/errors.ts";
+import { send } from "../../api.ts";
+import { type Polled, usePoll } from "../poll.ts";
+
+/** A record can change without a change of an instance, and only root could watch it. */
+const EXPIRED_EVERY_MS = 2_000;
+/** The timeline scans the history, so it is read less often. A current failure is in the instance itself. */
+const FAILURES_EVERY_MS = 15_000;
+const EVENTS_MAX = 1_000;
+
+/** The last failure of an instance. */
+export interface PastFailure {
+  readonly failure: string;
+  readonly time: number;
+}
+
+/** The services with expired instances that the user may read. */
+export function useExpired(): Polled<readonly ExpiredService[]> {
+  return usePoll(async (signal) => {
+    try {
+      return (await send<{ readonly services: readonly ExpiredService[] }>({ method: "GET", path: "/v1/expired-services" }, signal))
+        .services;
+    } catch (error) {
+      // During an upgrade, the page may have moved to a member of an earlier release.
+      if (isQuorateError(error) && error.reason === "nothingThere") return [];
+      throw error;
+    }
+  }, EXPIRED_EVERY_MS);
+}
+
+interface Timeline {
+  readonly entries: readonly (Partial<PastFailure> & { readonly time: number; readonly instance?: string })[];
+}
+
+/** The last failure of each instance of a service, by its ID, as far as the first page of the timeline reaches. */
+export function useFailures(name: string): ReadonlyMap<string, PastFailure> | undefined {
+  const path = `/v1/timeline?kind=service&limit=${EVENTS_MAX}&name=${encodeURIComponent(name)}`;
+  const read = async (signal: AbortSignal): Promise<ReadonlyMap<string, PastFailure>> => {
+    const { entries } = await send<Timeline>({ method: "GET", path }, signal);
+    const failures = new Map<string, PastFailure>();
+    for (const { instance, failure, time } of entries.toReversed())
+      if (instance !== undefined && failure !== undefined) failures.set(instance, { failure, time });
+    return failures;
+  };
+  return usePoll(read, FAILURES_EVERY_MS, name).value;
+}
