@@ -11,16 +11,9 @@ import { type Caller, credentialCheckOf } from "../../auth/caller.ts";
 import type { ApiReply, ApiRequest, RequestSource } from "../../http/exchange.ts";
 import { IDEMPOTENCY_KEY, SIGNIFICANT_HEADERS } from "../idempotency/idempotency-key.ts";
 import { identifyCaller } from "./callers.ts";
+import { type ClientRequest, sendToLeader } from "./leader-messages.ts";
 import type { Call, Operation } from "./operation.ts";
 import { queryWithoutToken } from "./request-credentials.ts";
-
-/** A request between members. See docs/formats/peer.md. */
-interface RequestContent extends Pick<ApiRequest, "method" | "path" | "query" | "body"> {
-  readonly headers: Readonly<Record<string, string | undefined>>;
-  readonly source: RequestSource;
-  /** From `Authenticator.describeCaller`. */
-  readonly caller: Bytes;
-}
 
 /** Whether this member has to offer a request to the leader. A request is never forwarded twice. */
 export function isForLeader({ runsAtLeader }: Operation, call: Call): boolean {
@@ -43,13 +36,13 @@ export async function forwardToLeader(operation: Operation, call: Call, author: 
   const { method, path, query, body, source = {} } = request;
   const names = [IDEMPOTENCY_KEY, ...SIGNIFICANT_HEADERS, ...Object.keys(operation.headers?.shape ?? {})];
   const headers = Object.fromEntries(names.map((name) => [name, request.header(name)]));
-  const content: RequestContent = { method, path, query: queryWithoutToken(query), headers, body, source, caller };
+  const content: ClientRequest = { method, path, query: queryWithoutToken(query), headers, body, source, caller };
   // The signal of a call also fires if its client has only half-closed the connection, and still reads.
   const gone = new AbortController();
   whenAborted(signal, () => void (request.isGone?.() === true && gone.abort(signal.reason)));
   // The leader checks a scoped token itself, but not an administrator of the default store who acts in a namespace.
   const check = sender.tokenId === undefined ? credentialCheckOf(sender) : undefined;
-  const reply = (await services.member.forwarding!.send(content, 2 * body.length, gone.signal, check)) as ApiReply | undefined;
+  const reply = await sendToLeader(services.member.forwarding!, content, gone.signal, check);
   // The leader may have declined because of a new password, which this member has applied by now.
   if (reply === undefined && call.caller.isLoggedIn?.() === false) throw errInvalidAuthToken();
   return reply;
@@ -74,12 +67,11 @@ export class ForwardedRequest implements ApiRequest {
   readonly caller: Bytes;
   /** Set once it has passed validation here too. It may not, if the follower has other limits or runs a newer release. */
   isAccepted = false;
-  readonly #headers: RequestContent["headers"];
+  readonly #headers: ClientRequest["headers"];
   readonly #signal: AbortSignal;
 
   /** See `RequestHandler`. */
-  constructor(content: unknown, signal: AbortSignal) {
-    const { method, path, query, headers, body, source, caller } = content as RequestContent;
+  constructor({ method, path, query, headers, body, source, caller }: ClientRequest, signal: AbortSignal) {
     this.method = method;
     this.path = path;
     this.query = query;

@@ -14,7 +14,7 @@ const generators = new Map<string, Steps<void>>();
 
 /** `GET /v1/openapi.json`. */
 export const description = operation("GET", "/v1/openapi.json", () => ({
-  tag: "about",
+  group: { tag: "about" },
   summary: "Returns this API as an OpenAPI 3.1 document.",
   replies: { 200: { description: "The document.", schema: z.looseObject({ openapi: z.string() }) } },
   handle: async ({ services: { version, host } }) => {

@@ -32,8 +32,7 @@ import { GuardedStore } from "./guarded-store.ts";
 import { MemberStore, type MemberStoreOptions } from "../../member-store.ts";
 import { hasSerializable } from "./openapi.ts";
 import { BYTES, type LazyOperation, type Operation } from "./operation.ts";
-import { CONFIG_OPS_MAX } from "../../../recipes/config/limits.ts";
-import { parsedStore, sharedStore } from "../../../recipes/registry/parsed-store.ts";
+import { type OperationGroup, RECIPE_OPS_MAX } from "./operation-group.ts";
 import { problemReply, withCredentialsDetail } from "../../http/problem.ts";
 import { Deduplicator } from "../idempotency/deduplicator.ts";
 import { idempotencyKeyOf } from "../idempotency/idempotency-key.ts";
@@ -45,7 +44,7 @@ import { scheduleSteps } from "../../scheduled-reads.ts";
 import { WARNING_HEADER } from "../../../recipes/unit-warning.ts";
 import { UnitWarnings } from "./unit-warnings.ts";
 import { ForwardedRequest, forwardToLeader, inOnePiece, isForLeader } from "./at-leader.ts";
-import { isPermitRequest } from "./leader-permits.ts";
+import { type LeaderMessage, type LeaderReply, isPermitRequest } from "./leader-messages.ts";
 
 /** An operation, with everything that is the same for all its requests. */
 export interface Entry {
@@ -70,9 +69,8 @@ interface Head extends ResolvedCaller {
 export class Dispatcher {
   readonly #services: V1Services;
   readonly #deduplicator: Deduplicator;
-  readonly #recipeOptions: MemberStoreOptions;
-  readonly #checkedRecipeOptions: MemberStoreOptions;
-  readonly #configOptions: MemberStoreOptions;
+  /** Created on first use, so that a request does not copy the services. */
+  readonly #storeOptions = new Map<OperationGroup, MemberStoreOptions>();
   readonly #unitWarnings: UnitWarnings;
   readonly #router: Router<() => Entry>;
 
@@ -81,13 +79,15 @@ export class Dispatcher {
     this.#unitWarnings = new UnitWarnings(services.onWarning);
     this.#services = services;
     this.#deduplicator = new Deduplicator(services);
-    this.#recipeOptions = { ...services, maxTxnOps: Math.max(services.maxTxnOps, RECIPE_OPS_MAX) };
-    this.#checkedRecipeOptions = { ...this.#recipeOptions, txnAttributes: { isFromRecipe: true } };
-    this.#configOptions = { ...services, maxTxnOps: Math.max(services.maxTxnOps, CONFIG_OPS_MAX) };
     const { forwarding } = services.member;
     if (forwarding === undefined) return;
-    forwarding.handler = (content, signal) =>
-      isPermitRequest(content) ? services.leaderPermits.answer(content) : this.#handleForwarded(new ForwardedRequest(content, signal));
+    // Only members of the cluster can send these, and they have built them with `sendToLeader`.
+    forwarding.handler = (content, signal) => this.#answerFollower(content as LeaderMessage, signal);
+  }
+
+  #answerFollower(message: LeaderMessage, signal: AbortSignal): Promise<LeaderReply<LeaderMessage> | undefined> {
+    if (isPermitRequest(message)) return this.#services.leaderPermits.answer(message);
+    return this.#handleForwarded(new ForwardedRequest(message, signal));
   }
 
   /** Handles a request. Never throws: errors become replies. */
@@ -209,7 +209,7 @@ export class Dispatcher {
     const writer = operation.method === "GET" ? allowed : new RepeatAwareMember(allowed, services.member, operation.repeat !== "command");
     const store = this.#storeFor(operation, request, writer);
     const member = operation.repeat === "command" ? writer : allowed;
-    const context = { store: WRAPPERS[operation.tag]?.(store, services.host) ?? store, host: services.host };
+    const context = { store: operation.group.wrapStore?.(store, services.host) ?? store, host: services.host };
     return new CheckedCall({
       params,
       query,
@@ -239,19 +239,27 @@ export class Dispatcher {
    * The store for an operation, guarded if the request has a `Quorate-Guard` that the operation does not handle itself.
    * @throws QuorateError badField
    */
-  #storeFor({ method, path, tag, headers: declared }: Operation, request: ApiRequest, member: Member): MemberStore {
+  #storeFor({ method, path, group, headers: declared }: Operation, request: ApiRequest, member: Member): MemberStore {
     const guard = method === "GET" ? undefined : request.header(GUARD);
     const isReader = method === "GET" || path === "/v3/discovery:endpoints"; // Envoy reads with POST
-    const options = this.#storeOptionsFor(tag);
+    const options = this.#storeOptionsFor(group);
     if (guard === undefined || (declared !== undefined && GUARD in declared.shape)) return new MemberStore(member, options, isReader);
-    if (UNGUARDED.has(tag)) throw errBadField(GUARD, `${GUARD}: is not supported for leases and tokens`);
+    if (group.refusesGuard) throw errBadField(GUARD, `${GUARD}: is not supported for leases and tokens`);
     return new GuardedStore(member, options, guard);
   }
 
-  #storeOptionsFor(tag: string): MemberStoreOptions {
-    if (tag === "txn") return this.#services;
-    if (tag === "config") return this.#configOptions;
-    return CHECKED_RECIPES.has(tag) ? this.#checkedRecipeOptions : this.#recipeOptions;
+  #storeOptionsFor(group: OperationGroup): MemberStoreOptions {
+    const known = this.#storeOptions.get(group);
+    if (known !== undefined) return known;
+    const { txnOpsMax = RECIPE_OPS_MAX, writesAsRecipe } = group;
+    const { maxTxnOps } = this.#services;
+    const options = {
+      ...this.#services,
+      maxTxnOps: txnOpsMax === "client" ? maxTxnOps : Math.max(maxTxnOps, txnOpsMax),
+      ...(writesAsRecipe && { txnAttributes: { isFromRecipe: true } }),
+    };
+    this.#storeOptions.set(group, options);
+    return options;
   }
 
   /**
@@ -279,23 +287,6 @@ const [UPGRADE_POLLS, UPGRADE_POLL_MS] = [30, 100];
 const METHODS = ["GET", "PUT", "POST", "PATCH", "DELETE", "HEAD"];
 /** Header of a write that may only happen while a lock or another hold is held. */
 const GUARD = "quorate-guard";
-/** Tags of operations that do not consist of transactions. */
-const UNGUARDED: ReadonlySet<string> = new Set(["leases", "tokens"]);
-/** Tags of the recipes whose verbs allow only their own steps: see core/api/auth/recipe-steps.ts. */
-const CHECKED_RECIPES: ReadonlySet<string> = new Set(["counters", "fences", "limits", "queues", "topics"]);
-/** Store wrappers that let concurrent readers share list entries, by operation tag. */
-const WRAPPERS: Readonly<Record<string, typeof parsedStore>> = {
-  services: parsedStore,
-  groups: parsedStore,
-  pools: parsedStore,
-  registrations: parsedStore,
-  config: sharedStore,
-};
-/**
- * Maximum number of operations in a transaction of a recipe. The limit for clients protects against requests of any size, while a recipe only
- * writes as much as its request allows: three operations for each of a hundred messages.
- */
-const RECIPE_OPS_MAX = 512;
 
 /** What a stream acquires belongs to its connection, so each delivery needs its own, whatever its idempotency key. */
 function isStream({ hasEvents }: Entry, { query, request }: Head): boolean {

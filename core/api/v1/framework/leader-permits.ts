@@ -7,6 +7,7 @@ import { isQuorateError } from "../../../errors.ts";
 import type { KeyedSemaphore } from "../../../flow/semaphore.ts";
 import type { PermitLender } from "../../../recipes/permits.ts";
 import type { Member } from "../../../replica/member.ts";
+import { type PermitRequest, sendToLeader } from "./leader-messages.ts";
 
 /** How long a follower that has failed can keep the permits, and how long one waits for them. */
 const LOAN_MS_MAX = 1_000;
@@ -17,19 +18,11 @@ const WAIT_MS_MAX = 5_000;
  */
 const LOANS = "loans";
 
-/** See docs/formats/peer.md. */
-type PermitRequest = { readonly borrow: string; readonly key: string; readonly permits: number } | { readonly release: string };
-
 interface LeaderPermitsOptions {
   readonly member: Member;
   readonly semaphore: KeyedSemaphore;
   /** See `V1Deps`. */
   readonly after: (ms: number, callback: () => void) => () => void;
-}
-
-/** Whether the content of a peer's request is for `LeaderPermits.answer`. */
-export function isPermitRequest(content: unknown): content is PermitRequest {
-  return typeof content === "object" && content !== null && ("borrow" in content || "release" in content);
 }
 
 /** Both ends of the loans of one store. */
@@ -80,8 +73,10 @@ export class LeaderPermits implements PermitLender {
   }
 
   async #send(request: PermitRequest): Promise<void> {
+    const { forwarding } = this.#options.member;
+    if (forwarding === undefined) return;
     try {
-      await this.#options.member.forwarding?.send(request, 0, new AbortController().signal);
+      await sendToLeader(forwarding, request, new AbortController().signal);
     } catch (error) {
       if (!isQuorateError(error)) throw error; // otherwise the work goes on without the permits, or the loan times out
     }

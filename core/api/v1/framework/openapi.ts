@@ -62,7 +62,7 @@ const RECORDED = z.object({
 });
 
 function operationOf(operation: Operation, shared: Json): Json {
-  const { method, path, tag, summary, description, params, query, headers, body, replies } = operation;
+  const { method, path, group, summary, description, params, query, headers, body, replies } = operation;
   const headerFields = fieldsOf(headers, "header", shared);
   // OpenAPI ignores a parameter with this name. Generators that keep it send the header twice.
   const contentType = headerFields.find(({ name }) => name === "content-type");
@@ -76,7 +76,7 @@ function operationOf(operation: Operation, shared: Json): Json {
   ];
   return {
     operationId: operationIdOf(method, path),
-    tags: [tag],
+    tags: [group.tag],
     summary,
     ...(description === undefined ? {} : { description }),
     ...(parameters.length === 0 ? {} : { parameters }),

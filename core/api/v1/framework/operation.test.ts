@@ -8,7 +8,7 @@ test("an operation is built once, for its first request", () => {
   const operations = ["/v1/used", "/v1/unused"].map((path) =>
     operation("GET", path, () => {
       built.push(path);
-      return { tag: "test", summary: "Does nothing.", replies: {}, handle: () => empty(204, 1) };
+      return { group: { tag: "test" }, summary: "Does nothing.", replies: {}, handle: () => empty(204, 1) };
     }),
   );
   const entry = routerOf(operations).find("GET", "/v1/used")!;

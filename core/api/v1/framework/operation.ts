@@ -3,7 +3,7 @@
  * OpenAPI document are all derived from the declaration, so they cannot contradict each other.
  *
  *     export const counterAdd = operation("POST", "/v1/counters/{name}", () => ({
- *       tag: "counters",
+ *       group: GROUPS.counters,
  *       repeat: "reply",
  *       summary: "Adds to a counter.",
  *       params: z.object({ name: nameParam }),
@@ -26,6 +26,7 @@ import type { ResolvedCaller } from "../../auth/caller.ts";
 import type { ApiReply, ApiRequest } from "../../http/exchange.ts";
 import type { MemberStore } from "../../member-store.ts";
 import type { Steps } from "../../../flow/steps.ts";
+import type { OperationGroup } from "./operation-group.ts";
 import { wantsEvents } from "./waiting.ts";
 import type { ClientInput, ClientOutput, RouteTypes } from "./hono-schema.ts";
 import { reportPartialWrites } from "./partial-writes.ts";
@@ -66,7 +67,7 @@ export type RepeatPolicy = "none" | "command" | "note" | "reply" | "acquire";
 type NoFields = z.ZodObject<Record<never, never>>;
 
 export interface OperationSpec<P extends z.ZodObject, Q extends z.ZodObject, H extends z.ZodObject, B extends z.ZodType | typeof BYTES> {
-  readonly tag: string;
+  readonly group: OperationGroup;
   /** Default: `none` for GET, otherwise `reply`. */
   readonly repeat?: RepeatPolicy;
   /**

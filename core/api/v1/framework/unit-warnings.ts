@@ -44,9 +44,8 @@ function searchText(text: string, pattern: RegExp, ignored?: DurationField): str
   return undefined;
 }
 
-function searchBody({ body: schema, tag }: Operation, body: ApiRequest["body"]): string | undefined {
-  // The body of a configuration request is the user's document.
-  if (schema === undefined || schema === BYTES || tag === "config" || body.length > BODY_BYTES_MAX) return undefined;
+function searchBody({ body: schema, group }: Operation, body: ApiRequest["body"]): string | undefined {
+  if (schema === undefined || schema === BYTES || group.hasUserBodies || body.length > BODY_BYTES_MAX) return undefined;
   return searchText(body, IN_JSON) && searchJson(parseJson(body, "body"));
 }
 

@@ -11,6 +11,7 @@ import { lazyJson } from "../framework/long-json.ts";
 import { operation } from "../framework/operation.ts";
 import { pastChanges, plainParam } from "./past-changes.ts";
 import { isOne, rangeIn } from "../framework/wire.ts";
+import { GROUPS } from "../operations/operation-groups.ts";
 
 /** The newest ones are returned. */
 const DELETIONS_MAX = 1_000;
@@ -18,7 +19,7 @@ const DELETIONS_MAX = 1_000;
 const deletionOut = changeOut.omit({ type: true });
 
 const deletions = operation("GET", "/v1/deletions", () => ({
-  tag: "kv",
+  group: GROUPS.kv,
   summary: "Returns which keys were deleted since the last compaction, and when.",
   description: "The value that a key had last can be read at the revision before its deletion.",
   query: z.object({

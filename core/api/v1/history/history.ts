@@ -10,6 +10,7 @@ import { LazyList, lazyJson } from "../framework/long-json.ts";
 import { operation } from "../framework/operation.ts";
 import { pastChanges } from "./past-changes.ts";
 import { bytesOut, bytesToJson, isOne, rangeIn } from "../framework/wire.ts";
+import { GROUPS } from "../operations/operation-groups.ts";
 
 const CHANGES_MAX = 1_000;
 const CHANGES = 100;
@@ -33,7 +34,7 @@ export const changeOut = z.object({
 });
 
 const history = operation("GET", "/v1/history", () => ({
-  tag: "kv",
+  group: GROUPS.kv,
   summary: "Returns who has changed keys since the last compaction, and when.",
   description:
     "The value before a change can be read at the revision before it. While authentication is on, only administrators see more of `by` than the user.",

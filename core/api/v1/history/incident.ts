@@ -14,6 +14,7 @@ import { operation } from "../framework/operation.ts";
 import { json } from "../framework/reply.ts";
 import type { V1Services } from "../framework/services.ts";
 import { downServiceOut } from "../jobs/service-scans.ts";
+import { GROUPS } from "../operations/operation-groups.ts";
 
 const sinceOut = z.int().optional();
 const listOf = <Item extends z.ZodType>(item: Item) =>
@@ -81,7 +82,7 @@ function leaseLimitsOf({ member, namespace = "default", namespaceStores }: V1Ser
 }
 
 const incident = operation("GET", "/v1/incident", () => ({
-  tag: "about",
+  group: GROUPS.about,
   summary: "Reports what is wrong with the cluster, what still works, and what to do next.",
   description:
     "Any member responds from its local state, even without a leader. The report contains no values, and only names that you may read. " +

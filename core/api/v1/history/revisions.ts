@@ -7,11 +7,12 @@ import { nameOf } from "../../auth/caller.ts";
 import { operation } from "../framework/operation.ts";
 import { json } from "../framework/reply.ts";
 import { STATE, stateAt } from "./since.ts";
+import { GROUPS } from "../operations/operation-groups.ts";
 
 const timeOut = z.int().optional();
 
 const revision = operation("GET", "/v1/revision", () => ({
-  tag: "kv",
+  group: GROUPS.kv,
   summary: "Returns the revision that the store had at a time.",
   query: z.object({ at: z.string().describe(`An earlier state. ${STATE}`) }),
   replies: {

@@ -20,6 +20,7 @@ import { type Call, operation } from "../framework/operation.ts";
 import { scanHistory } from "./past-changes.ts";
 import { json } from "../framework/reply.ts";
 import { STATE, stateAt, timeOf } from "./since.ts";
+import { GROUPS } from "../operations/operation-groups.ts";
 
 const KINDS = ["leader", "member", "alarm", ...RECIPE_EVENT_KINDS] as const;
 const ENTRIES_MAX = 1_000;
@@ -42,7 +43,7 @@ const entryOut = z.object({
 type Entry = z.infer<typeof entryOut>;
 
 const timeline = operation("GET", "/v1/timeline", () => ({
-  tag: "about",
+  group: GROUPS.about,
   summary: "Returns events of the cluster, locks, configuration, queues and services, newest first.",
   description:
     "Leader, member and alarm events are as seen by the responding member. Other events come from the history of the keys that you may read.",

@@ -21,6 +21,7 @@ import { LazyList, lazyJson } from "../framework/long-json.ts";
 import { type PastState, STATE, stateAt } from "./since.ts";
 import { type UndoCall, type UndoWrite, checkSchemas, restoreKeys, transactionsOf } from "./undo-writes.ts";
 import { type Keys, bytesField, bytesOut, bytesToJson, isOne, rangeIn } from "../framework/wire.ts";
+import { GROUPS } from "../operations/operation-groups.ts";
 
 const RECIPES = "/quorate/";
 /** Size of the values in a reply. */
@@ -43,7 +44,7 @@ const changeOf = ({ before, after }: Difference): z.infer<typeof changeOut> =>
   before === undefined ? "created" : after === undefined ? "deleted" : "changed";
 
 const diff = operation("GET", "/v1/diff", () => ({
-  tag: "kv",
+  group: GROUPS.kv,
   summary: "Returns the keys that differ between two states, with both values.",
   query: z.object({
     key: optionalBytesParam("One key."),
@@ -157,7 +158,7 @@ const actionOut = z
 type Action = z.infer<typeof actionOut>;
 
 const undo = operation("POST", "/v1/undo", () => ({
-  tag: "kv",
+  group: GROUPS.kv,
   repeat: "command",
   summary:
     "Restores keys to an earlier state: writes former values, and deletes keys that did not exist. Atomic up to the size limit of a request.",

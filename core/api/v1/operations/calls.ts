@@ -8,6 +8,7 @@ import { BATCH_MAX } from "../framework/long-txns.ts";
 import { operation } from "../framework/operation.ts";
 import { bytesField } from "../framework/wire.ts";
 import { CallReplies } from "./call-replies.ts";
+import { GROUPS } from "./operation-groups.ts";
 
 /** How long finished calls wait for the others, so that the usual reply is written in one piece. */
 const GATHER_MS = 5;
@@ -69,7 +70,7 @@ export const callsOperation = operation("POST", "/v1/calls", () => {
     body: bytesField.optional(),
   });
   return {
-    tag: "txn",
+    group: GROUPS.txn,
     repeat: "none",
     summary: "Runs several independent calls, each as if it had been sent alone with the credentials of this request.",
     description:

@@ -10,6 +10,7 @@ import { empty, etagOf, json } from "../framework/reply.ts";
 import type { V1Services } from "../framework/services.ts";
 import type { ApiReply } from "../../http/exchange.ts";
 import { competesWithPeers, sharingOf } from "./shared-writes.ts";
+import { GROUPS } from "./operation-groups.ts";
 
 const params = z.object({ name: nameParam });
 
@@ -25,7 +26,7 @@ function addsOf(services: V1Services): CounterAdds {
 }
 
 const add = operation("POST", "/v1/counters/{name}", () => ({
-  tag: "counters",
+  group: GROUPS.counters,
   repeat: "note",
   runsAtLeader: () => true,
   summary: "Adds to a counter, and returns the total.",
@@ -57,7 +58,7 @@ function addedReply(value: bigint, revision: number): ApiReply {
 }
 
 const read = operation("GET", "/v1/counters/{name}", () => ({
-  tag: "counters",
+  group: GROUPS.counters,
   summary: "Returns the total, which is 0 without a counter.",
   params,
   query: z.object({ serializable: flagParam.describe("This member responds from local data, which can be slightly stale.") }),
@@ -69,7 +70,7 @@ const read = operation("GET", "/v1/counters/{name}", () => ({
 }));
 
 const set = operation("PUT", "/v1/counters/{name}", () => ({
-  tag: "counters",
+  group: GROUPS.counters,
   summary: "Sets a counter. Returns 412 if it has changed since.",
   params,
   headers: z.object({ "if-match": z.string().optional().describe("Only if the counter still has this ETag.") }),
@@ -87,7 +88,7 @@ function setReply(value: bigint, revision: number): ApiReply {
 }
 
 const remove = operation("DELETE", "/v1/counters/{name}", () => ({
-  tag: "counters",
+  group: GROUPS.counters,
   summary: "Deletes a counter. Its total is 0 again.",
   params,
   replies: { 204: { description: "The counter is deleted." } },

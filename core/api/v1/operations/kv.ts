@@ -14,6 +14,7 @@ import { bytes, empty, etagOf, json } from "../framework/reply.ts";
 import { within } from "../framework/waiting.ts";
 import { bytesOut, bytesToJson, keyValueOut, keyValueToJson } from "../framework/wire.ts";
 import { prepareTtlLease, revokeIfUnused } from "./kv-ttl-lease.ts";
+import { GROUPS } from "./operation-groups.ts";
 
 const params = z.object({ key: keyParam });
 /** Stored HTML must not run as a page of this origin. */
@@ -57,7 +58,7 @@ const readQuery = z.object({
 });
 
 const read = operation("GET", "/v1/kv/{key*}", () => ({
-  tag: "kv",
+  group: GROUPS.kv,
   summary: "Returns the value of a key, or all keys with a prefix.",
   description:
     "With `wait`, waits until a missing key exists, or until a key differs from the ETag in `If-None-Match`. Returns 304 if nothing has changed.",
@@ -195,7 +196,7 @@ const putOut = z.object({
 });
 
 const put = operation("PUT", "/v1/kv/{key*}", () => ({
-  tag: "kv",
+  group: GROUPS.kv,
   repeat: "command",
   summary: "Writes a value.",
   params,
@@ -245,7 +246,7 @@ const put = operation("PUT", "/v1/kv/{key*}", () => ({
 }));
 
 const append = operation("POST", "/v1/kv/{key*}", () => ({
-  tag: "kv",
+  group: GROUPS.kv,
   repeat: "command",
   summary: "Writes a value under a new key: the prefix and the revision. The keys therefore sort in the order in which they were created.",
   params,
@@ -274,7 +275,7 @@ function percentEncoded(text: string): string {
 }
 
 const remove = operation("DELETE", "/v1/kv/{key*}", () => ({
-  tag: "kv",
+  group: GROUPS.kv,
   repeat: "command",
   summary: "Deletes a key, or all keys with a prefix. If no key exists, nothing happens.",
   params,

@@ -19,6 +19,7 @@ import { empty, json } from "../framework/reply.ts";
 import { bytesOut, bytesToJson } from "../framework/wire.ts";
 import type { Steps } from "../../../flow/steps.ts";
 import { releaseOnlyHold } from "../../../recipes/session/revocation.ts";
+import { GROUPS } from "./operation-groups.ts";
 
 /** Clock skew between members can be this large, so a smaller difference does not order two events. */
 const CLOCK_SKEW_MS_MAX = 1_000;
@@ -28,7 +29,7 @@ const params = z.object({ lease: leaseParam });
 const guardHeader = conditionHeaders.pick({ "quorate-guard": true });
 
 const grant = operation("POST", "/v1/leases", () => ({
-  tag: "leases",
+  group: GROUPS.leases,
   summary: "Creates a lease.",
   description: "A repeated request with the same ID and time to live renews the lease instead.",
   body: z.strictObject({ id: leaseParam.optional(), ttl: durationField }),
@@ -57,7 +58,7 @@ function granted(lease: LeaseId, ttlMs: number): ApiReply {
 }
 
 const renew = operation("PUT", "/v1/leases/{lease}", () => ({
-  tag: "leases",
+  group: GROUPS.leases,
   repeat: "none",
   summary: "Renews a lease.",
   params,
@@ -71,7 +72,7 @@ const renew = operation("PUT", "/v1/leases/{lease}", () => ({
 }));
 
 const get = operation("GET", "/v1/leases/{lease}", () => ({
-  tag: "leases",
+  group: GROUPS.leases,
   summary: "Returns the remaining time and the keys.",
   params,
   replies: {
@@ -102,7 +103,7 @@ const get = operation("GET", "/v1/leases/{lease}", () => ({
 }));
 
 const revoke = operation("DELETE", "/v1/leases/{lease}", () => ({
-  tag: "leases",
+  group: GROUPS.leases,
   summary: "Revokes a lease and deletes its keys. If it does not exist, nothing happens.",
   description:
     "With the guard of a hold that has ended together with its lease, the error says in `endedMs` how long ago that was: 0 if such a request ended it within the last second. If it was after you sent the request, a proxy has repeated it.",

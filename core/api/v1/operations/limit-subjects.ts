@@ -9,13 +9,14 @@ import { manages } from "../framework/callers.ts";
 import { durationField, nameParam } from "../framework/fields.ts";
 import { operation } from "../framework/operation.ts";
 import { empty, json } from "../framework/reply.ts";
+import { GROUPS } from "./operation-groups.ts";
 
 const PATH = "/v1/limits/{name}/{subject}";
 const params = z.object({ name: nameParam, subject: nameParam });
 const countParam = z.coerce.number().pipe(z.int().min(1)).optional();
 
 const read = operation("GET", PATH, () => ({
-  tag: "limits",
+  group: GROUPS.limits,
   summary: "Returns what is left of the limit of a subject, without taking from it.",
   description: "Uses the rule in the query, or otherwise the stored rule. Returns 409 if there is neither.",
   params,
@@ -44,7 +45,7 @@ const read = operation("GET", PATH, () => ({
 }));
 
 const reset = operation("DELETE", PATH, () => ({
-  tag: "limits",
+  group: GROUPS.limits,
   summary: "Resets the limit of a subject, so that its full burst is available again.",
   params,
   replies: { 204: { description: "The subject is reset." } },

@@ -16,6 +16,7 @@ import type { V1Services } from "../framework/services.ts";
 import { LimitTakes, takenIn } from "./limit-takes.ts";
 import { ruleInQuery } from "./limit-subjects.ts";
 import { competesWithPeers, sharingOf } from "./shared-writes.ts";
+import { GROUPS } from "./operation-groups.ts";
 
 const params = z.object({ name: nameParam });
 const countParam = z.coerce.number().pipe(z.int().min(1));
@@ -49,7 +50,7 @@ function takesOf(services: V1Services): LimitTakes {
 }
 
 const take = operation("POST", "/v1/limits/{name}/{subject}", () => ({
-  tag: "limits",
+  group: GROUPS.limits,
   repeat: "note",
   runsAtLeader: () => true,
   summary:
@@ -110,7 +111,7 @@ function limitHeaders({ limit, remaining, resetMs }: Taken): Readonly<Record<str
 }
 
 const setRule = operation("PUT", "/v1/limits/{name}/.rule", () => ({
-  tag: "limits",
+  group: GROUPS.limits,
   summary: "Sets the rule of a limit, for all its subjects.",
   params,
   body: ruleIn,
@@ -127,7 +128,7 @@ function ruleSetReply(revision: number): ApiReply {
 }
 
 const getRule = operation("GET", "/v1/limits/{name}/.rule", () => ({
-  tag: "limits",
+  group: GROUPS.limits,
   summary: "Returns the rule of a limit.",
   params,
   replies: { 200: { description: "The rule.", schema: ruleOut } },

@@ -4,11 +4,12 @@ import { deleteLimit, deleteQueue, deleteSemaphore, deleteTopic } from "../../..
 import { flagParam, nameParam } from "../framework/fields.ts";
 import { operation } from "../framework/operation.ts";
 import { empty } from "../framework/reply.ts";
+import { GROUPS } from "./operation-groups.ts";
 
 const params = z.object({ name: nameParam });
 
 export const queueDeletion = operation("DELETE", "/v1/queues/{name}", () => ({
-  tag: "queues",
+  group: GROUPS.queues,
   summary: "Deletes a queue with its messages, limits, condition and target.",
   description:
     "Messages in flight are deleted too: acknowledging one has no effect, and any other use of its receipt returns 409. Waiting consumers continue to wait.",
@@ -22,7 +23,7 @@ export const queueDeletion = operation("DELETE", "/v1/queues/{name}", () => ({
 }));
 
 export const topicDeletion = operation("DELETE", "/v1/topics/{name}", () => ({
-  tag: "topics",
+  group: GROUPS.topics,
   summary: "Deletes a topic with its events, cursors and retention.",
   description: "Streams stay open. Later events have higher numbers than all deleted ones.",
   params,
@@ -35,7 +36,7 @@ export const topicDeletion = operation("DELETE", "/v1/topics/{name}", () => ({
 }));
 
 export const semaphoreDeletion = operation("DELETE", "/v1/semaphores/{name}", () => ({
-  tag: "semaphores",
+  group: GROUPS.semaphores,
   summary: "Deletes a semaphore with its limit. Returns 423 if it has holders or waiting clients.",
   params,
   query: z.object({
@@ -50,7 +51,7 @@ export const semaphoreDeletion = operation("DELETE", "/v1/semaphores/{name}", ()
 }));
 
 export const limitDeletion = operation("DELETE", "/v1/limits/{name}/.rule", () => ({
-  tag: "limits",
+  group: GROUPS.limits,
   summary: "Deletes the rule of a limit, and what all its subjects have taken.",
   params,
   replies: { 204: { description: "The limit is deleted, or did not exist." } },

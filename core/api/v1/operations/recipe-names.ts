@@ -11,6 +11,7 @@ import { KINDS } from "../../../tokens/verbs.ts";
 import { operation } from "../framework/operation.ts";
 import { readableParts } from "../framework/readable-keys.ts";
 import { json } from "../framework/reply.ts";
+import { GROUPS, type GroupName } from "./operation-groups.ts";
 
 const NAMES_MAX = 1_000;
 /** Number of names that are looked up without letting other requests run. */
@@ -27,10 +28,10 @@ const namesOut = z.object({
 });
 
 /** The operation that lists the names of a kind. @param what the kind in a sentence */
-export function namesOperation<const Kind extends string>(kind: Kind, what: string = kind) {
+export function namesOperation<const Kind extends GroupName>(kind: Kind, what: string = kind) {
   const prefix = kindPrefix(KINDS[kind]!.at);
   return operation("GET", `/v1/${kind}` as const, () => ({
-    tag: kind,
+    group: GROUPS[kind],
     summary: `Returns the names of the ${what} that the caller may read.`,
     description: "A name is listed while it has any keys in the store.",
     query,

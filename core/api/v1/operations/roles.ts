@@ -7,6 +7,7 @@ import { checkAdmin, checkUnscoped } from "../../auth/authorised-member.ts";
 import { nameOf } from "../../auth/caller.ts";
 import { type Call, operation } from "../framework/operation.ts";
 import { json } from "../framework/reply.ts";
+import { GROUPS } from "./operation-groups.ts";
 
 type RoleCall = Pick<Call<{ readonly name: string }>, "params" | "caller" | "services" | "member">;
 
@@ -24,7 +25,7 @@ const replies = {
 };
 
 const read = operation("GET", "/v1/roles/{name}", () => ({
-  tag: "roles",
+  group: GROUPS.roles,
   summary: "Returns the entries that a role was granted. Requires that role, or the role `root`.",
   params,
   replies,
@@ -39,7 +40,7 @@ const read = operation("GET", "/v1/roles/{name}", () => ({
 }));
 
 const add = operation("PUT", "/v1/roles/{name}", () => ({
-  tag: "roles",
+  group: GROUPS.roles,
   summary: "Adds a role, unless it exists. Requires the role `root`.",
   params,
   replies,
@@ -52,7 +53,7 @@ const add = operation("PUT", "/v1/roles/{name}", () => ({
 }));
 
 const grant = operation("POST", "/v1/roles/{name}/grant", () => ({
-  tag: "roles",
+  group: GROUPS.roles,
   summary: "Grants entries such as `queues:shop-*:put` to an existing role. Requires the role `root`.",
   description: "The verbs are granted one after the other. If the request fails, send it again.",
   params,
@@ -72,7 +73,7 @@ const grant = operation("POST", "/v1/roles/{name}/grant", () => ({
 }));
 
 const revoke = operation("POST", "/v1/roles/{name}/revoke", () => ({
-  tag: "roles",
+  group: GROUPS.roles,
   summary: "Revokes entries from a role. Requires the role `root`.",
   description: "Returns 400 and changes nothing if one of them was not granted. Part of a name with `*` cannot be revoked.",
   params,

@@ -35,6 +35,7 @@ import { mayRead } from "../../auth/authorised-member.ts";
 import { pauseProblem } from "../jobs/restore-keys.ts";
 import { feedProblem, needsOf, problemOfSubscription, readCheckpoint } from "../jobs/subscription-state.ts";
 import { authorOfCall, planTargetOf, secretField, targetIn, targetOut, targetToJson } from "./queues/target-fields.ts";
+import { GROUPS } from "./operation-groups.ts";
 
 const params = z.object({ name: nameParam });
 const PATH = "/v1/subscriptions/{name}";
@@ -122,7 +123,7 @@ function declaredReply(declared: object, { status, cursor, problem }: Progress, 
 }
 
 const put = operation("PUT", PATH, () => ({
-  tag: "subscriptions",
+  group: GROUPS.subscriptions,
   summary: "Declares a subscription, which adds a message to a queue for each later change of its source.",
   description: "Declaring it again changes nothing. With another source, it begins anew; otherwise it keeps its cursor.",
   params,
@@ -191,7 +192,7 @@ const put = operation("PUT", PATH, () => ({
 }));
 
 const read = operation("GET", PATH, () => ({
-  tag: "subscriptions",
+  group: GROUPS.subscriptions,
   summary: "Returns a subscription, with its cursor and its problem.",
   params,
   replies: { 200: { description: "The current state.", schema: subscriptionOut } },
@@ -199,7 +200,7 @@ const read = operation("GET", PATH, () => ({
 }));
 
 const list = operation("GET", "/v1/subscriptions", () => ({
-  tag: "subscriptions",
+  group: GROUPS.subscriptions,
   summary: "Returns the subscriptions that the caller may read.",
   replies: { 200: { description: "The subscriptions.", schema: z.array(subscriptionOut) } },
   handle: async (call) => {
@@ -220,7 +221,7 @@ const list = operation("GET", "/v1/subscriptions", () => ({
 }));
 
 const remove = operation("DELETE", PATH, () => ({
-  tag: "subscriptions",
+  group: GROUPS.subscriptions,
   summary: "Deletes a subscription. Its queue keeps its messages and its target.",
   params,
   replies: { 204: { description: "The subscription is deleted." } },

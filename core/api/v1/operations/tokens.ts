@@ -30,9 +30,10 @@ import { revokeUserTokens, stopRevokedJobs } from "../jobs/revoke-user.ts";
 import { durationField } from "../framework/fields.ts";
 import { operation } from "../framework/operation.ts";
 import { empty, json } from "../framework/reply.ts";
+import { GROUPS } from "./operation-groups.ts";
 
 const create = operation("POST", "/v1/tokens", () => ({
-  tag: "tokens",
+  group: GROUPS.tokens,
   repeat: "none", // a recorded reply would store the token
   summary: "Creates a scoped token, with a subset of its user's permissions.",
   description:
@@ -133,7 +134,7 @@ async function registerToken(
 }
 
 const revoke = operation("POST", "/v1/tokens/revoke", () => ({
-  tag: "tokens",
+  group: GROUPS.tokens,
   repeat: "none", // a repeat is harmless, and a full disk would refuse the record of the request
   summary: "Revokes a scoped token, and all derived from it.",
   description:
@@ -236,7 +237,7 @@ function checkRoomFor(caller: Caller, store: StoreView): void {
 }
 
 const revokeAll = operation("POST", "/v1/tokens/void", () => ({
-  tag: "tokens",
+  group: GROUPS.tokens,
   summary: "Revokes all existing scoped tokens of this namespace. Requires the role `root`.",
   replies: { 204: { description: "All tokens created so far are invalid." } },
   handle: async ({ member, services }) => {

@@ -27,6 +27,7 @@ import { scheduleRead } from "../../scheduled-reads.ts";
 import { flowOf } from "../../requester.ts";
 import { runAndRelease } from "./locks/txn-release.ts";
 import { addsToBounded } from "./queues/bounded-queues.ts";
+import { GROUPS } from "./operation-groups.ts";
 
 /** Above this size, a batch starts its transactions in groups, and yields between them. */
 const GROUP_BYTES = 64 * 1024;
@@ -34,7 +35,7 @@ const GROUP_BYTES = 64 * 1024;
 const GROUP_OPERATIONS = 512;
 
 const txn = operation("POST", "/v1/txn", () => ({
-  tag: "txn",
+  group: GROUPS.txn,
   repeat: "command",
   summary:
     "Runs all operations of `success` if every comparison is true, and all of `failure` otherwise. All of them take effect at one revision, or none does.",
@@ -77,7 +78,7 @@ const txn = operation("POST", "/v1/txn", () => ({
 const batchIn = z.strictObject({ txns: z.array(txnIn).min(1).max(BATCH_MAX) });
 
 const batch = operation("POST", "/v1/batch", () => ({
-  tag: "txn",
+  group: GROUPS.txn,
   repeat: "command",
   summary: "Runs several transactions in one request. Each succeeds or fails by itself.",
   headers: z.object({ "idempotency-key": idempotencyKey }),

@@ -18,6 +18,7 @@ import { type ServerEvent, eventStream, heartbeatFor, lastEventId, wantsEvents, 
 import { type Keys, bytesOut, bytesToJson, isOne, keyValueOut, keyValueToJson, rangeIn } from "../framework/wire.ts";
 import { scheduleEvent } from "../framework/scheduled-events.ts";
 import { WatchProgress, progressReports } from "./watch-progress.ts";
+import { GROUPS } from "./operation-groups.ts";
 
 const changeOut = z.object({
   type: z.enum(["put", "delete"]),
@@ -56,7 +57,7 @@ const watchQuery = z.object({
 });
 
 const watch = operation("GET", "/v1/watch", () => ({
-  tag: "watch",
+  group: GROUPS.watch,
   summary: "Returns changes of keys, at once or as a stream.",
   description:
     'With `Accept: text/event-stream`, an endless stream, with a comment every 15 s, or as often as `wait` says, down to 1 s. Once a minute, an `id` without data advances the revision at which a quiet stream resumes. Otherwise the changes after `after`; with `wait`, if there are none yet, waits for the next ones. Returns 204 if there are still none. The connection can also be upgraded to a WebSocket. Messages such as `{"id": "a", "watch": {"prefix": "jobs/", "after": 41}}` then start a watch, and `{"id": "a", "cancel": true}` ends it. Changes arrive as `{id, event, data}` with the events of the stream, `error` and `end`. A watch in the query of a WebSocket that has `wait` and sends `ping` also gets `progress` events, with the `revision` after which to resume. On a member that has had no leader for 3 s, each form ends with the error `no_leader`: continue at another member.',

@@ -43,6 +43,7 @@ import { withSchemaCheck } from "./schema-checks.ts";
 import { eventStream, lastEventId, wantsEvents } from "../../framework/waiting.ts";
 import { base64Field } from "../../framework/wire.ts";
 import { scheduleRead } from "../../../scheduled-reads.ts";
+import { GROUPS } from "../operation-groups.ts";
 
 const params = z.object({ namespace: nameParam });
 const keyParams = z.object({ namespace: nameParam, key: nameParam });
@@ -84,7 +85,7 @@ function publish(
 }
 
 const put = operation("PUT", "/v1/config/{namespace}/{key}", () => ({
-  tag: "config",
+  group: GROUPS.config,
   repeat: "note",
   recordsReply: "forRequestIds",
   summary: "Publishes a value. Returns 412 if a condition is not met, and 422 if the value does not match the schema of the configuration.",
@@ -106,7 +107,7 @@ const put = operation("PUT", "/v1/config/{namespace}/{key}", () => ({
 }));
 
 const remove = operation("DELETE", "/v1/config/{namespace}/{key}", () => ({
-  tag: "config",
+  group: GROUPS.config,
   repeat: "note",
   recordsReply: "forRequestIds",
   summary: "Deletes a value. Returns 412 if a condition is not met. If the value does not exist, nothing happens.",
@@ -121,7 +122,7 @@ const remove = operation("DELETE", "/v1/config/{namespace}/{key}", () => ({
 }));
 
 const patch = operation("PATCH", "/v1/config/{namespace}", () => ({
-  tag: "config",
+  group: GROUPS.config,
   repeat: "note",
   recordsReply: "forRequestIds",
   summary: "Publishes several values: subscribers see all or none.",
@@ -166,7 +167,7 @@ const patch = operation("PATCH", "/v1/config/{namespace}", () => ({
 }));
 
 const get = operation("GET", "/v1/config/{namespace}/{key}", () => ({
-  tag: "config",
+  group: GROUPS.config,
   summary: "Returns a value, current or at an earlier revision.",
   params: keyParams,
   query: z.object({
@@ -183,7 +184,7 @@ const get = operation("GET", "/v1/config/{namespace}/{key}", () => ({
 }));
 
 const list = operation("GET", "/v1/config/{namespace}", () => ({
-  tag: "config",
+  group: GROUPS.config,
   summary: "Returns all values of a configuration as of one revision.",
   description:
     "With `wait` and the ETag of an earlier reply in `If-None-Match`, waits until the values have changed. With `Accept: text/event-stream`, streams all values and then the changes of each revision, or `reset` if history has been compacted. With `conflate`, each event has the newest state.",
@@ -246,7 +247,7 @@ const list = operation("GET", "/v1/config/{namespace}", () => ({
 const SCHEMA_PATH = "/v1/config/{namespace}/.schema";
 
 const putSchema = operation("PUT", SCHEMA_PATH, () => ({
-  tag: "config",
+  group: GROUPS.config,
   summary: "Sets the JSON Schema of a configuration: an object with a property for each key.",
   description:
     "From now on, each value is checked against the property of its key before it is published. `required` is ignored, and values that are already published stay. Draft 2020-12.",
@@ -263,7 +264,7 @@ const putSchema = operation("PUT", SCHEMA_PATH, () => ({
 }));
 
 const getSchema = operation("GET", SCHEMA_PATH, () => ({
-  tag: "config",
+  group: GROUPS.config,
   summary: "Returns the JSON Schema of a configuration.",
   params,
   replies: { 200: { description: "The schema.", schema: z.record(z.string(), z.unknown()) } },
@@ -275,7 +276,7 @@ const getSchema = operation("GET", SCHEMA_PATH, () => ({
 }));
 
 const removeSchema = operation("DELETE", SCHEMA_PATH, () => ({
-  tag: "config",
+  group: GROUPS.config,
   summary: "Removes the schema of a configuration.",
   params,
   replies: { 204: { description: "The configuration has no schema." } },
@@ -287,7 +288,7 @@ const removeSchema = operation("DELETE", SCHEMA_PATH, () => ({
 }));
 
 const rollBack = operation("POST", "/v1/config/{namespace}/rollback", () => ({
-  tag: "config",
+  group: GROUPS.config,
   repeat: "note",
   recordsReply: "always",
   summary: "Publishes the values of an earlier revision again. Returns 410 if that history has been compacted.",
@@ -324,7 +325,7 @@ const rolloutOut = z.object({
 });
 
 const rollout = operation("GET", "/v1/config/{namespace}/rollout", () => ({
-  tag: "config",
+  group: GROUPS.config,
   summary: "Shows which consumer uses which revision.",
   description:
     "With `wait`, waits until all consumers use this revision or a newer one. `done` is false if the wait times out. If no consumer reports and `quorum` is `all`, `done` is true, with a `Quorate-Warning` header.",
@@ -358,7 +359,7 @@ const rollout = operation("GET", "/v1/config/{namespace}/rollout", () => ({
 }));
 
 const acknowledge = operation("PUT", "/v1/config/{namespace}/rollout/{consumer}", () => ({
-  tag: "config",
+  group: GROUPS.config,
   summary: "Reports which revision a consumer uses. It never goes back.",
   params: z.object({ namespace: nameParam, consumer: nameParam }),
   query: z.object({ ttl: ttlParam.describe("Time without a report after which the consumer no longer counts. Default: 1m.") }),

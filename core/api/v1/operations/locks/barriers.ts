@@ -18,6 +18,7 @@ import { HELD_HEADERS, namedParams, replayAcquisition, waitedHeader } from "./ho
 import { operation } from "../../framework/operation.ts";
 import { empty, json } from "../../framework/reply.ts";
 import { type ServerEvent, eventStream, wantsEvents } from "../../framework/waiting.ts";
+import { GROUPS } from "../operation-groups.ts";
 
 const barrierOut = z.object({
   closed: z.int().nullable().describe("Revision at which the barrier was closed; null if it is open."),
@@ -25,7 +26,7 @@ const barrierOut = z.object({
 });
 
 const close = operation("PUT", "/v1/barriers/{name}", () => ({
-  tag: "barriers",
+  group: GROUPS.barriers,
   summary: "Closes a barrier, if it is open.",
   description:
     "Without `ttl` it stays closed until someone opens it. With `ttl` it also opens when the lease in the reply expires; renew the lease to keep it closed.",
@@ -48,7 +49,7 @@ const close = operation("PUT", "/v1/barriers/{name}", () => ({
 }));
 
 const open = operation("DELETE", "/v1/barriers/{name}", () => ({
-  tag: "barriers",
+  group: GROUPS.barriers,
   summary: "Opens a barrier for all waiters. If it is open already, nothing happens.",
   params: namedParams,
   replies: { 204: { description: "The barrier is open." } },
@@ -60,7 +61,7 @@ const open = operation("DELETE", "/v1/barriers/{name}", () => ({
 }));
 
 const wait = operation("GET", "/v1/barriers/{name}", () => ({
-  tag: "barriers",
+  group: GROUPS.barriers,
   summary: "Waits until a barrier is open, or streams its changes.",
   description:
     "Returns 423 if it is still closed when the wait ends. Repeat the request with `closed` from that reply: you then pass even if the barrier was opened and closed again in between.",
@@ -95,7 +96,7 @@ const metOut = z.object({
 const waitingOut = z.object({ ticket: z.string(), generation: z.int(), lease: z.string() });
 
 const enter = operation("POST", "/v1/rendezvous/{name}", () => ({
-  tag: "rendezvous",
+  group: GROUPS.rendezvous,
   repeat: "acquire",
   replay: replayAcquisition,
   summary: "Enters a round, and waits for all parties.",
@@ -151,7 +152,7 @@ function ticketOf({ generation, lease }: { readonly generation: number; readonly
 }
 
 const leave = operation("DELETE", "/v1/rendezvous/{name}/{ticket}", () => ({
-  tag: "rendezvous",
+  group: GROUPS.rendezvous,
   repeat: "none",
   summary: "Leaves a round, and waits until all parties have left.",
   params: z.object({
@@ -187,7 +188,7 @@ const leave = operation("DELETE", "/v1/rendezvous/{name}/{ticket}", () => ({
 const fenceOut = z.object({ fence: bigOut.describe("Highest fencing token seen so far. A string if it is above 2^53.") });
 
 const fence = operation("POST", "/v1/fences/{name}", () => ({
-  tag: "fences",
+  group: GROUPS.fences,
   summary:
     "Checks a fencing token before an action outside the store. Returns 409 if a higher one has been seen, because there is a newer holder.",
   description:

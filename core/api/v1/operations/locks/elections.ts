@@ -37,6 +37,7 @@ import { BYTES, type Call, operation } from "../../framework/operation.ts";
 import { empty, etagOf } from "../../framework/reply.ts";
 import { type ServerEvent, eventStream, wantsEvents, within } from "../../framework/waiting.ts";
 import { bytesOut, bytesToJson } from "../../framework/wire.ts";
+import { GROUPS } from "../operation-groups.ts";
 
 const candidateOut = z.object({
   lease: z.string(),
@@ -52,7 +53,7 @@ const stateOut = z.object({
 const noneOut = z.object({ revision: z.int() });
 
 const acquire = operation("POST", "/v1/elections/{name}", () => ({
-  tag: "elections",
+  group: GROUPS.elections,
   repeat: "acquire",
   replay: replayAcquisition,
   summary: "Campaigns for leadership. The body is the candidate's public value, such as its address.",
@@ -80,7 +81,7 @@ const acquire = operation("POST", "/v1/elections/{name}", () => ({
 }));
 
 const get = operation("GET", "/v1/elections/{name}", () => ({
-  tag: "elections",
+  group: GROUPS.elections,
   summary: "Returns the leader and the waiting candidates.",
   description:
     "With `wait` and the ETag of an earlier reply in `If-None-Match`, waits until the leader or its value changes, or there is no leader. With `Accept: text/event-stream`, streams these changes.",
@@ -144,7 +145,7 @@ function etagIn({ leader }: Observation): string {
 }
 
 const transfer = operation("POST", "/v1/elections/{name}/transfer", () => ({
-  tag: "elections",
+  group: GROUPS.elections,
   summary: "Transfers leadership to a waiting candidate. Candidates ahead of it are dequeued, and must campaign again.",
   params: namedParams,
   query: z.object({ to: leaseParam.describe("Lease of the candidate.") }),
@@ -159,7 +160,7 @@ const transfer = operation("POST", "/v1/elections/{name}/transfer", () => ({
 }));
 
 const renew = operation("PUT", "/v1/elections/{name}/{lease}", () => ({
-  tag: "elections",
+  group: GROUPS.elections,
   repeat: "none",
   summary: "Renews leadership or a wait queue entry. For a leader, a body replaces its value. Returns 410 if it is lost.",
   params: leasedParams,

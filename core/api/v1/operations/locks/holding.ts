@@ -17,6 +17,7 @@ import { heldStream } from "./held-stream.ts";
 import { type Call, type RecordedWrite, type ReplyDoc, operation } from "../../framework/operation.ts";
 import { empty, json } from "../../framework/reply.ts";
 import { type ServerEvent, eventStream, wantsEvents } from "../../framework/waiting.ts";
+import { GROUPS, type GroupName } from "../operation-groups.ts";
 
 export const namedParams = z.object({ name: nameParam });
 export const leasedParams = z.object({ name: nameParam, lease: leaseParam });
@@ -196,9 +197,9 @@ function grantedBy(hold: Hold): ServerEvent {
 type Resume = (context: RecipeContext, name: string, lease: LeaseId, options: WaitOptions) => Promise<Hold | Ticket>;
 
 /** Creates the operation that renews a hold or a wait queue entry. */
-export function renewOperation<Kind extends string>(kind: Kind, summary: string, resume: Resume) {
+export function renewOperation<Kind extends GroupName>(kind: Kind, summary: string, resume: Resume) {
   return operation("PUT", `/v1/${kind}/{name}/{lease}`, () => ({
-    tag: kind,
+    group: GROUPS[kind],
     repeat: "none",
     summary,
     params: leasedParams,
@@ -211,9 +212,9 @@ export function renewOperation<Kind extends string>(kind: Kind, summary: string,
 }
 
 /** Creates the operation that continues to wait with a ticket. @param rest appended to the path, if another POST uses the short path */
-export function pollOperation<Kind extends string, Rest extends string = "">(kind: Kind, resume: Resume, rest = "" as Rest) {
+export function pollOperation<Kind extends GroupName, Rest extends string = "">(kind: Kind, resume: Resume, rest = "" as Rest) {
   return operation("POST", `/v1/${kind}/{name}/{lease}${rest}`, () => ({
-    tag: kind,
+    group: GROUPS[kind],
     repeat: "none",
     summary: "Continues to wait, and renews the wait queue entry. Returns 410 if it is lost.",
     params: leasedParams,
@@ -227,13 +228,13 @@ export function pollOperation<Kind extends string, Rest extends string = "">(kin
 }
 
 /** Creates the operation that releases a hold or leaves the wait queue. */
-export function releaseOperation<Kind extends string>(
+export function releaseOperation<Kind extends GroupName>(
   kind: Kind,
   summary: string,
   release: (context: RecipeContext, name: string, lease: LeaseId, options: LeaveOptions) => Promise<void>,
 ) {
   return operation("DELETE", `/v1/${kind}/{name}/{lease}`, () => ({
-    tag: kind,
+    group: GROUPS[kind],
     summary,
     params: leasedParams,
     query: z.object({ keep: flagParam.describe("Keep the lease. Default: it is revoked, unless other holds share it.") }),

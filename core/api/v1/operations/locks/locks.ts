@@ -37,11 +37,12 @@ import { operation } from "../../framework/operation.ts";
 import { empty, json } from "../../framework/reply.ts";
 import { wantsEvents } from "../../framework/waiting.ts";
 import { GRANT_CODEC, holdWithValuesOut, prepareRead, readParam } from "./lock-reads.ts";
+import { GROUPS } from "../operation-groups.ts";
 
 const lockEntryOut = entryOut.extend({ since: z.number().nullable().describe("In milliseconds since 1970.") });
 
 const acquire = operation("POST", "/v1/locks/{name}", () => ({
-  tag: "locks",
+  group: GROUPS.locks,
   repeat: "acquire",
   replay: replayAcquisition,
   replyCodec: GRANT_CODEC,
@@ -77,7 +78,7 @@ const acquire = operation("POST", "/v1/locks/{name}", () => ({
 }));
 
 const get = operation("GET", "/v1/locks/{name}", () => ({
-  tag: "locks",
+  group: GROUPS.locks,
   summary: "Returns the holder of a lock, and who waits for it.",
   params: namedParams,
   replies: {
@@ -94,7 +95,7 @@ const get = operation("GET", "/v1/locks/{name}", () => ({
 }));
 
 const force = operation("DELETE", "/v1/locks/{name}", () => ({
-  tag: "locks",
+  group: GROUPS.locks,
   summary: "Forcibly releases a lock. The next waiting client gets it.",
   description:
     "From now on, guarded writes of the former holder fail. With `Quorate-Guard: <key>@<fence>` of the holder that you mean, no other one loses the lock, even if a proxy repeats the request.",
@@ -125,7 +126,7 @@ const force = operation("DELETE", "/v1/locks/{name}", () => ({
 const renew = renewOperation("locks", "Renews a lock or a wait queue entry. Returns 410 if it is lost.", resumeLock);
 
 const poll = operation("POST", "/v1/locks/{name}/{lease}", () => ({
-  tag: "locks",
+  group: GROUPS.locks,
   repeat: "none",
   summary: "Continues to wait, and renews the wait queue entry. Returns 410 if it is lost.",
   params: leasedParams,

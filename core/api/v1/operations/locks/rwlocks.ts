@@ -31,12 +31,13 @@ import {
 import { LazyList, lazyJson } from "../../framework/long-json.ts";
 import { operation } from "../../framework/operation.ts";
 import { json } from "../../framework/reply.ts";
+import { GROUPS } from "../operation-groups.ts";
 
 const modeField = z.enum(["read", "write"]);
 const rwEntryOut = entryOut.extend({ mode: modeField });
 
 const acquire = operation("POST", "/v1/rwlocks/{name}/{mode}", () => ({
-  tag: "rwlocks",
+  group: GROUPS.rwlocks,
   repeat: "acquire",
   replay: replayAcquisition,
   summary: "Acquires a lock for reading, with others, or for writing, alone.",
@@ -57,7 +58,7 @@ const acquire = operation("POST", "/v1/rwlocks/{name}/{mode}", () => ({
 }));
 
 const get = operation("GET", "/v1/rwlocks/{name}", () => ({
-  tag: "rwlocks",
+  group: GROUPS.rwlocks,
   summary: "Returns the holders of a lock, and who waits for it.",
   params: namedParams,
   replies: {
@@ -78,7 +79,7 @@ const renew = renewOperation("rwlocks", "Renews a lock or a wait queue entry. Re
 const poll = pollOperation("rwlocks", resumeRw, "/wait");
 
 const downgrade = operation("POST", "/v1/rwlocks/{name}/{lease}/downgrade", () => ({
-  tag: "rwlocks",
+  group: GROUPS.rwlocks,
   summary:
     "Turns the writer into a reader, with no other writer in between. The reverse is not possible, because two readers that tried it would wait for each other.",
   params: leasedParams,

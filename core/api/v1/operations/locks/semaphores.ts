@@ -27,12 +27,13 @@ import { LazyList, lazyJson } from "../../framework/long-json.ts";
 import { manages } from "../../framework/callers.ts";
 import { operation } from "../../framework/operation.ts";
 import { empty } from "../../framework/reply.ts";
+import { GROUPS } from "../operation-groups.ts";
 
 const semaphoreEntryOut = entryOut.extend({ permits: z.int() });
 const countParam = z.coerce.number().pipe(z.int().min(1).max(1_000_000)).optional();
 
 const acquire = operation("POST", "/v1/semaphores/{name}", () => ({
-  tag: "semaphores",
+  group: GROUPS.semaphores,
   repeat: "acquire",
   replay: replayAcquisition,
   summary: "Acquires permits of a semaphore.",
@@ -62,7 +63,7 @@ const acquire = operation("POST", "/v1/semaphores/{name}", () => ({
 }));
 
 const get = operation("GET", "/v1/semaphores/{name}", () => ({
-  tag: "semaphores",
+  group: GROUPS.semaphores,
   summary: "Returns the holders of permits, who waits for them, and how many are free.",
   params: namedParams,
   replies: {
@@ -85,7 +86,7 @@ const get = operation("GET", "/v1/semaphores/{name}", () => ({
 }));
 
 const setLimit = operation("PUT", "/v1/semaphores/{name}/limit", () => ({
-  tag: "semaphores",
+  group: GROUPS.semaphores,
   summary: "Changes the limit. A higher limit wakes waiting clients. After the limit is lowered, current holders may finish.",
   params: namedParams,
   body: z.strictObject({ limit: z.int().min(1).max(1_000_000) }),

@@ -6,6 +6,7 @@ import { nameParam } from "../../framework/fields.ts";
 import { operation } from "../../framework/operation.ts";
 import { empty, json } from "../../framework/reply.ts";
 import { PATH, params } from "./queue-path.ts";
+import { GROUPS } from "../operation-groups.ts";
 
 const mode = z
   .enum(["latch", "cycle"])
@@ -27,7 +28,7 @@ const gateIn = z.discriminatedUnion("kind", [
 const gateOut = z.looseObject({ kind: z.enum(["manual", "size", "has", "members"]), open: z.boolean(), mode: z.enum(["latch", "cycle"]) });
 
 const readCondition = operation("GET", `${PATH}/condition`, () => ({
-  tag: "queues",
+  group: GROUPS.queues,
   summary: "Returns the condition of a queue, and whether it is met.",
   params,
   replies: { 200: { description: "The current state.", schema: gateOut } },
@@ -39,7 +40,7 @@ const readCondition = operation("GET", `${PATH}/condition`, () => ({
 }));
 
 const setCondition = operation("PUT", `${PATH}/condition`, () => ({
-  tag: "queues",
+  group: GROUPS.queues,
   summary: "Sets the condition of a queue. No messages are delivered until it is met.",
   description: "If the queue has this condition already, nothing changes. Remove it first to start over.",
   params,
@@ -50,7 +51,7 @@ const setCondition = operation("PUT", `${PATH}/condition`, () => ({
 }));
 
 const removeCondition = operation("DELETE", `${PATH}/condition`, () => ({
-  tag: "queues",
+  group: GROUPS.queues,
   summary: "Removes the condition of a queue.",
   params,
   replies: { 204: { description: "The queue has no condition." } },

@@ -19,6 +19,7 @@ import { QueueWaiters, type TakenAfterWait } from "./queue-waiters.ts";
 import { empty, json } from "../../framework/reply.ts";
 import type { V1Services } from "../../framework/services.ts";
 import { PATH, params } from "./queue-path.ts";
+import { GROUPS } from "../operation-groups.ts";
 
 /** A member's concurrent take requests. */
 interface Consumers {
@@ -42,7 +43,7 @@ const TAKE_HEADERS = {
 const receipt = z.string().min(1).describe("Receipt that was returned with the message.");
 
 const takeSome = operation("POST", `${PATH}/take`, () => ({
-  tag: "queues",
+  group: GROUPS.queues,
   summary: "Takes messages. A message that is not acknowledged in time is delivered again.",
   description:
     "The body can name messages to acknowledge first. If one of them has timed out, the reply is 409 with its receipt in `receipts`: the others are acknowledged, and no messages are taken.",
@@ -120,7 +121,7 @@ function replyToTake(call: Call<{ readonly name: string }>, taken: TakenAfterWai
 }
 
 const ack = operation("POST", `${PATH}/ack`, () => ({
-  tag: "queues",
+  group: GROUPS.queues,
   summary: "Acknowledges a message, which removes it. The header `Quorate-Ack` of any write does the same together with that write.",
   description:
     "With `receipts` instead of `receipt`, it acknowledges several messages. If some have timed out, the reply is 409 with their receipts in `receipts`, separated by spaces, and the others are acknowledged.",
@@ -139,7 +140,7 @@ const ack = operation("POST", `${PATH}/ack`, () => ({
 }));
 
 const extend = operation("POST", `${PATH}/extend`, () => ({
-  tag: "queues",
+  group: GROUPS.queues,
   summary: "Extends a message's visibility timeout.",
   description: "A repeat with the same receipt and `visibility` returns the same new receipt, and adds no time.",
   params,
@@ -151,7 +152,7 @@ const extend = operation("POST", `${PATH}/extend`, () => ({
 }));
 
 const nack = operation("POST", `${PATH}/nack`, () => ({
-  tag: "queues",
+  group: GROUPS.queues,
   summary: "Reports that a message could not be processed. It is retried later, or becomes a dead letter.",
   params,
   body: z.strictObject({

@@ -25,6 +25,7 @@ import { removeError, removeStaleErrors, withErrors } from "../../jobs/message-e
 import { empty, json } from "../../framework/reply.ts";
 import { bytesOut, bytesToJson } from "../../framework/wire.ts";
 import { PATH, params } from "./queue-path.ts";
+import { GROUPS } from "../operation-groups.ts";
 
 const peekedOut = z.object({ id: z.string(), body: bytesOut, deliveries: z.int(), priority: z.int(), reason: z.string().optional() });
 
@@ -65,7 +66,7 @@ function listWithErrors(call: Call<{ name: string }, { limit: number }>, read: (
 }
 
 const peek = operation("GET", `${PATH}/messages`, () => ({
-  tag: "queues",
+  group: GROUPS.queues,
   summary: "Returns the next messages without taking them.",
   params,
   query: limitQuery,
@@ -74,7 +75,7 @@ const peek = operation("GET", `${PATH}/messages`, () => ({
 }));
 
 const dead = operation("GET", `${PATH}/dead`, () => ({
-  tag: "queues",
+  group: GROUPS.queues,
   summary: "Returns the dead letters.",
   params,
   query: pageQuery,
@@ -86,7 +87,7 @@ const dead = operation("GET", `${PATH}/dead`, () => ({
 }));
 
 const flight = operation("GET", `${PATH}/flight`, () => ({
-  tag: "queues",
+  group: GROUPS.queues,
   summary: "Returns the messages taken and not yet acknowledged.",
   params,
   query: limitQuery,
@@ -108,7 +109,7 @@ const flight = operation("GET", `${PATH}/flight`, () => ({
 }));
 
 const delayed = operation("GET", `${PATH}/delayed`, () => ({
-  tag: "queues",
+  group: GROUPS.queues,
   summary: "Returns the messages that are delayed or wait for a retry.",
   params,
   query: limitQuery,
@@ -119,7 +120,7 @@ const delayed = operation("GET", `${PATH}/delayed`, () => ({
 const countOut = z.object({ count: z.int() });
 
 const retries = operation("GET", `${PATH}/retries`, () => ({
-  tag: "queues",
+  group: GROUPS.queues,
   summary: "Returns the messages that have failed and wait for a retry.",
   params,
   query: pageQuery,
@@ -128,7 +129,7 @@ const retries = operation("GET", `${PATH}/retries`, () => ({
 }));
 
 const retryCount = operation("GET", `${PATH}/retries/count`, () => ({
-  tag: "queues",
+  group: GROUPS.queues,
   summary: "Returns how many of the delayed messages wait for a retry.",
   params,
   replies: { 200: { description: "Number of messages.", schema: countOut } },
@@ -136,7 +137,7 @@ const retryCount = operation("GET", `${PATH}/retries/count`, () => ({
 }));
 
 const retryAll = operation("POST", `${PATH}/retries/run`, () => ({
-  tag: "queues",
+  group: GROUPS.queues,
   summary: "Makes the messages that wait for a retry visible now.",
   description: "The extra delivery does not count towards `maxDeliveries`. Messages that were added with a delay stay delayed.",
   params,
@@ -145,7 +146,7 @@ const retryAll = operation("POST", `${PATH}/retries/run`, () => ({
 }));
 
 const retryOne = operation("POST", `${PATH}/retries/{id}/run`, () => ({
-  tag: "queues",
+  group: GROUPS.queues,
   summary: "Makes one message that waits for a retry visible now. Returns 404 if there is no such message.",
   params: z.object({ name: nameParam, id: z.string().min(1).describe("ID of the message.") }),
   replies: { 204: { description: "The message is visible." } },
@@ -163,7 +164,7 @@ function redrive({ params: { name, id }, store, context, once, signal }: Call<{ 
 }
 
 const redriveAll = operation("POST", `${PATH}/dead/redrive`, () => ({
-  tag: "queues",
+  group: GROUPS.queues,
   repeat: "note",
   recordsReply: "always",
   summary: "Retries all dead letters: they return to the queue as new messages.",
@@ -174,7 +175,7 @@ const redriveAll = operation("POST", `${PATH}/dead/redrive`, () => ({
 }));
 
 const redriveOne = operation("POST", `${PATH}/dead/{id}/redrive`, () => ({
-  tag: "queues",
+  group: GROUPS.queues,
   repeat: "note",
   recordsReply: "always",
   summary: "Retries one dead letter: it returns to the queue as a new message.",
@@ -189,7 +190,7 @@ const redriveOne = operation("POST", `${PATH}/dead/{id}/redrive`, () => ({
 }));
 
 const purge = operation("DELETE", `${PATH}/dead`, () => ({
-  tag: "queues",
+  group: GROUPS.queues,
   repeat: "note",
   recordsReply: "forRequestIds",
   summary: "Deletes the dead letters.",
@@ -206,7 +207,7 @@ const purge = operation("DELETE", `${PATH}/dead`, () => ({
 }));
 
 const removeDead = operation("DELETE", `${PATH}/dead/{id}`, () => ({
-  tag: "queues",
+  group: GROUPS.queues,
   summary: "Deletes one dead letter. Returns 404 if there is no such message.",
   params: z.object({ name: nameParam, id: z.string().min(1).describe("ID of the message.") }),
   replies: { 204: { description: "The message is deleted." } },
@@ -219,7 +220,7 @@ const removeDead = operation("DELETE", `${PATH}/dead/{id}`, () => ({
 }));
 
 const purgeAll = operation("DELETE", `${PATH}/messages`, () => ({
-  tag: "queues",
+  group: GROUPS.queues,
   summary: "Deletes the messages in all states. The queue keeps its limits, its condition and its target.",
   params,
   replies: { 204: { description: "The queue is empty." } },
@@ -232,7 +233,7 @@ const purgeAll = operation("DELETE", `${PATH}/messages`, () => ({
 }));
 
 const cancel = operation("DELETE", `${PATH}/delayed/{id}`, () => ({
-  tag: "queues",
+  group: GROUPS.queues,
   summary: "Cancels a message that is delayed or waits for a retry. Returns 404 if there is no such message.",
   params: z.object({ name: nameParam, id: z.string().min(1).describe("ID of the message.") }),
   replies: { 204: { description: "The message is deleted." } },

@@ -13,6 +13,7 @@ import { conditionOperations } from "./queue-conditions.ts";
 import { consumerOperations } from "./queue-consumers.ts";
 import { messageOperations } from "./queue-messages.ts";
 import { isBounded } from "./bounded-queues.ts";
+import { GROUPS } from "../operation-groups.ts";
 
 const putQuery = z.object({
   delay: durationField.optional().describe("Time until the message is delivered."),
@@ -27,7 +28,7 @@ function putOptions({ delay, at, priority, group, item }: z.output<typeof putQue
 }
 
 const put = operation("POST", PATH, () => ({
-  tag: "queues",
+  group: GROUPS.queues,
   repeat: "note",
   summary: "Adds a message. The body is its content.",
   params,
@@ -45,7 +46,7 @@ const put = operation("POST", PATH, () => ({
 }));
 
 const putMany = operation("POST", `${PATH}/batch`, () => ({
-  tag: "queues",
+  group: GROUPS.queues,
   repeat: "note",
   summary: "Adds several messages: all or none.",
   params,
@@ -68,7 +69,7 @@ const settingsOut = z.object({
 });
 
 const state = operation("GET", PATH, () => ({
-  tag: "queues",
+  group: GROUPS.queues,
   summary: "Returns the number of messages in each state.",
   params,
   replies: {
@@ -95,7 +96,7 @@ const state = operation("GET", PATH, () => ({
 }));
 
 const configure = operation("PUT", PATH, () => ({
-  tag: "queues",
+  group: GROUPS.queues,
   summary: "Sets the limits of a queue.",
   params,
   body: z.strictObject({

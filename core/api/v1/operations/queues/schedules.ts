@@ -39,6 +39,7 @@ import { contextAs } from "../../jobs/job-context.ts";
 import { areJobsPaused } from "../../jobs/restore-keys.ts";
 import { RUN_OUTCOMES, problemOfSchedule, readOutcome } from "../../jobs/schedule-state.ts";
 import { planTargetOf, targetIn } from "./target-fields.ts";
+import { GROUPS } from "../operation-groups.ts";
 
 const params = z.object({ name: nameParam });
 const PATH = "/v1/schedules/{name}";
@@ -156,7 +157,7 @@ function firstRunOf(schedule: Schedule, author: string | undefined, { member, ho
 }
 
 const put = operation("PUT", PATH, () => ({
-  tag: "schedules",
+  group: GROUPS.schedules,
   summary: "Sets a schedule, which adds messages to a queue at set times.",
   description:
     "Setting the same schedule again changes nothing. A pause is kept. Its next time stays as long as `cron`, `every` and `tz` do. The caller must be allowed to put messages to the queue.",
@@ -182,7 +183,7 @@ const put = operation("PUT", PATH, () => ({
 }));
 
 const read = operation("GET", PATH, () => ({
-  tag: "schedules",
+  group: GROUPS.schedules,
   summary: "Returns a schedule with its next time and its recent runs.",
   params,
   replies: { 200: { description: "The current state.", schema: scheduleOut } },
@@ -194,7 +195,7 @@ const read = operation("GET", PATH, () => ({
 }));
 
 const list = operation("GET", "/v1/schedules", () => ({
-  tag: "schedules",
+  group: GROUPS.schedules,
   summary: "Returns the schedules that the caller may read.",
   replies: { 200: { description: "The schedules.", schema: z.array(scheduleOut) } },
   handle: async (call) => {
@@ -213,7 +214,7 @@ const list = operation("GET", "/v1/schedules", () => ({
 }));
 
 const run = operation("POST", `${PATH}/run`, () => ({
-  tag: "schedules",
+  group: GROUPS.schedules,
   repeat: "note",
   summary: "Sends the message of a schedule now.",
   params,
@@ -242,7 +243,7 @@ async function changePause(
 }
 
 const pause = operation("POST", `${PATH}/pause`, () => ({
-  tag: "schedules",
+  group: GROUPS.schedules,
   summary: "Pauses a schedule. Setting it again does not resume it.",
   params,
   replies: { 204: { description: "The schedule is paused." } },
@@ -250,7 +251,7 @@ const pause = operation("POST", `${PATH}/pause`, () => ({
 }));
 
 const resume = operation("POST", `${PATH}/resume`, () => ({
-  tag: "schedules",
+  group: GROUPS.schedules,
   summary: "Resumes a schedule. Runs that were due during the pause are listed as missed.",
   params,
   replies: { 204: { description: "The schedule is not paused." } },
@@ -258,7 +259,7 @@ const resume = operation("POST", `${PATH}/resume`, () => ({
 }));
 
 const remove = operation("DELETE", PATH, () => ({
-  tag: "schedules",
+  group: GROUPS.schedules,
   summary: "Deletes a schedule.",
   params,
   replies: { 204: { description: "The schedule is deleted." } },

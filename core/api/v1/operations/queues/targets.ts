@@ -18,6 +18,7 @@ import { empty, json } from "../../framework/reply.ts";
 import { checkRoute } from "../../jobs/push-attempt.ts";
 import { attemptOut, readAttempts, removeFailures } from "../../jobs/push-log.ts";
 import { planTargetOf, readableSecrets, secretField, targetIn, targetOut, targetToJson } from "./target-fields.ts";
+import { GROUPS } from "../operation-groups.ts";
 
 const params = z.object({ name: nameParam });
 const PATH = "/v1/queues/{name}/target";
@@ -39,7 +40,7 @@ const currentSecret = ({ params: { name }, context, signal }: Named): Promise<st
 const secretReply = async (call: Named): Promise<ApiReply> => json(200, { secret: await currentSecret(call) }, undefined, NO_STORE);
 
 const put = operation("PUT", PATH, () => ({
-  tag: "queues",
+  group: GROUPS.queues,
   summary: "Sets the target of a queue, to which the store then posts its messages.",
   description:
     "Setting the same target again changes nothing. The secret and a pause are kept. If another secret is given, the old one also signs for 24 hours.",
@@ -71,7 +72,7 @@ const put = operation("PUT", PATH, () => ({
 }));
 
 const read = operation("GET", PATH, () => ({
-  tag: "queues",
+  group: GROUPS.queues,
   summary: "Returns the target of a queue with its last error, but not its secret.",
   params,
   replies: { 200: { description: "The current state.", schema: targetOut } },
@@ -79,7 +80,7 @@ const read = operation("GET", PATH, () => ({
 }));
 
 const attempts = operation("GET", `${PATH}/attempts`, () => ({
-  tag: "queues",
+  group: GROUPS.queues,
   summary: "Returns the last 50 successful and the last 50 failed attempts of a target, newest first.",
   params,
   replies: { 200: { description: "The attempts.", schema: z.array(attemptOut) } },
@@ -99,7 +100,7 @@ const checkOut = z.object({
 });
 
 const check = operation("GET", `${PATH}/check`, () => ({
-  tag: "queues",
+  group: GROUPS.queues,
   summary: "Checks the route of a target with the protocol `jobs`, and returns what has answered. No job runs.",
   params,
   replies: { 200: { description: "The result of the check.", schema: checkOut } },
@@ -126,7 +127,7 @@ const check = operation("GET", `${PATH}/check`, () => ({
 }));
 
 const list = operation("GET", "/v1/targets", () => ({
-  tag: "queues",
+  group: GROUPS.queues,
   summary: "Returns the targets of all queues that the caller may read.",
   replies: { 200: { description: "The targets.", schema: z.array(targetOut) } },
   handle: async ({ context, member, services, signal }) => {
@@ -150,7 +151,7 @@ function readableTarget(store: StoreView, queue: string): TargetState | undefine
 }
 
 const remove = operation("DELETE", PATH, () => ({
-  tag: "queues",
+  group: GROUPS.queues,
   summary: "Removes the target of a queue, with its secret. The messages stay.",
   params,
   replies: { 204: { description: "The queue has no target." } },
@@ -163,7 +164,7 @@ const remove = operation("DELETE", PATH, () => ({
 }));
 
 const pause = operation("POST", `${PATH}/pause`, () => ({
-  tag: "queues",
+  group: GROUPS.queues,
   summary: "Stops pushing messages. Requests in progress are finished.",
   params,
   replies: { 204: { description: "The target is paused." } },
@@ -175,7 +176,7 @@ const pause = operation("POST", `${PATH}/pause`, () => ({
 }));
 
 const resume = operation("POST", `${PATH}/resume`, () => ({
-  tag: "queues",
+  group: GROUPS.queues,
   summary: "Continues to push messages.",
   params,
   replies: { 204: { description: "The target is not paused." } },
@@ -187,7 +188,7 @@ const resume = operation("POST", `${PATH}/resume`, () => ({
 }));
 
 const secret = operation("GET", `${PATH}/secret`, () => ({
-  tag: "queues",
+  group: GROUPS.queues,
   summary: "Returns the secret with which the requests to a target are signed.",
   params,
   replies: { 200: { description: "The current secret.", schema: secretOut } },
@@ -195,7 +196,7 @@ const secret = operation("GET", `${PATH}/secret`, () => ({
 }));
 
 const rotate = operation("POST", `${PATH}/rotate`, () => ({
-  tag: "queues",
+  group: GROUPS.queues,
   summary: "Replaces the secret of a target. For a while, requests are signed with both.",
   params,
   body: z

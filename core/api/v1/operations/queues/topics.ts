@@ -27,6 +27,7 @@ import { type ServerEvent, eventStream, lastEventId, wantsEvents, within } from 
 import { WatchProgress, progressReports } from "../watch-progress.ts";
 import { overlay } from "../../../../overlay.ts";
 import { bytesOut, bytesToJson } from "../../framework/wire.ts";
+import { GROUPS } from "../operation-groups.ts";
 
 const params = z.object({ name: nameParam });
 const eventOut = z.object({ revision: z.int().describe("Revision of the event, which identifies it in a topic."), value: bytesOut });
@@ -34,7 +35,7 @@ const eventToJson = ({ revision, value }: TopicEvent): z.infer<typeof eventOut> 
 const ifMatch = z.string().optional().describe("Only if the instruction still has this ETag.");
 
 const publishEvent = operation("POST", "/v1/topics/{name}", () => ({
-  tag: "topics",
+  group: GROUPS.topics,
   repeat: "note",
   summary: "Publishes an event. The body is its content.",
   params,
@@ -63,7 +64,7 @@ const streamQuery = z.object({
 });
 
 const readStream = operation("GET", "/v1/topics/{name}", () => ({
-  tag: "topics",
+  group: GROUPS.topics,
   summary: "Returns the events after a given one, in order.",
   description:
     "With `Accept: text/event-stream`, an endless stream. Otherwise a page; with `wait`, if there are no events yet, waits for the next ones. Returns 204 if there are still none.",
@@ -146,7 +147,7 @@ async function stream(call: StreamCall): Promise<ApiReply> {
 const retentionOut = z.object({ maxAge: z.int().describe("In milliseconds."), maxCount: z.int().nullable() });
 
 const getRetention = operation("GET", "/v1/topics/{name}/retention", () => ({
-  tag: "topics",
+  group: GROUPS.topics,
   summary: "Returns how long and how many events are retained.",
   params,
   replies: { 200: { description: "The current state.", schema: retentionOut } },
@@ -157,7 +158,7 @@ const getRetention = operation("GET", "/v1/topics/{name}/retention", () => ({
 }));
 
 const putRetention = operation("PUT", "/v1/topics/{name}/retention", () => ({
-  tag: "topics",
+  group: GROUPS.topics,
   summary: "Sets how long and how many events are retained. Applies to events published from now on.",
   params,
   body: z.strictObject({
@@ -178,7 +179,7 @@ const cursorParams = params.extend({ consumer: z.string().min(1).describe("Name 
 const cursorOut = z.object({ after: z.int() });
 
 const getCursor = operation("GET", "/v1/topics/{name}/cursors/{consumer}", () => ({
-  tag: "topics",
+  group: GROUPS.topics,
   summary: "Returns the last event that a consumer has processed.",
   params: cursorParams,
   replies: {
@@ -191,7 +192,7 @@ const getCursor = operation("GET", "/v1/topics/{name}/cursors/{consumer}", () =>
 }));
 
 const putCursor = operation("PUT", "/v1/topics/{name}/cursors/{consumer}", () => ({
-  tag: "topics",
+  group: GROUPS.topics,
   summary: "Moves a consumer to a new position. Returns 412 if another process of the same consumer has moved it.",
   params: cursorParams,
   headers: z.object({ "if-match": z.string().describe("ETag of the position.") }),
@@ -207,7 +208,7 @@ const putCursor = operation("PUT", "/v1/topics/{name}/cursors/{consumer}", () =>
 }));
 
 const removeCursor = operation("DELETE", "/v1/topics/{name}/cursors/{consumer}", () => ({
-  tag: "topics",
+  group: GROUPS.topics,
   summary: "Deletes the position of a consumer.",
   params: cursorParams,
   replies: { 204: { description: "The position is deleted." } },
@@ -219,7 +220,7 @@ const removeCursor = operation("DELETE", "/v1/topics/{name}/cursors/{consumer}",
 }));
 
 const direct = operation("PUT", "/v1/tasks/{name}", () => ({
-  tag: "tasks",
+  group: GROUPS.tasks,
   summary: "Sets the instruction for the workers of a task. The body is its content. Returns 412 if it has changed since.",
   params,
   headers: z.object({ "if-match": ifMatch }),
@@ -252,7 +253,7 @@ const taskOut = z.object({
 });
 
 const readTask = operation("GET", "/v1/tasks/{name}", () => ({
-  tag: "tasks",
+  group: GROUPS.tasks,
   summary: "Returns the instruction of a task, and the progress of its workers.",
   params,
   query: z.object({
@@ -281,7 +282,7 @@ const readTask = operation("GET", "/v1/tasks/{name}", () => ({
 }));
 
 const readSpec = operation("GET", "/v1/tasks/{name}/spec", () => ({
-  tag: "tasks",
+  group: GROUPS.tasks,
   summary: "Returns the instruction of a task as it was sent.",
   params,
   replies: { 200: { description: "The instruction.", bytes: true }, 204: { description: "The task has no instruction." } },
@@ -293,7 +294,7 @@ const readSpec = operation("GET", "/v1/tasks/{name}/spec", () => ({
 }));
 
 const removeTask = operation("DELETE", "/v1/tasks/{name}", () => ({
-  tag: "tasks",
+  group: GROUPS.tasks,
   summary: "Deletes a task and the reports of its workers.",
   params,
   replies: { 204: { description: "The task is deleted." } },
@@ -307,7 +308,7 @@ const removeTask = operation("DELETE", "/v1/tasks/{name}", () => ({
 const workerParams = params.extend({ worker: z.string().min(1).describe("Name of the worker.") });
 
 const report = operation("PUT", "/v1/tasks/{name}/workers/{worker}", () => ({
-  tag: "tasks",
+  group: GROUPS.tasks,
   summary: "Reports the progress of a worker, and keeps it alive.",
   description:
     "The first report creates a lease, unless it contains one. Send the lease with further reports to renew it. A worker that does not report in time is shown as `lost`.",
@@ -337,7 +338,7 @@ const report = operation("PUT", "/v1/tasks/{name}/workers/{worker}", () => ({
 }));
 
 const forget = operation("DELETE", "/v1/tasks/{name}/workers/{worker}", () => ({
-  tag: "tasks",
+  group: GROUPS.tasks,
   summary: "Deletes the report of a worker.",
   params: workerParams,
   replies: { 204: { description: "The report is deleted." } },

@@ -14,6 +14,7 @@ import { empty, json } from "../../framework/reply.ts";
 import { EXPIRED_MAX, RECORDS_MAX, encodeRecord, expiredInstanceOut, parseRecord, recordKey } from "../../jobs/expiry-records.ts";
 import { contextAs } from "../../jobs/job-context.ts";
 import { instancesUnder, readExpiries } from "../../jobs/service-scans.ts";
+import { GROUPS } from "../operation-groups.ts";
 
 const expiredServiceOut = z.object({
   service: z.string(),
@@ -23,7 +24,7 @@ const expiredServiceOut = z.object({
 });
 
 const list = operation("GET", "/v1/expired-services", () => ({
-  tag: "services",
+  group: GROUPS.services,
   summary: "Returns the instances whose TTL has ended, of all services that the caller may read.",
   description: `They are remembered while their service is down, and otherwise for an hour, for at most ${RECORDS_MAX} services.`,
   replies: { 200: { description: "The services.", schema: z.object({ services: z.array(expiredServiceOut), revision: z.int() }) } },
@@ -43,7 +44,7 @@ const list = operation("GET", "/v1/expired-services", () => ({
 }));
 
 const forget = operation("DELETE", "/v1/expired-services/{name}", () => ({
-  tag: "services",
+  group: GROUPS.services,
   summary: "Forgets the expired instances of a service, so that it is no longer reported as down. Registered instances stay.",
   params: z.object({ name: nameParam }),
   query: z.object({ id: nameParam.optional().describe("Forget only this instance.") }),

@@ -18,6 +18,7 @@ import {
   replayEntered,
 } from "./registries.ts";
 import { type ServerEvent, eventStream, lastEventId, wantsEvents } from "../../framework/waiting.ts";
+import { GROUPS } from "../operation-groups.ts";
 
 const memberOut = z.object({
   id: z.string(),
@@ -29,7 +30,7 @@ const memberOut = z.object({
 const viewOut = z.object({ revision: z.int(), members: z.array(memberOut) });
 
 const join = operation("PUT", "/v1/groups/{name}/{id}", () => ({
-  tag: "groups",
+  group: GROUPS.groups,
   summary: "Joins a group, or renews a membership. The body is the member's public data.",
   params: entryParams,
   query: z.object({
@@ -61,7 +62,7 @@ const leave = leaveOperation(
 );
 
 const view = operation("GET", "/v1/groups/{name}", () => ({
-  tag: "groups",
+  group: GROUPS.groups,
   summary: "Returns the members as of one revision.",
   description:
     "With `wait` and the ETag of an earlier reply in `If-None-Match`, waits until the members change. With `Accept: text/event-stream`, streams the current members and then each change.",

@@ -21,6 +21,7 @@ import {
   replayEntered,
 } from "./registries.ts";
 import { type ServerEvent, eventStream, wantsEvents } from "../../framework/waiting.ts";
+import { GROUPS } from "../operation-groups.ts";
 
 const params = z.object({ name: nameParam });
 const amount = z.number().min(0).max(1e9);
@@ -39,7 +40,7 @@ const nodeOut = z.looseObject({ id: z.string(), ...status, capacity: amount, inf
 const poolOut = z.object({ nodes: z.array(nodeOut), revision: z.int() });
 
 const report = operation("PUT", "/v1/pools/{name}/{id}", () => ({
-  tag: "pools",
+  group: GROUPS.pools,
   summary: "Reports the state of a node, and renews it. It is enough to report changes of at least 10%, and at most once a second.",
   params: entryParams,
   query: z.object({ ttl: ttlParam }),
@@ -62,7 +63,7 @@ const heartbeat = heartbeatOperation("pools", "Renews a node without a new repor
 const leave = leaveOperation("pools", "Removes a node from a pool. If it is not listed, nothing happens.", poolPrefix);
 
 const list = operation("GET", "/v1/pools/{name}", () => ({
-  tag: "pools",
+  group: GROUPS.pools,
   summary: "Returns the nodes and their state.",
   description:
     "With `wait` and the ETag of an earlier reply in `If-None-Match`, waits until something changes. With `Accept: text/event-stream`, streams the nodes and then each change.",
@@ -97,7 +98,7 @@ async function* events(reader: ListReader, name: string): AsyncGenerator<ServerE
 const pools = new PickCache(nodeOf);
 
 const pick = operation("GET", "/v1/pools/{name}/pick", () => ({
-  tag: "pools",
+  group: GROUPS.pools,
   summary: "Chooses a node by what the nodes report. Returns 404 if there is none.",
   description: "If you need nodes often, choose from a local copy of the list, as `Pool` of the JavaScript client does.",
   params,

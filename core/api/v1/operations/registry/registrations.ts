@@ -9,6 +9,7 @@ import { leaseParam, nameParam, objectField, ttlParam } from "../../framework/fi
 import { operation } from "../../framework/operation.ts";
 import { empty, etagOf, json } from "../../framework/reply.ts";
 import { knownOwner, ownLeasesOf } from "./owners.ts";
+import { GROUPS } from "../operation-groups.ts";
 
 const params = z.object({ lease: leaseParam });
 const entryId = {
@@ -18,7 +19,7 @@ const entryId = {
 };
 
 const enter = operation("PUT", "/v1/registrations/{lease}", () => ({
-  tag: "registrations",
+  group: GROUPS.registrations,
   summary: "Registers an instance, member or node, on a lease that the client chooses and renews.",
   description:
     "Creates or renews the lease, and sets the entry to `value`. Repeating the request has no further effect. Meant for client libraries: for manual use, `PUT /v1/services/{name}/{id}` and its equivalents are easier. Returns 409 if the ID belongs to another client.",
@@ -58,7 +59,7 @@ const enter = operation("PUT", "/v1/registrations/{lease}", () => ({
 }));
 
 const leave = operation("DELETE", "/v1/registrations/{lease}", () => ({
-  tag: "registrations",
+  group: GROUPS.registrations,
   summary: "Removes the entry, and revokes its lease. If it has ended already, nothing happens.",
   params,
   query: z.object(entryId),

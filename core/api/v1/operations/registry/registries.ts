@@ -31,6 +31,7 @@ import { type Call, type RecordedWrite, operation } from "../../framework/operat
 import { empty, etagOf, json } from "../../framework/reply.ts";
 import { within } from "../../framework/waiting.ts";
 import { knownOwner, ownLeasesOf } from "./owners.ts";
+import { GROUPS, type GroupName } from "../operation-groups.ts";
 
 export const entryParams = z.object({ name: nameParam, id: nameParam });
 
@@ -226,9 +227,13 @@ function mayConcern(events: readonly WatchEvent[], mayShow: (kv: KeyValue) => bo
 }
 
 /** Creates the operation that renews an entry without changing it. @param prefixOf returns the prefix for the entries of a name */
-export function heartbeatOperation<Kind extends string>(kind: Kind, summary: string, prefixOf: (name: string) => RegistryTarget["prefix"]) {
+export function heartbeatOperation<Kind extends GroupName>(
+  kind: Kind,
+  summary: string,
+  prefixOf: (name: string) => RegistryTarget["prefix"],
+) {
   return operation("POST", `/v1/${kind}/{name}/{id}/heartbeat`, () => ({
-    tag: kind,
+    group: GROUPS[kind],
     repeat: "none",
     summary,
     params: entryParams,
@@ -239,9 +244,9 @@ export function heartbeatOperation<Kind extends string>(kind: Kind, summary: str
 }
 
 /** Creates the operation that removes an entry. */
-export function leaveOperation<Kind extends string>(kind: Kind, summary: string, prefixOf: (name: string) => RegistryTarget["prefix"]) {
+export function leaveOperation<Kind extends GroupName>(kind: Kind, summary: string, prefixOf: (name: string) => RegistryTarget["prefix"]) {
   return operation("DELETE", `/v1/${kind}/{name}/{id}`, () => ({
-    tag: kind,
+    group: GROUPS[kind],
     summary,
     params: entryParams,
     headers: secretHeader,

@@ -17,6 +17,7 @@ import { Listing, listJson } from "../../framework/long-json.ts";
 import { type Call, operation } from "../../framework/operation.ts";
 import { json } from "../../framework/reply.ts";
 import { readableServices } from "./readable-services.ts";
+import { GROUPS } from "../operation-groups.ts";
 
 const FORMATS = ["prometheus", "traefik"] as const;
 type Format = (typeof FORMATS)[number];
@@ -53,7 +54,7 @@ export async function writeAs({ host }: RecipeContext, format: Format, services:
 }
 
 const members = operation("GET", "/v1/members", () => ({
-  tag: "about",
+  group: GROUPS.about,
   summary: "Returns the members of the cluster, as targets for Prometheus.",
   query: z.object({
     format: z.literal("prometheus").describe("Only `prometheus`. `etcdctl member list` and `quorate member list` have others."),
@@ -85,7 +86,7 @@ async function listNamed(
 }
 
 const endpoints = operation("POST", "/v3/discovery:endpoints", () => ({
-  tag: "services",
+  group: GROUPS.services,
   repeat: "none",
   summary: "Returns the instances of services as endpoints for Envoy.",
   description:

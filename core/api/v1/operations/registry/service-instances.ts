@@ -67,6 +67,7 @@ import { asReported, isInMaintenance, withMaintenance } from "../../../../recipe
 import { serviceTarget } from "../../../../recipes/registry/registration.ts";
 import { expiredServiceOperations } from "./expired-services.ts";
 import { maintenanceOperations } from "./service-maintenance.ts";
+import { GROUPS } from "../operation-groups.ts";
 
 const TTL = "30s";
 /** Nothing registers an instance again that only checks renew. It has to outlast an outage, during which it is `critical`. */
@@ -139,7 +140,7 @@ const propertyParams = {
 const filterParams = { ...propertyParams, format: formatParam };
 
 const register = operation("PUT", "/v1/services/{name}/{id}", () => ({
-  tag: "services",
+  group: GROUPS.services,
   summary: "Registers an instance, or renews it.",
   description:
     "It is listed until it is removed, or until its TTL expires without a heartbeat. An instance that was registered without a secret is renewed by the same request, and replaced by one with another body and no secret; its heartbeats then return 409. In all other cases, a request that does not have the secret of a live instance returns 409, unless it has `force`.",
@@ -174,7 +175,7 @@ const heartbeat = heartbeatOperation(
 );
 
 const change = operation("PATCH", "/v1/services/{name}/{id}", () => ({
-  tag: "services",
+  group: GROUPS.services,
   summary: "Changes some fields of an instance. Returns 410 if it is no longer listed.",
   params: entryParams,
   headers: secretHeader,
@@ -198,7 +199,7 @@ const change = operation("PATCH", "/v1/services/{name}/{id}", () => ({
 }));
 
 const leave = operation("DELETE", "/v1/services/{name}/{id}", () => ({
-  tag: "services",
+  group: GROUPS.services,
   summary: "Removes an instance. If it is not listed, nothing happens.",
   params: entryParams,
   query: z.object({
@@ -232,7 +233,7 @@ const leave = operation("DELETE", "/v1/services/{name}/{id}", () => ({
 }));
 
 const list = operation("GET", "/v1/services/{name}", () => ({
-  tag: "services",
+  group: GROUPS.services,
   summary: "Returns the instances.",
   description:
     "With `wait` and the ETag of an earlier reply in `If-None-Match`, waits until the list changes. With `Accept: text/event-stream`, streams all instances and then each change. If the store cannot answer, it returns an error, never an empty list. A caller that may read no service gets 403.",
@@ -289,7 +290,7 @@ const pickable = new PickCache((entry) => {
 });
 
 const pick = operation("GET", "/v1/services/{name}/pick", () => ({
-  tag: "services",
+  group: GROUPS.services,
   summary: "Chooses an instance for one call. Returns 404 if there is none.",
   description:
     "Without `status`, it is a passing one, or one with a warning if no other is left. If you need instances often, keep the list and watch it instead.",
@@ -312,7 +313,7 @@ const pick = operation("GET", "/v1/services/{name}/pick", () => ({
 }));
 
 const listAll = operation("GET", "/v1/services", () => ({
-  tag: "services",
+  group: GROUPS.services,
   summary: "Returns the instances of all services that the caller may read.",
   description: "Services without instances are not included. If the store cannot answer, it returns an error, never an empty list.",
   query: z.object(filterParams),

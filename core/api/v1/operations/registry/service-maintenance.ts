@@ -3,9 +3,10 @@ import { setMaintenance } from "../../../../recipes/registry/maintenance.ts";
 import { operation } from "../../framework/operation.ts";
 import { empty } from "../../framework/reply.ts";
 import { entryParams } from "./registries.ts";
+import { GROUPS } from "../operation-groups.ts";
 
 const begin = operation("PUT", "/v1/services/{name}/{id}/maintenance", () => ({
-  tag: "services",
+  group: GROUPS.services,
   summary: "Takes an instance out of traffic. Returns 404 if it is neither registered nor in maintenance.",
   description:
     "It is listed as `draining` until the maintenance is ended, even if it leaves and registers again. Its secret is not needed.",
@@ -19,7 +20,7 @@ const begin = operation("PUT", "/v1/services/{name}/{id}/maintenance", () => ({
 }));
 
 const end = operation("DELETE", "/v1/services/{name}/{id}/maintenance", () => ({
-  tag: "services",
+  group: GROUPS.services,
   summary: "Ends the maintenance of an instance, whether or not it is registered.",
   params: entryParams,
   replies: { 204: { description: "The instance is not in maintenance." } },

@@ -1,0 +1,30 @@
+/** What related operations have in common. The groups themselves are in operations/operation-groups.ts. */
+import type { Host, Store } from "../../../recipes/client-port.ts";
+
+/** Related operations, and how the dispatcher treats their requests. */
+export interface OperationGroup {
+  /** The heading in the OpenAPI document. It has no other effect. */
+  readonly tag: string;
+  /**
+   * Marks writes as built by a recipe of the server. The permission check then trusts their values, instead of recognizing each as a step
+   * of the recipe (core/api/auth/recipe-steps.ts). Set it only if a caller cannot choose the keys and values freely.
+   */
+  readonly writesAsRecipe?: true;
+  /**
+   * How many operations a transaction may have, if that is more than the limit for clients. `"client"` keeps their limit.
+   * Default: `RECIPE_OPS_MAX`.
+   */
+  readonly txnOpsMax?: number | "client";
+  /** Refuses `Quorate-Guard`, which cannot cover work that does not consist of transactions. */
+  readonly refusesGuard?: true;
+  /** Wraps the store of `Call.context`, so that concurrent readers share the entries of lists. */
+  readonly wrapStore?: (store: Store, host: Host) => Store;
+  /** Whether a body is the user's own document, which is not searched for durations without a unit. */
+  readonly hasUserBodies?: true;
+}
+
+/**
+ * Maximum number of operations in a transaction of a recipe. The limit for clients protects against requests of any size, while a recipe
+ * only writes as much as its request allows: three operations for each of a hundred messages.
+ */
+export const RECIPE_OPS_MAX = 512;
