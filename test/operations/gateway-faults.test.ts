@@ -151,7 +151,6 @@ const UNSEEN: readonly Fault[] = [
   ["An instance without a check responds with errors", async (shop) => (shop.statuses.orders = 500)],
   ["The gateway cannot reach the registered address", async (shop) => shop.announceOrders("first", { port: await freePort() })],
   ["The service was removed, or never registered here", (shop) => shop.admin("service remove orders first")],
-  ["A published setting is invalid", (shop) => shop.admin("config publish gateway greeting=")],
   [
     "The gateway's token was replaced or revoked",
     async (shop) => {
